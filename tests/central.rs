@@ -33,17 +33,16 @@ mod silence;
 mod substitution;
 
 use licraft::central::admin::{AdminReply, AdminRequest, Caller, Entitle, ServerRow};
-use licraft::central::document;
 use licraft::central::document::{
     BillingKind, Der, FormerKey, NewKeys, SignedRequest, SyncRequest, SyncResponse, Unverified,
 };
-use licraft::central::serve;
 use licraft::central::serve::Running;
 use licraft::central::{
-    CentralError, Clock, LinkError, RefusalReason, Service, SyncService, Upstream, UpstreamError, VendorRoot, schedule,
-    system_clock,
+    CentralError, LinkError, RefusalReason, Service, SyncService, Upstream, UpstreamError, VendorRoot, document,
+    schedule, serve,
 };
 use licraft::license::*;
+use licraft::machine::{Clock, wall_clock};
 use licraft::pki::jws::{Header, SigningKey};
 use licraft::pki::seal::Sealer;
 use licraft::pki::{ca, chain};
@@ -87,7 +86,7 @@ impl Memory {
 
     fn clock(&self) -> Clock {
         let ahead = self.ahead.clone();
-        Arc::new(move || system_clock()().plus(ahead.load(Ordering::SeqCst)))
+        Arc::new(move || wall_clock()().plus(ahead.load(Ordering::SeqCst)))
     }
 
     /// The same cluster, from the view of a node that dies at its `nth` proposal.
@@ -152,7 +151,7 @@ impl Central {
     async fn start() -> Self {
         let dir = tempfile::tempdir().unwrap();
         let home = dir.path().join("central");
-        let service = Service::create(&home, "Test", None, &operator(), system_clock()).unwrap();
+        let service = Service::create(&home, "Test", None, &operator(), wall_clock()).unwrap();
         stock(&service);
         drop(service);
         let mut central = Self { dir, running: None };
@@ -168,7 +167,7 @@ impl Central {
         let service = reopen(&self.home()).await;
         let listen = "127.0.0.1:0".parse().unwrap();
         let hosts = ["127.0.0.1".to_owned(), proxy::HOST.to_owned()];
-        self.running = Some(serve::start(service, &self.home(), listen, &hosts, system_clock()).await.unwrap());
+        self.running = Some(serve::start(service, &self.home(), listen, &hosts, wall_clock()).await.unwrap());
     }
 
     async fn stop(&mut self) {
@@ -272,7 +271,7 @@ async fn post(url: &str, root: &VendorRoot, document: &[u8]) -> Result<Vec<u8>, 
 async fn reopen(home: &Path) -> Service {
     let end = Instant::now() + DEADLINE;
     loop {
-        match Service::open(home, system_clock()) {
+        match Service::open(home, wall_clock()) {
             Ok(service) => return service,
             Err(error) if Instant::now() > end => panic!("{error}"),
             Err(_) => tokio::time::sleep(Duration::from_millis(5)).await,
@@ -691,8 +690,8 @@ async fn a_fork_is_refused_and_recorded_and_can_be_readopted() {
     let (copy_ledger, copy) = scene.copy();
     // Wait a moment, so that the two requests differ.
     let end = Instant::now() + DEADLINE;
-    let before = system_clock()();
-    while system_clock()() == before {
+    let before = wall_clock()();
+    while wall_clock()() == before {
         assert!(Instant::now() < end);
     }
     scene.node.synchronize(scene.account, "admin").await.unwrap();
@@ -723,7 +722,7 @@ async fn of_two_copies_the_first_to_synchronize_continues_until_the_other_is_rea
     scene.ledger.must(Command::RaiseIncarnation);
     let end = Instant::now() + DEADLINE;
     let before = scene.ledger.state().meta().incarnation_since;
-    while system_clock()() <= before {
+    while wall_clock()() <= before {
         assert!(Instant::now() < end);
     }
     twin_ledger.must(Command::RaiseIncarnation);
@@ -783,7 +782,7 @@ async fn a_restored_server_waits_for_the_vendor_and_then_the_original_is_refused
             joined: Millis(0),
             retired: None,
         };
-        let state = State::clone(&ledger.state()).restored(system_clock()(), mark, member);
+        let state = State::clone(&ledger.state()).restored(wall_clock()(), mark, member);
         *ledger.state.write() = Arc::new(state);
         (ledger, node)
     };
@@ -1009,7 +1008,7 @@ impl Drop for CentralProcess {
 async fn a_central_that_is_killed_after_an_acknowledgement_loses_nothing() {
     let dir = tempfile::tempdir().unwrap();
     let home = dir.path().join("central");
-    stock(&Service::create(&home, "Test", None, &operator(), system_clock()).unwrap());
+    stock(&Service::create(&home, "Test", None, &operator(), wall_clock()).unwrap());
     let root = VendorRoot::from_file(&home.join("vendor-root.pem")).unwrap();
     let ledger = server(SERVER, "");
     let upstream = node(&ledger, &Sealer::generate(), root.clone());
@@ -1095,11 +1094,11 @@ fn the_commands_report_their_changes() {
 fn a_store_in_use_cannot_be_opened_again() {
     let dir = tempfile::tempdir().unwrap();
     let home = dir.path().join("central");
-    let service = Service::create(&home, "Test", None, &operator(), system_clock()).unwrap();
-    let error = Service::open(&home, system_clock()).unwrap_err();
+    let service = Service::create(&home, "Test", None, &operator(), wall_clock()).unwrap();
+    let error = Service::open(&home, wall_clock()).unwrap_err();
     assert!(matches!(&error, CentralError::Store(e) if e.to_string().contains("in use")), "{error}");
     drop(service);
-    Service::open(&home, system_clock()).unwrap();
+    Service::open(&home, wall_clock()).unwrap();
 }
 
 /// Years pass: the account receives new certificates for the same keys.

@@ -15,14 +15,13 @@ use axum::body::Body;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use http::{Request, StatusCode};
-use licraft::agent::message::PATHS;
-use licraft::agent::message::REQUEST_TYP;
+use licraft::agent::message::{PATHS, REQUEST_TYP};
 use licraft::central::admin::{AdminRequest, Caller};
-use licraft::central::document;
 use licraft::central::document::{
     Der, Digest, FormerKey, Life, NewKeys, Proof, RegistrationRequest, SignedRequest, SyncRequest, Unverified,
 };
-use licraft::central::{Service, system_clock};
+use licraft::central::{Service, document};
+use licraft::machine::wall_clock;
 use licraft::net::Peer;
 use licraft::pki::ca::{certificate_key, csr, csr_public_key, uris};
 use licraft::pki::jws::{Algorithm, Header, Jws, SigningKey};
@@ -89,7 +88,7 @@ fn the_product_port_answers_every_message() {
 fn central_reads_every_document() {
     let dir = tempfile::tempdir().unwrap();
     let operator = Caller::operator("tester");
-    let service = Service::create(&dir.path().join("central"), "Test", None, &operator, system_clock()).unwrap();
+    let service = Service::create(&dir.path().join("central"), "Test", None, &operator, wall_clock()).unwrap();
     let virtual_accounts = vec!["V".to_owned()];
     service.admin(&operator, AdminRequest::CreateAccount { smart_account: "S".into(), virtual_accounts }).unwrap();
     let (server, account, signer, code) = (key(), key(), key(), RegistrationCode::generate());

@@ -978,11 +978,11 @@ async fn licenses_and_instances_have_their_own_pages() {
         assert_eq!(moved.header(LOCATION), format!("{page}?done=instance-transferred"), "{}", moved.text());
     }
     let ids: Vec<_> = state.instances(None).map(|i| i.id).collect();
-    let ticked = ids.iter().map(|id| format!("id={id}")).collect::<Vec<_>>().join("&");
-    gui.get(&format!("/product-instances/remove?{ticked}"), &cookie)
+    let selected = ids.iter().map(|id| format!("id={id}")).collect::<Vec<_>>().join("&");
+    gui.get(&format!("/product-instances/remove?{selected}"), &cookie)
         .await
         .says("These product instances will be removed");
-    let removed = gui.post("/product-instances/remove", &cookie, &ticked).await;
+    let removed = gui.post("/product-instances/remove", &cookie, &selected).await;
     assert_eq!(removed.header(LOCATION), "/product-instances?done=instances-removed", "{}", removed.text());
     assert_eq!(gui.ledger.state().instance_count(), 0);
 }

@@ -7,9 +7,10 @@ use super::report::{Row, Runs};
 use super::rest::Rest;
 use super::system::{self, System};
 use anyhow::{Context, Result, bail};
+use licraft::central::Service;
 use licraft::central::admin::{AdminRequest, Caller, Entitle};
 use licraft::central::document::BillingKind;
-use licraft::central::{Service, system_clock};
+use licraft::machine::wall_clock;
 use serde_json::Value;
 use std::time::{Duration, Instant};
 
@@ -76,7 +77,7 @@ pub fn measure(system: &mut System, quick: bool) -> Result<Vec<Row>> {
 
 /// Sets up the vendor's side: a virtual account with 40 licenses for each site. Some quantities are too small.
 fn entitle(system: &System, size: &Size) -> Result<()> {
-    let service = Service::open(&system.demo().join("central"), system_clock())?;
+    let service = Service::open(&system.demo().join("central"), wall_clock())?;
     let vendor = Caller::operator("benchmark");
     let virtual_accounts = (0..size.accounts).map(site).collect();
     service.admin(&vendor, AdminRequest::CreateAccount { smart_account: SMART_ACCOUNT.into(), virtual_accounts })?;

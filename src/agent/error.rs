@@ -1,6 +1,6 @@
 //! The errors of an agent. They tell a refusal by the server from a problem in the network.
 
-use crate::problem::Problem;
+use crate::message::RefusedAnswer;
 use pki::PkiError;
 use std::path::PathBuf;
 
@@ -12,7 +12,7 @@ pub enum AgentError {
     Refused { code: String, title: String, detail: String, number: Option<u64> },
     /// Something on the way answered without a signature, so it is only a hint.
     #[error("an answer without signature, which is only a hint: {0}")]
-    Unsigned(Problem),
+    Unsigned(RefusedAnswer<'static>),
     /// No server answered in time.
     #[error("no license server answered within {seconds} s, {attempts} attempts; the last one: {last}")]
     Unreachable { seconds: u64, attempts: u32, last: String },

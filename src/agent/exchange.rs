@@ -2,8 +2,7 @@
 
 use super::record::{Pending, Wanted};
 use super::{Agent, AgentError};
-use crate::message::{Answer, AnswerBody, LicenseCount, REQUEST_TYP, RequestPayload, RequestType};
-use crate::problem::Problem;
+use crate::message::{Answer, AnswerBody, LicenseCount, REQUEST_TYP, RefusedAnswer, RequestPayload, RequestType};
 use pki::jws::{Header, Jws, SigningKey};
 use pki::random;
 use std::time::{Duration, Instant};
@@ -185,7 +184,7 @@ impl Agent {
             let answer = self.record.trust.verify(&received.body, &bytes, payload.token.is_some(), now);
             return answer.map_err(|error| again(error.to_string(), None));
         }
-        let Ok(problem) = serde_json::from_slice::<Problem>(&received.body) else {
+        let Ok(problem) = serde_json::from_slice::<RefusedAnswer<'static>>(&received.body) else {
             return Err(again(format!("HTTP {} from something that is not a license server", received.status), None));
         };
         if problem.status == 429 || problem.status >= 500 {

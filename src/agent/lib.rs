@@ -12,7 +12,6 @@ mod exchange;
 #[path = "../../tests/support/json_files.rs"]
 mod json_files;
 pub mod message;
-pub mod problem;
 mod record;
 pub mod simulate;
 mod status;

@@ -16,9 +16,8 @@ pub const PROTOCOL: u32 = 1;
 pub const REQUEST_TYP: &str = "licraft-request+jws";
 pub const ANSWER_TYP: &str = "licraft-answer+jws";
 
-/// Media types of signed bodies and of unsigned errors (RFC 9457).
+/// The media type of signed bodies.
 pub const JOSE_JSON: &str = "application/jose+json";
-pub const PROBLEM_JSON: &str = "application/problem+json";
 
 /// The paths that answer products. Older products have the second one built in.
 pub const PATHS: [&str; 2] = ["/SmartTransport", "/Transportgateway/services/DeviceRequestHandler"];
@@ -244,8 +243,9 @@ pub struct DeregisteredAnswer<'a> {
     pub number: u64,
 }
 
-/// The request was refused and nothing changed. The text says what to do.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+/// The request was refused and nothing changed. The text says what to do. Unsigned errors have the same members.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
+#[error("{title}: {detail} ({code})")]
 pub struct RefusedAnswer<'a> {
     pub code: Cow<'a, str>,
     pub title: Cow<'a, str>,
@@ -255,4 +255,7 @@ pub struct RefusedAnswer<'a> {
     /// The newest request number that the server has stored; with `stale-request` and `request-mismatch`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub number: Option<u64>,
+    /// How long to wait before the next attempt, if waiting helps.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub retry_after_ms: Option<u64>,
 }

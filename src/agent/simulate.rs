@@ -4,8 +4,9 @@ use super::AgentError;
 use super::exchange::{Retry, into_result, sign};
 use super::trust::{RootPin, Trust};
 use super::wire::{Connection, Reply, Target};
-use crate::message::{Answer, AnswerBody, LicenseCount, PROTOCOL, REQUEST_TYP, RequestPayload, RequestType, UdiMember};
-use crate::problem::Problem;
+use crate::message::{
+    Answer, AnswerBody, LicenseCount, PROTOCOL, REQUEST_TYP, RefusedAnswer, RequestPayload, RequestType, UdiMember,
+};
 use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD as B64};
 use license::Millis;
@@ -341,7 +342,7 @@ impl Worker {
 
     /// Records an unsigned error. Returns how long to wait, or an error when a retry cannot help.
     fn repeatable(&mut self, reply: &Reply) -> Result<Option<Duration>, AgentError> {
-        let Ok(problem) = serde_json::from_slice::<Problem>(&reply.body) else {
+        let Ok(problem) = serde_json::from_slice::<RefusedAnswer<'static>>(&reply.body) else {
             self.note(format!("HTTP {}", reply.status));
             return Ok(None);
         };

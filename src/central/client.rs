@@ -1,7 +1,6 @@
 //! The on-prem side: registers accounts with central and synchronizes them. Requests are made only from committed
 //! state, so this node or the next active node can repeat every step.
 
-use super::Clock;
 use super::document::{
     self, Body, Der, Digest, DocumentError, LicenseTerms, RegistrationRequest, RegistrationResponse, Response,
     SyncRequest, SyncResponse, Unverified, Verified,
@@ -13,10 +12,10 @@ use license::{
     Account, AccountId, AccountKeys, AccountStatus, Command, Entitlement, EntitlementChange, MAX_TEXT, Millis, Outcome,
     ServerCertificate, ServerRequest, Settings, SignedCertificate, SyncOutstanding, UPKEEP,
 };
-use pki::ca;
+use machine::Clock;
 use pki::jws::{Algorithm, Header, SigningKey};
 use pki::seal::Sealer;
-use pki::{PkiError, chain, random};
+use pki::{PkiError, ca, chain, random};
 use raft::{Ledger, ProposeError};
 use std::collections::HashMap;
 use std::sync::Arc;

@@ -17,7 +17,6 @@ mod json_files;
 mod keys;
 mod link;
 mod pages;
-mod problem;
 mod records;
 mod refusal;
 mod registration;
@@ -35,24 +34,8 @@ pub use certify::next_server_key;
 pub use client::{Asked, Synchronized, Upstream, UpstreamError};
 pub use keys::Keys;
 pub use link::LinkError;
-pub use problem::Problem;
 pub use refusal::{CentralError, Refusal, RefusalReason};
 pub use scheduler::SyncService;
 pub use service::Service;
 pub use store::{Batch, Store, StoreError};
 pub use vendor_root::VendorRoot;
-
-use license::Millis;
-use std::sync::Arc;
-
-/// Reads the wall clock. Tests use their own.
-pub type Clock = Arc<dyn Fn() -> Millis + Send + Sync>;
-
-/// The system's clock. A time before 1970 becomes 0.
-#[must_use]
-pub fn system_clock() -> Clock {
-    Arc::new(|| {
-        let since = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap_or_default();
-        Millis(u64::try_from(since.as_millis()).unwrap_or(u64::MAX))
-    })
-}

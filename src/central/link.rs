@@ -2,10 +2,10 @@
 //! trusts only the vendor root.
 
 use super::document::MAX_DOCUMENT_BYTES;
-use super::problem::Problem;
 use super::refusal::RefusalReason;
 use super::serve::{DOCUMENT_TYPE, DOCUMENTS_PATH};
 use super::vendor_root::VendorRoot;
+use net::Problem;
 use pki::{PkiError, tls};
 use reqwest::header::CONTENT_TYPE;
 use std::time::Duration;
@@ -86,8 +86,10 @@ impl Link {
             return Ok(body);
         }
         match serde_json::from_slice::<Problem>(&body) {
-            Ok(Problem { reason: Some(reason), detail, .. }) => Err(LinkError::Refused { reason, detail }),
-            Ok(Problem { status, detail, .. }) => Err(LinkError::Failed { url: base.to_owned(), status, detail }),
+            Ok(problem) => Err(match RefusalReason::of(&problem) {
+                Some(reason) => LinkError::Refused { reason, detail: problem.detail },
+                None => LinkError::Failed { url: base.to_owned(), status: problem.status, detail: problem.detail },
+            }),
             Err(_) => {
                 let detail = "this is not a response from central; check the URL".to_owned();
                 Err(LinkError::Failed { url: base.to_owned(), status: status.as_u16(), detail })

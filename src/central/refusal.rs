@@ -4,6 +4,7 @@ use super::document::{DocumentError, RegistrationRequest, SyncRequest};
 use super::records::AccountRecord;
 use super::store::StoreError;
 use license::{MAX_LICENSES_PER_ACCOUNT, MAX_NAME};
+use net::Problem;
 use pki::PkiError;
 use pki::jws::PublicKey;
 use serde::{Deserialize, Serialize};
@@ -47,6 +48,23 @@ impl RefusalReason {
     #[must_use]
     pub fn as_str(self) -> String {
         serde_json::to_value(self).ok().and_then(|v| v.as_str().map(str::to_owned)).unwrap_or_default()
+    }
+
+    /// The reason in an answer of central. `None`: it is no refusal, so the request may be repeated.
+    pub(super) fn of(problem: &Problem) -> Option<Self> {
+        serde_json::from_value(problem.code.as_str().into()).ok()
+    }
+
+    pub(super) fn problem(self, detail: String) -> Problem {
+        use RefusalReason as R;
+        let status = match self {
+            R::Invalid => 400,
+            R::Signature | R::CodeInvalid | R::NotApproved | R::ServerRevoked | R::ServerSilent | R::Denied => 403,
+            R::SmartAccountUnknown | R::AccountUnknown | R::NotFound => 404,
+            R::VirtualAccountBound | R::AccountExists | R::Exists | R::InUse => 409,
+            R::Twin | R::Fork | R::StaleSequence | R::SequenceGap => 409,
+        };
+        Problem::new((self.as_str().as_str(), status, "Refused"), detail)
     }
 }
 

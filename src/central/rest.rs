@@ -3,8 +3,6 @@
 
 use super::admin::{AdminReply, AdminRequest, Caller, Entitle};
 use super::document::{Digest, MAX_DOCUMENT_BYTES};
-use super::problem::Problem;
-use super::refusal::RefusalReason;
 use super::serve::DOCUMENT_TYPE;
 use super::shared::Shared;
 use axum::body::Bytes;
@@ -15,8 +13,7 @@ use axum::middleware::{self, Next};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{delete, get, patch, post};
 use axum::{Extension, Json, Router};
-use net::Peer;
-use net::recognise;
+use net::{Peer, Problem, recognise};
 use pki::registration::RegistrationCode;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -75,9 +72,7 @@ async fn admit(
     };
     let Some(token) = token else {
         let limited = shared.limiter.take(peer.ip(), Instant::now());
-        return limited
-            .map_or_else(|wait| Problem::too_many(peer.ip(), wait), |()| Problem::no_token())
-            .into_response();
+        return limited.map_or_else(|wait| super::shared::too_many(peer.ip(), wait), |()| no_token()).into_response();
     };
     recognise(request.extensions());
     let caller = Caller { actor: format!("token {}", token.id), smart_account: token.smart_account };
@@ -101,7 +96,7 @@ impl FromRequestParts<Shared> for Call {
     type Rejection = Problem;
 
     async fn from_request_parts(parts: &mut axum::http::request::Parts, shared: &Shared) -> Result<Self, Problem> {
-        let caller = parts.extensions.get::<Caller>().cloned().ok_or_else(Problem::no_token)?;
+        let caller = parts.extensions.get::<Caller>().cloned().ok_or_else(no_token)?;
         Ok(Self { shared: shared.clone(), caller })
     }
 }
@@ -112,8 +107,14 @@ impl Call {
     }
 }
 
+fn no_token() -> Problem {
+    Problem::unauthorized(
+        "an Authorization header with a bearer token is needed; create one with `licraft central token create`",
+    )
+}
+
 fn invalid(why: impl std::fmt::Display) -> Problem {
-    Problem::refused(RefusalReason::Invalid, why.to_string())
+    Problem::invalid(why.to_string())
 }
 
 fn read<T: DeserializeOwned>(body: &Bytes) -> Result<T, Problem> {
@@ -122,7 +123,7 @@ fn read<T: DeserializeOwned>(body: &Bytes) -> Result<T, Problem> {
 
 async fn wrong_method() -> Problem {
     let detail = "this method is not for this path; the operator's guide lists them".to_owned();
-    Problem { status: StatusCode::METHOD_NOT_ALLOWED.as_u16(), ..Problem::refused(RefusalReason::Invalid, detail) }
+    Problem::method_not_allowed(detail)
 }
 
 #[derive(Deserialize)]
@@ -284,6 +285,6 @@ async fn answer(call: Call, body: Bytes) -> Result<Response, Problem> {
     let document = String::from_utf8(body.to_vec()).map_err(|_| invalid("the body is not a request file"))?;
     match call.ask(AdminRequest::Answer { document }).await?.0 {
         AdminReply::Document(response) => Ok(([(header::CONTENT_TYPE, DOCUMENT_TYPE)], response).into_response()),
-        _ => Err(Problem::own("the answer is not a document".into())),
+        _ => Err(Problem::failed("the answer is not a document")),
     }
 }

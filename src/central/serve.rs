@@ -3,23 +3,20 @@
 
 use super::admin::{AdminReply, AdminRequest, Caller};
 use super::document::MAX_DOCUMENT_BYTES;
-use super::problem::Problem;
 use super::refusal::{CentralError, Refusal, RefusalReason};
 use super::service::Service;
 use super::shared::{Shared, limit};
-use super::{Clock, StoreError};
-use super::{pages, rest};
-use axum::Router;
+use super::{StoreError, pages, rest};
 use axum::body::Bytes;
 use axum::extract::connect_info::Connected;
 use axum::extract::{ConnectInfo, DefaultBodyLimit, State};
 use axum::http::{Extensions, HeaderMap, header};
-use axum::middleware;
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use axum::serve::IncomingStream;
-use net::recognise;
-use net::{Limits, serve_tls};
+use axum::{Router, middleware};
+use machine::Clock;
+use net::{Limits, Problem, recognise, serve_tls};
 use pki::tls;
 use pki::tls::ServerTls;
 use std::net::SocketAddr;
@@ -194,7 +191,7 @@ pub async fn ask(dir: &Path, request: &AdminRequest) -> Result<AdminReply, Serve
         return response.json().await.map_err(|e| failed(&e));
     }
     let problem: Problem = response.json().await.map_err(|e| failed(&e))?;
-    match problem.reason {
+    match RefusalReason::of(&problem) {
         Some(reason) => Err(CentralError::from(Refusal { reason, message: problem.detail }).into()),
         None => Err(failed(&problem.detail)),
     }
@@ -211,8 +208,8 @@ async fn administer(
     ConnectInfo(SocketUser(uid)): ConnectInfo<SocketUser>,
     body: Bytes,
 ) -> Result<axum::Json<AdminReply>, Problem> {
-    let request: AdminRequest = serde_json::from_slice(&body)
-        .map_err(|e| Problem::refused(RefusalReason::Invalid, format!("not a request to central: {e}")))?;
+    let request: AdminRequest =
+        serde_json::from_slice(&body).map_err(|e| Problem::invalid(format!("not a request to central: {e}")))?;
     shared.admin(Caller::uid(uid), request).await.map(axum::Json)
 }
 
@@ -234,7 +231,7 @@ async fn unknown_path(headers: HeaderMap) -> Response {
     }
     let detail =
         format!("there is nothing here; documents are posted to {DOCUMENTS_PATH}, programs call {}", rest::BASE);
-    Problem::refused(RefusalReason::NotFound, detail).into_response()
+    Problem::not_found(detail).into_response()
 }
 
 /// Creates the socket with mode 0600, so that only the owner of the vendor's keys can use it.

@@ -1,7 +1,6 @@
 //! Handles request documents at central. It checks everything first, then commits one batch, and then sends the
 //! response. If a response is lost, the repeated request receives the same bytes.
 
-use super::Clock;
 use super::admin::Caller;
 use super::admission::{check_key, signer};
 use super::change::Change;
@@ -15,11 +14,11 @@ use super::refusal::*;
 use super::store::{Batch, Store, StoreError};
 use arc_swap::ArcSwap;
 use license::{MAX_SERVER_HOSTS, Millis};
+use machine::Clock;
 use parking_lot::Mutex;
-use pki::PkiError;
-use pki::ca;
 use pki::ca::Authority;
 use pki::jws::{Header, Jwk};
+use pki::{PkiError, ca};
 use std::fmt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;

@@ -1,15 +1,13 @@
 //! What all entry points of a running central share: the service, its failure, and the limits for each source.
 
 use super::admin::{AdminReply, AdminRequest, Caller};
-use super::problem::Problem;
 use super::refusal::{CentralError, Refusal};
 use super::service::Service;
 use axum::Extension;
 use axum::extract::{Request, State};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
-use net::Limiter;
-use net::Peer;
+use net::{Limiter, Peer, Problem};
 use std::sync::Arc;
 use std::time::Instant;
 use tokio::sync::Notify;
@@ -46,22 +44,22 @@ impl Shared {
         let error = match done {
             Ok(Ok(value)) => return Ok(value),
             Ok(Err(error)) => error,
-            Err(panic) => return Err(Problem::own(format!("the request was not carried out: {panic}"))),
+            Err(panic) => return Err(Problem::failed(format!("the request was not carried out: {panic}"))),
         };
         match error {
             CentralError::Refused(Refusal { reason, message }) => {
                 tracing::info!(reason = reason.as_str(), message, "refused");
-                Err(Problem::refused(reason, message))
+                Err(reason.problem(message))
             }
             CentralError::Store(error) => {
                 tracing::error!(%error, "the store failed; central stops");
                 *self.failure.lock() = Some(error.to_string());
                 self.stop.cancel();
-                Err(Problem::own("central cannot use its store and stops; try again later".into()))
+                Err(Problem::failed("central cannot use its store and stops; try again later"))
             }
             CentralError::Pki(error) => {
                 tracing::error!(%error, "central cannot sign");
-                Err(Problem::own(format!("central cannot sign: {error}")))
+                Err(Problem::failed(format!("central cannot sign: {error}")))
             }
         }
     }
@@ -77,6 +75,13 @@ pub async fn limit(
 ) -> Response {
     match shared.limiter.take(peer.ip(), Instant::now()) {
         Ok(()) => next.run(request).await,
-        Err(wait) => Problem::too_many(peer.ip(), wait).into_response(),
+        Err(wait) => too_many(peer.ip(), wait).into_response(),
     }
+}
+
+pub fn too_many(source: std::net::IpAddr, wait: std::time::Duration) -> Problem {
+    Problem::too_many(
+        format!("rate limit: too many requests from {source}; nothing was read, send it again later"),
+        wait,
+    )
 }

@@ -440,7 +440,7 @@ impl From<AgentError> for CliError {
             }
             AgentError::Untrusted(_) => "check --root or --root-fingerprint and this product's clock",
             AgentError::Refused { code, .. }
-            | AgentError::Unsigned(agent::problem::Problem { code: std::borrow::Cow::Owned(code), .. })
+            | AgentError::Unsigned(agent::message::RefusedAnswer { code: std::borrow::Cow::Owned(code), .. })
                 if code == "instance-unknown" || code == "wrong-key" || code == "certificate-expired" =>
             {
                 "register again with a token: `licraft agent register`"

@@ -14,10 +14,10 @@ use super::error::CliError;
 use super::output::{Format, Row, cell, print_one, put};
 use central::admin::{AdminReply, AdminRequest, Caller};
 use central::document::MAX_DOCUMENT_BYTES;
-use central::serve;
 use central::serve::ServeError;
-use central::{CentralError, Keys, Service, StoreError, system_clock};
+use central::{CentralError, Keys, Service, StoreError, serve};
 use clap::Subcommand;
+use machine::wall_clock;
 use print::done;
 use std::io::{Read, Write};
 use std::net::SocketAddr;
@@ -147,7 +147,7 @@ async fn dispatch(args: Args, format: Format) -> Result<(), CliError> {
 }
 
 fn init(dir: &Path, args: &InitArgs, format: Format) -> Result<(), CliError> {
-    let made = Service::create(dir, &args.name, args.root_key.as_deref(), &caller(), system_clock());
+    let made = Service::create(dir, &args.name, args.root_key.as_deref(), &caller(), wall_clock());
     let service = made.map_err(|e| failed(&e))?;
     let fingerprint = service.keys().fingerprint();
     let (root, key) = (Keys::root_file(dir), args.root_key.clone().unwrap_or_else(|| Keys::root_key_file(dir)));
@@ -171,7 +171,7 @@ fn init(dir: &Path, args: &InitArgs, format: Format) -> Result<(), CliError> {
 async fn serve(dir: &Path, args: ServeArgs) -> Result<(), CliError> {
     telemetry::init_logs(telemetry::LogFormat::Text);
     net::raise_file_limit();
-    let clock = system_clock();
+    let clock = wall_clock();
     let service = Service::open(dir, clock.clone()).map_err(|e| failed(&e))?;
     let fingerprint = service.keys().fingerprint();
     let hosts = if args.hosts.is_empty() { vec![args.listen.ip().to_string()] } else { args.hosts };
@@ -223,7 +223,7 @@ async fn answer(dir: &Path, args: &AnswerArgs, format: Format) -> Result<(), Cli
 
 /// Carries out `request` on the store, or sends it to the central that is using the store.
 async fn ask(dir: &Path, request: AdminRequest) -> Result<AdminReply, CliError> {
-    match Service::open(dir, system_clock()) {
+    match Service::open(dir, wall_clock()) {
         Ok(service) => service.admin(&caller(), request).map_err(|e| failed(&e)),
         Err(CentralError::Store(StoreError::Locked(_))) => serve::ask(dir, &request).await.map_err(serve_failed),
         Err(error) => Err(failed(&error)),

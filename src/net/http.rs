@@ -1,6 +1,7 @@
 //! Serves an axum router over TLS or plain HTTP. It has limits and timeouts, can replace certificates while it runs,
 //! and shuts down in order. All HTTP ports use it, except those for gRPC.
 
+use super::{PROBLEM_JSON, Problem};
 use crate::{Listener, Place, Working};
 use axum::Router;
 use axum::body::{Body, Bytes, HttpBody};
@@ -265,16 +266,10 @@ async fn answer_plain_http(mut stream: TcpStream) -> io::Result<()> {
     }
     let (path, host) = path_and_host(&head);
     let host = host.unwrap_or_else(|| stream.local_addr().map_or_else(|_| "HOST:PORT".to_owned(), |a| a.to_string()));
-    let body = serde_json::json!({
-        "type": "urn:licraft:problem:plain-http",
-        "title": "Plain HTTP was sent to an HTTPS port",
-        "status": 400,
-        "detail": format!("this port speaks HTTPS only; use https://{host}{path}"),
-        "code": "plain-http",
-    })
-    .to_string();
+    let detail = format!("this port speaks HTTPS only; use https://{host}{path}");
+    let body = Problem::new(("plain-http", 400, "Plain HTTP was sent to an HTTPS port"), detail).to_json();
     let head = format!(
-        "HTTP/1.1 400 Bad Request\r\ncontent-type: application/problem+json\r\ncontent-length: {}\r\nconnection: close\r\n\r\n",
+        "HTTP/1.1 400 Bad Request\r\ncontent-type: {PROBLEM_JSON}\r\ncontent-length: {}\r\nconnection: close\r\n\r\n",
         body.len()
     );
     stream.write_all(head.as_bytes()).await?;

@@ -1,10 +1,11 @@
-//! What all ports share: how they accept connections, and the limits for each source.
+//! What all ports share: how they accept connections, the limits for each source, and their errors.
 
 mod error;
 mod http;
 mod limiter;
 mod listener;
 mod places;
+mod problem;
 mod source;
 
 pub use error::{AdminError, EXIT_KEY, KIND_KEY, Kind};
@@ -12,3 +13,4 @@ pub use http::{Limits, Peer, serve_plain, serve_tls};
 pub use limiter::{Limiter, Quota};
 pub use listener::{Listener, raise_file_limit};
 pub use places::{Place, Working, recognise, waiting};
+pub use problem::{PROBLEM_JSON, Problem, ProblemType};

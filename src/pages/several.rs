@@ -111,17 +111,17 @@ pub fn report(shell: Shell, results: Vec<ItemResult>, back: &'static str) -> Res
 ///
 /// # Errors
 /// When nothing was selected.
-pub fn ticked(uri: &Uri, name: &str) -> Result<Vec<String>, AdminError> {
+pub fn selected(uri: &Uri, name: &str) -> Result<Vec<String>, AdminError> {
     let mut seen = BTreeSet::new();
     let pairs = form_urlencoded::parse(uri.query().unwrap_or_default().as_bytes());
-    let ticked: Vec<String> = pairs
+    let selected: Vec<String> = pairs
         .filter(|(known, value)| known == name && seen.insert(value.to_string()))
         .map(|(_, value)| value.into_owned())
         .collect();
-    if ticked.is_empty() {
+    if selected.is_empty() {
         return Err(AdminError::new(Kind::Invalid, "nothing was selected").hint("go back and select at least one"));
     }
-    Ok(ticked)
+    Ok(selected)
 }
 
 /// The selected virtual account for a transfer. The user must be allowed to do `action` there.

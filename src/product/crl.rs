@@ -1,10 +1,11 @@
 //! Lists of revoked ID certificates (RFC 5280, section 5). They are made only from committed data, so every node makes
 //! the same bytes. A list is kept until the next one replaces it.
 
+use super::Code;
 use super::service::{Service, internal};
-use agent::problem::{Code, Problem};
 use bytes::Bytes;
 use license::{AccountId, Reason, State, VirtualAccountId};
+use net::Problem;
 use std::collections::HashMap;
 use std::net::IpAddr;
 

@@ -1,22 +1,20 @@
 //! The HTTP handlers of the product port: the two paths for requests, the health checks, and
 //! errors that name the right URL.
 
+use super::Code;
 use super::context::{ProductContext, Serving};
 use super::service::{Service, Signed};
-use agent::message::{JOSE_JSON, PROBLEM_JSON};
-use agent::message::{MAX_BODY, PATHS};
-use agent::problem::{Code, Problem};
+use agent::message::{JOSE_JSON, MAX_BODY, PATHS};
 use axum::Router;
 use axum::body::Body;
 use axum::extract::{Path, State};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{any, get};
 use bytes::Bytes;
-use http::header::{ALLOW, CONTENT_TYPE, HOST, RETRY_AFTER};
+use http::header::{ALLOW, CONTENT_TYPE, HOST};
 use http::{HeaderValue, Method, Request, StatusCode};
 use http_body_util::{BodyExt, LengthLimitError, Limited};
-use net::Peer;
-use net::{recognise, waiting};
+use net::{Peer, Problem, recognise, waiting};
 use prometheus_client::metrics::counter::Counter;
 use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
@@ -72,7 +70,7 @@ pub fn routers(context: ProductContext) -> Routers {
 pub fn out_of_service(problem: Problem) -> Router {
     let answer = move || {
         let problem = problem.clone();
-        async move { refuse(&problem) }
+        async move { problem.into_response() }
     };
     Router::new().route("/healthz", get(|| async { "alive\n" })).fallback(any(answer))
 }
@@ -94,7 +92,8 @@ async fn products(State(app): State<Arc<App>>, request: Request<Body>) -> Respon
         }
         answer
     } else {
-        Err(wrong_method(&request))
+        app.error.inc();
+        return ([(ALLOW, "POST")], wrong_method(&request)).into_response();
     };
     match answer {
         Ok(signed) => {
@@ -103,17 +102,14 @@ async fn products(State(app): State<Arc<App>>, request: Request<Body>) -> Respon
         }
         Err(problem) => {
             app.error.inc();
-            refuse(&problem)
+            problem.into_response()
         }
     }
 }
 
 async fn read_body(body: Body) -> Result<Bytes, Problem> {
     let read = tokio::time::timeout(BODY_TIMEOUT, Limited::new(body, MAX_BODY).collect()).await;
-    let Ok(read) = read else {
-        let detail = format!("the body was not complete after {} s", BODY_TIMEOUT.as_secs());
-        return Err(Problem::new(Code::BodyTimeout, detail));
-    };
+    let read = read.map_err(|_| Problem::late(BODY_TIMEOUT))?;
     read.map(http_body_util::Collected::to_bytes).map_err(|e| {
         if e.downcast_ref::<LengthLimitError>().is_some() {
             Problem::new(Code::BodyTooLarge, format!("a request may have at most {MAX_BODY} bytes"))
@@ -134,7 +130,7 @@ async fn wrong_path(State(app): State<Arc<App>>, request: Request<Body>) -> Resp
     let (first, second) = (url_of(&request, PATHS[0]), url_of(&request, PATHS[1]));
     let detail =
         format!("there is nothing at {}; products POST their requests to {first} or {second}", request.uri().path());
-    refuse(&Problem::new(Code::WrongPath, detail))
+    Problem::new(Code::WrongPath, detail).into_response()
 }
 
 /// The URL of `path` on this server, with the host name that the client has used.
@@ -146,7 +142,7 @@ fn url_of(request: &Request<Body>, path: &str) -> String {
 async fn ready(State(app): State<Arc<App>>) -> Response {
     match (app.service.context.serving.serving(), app.service.check_serving()) {
         (Serving::Active, _) => "serving\n".into_response(),
-        (_, Err(problem)) => refuse(&problem),
+        (_, Err(problem)) => problem.into_response(),
         // It became active between the two checks.
         (_, Ok(())) => "serving\n".into_response(),
     }
@@ -155,7 +151,7 @@ async fn ready(State(app): State<Arc<App>>) -> Response {
 async fn crl(State(app): State<Arc<App>>, Path(file): Path<String>) -> Response {
     match app.service.revocation_list(&file).await {
         Ok(list) => ([(CONTENT_TYPE, PKIX_CRL)], list).into_response(),
-        Err(problem) => refuse(&problem),
+        Err(problem) => problem.into_response(),
     }
 }
 
@@ -163,7 +159,7 @@ async fn no_list(request: Request<Body>) -> Response {
     let path = request.uri().path();
     let detail =
         format!("there is nothing at {path}; this port has revocation lists, at /crl/ISSUER.crl, and nothing else");
-    refuse(&Problem::new(Code::WrongPath, detail))
+    Problem::new(Code::WrongPath, detail).into_response()
 }
 
 impl IntoResponse for Signed {
@@ -173,20 +169,4 @@ impl IntoResponse for Signed {
         response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(JOSE_JSON));
         response
     }
-}
-
-/// The HTTP response for a problem.
-#[must_use]
-pub fn refuse(problem: &Problem) -> Response {
-    let mut response = Response::new(Body::from(problem.to_json()));
-    *response.status_mut() = StatusCode::from_u16(problem.status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
-    let headers = response.headers_mut();
-    headers.insert(CONTENT_TYPE, HeaderValue::from_static(PROBLEM_JSON));
-    if problem.code == Code::WrongMethod.as_str() {
-        headers.insert(ALLOW, HeaderValue::from_static("POST"));
-    }
-    if let Some(ms) = problem.retry_after_ms {
-        headers.insert(RETRY_AFTER, HeaderValue::from(ms.div_ceil(1_000)));
-    }
-    response
 }

@@ -3,6 +3,7 @@
 //! A signed answer comes only from a command that was committed after the request arrived. Data that is only read from
 //! the state decides which key must verify a request and which limits apply, but never what is granted.
 
+mod code;
 mod context;
 mod crl;
 mod handler;
@@ -10,6 +11,7 @@ mod keyring;
 mod request;
 mod service;
 
+pub use code::Code;
 pub use context::{ProductContext, Serving, ServingGuard};
 pub use crl::crl_path;
 pub use handler::{Routers, out_of_service, router, routers};

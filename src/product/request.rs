@@ -1,12 +1,13 @@
 //! Parses and checks requests, without side effects.
 
+use super::Code;
 use agent::message::{
     DeviceMember, FormerKeyMember, LicenseCount, NONCE_LEN, PROTOCOL, REQUEST_TYP, RequestPayload, RequestType,
 };
-use agent::problem::{Code, Problem};
 use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
 use license::{Device, Digest32, Udi};
+use net::Problem;
 use pki::ca::csr_public_key;
 use pki::jws::{Header, Jws, PublicKey};
 use pki::sha256;

@@ -4,21 +4,20 @@ use super::context::{ProductContext, Serving};
 use super::crl::{RevocationLists, crl_url};
 use super::keyring::{AccountSigner, Keyring};
 use super::request::{self, Asked, Envelope, Numbered};
-use super::{ID_CERTIFICATE_DAYS, MAX_CLOCK_SKEW_MS, token_hash};
+use super::{Code, ID_CERTIFICATE_DAYS, MAX_CLOCK_SKEW_MS, token_hash};
 use agent::message::{
     Answer, AnswerBody, AuthorizationStatus, AuthorizedAnswer, ComplianceStatus, DeregisteredAnswer, IdRenewedAnswer,
     LicenseAnswer, PROTOCOL, RefusedAnswer, RegisteredAnswer, RequestPayload,
 };
-use agent::problem::{Code, Problem};
 use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD as B64};
 use license::{
     Account, Authorization, CERTIFICATE_BACKDATE, Command, Digest32, IdCertificate, Instance, InstanceAction,
     InstanceId, Millis, Outcome, Reason, Refusal, State, VirtualAccountId,
 };
-use net::Limiter;
+use net::{Limiter, Problem};
 use pki::ca::certificate_key;
-use pki::{PkiError, equal_secrets, random, sha256};
+use pki::{equal_secrets, random, sha256};
 use raft::ProposeError;
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -405,22 +404,21 @@ impl Attributed<'_> {
     }
 
     fn refuse(&self, code: Code, detail: &str, number: Option<u64>) -> Result<Signed, Problem> {
-        self.answer(AnswerBody::Refused(RefusedAnswer {
-            code: code.as_str().into(),
-            title: code.title().into(),
-            status: code.status(),
-            detail: detail.into(),
-            number,
-        }))
+        self.refusal(&Problem::new(code, detail), number)
     }
 
     fn refuse_problem(&self, problem: &Problem) -> Result<Signed, Problem> {
+        self.refusal(problem, None)
+    }
+
+    fn refusal(&self, problem: &Problem, number: Option<u64>) -> Result<Signed, Problem> {
         self.answer(AnswerBody::Refused(RefusedAnswer {
-            code: problem.code.as_ref().into(),
+            code: problem.code.as_str().into(),
             title: problem.title.as_ref().into(),
             status: problem.status,
             detail: problem.detail.as_str().into(),
-            number: None,
+            number,
+            retry_after_ms: None,
         }))
     }
 
@@ -496,8 +494,7 @@ fn check_clock(payload: &RequestPayload, now: Millis) -> Result<(), Problem> {
 
 fn too_many(source: IpAddr, wait: Duration, last: &str) -> Problem {
     let detail = format!("rate limit: too many requests from {source} without a valid registration{last}");
-    let wait = u64::try_from(wait.as_millis()).unwrap_or(u64::MAX);
-    Problem::new(Code::TooManyRequests, detail).retry_after(wait.max(1_000))
+    Problem::too_many(detail, wait)
 }
 
 fn no_place() -> Problem {
@@ -506,37 +503,8 @@ fn no_place() -> Problem {
 }
 
 /// An unexpected error. The log has all details, the answer only a short text.
-pub(super) fn internal(error: impl Into<InternalCause>) -> Problem {
-    let cause = error.into().0;
+pub(super) fn internal(cause: impl std::fmt::Display) -> Problem {
     tracing::error!(%cause, "a product's request failed inside the server");
     Problem::new(Code::Internal, "the server failed while answering; its log says why. Repeat the same request later")
         .retry_after(5_000)
-}
-
-pub(super) struct InternalCause(String);
-
-impl From<PkiError> for InternalCause {
-    fn from(e: PkiError) -> Self {
-        Self(e.to_string())
-    }
-}
-impl From<tokio::task::JoinError> for InternalCause {
-    fn from(e: tokio::task::JoinError) -> Self {
-        Self(e.to_string())
-    }
-}
-impl From<serde_json::Error> for InternalCause {
-    fn from(e: serde_json::Error) -> Self {
-        Self(e.to_string())
-    }
-}
-impl From<&str> for InternalCause {
-    fn from(e: &str) -> Self {
-        Self(e.to_owned())
-    }
-}
-impl From<String> for InternalCause {
-    fn from(e: String) -> Self {
-        Self(e)
-    }
 }

@@ -2,13 +2,13 @@
 //! broken connection after an early refusal. All bodies have the same time limit, so that slow clients hold no memory.
 
 use super::MAX_RESPONSE;
-use super::problem::Problem;
 use axum::body::{Body, BodyDataStream, Bytes, HttpBody};
 use axum::extract::Request;
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use futures::StreamExt;
 use futures::stream::{Fuse, poll_fn};
+use net::Problem;
 use std::pin::Pin;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll};

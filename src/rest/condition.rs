@@ -3,13 +3,13 @@
 use super::App;
 use super::extract::Client;
 use super::gateway::{Operation, add_path, reply};
-use super::problem::Problem;
 use axum::extract::{RawPathParams, Request};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use calls::Expected;
 use http::header::{ETAG, HeaderName, IF_MATCH, IF_NONE_MATCH};
 use http::{HeaderMap, StatusCode};
+use net::Problem;
 use pki::sha256;
 use prost_reflect::DynamicMessage;
 

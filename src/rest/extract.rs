@@ -1,6 +1,5 @@
 //! Reads the client and the parts of a request, with our own error messages.
 
-use super::problem::Problem;
 use super::{App, MAX_BODY, token};
 use axum::extract::rejection::{BytesRejection, JsonRejection};
 use axum::extract::{FromRequest, FromRequestParts, Request};
@@ -9,7 +8,7 @@ use http::Method;
 use http::header::{AUTHORIZATION, IF_MATCH};
 use http::request::Parts;
 use license::{Account, Action, ApiClient, Place, State, User, VirtualAccount};
-use net::recognise;
+use net::{Problem, recognise};
 use serde::de::DeserializeOwned;
 use std::ops::Deref;
 use std::sync::Arc;
@@ -63,10 +62,10 @@ impl FromRequestParts<Arc<App>> for Repeatable {
         let header = parts.headers.get(AUTHORIZATION).and_then(|value| value.to_str().ok());
         let (scheme, text) = header.and_then(|value| value.split_once(' ')).unwrap_or_default();
         if !scheme.eq_ignore_ascii_case("bearer") {
-            return Err(Problem::unauthorized("the request has no access token"));
+            return Err(unauthorized("the request has no access token"));
         }
         let (record, user) = token::holders(app, text.trim()).ok_or_else(|| {
-            Problem::unauthorized("the access token has expired, its client was revoked, or its user was changed")
+            unauthorized("the access token has expired, its client was revoked, or its user was changed")
         })?;
         recognise(&parts.extensions);
         let key = parts.headers.get(IDEMPOTENCY_KEY).map(|value| value.to_str().unwrap_or_default().to_owned());
@@ -144,7 +143,10 @@ impl<T: DeserializeOwned, S: Send + Sync> FromRequest<S> for Body<T> {
 pub async fn json_body<T: DeserializeOwned>(request: Request, largest: usize) -> Result<T, Problem> {
     match axum::Json::<T>::from_request(request, &()).await {
         Ok(axum::Json(body)) => Ok(body),
-        Err(JsonRejection::MissingJsonContentType(_)) => Err(Problem::media_type()),
+        Err(JsonRejection::MissingJsonContentType(_)) => Err(Problem::new(
+            ("media-type", 415, "The body is not JSON"),
+            "send the body as JSON, with Content-Type: application/json",
+        )),
         Err(JsonRejection::BytesRejection(BytesRejection::FailedToBufferBody(_))) => Err(Problem::too_large(largest)),
         Err(other) => Err(Problem::invalid(other.body_text())),
     }
@@ -176,4 +178,8 @@ impl<T: DeserializeOwned, S: Send + Sync> FromRequestParts<S> for Query<T> {
             Err(rejection) => Err(Problem::invalid(rejection.body_text())),
         }
     }
+}
+
+fn unauthorized(detail: &str) -> Problem {
+    Problem::unauthorized(detail).hint("get one at /oauth/token with the id and the secret of an API client")
 }

@@ -3,12 +3,12 @@
 
 use super::extract::{Body, Client};
 use super::openapi::errors;
-use super::problem::Problem;
 use super::{Answer, Api, App, done};
 use axum::Router;
 use axum::response::Response;
 use axum::routing::{get, post};
 use calls::{ClusterStatus, backup_data, backup_name};
+use net::Problem;
 use proto::admin::cluster_server::Cluster;
 use proto::admin::doctor_server::Doctor;
 use proto::admin::{SaveBackupRequest, StatusRequest};

@@ -1,10 +1,8 @@
 //! REST, generated from `proto/admin.proto`. Each call with a `google.api.http` option becomes a route. The services of
 //! the command line answer it.
 
-use super::condition;
 use super::extract::{Repeatable, json_body};
-use super::problem::Problem;
-use super::{Api, App, MAX_BODY, MAX_PAGE, MAX_RESPONSE, PAGE};
+use super::{Api, App, MAX_BODY, MAX_PAGE, MAX_RESPONSE, PAGE, condition};
 use axum::Router;
 use axum::body::Bytes;
 use axum::extract::{DefaultBodyLimit, FromRequest, FromRequestParts, RawPathParams, Request};
@@ -14,7 +12,7 @@ use futures::TryStreamExt;
 use http::header::{CONTENT_TYPE, ETAG, HeaderName, LINK, LOCATION};
 use http::uri::PathAndQuery;
 use http::{HeaderValue, Method, StatusCode, Uri};
-use net::AdminError;
+use net::{AdminError, Problem};
 use prost_reflect::{
     DynamicMessage, FieldDescriptor, Kind, MessageDescriptor, MethodDescriptor, ReflectMessage, Value,
 };

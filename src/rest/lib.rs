@@ -12,7 +12,6 @@ mod gateway;
 mod incumbent;
 mod limits;
 mod openapi;
-mod problem;
 mod token;
 
 use axum::Router;
@@ -27,10 +26,8 @@ use http::StatusCode;
 use http::header::{CACHE_CONTROL, HeaderValue};
 use license::State;
 use machine::Clock;
-use net::AdminError;
-use net::Limiter;
+use net::{AdminError, Limiter, Problem};
 use pki::sha256;
-use problem::Problem;
 use std::sync::Arc;
 use tokio::sync::Mutex;
 use tonic::metadata::MetadataValue;
@@ -117,7 +114,9 @@ pub fn router(context: RestContext) -> Router {
         .merge(others.route_layer(from_fn(condition::refuse)))
         .route("/api/v1/openapi.json", get(move || std::future::ready(axum::Json(openapi.clone()))))
         .route("/api/{*path}", axum::routing::any(no_such_call))
-        .method_not_allowed_fallback(|| async { Problem::method_not_allowed() })
+        .method_not_allowed_fallback(|| async {
+            Problem::method_not_allowed("this path takes other methods; /api/v1/openapi.json lists all")
+        })
         .layer(DefaultBodyLimit::max(MAX_BODY));
     // Some scripts use all calls under another path, and expect status 403 for a call without a token.
     let backend = Router::new().nest("/backend", routes.clone()).layer(map_response(unauthorized_is_forbidden));
@@ -140,8 +139,16 @@ async fn no_such_call() -> Problem {
 async fn only_where_active(app: Api, request: Request, next: Next) -> Response {
     let mut response = match (app.context.serving)() {
         true => next.run(request).await,
-        false => Problem::standby(&app.state()).into_response(),
+        false => standby(&app.state()).into_response(),
     };
     response.headers_mut().entry(CACHE_CONTROL).or_insert(HeaderValue::from_static("no-store"));
     response
+}
+
+fn standby(state: &license::State) -> Problem {
+    let detail = match state.settings().vip.first() {
+        Some(vip) => format!("this node is Standby; call the virtual address {vip}"),
+        None => "this node is Standby; call the active node".into(),
+    };
+    Problem::new(("standby", 503, "Another node serves"), detail)
 }

@@ -1,8 +1,8 @@
 //! Describes the calls that are generated from `proto/admin.proto` (OpenAPI 3.1), with their comments.
 
 use super::gateway::{Operation, TOTAL_COUNT};
-use super::problem::{ERRORS, Problem};
 use super::{MAX_PAGE, PAGE};
+use net::{PROBLEM_JSON, Problem};
 use prost_reflect::{Cardinality, FieldDescriptor, FileDescriptor, Kind, MessageDescriptor, ServiceDescriptor};
 use proto::{POOL, TIME, is_required, words};
 use serde_json::{Map, Value, json};
@@ -21,6 +21,24 @@ const ABOUT: &str = "Licensing on this server. Get an access token at `/oauth/to
     attempts with a wrong client secret remain for your address. After wrong passwords of a user, each further attempt must \
     wait longer: the answer is 429, and `Retry-After` has the time.";
 
+/// The errors that every call can return, for the description of the API.
+const ERRORS: [(&str, &str); 14] = [
+    ("400", "The request is not valid"),
+    ("401", "The access token is missing or not valid"),
+    ("403", "The client may not do this"),
+    ("404", "It was not found"),
+    ("408", "The body did not arrive in time"),
+    ("409", "The state of the record does not allow this"),
+    ("413", "The request is too large"),
+    ("415", "The body is not JSON"),
+    ("422", "The Idempotency-Key was used before"),
+    ("429", "Too many requests are waiting; try again later"),
+    ("500", "The server failed; its log has the reason"),
+    ("501", "This version does not have it"),
+    ("502", "The vendor's central service did not answer"),
+    ("503", "Not available now, or not on this node; try again later"),
+];
+
 /// The description of the whole API.
 pub fn document(operations: &[Arc<Operation>]) -> Value {
     let services = POOL.services().filter(|service| operations.iter().any(|o| o.method.parent_service() == service));
@@ -32,11 +50,11 @@ pub fn document(operations: &[Arc<Operation>]) -> Value {
     );
     let text = |about: &str| json!({ "type": "string", "description": about });
     let problem = json!({
-        "type": "object", "required": ["code", "title", "status", "detail"],
+        "type": "object", "required": ["type", "code", "title", "status", "detail"],
         "properties": {
             "code": text("The kind of failure, stable: `not-found`"), "title": text("The kind of failure, for people"),
             "status": { "type": "integer", "description": "The HTTP status" }, "detail": text("What is wrong"),
-            "hint": text("What to do next; can be missing"),
+            "type": text("The code as a URI"), "hint": text("What to do next; can be missing"),
         },
         "examples": [Problem::not_found("there is no account `TEST`")],
     });
@@ -141,7 +159,7 @@ pub fn header(about: &str, kind: &str) -> Value {
 
 fn error(about: &str) -> Value {
     let schema = json!({ "$ref": "#/components/schemas/Problem" });
-    json!({ "description": about, "content": { "application/problem+json": { "schema": schema } } })
+    json!({ "description": about, "content": { PROBLEM_JSON: { "schema": schema } } })
 }
 
 /// The errors that every call can return.

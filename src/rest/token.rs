@@ -3,7 +3,6 @@
 //! can check it, and no node stores it.
 
 use super::openapi::errors;
-use super::problem::Problem;
 use super::{Api, App, limits};
 use axum::Extension;
 use axum::body::Bytes;
@@ -15,7 +14,7 @@ use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD as B64};
 use http::header::{AUTHORIZATION, CONTENT_TYPE, RETRY_AFTER, WWW_AUTHENTICATE};
 use http::{HeaderMap, HeaderValue, StatusCode};
 use license::{ApiClient, Millis, Sealed, User};
-use net::Peer;
+use net::{Peer, Problem};
 use pki::{equal_secrets, passwords, sha256};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};

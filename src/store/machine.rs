@@ -11,8 +11,7 @@ use super::types::{Entry, Envelope, LeaderId, LogId, Outcomes, SnapshotMeta, Sto
 use arc_swap::ArcSwap;
 use futures::future::BoxFuture;
 use futures::{Stream, TryStreamExt};
-use license::BatchAuth;
-use license::{Changes, Command, State};
+use license::{BatchAuth, Changes, Command, State};
 use openraft::storage::{ApplyResponder, EntryResponder, RaftSnapshotBuilder, RaftStateMachine, Snapshot};
 use openraft::{EntryPayload, OptionalSend};
 use parking_lot::Mutex;
@@ -21,7 +20,7 @@ use std::io;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::mpsc::Sender;
 use std::sync::{Arc, OnceLock};
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 use tokio::sync::{oneshot, watch};
 
 /// After this many entries, the state is published and the callers are answered, even if there are more entries.
@@ -344,8 +343,7 @@ impl RaftSnapshotBuilder<TypeConfig> for SnapshotBuilder {
         let snapshot = self.shared.health.watch("build a snapshot", build).await?;
         let metrics = &self.shared.metrics;
         metrics.snapshot_bytes.store(snapshot.len(), Relaxed);
-        let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-        metrics.snapshot_made_unix.store(now.as_secs(), Relaxed);
+        metrics.snapshot_made_unix.store(machine::now().0 / 1_000, Relaxed);
         Ok(Snapshot { meta: self.meta.clone(), snapshot })
     }
 }

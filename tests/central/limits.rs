@@ -44,9 +44,9 @@ async fn a_source_that_sends_too_much_waits_while_others_are_served() {
     noisy.flood(b"no document", 400).await;
     let limited = noisy.flood(&sync, 200).await;
     let wait: u64 = limited.headers()["retry-after"].to_str().unwrap().parse().unwrap();
-    let problem: licraft::central::Problem = limited.json().await.unwrap();
+    let problem: licraft::net::Problem = limited.json().await.unwrap();
     assert!(wait >= 1 && problem.retry_after_ms.unwrap() >= 1_000, "{problem:?}");
-    assert!(problem.detail.contains("127.0.0.1") && problem.reason.is_none(), "{problem:?}");
+    assert!(problem.detail.contains("127.0.0.1") && problem.code == "too-many-requests", "{problem:?}");
     assert_eq!(noisy.http.get(format!("{}/healthz", noisy.url)).send().await.unwrap().status(), 200);
 
     // This is more than a shared bucket would gain in this time.

@@ -156,8 +156,8 @@ async fn operators_manage_the_servers_and_see_everything() {
     let scene = Scene::new().await;
     let (_, copy) = scene.copy();
     let end = Instant::now() + DEADLINE;
-    let before = system_clock()();
-    while system_clock()() == before {
+    let before = wall_clock()();
+    while wall_clock()() == before {
         assert!(Instant::now() < end);
     }
     scene.node.synchronize(scene.account, "admin").await.unwrap();

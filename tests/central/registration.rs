@@ -111,7 +111,7 @@ async fn each_server_has_its_certificate_at_once_and_its_own_issuer() {
         let first = ledger.state().server_certificate().current.clone().unwrap();
         assert_eq!(first.names.hosts, ["10.0.0.12"]);
         let issuer = ledger.state().server_certificate().issuer().unwrap().to_vec();
-        let now = system_clock()();
+        let now = wall_clock()();
         chain::verify(&first.chain[0], &[], slice::from_ref(&issuer), now, chain::Use::Server).unwrap();
         let root = central.root().der().to_vec();
         chain::verify(&first.chain[0], &first.chain[1..], &[root], now, chain::Use::Server).unwrap_err();

@@ -186,7 +186,7 @@ async fn a_rollover_without_the_root_key_changes_nothing() {
     let home = scene.central.home();
     let other = tempfile::tempdir().unwrap();
     let apart = other.path().join("apart.pem");
-    let made = Service::create(&other.path().join("central"), "Other", Some(&apart), &operator(), system_clock());
+    let made = Service::create(&other.path().join("central"), "Other", Some(&apart), &operator(), wall_clock());
     assert!(made.unwrap().keys().fingerprint() != fingerprint(scene.central.root().der()));
     assert!(!other.path().join("central/root-key.pem").exists());
     std::fs::write(other.path().join("text.pem"), "no key").unwrap();

@@ -184,8 +184,8 @@ async fn several_licenses_are_transferred_after_a_preview() {
     let scene = Scene::new().await;
     let Scene { gui, cookie, default, lab, license } = &scene;
     let (other_va, other_license) = scene.other();
-    let ticked = format!("pool={default}-{license}&pool={lab}-{license}&pool={other_va}-{other_license}&pool=9-9");
-    let plan = gui.get(&format!("/licenses/transfer?{ticked}&to={lab}"), cookie).await;
+    let selected = format!("pool={default}-{license}&pool={lab}-{license}&pool={other_va}-{other_license}&pool=9-9");
+    let plan = gui.get(&format!("/licenses/transfer?{selected}&to={lab}"), cookie).await;
     assert_eq!(plan.status(), StatusCode::OK);
     plan.says("TEST TEST / Default of 40 Transfer from Default to TEST2.");
     plan.says("Not possible You can transfer one or more licenses between two virtual accounts of the same account.");
@@ -195,10 +195,10 @@ async fn several_licenses_are_transferred_after_a_preview() {
     let none = gui.get("/licenses/transfer", cookie).await;
     assert_eq!(none.status(), StatusCode::UNPROCESSABLE_ENTITY);
     none.says("nothing was selected");
-    let nowhere = gui.get(&format!("/licenses/transfer?{ticked}"), cookie).await;
+    let nowhere = gui.get(&format!("/licenses/transfer?{selected}"), cookie).await;
     nowhere.says("no virtual account was selected");
 
-    let once = gui.once(&format!("/licenses/transfer?{ticked}&to={lab}"), cookie).await;
+    let once = gui.once(&format!("/licenses/transfer?{selected}&to={lab}"), cookie).await;
     let form = format!("once={once}&to={lab}&pool={default}-{license}&quantity=7&pool={default}-9&quantity=1");
     for _ in 0..2 {
         // A form that is sent twice takes effect only once.
@@ -228,10 +228,10 @@ async fn several_licenses_are_labelled_once_each() {
     let scene = Scene::new().await;
     let Scene { gui, cookie, default, lab, license } = &scene;
     let (other_va, other_license) = scene.other();
-    let ticked = format!("pool={default}-{license}&pool={lab}-{license}&pool={other_va}-{other_license}");
-    let plan = gui.get(&format!("/licenses/label?{ticked}&label=voice"), cookie).await;
+    let selected = format!("pool={default}-{license}&pool={lab}-{license}&pool={other_va}-{other_license}");
+    let plan = gui.get(&format!("/licenses/label?{selected}&label=voice"), cookie).await;
     plan.says("TEST TEST Add voice. OTHER OTHER Add voice.");
-    gui.get(&format!("/licenses/label?{ticked}"), cookie).await.says("no label was given");
+    gui.get(&format!("/licenses/label?{selected}"), cookie).await.says("no label was given");
     let form = format!("label=voice&pool={default}-{license}&pool={other_va}-{other_license}");
     let done = gui.post("/licenses/label", cookie, &form).await;
     done.says("2 of 2 done.");
@@ -240,7 +240,7 @@ async fn several_licenses_are_labelled_once_each() {
         (&state.license(*license).unwrap().labels, &state.license(other_license).unwrap().labels),
         (&vec!["voice".to_owned()], &vec!["voice".to_owned()])
     );
-    gui.get(&format!("/licenses/label?{ticked}&label=voice"), cookie).await.says("It already has this label.");
+    gui.get(&format!("/licenses/label?{selected}&label=voice"), cookie).await.says("It already has this label.");
 }
 
 #[tokio::test]
@@ -249,13 +249,13 @@ async fn several_product_instances_are_transferred_after_a_preview() {
     let Scene { gui, cookie, default, lab, .. } = &scene;
     let ids: Vec<u64> = gui.ledger.state().instances_of(*lab, None).map(|i| i.id.0).collect();
     let other = gui.ledger.state().instances(None).find(|i| i.va != *lab).unwrap().id;
-    let ticked = format!("id={}&id={}&id={other}&id=999999", ids[0], ids[1]);
-    let plan = gui.get(&format!("/product-instances/transfer?{ticked}&to={default}"), cookie).await;
+    let selected = format!("id={}&id={}&id={other}&id=999999", ids[0], ids[1]);
+    let plan = gui.get(&format!("/product-instances/transfer?{selected}&to={default}"), cookie).await;
     plan.says("TEST / TEST2 Transfer to Default with its license usage.");
     plan.says("OTHER / OTHER2 Not possible Virtual account &#34;Default&#34; belongs to another account.");
     plan.says("Not possible this product instance does not exist");
     plan.says("Transfer (2 of 4)");
-    let once = gui.once(&format!("/product-instances/transfer?{ticked}&to={default}"), cookie).await;
+    let once = gui.once(&format!("/product-instances/transfer?{selected}&to={default}"), cookie).await;
     let form = format!("once={once}&to={default}&id={}&id={}&id={other}", ids[0], ids[1]);
     let done = gui.post("/product-instances/transfer", cookie, &form).await;
     done.says("2 of 3 done.");

@@ -3,7 +3,8 @@
 
 use super::child::{CANNOT_OPEN, DIR, DONE, FATAL, GROUPS, SEED, WRONG, Worker};
 use super::crash::{Start, cut_power, cut_power_for_all_seeds};
-use licraft::central::{Batch, Keys, Store, StoreError, system_clock};
+use licraft::central::{Batch, Keys, Store, StoreError};
+use licraft::machine::wall_clock;
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 use std::collections::BTreeMap;
@@ -92,7 +93,7 @@ fn open(dir: &Path) -> Result<Store, Box<dyn std::error::Error>> {
             for entry in std::fs::read_dir(dir)? {
                 std::fs::remove_file(entry?.path())?;
             }
-            Keys::create(dir, &Keys::root_key_file(dir), "Test", system_clock()())?;
+            Keys::create(dir, &Keys::root_key_file(dir), "Test", wall_clock()())?;
             Ok(Store::create(dir)?)
         }
         opened => {

@@ -10,10 +10,8 @@ mod servers;
 mod sessions;
 mod sign_in;
 
-use super::Clock;
 use super::admin::{AdminReply, AdminRequest, Caller};
 use super::document::MAX_DOCUMENT_BYTES;
-use super::problem::Problem;
 use super::records::UserRecord;
 use super::shared::{Shared, limit};
 use axum::Router;
@@ -22,13 +20,14 @@ use axum::http::StatusCode;
 use axum::middleware::{from_fn, from_fn_with_state};
 use axum::response::Response;
 use axum::routing::{get, post};
+use machine::Clock;
+use net::Problem;
 use sessions::Sessions;
 use std::convert::Infallible;
 use std::sync::Arc;
-use web::assets;
-use web::shield;
 use web::sign_in::SignInGuard;
 use web::view::{Link, Shell, problem};
+use web::{assets, shield};
 
 /// The size of a request file and of the browser's data around it.
 const MAX_UPLOAD: usize = MAX_DOCUMENT_BYTES + 64 * 1024;

@@ -1,7 +1,7 @@
 //! The sessions of signed-in users. Central is one process, so sessions end when it stops.
 
-use crate::Clock;
 use license::{Digest32, MAX_SESSIONS_PER_USER, Session};
+use machine::Clock;
 use parking_lot::Mutex;
 use pki::{random, sha256};
 use std::collections::HashMap;

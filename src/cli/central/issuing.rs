@@ -5,9 +5,10 @@ use super::super::output::{Format, Row, cell, print_one, time};
 use super::super::terminal::Yes;
 use super::print::done;
 use super::{ask, unexpected};
+use central::Keys;
 use central::admin::{AdminReply, AdminRequest, IssuingRow};
-use central::{Keys, system_clock};
 use clap::Subcommand;
+use machine::wall_clock;
 use std::path::{Path, PathBuf};
 
 /// The issuing CA, which signs everything that central issues.
@@ -55,7 +56,7 @@ pub async fn run(dir: &Path, args: Args, format: Format) -> Result<(), CliError>
             let root = Keys::root_authority(dir, &root_key).map_err(unusable)?;
             let number = now.number + 1;
             yes.confirm(&format!("Use issuing CA {number} instead of issuing CA {}?", now.number))?;
-            let made = Keys::issue(dir, &root, number, &now.vendor, system_clock()());
+            let made = Keys::issue(dir, &root, number, &now.vendor, wall_clock()());
             made.map_err(|e| CliError::failed("the new issuing CA could not be created").because(e.to_string()))?;
             done(format, ask(dir, AdminRequest::UseIssuing { number }).await?)
         }

@@ -3,7 +3,7 @@
 use super::instances::{HREF, find, named};
 use crate::App;
 use crate::act::{Answer, Posted, called};
-use crate::several::{Item, ItemResult, Plan, report, target, ticked};
+use crate::several::{Item, ItemResult, Plan, report, selected, target};
 use crate::view::{Viewer, frame};
 use axum::extract::State as Of;
 use axum::response::Response;
@@ -21,7 +21,7 @@ pub fn routes() -> Router<Arc<App>> {
 
 async fn plan(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Answer {
     let state = app.state();
-    let ticked = ticked(&viewer.uri, "id")?;
+    let selected = selected(&viewer.uri, "id")?;
     let to = target(&state, &viewer, &query(&viewer.uri, "to"), Action::ManageInstances)?;
     let mut commands = Vec::new();
     let mut item = |key: String| match find(&state, &viewer, number(&key), Action::ManageInstances) {
@@ -35,7 +35,7 @@ async fn plan(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> An
             Item { key, name: instance.name(), place: place(&state, instance.va), what, most: None, refused: None }
         }
     };
-    let mut items: Vec<Item> = ticked.into_iter().map(&mut item).collect();
+    let mut items: Vec<Item> = selected.into_iter().map(&mut item).collect();
     Plan::rehearsed(&mut items, state.rehearse(commands));
     Plan {
         shell: frame(&state, &viewer, HREF, "Transfer product instances"),

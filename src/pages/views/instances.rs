@@ -197,12 +197,12 @@ async fn remove_one(app: &App, viewer: &Viewer, form: &Form, id: u64) -> Result<
 /// Several instances that were selected in the list.
 async fn confirm_several(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Answer {
     let state = app.state();
-    let ticked: Vec<u64> = url::form_urlencoded::parse(viewer.uri.query().unwrap_or_default().as_bytes())
+    let selected: Vec<u64> = url::form_urlencoded::parse(viewer.uri.query().unwrap_or_default().as_bytes())
         .filter(|(name, _)| name == "id")
         .filter_map(|(_, id)| id.parse().ok())
         .collect();
     let may = |id: &&u64| find(&state, &viewer, **id, Action::ManageInstances).is_ok();
-    let ids: Vec<u64> = ticked.iter().filter(may).copied().collect();
+    let ids: Vec<u64> = selected.iter().filter(may).copied().collect();
     if ids.is_empty() {
         let error = AdminError::new(Kind::Invalid, "no product instance was selected")
             .hint("go back and select the product instances to remove");

@@ -3,7 +3,7 @@
 use super::licenses::{HREF, labels, name, set_labels};
 use crate::App;
 use crate::act::{Answer, Posted, called};
-use crate::several::{Item, ItemResult, Plan, report, target, ticked};
+use crate::several::{Item, ItemResult, Plan, report, selected, target};
 use crate::view::{Viewer, frame};
 use axum::extract::State as Of;
 use axum::response::Response;
@@ -54,10 +54,10 @@ fn find<'a>(state: &'a State, viewer: &Viewer, key: &str) -> Result<Found<'a>, A
 
 async fn plan_transfer(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Answer {
     let state = app.state();
-    let ticked = ticked(&viewer.uri, POOL)?;
+    let selected = selected(&viewer.uri, POOL)?;
     let to = target(&state, &viewer, &query(&viewer.uri, "to"), Action::ManageLicenses)?;
     let mut commands = Vec::new();
-    let mut items: Vec<Item> = ticked
+    let mut items: Vec<Item> = selected
         .into_iter()
         .map(|key| match find(&state, &viewer, &key) {
             Err(error) => Item::missing(key, error),
@@ -127,14 +127,14 @@ async fn transfer_one(app: &App, viewer: &Viewer, form: &Form, key: &str, quanti
 
 async fn plan_label(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Answer {
     let state = app.state();
-    let ticked = ticked(&viewer.uri, POOL)?;
+    let selected = selected(&viewer.uri, POOL)?;
     let add = labels(&query(&viewer.uri, "label"));
     if add.is_empty() {
         let error = AdminError::new(Kind::Invalid, "no label was given").hint("go back and enter a label");
         return Err(error.into());
     }
     let (mut commands, mut items, mut seen) = (Vec::new(), Vec::new(), BTreeSet::new());
-    for key in ticked {
+    for key in selected {
         let Found { account, license, .. } = match find(&state, &viewer, &key) {
             Ok(found) => found,
             Err(error) => {

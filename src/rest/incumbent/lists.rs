@@ -2,7 +2,6 @@
 
 use super::read::{self, Loose};
 use crate::extract::{Client, Path};
-use crate::problem::Problem;
 use crate::{Answer, Api, done};
 use axum::body::Bytes;
 use axum::response::{IntoResponse, Response};
@@ -11,6 +10,7 @@ use http::header::CONTENT_TYPE;
 use license::{Instance, InstanceId, State};
 use listing::{InstanceSearch, Order, Window, Within};
 use machine::seconds;
+use net::Problem;
 use prost_types::Timestamp;
 use proto::admin::alerts_server::Alerts;
 use proto::admin::licenses_server::Licenses;

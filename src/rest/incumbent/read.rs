@@ -2,11 +2,11 @@
 
 use crate::MAX_BODY;
 use crate::extract::Client;
-use crate::problem::Problem;
 use axum::body::Bytes;
 use axum::extract::{FromRequest, Request};
 use http::header::CONTENT_TYPE;
 use license::{Account, Place, State, VirtualAccount, VirtualAccountId};
+use net::Problem;
 use serde::Deserialize;
 use serde::de::{DeserializeOwned, Deserializer, Error};
 use serde_json::{Map, Value};

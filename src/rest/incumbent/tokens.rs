@@ -3,9 +3,9 @@
 use super::lists::time;
 use super::read::{Loose, flag, number};
 use crate::extract::{Client, Path, Query, Repeatable};
-use crate::problem::Problem;
 use crate::{Answer, Api, MAX_PAGE, done};
 use license::{Action, TokenId};
+use net::Problem;
 use pki::sha256;
 use proto::admin::tokens_server::Tokens;
 use proto::admin::{CreateTokenRequest, ListTokensRequest, Token, TokenRef, TokenStatus};

@@ -2,9 +2,9 @@
 
 use super::read::{Loose, number};
 use crate::extract::{Client, Path};
-use crate::problem::Problem;
 use crate::{Answer, Api, done};
 use license::Action;
+use net::Problem;
 use proto::admin::TransferLicenseRequest;
 use proto::admin::licenses_server::Licenses;
 use serde::{Deserialize, Serialize};

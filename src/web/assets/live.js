@@ -22,8 +22,8 @@ for (const button of document.querySelectorAll("[data-copy]")) {
   // Do not replace the part of the page that the user is working with.
   const busy = () => {
     const selection = document.getSelection();
-    const ticked = region().querySelector("input:checked");
-    return ticked || region().contains(document.activeElement) || (selection && !selection.isCollapsed);
+    const selected = region().querySelector("input:checked");
+    return selected || region().contains(document.activeElement) || (selection && !selection.isCollapsed);
   };
 
   const replace = (id, page) => {

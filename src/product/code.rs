@@ -1,9 +1,7 @@
 //! The errors that products receive: a stable code, an HTTP status, and a sentence that says what to do.
 
 use license::Reason;
-use pki::random;
-use serde::{Deserialize, Serialize};
-use std::borrow::Cow;
+use net::ProblemType;
 
 /// Every error of the protocol. [`Code::as_str`] is stable, the sentences are not.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -11,7 +9,6 @@ pub enum Code {
     MalformedRequest,
     UnsupportedProtocol,
     BodyTooLarge,
-    BodyTimeout,
     WrongPath,
     WrongMethod,
     BadSignature,
@@ -39,18 +36,11 @@ impl Code {
         self.row().1
     }
 
-    /// A short description. It is always the same for one code.
-    #[must_use]
-    pub const fn title(self) -> &'static str {
-        self.row().2
-    }
-
-    const fn row(self) -> (&'static str, u16, &'static str) {
+    const fn row(self) -> ProblemType<'static> {
         match self {
             Self::MalformedRequest => ("malformed-request", 400, "The request is malformed"),
             Self::UnsupportedProtocol => ("unsupported-protocol", 400, "The protocol version is not supported"),
             Self::BodyTooLarge => ("body-too-large", 413, "The request body is too large"),
-            Self::BodyTimeout => ("body-timeout", 408, "The request body did not arrive in time"),
             Self::WrongPath => ("wrong-path", 404, "Nothing is served at this path"),
             Self::WrongMethod => ("wrong-method", 405, "This path takes POST only"),
             Self::BadSignature => ("bad-signature", 403, "The signature does not match the request"),
@@ -66,7 +56,7 @@ impl Code {
         }
     }
 
-    const fn reason_row(reason: Reason) -> (&'static str, u16, &'static str) {
+    const fn reason_row(reason: Reason) -> ProblemType<'static> {
         match reason {
             Reason::Invalid => ("invalid", 400, "A value is not allowed"),
             Reason::NotFound => ("not-found", 404, "Not found"),
@@ -95,46 +85,9 @@ impl Code {
     }
 }
 
-/// An unsigned error: problem details (RFC 9457) with a `code`. Products treat it only as a hint.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
-#[error("{title}: {detail} ({code})")]
-pub struct Problem {
-    #[serde(rename = "type")]
-    pub kind: Cow<'static, str>,
-    pub title: Cow<'static, str>,
-    pub status: u16,
-    pub detail: String,
-    pub code: Cow<'static, str>,
-    /// How long to wait before the next attempt, in milliseconds. `Retry-After` has the same time in whole seconds.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub retry_after_ms: Option<u64>,
-}
-
-impl Problem {
-    #[must_use]
-    pub fn new(code: Code, detail: impl Into<String>) -> Self {
-        Self {
-            kind: Cow::Owned(format!("urn:licraft:problem:{}", code.as_str())),
-            title: Cow::Borrowed(code.title()),
-            status: code.status(),
-            detail: detail.into(),
-            code: Cow::Borrowed(code.as_str()),
-            retry_after_ms: None,
-        }
-    }
-
-    /// Sets the wait before the next attempt: a random time between `base_ms` and twice that, so that clients that were
-    /// refused together do not return together.
-    #[must_use]
-    pub fn retry_after(mut self, base_ms: u64) -> Self {
-        let base = base_ms.max(1);
-        self.retry_after_ms = Some(base + u64::from(u32::from_le_bytes(random::bytes())) % base);
-        self
-    }
-
-    #[must_use]
-    pub fn to_json(&self) -> Vec<u8> {
-        serde_json::to_vec(self).expect("a struct of strings and numbers always serialises")
+impl From<Code> for ProblemType<'_> {
+    fn from(code: Code) -> Self {
+        code.row()
     }
 }
 
@@ -143,22 +96,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn waits_are_random_between_one_and_two_times_the_base() {
-        let waits: Vec<u64> = (0..200)
-            .map(|_| Problem::new(Code::TooManyRequests, "x").retry_after(1_000).retry_after_ms.unwrap())
-            .collect();
-        assert!(waits.iter().all(|w| (1_000..2_000).contains(w)));
-        assert!(waits.iter().any(|w| *w < 1_500) && waits.iter().any(|w| *w >= 1_500));
-    }
-
-    #[test]
     fn every_code_that_a_product_can_receive_is_documented() {
         let current = 1;
         let codes = [
             Code::MalformedRequest,
             Code::UnsupportedProtocol,
             Code::BodyTooLarge,
-            Code::BodyTimeout,
             Code::WrongPath,
             Code::WrongMethod,
             Code::BadSignature,
