@@ -43,6 +43,7 @@ fn prepared() -> (State, Digest32) {
         export_controlled: false,
         terms: vec![Term { quantity: 1 << 30, start: Millis(0), end: None, billing: Billing::Prepaid }],
         covered_by: Vec::new(),
+        policy: Default::default(),
     });
     let entitlements = entitlements.collect();
     let (ca_chain, signer_cert, response) = (vec![vec![1; 600]; 3], vec![1; 600], [0; 32]);
@@ -82,7 +83,13 @@ fn register(token_hash: Digest32, n: u64) -> Command {
 
 fn authorize(instance: InstanceId, number: u64, license: u64, count: u64) -> Command {
     let usage = vec![(format!("regid.2026-01.com.example.LICENSE_{license},1.0"), count)];
-    Command::Numbered { instance, number, digest: digest(number), action: InstanceAction::Authorize { usage } }
+    Command::Numbered {
+        instance,
+        number,
+        digest: digest(number),
+        action: InstanceAction::Authorize { usage },
+        sender: Default::default(),
+    }
 }
 
 /// Resident memory of this process in MiB.
@@ -136,6 +143,7 @@ fn main() {
         number: 1 << 31,
         digest: [0; 32],
         action: InstanceAction::RenewAuthorization,
+        sender: Default::default(),
     };
     measure("renew, 100,000 instances", &mut state, many, renew);
     let began = Instant::now();

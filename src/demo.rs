@@ -12,9 +12,10 @@ pub use processes::end_with_parent;
 use anyhow::{Context, Result, bail};
 use plan::{Plan, Ports};
 use scene::Scene;
+use std::collections::VecDeque;
 use std::path::PathBuf;
 use std::process::ExitCode;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 /// The demo starts a dead node again after this time, so that one can first see the cluster without it.
 const RESTART_AFTER: Duration = Duration::from_secs(15);
@@ -101,6 +102,12 @@ async fn invite(scene: &Scene) -> Result<()> {
     println!("  {licraft} --socket {} ha status", socket.display());
     println!("  {licraft} --socket {} license list", socket.display());
     println!("  {licraft} agent status --dir {}", scene.agent_dir(0).display());
+    let product = scene.agent_dir(3);
+    println!(
+        "  {licraft} agent request --dir {} --license CONSOLE=1      # swap its licenses for a seat of 30 s",
+        product.display()
+    );
+    println!("  {licraft} --socket {} seat list", socket.display());
     if let Some(pid) = scene.pid(&active) {
         println!("  kill -9 {pid}      # {active} is active: the other node takes over in about a second");
     }
@@ -113,11 +120,16 @@ async fn invite(scene: &Scene) -> Result<()> {
 
 /// Restarts each process that dies, until Ctrl-C.
 async fn watch(scene: &mut Scene) -> Result<ExitCode> {
+    let mut waiting = VecDeque::new();
     loop {
         tokio::time::sleep(Duration::from_millis(300)).await;
         for name in scene.dead()? {
             println!("{name} is dead; it is started again in {} s.", RESTART_AFTER.as_secs());
-            tokio::time::sleep(RESTART_AFTER).await;
+            waiting.push_back((name, Instant::now()));
+        }
+        if waiting.front().is_some_and(|(_, died)| died.elapsed() >= RESTART_AFTER)
+            && let Some((name, _)) = waiting.pop_front()
+        {
             scene.start(&name)?;
             println!("{name} runs again. {}", scene.process_ids());
         }

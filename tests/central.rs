@@ -304,6 +304,7 @@ fn entitlement(tag: &str, quantity: u64) -> AdminRequest {
         billing: BillingKind::Prepaid,
         export_controlled: false,
         covered_by: None,
+        policy: Default::default(),
     })
 }
 
@@ -512,7 +513,13 @@ async fn spare_licenses_cover_by_the_rules_of_central() {
     let va = scene.account().default_va;
     let instance = product(&scene.ledger, va, 7);
     let action = InstanceAction::Authorize { usage: vec![("LAB".into(), 4)] };
-    let authorized = scene.ledger.must(Command::Numbered { instance, number: 1, digest: [1; 32], action });
+    let authorized = scene.ledger.must(Command::Numbered {
+        instance,
+        number: 1,
+        digest: [1; 32],
+        action,
+        sender: Default::default(),
+    });
     assert!(matches!(authorized, Outcome::Authorized(a) if a.in_compliance()));
     scene.node.synchronize(scene.account, "admin").await.unwrap();
 
@@ -1079,7 +1086,7 @@ fn the_commands_report_their_changes() {
 
     // The same commands while `serve` uses the store.
     let serving = CentralProcess::start(&home);
-    assert_eq!(ok(&["account", "list", "-o", "plain"]), "Example\tDefault\t\tBASE\tBase License\t12\t0\t0\n");
+    assert_eq!(ok(&["account", "list", "-o", "plain"]), "Example\tDefault\t\tBASE\tBase License\t12\t0\t0\t\n");
     let json: serde_json::Value = serde_json::from_str(&ok(&["account", "list", "-o", "json"])).unwrap();
     assert_eq!(json[0]["terms"][1]["billing"], "usage");
     assert_eq!(ok(&["server", "list"]), "No servers.\n");

@@ -169,6 +169,23 @@ async fn nothing_acknowledged_is_lost_at_ten_times_the_speed() {
     println!("{faults} faults with seeds {:?}", seeds());
 }
 
+/// Renewals of seats depend on this.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_leader_is_confirmed_without_a_log_entry_and_only_by_a_quorum() {
+    let sim = Sim::form(1, 3, &[3]).await;
+    let active = sim.active().await;
+    let (replica, others) = (sim.nodes[&active].replica.clone(), [3 - active, 3]);
+    let before = replica.status().last_log.unwrap();
+    for _ in 0..20 {
+        replica.ledger().confirm().await.unwrap();
+    }
+    assert!(replica.status().last_log.unwrap() < before + 10, "only the node's own work is in the log");
+    // Its lease is still valid.
+    sim.net.isolate(active, &others);
+    replica.ledger().confirm().await.unwrap_err();
+    sim.end().await;
+}
+
 /// The witness has the longest log, and the node that has written it is gone. Only the witness can
 /// win, and it must hand over.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -135,11 +135,12 @@ fn a_directory_that_follows_the_state_finds_the_same_as_a_simple_search() {
     let most = Cell::new(0);
     let result = TestRunner::new_with_rng(config, rng).run(&(steps(120), 1..20usize), |(steps, pace)| {
         let mut rig = lively();
-        let mut directory = Directory::default();
-        for (n, step) in steps.iter().enumerate() {
-            rig.step(step).map_err(TestCaseError::fail)?;
+        steps.iter().try_for_each(|step| rig.step(step)).map_err(TestCaseError::fail)?;
+        let (mut directory, mut state) = (Directory::default(), State::default());
+        for (n, (at, request)) in rig.with_newest_version().into_iter().enumerate() {
+            state.apply(Stamp::at(Millis(at)), &request, &mut Changes::new());
             if n % pace == 0 {
-                directory.follow(&Arc::new(rig.state.clone()));
+                directory.follow(&Arc::new(state.clone()));
                 most.set(most.get().max(compare(&directory, n).map_err(TestCaseError::fail)?));
             }
         }

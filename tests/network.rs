@@ -55,6 +55,8 @@ mod preflight;
 mod promotion;
 #[path = "network/removed.rs"]
 mod removed;
+#[path = "network/seats.rs"]
+mod seats;
 #[path = "network/set_up.rs"]
 mod set_up;
 #[path = "network/story_a.rs"]

@@ -34,8 +34,7 @@ use licraft::central::Asked;
 use licraft::license::*;
 use licraft::listing::Lists;
 use licraft::machine::{Host, Resources};
-use licraft::net::Peer;
-use licraft::net::{AdminError, Kind};
+use licraft::net::{AdminError, Kind, Peer};
 use licraft::pages::{PagesContext, router};
 use licraft::pki::ca::Authority;
 use licraft::pki::passwords;
@@ -57,11 +56,12 @@ const PASSWORD: &str = "four unrelated words";
 const NOW: Millis = Millis(1_795_400_000_000);
 /// A text that products and users can put into the fields on the pages.
 const HOSTILE: &str = "<script>alert(1)</script>\"'><img src=x onerror=alert(2)>";
-const PAGES: [&str; 26] = [
+const PAGES: [&str; 27] = [
     "/",
     "/high-availability",
     "/high-availability/log",
     "/licenses",
+    "/seats",
     "/product-instances",
     "/inventory",
     "/accounts",
@@ -456,6 +456,7 @@ impl Gui {
             export_controlled: false,
             terms: vec![],
             covered_by: vec![],
+            policy: Default::default(),
         };
         self.done(Command::ActivateAccount {
             account,
@@ -498,6 +499,7 @@ impl Gui {
                 number: 1,
                 digest: [1; 32],
                 action: InstanceAction::Authorize { usage: vec![("regid.base".into(), 17)] },
+                sender: Default::default(),
             });
         }
         self.done(Command::BeginSync { account });
@@ -890,6 +892,7 @@ async fn usage_over_time_is_a_chart_and_a_table() {
             export_controlled: false,
             terms: vec![term],
             covered_by: vec![],
+            policy: Default::default(),
         };
         let (entitlements, response) = (vec![entitlement], [1; 32]);
         let complete =

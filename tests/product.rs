@@ -14,6 +14,8 @@ mod server;
 mod agent;
 #[path = "product/errors.rs"]
 mod errors;
+#[path = "product/growth.rs"]
+mod growth;
 #[path = "product/life.rs"]
 mod life;
 #[path = "product/listener.rs"]
@@ -26,5 +28,7 @@ mod protocol;
 mod proxy;
 #[path = "product/revoked.rs"]
 mod revoked;
+#[path = "product/seats.rs"]
+mod seats;
 #[path = "product/vectors.rs"]
 mod vectors;

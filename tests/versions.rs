@@ -4,6 +4,7 @@
 #![allow(clippy::unwrap_used)] // A test that panics has failed, as it should.
 
 use licraft::ha::pairing::{node_certificate, node_life};
+use licraft::license::DATA_VERSION;
 use licraft::pki::ca::{Authority, csr};
 use licraft::pki::jws::{Algorithm, SigningKey};
 use licraft::pki::seal::Sealer;
@@ -156,6 +157,7 @@ fn lead(wanted: &mut Member, id: u64, other: &mut Member) {
 
 #[test]
 fn two_versions_form_one_cluster_until_all_nodes_have_the_newer_one() {
+    let (this, next) = (DATA_VERSION.to_string(), (DATA_VERSION + 1).to_string());
     let lab = Lab::new();
     let newer = build(lab.dir.path(), "newer", &["--features", "licraft-raft/next"]);
     let older = build(lab.dir.path(), "older", &[]);
@@ -164,13 +166,13 @@ fn two_versions_form_one_cluster_until_all_nodes_have_the_newer_one() {
     let mut two = lab.start(&newer, 2);
     one.done(&format!("add 2 {}", lab.address(2)));
     one.done("user ann");
-    assert_eq!(equal(&mut one, &mut two), "1");
+    assert_eq!(equal(&mut one, &mut two), this);
 
     // The newer version leads. It does nothing that the older one does not know.
     lead(&mut two, 2, &mut one);
     two.done("user bob");
     assert!(two.ask("note ann purchasing").contains("older version of licraft"));
-    assert_eq!(equal(&mut one, &mut two), "1");
+    assert_eq!(equal(&mut one, &mut two), this);
     let snapshot = lab.dir.path().join("snapshot");
     two.done(&format!("write {}", snapshot.display()));
     let digest = two.state().2.split(' ').next_back().unwrap().to_owned();
@@ -181,7 +183,7 @@ fn two_versions_form_one_cluster_until_all_nodes_have_the_newer_one() {
     let mut two = lab.start(&older, 2);
     lead(&mut one, 1, &mut two);
     one.done("user cid");
-    assert_eq!(equal(&mut one, &mut two), "1");
+    assert_eq!(equal(&mut one, &mut two), this);
 
     // When all nodes have the newer version, the new command works and the older version no longer starts.
     two.end();
@@ -189,13 +191,13 @@ fn two_versions_form_one_cluster_until_all_nodes_have_the_newer_one() {
     one.end();
     let mut one = lab.start(&newer, 1);
     let deadline = Instant::now() + DEADLINE;
-    while two.state().0 != "2" {
+    while two.state().0 != next {
         assert!(Instant::now() < deadline);
         std::thread::sleep(Duration::from_millis(20));
     }
     lead(&mut two, 2, &mut one);
     two.done("note ann purchasing");
-    assert_eq!(equal(&mut one, &mut two), "2");
+    assert_eq!(equal(&mut one, &mut two), next);
     one.end();
     assert!(lab.refusal(&older, 1).contains("use the newer version on this node"));
     let mut one = lab.start(&newer, 1);

@@ -94,6 +94,7 @@ fn entitle(system: &System, size: &Size) -> Result<()> {
                 billing: if license % 2 == 0 { BillingKind::Prepaid } else { BillingKind::Usage },
                 export_controlled: false,
                 covered_by: None,
+                policy: Default::default(),
             };
             service.admin(&vendor, AdminRequest::Entitle(entitle))?;
         }

@@ -1,7 +1,7 @@
 //! Measurements of the whole system: `cargo bench --bench cluster`, or with names of parts: `-- proposer https`.
 //!
-//! Parts: `disk`, `proposer`, `https`, `failover`, `trap`, `quiet`, `scale`, `licensing`, `postgres`, `etcd`. `--quick`
-//! makes few and short runs, to check that everything works. A slow result is no failure.
+//! Parts: `disk`, `proposer`, `https`, `failover`, `trap`, `quiet`, `scale`, `licensing`, `seats`, `postgres`, `etcd`.
+//! `--quick` makes few and short runs, to check that everything works. A slow result is no failure.
 
 mod disk;
 mod etcd;
@@ -12,13 +12,14 @@ mod postgres;
 mod proposer;
 mod report;
 mod rest;
+mod seats;
 mod system;
 
 use anyhow::Result;
 use std::time::Duration;
 
-const PARTS: [&str; 10] =
-    ["disk", "proposer", "https", "failover", "trap", "quiet", "scale", "licensing", "postgres", "etcd"];
+const PARTS: [&str; 11] =
+    ["disk", "proposer", "https", "failover", "trap", "quiet", "scale", "licensing", "seats", "postgres", "etcd"];
 
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
@@ -52,6 +53,9 @@ fn main() -> Result<()> {
     if wanted("licensing") {
         // A new system, because the earlier parts leave products behind.
         report::print("Licensing at full size", &licensing::measure(&mut system::System::build()?, quick)?);
+    }
+    if wanted("seats") {
+        report::print("Floating seats", &seats::measure(runs, time, quick)?);
     }
     if wanted("postgres") {
         match postgres::measure(runs, time)? {

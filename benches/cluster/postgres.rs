@@ -76,7 +76,7 @@ impl Pair {
 
     fn start_server(&self, data: &Path, port: u16, more: &str) -> Result<()> {
         let options = format!(
-            "-p {port} -c listen_addresses=127.0.0.1 -c unix_socket_directories= -c max_connections=200 {more}"
+            "-p {port} -c listen_addresses=127.0.0.1 -c unix_socket_directories= -c max_connections=1100 {more}"
         );
         let log = data.with_extension("log");
         let mut command = as_postgres(&self.bin.join("pg_ctl"));
@@ -98,18 +98,9 @@ impl Pair {
     }
 
     /// Transactions per second and mean latency in ms.
-    fn pgbench(&self, pools: u32, clients: usize, time: Duration) -> Result<(f64, f64)> {
-        let script = self.dir.path().join("checkout.sql");
-        std::fs::write(
-            &script,
-            format!(
-                "\\set p random(0, {})\n\\set i random(1, 100000)\nbegin;\n\
-                 update pool set in_use = in_use + 1 where id = :p;\n\
-                 insert into instance values (:i, 1, now()) on conflict (id) do update set used = instance.used + 1, contact = now();\n\
-                 insert into event (at, what) values (now(), 'checkout');\ncommit;\n",
-                pools - 1
-            ),
-        )?;
+    fn pgbench(&self, sql: &str, clients: usize, time: Duration) -> Result<(f64, f64)> {
+        let script = self.dir.path().join("work.sql");
+        std::fs::write(&script, sql)?;
         let (clients, seconds) = (clients.to_string(), time.as_secs().to_string());
         let args =
             ["-h", "127.0.0.1", "-p", "25432", "-n", "-M", "prepared", "-c", &clients, "-j", "1", "-T", &seconds];
@@ -134,7 +125,7 @@ pub fn measure(runs: usize, time: Duration) -> Result<Option<Vec<Row>>> {
     for (pools, clients) in [(1, 1), (1, 16), (1, 64), (POOLS, 64)] {
         let (mut rate, mut latency) = (Runs::default(), Runs::default());
         for _ in 0..runs {
-            let (tps, ms) = pair.pgbench(pools, clients, time)?;
+            let (tps, ms) = pair.pgbench(&checkout(pools), clients, time)?;
             rate.0.push(tps);
             latency.0.push(ms);
         }
@@ -154,4 +145,41 @@ fn work(pools: u32, clients: usize) -> String {
 /// The name in the report for this number of clients on one pool.
 pub fn hot_pool(clients: usize) -> String {
     work(1, clients)
+}
+
+fn checkout(pools: u32) -> String {
+    format!(
+        "\\set p random(0, {})\n\\set i random(1, 100000)\nbegin;\n\
+                 update pool set in_use = in_use + 1 where id = :p;\n\
+                 insert into instance values (:i, 1, now()) on conflict (id) do update set used = instance.used + 1, contact = now();\n\
+                 insert into event (at, what) values (now(), 'checkout');\ncommit;\n",
+        pools - 1
+    )
+}
+
+/// Clients take one of a few seats and give it back. Returns the seats taken, and the answers, per second.
+pub fn contention(seats: u64, clients: usize, runs: usize, time: Duration) -> Result<Option<[Runs; 2]>> {
+    let Some(bin) = installed() else { return Ok(None) };
+    let pair = Pair::start(bin)?;
+    let sql = format!(
+        "with seat as (update pool set in_use = in_use + 1 where id = 0 and in_use < {seats} returning 1),
+           holder as (insert into instance select :client_id, 1, now() from seat),
+           noted as (insert into event (at, what) select now(), 'taken' from seat)
+         select count(*) as taken from seat \\gset
+         \\if :taken
+         with seat as (update pool set in_use = in_use - 1 where id = 0),
+           holder as (delete from instance where id = :client_id)
+         insert into event (at, what) values (now(), 'given back');
+         \\endif\n"
+    );
+    let [mut taken, mut answers] = [Runs::default(), Runs::default()];
+    for _ in 0..runs {
+        pair.sql("truncate event")?;
+        let (attempts, _) = pair.pgbench(&sql, clients, time)?;
+        let rate =
+            pair.sql("select count(*) / 2 / extract(epoch from max(at) - min(at)) from event")?.trim().parse()?;
+        taken.0.push(rate);
+        answers.0.push(attempts + rate);
+    }
+    Ok(Some([taken, answers]))
 }

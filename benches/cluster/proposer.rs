@@ -106,6 +106,7 @@ async fn seed(ledger: &dyn Ledger) -> Result<()> {
         export_controlled: false,
         terms: vec![term],
         covered_by: vec![],
+        policy: Default::default(),
     };
     let (ca_chain, signer_cert) = (vec![vec![1]], vec![1]);
     let activate = Command::ActivateAccount {
@@ -173,7 +174,7 @@ async fn load(ledger: Arc<dyn Ledger>, instances: &[InstanceId], time: Duration,
                 digest[..8].copy_from_slice(&number.to_le_bytes());
                 let action = InstanceAction::Authorize { usage };
                 let began = Instant::now();
-                let command = Command::Numbered { instance, number, digest, action };
+                let command = Command::Numbered { instance, number, digest, action, sender: Default::default() };
                 match ledger.propose(0, "bench", command).await? {
                     Outcome::Authorized(_) => latencies.record(began.elapsed().as_micros() as u64)?,
                     other => bail!("{other:?}"),

@@ -24,7 +24,7 @@ const PATIENCE: Duration = Duration::from_secs(60);
 pub struct System {
     dir: tempfile::TempDir,
     processes: Vec<(String, Child)>,
-    token: String,
+    pub token: String,
 }
 
 impl Drop for System {

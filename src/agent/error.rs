@@ -16,6 +16,8 @@ pub enum AgentError {
     /// No server answered in time.
     #[error("no license server answered within {seconds} s, {attempts} attempts; the last one: {last}")]
     Unreachable { seconds: u64, attempts: u32, last: String },
+    #[error("the seats were not renewed: {0}")]
+    NotRenewed(String),
     /// An answer with a wrong signature, from an untrusted key, or for another request.
     #[error("an answer that cannot be trusted: {0}")]
     Untrusted(String),

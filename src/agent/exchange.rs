@@ -1,8 +1,9 @@
 //! Sends one request until a trusted answer arrives or the time is up. Each attempt has a new signature.
 
 use super::record::{Pending, Wanted};
+use super::seats::Sent;
 use super::{Agent, AgentError};
-use crate::message::{Answer, AnswerBody, LicenseCount, REQUEST_TYP, RefusedAnswer, RequestPayload, RequestType};
+use crate::message::{Answer, AnswerBody, CAN, REQUEST_TYP, RefusedAnswer, RequestPayload, RequestType};
 use pki::jws::{Header, Jws, SigningKey};
 use pki::random;
 use std::time::{Duration, Instant};
@@ -80,7 +81,7 @@ impl Agent {
                 return self.dir.save(&self.record);
             }
             Wanted::Authorize { licenses } => licenses,
-            Wanted::RenewAuthorization | Wanted::RenewId { .. } => self.held(),
+            Wanted::RenewAuthorization | Wanted::RenewId { .. } => self.record.wanted(),
         };
         match self.come_back(licenses).await {
             Ok(()) => {}
@@ -98,12 +99,6 @@ impl Agent {
         }
     }
 
-    /// The licenses of the last authorization.
-    fn held(&self) -> Vec<LicenseCount> {
-        let held = self.record.authorization.as_ref().map_or(&[][..], |a| &a.licenses);
-        held.iter().map(|l| LicenseCount { tag: l.tag.to_string(), count: l.count }).collect()
-    }
-
     async fn exchange_pending(&mut self, pending: &Pending) -> Result<Answer<'static>, AgentError> {
         let instance = self.registration()?.instance.clone();
         let (kind, licenses, csr) = match &pending.wanted {
@@ -116,6 +111,8 @@ impl Agent {
         payload.number = Some(pending.number);
         payload.licenses = licenses;
         payload.csr = csr;
+        payload.link = self.record.authorization.as_ref().and_then(|authorization| authorization.link.clone());
+        payload.device.clone_from(&self.record.device);
         let key = self.dir.key()?;
         let result = self.exchange(&key, Some(&instance), payload.clone()).await;
         match (&result, &pending.wanted) {
@@ -139,7 +136,8 @@ impl Agent {
     ) -> Result<Answer<'static>, AgentError> {
         self.transport.check()?;
         let start = Instant::now();
-        let mut retry = Retry::new(FIRST_WAIT, LAST_WAIT);
+        let mut retry =
+            Retry::new(FIRST_WAIT, self.record.renew_every().map_or(LAST_WAIT, |every| LAST_WAIT.min(every / 2)));
         let mut attempts = 0;
         loop {
             attempts += 1;
@@ -175,6 +173,9 @@ impl Agent {
         payload.nonce = hex::encode(random::bytes::<12>());
         payload.time = now.0;
         payload.signer = self.record.trust.signer();
+        payload.can = CAN.map(str::to_owned).into();
+        payload.seats = Some(self.record.seats()).filter(|seats| !seats.is_empty() && payload.licenses.is_some());
+        self.sent = Sent::now();
         let bytes = serde_json::to_vec(payload).expect("a struct of strings and numbers always serialises");
         let body = sign(key, instance, &bytes).map_err(Failure::Final)?;
         let again = |error: String, after| Failure::Again { error, after };
@@ -206,6 +207,10 @@ enum Failure {
 
 /// The answer, or the refusal as an error.
 pub(super) fn into_result(answer: Answer<'static>) -> Result<Answer<'static>, AgentError> {
+    if let Some(name) = crate::message::not_understood(&answer.must_understand, &answer) {
+        let why = format!("it needs {name:?}, which this agent does not know; update the product");
+        return Err(AgentError::Invalid { what: "the answer of the server".into(), why });
+    }
     match answer.body {
         AnswerBody::Refused(refused) => Err(AgentError::Refused {
             code: refused.code.into_owned(),

@@ -13,6 +13,8 @@ mod exchange;
 mod json_files;
 pub mod message;
 mod record;
+pub mod renewal;
+mod seats;
 pub mod simulate;
 mod status;
 mod transport;
@@ -35,6 +37,8 @@ use message::{AnswerBody, FormerKeyMember, LicenseCount, RequestPayload, Request
 use pki::ca::csr;
 use pki::random;
 use record::{Authorization, Pending, Record, Registration, StateDir, Wanted};
+use renewal::SeatKey;
+use seats::{Renewals, Sent};
 use std::path::Path;
 use std::time::Duration;
 use tokio_util::sync::CancellationToken;
@@ -45,6 +49,8 @@ const RENEW_ID_AFTER_MS: u64 = 180 * Millis::DAY;
 /// The shortest and the longest wait between attempts of [`Agent::run`] while no server answers. The longest wait also
 /// limits the sleep between two checks.
 const RUN_RETRY: std::ops::RangeInclusive<Duration> = Duration::from_secs(5)..=Duration::from_secs(900);
+/// How often [`Agent::run`] checks its leases.
+const LEASE_CHECK: Duration = Duration::from_secs(1);
 
 /// A product's licensing state and its connection to the license server.
 pub struct Agent {
@@ -54,6 +60,9 @@ pub struct Agent {
     clock: Clock,
     /// How long one call keeps trying.
     patience: Duration,
+    /// When the last signed request was sent.
+    sent: Sent,
+    renewals: Option<Renewals>,
 }
 
 impl std::fmt::Debug for Agent {
@@ -74,7 +83,15 @@ impl Agent {
         record.merge(settings, product)?;
         let transport = Transport::new(&record)?;
         dir.save(&record)?;
-        Ok(Self { dir, record, transport, clock, patience: Duration::from_secs(30) })
+        Ok(Self {
+            dir,
+            record,
+            transport,
+            clock,
+            patience: Duration::from_secs(30),
+            sent: Sent::default(),
+            renewals: None,
+        })
     }
 
     /// Sets how long one call keeps trying. The default is 30 s.
@@ -143,6 +160,12 @@ impl Agent {
         payload.udi = Some(UdiMember { pid: product.pid, sn: product.sn });
         payload.product_type = Some(product.product_type);
         payload.software_version = Some(product.software_version);
+        // The registration can replace the instance, which frees its seats.
+        if then.is_none() {
+            self.record.keep_seats(&[]);
+            self.dir.save(&self.record)?;
+        }
+        self.renewals = None;
         let answer = self.exchange(&key, None, payload).await?;
         let AnswerBody::Registered(registered) = answer.body else { return Err(AgentError::unexpected("register")) };
         let certificate =
@@ -158,11 +181,14 @@ impl Agent {
             export_controlled: registered.export_controlled,
             certificate,
         });
-        // A new registration starts its request numbers at the beginning. After a repeated one, the server refuses an
-        // old number and names the current one.
-        if !registered.repeated {
+        if registered.repeated {
+            self.record.number = self.record.number.max(registered.number.unwrap_or_default());
+        } else {
             self.record.number = 0;
-            self.record.authorization = None;
+            // A product that comes back to a restored server must still know its seats.
+            if then.is_none() {
+                (self.record.authorization, self.record.wanted) = (None, None);
+            }
         }
         self.record.pending = then.map(|wanted| {
             self.record.number += 1;
@@ -172,12 +198,21 @@ impl Agent {
         self.dir.save(&self.record)
     }
 
-    /// Requests exactly these counts. A license that is not in the list is released.
+    /// Requests exactly these counts. A license that is not in the list is released. The server can refuse single
+    /// licenses: see [`Status::refused`].
     ///
     /// # Errors
     /// When the server refuses, or no server answers in time. The last authorization then stays valid.
     pub async fn request(&mut self, licenses: Vec<LicenseCount>) -> Result<(), AgentError> {
-        self.numbered(Wanted::Authorize { licenses }).await
+        self.registration()?;
+        let before = self.record.wanted.replace(licenses.clone());
+        let result = self.numbered(Wanted::Authorize { licenses }).await;
+        // A request that was refused as a whole would spoil all renewals.
+        if result.as_ref().is_err_and(AgentError::is_refusal) && self.record.registration.is_some() {
+            self.record.wanted = before;
+            self.dir.save(&self.record)?;
+        }
+        result
     }
 
     /// Releases the named licenses, or all licenses if `tags` is empty.
@@ -185,21 +220,23 @@ impl Agent {
     /// # Errors
     /// As [`Agent::request`].
     pub async fn release(&mut self, tags: &[String]) -> Result<(), AgentError> {
-        let held = self.record.authorization.as_ref().map_or(&[][..], |a| &a.licenses);
-        if let Some(unknown) = tags.iter().find(|tag| !held.iter().any(|l| l.tag == **tag)) {
+        let mut wanted = self.record.wanted();
+        if let Some(unknown) = tags.iter().find(|tag| !wanted.iter().any(|l| l.tag == **tag)) {
             return Err(AgentError::NotHeld { tag: unknown.clone() });
         }
-        let kept = held.iter().filter(|l| !tags.is_empty() && !tags.iter().any(|tag| l.tag == *tag));
-        let licenses = kept.map(|l| LicenseCount { tag: l.tag.to_string(), count: l.count }).collect();
-        self.request(licenses).await
+        wanted.retain(|l| !tags.is_empty() && !tags.contains(&l.tag));
+        self.request(wanted).await
     }
 
-    /// Renews the authorization with unchanged counts.
+    /// Renews the authorization. Seats and refused licenses are requested again.
     ///
     /// # Errors
     /// As [`Agent::request`].
     pub async fn renew(&mut self) -> Result<(), AgentError> {
-        self.numbered(Wanted::RenewAuthorization).await
+        match self.record.lacks() || self.record.renew_every().is_some() {
+            true => self.numbered(Wanted::Authorize { licenses: self.record.wanted() }).await,
+            false => self.numbered(Wanted::RenewAuthorization).await,
+        }
     }
 
     /// Renews the ID certificate; with `new_key`, for a new key.
@@ -227,7 +264,8 @@ impl Agent {
         Status::of(&self.record, (self.clock)())
     }
 
-    /// Renews the authorization and the certificate in time until `shutdown`. Calls `report` after every attempt.
+    /// Renews the authorization, the seats and the certificate in time until `shutdown`. Calls `report` after every
+    /// attempt. Without a newer report, a seat ends after [`LicenseLine::lease_seconds_left`].
     ///
     /// # Errors
     /// When the state cannot be written. If a server refuses or does not answer, this is
@@ -238,10 +276,19 @@ impl Agent {
         mut report: impl FnMut(&Status, Option<&AgentError>),
     ) -> Result<(), AgentError> {
         let mut retry = Retry::new(*RUN_RETRY.start(), *RUN_RETRY.end());
+        let leased_before = self.record.leased.clone();
         loop {
             let now = (self.clock)();
-            let wait = if self.record.pending.is_some() || self.authorization_due(now) || self.id_due(now) {
-                let result = self.refresh(now).await;
+            // A product that starts asks at once for what it lacks.
+            let starts = self.record.leased == leased_before && self.record.lacks();
+            let due = starts || self.record.pending.is_some() || self.authorization_due(now) || self.id_due(now);
+            let wait = if due || self.record.until_renewal() == Some(Duration::ZERO) {
+                let limit = self.record.until_lease_ends();
+                let attempt = async { if due { self.refresh(now).await } else { self.renew_seats().await } };
+                let attempt = shutdown.run_until_cancelled(tokio::time::timeout(limit, attempt));
+                let Some(result) = attempt.await else { return Ok(()) };
+                let result =
+                    result.unwrap_or_else(|_| Err(AgentError::NotRenewed("no answer within the lease".into())));
                 report(&self.status(), result.as_ref().err());
                 match result {
                     Ok(()) => {
@@ -249,10 +296,14 @@ impl Agent {
                         Duration::ZERO
                     }
                     Err(error @ AgentError::State { .. }) => return Err(error),
-                    Err(_) => retry.next_wait(None),
+                    Err(_) => {
+                        retry.next_wait(None).min(self.record.renew_every().map_or(Duration::MAX, |every| every / 4))
+                    }
                 }
             } else {
-                self.until_due(now).min(*RUN_RETRY.end())
+                // Timers stop while the machine sleeps, but leases do not.
+                self.until_due(now)
+                    .min(self.record.until_renewal().map_or(*RUN_RETRY.end(), |left| left.min(LEASE_CHECK)))
             };
             tokio::select! {
                 () = shutdown.cancelled() => return Ok(()),
@@ -262,7 +313,10 @@ impl Agent {
     }
 
     async fn refresh(&mut self, now: Millis) -> Result<(), AgentError> {
-        if let Some(pending) = self.record.pending.clone() {
+        // An open request that gave seats back is replaced by one that takes them again.
+        if let Some(pending) =
+            self.record.pending.clone().filter(|p| p.wanted.must_be_settled() || !self.record.lacks())
+        {
             return self.numbered(pending.wanted).await;
         }
         if self.id_due(now) {
@@ -272,8 +326,7 @@ impl Agent {
     }
 
     fn authorization_due(&self, now: Millis) -> bool {
-        self.record.registration.is_some()
-            && self.record.authorization.as_ref().is_some_and(|a| a.next_contact <= now.0)
+        self.record.registration.is_some() && self.record.next_contact() <= now.0
     }
 
     fn id_due(&self, now: Millis) -> bool {
@@ -283,7 +336,7 @@ impl Agent {
     /// The time until the next contact is due, plus a random part of up to a tenth, so that not all
     /// products connect at once.
     fn until_due(&self, now: Millis) -> Duration {
-        let due = self.record.authorization.as_ref().map_or(u64::MAX, |a| a.next_contact);
+        let due = self.record.next_contact();
         let wait = due.saturating_sub(now.0).saturating_add(1);
         let spread = u64::from(u32::from_le_bytes(random::bytes())) % (wait / 10 + 1);
         Duration::from_millis(wait.saturating_add(spread))
@@ -303,6 +356,12 @@ impl Agent {
             self.settle(earlier).await?;
             self.registration()?;
         }
+        match &wanted {
+            Wanted::Authorize { licenses } => self.record.keep_seats(licenses),
+            Wanted::Deregister => self.record.keep_seats(&[]),
+            Wanted::RenewAuthorization | Wanted::RenewId { .. } => {}
+        }
+        self.renewals = None;
         let pending = match self.record.pending.clone() {
             Some(same) if same.wanted == wanted => same,
             _ => {
@@ -323,6 +382,10 @@ impl Agent {
                     registration.virtual_account = answer.virtual_account.to_string();
                     registration.export_controlled = answer.export_controlled;
                 }
+                let key = answer.seat_key.as_deref().and_then(SeatKey::read);
+                self.renewals = key.map(|key| Renewals { key, counter: 0 });
+                self.record.due = Some((self.clock)().plus(answer.next_contact.saturating_sub(time)).0);
+                self.record.leased = self.sent.clone();
                 self.record.authorization = Some(Authorization::from(answer));
             }
             (Wanted::RenewId { new_key, .. }, AnswerBody::IdRenewed(answer)) => {

@@ -7,9 +7,24 @@ use pki::jws::Jwk;
 use pki::sha256;
 use serde::{Deserialize, Serialize};
 use std::borrow::Cow;
+use std::collections::BTreeMap;
 
 /// The version of the protocol, which each request contains.
 pub const PROTOCOL: u32 = 1;
+
+/// The optional parts of the protocol. Both sides name those that they support in `can`.
+pub const CHAIN: &str = "chain";
+pub const SEATS: &str = "seats";
+pub const CAN: [&str; 2] = [CHAIN, SEATS];
+
+/// The first of the names in `must_understand` that is not known: it is not in [`CAN`], and not a member of the message
+/// as it was read.
+pub fn not_understood<'a>(names: &'a [String], message: &impl Serialize) -> Option<&'a String> {
+    let mut members = names.iter().filter(|name| !CAN.contains(&name.as_str())).peekable();
+    members.peek()?;
+    let read = serde_json::to_value(message).unwrap_or_default();
+    members.find(|name| read.get(name).is_none())
+}
 
 /// `typ` of the protected header (RFC 7515, 4.1.9). It differs for requests and answers, so that a signature of one
 /// is not valid for the other.
@@ -49,7 +64,6 @@ pub enum RequestType {
 /// The payload of a request: one flat object, so that it is read in one pass. [`super::request`] checks
 /// which members each type needs.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
 pub struct RequestPayload {
     #[serde(rename = "type")]
     pub kind: RequestType,
@@ -88,11 +102,26 @@ pub struct RequestPayload {
     /// For a device that registers with a new key: proof of its old key.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub former_key: Option<FormerKeyMember>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub can: Vec<String>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub must_understand: Vec<String>,
+    /// The `link` of the last answer that had one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub link: Option<String>,
+    /// For a product that is a cluster: the device that sends.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub device: Option<UdiMember>,
+    /// The seats whose lease has not ended.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub seats: Option<Vec<LicenseCount>>,
+    /// The members that the reader has ignored.
+    #[serde(skip)]
+    pub ignored: Vec<String>,
 }
 
 /// Proof of a key.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
 pub struct FormerKeyMember {
     pub jwk: Jwk,
     /// Signature over the DER of the `csr`, in base64url.
@@ -120,13 +149,18 @@ impl RequestPayload {
             software_version: None,
             devices: None,
             former_key: None,
+            can: Vec::new(),
+            must_understand: Vec::new(),
+            link: None,
+            device: None,
+            seats: None,
+            ignored: Vec::new(),
         }
     }
 }
 
 /// The requested count of one license.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
 pub struct LicenseCount {
     pub tag: String,
     pub count: u64,
@@ -134,7 +168,6 @@ pub struct LicenseCount {
 
 /// Unique device identity in a request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
 pub struct UdiMember {
     pub pid: String,
     pub sn: String,
@@ -142,7 +175,6 @@ pub struct UdiMember {
 
 /// Another device of a product, in a request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
 pub struct DeviceMember {
     pub pid: String,
     pub sn: String,
@@ -158,8 +190,32 @@ pub struct Answer<'a> {
     pub request: Cow<'a, str>,
     /// The server's clock, milliseconds since the Unix epoch.
     pub time: u64,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub can: Vec<Cow<'a, str>>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub must_understand: Vec<String>,
+    /// The members of the request that the server has ignored.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub ignored: Vec<String>,
     #[serde(flatten)]
     pub body: AnswerBody<'a>,
+}
+
+impl<'a> Answer<'a> {
+    /// An answer with only the members that every answer has.
+    #[must_use]
+    pub fn new(request: &[u8; 32], time: u64, body: AnswerBody<'a>) -> Self {
+        let request = URL_SAFE_NO_PAD.encode(request).into();
+        Self {
+            protocol: PROTOCOL,
+            request,
+            time,
+            can: Vec::new(),
+            must_understand: Vec::new(),
+            ignored: Vec::new(),
+            body,
+        }
+    }
 }
 
 /// The content of an answer, for each type.
@@ -179,6 +235,9 @@ pub struct RegisteredAnswer<'a> {
     pub instance: Cow<'a, str>,
     /// The registration existed already, with the same token and key.
     pub repeated: bool,
+    /// For a repeated registration: the newest request number.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub number: Option<u64>,
     pub account: Cow<'a, str>,
     pub virtual_account: Cow<'a, str>,
     pub export_controlled: bool,
@@ -203,6 +262,26 @@ pub struct AuthorizedAnswer<'a> {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub enforce_from: Option<u64>,
     pub export_controlled: bool,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub refused: Vec<RefusedLicense>,
+    /// The next request names it, so that the server can notice copies.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub link: Option<String>,
+    /// The key for renewals of the seats, in base64url.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub seat_key: Option<String>,
+}
+
+/// A requested count that was not granted. The product keeps what `licenses` has.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RefusedLicense {
+    pub tag: String,
+    pub count: u64,
+    pub code: String,
+    pub detail: String,
+    /// How many more the product can have; with `not-enough-licenses`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub free: Option<u64>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -219,6 +298,11 @@ pub struct LicenseAnswer<'a> {
     pub name: Cow<'a, str>,
     pub count: u64,
     pub status: ComplianceStatus,
+    /// The license is a seat, which is valid this long after the request or a renewal was sent.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub lease_seconds: Option<u64>,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub attributes: BTreeMap<String, String>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -258,4 +342,10 @@ pub struct RefusedAnswer<'a> {
     /// How long to wait before the next attempt, if waiting helps.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub retry_after_ms: Option<u64>,
+}
+
+impl LicenseAnswer<'_> {
+    pub(super) fn counted(&self) -> LicenseCount {
+        LicenseCount { tag: self.tag.to_string(), count: self.count }
+    }
 }

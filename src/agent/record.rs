@@ -1,13 +1,16 @@
 //! The files of an agent: its keys, and one JSON file that is always replaced as a whole.
 
 use super::AgentError;
+use super::seats::Sent;
 use super::trust::{RootPin, Trust};
-use crate::message::{AuthorizationStatus, AuthorizedAnswer, DeviceMember, LicenseAnswer, LicenseCount};
+use crate::message::{
+    AuthorizationStatus, AuthorizedAnswer, DeviceMember, LicenseAnswer, LicenseCount, RefusedLicense, UdiMember,
+};
 use fs4::{FileExt, TryLockError};
 use license::Millis;
 use pki::jws::{Algorithm, SigningKey};
 use pki::seal::write_secret;
-use serde::{Deserialize, Deserializer, Serialize};
+use serde::{Deserialize, Serialize};
 use std::fs::{self, File};
 use std::io::Write;
 use std::path::{Path, PathBuf};
@@ -34,6 +37,8 @@ pub struct Settings {
     pub proxy: Option<Url>,
     /// Do not send the host name. `None` keeps the stored value.
     pub private: Option<bool>,
+    /// For a product that is a cluster: the device on which this agent runs, if another one has registered.
+    pub device: Option<UdiMember>,
 }
 
 /// The identity of the product.
@@ -46,20 +51,8 @@ pub struct Product {
     pub software_version: String,
     pub host_name: Option<String>,
     /// For a product that is a cluster and registers once for all its devices: the other devices.
-    #[serde(default, deserialize_with = "devices")]
+    #[serde(default)]
     pub devices: Vec<DeviceMember>,
-}
-
-/// Reads devices from the record. Unlike a request, it may have members of a newer version.
-fn devices<'de, D: Deserializer<'de>>(stored: D) -> Result<Vec<DeviceMember>, D::Error> {
-    #[derive(Deserialize)]
-    struct Device {
-        pid: String,
-        sn: String,
-        host_name: Option<String>,
-    }
-    let known = |Device { pid, sn, host_name }| DeviceMember { pid, sn, host_name };
-    Ok(Vec::<Device>::deserialize(stored)?.into_iter().map(known).collect())
 }
 
 /// The current registration.
@@ -90,6 +83,10 @@ pub(super) struct Authorization {
     pub next_contact: u64,
     pub expires: u64,
     pub enforce_from: Option<u64>,
+    #[serde(default)]
+    pub refused: Vec<RefusedLicense>,
+    #[serde(default)]
+    pub link: Option<String>,
 }
 
 impl From<AuthorizedAnswer<'static>> for Authorization {
@@ -101,6 +98,8 @@ impl From<AuthorizedAnswer<'static>> for Authorization {
             next_contact: answer.next_contact,
             expires: answer.expires,
             enforce_from: answer.enforce_from,
+            refused: answer.refused,
+            link: answer.link,
         }
     }
 }
@@ -109,27 +108,10 @@ impl From<AuthorizedAnswer<'static>> for Authorization {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "type", rename_all = "kebab-case")]
 pub(super) enum Wanted {
-    Authorize {
-        #[serde(deserialize_with = "licenses")]
-        licenses: Vec<LicenseCount>,
-    },
+    Authorize { licenses: Vec<LicenseCount> },
     RenewAuthorization,
-    RenewId {
-        csr: String,
-        new_key: bool,
-    },
+    RenewId { csr: String, new_key: bool },
     Deregister,
-}
-
-/// As [`devices`].
-fn licenses<'de, D: Deserializer<'de>>(stored: D) -> Result<Vec<LicenseCount>, D::Error> {
-    #[derive(Deserialize)]
-    struct License {
-        tag: String,
-        count: u64,
-    }
-    let known = |License { tag, count }| LicenseCount { tag, count };
-    Ok(Vec::<License>::deserialize(stored)?.into_iter().map(known).collect())
 }
 
 impl Wanted {
@@ -178,6 +160,17 @@ pub(super) struct Record {
     /// The time since which no server has answered.
     #[serde(default)]
     pub silent_since: Option<u64>,
+    /// The licenses that the product wants. It can have fewer.
+    #[serde(default)]
+    pub wanted: Option<Vec<LicenseCount>>,
+    /// The start of the leases.
+    #[serde(default)]
+    pub leased: Sent,
+    /// The next contact, by the clock of the product.
+    #[serde(default)]
+    pub due: Option<u64>,
+    #[serde(default)]
+    pub device: Option<UdiMember>,
 }
 
 impl Record {
@@ -198,6 +191,10 @@ impl Record {
             last_contact: None,
             last_failure: None,
             silent_since: None,
+            wanted: None,
+            leased: Sent::default(),
+            due: None,
+            device: None,
         }
     }
 
@@ -214,11 +211,31 @@ impl Record {
         if settings.proxy.is_some() {
             self.proxy = settings.proxy;
         }
+        self.device = settings.device.or(self.device.take());
         self.private = settings.private.unwrap_or(self.private);
         if product.is_some() {
             self.product = product;
         }
         Ok(())
+    }
+
+    /// The licenses of the last authorization.
+    pub(super) fn licenses(&self) -> &[LicenseAnswer<'static>] {
+        self.authorization.as_ref().map_or(&[], |authorization| &authorization.licenses)
+    }
+
+    pub(super) fn next_contact(&self) -> u64 {
+        self.authorization.as_ref().map_or(u64::MAX, |authorization| self.due.unwrap_or(authorization.next_contact))
+    }
+
+    pub(super) fn wanted(&self) -> Vec<LicenseCount> {
+        self.wanted.clone().unwrap_or_else(|| self.licenses().iter().map(LicenseAnswer::counted).collect())
+    }
+
+    /// Whether the product wants more than it has.
+    pub(super) fn lacks(&self) -> bool {
+        let has = |wanted: &LicenseCount| self.licenses().iter().any(|license| license.counted() == *wanted);
+        self.wanted.iter().flatten().any(|wanted| wanted.count > 0 && !has(wanted))
     }
 
     pub(super) fn contacted(&mut self, at: u64) {
@@ -231,6 +248,7 @@ impl Record {
         self.registration = None;
         self.authorization = None;
         self.pending = None;
+        self.wanted = None;
         self.number = 0;
     }
 }

@@ -7,6 +7,7 @@ use super::wire::{Connection, Reply, Target};
 use crate::message::{
     Answer, AnswerBody, LicenseCount, PROTOCOL, REQUEST_TYP, RefusedAnswer, RequestPayload, RequestType, UdiMember,
 };
+use crate::renewal::SeatKey;
 use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD as B64};
 use license::Millis;
@@ -42,6 +43,20 @@ pub struct Load {
     /// The serial numbers start with this, and the keys are derived from them. Another run with the same prefix
     /// simulates the same products.
     pub prefix: String,
+    pub work: Work,
+    /// Each request has a new connection.
+    pub reconnect: bool,
+}
+
+/// What the instances do after they have registered.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Work {
+    /// Request the same licenses again and again.
+    Authorize,
+    /// Request the licenses, and give them back when they are granted.
+    TakeTurns,
+    /// Take seats once, then renew them at this interval.
+    Renew(Duration),
 }
 
 /// The results. Latency is the time from the first attempt of a request to its complete answer, including retries.
@@ -118,6 +133,10 @@ struct Simulated {
     id: String,
     protected: String,
     number: u64,
+    /// The next request gives the licenses back.
+    gives_back: bool,
+    seat_key: Option<SeatKey>,
+    link: Option<String>,
 }
 
 /// One connection and its instances.
@@ -129,6 +148,7 @@ struct Worker {
     trust: Trust,
     signer: Option<(String, PublicKey)>,
     registered_at: Duration,
+    started_at: Duration,
     finished_at: Duration,
     /// For every granted request: when it was granted, as the time since `began`, and how long it took.
     samples: Vec<(Duration, Duration)>,
@@ -147,6 +167,7 @@ impl Worker {
             trust: Trust::default(),
             signer: None,
             registered_at: Duration::ZERO,
+            started_at: Duration::ZERO,
             finished_at: Duration::ZERO,
             samples: Vec::new(),
             verified: 0,
@@ -170,10 +191,29 @@ impl Worker {
         }
         let shared = Arc::clone(&self.shared);
         shared.registered.wait().await;
-        let end = shared.load.duration.map(|d| Instant::now() + d);
-        let mut next = 0;
+        if let Work::Renew(_) = shared.load.work {
+            for next in 0..self.instances.len() {
+                self.authorize(next, None).await?;
+            }
+            shared.registered.wait().await;
+            self.samples.clear();
+        }
+        self.started_at = self.began.elapsed();
+        let start = Instant::now();
+        let end = shared.load.duration.map(|d| start + d);
+        let (mut next, mut turn) = (0, index);
         while end.is_none_or(|end| Instant::now() < end) && shared.left.fetch_sub(1, Ordering::Relaxed) > 0 {
-            self.authorize(next, end).await?;
+            if let Work::Renew(every) = shared.load.work {
+                tokio::time::sleep_until((start + every.mul_f64(turn as f64 / shared.load.instances as f64)).into())
+                    .await;
+                turn += connections;
+                self.renew(next, turn as u64).await;
+            } else {
+                self.authorize(next, end).await?;
+            }
+            if shared.load.reconnect {
+                self.connection = None;
+            }
             next = (next + 1) % self.instances.len();
         }
         self.finished_at = self.began.elapsed();
@@ -228,7 +268,15 @@ impl Worker {
         let mut header = Header::typ(REQUEST_TYP).with_key(&key.public_key()).with_kid(id.as_str());
         header.alg = "EdDSA".into();
         let header = serde_json::to_vec(&header).expect("a struct of strings always serialises");
-        Ok(Simulated { key, id, protected: B64.encode(header), number: 0 })
+        Ok(Simulated {
+            key,
+            id,
+            protected: B64.encode(header),
+            number: registered.number.unwrap_or_default(),
+            gives_back: false,
+            seat_key: None,
+            link: None,
+        })
     }
 
     /// One authorization, repeated under its number until it is answered or the time is up.
@@ -262,17 +310,40 @@ impl Worker {
         }
     }
 
+    /// One attempt to renew the seats of an instance.
+    async fn renew(&mut self, index: usize, counter: u64) {
+        let Some(key) = self.instances[index].seat_key.clone() else { return self.note("no seat".into()) };
+        let (start, (body, request)) = (Instant::now(), key.request(&self.instances[index].id, counter));
+        match self.post(body).await {
+            Ok(reply) if key.confirms(&reply.body, &request) => {
+                self.samples.push((self.began.elapsed(), start.elapsed()))
+            }
+            Ok(reply) => self.note(format!("HTTP {}", reply.status)),
+            Err(why) => self.note(why),
+        }
+    }
+
     /// Verifies the requested share of answers, and every refusal.
     fn inspect(&mut self, index: usize, reply: &Reply, payload: &[u8], now: Millis) -> Result<(), AgentError> {
         self.owed += self.shared.load.verify;
-        if reply.status == 200 && self.owed < 1.0 {
+        if reply.status == 200 && self.owed < 1.0 && self.shared.load.work == Work::Authorize {
             return Ok(());
         }
         self.owed = (self.owed - 1.0).max(0.0);
         let answer = self.check(&reply.body, payload, now)?;
         self.verified += 1;
         match answer.body {
-            AnswerBody::Authorized(authorized) if authorized.instance == self.instances[index].id => Ok(()),
+            AnswerBody::Authorized(authorized) if authorized.instance == self.instances[index].id => {
+                let instance = &mut self.instances[index];
+                instance.gives_back = self.shared.load.work == Work::TakeTurns && !authorized.licenses.is_empty();
+                instance.seat_key = authorized.seat_key.as_deref().and_then(SeatKey::read);
+                instance.link = authorized.link;
+                if let Some(refused) = authorized.refused.first() {
+                    self.samples.pop();
+                    self.note(format!("refused: {}", refused.code));
+                }
+                Ok(())
+            }
             AnswerBody::Refused(refused) => {
                 self.note(format!("refused: {}", refused.code));
                 Ok(())
@@ -305,9 +376,12 @@ impl Worker {
         let instance = &self.instances[index];
         let signer = self.signer.as_ref().map_or("", |(kid, _)| kid);
         let (nonce, time, number) = (hex::encode(random::bytes::<12>()), now.0, instance.number);
+        let link = instance.link.as_deref().unwrap_or_default();
+        let licenses = if instance.gives_back { "[]" } else { &self.shared.licenses };
+        // A chain needs every answer to be read.
+        let can = if self.shared.load.verify < 1.0 { r#"["seats"]"# } else { r#"["chain","seats"]"# };
         format!(
-            r#"{{"type":"authorize","protocol":{PROTOCOL},"nonce":"{nonce}","time":{time},"number":{number},"signer":"{signer}","licenses":{}}}"#,
-            self.shared.licenses
+            r#"{{"type":"authorize","protocol":{PROTOCOL},"nonce":"{nonce}","time":{time},"number":{number},"signer":"{signer}","can":{can},"link":"{link}","licenses":{licenses}}}"#
         )
     }
 
@@ -375,7 +449,7 @@ const REGISTRATION_PATIENCE: Duration = Duration::from_secs(120);
 fn report(load: &Load, connections: usize, workers: &[Worker]) -> Report {
     let registered = workers.iter().map(|w| w.registered_at).max().unwrap_or_default().as_secs_f64();
     let finished = workers.iter().map(|w| w.finished_at).max().unwrap_or_default().as_secs_f64();
-    let seconds = finished - registered;
+    let seconds = finished - workers.iter().map(|w| w.started_at).min().unwrap_or_default().as_secs_f64();
     let mut latencies: Vec<Duration> = workers.iter().flat_map(|w| w.samples.iter().map(|s| s.1)).collect();
     latencies.sort_unstable();
     let mut granted: Vec<Duration> = workers.iter().flat_map(|w| w.samples.iter().map(|s| s.0)).collect();

@@ -1,9 +1,11 @@
 //! The licensing status that a product shows to its user.
 
 use super::record::Record;
-use crate::message::{AuthorizationStatus, ComplianceStatus};
+use crate::message::{AuthorizationStatus, ComplianceStatus, LicenseAnswer, RefusedLicense};
 use license::{LAPSE_GRACE, Millis};
 use serde::Serialize;
+use std::collections::BTreeMap;
+use std::time::Duration;
 
 /// How many days a product may be used before it is registered.
 const EVALUATION_DAYS: u64 = 90;
@@ -25,6 +27,8 @@ pub struct Status {
     pub transport: String,
     pub export_controlled_functionality: String,
     pub licenses: Vec<LicenseLine>,
+    /// The requested counts that the server did not grant.
+    pub refused: Vec<RefusedLicense>,
     pub next_contact: Option<String>,
     pub expires: Option<String>,
     /// Until when the server keeps the registration without contact.
@@ -46,8 +50,30 @@ pub struct Status {
 pub struct LicenseLine {
     pub tag: String,
     pub name: String,
+    /// How many the product may use now. 0 for a seat whose lease has ended.
     pub count: u64,
     pub status: String,
+    /// For a seat: how long it is still valid without a renewal.
+    pub lease_seconds_left: Option<u64>,
+    pub attributes: BTreeMap<String, String>,
+}
+
+impl LicenseLine {
+    fn of(license: &LicenseAnswer<'_>, lease_left: Option<Duration>) -> Self {
+        let (count, status) = match license.status {
+            _ if lease_left == Some(Duration::ZERO) => (0, "Lease Ended"),
+            ComplianceStatus::InCompliance => (license.count, "In Compliance"),
+            ComplianceStatus::OutOfCompliance => (license.count, "Out of Compliance"),
+        };
+        Self {
+            tag: license.tag.to_string(),
+            name: license.name.to_string(),
+            count,
+            status: status.into(),
+            lease_seconds_left: lease_left.map(|left| left.as_secs()),
+            attributes: license.attributes.clone(),
+        }
+    }
 }
 
 impl Status {
@@ -72,18 +98,8 @@ impl Status {
                 Some(r) if r.export_controlled => "Allowed".into(),
                 _ => "Not allowed".into(),
             },
-            licenses: held
-                .iter()
-                .map(|l| LicenseLine {
-                    tag: l.tag.to_string(),
-                    name: l.name.to_string(),
-                    count: l.count,
-                    status: match l.status {
-                        ComplianceStatus::InCompliance => "In Compliance".into(),
-                        ComplianceStatus::OutOfCompliance => "Out of Compliance".into(),
-                    },
-                })
-                .collect(),
+            licenses: held.iter().map(|license| LicenseLine::of(license, record.lease_left(license))).collect(),
+            refused: authorization.map(|a| a.refused.clone()).unwrap_or_default(),
             next_contact: authorization.map(|a| date(a.next_contact)),
             expires: authorization.map(|a| date(a.expires)),
             grace_until: authorization.map(|a| date(a.expires + LAPSE_GRACE)),
@@ -121,6 +137,9 @@ fn authorization_line(record: &Record, now: Millis) -> String {
     match authorization.status {
         AuthorizationStatus::NoLicensesInUse => "No Licenses In Use".into(),
         _ if now.0 >= authorization.expires => format!("Authorization Expired ({})", date(authorization.expires)),
+        _ if record.licenses().iter().any(|license| record.lease_left(license) == Some(Duration::ZERO)) => {
+            "Lease Ended".into()
+        }
         AuthorizationStatus::Authorized => format!("Authorized ({since})"),
         AuthorizationStatus::OutOfCompliance => format!("Out of Compliance ({since})"),
     }

@@ -2,8 +2,7 @@
 
 use super::AgentError;
 use super::record::CertificateRecord;
-use crate::message::thumbprint;
-use crate::message::{ANSWER_TYP, Answer, AnswerBody};
+use crate::message::{ANSWER_TYP, Answer, AnswerBody, thumbprint};
 use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD as B64};
 use license::Millis;
@@ -198,8 +197,7 @@ mod tests {
         }
 
         fn answer(&self, body: AnswerBody<'_>) -> Vec<u8> {
-            let request = B64.encode(sha256(b"asked")).into();
-            let answer = serde_json::to_vec(&Answer { protocol: 1, request, time: NOW.0, body }).unwrap();
+            let answer = serde_json::to_vec(&Answer::new(&sha256(b"asked"), NOW.0, body)).unwrap();
             let header = Header::typ(ANSWER_TYP).with_kid(thumbprint(&self.1[0]));
             let header = header.with_chain(self.1.iter().map(Vec::as_slice));
             serde_json::to_vec(&Jws::sign(&self.0, header, &answer).unwrap()).unwrap()
@@ -213,6 +211,7 @@ mod tests {
         AnswerBody::Registered(RegisteredAnswer {
             instance,
             repeated,
+            number: None,
             account,
             virtual_account,
             export_controlled,

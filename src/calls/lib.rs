@@ -17,6 +17,7 @@ pub use cluster::{ClusterControl, Deploy, Imported, Initialize, NodeDigest, Pref
 pub use condition::Expected;
 pub use route::{Forwarder, Route};
 pub use service::{Parts, Service};
+pub use services::licenses::policy;
 pub use services::{api_client_message, backup_data, backup_name, event_message, manifest_message, user_message};
 pub use status::{
     ClusterState, ClusterStatus, Daemon, FailedAction, Heartbeat, NodeRole, NodeState, NodeStatus, Replication,

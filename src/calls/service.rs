@@ -27,6 +27,7 @@ use proto::admin::doctor_server::DoctorServer;
 use proto::admin::events_server::EventsServer;
 use proto::admin::instances_server::InstancesServer;
 use proto::admin::licenses_server::LicensesServer;
+use proto::admin::seats_server::SeatsServer;
 use proto::admin::settings_server::SettingsServer;
 use proto::admin::sync_server::SyncServer;
 use proto::admin::tokens_server::TokensServer;
@@ -100,6 +101,7 @@ impl Service {
             .add_service(VirtualAccountsServer::new(self.clone()))
             .add_service(TokensServer::new(self.clone()))
             .add_service(LicensesServer::new(self.clone()))
+            .add_service(SeatsServer::new(self.clone()))
             .add_service(InstancesServer::new(self.clone()))
             .add_service(SyncServer::new(self.clone()).max_decoding_message_size(MAX_IMPORT))
             .add_service(EventsServer::new(self.clone()))

@@ -37,7 +37,7 @@ pub fn router(shared: Shared) -> Router {
             &at("/accounts/{smart_account}/virtual-accounts/{virtual_account}"),
             patch(rename_virtual_account).delete(delete_virtual_account),
         )
-        .route(&at("/entitlements"), post(entitle))
+        .route(&at("/entitlements"), post(entitle).patch(set_policy))
         .route(&at("/orders"), get(orders))
         .route(&at("/registrations"), get(registrations).post(create_registration))
         .route(&at("/registrations/{id}"), delete(revoke_registration))
@@ -205,6 +205,10 @@ async fn delete_virtual_account(call: Call, path: Named<(String, String)>) -> An
 async fn entitle(call: Call, body: Bytes) -> Answer {
     let entitle: Entitle = read(&body)?;
     call.ask(AdminRequest::Entitle(entitle)).await
+}
+
+async fn set_policy(call: Call, body: Bytes) -> Answer {
+    call.ask(AdminRequest::SetPolicy(read(&body)?)).await
 }
 
 async fn orders(call: Call, query: Wanted<WantedOrders>) -> Answer {

@@ -189,15 +189,16 @@ impl Service {
         change.meta.last_id = change.meta.last_id.max(id);
         let chain = self.keys().certify_account(&body.ca_csr.0, id, &body.account, now)?;
         let certificate = self.certify_server(&body.server, body.certificate.as_ref(), change)?;
+        let entitlements = self.entitlements(&body.smart_account, &body.virtual_account)?;
         let response = document::text(&RegistrationResponse {
-            version: document::VERSION,
+            version: document::version_for(&entitlements),
             request: request.digest,
             server: body.server.clone(),
             account: body.account.clone(),
             smart_account_id: smart_account,
             virtual_account_id: virtual_account,
             ca_chain: chain.iter().cloned().map(Der).collect(),
-            entitlements: self.entitlements(&body.smart_account, &body.virtual_account)?,
+            entitlements,
             certificate,
             time: now.0,
         });
@@ -327,7 +328,7 @@ impl Service {
         };
         let ca_chain = body.keys.as_ref().map(|keys| self.take_keys(&mut account, keys, now)).transpose()?;
         let response = document::text(&SyncResponse {
-            version: document::VERSION,
+            version: document::version_for(&entitlements),
             request: request.digest,
             server: account.server.clone(),
             account: account.name.clone(),

@@ -3,8 +3,8 @@
 use super::error::CliError;
 use super::output::{Format, Row, cell, print_json, print_list, print_one, put};
 use super::terminal::secret;
-use agent::message::LicenseCount;
-use agent::simulate::{Load, Report};
+use agent::message::{LicenseCount, UdiMember};
+use agent::simulate::{Load, Report, Work};
 use agent::{Agent, AgentError, DeviceMember, LicenseLine, Product, RootPin, SHA256, Settings, Status, simulate};
 use anyhow::Context;
 use pki::ca::certificates_from_pem;
@@ -14,6 +14,9 @@ use std::process::ExitCode;
 use std::time::Duration;
 use tokio_util::sync::CancellationToken;
 use url::Url;
+
+/// How long a product that stops tries to give its seats back. This is enough for a failover.
+const RETURN_PATIENCE: Duration = Duration::from_secs(3);
 
 /// The product side: register a product, request licenses, renew.
 #[derive(clap::Args, Debug)]
@@ -41,7 +44,7 @@ enum Command {
     Release(ReleaseArgs),
     /// End the registration of this product and free its licenses.
     Deregister(Connection),
-    /// Renew authorization and certificate automatically until interrupted.
+    /// Renew authorization, seats and certificate until interrupted, then give the seats back.
     Run(Connection),
     /// Simulate many products, to measure a server.
     Simulate(SimulateArgs),
@@ -67,6 +70,9 @@ struct Connection {
     /// Do not send the host name. Remembered; `--private=false` reverts it.
     #[arg(long, num_args = 0..=1, require_equals = true, default_missing_value = "true", value_name = "BOOL")]
     private: Option<bool>,
+    /// If the product is a cluster: the device on which this runs, unless it is the one that registered. Remembered.
+    #[arg(long, value_name = "PID:SN", value_parser = device)]
+    as_device: Option<DeviceMember>,
     /// How long to retry, in seconds.
     #[arg(long, default_value_t = 30, value_name = "SECONDS")]
     timeout: u64,
@@ -181,6 +187,15 @@ struct SimulateArgs {
     /// same products register again. Their keys are derived from the prefix and are not secret.
     #[arg(long)]
     serial_prefix: Option<String>,
+    /// Take seats once, then renew them at this interval.
+    #[arg(long, value_name = "SECONDS", conflicts_with = "take_turns")]
+    renew_every: Option<u32>,
+    /// Give the licenses back when they are granted, then request them again.
+    #[arg(long)]
+    take_turns: bool,
+    /// Open a new connection for each request.
+    #[arg(long)]
+    reconnect: bool,
 }
 
 pub fn run(args: Args, format: Format) -> Result<ExitCode, CliError> {
@@ -191,6 +206,7 @@ pub fn run(args: Args, format: Format) -> Result<ExitCode, CliError> {
 }
 
 async fn dispatch(command: Command, format: Format) -> Result<ExitCode, CliError> {
+    let requests = matches!(command, Command::Request(_));
     let agent = match command {
         Command::Register(args) => register(*args).await?,
         Command::Request(args) => {
@@ -221,7 +237,14 @@ async fn dispatch(command: Command, format: Format) -> Result<ExitCode, CliError
         Command::Run(connection) => keep_fresh(open(&connection, None)?, format).await?,
         Command::Simulate(args) => return simulate(args, format).await,
     };
-    print_status(&agent.status(), format);
+    let status = agent.status();
+    print_status(&status, format);
+    if requests && !status.refused.is_empty() {
+        let why: Vec<String> = status.refused.iter().map(|one| format!("{} ({})", one.detail, one.code)).collect();
+        return Err(CliError::failed("not all licenses were granted")
+            .because(why.join(" "))
+            .hint("`licraft agent run` asks again until they are"));
+    }
     Ok(ExitCode::SUCCESS)
 }
 
@@ -236,6 +259,7 @@ fn open(connection: &Connection, product: Option<Product>) -> Result<Agent, CliE
         root: root_pin(&connection.root)?,
         proxy: connection.proxy.clone(),
         private: connection.private,
+        device: connection.as_device.clone().map(|DeviceMember { pid, sn, .. }| UdiMember { pid, sn }),
     };
     let agent = Agent::open(&connection.dir, settings, product)?;
     Ok(agent.with_patience(Duration::from_secs(connection.timeout)))
@@ -278,15 +302,31 @@ async fn keep_fresh(mut agent: Agent, format: Format) -> Result<Agent, CliError>
         }
         interrupted.cancel();
     });
-    let report = |status: &Status, error: Option<&AgentError>| match (format, error) {
-        (Format::Json, _) => put(&format!("{}\n", json!({"status": status, "error": error.map(ToString::to_string)}))),
-        (_, Some(error)) => {
-            let outage = status.outage.as_ref().map(|line| format!("{line}. ")).unwrap_or_default();
-            put(&format!("{}; {outage}{error}\n", status.authorization));
+    let mut last = String::new();
+    let report = |status: &Status, error: Option<&AgentError>| {
+        let line = match (format, error) {
+            (Format::Json, _) => json!({"status": status, "error": error.map(ToString::to_string)}).to_string(),
+            (_, Some(error)) => {
+                let outage = status.outage.as_ref().map(|line| format!("{line}. ")).unwrap_or_default();
+                format!("{}; {outage}{error}", status.authorization)
+            }
+            (_, None) => {
+                status.refused.iter().fold(status.authorization.clone(), |line, one| line + "; " + &one.detail)
+            }
+        };
+        // Programs need each renewal of a seat. People need only news.
+        if format == Format::Json || line != last {
+            put(&format!("{line}\n"));
         }
-        (_, None) => put(&format!("{}\n", status.authorization)),
+        last = line;
     };
     agent.run(&shutdown, report).await?;
+    let mut agent = agent.with_patience(RETURN_PATIENCE);
+    agent.return_seats().await.map_err(|error| {
+        CliError::failed("the seats were not given back")
+            .because(error.to_string())
+            .hint("they are free after their lease")
+    })?;
     Ok(agent)
 }
 
@@ -317,13 +357,22 @@ fn print_status(status: &Status, format: Format) {
             row = row.with(name, optional(value));
         }
     }
+    if !status.refused.is_empty() {
+        let refused: Vec<String> =
+            status.refused.iter().map(|one| format!("{}={} ({})", one.tag, one.count, one.code)).collect();
+        row = row.with("refused", cell(refused.join(", ")));
+    }
     print_one(format, &row);
+    let has_details = status.licenses.iter().any(|l| l.lease_seconds_left.is_some() || !l.attributes.is_empty());
     let line = |l: &LicenseLine| {
-        Row::new()
+        let row = Row::new()
             .with("license", cell(l.name.as_str()))
             .with("tag", cell(l.tag.as_str()))
             .with("count", cell(l.count))
-            .with("status", cell(l.status.as_str()))
+            .with("status", cell(l.status.as_str()));
+        let lease = l.lease_seconds_left.map(|left| format!("seat, {left} s left"));
+        let details = lease.into_iter().chain(l.attributes.iter().map(|(name, value)| format!("{name}={value}")));
+        if has_details { row.with("details", cell(details.collect::<Vec<_>>().join("; "))) } else { row }
     };
     let lines: Vec<Row> = status.licenses.iter().map(line).collect();
     if format == Format::Table {
@@ -347,6 +396,12 @@ async fn simulate(args: SimulateArgs, format: Format) -> Result<ExitCode, CliErr
         verify: args.verify,
         timeout: Duration::from_millis(args.request_timeout),
         prefix,
+        work: match args.renew_every {
+            Some(seconds) => Work::Renew(Duration::from_secs(seconds.into())),
+            None if args.take_turns => Work::TakeTurns,
+            None => Work::Authorize,
+        },
+        reconnect: args.reconnect,
     };
     print_report(&simulate::run(load).await?, format);
     Ok(ExitCode::SUCCESS)

@@ -75,7 +75,7 @@ struct ListArgs {
 }
 
 #[derive(clap::Args, Debug)]
-struct Named {
+pub(super) struct Named {
     /// ID, host name, PID:SN, or the name that `list` shows.
     instance: String,
     /// Name or id:ID of the account; only needed if names are not unique.

@@ -139,6 +139,15 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
                 return Ok(ExitCode::SUCCESS);
             }
             context.list("licenses", &shown.licenses, COLUMNS);
+            let policy = shown.licenses.first().and_then(|license| license.policy.as_ref());
+            if let Some(policy) = policy.filter(|policy| **policy != calls::policy(&license::Policy::default())) {
+                context.say("\nPolicy of the vendor:");
+                context.list(
+                    "rules",
+                    std::slice::from_ref(policy),
+                    &["overUse", "leaseSeconds", "copies", "attributes"],
+                );
+            }
             for loan in &shown.loans {
                 context.say(&sentence(loan));
             }

@@ -28,6 +28,7 @@ mod node;
 mod output;
 mod password;
 mod place;
+mod seat;
 mod settings;
 mod stream;
 mod sync;
@@ -80,6 +81,7 @@ enum Command {
     Token(token::Args),
     License(license::Args),
     Instance(instance::Args),
+    Seat(seat::Args),
     Sync(sync::Args),
     Event(event::Args),
     Alert(alert::Args),
@@ -220,6 +222,7 @@ fn dispatch(cli: Cli) -> Result<ExitCode, CliError> {
         Command::Token(args) => block_on(token::run(args, &context)),
         Command::License(args) => block_on(license::run(args, &context)),
         Command::Instance(args) => block_on(instance::run(args, &context)),
+        Command::Seat(args) => block_on(seat::run(args, &context)),
         Command::Sync(args) => block_on(sync::run(args, &context)),
         Command::Event(args) => block_on(event::run(args, &context)),
         Command::Alert(args) => block_on(alert::run(args, &context)),

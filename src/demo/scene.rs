@@ -49,8 +49,11 @@ pub const PRODUCTS: [Product; 5] = [
     Product { host: "calls-3", product_type: "Call Manager", licenses: &[("BASIC", 1), ("ESSENTIAL", 2)] },
 ];
 
-/// The purchased licenses: (tag, name, quantity). Products can use more, and are then out of compliance.
-pub const ENTITLEMENTS: [(&str, &str, u64); 8] = [
+/// Tag, name and quantity.
+type Purchase = (&'static str, &'static str, u64);
+
+/// The purchased licenses. Products can use more, and are then out of compliance.
+pub const ENTITLEMENTS: [Purchase; 8] = [
     ("ASSURANCE", "Assurance", 5),
     ("BASE", "Base", 0),
     ("LIFECYCLE", "Lifecycle", 0),
@@ -59,6 +62,15 @@ pub const ENTITLEMENTS: [(&str, &str, u64); 8] = [
     ("ENHANCED_PLUS", "Enhanced Plus User", 0),
     ("ESSENTIAL", "Essential User", 10),
     ("TELEPRESENCE_ROOM", "Telepresence Room", 0),
+];
+
+/// More licenses, with the options for their policy.
+pub const WITH_POLICY: [(Purchase, &[&str]); 2] = [
+    (("CONSOLE", "Operator Console", 2), &["--over-use", "refuse", "--lease", "30"]),
+    (
+        ("RECORDING", "Call Recording", 10),
+        &["--over-use", "20%", "--copies", "count-both", "--attribute", "edition=pro"],
+    ),
 ];
 
 /// The running demo.

@@ -1,7 +1,7 @@
 //! Sets up the whole system step by step, as an operator would.
 
 use super::plan::{NODES, Plan, VIP};
-use super::scene::{CENTRAL, ENTITLEMENTS, Scene, path};
+use super::scene::{CENTRAL, ENTITLEMENTS, Scene, WITH_POLICY, path};
 use anyhow::{Context, Result};
 use serde_json::Value;
 use std::path::Path;
@@ -61,14 +61,14 @@ async fn central(scene: &mut Scene) -> Result<()> {
     scene.program.run(&["central", "init", "--dir", &dir, "--name", "Example Vendor"]).await?;
     let account = ["central", "account", "create", SMART_ACCOUNT, "--virtual-account", VIRTUAL_ACCOUNT, "--dir", &dir];
     scene.program.run(&account).await?;
-    for (tag, name, quantity) in ENTITLEMENTS {
+    for ((tag, name, quantity), policy) in ENTITLEMENTS.map(|plain| (plain, &[][..])).into_iter().chain(WITH_POLICY) {
         let quantity = quantity.to_string();
         let to = ["--smart-account", SMART_ACCOUNT, "--virtual-account", VIRTUAL_ACCOUNT, "--dir", &dir];
         let what = ["central", "entitle", "--license", tag, "--name", name, "--quantity", &quantity];
-        scene.program.run(&[&what[..], &to].concat()).await?;
+        scene.program.run(&[&what[..], policy, &to].concat()).await?;
     }
     scene.start(CENTRAL)?;
-    done("the vendor's central: root, issuing CA, a smart account with eight licenses");
+    done("the vendor's central: root, issuing CA, a smart account with ten licenses");
     Ok(())
 }
 

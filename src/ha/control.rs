@@ -8,23 +8,21 @@ use super::identity::{self, CLUSTER_CA_DAYS, ClusterCa, NodeFile, NodeIdentity};
 use super::pairing::{PairingError, node_certificate, node_hosts, node_life};
 use super::promote::in_conflict;
 use super::running::{Running, active_name};
-use super::set_aside;
 use super::shared::Shared;
 use super::status::Mode;
 use super::upstream::UpstreamKeeper;
-use super::{epoch, retired};
+use super::{epoch, retired, set_aside};
 use arc_swap::ArcSwap;
 use calls::{Initialize, Progress};
 use config::{Config, NodeRole, is_label};
 use license::{Command, Member, Outcome, RESTORED_IDS, Role, Settings, User};
 use net::{AdminError, Kind};
 use parking_lot::Mutex;
-use pki::ca;
 use pki::ca::Authority;
 use pki::jws::{Algorithm, SigningKey};
 use pki::seal::Sealer;
 use pki::tls::Identity as TlsIdentity;
-use pki::{passwords, random};
+use pki::{ca, passwords, random};
 use raft::{Leaving, Ledger, Timings};
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -277,6 +275,7 @@ impl Control {
         let settings = Settings { host_common_name: config.address.to_string(), ..Settings::default() };
         for command in [
             Command::Initialize { server_uid: server_uid.clone(), administrator },
+            Command::UseDataVersion { version: license::DATA_VERSION },
             Command::PutMember { member },
             Command::SetSettings { settings },
         ] {

@@ -2,30 +2,24 @@
 //! virtual address and synchronization. `ha stop` or the end of the process ends all of them.
 
 use super::address::{self, Address};
-use super::alerts;
-use super::certificates;
 use super::digests::{self, Compare};
 use super::epoch::{self, Conflict};
 use super::facts::is_fresh;
 use super::failed::Failed;
-use super::fence;
 use super::finding::Teller;
 use super::follow_settings::FollowSettings;
 use super::gray::{self, SelfProbe, Trouble};
 use super::identity::NodeIdentity;
 use super::keeper::{self, Excused};
-use super::leave;
-use super::node_certificate;
 use super::ports::{Ports, own_address};
 use super::sealing::{self, Keeper};
 use super::shared::Shared;
-use super::supervisor;
 use super::upstream::UpstreamKeeper;
+use super::{alerts, certificates, fence, leave, node_certificate, supervisor};
 
 use anyhow::{Context, Result};
 use config::{Config, NodeRole};
-use license::BatchAuth;
-use license::{Command, State, UPKEEP};
+use license::{BatchAuth, Command, State, UPKEEP};
 use pki::random;
 use pki::seal::Sealer;
 use pki::tls::{Expected, NodeTls};
@@ -307,6 +301,7 @@ impl Running {
             clock: shared.clock.clone(),
         };
         let routers = product::routers(context);
+        self.tasks.spawn(self.stop.clone().run_until_cancelled_owned(routers.leases.watch()));
         Ok(Ports {
             crl: config.https.crl.map(|listen| listen.port()),
             crl_router: routers.crl,

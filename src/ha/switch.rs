@@ -60,6 +60,11 @@ impl Ledger for SwitchLedger {
         }
     }
 
+    async fn confirm(&self) -> Result<(), ProposeError> {
+        let stopped = || ProposeError::Stopped { why: self.off.load().0.clone() };
+        self.current.load_full().ok_or_else(stopped)?.confirm().await
+    }
+
     fn state(&self) -> Arc<State> {
         match self.current.load_full() {
             Some(ledger) => ledger.state(),

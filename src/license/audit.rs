@@ -154,6 +154,9 @@ impl State {
             Command::TransferInstance { instance: id, to } => {
                 ("instance-transfer", format!("{} to {}", instance(*id), va(*to)))
             }
+            Command::FreeSeat { instance: id, license } => {
+                ("seat-free", format!("{}: {}", instance(*id), self.license(*license).map_or("", |l| &l.tag)))
+            }
             Command::SetLocation { instance: id, location } => {
                 ("instance-location", format!("{}: {location}", instance(*id)))
             }
@@ -162,6 +165,7 @@ impl State {
             Command::AcceptClock { time } => ("clock-accept", format!("{} ms", time.0)),
             Command::Resume { .. }
             | Command::PassTime
+            | Command::EndLeases { .. }
             | Command::UseDataVersion { .. }
             | Command::DigestMark { .. }
             | Command::RaiseAlert { .. }

@@ -43,6 +43,13 @@ impl State {
             if !sorted || instance.usage.len() > MAX_LICENSES_PER_INSTANCE || instance.usage.iter().any(|u| u.1 == 0) {
                 found.push(format!("The usage of instance {id} is not in order."));
             }
+            let seats = instance.seats.iter().map(|seat| seat.license);
+            if seats
+                .chain(instance.over_used.iter().map(|over| over.license))
+                .any(|license| instance.count(license) == 0)
+            {
+                found.push(format!("Instance {id} has a seat or over-use of a license that it does not use."));
+            }
             for (license, _) in instance.usage.iter() {
                 if self.license(*license).is_none_or(|l| l.account != va.account) {
                     found.push(format!("Instance {id} uses license {license}, which its account does not know."));
@@ -63,16 +70,19 @@ impl State {
 
     /// Compares pools with instances, terms and alerts.
     fn check_pools(&self, found: &mut Vec<String>) {
-        let mut used: BTreeMap<(VirtualAccountId, LicenseId), u64> = BTreeMap::new();
+        let mut used: BTreeMap<(VirtualAccountId, LicenseId), (u64, u64)> = BTreeMap::new();
         for instance in self.instances(None) {
-            for (license, count) in instance.usage.iter() {
-                *used.entry((instance.va, *license)).or_default() += count;
+            for (license, count) in instance.counted().iter() {
+                let (counted, over_used) = used.entry((instance.va, *license)).or_default();
+                *counted += count;
+                *over_used += self.pool(instance.va, *license).map_or(0, |pool| instance.over_used(pool));
             }
         }
         let mut alerts = 0;
         for ((va, license), pool) in &self.pools {
             let what = |total| format!("pool of license {license} in virtual account {va}: {total}");
-            let counted = used.remove(&(*va, *license)).unwrap_or_default();
+            let (counted, over_used) = used.remove(&(*va, *license)).unwrap_or_default();
+            differs(found, what("over-used"), pool.over_used, over_used);
             differs(found, what("in use"), pool.in_use, counted);
             differs(found, what("purchased"), pool.purchased, pool.purchased_at(pool.evaluated));
             let lent = self.index.groups.get(license).map(|group| substitution::net(&self.loans_among(*va, group)));
@@ -95,7 +105,7 @@ impl State {
                 alerts += usize::from(expected);
             }
         }
-        for ((va, license), count) in used {
+        for ((va, license), (count, _)) in used {
             found.push(format!("{count} of license {license} are used in virtual account {va} without a pool."));
         }
         let about_pools = [AlertKind::InsufficientLicenses, AlertKind::LicensesExpiring, AlertKind::LicensesExpired];

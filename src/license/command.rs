@@ -3,7 +3,7 @@
 use super::ids::*;
 use super::records::*;
 use super::{
-    BrowserCertificate, ClusterCa, Record, RecordKey, Resealed, Role, SealingKeyId, ServerKey, ServerNames,
+    BrowserCertificate, ClusterCa, Link, Record, RecordKey, Resealed, Role, SealingKeyId, ServerKey, ServerNames,
     SignedCertificate,
 };
 use serde::{Deserialize, Serialize};
@@ -215,6 +215,7 @@ pub enum Command {
         #[serde(with = "serde_bytes")]
         digest: Digest32,
         action: InstanceAction,
+        sender: Sender,
     },
     /// An administrator removes an instance. Its licenses are free at once.
     RemoveInstance {
@@ -404,6 +405,17 @@ pub enum Command {
         instance: InstanceId,
         location: String,
     },
+    /// Frees the seats of holders that the active node has not heard from. It counts only in the Raft term in which the
+    /// node has listened.
+    EndLeases {
+        term: u64,
+        silent: Vec<Silent>,
+    },
+    /// An administrator frees the seats that an instance has of a license.
+    FreeSeat {
+        instance: InstanceId,
+        license: LicenseId,
+    },
     #[cfg(feature = "next")]
     NoteUser {
         name: String,
@@ -463,6 +475,26 @@ pub enum InstanceAction {
     Deregister,
 }
 
+/// What a product says about itself. Unlike its action, this can differ in a repeated request.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Sender {
+    /// The link in the last answer that it received. `None`: it keeps no links.
+    pub link: Option<Link>,
+    /// The seats whose lease has not ended, by entitlement tag. `None`: it cannot renew seats.
+    pub seats: Option<Vec<(String, u64)>>,
+    /// The device that sends, if the product is a cluster.
+    pub device: Option<Box<Udi>>,
+}
+
+/// A holder of seats that has not renewed them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Silent {
+    pub instance: InstanceId,
+    /// Its newest request. After a later one, it keeps its seats.
+    pub number: u64,
+    pub for_ms: u64,
+}
+
 /// The purchased terms of a license from central, for the default virtual account.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Entitlement {
@@ -473,6 +505,7 @@ pub struct Entitlement {
     pub terms: Vec<Term>,
     /// See [`License::covered_by`].
     pub covered_by: Vec<String>,
+    pub policy: Policy,
 }
 
 /// Actions that change nothing, but are important for auditors.

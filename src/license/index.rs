@@ -19,6 +19,8 @@ pub(super) struct Index {
     pub lapses: OrdSet<(u64, InstanceId)>,
     /// Instances by the day on which their ID certificate expires.
     pub certificate_ends: OrdSet<(u64, InstanceId)>,
+    /// See [`State::seat_holders`].
+    pub seat_holders: OrdMap<InstanceId, u64>,
     /// Instances that have failed to connect, and to renew, by the day on which they are lost.
     pub silent: OrdMap<VirtualAccountId, OrdSet<(u64, InstanceId)>>,
     pub unrenewed: OrdMap<VirtualAccountId, OrdSet<(u64, InstanceId)>>,
@@ -141,9 +143,19 @@ impl Index {
         self.instances_of.insert((instance.va, instance.id));
         self.lapses.insert((instance.lapse_day(), instance.id));
         self.certificate_ends.insert((instance.certificate_day(), instance.id));
+        self.note_seats(instance);
+    }
+    fn note_seats(&mut self, instance: &Instance) {
+        match instance.seats.iter().map(Seat::believed).min() {
+            Some(lease) => self.seat_holders.insert(instance.id, lease),
+            None => self.seat_holders.remove(&instance.id),
+        };
     }
     /// An instance has changed, but is in the same virtual account.
     pub fn move_instance(&mut self, old: &Instance, new: &Instance) {
+        if old.seats != new.seats {
+            self.note_seats(new);
+        }
         let lapse = (old.lapse_day(), new.lapse_day(), &mut self.lapses);
         let certificate = (old.certificate_day(), new.certificate_day(), &mut self.certificate_ends);
         for (before, after, days) in [lapse, certificate] {
@@ -162,6 +174,7 @@ impl Index {
                 self.udis.remove(&account);
             }
         }
+        self.seat_holders.remove(&instance.id);
         self.instances_of.remove(&(instance.va, instance.id));
         self.lapses.remove(&(instance.lapse_day(), instance.id));
         self.certificate_ends.remove(&(instance.certificate_day(), instance.id));

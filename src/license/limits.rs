@@ -52,6 +52,18 @@ pub const MAX_LICENSES_PER_ACCOUNT: usize = 600;
 const _: () = assert!(
     MAX_LICENSES_PER_ACCOUNT * (MAX_TAG + 22) + (MAX_CHAIN + 4) * MAX_BLOB + 3 * MAX_KEY + 8 * MAX_TEXT < 128 * 1024
 );
+/// Attributes of one license, and the bytes of their names and values together. An answer has up to 64 licenses.
+pub const MAX_ATTRIBUTES: usize = 32;
+pub const MAX_ATTRIBUTE_BYTES: usize = 1024;
+/// The highest over-use that a policy can tolerate, in percent of the purchased quantity.
+pub const MAX_TOLERATED: u64 = 1_000;
+/// The lease of a seat, in seconds. A product must be able to renew it after a failover, and a seat of more than a week
+/// does not float.
+pub const LEASE_SECONDS: std::ops::RangeInclusive<u64> = 5..=7 * 24 * 3_600;
+/// How many holders lose their seats with one command, so that other commands do not wait long.
+pub const LEASES_PER_COMMAND: usize = 256;
+/// How many forks of a chain are kept. A copy from before them is noticed one contact later.
+pub const MAX_FORKS: usize = 8;
 /// Labels of one license, and bytes of one label. They fit on a line.
 pub const MAX_LABELS: usize = 16;
 pub const MAX_LABEL: usize = 64;

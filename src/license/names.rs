@@ -36,6 +36,21 @@ names!(Billing {
     Self::Usage => "usage",
 });
 
+names!(Copies {
+    Self::Warn => "warn",
+    Self::CountBoth => "count-both",
+    Self::RegisterAgain => "register-again",
+});
+
+names!(Denial {
+    Self::Unknown => "license-unknown",
+    Self::ExportControlled => "export-controlled",
+    Self::NotEnough { .. } => "not-enough-licenses",
+    Self::SeatsUnsupported => "seats-unsupported",
+    Self::SeatsRecovering => "seats-recovering",
+    Self::SeatFreed => "seat-freed",
+});
+
 names!(Severity {
     Self::Informational => "informational",
     Self::Minor => "minor",
@@ -60,6 +75,7 @@ names!(AlertKind {
     Self::Conflict => "conflict",
     Self::DeviceClaimed => "device-claimed",
     Self::NodeMoved => "node-moved",
+    Self::DuplicateInstance => "duplicate-product-instance",
 });
 
 names!(Role {
@@ -121,6 +137,7 @@ impl AlertKind {
             Self::Conflict => "Conflict",
             Self::DeviceClaimed => "Device Claimed",
             Self::NodeMoved => "Node Moved",
+            Self::DuplicateInstance => "Duplicate Product Instance",
         }
     }
 }

@@ -2,6 +2,8 @@
 
 use super::ids::*;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::fmt;
 
 /// The result of [`super::State::apply`]. It is the same on every replica.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -48,6 +50,10 @@ pub struct Authorization {
     /// 90 days after the licenses first were out of compliance. From then on, the product may restrict its functions.
     pub enforce_from: Option<Millis>,
     pub export_controlled: bool,
+    /// Requested licenses that the product did not receive. If it already had some, it keeps them.
+    pub refused: Vec<RefusedLicense>,
+    /// What the next request must name.
+    pub link: Option<super::Link>,
 }
 
 impl Authorization {
@@ -65,6 +71,60 @@ pub struct LicenseStatus {
     pub name: String,
     pub count: u64,
     pub in_compliance: bool,
+    /// See [`super::Seat`]. 0: it is not a seat.
+    pub lease_seconds: u64,
+    /// See [`super::Policy::attributes`].
+    pub attributes: BTreeMap<String, String>,
+}
+
+/// A license that a product requested, but did not receive.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RefusedLicense {
+    pub tag: String,
+    /// The requested count.
+    pub count: u64,
+    pub reason: Denial,
+}
+
+/// Why one license was refused.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Denial {
+    Unknown,
+    ExportControlled,
+    /// The policy limits over-use. The product can have `free` more than it has.
+    NotEnough {
+        free: u64,
+    },
+    SeatsUnsupported,
+    SeatsRecovering,
+    SeatFreed,
+}
+
+impl fmt::Display for RefusedLicense {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { tag, count, reason } = self;
+        match reason {
+            Denial::Unknown => {
+                write!(f, "License \"{tag}\" is not known to this server; check the entitlement tag, or synchronize.")
+            }
+            Denial::ExportControlled => write!(
+                f,
+                "\"{tag}\" is export-controlled; register with a token that allows export-controlled functionality."
+            ),
+            Denial::NotEnough { free } => write!(
+                f,
+                "Too few of \"{tag}\" are free (requested: {count}, free: {free}); try again later, or purchase more."
+            ),
+            Denial::SeatsUnsupported => {
+                write!(f, "\"{tag}\" is a floating seat, which this product cannot renew; update the product.")
+            }
+            Denial::SeatsRecovering => write!(
+                f,
+                "The server has lost data, and waits one lease for the holders of \"{tag}\"; try again after that."
+            ),
+            Denial::SeatFreed => write!(f, "The seat of \"{tag}\" was freed; request it again."),
+        }
+    }
 }
 
 /// A refusal: a stable reason, and a sentence with the problem and the solution.

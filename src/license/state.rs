@@ -136,6 +136,10 @@ impl State {
         let first = after.map_or(0, |a| a.0.saturating_add(1));
         self.instances.range(InstanceId(first)..).map(|(_, i)| &**i)
     }
+    /// The instances with seats, sorted by id, each with its shortest lease in seconds.
+    pub fn seat_holders(&self) -> impl Iterator<Item = (InstanceId, u64)> + Send + '_ {
+        self.index.seat_holders.iter().map(|(id, lease)| (*id, *lease))
+    }
     /// The changed instances since `before`, sorted by id. This is fast if one state was made from the other.
     pub fn instance_changes<'a>(&'a self, before: &'a Self) -> impl Iterator<Item = InstanceChange<'a>> {
         before.instances.diff(&self.instances).map(|item| match item {
@@ -174,7 +178,11 @@ impl State {
             None => instance.registered,
         };
         let (uncovered, enforce_from) = self.compliance(instance);
-        let granted = self.authorization_of(instance, at, uncovered, enforce_from);
+        let refused = match &instance.last_request {
+            Some(LastRequest { answer: LastAnswer::Authorized { refused, .. }, .. }) => &**refused,
+            _ => &[],
+        };
+        let granted = self.authorization_of(instance, at, uncovered, enforce_from, refused);
         Some(Authorization { expires: self.in_force_until(instance).unwrap_or(granted.expires), ..granted })
     }
 
@@ -183,7 +191,10 @@ impl State {
         let mut uncovered = 0;
         let mut since: Option<Millis> = None;
         for (n, (license, _)) in instance.usage.iter().enumerate() {
-            if let Some(out) = self.pool(instance.va, *license).and_then(|p| p.out_of_compliance_since) {
+            if let Some(pool) = self.pool(instance.va, *license)
+                && let Some(out) = pool.out_of_compliance_since
+                && pool.is_short_for(instance.over_used_in(*license))
+            {
                 uncovered |= 1 << n;
                 since = Some(since.map_or(out, |s| s.min(out)));
             }
@@ -198,13 +209,25 @@ impl State {
         at: Millis,
         uncovered: u64,
         enforce_from: Option<Millis>,
+        refused: &[RefusedLicense],
     ) -> Authorization {
         let licenses = instance.usage.iter().enumerate().filter_map(|(n, (id, count))| {
             let license = self.license(*id)?;
-            let in_compliance = uncovered & (1 << n) == 0;
-            Some(LicenseStatus { tag: license.tag.clone(), name: license.name.clone(), count: *count, in_compliance })
+            Some(LicenseStatus {
+                tag: license.tag.clone(),
+                name: license.name.clone(),
+                count: *count,
+                in_compliance: uncovered & (1 << n) == 0,
+                lease_seconds: instance.seat(*id).map_or(0, |seat| seat.lease_seconds),
+                attributes: license.policy.attributes.clone(),
+            })
         });
-        let renew = if uncovered == 0 { RENEW_IN_COMPLIANCE } else { RENEW_OUT_OF_COMPLIANCE };
+        let content = uncovered == 0 && refused.is_empty();
+        let renew = if content { RENEW_IN_COMPLIANCE } else { RENEW_OUT_OF_COMPLIANCE };
+        // A seat can be free again after one lease.
+        let account = || Some(self.virtual_account(instance.va)?.account);
+        let leases = refused.iter().filter_map(|r| Some(self.license_by_tag(account()?, &r.tag)?.policy.lease_seconds));
+        let renew = leases.filter(|seconds| *seconds > 0).fold(renew, |renew, seconds| renew.min(seconds * 1_000));
         Authorization {
             instance: instance.id,
             at,
@@ -213,6 +236,8 @@ impl State {
             expires: at.plus(AUTHORIZATION_LIFE),
             enforce_from,
             export_controlled: instance.export_controlled,
+            refused: refused.to_vec(),
+            link: None,
         }
     }
 

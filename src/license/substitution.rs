@@ -61,8 +61,21 @@ impl State {
     }
 
     pub(super) fn loans_among(&self, va: VirtualAccountId, group: &[LicenseId]) -> Vec<Loan> {
+        self.loans_with(va, group, (LicenseId(0), 0)).0
+    }
+
+    /// The loans if products used `more.1` more of the license `more.0`, and then the balance of each license.
+    pub(super) fn loans_with(
+        &self,
+        va: VirtualAccountId,
+        group: &[LicenseId],
+        more: (LicenseId, u64),
+    ) -> (Vec<Loan>, BTreeMap<LicenseId, i64>) {
         // Counts are at most MAX_COUNT (2^40), so these casts are exact.
-        let own = |id: &LicenseId| self.pool(va, *id).map_or(0, |p| p.purchased as i64 - p.in_use as i64);
+        let own = |id: &LicenseId| {
+            let balance = self.pool(va, *id).map_or(0, |p| p.purchased as i64 - p.in_use as i64);
+            balance - if *id == more.0 { more.1 as i64 } else { 0 }
+        };
         let mut spare: BTreeMap<LicenseId, i64> = group.iter().map(|id| (*id, own(id))).collect();
         let short = group.iter().filter(|id| spare[id] < 0);
         let mut borrowers: Vec<_> = short.map(|id| (*id, self.lenders(*id))).collect();
@@ -80,7 +93,7 @@ impl State {
                 }
             }
         }
-        loans
+        (loans, spare)
     }
 
     /// The licenses that rules connect with this one, including itself, oldest first. Empty without rules.

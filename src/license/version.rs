@@ -6,18 +6,25 @@
 //! has the older version. The texts of events, alerts, refusals and the audit log are part of the state, too. Code for the
 //! version before the last release can be deleted.
 
-use super::{Command, Reason, Refusal, State};
+use super::{Command, Reason, Refusal, Sender, State};
 
 /// The newest version of the data that this program supports.
-pub const DATA_VERSION: u64 = if cfg!(feature = "next") { 2 } else { 1 };
+pub const DATA_VERSION: u64 = if cfg!(feature = "next") { 3 } else { 2 };
 
 impl Command {
     /// The first version of the data that supports this command and its content.
     #[must_use]
-    pub const fn data_version(&self) -> u64 {
+    pub fn data_version(&self) -> u64 {
         match self {
             #[cfg(feature = "next")]
-            Self::NoteUser { .. } => 2,
+            Self::NoteUser { .. } => 3,
+            Self::ActivateAccount { entitlements, .. } | Self::CompleteSync { entitlements, .. }
+                if entitlements.iter().any(|entitlement| !entitlement.policy.is_default()) =>
+            {
+                2
+            }
+            Self::Numbered { sender, .. } if *sender != Sender::default() => 2,
+            Self::EndLeases { .. } | Self::FreeSeat { .. } => 2,
             Self::IfUnchanged { command, .. } => command.data_version(),
             _ => 1,
         }
@@ -29,6 +36,12 @@ impl State {
     #[must_use]
     pub fn data_version(&self) -> u64 {
         self.meta().data_version.max(1)
+    }
+
+    /// Whether all nodes support policies, seats, chains, and an answer for each license.
+    #[must_use]
+    pub fn has_policies(&self) -> bool {
+        self.data_version() >= 2
     }
 
     /// Whether all nodes support `command`.

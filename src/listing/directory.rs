@@ -19,12 +19,13 @@ pub(super) struct Group {
     pub va: VirtualAccountId,
     pub product_type: Arc<str>,
     pub software_version: Arc<str>,
-    pub licenses: Vec<LicenseId>,
+    /// Each with [`Instance::over_used_in`].
+    pub licenses: Vec<(LicenseId, Option<u64>)>,
 }
 
 impl Group {
     fn of(instance: &Instance) -> Self {
-        let licenses = instance.usage.iter().map(|(license, _)| *license).collect();
+        let licenses = instance.usage.iter().map(|(license, _)| (*license, instance.over_used_in(*license))).collect();
         let (product_type, software_version) = (instance.product_type.clone(), instance.software_version.clone());
         Self { va: instance.va, product_type, software_version, licenses }
     }
@@ -104,7 +105,7 @@ impl Directory {
                 if old.location != new.location {
                     self.locate(row, new);
                 }
-                let same_usage = Arc::ptr_eq(&old.usage, &new.usage);
+                let same_usage = Arc::ptr_eq(&old.usage, &new.usage) && old.over_used == new.over_used;
                 let before = (old.va, &old.product_type, &old.software_version);
                 if !same_usage || before != (new.va, &new.product_type, &new.software_version) {
                     self.group_of[row] = self.group(new);

@@ -168,10 +168,10 @@ impl Directory {
     }
 }
 
-/// Whether the virtual account has enough of every license of the group.
+/// Whether the instances of the group are in compliance.
 fn covered(state: &State, group: &Group) -> bool {
     let short =
-        |license: &LicenseId| state.pool(group.va, *license).is_some_and(|pool| pool.out_of_compliance_since.is_some());
+        |(license, over): &(LicenseId, _)| state.pool(group.va, *license).is_some_and(|pool| pool.is_short_for(*over));
     !group.licenses.iter().any(short)
 }
 

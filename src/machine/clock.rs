@@ -32,6 +32,13 @@ fn test_shift() -> i64 {
     text.and_then(|text| text.trim().parse().ok()).unwrap_or(0)
 }
 
+/// Milliseconds since the machine started. Nobody can set this clock, and it runs on while the machine sleeps.
+#[must_use]
+pub fn since_boot() -> u64 {
+    let time = rustix::time::clock_gettime(rustix::time::ClockId::Boottime);
+    time.tv_sec.unsigned_abs() * 1_000 + time.tv_nsec.unsigned_abs() / 1_000_000
+}
+
 /// RFC 3339 in UTC, as in `2026-11-23T02:08:55.120Z`.
 #[must_use]
 pub fn rfc3339(at: Millis) -> String {

@@ -61,6 +61,7 @@ done! {
     TokenRevoked "token-revoked" "Token revoked. Products that have registered with it stay registered.",
     LicenseTransferred "license-transferred" "Licenses transferred.",
     LicenseLabelled "license-labelled" "Labels saved.",
+    SeatFreed "seat-freed" "Seat freed.",
     InstanceTransferred "instance-transferred" "Product instance transferred.",
     InstanceRemoved "instance-removed" "Product instance removed. Its licenses are free.",
     InstancesRemoved "instances-removed" "Product instances removed. Their licenses are free.",

@@ -34,13 +34,14 @@ const fn administration(href: &'static str, text: &'static str, action: Action, 
 
 const INVENTORY: Option<&str> = Some("/inventory");
 
-const ENTRIES: [Entry; 20] = [
+const ENTRIES: [Entry; 21] = [
     licensing("/", "Overview", None),
     licensing("/alerts", "Alerts", None),
     licensing("/inventory", "Inventory", None),
     licensing("/inventory", "General", INVENTORY),
     licensing("/licenses", "Licenses", INVENTORY),
     licensing("/product-instances", "Product Instances", INVENTORY),
+    licensing("/seats", "Seats", INVENTORY),
     licensing("/event-log", "Event Log", INVENTORY),
     licensing("/activity", "Activity", None),
     licensing("/preferences", "Preferences", None),

@@ -2,7 +2,6 @@
 //! use this virtual account.
 
 use super::{PkiError, random, sha256, typed};
-use aws_lc_rs::hmac;
 
 /// The bytes that form the code's name, which lists and requests show. The other bytes are secret.
 const NAME: usize = 5;
@@ -57,9 +56,7 @@ impl ProofKey {
     /// HMAC (RFC 2104) with SHA-256.
     #[must_use]
     pub fn proof(&self, request: &[u8]) -> [u8; 32] {
-        let mut proof = [0; 32];
-        proof.copy_from_slice(hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, &self.0), request).as_ref());
-        proof
+        super::hmac_sha256(&self.0, request)
     }
 }
 

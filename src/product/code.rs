@@ -8,6 +8,8 @@ use net::ProblemType;
 pub enum Code {
     MalformedRequest,
     UnsupportedProtocol,
+    NotUnderstood,
+    RenewalRefused,
     BodyTooLarge,
     WrongPath,
     WrongMethod,
@@ -40,6 +42,8 @@ impl Code {
         match self {
             Self::MalformedRequest => ("malformed-request", 400, "The request is malformed"),
             Self::UnsupportedProtocol => ("unsupported-protocol", 400, "The protocol version is not supported"),
+            Self::NotUnderstood => ("not-understood", 400, "The request needs a newer server"),
+            Self::RenewalRefused => ("renewal-refused", 409, "The seats were not renewed"),
             Self::BodyTooLarge => ("body-too-large", 413, "The request body is too large"),
             Self::WrongPath => ("wrong-path", 404, "Nothing is served at this path"),
             Self::WrongMethod => ("wrong-method", 405, "This path takes POST only"),
@@ -101,6 +105,8 @@ mod tests {
         let codes = [
             Code::MalformedRequest,
             Code::UnsupportedProtocol,
+            Code::NotUnderstood,
+            Code::RenewalRefused,
             Code::BodyTooLarge,
             Code::WrongPath,
             Code::WrongMethod,

@@ -1,9 +1,10 @@
 //! The HTTP handlers of the product port: the two paths for requests, the health checks, and
 //! errors that name the right URL.
 
-use super::Code;
+use super::answer::Signed;
 use super::context::{ProductContext, Serving};
-use super::service::{Service, Signed};
+use super::service::Service;
+use super::{Code, Leases};
 use agent::message::{JOSE_JSON, MAX_BODY, PATHS};
 use axum::Router;
 use axum::body::Body;
@@ -39,6 +40,8 @@ struct App {
 pub struct Routers {
     pub product: Router,
     pub crl: Router,
+    /// The node must run [`Leases::watch`].
+    pub leases: Arc<Leases>,
 }
 
 /// The routes of the product port. Requests must have a [`Peer`] extension, which [`super::listener::serve_tls`] adds.
@@ -52,6 +55,7 @@ pub fn routers(context: ProductContext) -> Routers {
     let (granted, refused, error) = (counter("granted"), counter("refused"), counter("error"));
     let metrics = context.metrics.clone();
     let app = Arc::new(App { service: Service::new(context), granted, refused, error });
+    let leases = app.service.leases.clone();
     let mut router = Router::new();
     for path in PATHS {
         router = router.route(path, any(products));
@@ -63,7 +67,7 @@ pub fn routers(context: ProductContext) -> Routers {
         .route(CRL_ROUTE, get(crl))
         .fallback(wrong_path)
         .with_state(app);
-    Routers { product: observed(product, &metrics, "product"), crl: lists }
+    Routers { product: observed(product, &metrics, "product"), crl: lists, leases }
 }
 
 /// The routes of the product port on a node that no longer serves licenses. Each answers `problem`.

@@ -1,14 +1,15 @@
 //! The keys of the accounts, which sign answers and issue ID certificates. Each is decrypted once and then kept.
 
 use agent::message::{ANSWER_TYP, thumbprint};
+use agent::renewal::SeatKey;
 use arc_swap::ArcSwap;
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD as B64;
-use license::{Account, AccountId, AccountKeys, AccountStatus, IdCertificate, InstanceId, Millis, State};
+use license::{Account, AccountId, AccountKeys, AccountStatus, IdCertificate, Instance, InstanceId, Millis, State};
 use pki::ca::{Authority, Leaf, Purpose, certificate_key, uris};
 use pki::jws::{Algorithm, Header, SigningKey};
 use pki::seal::Sealer;
-use pki::{PkiError, chain};
+use pki::{PkiError, chain, hmac_sha256};
 use std::collections::HashMap;
 use std::slice;
 use std::sync::Arc;
@@ -19,6 +20,8 @@ pub const INSTANCE_URI: &str = "licraft:instance:";
 /// The decrypted keys of one account.
 pub(super) struct AccountSigner {
     key: SigningKey,
+    /// The keys of seats are derived from it. It follows from `key`, so each data node has the same.
+    seat_secret: [u8; 32],
     ca: Authority,
     signer_cert: Vec<u8>,
     ca_chain: Vec<Vec<u8>>,
@@ -30,7 +33,8 @@ pub(super) struct AccountSigner {
 
 impl AccountSigner {
     fn open(sealer: &Sealer, keys: &AccountKeys) -> Result<Self, PkiError> {
-        let key = SigningKey::from_pkcs8_der(&sealer.open(AccountKeys::SIGNER_KEY_CONTEXT, &keys.signer_key)?)?;
+        let secret = sealer.open(AccountKeys::SIGNER_KEY_CONTEXT, &keys.signer_key)?;
+        let key = SigningKey::from_pkcs8_der(&secret)?;
         if certificate_key(&keys.signer_cert)? != key.public_key() {
             return Err(PkiError::Certificate("the answer signer's certificate is for another key".into()));
         }
@@ -47,6 +51,7 @@ impl AccountSigner {
             protected: encode(&header)?,
             protected_with_chain: encode(&header.with_chain(chain))?,
             key,
+            seat_secret: hmac_sha256(&secret, b"licraft seats"),
             ca,
             signer_cert: keys.signer_cert.clone(),
             ca_chain: keys.ca_chain.clone(),
@@ -77,6 +82,16 @@ impl AccountSigner {
         parts.iter().for_each(|part| body.extend_from_slice(part.as_bytes()));
         body.extend_from_slice(br#""}"#);
         Ok(body)
+    }
+
+    /// The key with which an instance renews its seats. It changes with each request, and when a seat is freed. So a
+    /// product with the right key knows its seats.
+    pub(super) fn seat_key(&self, instance: &Instance) -> Option<SeatKey> {
+        // Without a key, the product sends a request, which confirms its seats.
+        let renews = !instance.seats.is_empty() && instance.seats.iter().all(|seat| !seat.unconfirmed);
+        let last = instance.last_request.as_ref().filter(|_| renews)?;
+        let facts = [instance.id.0, last.number, last.at.0, instance.seats.len() as u64];
+        Some(SeatKey(hmac_sha256(&self.seat_secret, facts.map(u64::to_le_bytes).as_flattened())))
     }
 
     /// Issues the ID certificate of this record as X.509. The key of the account CA is Ed25519, so the same record

@@ -1,13 +1,16 @@
 //! The server for products: the HTTPS handlers for the open protocol in `proto/product.md`.
 //!
 //! A signed answer comes only from a command that was committed after the request arrived. Data that is only read from
-//! the state decides which key must verify a request and which limits apply, but never what is granted.
+//! the state decides which key must verify a request and which limits apply, but never what is granted. Seats are
+//! renewed without a command, after a quorum has confirmed that this node leads.
 
+mod answer;
 mod code;
 mod context;
 mod crl;
 mod handler;
 mod keyring;
+mod leases;
 mod request;
 mod service;
 
@@ -16,6 +19,7 @@ pub use context::{ProductContext, Serving, ServingGuard};
 pub use crl::crl_path;
 pub use handler::{Routers, out_of_service, router, routers};
 pub use keyring::INSTANCE_URI;
+pub use leases::Leases;
 
 /// How far a product's clock may differ, in milliseconds. With a larger difference, dates in certificates
 /// and answers have no meaning.

@@ -2,11 +2,12 @@
 
 use super::Code;
 use agent::message::{
-    DeviceMember, FormerKeyMember, LicenseCount, NONCE_LEN, PROTOCOL, REQUEST_TYP, RequestPayload, RequestType,
+    CHAIN, DeviceMember, FormerKeyMember, LicenseCount, NONCE_LEN, PROTOCOL, REQUEST_TYP, RequestPayload, RequestType,
+    SEATS, not_understood,
 };
 use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
-use license::{Device, Digest32, Udi};
+use license::{Device, Digest32, Link, MAX_LICENSES_PER_INSTANCE, Sender, Udi};
 use net::Problem;
 use pki::ca::csr_public_key;
 use pki::jws::{Header, Jws, PublicKey};
@@ -15,6 +16,9 @@ use serde::Deserialize;
 
 /// 2^53 - 1 (RFC 8259, section 6). A number near the limit would leave no numbers for later requests.
 const MAX_NUMBER: u64 = (1 << 53) - 1;
+/// How many ignored members an answer names, and how many characters of each.
+const MAX_IGNORED: usize = 16;
+const MAX_MEMBER: usize = 64;
 
 /// A request with an unchecked signature.
 #[derive(Debug)]
@@ -25,14 +29,19 @@ pub(super) struct Envelope {
     pub key: PublicKey,
 }
 
+/// Reads the body of a request or a renewal.
+pub(super) fn jws(body: &[u8]) -> Result<(Jws, Header), Problem> {
+    let jws: Jws = serde_json::from_slice(body).map_err(|e| {
+        malformed(format!(
+            "the body is not a flattened JWS in JSON with the members protected, payload and signature: {e}"
+        ))
+    })?;
+    let header = jws.header().map_err(|e| malformed(e.to_string()))?;
+    Ok((jws, header))
+}
+
 impl Envelope {
-    pub(super) fn read(body: &[u8]) -> Result<Self, Problem> {
-        let jws: Jws = serde_json::from_slice(body).map_err(|e| {
-            malformed(format!(
-                "the body is not a flattened JWS in JSON with the members protected, payload and signature: {e}"
-            ))
-        })?;
-        let header = jws.header().map_err(|e| malformed(e.to_string()))?;
+    pub(super) fn read(jws: Jws, header: Header) -> Result<Self, Problem> {
         if header.typ.as_deref() != Some(REQUEST_TYP) {
             return Err(malformed(format!("the protected header must have \"typ\": \"{REQUEST_TYP}\"")));
         }
@@ -69,6 +78,7 @@ pub(super) struct Numbered {
     /// A digest that must be equal in a repeated request. It covers everything except time, nonce and signature.
     pub digest: Digest32,
     pub asked: Asked,
+    pub sender: Sender,
 }
 
 #[derive(Debug, PartialEq, Eq)]
@@ -85,11 +95,18 @@ pub(super) fn payload(bytes: &[u8]) -> Result<RequestPayload, Problem> {
     struct Version {
         protocol: u32,
     }
-    let payload: RequestPayload =
-        serde_json::from_slice(bytes).map_err(|e| match serde_json::from_slice::<Version>(bytes) {
+    let (mut json, mut ignored) = (serde_json::Deserializer::from_slice(bytes), Vec::new());
+    let read = serde_ignored::deserialize(&mut json, |path| {
+        if ignored.len() < MAX_IGNORED {
+            ignored.push(path.to_string().replace(".?", "").chars().take(MAX_MEMBER).collect());
+        }
+    });
+    let mut payload: RequestPayload = read.and_then(|read| json.end().map(|()| read)).map_err(|e| {
+        match serde_json::from_slice::<Version>(bytes) {
             Ok(Version { protocol }) if protocol != PROTOCOL => unsupported(protocol),
             _ => malformed(format!("the payload is not a request of protocol {PROTOCOL}: {e}")),
-        })?;
+        }
+    })?;
     if payload.protocol != PROTOCOL {
         return Err(unsupported(payload.protocol));
     }
@@ -99,7 +116,30 @@ pub(super) fn payload(bytes: &[u8]) -> Result<RequestPayload, Problem> {
             "nonce must have {min} to {max} characters, fresh and random for every attempt"
         )));
     }
+    payload.ignored = ignored;
+    ignore_foreign(&mut payload);
+    if let Some(name) = not_understood(&payload.must_understand, &payload) {
+        let detail =
+            format!("this server does not know \"{name:.MAX_MEMBER$}\"; update it, or send the request without it");
+        return Err(Problem::new(Code::NotUnderstood, detail));
+    }
     Ok(payload)
+}
+
+/// Ignores the members that only other types of requests have. A later version may add them to this type.
+fn ignore_foreign(payload: &mut RequestPayload) {
+    use RequestType::{Authorize, Deregister, Register, RenewAuthorization, RenewId};
+    macro_rules! only {
+        ($types:pat => $($member:ident),+) => {$(
+            if !matches!(payload.kind, $types) && payload.$member.take().is_some() {
+                payload.ignored.push(stringify!($member).to_owned());
+            }
+        )+};
+    }
+    only!(Register => token, certificate, udi, host_name, product_type, software_version, devices, former_key);
+    only!(Register | RenewId => csr);
+    only!(Authorize => licenses, seats);
+    only!(Authorize | RenewAuthorization | RenewId | Deregister => number, link, device);
 }
 
 /// The ID certificate of a registration that has one instead of a token.
@@ -124,8 +164,6 @@ pub(super) fn registration(payload: RequestPayload, key: &PublicKey) -> Result<R
             "only a register request comes without a kid; put the instance id into the header's kid",
         ));
     }
-    refuse(kind, "number", payload.number.is_some())?;
-    refuse(kind, "licenses", payload.licenses.is_some())?;
     let (csr, csr_key) = csr(kind, payload.csr)?;
     if csr_key != *key {
         let detail = "the request is signed with another key than its CSR's; sign a registration with the CSR's key and \
@@ -172,16 +210,6 @@ pub(super) fn numbered(mut payload: RequestPayload) -> Result<Numbered, Problem>
         }
         RequestType::Deregister => Asked::Deregister,
     };
-    refuse(kind, "licenses", payload.licenses.is_some())?;
-    refuse(kind, "csr", payload.csr.is_some())?;
-    refuse(kind, "token", payload.token.is_some())?;
-    refuse(kind, "certificate", payload.certificate.is_some())?;
-    refuse(kind, "udi", payload.udi.is_some())?;
-    refuse(kind, "host_name", payload.host_name.is_some())?;
-    refuse(kind, "product_type", payload.product_type.is_some())?;
-    refuse(kind, "software_version", payload.software_version.is_some())?;
-    refuse(kind, "devices", payload.devices.is_some())?;
-    refuse(kind, "former_key", payload.former_key.is_some())?;
     let number = need(kind, "number", payload.number)?;
     if number == 0 {
         return Err(malformed("number starts at 1"));
@@ -189,7 +217,14 @@ pub(super) fn numbered(mut payload: RequestPayload) -> Result<Numbered, Problem>
     if number > MAX_NUMBER {
         return Err(malformed(format!("number is at most {MAX_NUMBER}, which all JSON readers know exactly")));
     }
-    Ok(Numbered { number, digest: asked.digest(), asked })
+    let can = |name| payload.can.iter().any(|can| can == name);
+    let seats = payload.seats.into_iter().flatten().take(MAX_LICENSES_PER_INSTANCE);
+    let sender = Sender {
+        link: can(CHAIN).then(|| Link::read(payload.link.as_deref().unwrap_or_default())),
+        seats: can(SEATS).then(|| seats.map(|seat| (seat.tag, seat.count)).collect()),
+        device: payload.device.map(|device| Box::new(Udi { pid: device.pid, sn: device.sn })),
+    };
+    Ok(Numbered { number, digest: asked.digest(), asked, sender })
 }
 
 /// The requested counts in a fixed order. Each license may occur only once.
@@ -234,14 +269,7 @@ fn csr(kind: RequestType, text: Option<String>) -> Result<(Vec<u8>, PublicKey), 
 }
 
 fn need<T>(kind: RequestType, name: &str, value: Option<T>) -> Result<T, Problem> {
-    value.ok_or_else(|| malformed(format!("a {} request needs {name}", name_of(kind))))
-}
-
-fn refuse(kind: RequestType, name: &str, present: bool) -> Result<(), Problem> {
-    if present {
-        return Err(malformed(format!("a {} request has no {name}; leave it out", name_of(kind))));
-    }
-    Ok(())
+    value.ok_or_else(|| malformed(format!("the {} request needs {name}", name_of(kind))))
 }
 
 const fn name_of(kind: RequestType) -> &'static str {
@@ -290,10 +318,9 @@ mod tests {
         for (members, expected) in [
             (r#""type":"authorize","number":1"#, "needs licenses"),
             (r#""type":"authorize","licenses":[]"#, "needs number"),
-            (r#""type":"authorize","licences":[]"#, "licences"),
+            (r#""type":"authorize","licences":[]"#, "needs licenses"),
             (r#""type":"deregister","number":0"#, "starts at 1"),
             (r#""type":"deregister","number":9007199254740992"#, "at most 9007199254740991"),
-            (r#""type":"deregister","number":1,"csr":"AA==""#, "csr"),
             (r#""type":"renew-id","number":1,"csr":"AA==""#, "PKCS#10"),
             (r#""type":"renew-id","number":1,"csr":"@""#, "base64"),
             (r#""type":"authorize","number":1,"licenses":[{"tag":"a","count":1},{"tag":"a","count":2}]"#, "twice"),

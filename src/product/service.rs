@@ -1,23 +1,23 @@
 //! Carries out the requests of products: checks them, commits one command, and signs the answer.
 
+use super::answer::{Attributed, Signed, authorized};
 use super::context::{ProductContext, Serving};
 use super::crl::{RevocationLists, crl_url};
 use super::keyring::{AccountSigner, Keyring};
 use super::request::{self, Asked, Envelope, Numbered};
-use super::{Code, ID_CERTIFICATE_DAYS, MAX_CLOCK_SKEW_MS, token_hash};
-use agent::message::{
-    Answer, AnswerBody, AuthorizationStatus, AuthorizedAnswer, ComplianceStatus, DeregisteredAnswer, IdRenewedAnswer,
-    LicenseAnswer, PROTOCOL, RefusedAnswer, RegisteredAnswer, RequestPayload,
-};
+use super::{Code, ID_CERTIFICATE_DAYS, Leases, MAX_CLOCK_SKEW_MS, token_hash};
+use agent::message::{AnswerBody, DeregisteredAnswer, IdRenewedAnswer, PROTOCOL, RegisteredAnswer, RequestPayload};
+use agent::renewal::{RENEWAL_ALG, RENEWAL_TYP, Renewal};
 use base64::Engine;
-use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD as B64};
+use base64::engine::general_purpose::STANDARD;
 use license::{
-    Account, Authorization, CERTIFICATE_BACKDATE, Command, Digest32, IdCertificate, Instance, InstanceAction,
-    InstanceId, Millis, Outcome, Reason, Refusal, State, VirtualAccountId,
+    Account, AccountStatus, CERTIFICATE_BACKDATE, Command, Digest32, IdCertificate, Instance, InstanceAction,
+    InstanceId, Millis, Outcome, Reason, Sender, State, VirtualAccountId,
 };
 use net::{Limiter, Problem};
 use pki::ca::certificate_key;
-use pki::{equal_secrets, random, sha256};
+use pki::jws::{Header, Jws};
+use pki::{equal_secrets, random};
 use raft::ProposeError;
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -30,42 +30,33 @@ const MAX_REGISTRATIONS_AT_ONCE: usize = 64;
 /// The wait, in milliseconds, for a registration that could not start. The real wait is random, up to twice as long.
 const REGISTRATION_RETRY_MS: u64 = 2_000;
 
-/// A signed answer and its HTTP status.
-#[derive(Debug)]
-pub(super) struct Signed {
-    pub status: u16,
-    pub body: Vec<u8>,
-}
-
 /// Handles the protocol with a ledger.
 pub(super) struct Service {
     pub(super) context: ProductContext,
     pub(super) keyring: Keyring,
     limiter: Limiter,
     registrations: Semaphore,
+    pub(super) leases: Arc<Leases>,
     pub(super) lists: RevocationLists,
-}
-
-/// A request of a known account: the keys that sign the answer, and the request that the answer must name.
-struct Attributed<'a> {
-    signer: &'a AccountSigner,
-    request: Digest32,
-    known_signer: Option<String>,
-    now: Millis,
 }
 
 impl Service {
     pub(super) fn new(context: ProductContext) -> Self {
         let keyring = Keyring::new(context.sealer.clone());
         let registrations = Semaphore::new(MAX_REGISTRATIONS_AT_ONCE);
-        Self { context, keyring, limiter: Limiter::default(), registrations, lists: RevocationLists::default() }
+        let leases = Arc::new(Leases::new(context.clone()));
+        Self { context, keyring, leases, limiter: Limiter::default(), registrations, lists: RevocationLists::default() }
     }
 
     /// Answers one request from `source`. A [`Problem`] is an unsigned error: nothing has changed, or, with the code
     /// `outcome-unknown`, the outcome is not known.
     pub(super) async fn answer(&self, body: &[u8], source: IpAddr) -> Result<Signed, Problem> {
         self.check_serving()?;
-        let envelope = Envelope::read(body).map_err(|p| self.charge(source, p))?;
+        let (jws, header) = request::jws(body).map_err(|p| self.charge(source, p))?;
+        if header.typ.as_deref() == Some(RENEWAL_TYP) {
+            return self.renew_seats(&jws, &header, source).await;
+        }
+        let envelope = Envelope::read(jws, header).map_err(|p| self.charge(source, p))?;
         match envelope.header.kid.as_deref() {
             None => self.register(&envelope, source).await,
             Some(kid) => {
@@ -76,6 +67,40 @@ impl Service {
                 self.numbered(&envelope, id, source).await
             }
         }
+    }
+
+    /// All refusals are the same, so that strangers learn nothing.
+    async fn renew_seats(&self, jws: &Jws, header: &Header, source: IpAddr) -> Result<Signed, Problem> {
+        let refused = || {
+            let detail = "the key or the counter is not valid, or a seat was freed; send an authorize request";
+            self.charge(source, Problem::new(Code::RenewalRefused, detail))
+        };
+        let id = header.kid.as_deref().filter(|_| header.alg == RENEWAL_ALG).and_then(|kid| kid.parse().ok());
+        let id = InstanceId(id.ok_or_else(refused)?);
+        let present_key = || {
+            let state = self.context.ledger.state();
+            let instance = state.instance(id).ok_or_else(refused)?;
+            let account = account_of(&state, instance.va).filter(|account| account.status == AccountStatus::Active);
+            let key = self.signer(account.ok_or_else(refused)?)?.seat_key(instance);
+            key.map(|key| (key, instance.number())).ok_or_else(refused)
+        };
+        let (key, number) = present_key()?;
+        let payload = key.open(jws).ok_or_else(refused)?;
+        let Ok(Renewal { protocol: PROTOCOL, counter }) = serde_json::from_slice(&payload) else {
+            return Err(Problem::new(
+                Code::MalformedRequest,
+                format!("a renewal needs protocol {PROTOCOL} and counter"),
+            ));
+        };
+        if !self.leases.advance(id, (number, counter)) {
+            return Err(refused());
+        }
+        self.leases.hear(id).await?;
+        self.context.ledger.confirm().await.map_err(|error| self.not_committed(error))?;
+        if present_key()?.0.0 != key.0 {
+            return Err(refused());
+        }
+        Ok(Signed { status: 200, body: key.answer(&id.to_string(), &payload) })
     }
 
     pub(super) fn check_serving(&self) -> Result<(), Problem> {
@@ -160,6 +185,7 @@ impl Service {
         ask.answer_with_chain(AnswerBody::Registered(RegisteredAnswer {
             instance: done.instance.to_string().into(),
             repeated: done.repeated,
+            number: state.instance(done.instance).filter(|_| done.repeated).map(Instance::number),
             account: names.0.into(),
             virtual_account: names.1.into(),
             export_controlled: done.export_controlled,
@@ -227,7 +253,7 @@ impl Service {
         drop(state);
         let payload = match request::payload(&bytes) {
             Ok(payload) => payload,
-            Err(problem) => return self.attribute_bytes(&signer, &bytes, None).refuse_problem(&problem),
+            Err(problem) => return Attributed::new(&signer, &bytes, None, self.now()).refuse_problem(&problem),
         };
         let ask = self.attribute(&signer, &bytes, &payload);
         if let Err(problem) = self.check_clock(&payload) {
@@ -240,7 +266,9 @@ impl Service {
     }
 
     async fn carry_out(&self, ask: &Attributed<'_>, id: InstanceId, request: Numbered) -> Result<Signed, Problem> {
-        let Numbered { number, digest, asked } = request;
+        let Numbered { number, digest, asked, sender } = request;
+        let sender = if self.context.ledger.state().has_policies() { sender } else { Sender::default() };
+        self.leases.hear(id).await?;
         let (action, csr) = match asked {
             Asked::Authorize(usage) => (InstanceAction::Authorize { usage }, None),
             Asked::RenewAuthorization => (InstanceAction::RenewAuthorization, None),
@@ -250,17 +278,22 @@ impl Service {
             }
             Asked::Deregister => (InstanceAction::Deregister, None),
         };
-        let command = Command::Numbered { instance: id, number, digest, action };
+        let command = Command::Numbered { instance: id, number, digest, action, sender };
         let instance = id.to_string();
         match (self.propose(&format!("instance {id}"), command).await?, csr) {
             (Outcome::Authorized(authorization), None) => {
                 let state = self.context.ledger.state();
-                let va = state.instance(id).map(|i| i.va);
+                let known = state.instance(id);
+                let names = known.map_or_else(Default::default, |known| names(&state, known.va));
+                // If the seats have changed in the meantime, the product must not receive their key.
+                let seats = authorization.licenses.iter().filter(|license| license.lease_seconds > 0).count();
+                let same = known.filter(|known| (known.number(), known.seats.len()) == (number, seats));
                 ask.answer(authorized(
                     &instance,
                     number,
                     &authorization,
-                    va.map_or_else(Default::default, |va| names(&state, va)),
+                    names,
+                    same.and_then(|same| ask.signer.seat_key(same)),
                 ))
             }
             (Outcome::CertificateRenewed { .. }, Some((csr, key_hash))) => {
@@ -305,7 +338,7 @@ impl Service {
         let Some(signer) = signer else { return Err(unsigned) };
         let ask = self.attribute(&signer, &bytes, &payload);
         let action = InstanceAction::RenewAuthorization;
-        let look = Command::Numbered { instance: id, number: 0, digest: [0; 32], action };
+        let look = Command::Numbered { instance: id, number: 0, digest: [0; 32], action, sender: Sender::default() };
         match self.propose("product", look).await? {
             Outcome::Refused(refusal) if refusal.reason == Reason::InstanceUnknown => {
                 ask.refuse(Code::Refused(refusal.reason), &unsigned.detail, None)
@@ -327,16 +360,7 @@ impl Service {
     }
 
     fn attribute<'a>(&self, signer: &'a AccountSigner, bytes: &[u8], payload: &RequestPayload) -> Attributed<'a> {
-        self.attribute_bytes(signer, bytes, payload.signer.clone())
-    }
-
-    fn attribute_bytes<'a>(
-        &self,
-        signer: &'a AccountSigner,
-        bytes: &[u8],
-        known_signer: Option<String>,
-    ) -> Attributed<'a> {
-        Attributed { signer, request: sha256(bytes), known_signer, now: self.now() }
+        Attributed::new(signer, bytes, Some(payload), self.now())
     }
 
     /// The time for answers and certificates. The state time may be slightly ahead of this clock, or far behind it
@@ -366,7 +390,11 @@ impl Service {
 
     async fn propose(&self, actor: &str, command: Command) -> Result<Outcome, Problem> {
         let request = license::Request { id: None, actor: actor.to_owned(), command };
-        self.context.ledger.submit(request).await.map_err(|e| match e {
+        self.context.ledger.submit(request).await.map_err(|error| self.not_committed(error))
+    }
+
+    fn not_committed(&self, error: ProposeError) -> Problem {
+        match error {
             ProposeError::NotActive { active } => self.standby(active),
             ProposeError::Busy { retry_after_ms } => {
                 let detail = "the server is busy; this request was not started, repeat it later";
@@ -383,87 +411,8 @@ impl Service {
                 Problem::new(Code::Unavailable, format!("this node has stopped: {why}; another one will answer"))
                     .retry_after(1_000)
             }
-        })
+        }
     }
-}
-
-impl Attributed<'_> {
-    fn answer(&self, body: AnswerBody<'_>) -> Result<Signed, Problem> {
-        self.sign(body, self.known_signer.as_deref())
-    }
-
-    fn answer_with_chain(&self, body: AnswerBody<'_>) -> Result<Signed, Problem> {
-        self.sign(body, None)
-    }
-
-    fn sign(&self, body: AnswerBody<'_>, known_signer: Option<&str>) -> Result<Signed, Problem> {
-        let status = if let AnswerBody::Refused(refused) = &body { refused.status } else { 200 };
-        let answer = Answer { protocol: PROTOCOL, request: B64.encode(self.request).into(), time: self.now.0, body };
-        let payload = serde_json::to_vec(&answer).map_err(internal)?;
-        Ok(Signed { status, body: self.signer.sign(&payload, known_signer).map_err(internal)? })
-    }
-
-    fn refuse(&self, code: Code, detail: &str, number: Option<u64>) -> Result<Signed, Problem> {
-        self.refusal(&Problem::new(code, detail), number)
-    }
-
-    fn refuse_problem(&self, problem: &Problem) -> Result<Signed, Problem> {
-        self.refusal(problem, None)
-    }
-
-    fn refusal(&self, problem: &Problem, number: Option<u64>) -> Result<Signed, Problem> {
-        self.answer(AnswerBody::Refused(RefusedAnswer {
-            code: problem.code.as_str().into(),
-            title: problem.title.as_ref().into(),
-            status: problem.status,
-            detail: problem.detail.as_str().into(),
-            number,
-            retry_after_ms: None,
-        }))
-    }
-
-    fn refuse_or_fail(&self, outcome: Outcome) -> Result<Signed, Problem> {
-        let Outcome::Refused(Refusal { reason, message }) = outcome else {
-            return Err(internal(format!("an unexpected outcome: {outcome:?}")));
-        };
-        let number = match reason {
-            Reason::StaleRequest { current } | Reason::RequestMismatch { current } => Some(current),
-            _ => None,
-        };
-        self.refuse(Code::Refused(reason), &message, number)
-    }
-}
-
-fn authorized<'a>(
-    instance: &'a str,
-    number: u64,
-    authorization: &'a Authorization,
-    (account, virtual_account): (&'a str, &'a str),
-) -> AnswerBody<'a> {
-    let licenses = authorization.licenses.iter().map(|l| LicenseAnswer {
-        tag: l.tag.as_str().into(),
-        name: l.name.as_str().into(),
-        count: l.count,
-        status: if l.in_compliance { ComplianceStatus::InCompliance } else { ComplianceStatus::OutOfCompliance },
-    });
-    let status = match (authorization.licenses.is_empty(), authorization.in_compliance()) {
-        (true, _) => AuthorizationStatus::NoLicensesInUse,
-        (false, true) => AuthorizationStatus::Authorized,
-        (false, false) => AuthorizationStatus::OutOfCompliance,
-    };
-    AnswerBody::Authorized(AuthorizedAnswer {
-        instance: instance.into(),
-        number,
-        account: account.into(),
-        virtual_account: virtual_account.into(),
-        status,
-        licenses: licenses.collect(),
-        authorized: authorization.at.0,
-        next_contact: authorization.next_contact.0,
-        expires: authorization.expires.0,
-        enforce_from: authorization.enforce_from.map(|at| at.0),
-        export_controlled: authorization.export_controlled,
-    })
 }
 
 fn account_of(state: &State, va: VirtualAccountId) -> Option<&Account> {

@@ -9,7 +9,7 @@ use openraft::raft::{AppendEntriesResponse, ClientWriteResult, StreamAppendError
 use openraft::storage::RaftStateMachine;
 use openraft::type_config::TypeConfigExt;
 use openraft::type_config::alias::{InstantOf, WatchReceiverOf};
-use openraft::{ChangeMembers, Raft, RaftMetrics, Snapshot};
+use openraft::{ChangeMembers, Raft, RaftMetrics, ReadPolicy, Snapshot};
 use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
@@ -75,6 +75,8 @@ pub(super) trait Core: Send + Sync + 'static {
     fn last_log(&self) -> Option<LogId>;
     /// Passes a batch to Raft, which appends it only while `leader` leads. Never waits.
     fn write(&self, batch: Envelope, leader: LeaderId, done: Callback<Written>) -> Result<(), String>;
+    /// Asks a quorum whether this node leads, and waits until all committed entries are applied (ReadIndex).
+    async fn confirm(&self) -> Result<(), String>;
     /// One append. Without entries it is a heartbeat, and does not wait for the disk.
     async fn append(&self, request: Append) -> Result<Appended, PeerError>;
     fn append_stream(&self, requests: BoxStream<'static, Append>) -> BoxStream<'static, Result<Appended, PeerError>>;
@@ -138,6 +140,10 @@ impl<M: RaftStateMachine<TypeConfig>> Core for Engine<M> {
             Some(sent) => sent.map_err(|e| e.to_string()),
             None => Err("the Raft node accepts no more messages".to_owned()),
         }
+    }
+
+    async fn confirm(&self) -> Result<(), String> {
+        self.raft.ensure_linearizable(ReadPolicy::ReadIndex).await.map(drop).map_err(|e| e.to_string())
     }
 
     async fn append(&self, request: Append) -> Result<Appended, PeerError> {

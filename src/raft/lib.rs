@@ -58,7 +58,7 @@ pub use role::{Role, RoleState};
 pub use source::SnapshotSource;
 pub use status::{LogPosition, PeerStatus, ReplicaStatus};
 
-use license::{Command, Outcome, Request, RequestId, State};
+use license::{Command, Outcome, Request, RequestId, State, UPKEEP};
 use net::{AdminError, Kind};
 use std::sync::Arc;
 
@@ -72,6 +72,11 @@ pub trait Ledger: Send + Sync + 'static {
     /// execution changes nothing.
     async fn propose(&self, request_id: u128, actor: &str, command: Command) -> Result<Outcome, ProposeError> {
         self.submit(Request { id: RequestId::own(request_id), actor: actor.to_owned(), command }).await
+    }
+
+    /// Returns when a quorum has confirmed, after this call, that this node leads. The state then has all earlier changes.
+    async fn confirm(&self) -> Result<(), ProposeError> {
+        self.propose(0, UPKEEP, Command::PassTime).await.map(drop)
     }
 
     /// The newest applied state. The call is cheap, and the state does not change.

@@ -8,8 +8,7 @@ use super::clock::Stamper;
 use super::core::{Core, Written};
 use super::lease::{Leading, LeaseGuard};
 use super::{Ledger, ProposeError};
-use license::BatchAuth;
-use license::{Command, Outcome, Request, State};
+use license::{BatchAuth, Command, Outcome, Request, State};
 use openraft::errors::ClientWriteError;
 use parking_lot::Mutex;
 use std::collections::VecDeque;
@@ -19,6 +18,7 @@ use std::time::Duration;
 use store::codec::{Batch, CodecError, Epoch};
 use store::{Callback, Envelope};
 use tokio::sync::oneshot;
+use tokio::time::Instant;
 
 /// The highest number of commands that wait or are in progress. More are refused. At full speed, this is the work of a
 /// quarter of a second, so each accepted command is answered soon.
@@ -33,6 +33,8 @@ pub const MAX_IN_FLIGHT: usize = 2;
 pub const PROPOSE_TIMEOUT: Duration = Duration::from_secs(5);
 /// How often a batch is created again because leadership was lost and won again before it was appended.
 const MAX_ATTEMPTS: u32 = 3;
+/// The shortest time between two rounds that confirm the leader. Under load, many callers then share each round.
+const CONFIRM_EVERY: Duration = Duration::from_millis(10);
 
 type Reply = Result<Outcome, ProposeError>;
 
@@ -88,12 +90,21 @@ pub struct Proposer {
     queue: Mutex<Queue>,
     /// The number of batches since the start.
     sealed: AtomicU64,
+    /// When the last round of [`Ledger::confirm`] began, and its result.
+    confirmed: tokio::sync::Mutex<(Instant, Result<(), ProposeError>)>,
     pub stats: ProposerStats,
 }
 
 impl Proposer {
     pub(super) fn new(parts: ProposerParts) -> Arc<Self> {
-        Arc::new(Self { parts, queue: Mutex::default(), sealed: AtomicU64::new(0), stats: ProposerStats::default() })
+        let confirmed = (Instant::now(), Ok(())).into();
+        Arc::new(Self {
+            parts,
+            confirmed,
+            queue: Mutex::default(),
+            sealed: AtomicU64::new(0),
+            stats: ProposerStats::default(),
+        })
     }
 
     /// The number of commands that wait or are in progress.
@@ -357,6 +368,23 @@ impl Ledger for Arc<Proposer> {
                 Err(ProposeError::Unknown { why: format!("no answer within {} s", PROPOSE_TIMEOUT.as_secs()) })
             }
         }
+    }
+
+    /// Writes nothing to the log.
+    async fn confirm(&self) -> Result<(), ProposeError> {
+        let arrived = Instant::now();
+        let mut last = self.confirmed.lock().await;
+        if last.0 <= arrived {
+            tokio::time::sleep_until(last.0 + CONFIRM_EVERY).await;
+            let began = Instant::now();
+            let result = match tokio::time::timeout(PROPOSE_TIMEOUT, self.parts.core.confirm()).await {
+                _ if !self.is_active() => Err(self.not_active()),
+                Ok(result) => result.map_err(|why| ProposeError::Unknown { why }),
+                Err(_) => Err(ProposeError::Unknown { why: "no quorum has answered".to_owned() }),
+            };
+            *last = (began, result);
+        }
+        last.1.clone()
     }
 
     fn state(&self) -> Arc<State> {

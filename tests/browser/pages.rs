@@ -24,6 +24,7 @@ const fn change(name: &'static str, path: &'static str) -> Page {
 /// The pages for signed-in users. For a new page, only add a line here.
 pub const PAGES: &[Page] = &[
     page("overview", "/"),
+    page("seats", "/seats"),
     page("high-availability", "/high-availability"),
     page("high-availability-log", "/high-availability/log"),
     change("switchover", "/high-availability/switchover"),

@@ -163,7 +163,13 @@ impl Play {
         self.number += 1;
         let (instance, number) = (self.products[product], self.number);
         let action = InstanceAction::Authorize { usage: vec![("BASE".into(), self.rng.random_range(0..20))] };
-        self.scene.ledger.must(Command::Numbered { instance, number, digest: [number as u8; 32], action });
+        self.scene.ledger.must(Command::Numbered {
+            instance,
+            number,
+            digest: [number as u8; 32],
+            action,
+            sender: Default::default(),
+        });
     }
 
     fn node(&self, ledger: &Arc<Memory>) -> Upstream {

@@ -99,7 +99,7 @@ fn accounts_are_renamed_and_deleted_when_empty() {
         "Smart account Example is renamed to Sample.\n"
     );
     let list = central.ok(&["account", "list", "-o", "plain"]);
-    assert_eq!(list, "Sample\tDefault\t\t\t\t0\t0\t0\nSample\tLaboratory\t\tBASE\tBase License\t7\t0\t0\n");
+    assert_eq!(list, "Sample\tDefault\t\t\t\t0\t0\t0\t\nSample\tLaboratory\t\tBASE\tBase License\t7\t0\t0\t\n");
     assert_eq!(central.json(&["user", "list"])[0]["sees"], "Sample");
 
     for (args, why) in [

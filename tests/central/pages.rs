@@ -247,3 +247,25 @@ async fn a_user_of_a_smart_account_sees_only_that_one() {
     scene.node.approve_account(second, "admin").await.unwrap_err();
     assert_eq!(other.upload(&scene.node.registration_request(second).unwrap()).await.status, 403);
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_policy_reaches_a_server_that_can_obey_it() {
+    let scene = Scene::new().await;
+    let mut ann = signed_in(&scene.central, &["ann"]).await;
+    let accounts = ann.get("/").await.text;
+    let link = accounts.split('"').find(|part| part.starts_with("/policy") && part.ends_with("BASE")).unwrap();
+    let link = link.replace("&amp;", "&");
+    let form = |lease| [("over-use", "10%"), ("lease", lease), ("copies", "warn"), ("attributes", "edition = pro\r\n")];
+    let refused = ann.post(&link, &form("1")).await;
+    assert!(
+        refused.status == 400 && refused.text.contains("A lease is 5 to") && refused.text.contains("edition = pro")
+    );
+    let mut customer = signed_in(&scene.central, &["bob", "--smart-account", "Example"]).await;
+    assert_eq!(customer.post(&link, &form("60")).await.status, 403);
+    assert_eq!(ann.post(&link, &form("60")).await.status, 303);
+    assert!(ann.get(&link).await.text.contains("tolerate 10 %"));
+    assert!(ann.get("/orders").await.text.contains("lease: 60 s"));
+    scene.node.synchronize(scene.account, "admin").await.unwrap();
+    let policy = scene.ledger.state().license_by_tag(scene.account, "BASE").unwrap().policy.in_words();
+    assert_eq!(policy, ["over-use: tolerate 10 %", "lease: 60 s", "edition=pro"]);
+}

@@ -61,7 +61,13 @@ async fn server_and_central_have_the_same_numbers_for_random_hierarchies() {
                 usage.extend((0..TIERS).map(|tier| (tag(hierarchy, tier), rng.random_range(0..6))));
             }
             let action = InstanceAction::Authorize { usage };
-            scene.ledger.must(Command::Numbered { instance, number: round, digest: [round as u8; 32], action });
+            scene.ledger.must(Command::Numbered {
+                instance,
+                number: round,
+                digest: [round as u8; 32],
+                action,
+                sender: Default::default(),
+            });
         }
         scene.node.synchronize(scene.account, "admin").await.unwrap();
         let AdminReply::Accounts(accounts) = scene.central.ask(AdminRequest::ListAccounts).await else { panic!() };

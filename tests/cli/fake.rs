@@ -343,6 +343,7 @@ impl SyncControl for Central {
             export_controlled: false,
             terms,
             covered_by: if tag == "ESS" { vec!["ENH".into()] } else { Vec::new() },
+            policy: Default::default(),
         });
         let command = Command::ActivateAccount {
             account,
@@ -452,7 +453,7 @@ impl Node {
     pub fn register_using(&self, token: &str, sn: &str, host_name: Option<&str>, tag: &str, count: u64) {
         let instance = self.admit(token, sn, host_name, Vec::new());
         let action = InstanceAction::Authorize { usage: vec![(tag.into(), count)] };
-        let numbered = Command::Numbered { instance, number: 1, digest: [1; 32], action };
+        let numbered = Command::Numbered { instance, number: 1, digest: [1; 32], action, sender: Default::default() };
         assert!(matches!(self.propose(numbered), Outcome::Authorized(_)));
     }
 

@@ -10,8 +10,10 @@ mod alerts;
 #[path = "../support/auditor.rs"]
 mod auditor;
 mod conditions;
+mod copies;
 mod events;
 mod life;
+mod policy;
 #[path = "../support/rig.rs"]
 mod rig;
 #[path = "../support/steps.rs"]
@@ -260,7 +262,7 @@ fn a_lost_answer_is_repeated_unchanged() {
     let stale = rig.numbered(a, 0, InstanceAction::RenewAuthorization);
     assert!(matches!(stale, Outcome::Refused(Refusal { reason: Reason::StaleRequest { current: 1 }, .. })));
     let (digest, action) = ([9; 32], InstanceAction::RenewAuthorization);
-    let command = Command::Numbered { instance: a, number: 1, digest, action };
+    let command = Command::Numbered { instance: a, number: 1, digest, action, sender: Default::default() };
     assert_eq!(rig.refused(command), Reason::RequestMismatch { current: 1 });
     // Refusals are also stored, and change nothing.
     let refused = rig.numbered(a, 2, authorize(&[("NOBODY", 1)]));

@@ -493,10 +493,20 @@ impl Cluster {
         succeeded(&format!("{product}: agent {verb}"), self.try_agent(product, verb, args))
     }
 
-    fn try_agent(&self, product: &str, verb: &str, args: &[&str]) -> Output {
+    pub fn try_agent(&self, product: &str, verb: &str, args: &[&str]) -> Output {
+        self.agent_command(product, verb, args).output().unwrap()
+    }
+
+    /// Starts `agent run`, which [`Self::kill`] can end.
+    pub fn run_agent(&mut self, product: &str) {
+        let child = self.agent_command(product, "run", &[]).stdout(std::process::Stdio::null()).spawn().unwrap();
+        self.processes.push((product.to_owned(), child));
+    }
+
+    fn agent_command(&self, product: &str, verb: &str, args: &[&str]) -> Command {
         let mut command = self.lab.host(CLIENT).command(LICRAFT);
         command.args(["agent", verb, "--dir"]).arg(self.dir.path().join(product)).args(args);
-        command.output().unwrap()
+        command
     }
 
     /// Registers a product through the virtual address.

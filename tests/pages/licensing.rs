@@ -93,6 +93,7 @@ impl Scene {
                 export_controlled: false,
                 terms: vec![term],
                 covered_by: vec![],
+                policy: Default::default(),
             }];
             let (account, signed) = (account.id, None);
             gui.done(Command::CompleteSync {
@@ -341,6 +342,7 @@ fn substituting() -> (Gui, LicenseId) {
         export_controlled: false,
         terms: vec![Term { quantity, start: Millis(0), end: None, billing: Billing::Prepaid }],
         covered_by: covered_by.iter().map(|tag| (*tag).to_owned()).collect(),
+        policy: Default::default(),
     };
     let entitlements = vec![
         entitlement("regid.base", 10, &["better"]),
@@ -613,4 +615,28 @@ async fn a_forged_response_of_central_does_not_reveal_which_accounts_exist() {
         assert_eq!(refused.status(), StatusCode::NOT_FOUND, "{name}");
         refused.says(&format!("there is no account `{name}`"));
     }
+}
+
+#[tokio::test]
+async fn a_seat_is_listed_with_its_holder_and_can_be_freed() {
+    use licraft::license::{Policy, Sender};
+    let gui = Gui::new();
+    gui.fill("TEST");
+    let state = gui.ledger.state();
+    let (account, instance) = (state.account_by_name("TEST").unwrap().id, state.instances(None).next().unwrap().id);
+    let policy = Policy { lease_seconds: 60, ..Policy::default() };
+    let (tag, name) = ("seat".to_owned(), "Console".to_owned());
+    let entitlements =
+        vec![Entitlement { tag, name, export_controlled: false, terms: vec![], covered_by: vec![], policy }];
+    gui.done(Command::CompleteSync { account, seq: 1, entitlements, response: [2; 32], signed: None, certified: None });
+    let action = InstanceAction::Authorize { usage: vec![("seat".into(), 3)] };
+    let sender = Sender { seats: Some(vec![]), ..Sender::default() };
+    gui.done(Command::Numbered { instance, number: 2, digest: [2; 32], action, sender });
+    let license = gui.ledger.state().license_by_tag(account, "seat").unwrap().id;
+    let (cookie, free) = (gui.sign_in("admin", PASSWORD).await, format!("/seats/{instance}/{license}/free"));
+    gui.get(&format!("/licenses/{license}"), &cookie).await.says("Lease of 60 seconds");
+    gui.get("/seats?q=console", &cookie).await.says("TEST Console TEST / TEST2 3 2026-11-23");
+    gui.get(&free, &cookie).await.says("TEST holds 3 of Console.");
+    gui.submit(&free, &cookie, &[]).await;
+    gui.get("/seats", &cookie).await.says("No product holds a floating seat.");
 }

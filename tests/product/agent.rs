@@ -298,8 +298,8 @@ async fn signed_refusals_are_decisions_of_the_server_and_unsigned_errors_are_not
     let (_dir, mut agent) = registered(&site, &[&node]).await;
     agent.request(want(&[(BASE, 1)])).await.unwrap();
     let held = agent.status();
-    let error = agent.request(want(&[("NO_SUCH", 1)])).await.unwrap_err();
-    assert!(error.is_refusal() && error.refused_as("license-unknown"), "{error}");
+    let error = agent.request(want(&[(BASE, u64::MAX)])).await.unwrap_err();
+    assert!(error.is_refusal() && error.refused_as("invalid"), "{error}");
     assert_eq!(agent.status().licenses, held.licenses);
     agent.request(want(&[(BASE, 2)])).await.unwrap();
     let dir = tempfile::tempdir().unwrap();

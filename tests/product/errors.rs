@@ -226,18 +226,21 @@ async fn numbered_requests_that_are_refused() {
         expect(&answer, true, 403, "clock-skew", "NTP");
     }
     let misspelt = numbered("authorize", 6, json!({"licences": []}));
-    expect(&client.unchecked(&device, kid, &misspelt).await, true, 400, "malformed-request", "licences");
+    let misspelt = client.unchecked(&device, kid, &misspelt).await;
+    expect(&misspelt, true, 400, "malformed-request", "needs licenses");
+    assert_eq!(misspelt.value["ignored"], json!(["licences"]));
     expect(&client.unchecked(&device, kid, &authorize(0, &[])).await, true, 400, "malformed-request", "starts at 1");
     assert_eq!(site.records(), before);
 
-    // These refusals use up the number, and change nothing else.
-    let unknown = client.request(&device, kid, &authorize(6, &[(BASE, 9), ("NO_SUCH", 1)])).await;
-    expect(&unknown, true, 422, "license-unknown", "NO_SUCH");
-    let again = client.request(&device, kid, &authorize(6, &[(BASE, 9), ("NO_SUCH", 1)])).await;
-    expect(&again, true, 422, "license-unknown", "NO_SUCH");
-    let controlled = client.request(&device, kid, &authorize(7, &[(SECRET, 1)])).await;
-    expect(&controlled, true, 403, "export-controlled", SECRET);
-    assert_eq!(site.in_use(BASE), 1);
+    // A refused license does not spoil the others, and a repeat has the same answer.
+    for _ in 0..2 {
+        let answer = client.request(&device, kid, &authorize(6, &[(BASE, 9), ("NO_SUCH", 1), (SECRET, 1)])).await.value;
+        assert_eq!(
+            [&answer["refused"][0]["code"], &answer["refused"][1]["code"]],
+            ["license-unknown", "export-controlled"]
+        );
+        assert_eq!((site.in_use(BASE), site.in_use(SECRET)), (9, 0));
+    }
     node.stop().await;
 }
 
@@ -268,6 +271,7 @@ async fn an_unknown_instance_receives_a_signed_answer_only_if_it_names_the_signe
         number: 0,
         digest: [0; 32],
         action: licraft::license::InstanceAction::RenewAuthorization,
+        sender: Default::default(),
     };
     assert!(matches!(site.ledger.apply(look), licraft::license::Outcome::Refused(_)));
     assert_eq!(site.records(), before);

@@ -369,7 +369,7 @@ async fn an_agent_without_licenses_says_since_when_no_server_answers() {
     assert!(agent.status().outage.unwrap().starts_with("No server has answered since 20"));
     node.become_(Serving::Active);
     // A refusal is an answer.
-    agent.request(want(&[("NO_SUCH", 1)])).await.unwrap_err();
+    agent.request(want(&[(BASE, u64::MAX)])).await.unwrap_err();
     assert_eq!(agent.status().outage, None);
     node.stop().await;
 }

@@ -3,7 +3,7 @@
 use super::server::{BASE, Fault, LIFECYCLE, Node, Site, TOKEN};
 use licraft::agent::RootPin;
 use licraft::agent::message::LicenseCount;
-use licraft::agent::simulate::{Load, run};
+use licraft::agent::simulate::{Load, Work, run};
 use std::time::Duration;
 
 fn load(site: &Site, node: &Node, requests: u64) -> Load {
@@ -20,6 +20,8 @@ fn load(site: &Site, node: &Node, requests: u64) -> Load {
         verify: 1.0,
         timeout: Duration::from_secs(2),
         prefix: "L-".into(),
+        work: Work::Authorize,
+        reconnect: false,
     }
 }
 

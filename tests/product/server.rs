@@ -11,7 +11,7 @@ use licraft::pki::jws::{Algorithm, SigningKey};
 use licraft::pki::seal::Sealer;
 use licraft::pki::tls::{Identity, ServerTls};
 use licraft::pki::{PkiError, random};
-use licraft::product::{ProductContext, Routers, Serving, ServingGuard, router, routers, token_hash};
+use licraft::product::{ProductContext, Routers, Serving, ServingGuard, routers, token_hash};
 use licraft::raft::{Ledger, ProposeError};
 use licraft::telemetry::Metrics;
 use std::collections::VecDeque;
@@ -160,6 +160,7 @@ impl Site {
         let ledger = Arc::new(Memory { inner, clock: clock.clock() });
         let administrator = User::new("admin".into(), Role::SystemAdministrator, Sealed(vec![1]), false);
         assert_eq!(ledger.apply(Command::Initialize { server_uid: "00".repeat(16), administrator }), Outcome::Done);
+        ledger.apply(Command::UseDataVersion { version: licraft::license::DATA_VERSION });
         let sealer = Sealer::generate();
         let tls_ca = Authority::self_signed("Cluster CA", 3_650, now).unwrap();
         let root = Authority::self_signed("Vendor Root", 7_300, now).unwrap();
@@ -239,6 +240,16 @@ impl Site {
         assert!(matches!(self.ledger.apply(command), Outcome::Created(_)));
     }
 
+    /// The vendor sets the policy of BASE.
+    pub fn set_policy(&self, policy: licraft::license::Policy) {
+        let (account, mut entitlements) = (self.account, entitlements(Millis(0)));
+        entitlements[0].policy = policy;
+        let Outcome::SyncBegun { seq } = self.ledger.apply(Command::BeginSync { account }) else { panic!("sync") };
+        let complete =
+            Command::CompleteSync { account, seq, entitlements, response: [1; 32], signed: None, certified: None };
+        assert_eq!(self.ledger.apply(complete), Outcome::Done);
+    }
+
     /// Starts a node that serves the ledger.
     pub async fn serve(&self) -> Node {
         self.serve_with(Limits::default()).await
@@ -251,7 +262,9 @@ impl Site {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let port = listener.local_addr().unwrap().port();
         let shutdown = CancellationToken::new();
-        let task = tokio::spawn(serve_tls(listener, tls.clone(), router(context), limits, shutdown.clone()));
+        let Routers { product, leases, .. } = routers(context);
+        tokio::spawn(shutdown.clone().run_until_cancelled_owned(leases.watch()));
+        let task = tokio::spawn(serve_tls(listener, tls.clone(), product, limits, shutdown.clone()));
         Node { port, tls, guard, shutdown, task, ca_pem: self.ca_pem() }
     }
 
@@ -314,7 +327,14 @@ fn entitlements(now: Millis) -> Vec<Entitlement> {
     let entitlement = |tag: &str, name: &str, purchased: u64, export_controlled| {
         let term = Term { quantity: purchased, start: now, end: None, billing: Billing::Prepaid };
         let terms = if purchased > 0 { vec![term] } else { Vec::new() };
-        Entitlement { tag: tag.into(), name: name.into(), export_controlled, terms, covered_by: vec![] }
+        Entitlement {
+            tag: tag.into(),
+            name: name.into(),
+            export_controlled,
+            terms,
+            covered_by: vec![],
+            policy: Default::default(),
+        }
     };
     vec![
         entitlement(BASE, "Prime Infrastructure 3.x BASE", 2, false),

@@ -59,7 +59,7 @@ async fn the_batch_of_format_1() {
 #[test]
 fn the_products_commands_of_format_1() {
     let (instance, number) = (InstanceId(7), 300);
-    let numbered = |action| Command::Numbered { instance, number, digest: [9; 32], action };
+    let numbered = |action| Command::Numbered { instance, number, digest: [9; 32], action, sender: Default::default() };
     let certificate =
         IdCertificate { serial: [3; 16], key_hash: [4; 32], not_before: Millis(1), not_after: Millis(2_000_000) };
     let commands = vec![
@@ -111,7 +111,14 @@ fn the_usage_records_of_format_1() {
     let entitlements = |quantity| {
         let term = Term { quantity, start: Millis(0), end: None, billing: Billing::Prepaid };
         let (tag, name) = ("LICENSE_A".into(), "License A".into());
-        vec![Entitlement { tag, name, export_controlled: false, terms: vec![term], covered_by: vec![] }]
+        vec![Entitlement {
+            tag,
+            name,
+            export_controlled: false,
+            terms: vec![term],
+            covered_by: vec![],
+            policy: Default::default(),
+        }]
     };
     let (ca_chain, signer_cert, response) = (vec![vec![1]], vec![1], [1; 32]);
     let entitled = entitlements(10);

@@ -396,6 +396,8 @@ impl Auditor {
             Command::DigestMark { .. }
             | Command::PassTime
             | Command::SkipIds { .. }
+            | Command::EndLeases { .. }
+            | Command::FreeSeat { .. }
             | Command::UseDataVersion { .. } => {}
             Command::NoteEvent { .. } | Command::NoteAccess { .. } => {}
             Command::SetSettings { settings } => {
@@ -590,7 +592,7 @@ impl Auditor {
                 self.active(account.0)?;
                 return Err(Reason::InstanceUnknown);
             }
-            Command::Numbered { instance, number, digest, action } => {
+            Command::Numbered { instance, number, digest, action, .. } => {
                 return self.numbered(instance.0, *number, digest, action);
             }
             Command::RemoveInstance { instance } => {

@@ -204,12 +204,21 @@ impl Auditor {
         let licenses: Vec<LicenseStatus> = (instance.usage.iter())
             .map(|(id, count)| {
                 let (_, tag, name, _) = self.licenses[id].clone();
-                LicenseStatus { tag, name, count: *count, in_compliance: since(id).is_none() }
+                LicenseStatus {
+                    lease_seconds: 0,
+                    attributes: Default::default(),
+                    tag,
+                    name,
+                    count: *count,
+                    in_compliance: since(id).is_none(),
+                }
             })
             .collect();
         let first = instance.usage.keys().filter_map(since).min();
         let next = if first.is_none() { 30 * DAY } else { 12 * HOUR };
         Authorization {
+            refused: Vec::new(),
+            link: None,
             instance: InstanceId(id),
             at: Millis(self.now),
             licenses,

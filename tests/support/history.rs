@@ -132,6 +132,7 @@ pub async fn sell(sim: &Sim) {
         export_controlled: false,
         terms: vec![term],
         covered_by: vec![],
+        policy: Default::default(),
     };
     let (ca_chain, signer_cert, response) = (vec![vec![1]], vec![1], [1; 32]);
     let activate =
@@ -227,7 +228,8 @@ pub async fn product(
             let mut digest = [0; 32];
             digest[..8].copy_from_slice(&n.to_le_bytes());
             let action = InstanceAction::Authorize { usage: vec![("HOT".to_owned(), 1 + n % 3)] };
-            let outcome = caller.ask(Command::Numbered { instance, number: n, digest, action }).await;
+            let outcome =
+                caller.ask(Command::Numbered { instance, number: n, digest, action, sender: Default::default() }).await;
             assert!(matches!(outcome, Outcome::Authorized(_)), "{outcome:?}");
         }
     }

@@ -129,6 +129,13 @@ impl Rig {
         Ok(outcome)
     }
 
+    /// All requests so far, for a server with the newest version of the data.
+    pub fn with_newest_version(mut self) -> Vec<(u64, Request)> {
+        let command = Command::UseDataVersion { version: DATA_VERSION };
+        self.past.insert(1, (START, Request { id: None, actor: String::new(), command }));
+        self.past
+    }
+
     /// From now on, the commands come from a new leader.
     pub fn new_leader(&mut self) {
         self.term += 1;
@@ -218,7 +225,8 @@ impl Rig {
     }
 
     pub fn numbered(&mut self, instance: InstanceId, number: u64, action: InstanceAction) -> Outcome {
-        let command = Command::Numbered { instance, number, digest: Self::digest(number), action };
+        let command =
+            Command::Numbered { instance, number, digest: Self::digest(number), action, sender: Default::default() };
         let at = self.now;
         self.apply(Request { id: None, actor: format!("instance {instance}"), command }, at).unwrap()
     }
@@ -309,6 +317,7 @@ pub fn entitlement(tag: &str, terms: Vec<Term>) -> Entitlement {
         export_controlled: tag == "EXPORT",
         terms,
         covered_by: vec![],
+        policy: Default::default(),
     }
 }
 

@@ -215,7 +215,7 @@ impl Rig {
                 authorize(&tags.chain(unknown).collect::<Vec<_>>())
             }
         };
-        Command::Numbered { instance, number, digest, action }
+        Command::Numbered { instance, number, digest, action, sender: Default::default() }
     }
 
     fn other_command(&mut self, step: &Step) -> Command {

@@ -49,7 +49,8 @@ impl Member {
             ["found"] => {
                 self.replica.membership().initialize(info(self.id, &self.address)).await?;
                 let administrator = User::new("admin".into(), Role::SystemAdministrator, Sealed(vec![1]), false);
-                self.propose(Command::Initialize { server_uid: "ab".repeat(16), administrator }).await?
+                self.propose(Command::Initialize { server_uid: "ab".repeat(16), administrator }).await?;
+                self.propose(Command::UseDataVersion { version: license::DATA_VERSION }).await?
             }
             ["add", id, address] => {
                 let id = id.parse()?;

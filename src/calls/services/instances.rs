@@ -4,7 +4,7 @@ use super::gone;
 use crate::Permit;
 use crate::service::{Call, Service};
 use crate::view::{View, account_name, account_of, instance_id};
-use license::{Action, Command, InstanceId, Place, State, VirtualAccountId};
+use license::{Action, AlertKind, Command, InstanceId, Place, State, VirtualAccountId};
 use listing::{InstanceSearch, Lists, Order, Window, Within};
 use net::{AdminError, Kind};
 use proto::admin::*;
@@ -74,7 +74,7 @@ impl instances_server::Instances for Service {
 impl Service {
     /// The same product instance with its ID. Names are searched on another thread than those that serve requests. A
     /// repeated change ignores the error, because the instance may no longer exist.
-    async fn instance_by_id(&self, call: &Call, named: InstanceRef) -> Result<InstanceRef, AdminError> {
+    pub(super) async fn instance_by_id(&self, call: &Call, named: InstanceRef) -> Result<InstanceRef, AdminError> {
         if instance_id(&named.instance).is_some() {
             return Ok(named);
         }
@@ -147,7 +147,11 @@ fn message(state: &State, instance: &license::Instance) -> Instance {
         virtual_account: va.map(|va| va.name.clone()).unwrap_or_default(),
         last_contact: time(instance.last_contact),
         in_compliance: authorization.as_ref().is_none_or(|a| a.in_compliance()),
-        alerts: state.failures(instance).map(|kind| kind.title().to_owned()).collect(),
+        alerts: state
+            .failures(instance)
+            .chain(instance.duplicate.is_some().then_some(AlertKind::DuplicateInstance))
+            .map(|kind| kind.title().to_owned())
+            .collect(),
         pid: instance.udi.pid.clone(),
         serial_number: instance.udi.sn.clone(),
         software_version: instance.software_version.to_string(),

@@ -167,7 +167,19 @@ fn message(state: &State, pool: &license::Pool) -> Option<License> {
         out_of_compliance_since: time(pool.out_of_compliance_since),
         export_controlled: license.export_controlled,
         terms: pool.terms.iter().map(|t| term(t, state.now())).collect(),
+        policy: Some(policy(&license.policy)),
     })
+}
+
+/// A policy as all interfaces show it.
+#[must_use]
+pub fn policy(policy: &license::Policy) -> Policy {
+    Policy {
+        over_use: policy.over_use.to_string(),
+        lease_seconds: policy.lease_seconds,
+        copies: policy.copies.to_string(),
+        attributes: policy.attributes.iter().map(|(name, value)| format!("{name}={value}")).collect(),
+    }
 }
 
 const fn status(short: bool) -> LicenseStatus {

@@ -12,7 +12,7 @@ mod request;
 mod rows;
 mod servers;
 
-pub use request::{AdminReply, AdminRequest, Entitle};
+pub use request::{AdminReply, AdminRequest, Entitle, PolicyChange, SetPolicy, attribute};
 pub use rows::{AccountRow, AuditRow, IssuingRow, RegistrationRow, ServerRow, TokenRow, UserRow};
 
 pub use super::records::{CentralEvent, Order};
@@ -104,6 +104,7 @@ impl Service {
             }
             R::ListAccounts => self.list_accounts(caller),
             R::Entitle(entitle) => self.entitle(entitle, changes),
+            R::SetPolicy(asked) => self.set_policy(asked, changes),
             R::Orders { smart_account, virtual_account, tag, limit } => {
                 let wanted = (smart_account.as_deref(), virtual_account.as_deref(), tag.as_deref());
                 self.list_orders(caller, wanted, limit)

@@ -1,6 +1,6 @@
 //! The purchased licenses of virtual accounts, and their history.
 
-use super::{AdminReply, Caller, Entitle};
+use super::{AdminReply, Caller, Entitle, SetPolicy};
 use crate::change::Change;
 use crate::document::{LicenseTerms, TermTerms};
 use crate::records::*;
@@ -21,8 +21,8 @@ impl Service {
             let message = format!("{smart}/{va} already has {MAX_LICENSES_PER_ACCOUNT} licenses, the maximum");
             return Err(refused(RefusalReason::Invalid, message));
         }
-        let before = known.clone().map(|k| (k.license.terms, k.license.covered_by));
-        let (terms, covered_before) = before.unwrap_or_default();
+        let before = known.clone().map(|k| (k.license.terms, k.license.covered_by, k.license.policy));
+        let (terms, covered_before, policy) = before.unwrap_or_default();
         let terms = new_terms(&entitle, terms, now)?;
         let covered_by = match &entitle.covered_by {
             None => covered_before,
@@ -35,6 +35,7 @@ impl Service {
             export_controlled: entitle.export_controlled,
             terms,
             covered_by,
+            policy: entitle.policy.applied_to(policy)?,
         };
         let record = EntitlementRecord {
             smart_account: entitle.smart_account,
@@ -46,6 +47,23 @@ impl Service {
         }
         change.batch.put(&key, &record);
         Ok(AdminReply::Done(done))
+    }
+
+    pub(super) fn set_policy(&self, asked: SetPolicy, change: &mut Change) -> Result<AdminReply> {
+        let SetPolicy { smart_account: smart, virtual_account: va, tag, policy } = asked;
+        let key = EntitlementRecord::key(&smart, &va, &tag);
+        let missing =
+            || refused(RefusalReason::NotFound, format!("{smart}/{va} has no license {tag}; entitle it first"));
+        let known = self.store.get::<EntitlementRecord>(&key)?.ok_or_else(missing)?;
+        let mut record = known.clone();
+        record.license.policy = policy.applied_to(record.license.policy)?;
+        if known.license != record.license {
+            change.order(Some(&known), Some(&record));
+        }
+        change.batch.put(&key, &record);
+        Ok(AdminReply::Done(format!(
+            "The policy of {tag} is saved. {smart}/{va} receives it with the next synchronization."
+        )))
     }
 
     /// Checks the rule that `tags` cover `tag`. They must be other licenses of the virtual account, and

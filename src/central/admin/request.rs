@@ -3,8 +3,10 @@
 use super::rows::{AccountRow, AuditRow, IssuingRow, RegistrationRow, ServerRow, TokenRow, UserRow};
 use crate::document::{BillingKind, Digest};
 use crate::records::{CentralEvent, Order};
-use license::Millis;
+use crate::refusal::{RefusalReason, Result, refused};
+use license::{Copies, Millis, OverUse, Policy};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -35,6 +37,7 @@ pub enum AdminRequest {
     },
     ListAccounts,
     Entitle(Entitle),
+    SetPolicy(SetPolicy),
     /// The newest orders first. The given names are filters.
     Orders {
         smart_account: Option<String>,
@@ -150,6 +153,49 @@ pub struct Entitle {
     /// The tags of the licenses that cover this one, in order of preference. `None`: no change.
     #[serde(default)]
     pub covered_by: Option<Vec<String>>,
+    #[serde(default)]
+    pub policy: PolicyChange,
+}
+
+/// Changes only the policy of a license.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct SetPolicy {
+    pub smart_account: String,
+    pub virtual_account: String,
+    pub tag: String,
+    pub policy: PolicyChange,
+}
+
+/// New rules for a [`Policy`]. `None`: no change.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct PolicyChange {
+    pub over_use: Option<OverUse>,
+    pub lease_seconds: Option<u64>,
+    pub copies: Option<Copies>,
+    pub attributes: Option<BTreeMap<String, String>>,
+}
+
+impl PolicyChange {
+    pub(super) fn applied_to(self, old: Policy) -> Result<Policy> {
+        let new = Policy {
+            over_use: self.over_use.unwrap_or(old.over_use),
+            lease_seconds: self.lease_seconds.unwrap_or(old.lease_seconds),
+            copies: self.copies.unwrap_or(old.copies),
+            attributes: self.attributes.unwrap_or(old.attributes),
+        };
+        new.check().map(|()| new).map_err(|refusal| refused(RefusalReason::Invalid, refusal.message))
+    }
+}
+
+/// Reads an attribute as people write it.
+///
+/// # Errors
+/// When it has no value.
+pub fn attribute(text: &str) -> std::result::Result<(String, String), &'static str> {
+    let (name, value) = text.split_once('=').ok_or("an attribute is NAME=VALUE, for example edition=pro")?;
+    Ok((name.trim().to_owned(), value.trim().to_owned()))
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -202,6 +248,7 @@ impl AdminRequest {
                 let what = format!("{}/{}: {} of {}", e.smart_account, e.virtual_account, e.quantity, e.tag);
                 ("entitle", what)
             }
+            Self::SetPolicy(p) => ("policy", format!("{}/{}: {}", p.smart_account, p.virtual_account, p.tag)),
             Self::CreateRegistration { smart_account, virtual_account, id, .. } => {
                 ("registration-create", format!("{id} for {smart_account}/{virtual_account}"))
             }

@@ -4,7 +4,7 @@
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as B64;
-use license::{Billing, Digest32, Entitlement, LIVES, Millis, RESTORE_MARK_SHIFT, Term};
+use license::{Billing, Digest32, Entitlement, LIVES, Millis, Policy, RESTORE_MARK_SHIFT, Term};
 use pki::jws::Jwk;
 use pki::sha256;
 use serde::de::{DeserializeOwned, Error as _};
@@ -259,6 +259,8 @@ pub struct LicenseTerms {
     /// Tags of the licenses whose spare ones cover missing licenses of this one, in order of preference.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub covered_by: Vec<String>,
+    #[serde(default, skip_serializing_if = "Policy::is_default")]
+    pub policy: Policy,
 }
 
 impl LicenseTerms {
@@ -268,9 +270,13 @@ impl LicenseTerms {
         self.terms.iter().map(|term| term.quantity).sum()
     }
 
-    /// The purchased terms as text.
+    /// The purchased terms and the policy as text.
     #[must_use]
     pub fn in_words(&self) -> String {
+        [vec![self.terms_in_words()], self.policy.in_words()].concat().join("; ")
+    }
+
+    pub(crate) fn terms_in_words(&self) -> String {
         let terms = self.terms.iter().map(|term| match term.end {
             None => format!("{} perpetual", term.quantity),
             Some(end) => format!("{} until {}", term.quantity, last_day(end)),
@@ -325,6 +331,7 @@ impl From<LicenseTerms> for Entitlement {
             export_controlled: license.export_controlled,
             terms: license.terms.into_iter().map(term).collect(),
             covered_by: license.covered_by,
+            policy: license.policy,
         }
     }
 }

@@ -14,8 +14,15 @@ use serde::Deserialize;
 
 /// The largest response is smaller than 2 MiB: all licenses of an account, with all terms and the longest names.
 pub const MAX_DOCUMENT_BYTES: usize = 4 * 1024 * 1024;
-/// The newest version of the documents. Older ones can be read, too.
+/// The version of documents that every program can read.
 pub const VERSION: u32 = 1;
+/// The newest version. Responses with a policy have it, because a server must not ignore one.
+const WITH_POLICY: u32 = 2;
+
+/// The version of a response with these licenses.
+pub(crate) fn version_for(licenses: &[LicenseTerms]) -> u32 {
+    if licenses.iter().all(|license| license.policy.is_default()) { VERSION } else { WITH_POLICY }
+}
 /// The URI name in the certificate with which central signs.
 pub const CENTRAL_URI: &str = "licraft:central";
 
@@ -28,7 +35,7 @@ pub enum DocumentError {
     Malformed(String),
     #[error("this is a document of type {found:?}, expected {expected:?}")]
     WrongType { found: String, expected: &'static str },
-    #[error("the document has version {0}; this program knows versions up to {VERSION}: update it")]
+    #[error("the document has version {0}; this program knows versions up to {WITH_POLICY}: update it")]
     Version(u32),
     #[error("the document's signature is not valid: {0}")]
     Signature(#[from] PkiError),
@@ -275,7 +282,7 @@ fn read<T: Body>(payload: Vec<u8>) -> Result<Verified<T>, DocumentError> {
     let malformed = |e: serde_json::Error| DocumentError::Malformed(format!("{}: {e}", T::TYP));
     let text = if T::IS_REQUEST { SignedRequest::parse(&payload)?.request.into_bytes() } else { payload };
     let versioned: Versioned = serde_json::from_slice(&text).map_err(malformed)?;
-    if !(1..=VERSION).contains(&versioned.version) {
+    if !(1..=WITH_POLICY).contains(&versioned.version) {
         return Err(DocumentError::Version(versioned.version));
     }
     Ok(Verified { body: serde_json::from_slice(&text).map_err(malformed)?, digest: Digest::of(&text) })
@@ -388,7 +395,7 @@ mod tests {
         let read = |text: &str| {
             Unverified::parse(&document(text, &key)).unwrap().claims::<SyncRequest>().unwrap_err().to_string()
         };
-        assert!(read(r#"{"version":2,"what":"ever"}"#).contains("update it"));
+        assert!(read(r#"{"version":3,"what":"ever"}"#).contains("update it"));
         assert!(read("[]").contains("not a licraft document"));
     }
 

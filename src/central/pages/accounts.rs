@@ -26,19 +26,21 @@ struct LicenseRow {
     tag: String,
     purchased: u64,
     terms: String,
+    policy: String,
     in_use: u64,
     substitution: i64,
     balance: i128,
 }
 
 proto::row!(Row: smart_account, virtual_account, account, license);
-proto::row!(LicenseRow: name, tag, terms);
+proto::row!(LicenseRow: name, tag, terms, policy);
 
 #[derive(Template)]
 #[template(path = "central_accounts.html")]
 struct AccountsPage {
     shell: Shell,
     list: List<Row>,
+    may_change: bool,
 }
 
 pub async fn show(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>, uri: Uri) -> Answer {
@@ -46,7 +48,10 @@ pub async fn show(State(app): State<Arc<App>>, Extension(viewer): Extension<View
         return Err(unexpected());
     };
     let list = Asked::read(&uri).page(rows.into_iter().flat_map(licenses).collect());
-    Ok(page(StatusCode::OK, &AccountsPage { shell: viewer.shell("/", "Accounts"), list }))
+    Ok(page(
+        StatusCode::OK,
+        &AccountsPage { shell: viewer.shell("/", "Accounts"), list, may_change: viewer.is_operator() },
+    ))
 }
 
 fn licenses(row: AccountRow) -> Vec<Row> {
@@ -63,10 +68,11 @@ fn licenses(row: AccountRow) -> Vec<Row> {
     let license = |license: LicenseTerms| {
         let used = usage.iter().find(|used| used.tag == license.tag);
         let (in_use, substitution) = used.map_or((0, 0), |used| (used.in_use, used.substitution));
-        let (purchased, terms) = (license.purchased(), license.in_words());
+        let (purchased, terms) = (license.purchased(), license.terms_in_words());
         let balance = i128::from(purchased) + i128::from(substitution) - i128::from(in_use);
-        let LicenseTerms { name, tag, .. } = license;
-        LicenseRow { name, tag, purchased, terms, in_use, substitution, balance }
+        let LicenseTerms { name, tag, policy, .. } = license;
+        let policy = policy.in_words().join("\n");
+        LicenseRow { name, tag, purchased, terms, policy, in_use, substitution, balance }
     };
     row.licenses.into_iter().map(|l| Row { license: Some(license(l)), ..head.clone() }).collect()
 }

@@ -5,6 +5,7 @@ mod accounts;
 mod files;
 mod guard;
 mod lists;
+mod policy;
 mod registrations;
 mod servers;
 mod sessions;
@@ -92,6 +93,7 @@ pub fn router(shared: Shared, clock: Clock) -> Router {
         .route("/servers", get(servers::show).post(servers::act))
         .route("/servers/confirm", get(servers::confirm))
         .route("/registrations", get(registrations::show))
+        .route("/policy", get(policy::form).post(policy::save))
         .route("/orders", get(lists::orders))
         .route("/files", upload.get(files::form))
         .route("/event-log", get(lists::events))

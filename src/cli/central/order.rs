@@ -4,10 +4,10 @@ use super::super::error::CliError;
 use super::super::output::Format;
 use super::ask;
 use super::print::{done, list};
-use central::admin::{AdminRequest, Entitle};
+use central::admin::{AdminRequest, Entitle, PolicyChange, attribute};
 use central::document::BillingKind;
 use clap::{Subcommand, ValueEnum};
-use license::Millis;
+use license::{Copies, Millis, OverUse};
 use std::path::Path;
 
 /// Set the purchased quantity of a license for a virtual account.
@@ -19,8 +19,11 @@ use std::path::Path;
       --license LIC_LAB --name \"Lab License\" --quantity 0
   licraft central entitle --smart-account Example --virtual-account Default \\
       --license LIC_BASE --name \"Base License\" --quantity 100 --covered-by LIC_PREMIUM
+  licraft central entitle --smart-account Example --virtual-account Default \\
+      --license LIC_SEAT --name \"Floating Seat\" --quantity 20 --over-use refuse --lease 300
 
-The quantity replaces that of the term with the same billing and end date. With 0, only the catalog entry stays.")]
+The quantity replaces that of the term with the same billing and end date. With 0, only the catalog entry stays.
+Rules of the policy that are not named stay as they are.")]
 pub struct EntitleArgs {
     #[arg(long, value_name = "NAME")]
     smart_account: String,
@@ -52,6 +55,21 @@ pub struct EntitleArgs {
     /// Only products with a token for export-controlled functionality can use the license.
     #[arg(long)]
     export_controlled: bool,
+    /// When products ask for more than is purchased: allow (at first), refuse, or a percentage to tolerate, such as 10%.
+    #[arg(long, value_name = "RULE", help_heading = "Policy")]
+    over_use: Option<OverUse>,
+    /// Make it a floating seat, which is free again when its product was silent this long. 0: no floating seat.
+    #[arg(long, value_name = "SECONDS", help_heading = "Policy")]
+    lease: Option<u64>,
+    /// When two copies of a product run: warn (at first), count-both or register-again.
+    #[arg(long, value_name = "RULE", help_heading = "Policy")]
+    copies: Option<Copies>,
+    /// Signed data for the product, such as edition=pro; may be repeated. Replaces all attributes.
+    #[arg(long, value_name = "NAME=VALUE", value_parser = attribute, help_heading = "Policy")]
+    attribute: Vec<(String, String)>,
+    /// Remove all attributes.
+    #[arg(long, conflicts_with = "attribute", help_heading = "Policy")]
+    no_attributes: bool,
 }
 
 #[derive(Clone, Copy, Debug, ValueEnum)]
@@ -113,6 +131,13 @@ impl From<EntitleArgs> for Entitle {
                 BillingArg::Usage => BillingKind::Usage,
             },
             export_controlled: args.export_controlled,
+            policy: PolicyChange {
+                over_use: args.over_use,
+                lease_seconds: args.lease,
+                copies: args.copies,
+                attributes: (args.no_attributes || !args.attribute.is_empty())
+                    .then(|| args.attribute.into_iter().collect()),
+            },
             covered_by: match args.no_cover {
                 true => Some(Vec::new()),
                 false => Some(args.covered_by).filter(|tags| !tags.is_empty()),

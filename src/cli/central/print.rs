@@ -101,7 +101,8 @@ fn account_rows(account: AccountRow) -> Vec<Row> {
                 .with("name", cell(None::<String>))
                 .with("purchased", cell(0))
                 .with("inUse", cell(0))
-                .with("substitution", cell(0)),
+                .with("substitution", cell(0))
+                .with("rules", cell(None::<String>)),
         ];
     }
     let usage = account.usage;
@@ -115,6 +116,8 @@ fn account_rows(account: AccountRow) -> Vec<Row> {
             .with("purchased", cell(purchased))
             .with("inUse", cell(used.map_or(0, |u| u.in_use)))
             .with("substitution", cell(used.map_or(0, |u| u.substitution)))
+            .with("rules", cell(Some(l.policy.in_words().join("; ")).filter(|rules| !rules.is_empty())))
+            .json_only("policy", policy(&l.policy))
             .json_only("coveredBy", cell(l.covered_by))
             .json_only("exportControlled", cell(l.export_controlled))
             .json_only("terms", terms)
@@ -139,8 +142,12 @@ fn order_row(order: Order) -> Row {
 fn license(license: &LicenseTerms) -> Value {
     json!({
         "tag": license.tag, "name": license.name, "exportControlled": license.export_controlled,
-        "terms": terms(license), "coveredBy": license.covered_by,
+        "terms": terms(license), "coveredBy": license.covered_by, "policy": policy(&license.policy),
     })
+}
+
+fn policy(policy: &license::Policy) -> Value {
+    json!(proto::to_json(&calls::policy(policy)))
 }
 
 /// The purchased terms of a license.

@@ -199,6 +199,9 @@ impl Apply<'_> {
         for kind in [AlertKind::AccountPending, AlertKind::SynchronizationFailed, AlertKind::SynchronizationOverdue] {
             self.drop_account_alert(kind, id);
         }
+        for key in self.duplicate_alerts(id) {
+            self.drop_alert(&key);
+        }
         let vas: Vec<_> = self.state.virtual_accounts(id).map(|va| va.id).collect();
         self.drop_access(id);
         for va in vas {

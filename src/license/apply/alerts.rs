@@ -15,7 +15,8 @@ fn kept(key: &AlertKey) -> bool {
         | AlertKind::LicensesExpired
         | AlertKind::FailedToConnect
         | AlertKind::FailedToRenew
-        | AlertKind::DeviceClaimed => true,
+        | AlertKind::DeviceClaimed
+        | AlertKind::DuplicateInstance => true,
         AlertKind::ClusterDegraded
         | AlertKind::WitnessLost
         | AlertKind::DiskSpace
@@ -77,6 +78,7 @@ impl Apply<'_> {
             Arc::make_mut(alert).acknowledged = Some(Acknowledgement { at: self.now, by });
             self.changes.insert(RecordKey::Alert(key.clone()));
         }
+        self.close_duplicate_alert(key);
         Ok(Outcome::Done)
     }
 

@@ -65,7 +65,10 @@ impl Apply<'_> {
             self.state.meta.data_version = version;
             let message =
                 format!("All nodes know version {version} of the data. An older licraft can no longer read it.");
-            self.event(Severity::Informational, None, "data-version", message);
+            // A new server starts with the newest version.
+            if !self.state.members.is_empty() {
+                self.event(Severity::Informational, None, "data-version", message);
+            }
         }
         Ok(Outcome::Done)
     }

@@ -211,6 +211,34 @@ pub fn settings(settings: &Settings) -> Result<(), Refusal> {
     Ok(())
 }
 
+impl Policy {
+    /// # Errors
+    /// When a value is out of range.
+    pub fn check(&self) -> Result<(), Refusal> {
+        if matches!(self.over_use, OverUse::Tolerate(percent) if !(1..=MAX_TOLERATED).contains(&percent)) {
+            return Err(invalid(format!("Tolerated over-use is 1 to {MAX_TOLERATED} percent.")));
+        }
+        if self.lease_seconds > 0 && !LEASE_SECONDS.contains(&self.lease_seconds) {
+            let (shortest, longest) = LEASE_SECONDS.into_inner();
+            return Err(invalid(format!("A lease is {shortest} to {longest} seconds, or 0 for none.")));
+        }
+        let bytes: usize = self.attributes.iter().map(|(name, value)| name.len() + value.len()).sum();
+        if bytes > MAX_ATTRIBUTE_BYTES || self.attributes.len() > MAX_ATTRIBUTES {
+            return Err(invalid(format!(
+                "A license has at most {MAX_ATTRIBUTES} attributes, with {MAX_ATTRIBUTE_BYTES} bytes together."
+            )));
+        }
+        self.attributes.iter().try_for_each(|(key, value)| {
+            if key.is_empty() || !key.bytes().all(|c| c.is_ascii_alphanumeric() || b"_-.".contains(&c)) {
+                return Err(invalid(format!(
+                    "{key:?} is no name for an attribute; use letters, digits, _, - and dots."
+                )));
+            }
+            text("value of an attribute", value, MAX_ATTRIBUTE_BYTES)
+        })
+    }
+}
+
 /// Checks the purchased licenses from central: no tag occurs twice, terms are valid, and sums stay in range.
 pub fn entitlements(entitlements: &[Entitlement]) -> Result<(), Refusal> {
     if entitlements.len() > MAX_LICENSES_PER_ACCOUNT {
@@ -234,6 +262,7 @@ pub fn entitlements(entitlements: &[Entitlement]) -> Result<(), Refusal> {
         if covers.len() > MAX_COVERS || covers.contains(tag) {
             return Err(invalid(format!("\"{tag}\" is covered by itself, or by more than {MAX_COVERS} licenses.")));
         }
+        entitlement.policy.check()?;
         let total = entitlement.terms.iter().fold(0u64, |sum, t| sum.saturating_add(t.quantity));
         let backwards = entitlement.terms.iter().any(|t| t.end.is_some_and(|end| end <= t.start));
         if total > MAX_COUNT || backwards {

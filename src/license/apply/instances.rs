@@ -24,11 +24,9 @@ impl Apply<'_> {
         let Some(old) = self.state.instances.get(&id).filter(|i| i.va != to).cloned() else {
             return Ok(Outcome::Done);
         };
-        for (license, count) in old.usage.iter() {
-            self.change_use(old.va, *license, *count, 0);
-            self.change_use(to, *license, 0, *count);
-        }
-        let moved = Instance { va: to, ..(*old).clone() };
+        self.give_back(&old);
+        let mut moved = Instance { va: to, over_used: Box::default(), ..(*old).clone() };
+        self.recount(&mut moved, &[]);
         self.state.index.remove_instance(account, &old);
         self.state.index.add_instance(account, &moved);
         let moved = Arc::new(moved);
@@ -105,9 +103,8 @@ impl Apply<'_> {
         let instance = self.state.instances.remove(&id)?;
         self.changes.insert(RecordKey::Instance(id));
         self.drop_alert(&AlertKey { kind: AlertKind::DeviceClaimed, source: format!("instance {id}") });
-        for (license, count) in instance.usage.iter() {
-            self.change_use(instance.va, *license, *count, 0);
-        }
+        self.drop_alert(&copies::alert_key(id));
+        self.give_back(&instance);
         let account = self.state.virtual_account(instance.va)?.account;
         self.state.index.remove_instance(account, &instance);
         self.follow_faults(Some(&instance), None);

@@ -5,6 +5,7 @@ mod admin_identities;
 mod alerts;
 mod browser_certificate;
 mod cluster;
+mod copies;
 mod inputs;
 mod instances;
 mod labels;
@@ -16,11 +17,13 @@ mod register;
 mod restore;
 mod revocation;
 mod sealing;
+mod seats;
 mod server_certificate;
 mod sync;
 mod time;
 mod tokens;
 mod totp;
+mod usage;
 mod users;
 mod virtual_accounts;
 
@@ -31,7 +34,7 @@ use std::sync::Arc;
 pub(super) use time::is_about_clock;
 
 /// The result of a command inside this crate. All checks come before the first change, so a refusal changes nothing.
-/// The only exception is the alert about a claimed device.
+/// The only exceptions are the alert about a claimed device, and the removal of a copied product instance.
 type Done = Result<Outcome, Refusal>;
 
 /// The actor of changes that are caused by time.
@@ -163,7 +166,11 @@ impl Apply<'_> {
             Command::FailSync { account, seq, reason } => self.fail_sync(*account, *seq, reason),
             Command::Register { .. } => self.register(command),
             Command::Readmit { .. } => self.readmit(command),
-            Command::Numbered { instance, number, digest, action } => self.numbered(*instance, *number, digest, action),
+            Command::Numbered { instance, number, digest, action, sender } => {
+                self.numbered(*instance, *number, digest, action, sender)
+            }
+            Command::EndLeases { term, silent } => self.end_leases(*term, silent),
+            Command::FreeSeat { instance, license } => self.free_seat(*instance, *license),
             Command::RemoveInstance { instance } => self.remove_instance(*instance),
             Command::TransferInstance { instance, to } => self.transfer_instance(*instance, *to),
             Command::SetLocation { instance, location } => self.set_location(*instance, location),

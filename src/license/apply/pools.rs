@@ -113,15 +113,16 @@ impl Apply<'_> {
     /// pool.
     fn settle(&mut self, va: VirtualAccountId, license: LicenseId) {
         let key = (va, license);
+        let counts_shortages = self.state.has_policies();
         let Some(held) = self.state.pools.get_mut(&key) else { return };
         let pool = Arc::make_mut(held);
         let was_out = pool.out_of_compliance_since.is_some();
-        let shortage = pool.balance().min(0).unsigned_abs();
-        pool.out_of_compliance_since = match pool.out_of_compliance_since {
-            _ if shortage == 0 => None,
-            Some(since) => Some(since),
-            None => Some(self.now),
-        };
+        if pool.shortage() == 0 {
+            (pool.out_of_compliance_since, pool.over_used) = (None, 0);
+        } else if !was_out {
+            pool.out_of_compliance_since = Some(self.now);
+            pool.shortages += u64::from(counts_shortages);
+        }
         let over = pool.note_usage(self.now.0 / Millis::DAY);
         let pool = held.clone();
         let mut last = None;
@@ -157,6 +158,8 @@ impl Pool {
             substitution: 0,
             out_of_compliance_since: None,
             last_day: None,
+            shortages: 0,
+            over_used: 0,
         }
     }
 

@@ -46,7 +46,7 @@ impl Apply<'_> {
             self.set_devices(account, instance.id, devices);
             return Ok(outcome);
         }
-        // A product of a used-up token may register again with it. This does not count as another use.
+        // A product may register again with its token, even if it is used up. This does not count as another use.
         let comes_back = own.is_some_and(|i| i.token == token_id);
         let used_up = token.refusal(self.now) == Some(Reason::TokenExhausted);
         if !(used_up && comes_back) {
@@ -63,7 +63,8 @@ impl Apply<'_> {
         self.take_devices(account, &newcomer, None);
         let registered = self.admit(va, account, token_id, export_controlled, &newcomer, location);
         let message = format!("{} was registered as instance {}.", newcomer.name(), registered.instance);
-        self.change_token(token_id, |t| t.uses += u64::from(!used_up));
+        let spends_use = !(used_up || comes_back && self.state.has_policies());
+        self.change_token(token_id, |t| t.uses += u64::from(spends_use));
         self.inform_about(account, "instance-registered", message, registered.subjects());
         Ok(Outcome::Registered(registered))
     }
@@ -237,11 +238,9 @@ impl Apply<'_> {
             certificate: newcomer.certificate.clone(),
             token,
             export_controlled,
-            usage: Arc::from([]),
-            authorized_until: None,
-            last_request: None,
             devices: some_devices(newcomer.devices),
             location,
+            ..Instance::default()
         };
         if let Some((_, newest)) = self.state.instances.get_max() {
             instance.share_texts(newest);

@@ -36,6 +36,7 @@ impl State {
             unsettled: Vec::new(),
         };
         apply.end_sessions();
+        apply.forget_seats();
         apply.audit("restore", &message);
         apply.event(Severity::Major, None, "restored", message);
         apply.begin_life();
@@ -62,6 +63,7 @@ impl Apply<'_> {
             return Err(refuse(Reason::Invalid, format!("1 to {} ids can be skipped.", 2 * RESTORED_IDS)));
         }
         self.state.skip(ids);
+        self.forget_seats();
         self.changes.insert(RecordKey::RevocationList);
         Ok(Outcome::Done)
     }

@@ -308,10 +308,11 @@ impl Apply<'_> {
     }
 
     fn intern_license(&mut self, account: AccountId, entitlement: &Entitlement) {
-        let Entitlement { tag, name, export_controlled, covered_by, .. } = entitlement;
+        let Entitlement { tag, name, export_controlled, covered_by, policy, .. } = entitlement;
         let known = self.state.license_by_tag(account, tag);
-        let same =
-            |l: &License| (&l.name, l.export_controlled, &l.covered_by) == (name, *export_controlled, covered_by);
+        let same = |l: &License| {
+            (&l.name, l.export_controlled, &l.covered_by, &l.policy) == (name, *export_controlled, covered_by, policy)
+        };
         if known.is_some_and(same) {
             return;
         }
@@ -319,7 +320,8 @@ impl Apply<'_> {
         let id = id.unwrap_or_else(|| LicenseId(self.next_id()));
         let (tag, name, export_controlled) = (tag.clone(), name.clone(), *export_controlled);
         self.state.index.licenses.entry(account).or_default().insert(tag.clone(), id);
-        let license = License { id, account, tag, name, export_controlled, covered_by: covered_by.clone(), labels };
+        let (covered_by, policy) = (covered_by.clone(), policy.clone());
+        let license = License { id, account, tag, name, export_controlled, covered_by, labels, policy };
         self.state.licenses.insert(id, Arc::new(license));
         self.changes.insert(RecordKey::License(id));
     }

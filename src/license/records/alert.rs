@@ -68,6 +68,8 @@ pub enum AlertKind {
     DeviceClaimed,
     /// A node with a known key has connected from another address. It was moved or copied.
     NodeMoved,
+    /// Two copies of one product instance run.
+    DuplicateInstance,
 }
 
 /// The identity of an alert. There is one for each kind and source.

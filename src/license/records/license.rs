@@ -40,6 +40,7 @@ pub struct License {
     pub covered_by: Vec<String>,
     /// Labels of operators to find the license, sorted, at most [`crate::MAX_LABELS`]. Central does not know them.
     pub labels: Vec<String>,
+    pub policy: Policy,
 }
 
 /// The quantity and usage of one license in one virtual account.
@@ -62,6 +63,10 @@ pub struct Pool {
     /// The last day on which these counts changed. `None` if there was never a purchase or usage. Earlier days are in
     /// the [`UsageHistory`], which outlives the pool.
     pub last_day: Option<UsageDay>,
+    /// How often there were too few licenses.
+    pub shortages: u64,
+    /// The sum of [`Instance::over_used`] in the present shortage.
+    pub over_used: u64,
 }
 
 impl Pool {

@@ -4,6 +4,7 @@ mod account;
 mod alert;
 mod license;
 mod person;
+mod policy;
 mod product;
 mod server;
 mod synchronization;
@@ -13,6 +14,7 @@ pub use account::*;
 pub use alert::*;
 pub use license::*;
 pub use person::*;
+pub use policy::*;
 pub use product::*;
 pub use server::*;
 pub use synchronization::*;
@@ -20,10 +22,11 @@ pub use usage::*;
 
 use super::ids::*;
 use super::{
-    AUTHORIZATION_LIFE, DEFAULT_LIST_ROWS, LAPSE_GRACE, LICENSES_EXPIRED_SHOWN, LICENSES_EXPIRING_DAYS,
-    MIN_PASSWORD_BYTES, Outcome, Refusal, Role, SYNC_DROPPED, SYNC_DUE, ServerNames,
+    AUTHORIZATION_LIFE, Chain, DEFAULT_LIST_ROWS, LAPSE_GRACE, LICENSES_EXPIRED_SHOWN, LICENSES_EXPIRING_DAYS,
+    MIN_PASSWORD_BYTES, Outcome, Refusal, RefusedLicense, Role, SYNC_DROPPED, SYNC_DUE, ServerNames,
 };
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 

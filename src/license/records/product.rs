@@ -72,6 +72,7 @@ pub enum LastAnswer {
         /// [`crate::MAX_LICENSES_PER_INSTANCE`] = 64 bits.
         uncovered: u64,
         enforce_from: Option<Millis>,
+        refused: Box<[RefusedLicense]>,
     },
     CertificateRenewed,
     Refused(Box<Refusal>),
@@ -110,9 +111,88 @@ pub struct Instance {
     /// The location of the device, as administrators set it. If the device registers again, it keeps the location,
     /// except with another key in another virtual account.
     pub location: Option<Arc<str>>,
+    /// The licenses that it took when there were too few.
+    pub over_used: Box<[OverUsed]>,
+    /// The licenses in `usage` that it holds only while it renews them.
+    pub seats: Box<[Seat]>,
+    /// One for each of its devices that has sent requests.
+    pub chains: Box<[Chain]>,
+    pub duplicate: Option<Box<Duplicate>>,
+}
+
+/// A license that a product holds with a lease.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Seat {
+    pub license: LicenseId,
+    pub since: Millis,
+    /// As it was when the seat was taken, because the product may not have learned of a shorter one.
+    pub lease_seconds: u64,
+    /// The product had this license without a lease, and has not shown yet that it knows of one.
+    pub unconfirmed: bool,
+}
+
+impl Seat {
+    /// The longest time, in seconds, for which a silent product may think that it has the seat.
+    pub(crate) const fn believed(&self) -> u64 {
+        if self.unconfirmed { AUTHORIZATION_LIFE / 1_000 } else { self.lease_seconds }
+    }
+
+    /// After how many milliseconds of silence a seat is freed. The margin is for a product whose clock is slow.
+    #[must_use]
+    pub const fn patience(lease_seconds: u64) -> u64 {
+        lease_seconds * 1_100 + 1_000
+    }
+}
+
+/// A second copy of a product instance runs.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Duplicate {
+    /// The time of the last proof.
+    pub seen: Millis,
+    /// The licenses that are counted twice.
+    pub doubled: Vec<LicenseId>,
+}
+
+/// A license that a product took although there were too few. See `over_use.rs`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OverUsed {
+    pub license: LicenseId,
+    pub count: u64,
+    /// The [`Pool::shortages`] at that time. It counts only in this shortage.
+    pub shortage: u64,
 }
 
 impl Instance {
+    /// The number of its newest request. 0 before the first one.
+    #[must_use]
+    pub fn number(&self) -> u64 {
+        self.last_request.as_ref().map_or(0, |last| last.number)
+    }
+
+    /// How many it has of a license.
+    #[must_use]
+    pub fn count(&self, license: LicenseId) -> u64 {
+        self.usage.iter().find(|(used, _)| *used == license).map_or(0, |(_, count)| *count)
+    }
+
+    #[must_use]
+    pub fn seat(&self, license: LicenseId) -> Option<&Seat> {
+        self.seats.iter().find(|seat| seat.license == license)
+    }
+
+    /// How often its use of a license is counted.
+    pub(crate) fn copies(&self, license: LicenseId) -> u64 {
+        1 + u64::from(self.duplicate.as_ref().is_some_and(|duplicate| duplicate.doubled.contains(&license)))
+    }
+
+    /// Its usage as pools count it.
+    pub(crate) fn counted(&self) -> Arc<[(LicenseId, u64)]> {
+        match self.duplicate {
+            None => self.usage.clone(),
+            Some(_) => self.usage.iter().map(|(license, count)| (*license, count * self.copies(*license))).collect(),
+        }
+    }
+
     /// The additional devices that it registered.
     #[must_use]
     pub fn devices(&self) -> &[Device] {

@@ -49,6 +49,10 @@ pub struct Meta {
     pub new_keys: bool,
     /// See [`State::data_version`].
     pub data_version: u64,
+    /// When data was lost, so that the holders of seats were no longer known.
+    pub seats_forgotten: Millis,
+    /// The longest lease of these seats, in seconds, that was longer than their policy says.
+    pub forgotten_lease: u64,
 }
 
 /// How far instances were marked as failed to connect or to renew, in the order of their days.

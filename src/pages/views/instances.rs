@@ -44,9 +44,10 @@ fn udi(instance: &proto::admin::Instance) -> Option<String> {
 }
 
 fn badges(instance: &proto::admin::Instance) -> Vec<Badge> {
-    let failure = |title: &String| match title == AlertKind::FailedToConnect.title() {
-        true => Badge(Tone::Warn, "Failed to Connect"),
-        false => Badge(Tone::Bad, "Failed to Renew"),
+    let failure = |title: &String| match title {
+        _ if title == AlertKind::FailedToConnect.title() => Badge(Tone::Warn, "Failed to Connect"),
+        _ if title == AlertKind::DuplicateInstance.title() => Badge(Tone::Bad, "Duplicate"),
+        _ => Badge(Tone::Bad, "Failed to Renew"),
     };
     let short = (!instance.in_compliance).then_some(Badge(Tone::Bad, "Out of Compliance"));
     short.into_iter().chain(instance.alerts.iter().map(failure)).collect()

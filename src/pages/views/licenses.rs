@@ -13,7 +13,7 @@ use axum::extract::{Path, State as Of};
 use axum::routing::{get, post};
 use axum::{Extension, Router};
 use http::StatusCode;
-use license::{Account, Action, AlertKind, License, LicenseId, Place, State, VirtualAccount};
+use license::{Account, Action, AlertKind, Copies, License, LicenseId, OverUse, Place, State, VirtualAccount};
 use net::{AdminError, Kind};
 use proto::admin::licenses_server::Licenses;
 use proto::admin::{
@@ -264,7 +264,7 @@ fn users(state: &State, vas: &[(&Account, &VirtualAccount)], license: LicenseId)
             continue;
         }
         for instance in state.instances_of(va.id, None) {
-            let count = instance.usage.iter().find(|(used, _)| *used == license).map_or(0, |(_, count)| *count);
+            let count = instance.count(license);
             if count > 0 {
                 users.push((instance, va, count));
             }

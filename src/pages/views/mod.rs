@@ -21,6 +21,7 @@ mod licenses;
 mod network;
 mod overview;
 mod preferences;
+mod seats;
 mod security;
 mod settings;
 mod standby;
@@ -63,6 +64,7 @@ pub fn routes() -> Router<Arc<App>> {
         .merge(inventory::routes())
         .merge(license_changes::routes())
         .merge(licenses::routes())
+        .merge(seats::routes())
         .merge(keys::routes())
         .merge(preferences::routes())
         .merge(security::routes())

@@ -113,6 +113,7 @@ mod tests {
             export_controlled: false,
             terms: vec![Term { quantity, start: Millis(0), end: Some(Millis(end)), billing: Billing::Prepaid }],
             covered_by: Vec::new(),
+            policy: Default::default(),
         };
         let mut apply = |command| {
             let request = Request { id: None, actor: "test".into(), command };

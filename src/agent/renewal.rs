@@ -1,0 +1,83 @@
+//! The messages that renew seats. They have a MAC instead of a signature, because there are thousands each second.
+
+use crate::message::PROTOCOL;
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD as B64;
+use pki::jws::Jws;
+use pki::{equal_secrets, hmac_sha256, random, sha256};
+use serde::Deserialize;
+
+/// `typ` of the protected headers.
+pub const RENEWAL_TYP: &str = "licraft-renewal+jws";
+const RENEWED_TYP: &str = "licraft-renewed+jws";
+/// RFC 7518, section 3.2.
+pub const RENEWAL_ALG: &str = "HS256";
+
+/// The key that comes with an answer that has seats.
+#[derive(Clone)]
+pub struct SeatKey(pub [u8; 32]);
+
+/// The payload of a renewal. Other members are ignored.
+#[derive(Debug, Deserialize)]
+pub struct Renewal {
+    pub protocol: u32,
+    /// Increases with each attempt that has this key.
+    pub counter: u64,
+}
+
+impl SeatKey {
+    #[must_use]
+    pub fn read(text: &str) -> Option<Self> {
+        B64.decode(text).ok()?.try_into().ok().map(Self)
+    }
+
+    /// The body of a renewal, and the `request` that its answer must have.
+    #[must_use]
+    pub fn request(&self, instance: &str, counter: u64) -> (Vec<u8>, String) {
+        let nonce = hex::encode(random::bytes::<12>());
+        let payload =
+            format!(r#"{{"type":"renew-seats","protocol":{PROTOCOL},"nonce":"{nonce}","counter":{counter}}}"#);
+        (self.seal(RENEWAL_TYP, instance, &payload), B64.encode(sha256(payload.as_bytes())))
+    }
+
+    /// The body of the answer to the renewal with this `payload`.
+    #[must_use]
+    pub fn answer(&self, instance: &str, payload: &[u8]) -> Vec<u8> {
+        let request = B64.encode(sha256(payload));
+        let answer = format!(r#"{{"type":"seats-renewed","protocol":{PROTOCOL},"request":"{request}"}}"#);
+        self.seal(RENEWED_TYP, instance, &answer)
+    }
+
+    /// Whether `body` is the server's answer to `request`.
+    #[must_use]
+    pub fn confirms(&self, body: &[u8], request: &str) -> bool {
+        let read = || {
+            let jws: Jws = serde_json::from_slice(body).ok()?;
+            let answer: serde_json::Value = serde_json::from_slice(&self.open(&jws)?).ok()?;
+            Some(
+                jws.header().ok()?.typ? == RENEWED_TYP
+                    && answer["type"] == "seats-renewed"
+                    && answer["request"] == request,
+            )
+        };
+        read() == Some(true)
+    }
+
+    /// The payload, if the MAC is right.
+    #[must_use]
+    pub fn open(&self, jws: &Jws) -> Option<Vec<u8>> {
+        let right = equal_secrets(self.mac(&jws.protected, &jws.payload).as_bytes(), jws.signature.as_bytes());
+        right.then(|| jws.payload_unverified().ok())?
+    }
+
+    fn seal(&self, typ: &str, instance: &str, payload: &str) -> Vec<u8> {
+        let protected = B64.encode(format!(r#"{{"alg":"{RENEWAL_ALG}","typ":"{typ}","kid":"{instance}"}}"#));
+        let payload = B64.encode(payload);
+        let signature = self.mac(&protected, &payload);
+        serde_json::to_vec(&Jws { protected, payload, signature }).expect("a struct of strings always serialises")
+    }
+
+    fn mac(&self, protected: &str, payload: &str) -> String {
+        B64.encode(hmac_sha256(&self.0, format!("{protected}.{payload}").as_bytes()))
+    }
+}

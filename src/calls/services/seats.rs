@@ -1,0 +1,66 @@
+//! Floating seats and their holders.
+
+use super::page;
+use crate::service::{Call, Service};
+use crate::view::{View, account_name};
+use license::{Action, Command, Place};
+use net::{AdminError, Kind};
+use proto::admin::*;
+use proto::time;
+use std::collections::BTreeMap;
+use std::mem::take;
+use tonic::{Request, Response, Status};
+
+#[tonic::async_trait]
+impl seats_server::Seats for Service {
+    async fn list(&self, request: Request<ListSeatsRequest>) -> Result<Response<ListSeatsReply>, Status> {
+        let (call, asked) = Call::split(request)?;
+        let state = self.state();
+        // There can be as many as product instances.
+        let found = tokio::task::spawn_blocking(move || find(call.view(&state), asked)).await;
+        Ok(Response::new(found.map_err(|error| AdminError::new(Kind::Internal, error.to_string()))??))
+    }
+
+    async fn free(&self, request: Request<FreeSeatRequest>) -> Result<Response<()>, Status> {
+        let (call, FreeSeatRequest { account, instance, license }) = Call::split(request)?;
+        let found = self.instance_by_id(&call, InstanceRef { account, instance }).await;
+        let command = |view: View<'_>| {
+            let instance = view.instance(&found?, &[])?;
+            let permit = view.permit(Action::ManageInstances, Place::VirtualAccount(instance.va))?;
+            let account = account_name(view.state, view.state.virtual_account(instance.va).map(|va| va.account));
+            let license = view.license(view.account(&account)?, &license)?.id;
+            Ok((permit, Command::FreeSeat { instance: instance.id, license }))
+        };
+        self.change(&call, command).await?;
+        Ok(Response::new(()))
+    }
+}
+
+fn find(view: View<'_>, mut asked: ListSeatsRequest) -> Result<ListSeatsReply, AdminError> {
+    let state = view.state;
+    let place =
+        VirtualAccountRef { account: take(&mut asked.account), virtual_account: take(&mut asked.virtual_account) };
+    let only = match take(&mut asked.license).as_str() {
+        "" => None,
+        name => Some(view.license(view.account(&place.account)?, name)?.id),
+    };
+    let seen: BTreeMap<_, _> = view.virtual_accounts(Some(&place))?.into_iter().map(|seen| (seen.1.id, seen)).collect();
+    let holders = state.seat_holders().filter_map(|(id, _)| state.instance(id));
+    let seats = holders.flat_map(|instance| instance.seats.iter().map(move |seat| (instance, seat)));
+    let rows = seats.filter(|(_, seat)| only.is_none_or(|only| only == seat.license)).filter_map(|(instance, seat)| {
+        let (account, va) = seen.get(&instance.va)?;
+        Some(Seat {
+            license: state.license(seat.license)?.name.clone(),
+            license_id: seat.license.0,
+            instance: instance.name(),
+            instance_id: instance.id.0,
+            account: account.name.clone(),
+            virtual_account: va.name.clone(),
+            count: instance.count(seat.license),
+            since: time(seat.since),
+            lease_seconds: seat.lease_seconds,
+        })
+    });
+    let (seats, total) = page(rows, &asked)?;
+    Ok(ListSeatsReply { seats, total })
+}

@@ -1,0 +1,74 @@
+//! The form for the policy of a license.
+
+use super::{Answer, App, Viewer, not_found, unexpected};
+use crate::admin::{AdminReply, AdminRequest, PolicyChange, SetPolicy, attribute};
+use askama::Template;
+use axum::Extension;
+use axum::extract::State;
+use axum::http::{StatusCode, Uri};
+use license::{Copies, Policy};
+use net::Problem;
+use std::sync::Arc;
+use web::form::{Form, query};
+use web::sign_in::sentence;
+use web::view::{Shell, page, see_other};
+
+#[derive(Template)]
+#[template(path = "central_policy.html")]
+struct PolicyPage {
+    shell: Shell,
+    /// Smart account, virtual account and entitlement tag.
+    place: [String; 3],
+    over_use: String,
+    lease: String,
+    copies: String,
+    attributes: String,
+    error: Option<String>,
+}
+
+impl PolicyPage {
+    fn new(viewer: &Viewer, uri: &Uri, [over_use, lease, copies, attributes]: [String; 4]) -> Self {
+        Self { shell: viewer.shell("/", "Policy"), place: place(uri), over_use, lease, copies, attributes, error: None }
+    }
+
+    fn request(&self) -> Result<AdminRequest, &'static str> {
+        let lines = self.attributes.lines().filter(|line| !line.trim().is_empty());
+        let policy = PolicyChange {
+            over_use: Some(self.over_use.parse()?),
+            lease_seconds: Some(self.lease.trim().parse().map_err(|_| "the lease is a number of seconds")?),
+            copies: Some(self.copies.parse()?),
+            attributes: Some(lines.map(attribute).collect::<Result<_, _>>()?),
+        };
+        let [smart_account, virtual_account, tag] = self.place.clone();
+        Ok(AdminRequest::SetPolicy(SetPolicy { smart_account, virtual_account, tag, policy }))
+    }
+}
+
+fn place(uri: &Uri) -> [String; 3] {
+    ["smart", "va", "tag"].map(|name| query(uri, name))
+}
+
+pub async fn form(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>, uri: Uri) -> Answer {
+    let AdminReply::Accounts(rows) = app.ask(&viewer, AdminRequest::ListAccounts).await? else {
+        return Err(unexpected());
+    };
+    let [smart, va, tag] = place(&uri);
+    let rows = rows.into_iter().filter(|row| row.smart_account == smart && row.virtual_account.as_ref() == Some(&va));
+    let license = rows.flat_map(|row| row.licenses).find(|license| license.tag == tag && viewer.is_operator());
+    let Policy { over_use, lease_seconds, copies, attributes } = license.ok_or_else(not_found)?.policy;
+    let lines: Vec<String> = attributes.iter().map(|(name, value)| format!("{name}={value}")).collect();
+    let values = [over_use.to_string(), lease_seconds.to_string(), copies.to_string(), lines.join("\n")];
+    Ok(page(StatusCode::OK, &PolicyPage::new(&viewer, &uri, values)))
+}
+
+pub async fn save(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>, uri: Uri, form: Form) -> Answer {
+    let entered = PolicyPage::new(
+        &viewer,
+        &uri,
+        ["over-use", "lease", "copies", "attributes"].map(|name| form.get(name).to_string()),
+    );
+    let saved = async { app.shared.admin(viewer.caller(), entered.request().map_err(Problem::invalid)?).await };
+    let Err(problem) = saved.await else { return Ok(see_other("/")) };
+    let status = StatusCode::from_u16(problem.status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
+    Ok(page(status, &PolicyPage { error: Some(sentence(problem.detail.trim_end_matches('.'))), ..entered }))
+}

@@ -1,0 +1,114 @@
+//! Floating seats. The state knows who holds them. Only the active node knows when they were renewed
+//! (`product/leases.rs`).
+
+use super::*;
+
+impl Apply<'_> {
+    /// How many seats a product can have, even if more are free, and why.
+    pub fn seat_limit(&self, license: &License, sender: &Sender) -> Option<(u64, Denial)> {
+        let Policy { lease_seconds: lease @ 1.., over_use, .. } = license.policy else { return None };
+        let Some(held) = &sender.seats else { return Some((0, Denial::SeatsUnsupported)) };
+        let waits = over_use != OverUse::Allow
+            && self.now
+                < self.state.meta.seats_forgotten.plus(Seat::patience(lease.max(self.state.meta.forgotten_lease)));
+        let held = held.iter().find(|(tag, _)| *tag == license.tag).map_or(0, |(_, count)| *count);
+        waits.then_some((held, Denial::SeatsRecovering))
+    }
+
+    /// Gives a lease to each license of the instance whose policy has one.
+    pub fn lease_seats(&self, instance: &mut Instance, sender: &Sender) {
+        let seats = instance.usage.iter().filter_map(|(license, _)| {
+            let license = self.state.license(*license)?;
+            let lease_seconds = Some(license.policy.lease_seconds).filter(|lease| *lease > 0)?;
+            let known = instance.seat(license.id).copied();
+            let Some(named) = &sender.seats else { return known };
+            let unconfirmed = self.state.instance(instance.id)?.count(license.id) > 0;
+            let seat = known.unwrap_or(Seat { license: license.id, since: self.now, lease_seconds, unconfirmed });
+            Some(Seat { unconfirmed: seat.unconfirmed && named.iter().all(|(tag, _)| *tag != license.tag), ..seat })
+        });
+        instance.seats = seats.collect();
+    }
+
+    pub fn end_leases(&mut self, term: u64, silent: &[Silent]) -> Done {
+        if silent.len() > LEASES_PER_COMMAND {
+            return Err(refuse(Reason::Limit, format!("At most {LEASES_PER_COMMAND} leases end at once.")));
+        }
+        if term != self.state.meta.last_batch.0 {
+            return Err(refuse(Reason::State, "Another node may have renewed these seats."));
+        }
+        for Silent { instance, number, for_ms } in silent {
+            if self.state.instance(*instance).is_some_and(|instance| instance.number() == *number) {
+                let freed = self.drop_seats(*instance, |seat| Seat::patience(seat.believed()) <= *for_ms);
+                self.note_freed(*instance, &freed, "its lease has ended");
+            }
+        }
+        Ok(Outcome::Done)
+    }
+
+    pub fn free_seat(&mut self, id: InstanceId, license: LicenseId) -> Done {
+        let freed = self.drop_seats(id, |seat| seat.license == license);
+        if freed.is_empty() {
+            return Err(refuse(Reason::NotFound, format!("Instance {id} holds no seat of this license.")));
+        }
+        self.note_freed(id, &freed, "an administrator has freed it");
+        Ok(Outcome::Done)
+    }
+
+    /// Data was lost, so the known holders may not be the real ones. These take their seats again within one lease.
+    pub fn forget_seats(&mut self) {
+        if self.state.licenses.values().all(|license| license.policy.lease_seconds == 0) {
+            return;
+        }
+        let seats = self.state.instances(None).flat_map(|instance| &instance.seats);
+        let longer = |seat: &&Seat| {
+            self.state.license(seat.license).is_some_and(|l| l.policy.lease_seconds < seat.lease_seconds)
+        };
+        self.state.meta.forgotten_lease = seats.filter(longer).map(|seat| seat.lease_seconds).max().unwrap_or(0);
+        self.state.meta.seats_forgotten = self.now;
+        for (id, _) in self.state.seat_holders().collect::<Vec<_>>() {
+            self.drop_seats(id, |_| true);
+        }
+        let message = "Data was lost, so the holders of seats are not known. For one lease, only products that still \
+                       hold a limited seat can take it.";
+        self.event(Severity::Major, None, "seats-forgotten", message.into());
+    }
+
+    /// Frees some seats of an instance, and returns their licenses.
+    fn drop_seats(&mut self, id: InstanceId, ends: impl Fn(&Seat) -> bool) -> Vec<LicenseId> {
+        let Some(old) = self.state.instances.get(&id).filter(|old| old.seats.iter().any(&ends)).cloned() else {
+            return Vec::new();
+        };
+        let freed: Vec<LicenseId> = old.seats.iter().filter(|seat| ends(seat)).map(|seat| seat.license).collect();
+        let mut instance = Instance {
+            seats: old.seats.iter().filter(|seat| !ends(seat)).copied().collect(),
+            usage: old.usage.iter().filter(|(license, _)| !freed.contains(license)).copied().collect(),
+            ..(*old).clone()
+        };
+        self.recount(&mut instance, &old.counted());
+        // If the last request is repeated, its answer must not have these seats.
+        let compliance = self.state.compliance(&instance);
+        if let Some(LastRequest { answer: LastAnswer::Authorized { uncovered, enforce_from, refused }, .. }) =
+            &mut instance.last_request
+        {
+            (*uncovered, *enforce_from) = compliance;
+            let licenses = freed.iter().filter_map(|id| self.state.license(*id));
+            let new = licenses.filter(|license| refused.iter().all(|known| known.tag != license.tag));
+            let new =
+                new.map(|l| RefusedLicense { tag: l.tag.clone(), count: old.count(l.id), reason: Denial::SeatFreed });
+            *refused = refused.iter().cloned().chain(new).collect();
+        }
+        self.put_instance(instance);
+        freed
+    }
+
+    fn note_freed(&mut self, id: InstanceId, freed: &[LicenseId], why: &str) {
+        for license in freed {
+            let (Some(instance), Some(license)) = (self.state.instance(id), self.state.license(*license)) else {
+                continue;
+            };
+            let message = format!("{} no longer has a seat of \"{}\": {why}.", instance.name(), license.name);
+            let concerns = [instance.subjects(), vec![Subject::License(license.id)]].concat();
+            self.inform_about(license.account, "seat-freed", message, concerns);
+        }
+    }
+}

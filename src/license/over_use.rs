@@ -1,0 +1,100 @@
+//! What happens when products ask for more licenses than there are: the rules of the vendor, and who is out of
+//! compliance.
+//!
+//! A product that takes more than there is over-uses the license. Only such products are out of compliance, until there
+//! are enough licenses again. If there are too few even without them, because licenses ended or were transferred, all
+//! products are.
+
+use super::*;
+
+impl OverUse {
+    /// How many more licenses than `purchased` products can use. `None`: no limit.
+    const fn beyond(self, purchased: u64) -> Option<u64> {
+        match self {
+            Self::Allow => None,
+            Self::Tolerate(percent) => Some(purchased.saturating_mul(percent) / 100),
+            Self::Refuse => Some(0),
+        }
+    }
+}
+
+impl Pool {
+    /// How many licenses are missing.
+    pub(super) fn shortage(&self) -> u64 {
+        self.balance().min(0).unsigned_abs()
+    }
+
+    /// Whether a product is out of compliance with this license. See [`Instance::over_used_in`].
+    #[must_use]
+    pub fn is_short_for(&self, over_used_in: Option<u64>) -> bool {
+        self.shortage() > self.over_used || (self.shortage() > 0 && over_used_in == Some(self.shortages))
+    }
+}
+
+impl Instance {
+    /// How much of a license the product over-uses.
+    pub(super) fn over_used(&self, pool: &Pool) -> u64 {
+        let present = |over: &&OverUsed| (over.license, over.shortage) == (pool.license, pool.shortages);
+        let short = pool.out_of_compliance_since.is_some();
+        self.over_used.iter().find(present).filter(|_| short).map_or(0, |over| over.count)
+    }
+
+    /// The shortage in which the product has over-used a license.
+    #[must_use]
+    pub fn over_used_in(&self, license: LicenseId) -> Option<u64> {
+        self.over_used.iter().find(|over| over.license == license).map(|over| over.shortage)
+    }
+}
+
+impl State {
+    /// How many more of a license the products of a virtual account can take. `None`: no limit.
+    #[must_use]
+    pub fn free(&self, va: VirtualAccountId, license: LicenseId) -> Option<u64> {
+        let here = self.free_in(va, license)?;
+        // After a transfer, holders keep licenses that their virtual account no longer has. These are not free here.
+        let missing_elsewhere = |id: &LicenseId| {
+            let License { account, policy, .. } = self.license(*id)?;
+            let others = self.virtual_accounts(*account).filter(|other| other.id != va);
+            let room = others.filter_map(|other| self.pool(other.id, *id)).try_fold(0, |room: i64, pool| {
+                Some(
+                    room.saturating_add(pool.balance())
+                        .saturating_add_unsigned(policy.over_use.beyond(pool.purchased)?),
+                )
+            });
+            Some(room?.min(0).unsigned_abs())
+        };
+        let group = self.index.groups.get(&license).map_or(std::slice::from_ref(&license), |group| group);
+        Some(group.iter().filter_map(missing_elsewhere).fold(here, u64::saturating_sub))
+    }
+
+    fn free_in(&self, va: VirtualAccountId, license: LicenseId) -> Option<u64> {
+        let beyond = |id: LicenseId| {
+            let purchased = self.pool(va, id).map_or(0, |pool| pool.purchased);
+            self.license(id)?.policy.over_use.beyond(purchased)
+        };
+        let limit = beyond(license)?;
+        let Some(group) = self.index.groups.get(&license) else {
+            let (purchased, in_use) = self.pool(va, license).map_or((0, 0), |pool| (pool.purchased, pool.in_use));
+            return Some((purchased + limit).saturating_sub(in_use));
+        };
+        // Other licenses may cover this one. Nothing that is taken may be missing elsewhere.
+        let missing = |more: u64| {
+            let (_, left) = self.loans_with(va, group, (license, more));
+            group.iter().map(|id| left[id].min(0).unsigned_abs()).collect::<Vec<_>>()
+        };
+        let before = missing(0);
+        let fits = |more: u64| {
+            let limited = group.iter().zip(&before).zip(missing(more));
+            limited.into_iter().all(|((id, before), after)| {
+                beyond(*id).is_none_or(|beyond| after <= beyond.max(*before)) && (*id != license || after <= limit)
+            })
+        };
+        let covered: u64 = group.iter().filter_map(|id| self.pool(va, *id)).map(|pool| pool.purchased).sum();
+        let (mut fit, mut too_many) = (0, covered + limit + 1);
+        while fit + 1 < too_many {
+            let middle = fit.midpoint(too_many);
+            if fits(middle) { fit = middle } else { too_many = middle }
+        }
+        Some(fit)
+    }
+}

@@ -1,0 +1,137 @@
+//! Makes and signs the answers to products.
+
+use super::Code;
+use super::keyring::AccountSigner;
+use super::service::internal;
+use agent::message::{
+    Answer, AnswerBody, AuthorizationStatus, AuthorizedAnswer, CAN, ComplianceStatus, LicenseAnswer, RefusedAnswer,
+    RefusedLicense, RequestPayload,
+};
+use agent::renewal::SeatKey;
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD as B64;
+use license::{Authorization, Denial, Digest32, Millis, Outcome, Reason, Refusal};
+use net::Problem;
+use pki::sha256;
+
+/// A signed answer and its HTTP status.
+#[derive(Debug)]
+pub(super) struct Signed {
+    pub status: u16,
+    pub body: Vec<u8>,
+}
+
+/// A request of a known account: the keys that sign the answer, and the request that the answer must name.
+pub(super) struct Attributed<'a> {
+    pub signer: &'a AccountSigner,
+    request: Digest32,
+    known_signer: Option<String>,
+    now: Millis,
+    can: &'static [&'static str],
+    ignored: Vec<String>,
+}
+
+impl<'a> Attributed<'a> {
+    /// `payload` is `None` if the `bytes` could not be read.
+    pub(super) fn new(signer: &'a AccountSigner, bytes: &[u8], payload: Option<&RequestPayload>, now: Millis) -> Self {
+        Self {
+            signer,
+            request: sha256(bytes),
+            known_signer: payload.and_then(|payload| payload.signer.clone()),
+            now,
+            can: if payload.is_some_and(|payload| !payload.can.is_empty()) { &CAN } else { &[] },
+            ignored: payload.map(|payload| payload.ignored.clone()).unwrap_or_default(),
+        }
+    }
+
+    pub(super) fn answer(&self, body: AnswerBody<'_>) -> Result<Signed, Problem> {
+        self.sign(body, self.known_signer.as_deref())
+    }
+
+    pub(super) fn answer_with_chain(&self, body: AnswerBody<'_>) -> Result<Signed, Problem> {
+        self.sign(body, None)
+    }
+
+    fn sign(&self, body: AnswerBody<'_>, known_signer: Option<&str>) -> Result<Signed, Problem> {
+        let status = if let AnswerBody::Refused(refused) = &body { refused.status } else { 200 };
+        let (can, ignored) = (self.can.iter().map(|name| (*name).into()).collect(), self.ignored.clone());
+        let answer = Answer { can, ignored, ..Answer::new(&self.request, self.now.0, body) };
+        let payload = serde_json::to_vec(&answer).map_err(internal)?;
+        Ok(Signed { status, body: self.signer.sign(&payload, known_signer).map_err(internal)? })
+    }
+
+    pub(super) fn refuse(&self, code: Code, detail: &str, number: Option<u64>) -> Result<Signed, Problem> {
+        self.refusal(&Problem::new(code, detail), number)
+    }
+
+    pub(super) fn refuse_problem(&self, problem: &Problem) -> Result<Signed, Problem> {
+        self.refusal(problem, None)
+    }
+
+    fn refusal(&self, problem: &Problem, number: Option<u64>) -> Result<Signed, Problem> {
+        self.answer(AnswerBody::Refused(RefusedAnswer {
+            code: problem.code.as_str().into(),
+            title: problem.title.as_ref().into(),
+            status: problem.status,
+            detail: problem.detail.as_str().into(),
+            number,
+            retry_after_ms: None,
+        }))
+    }
+
+    pub(super) fn refuse_or_fail(&self, outcome: Outcome) -> Result<Signed, Problem> {
+        let Outcome::Refused(Refusal { reason, message }) = outcome else {
+            return Err(internal(format!("an unexpected outcome: {outcome:?}")));
+        };
+        let number = match reason {
+            Reason::StaleRequest { current } | Reason::RequestMismatch { current } => Some(current),
+            _ => None,
+        };
+        self.refuse(Code::Refused(reason), &message, number)
+    }
+}
+
+pub(super) fn authorized<'a>(
+    instance: &'a str,
+    number: u64,
+    authorization: &'a Authorization,
+    (account, virtual_account): (&'a str, &'a str),
+    seat_key: Option<SeatKey>,
+) -> AnswerBody<'a> {
+    let licenses = authorization.licenses.iter().map(|l| LicenseAnswer {
+        tag: l.tag.as_str().into(),
+        name: l.name.as_str().into(),
+        count: l.count,
+        status: if l.in_compliance { ComplianceStatus::InCompliance } else { ComplianceStatus::OutOfCompliance },
+        lease_seconds: Some(l.lease_seconds).filter(|seconds| *seconds > 0),
+        attributes: l.attributes.clone(),
+    });
+    let refused = authorization.refused.iter().map(|refused| RefusedLicense {
+        tag: refused.tag.clone(),
+        count: refused.count,
+        code: refused.reason.to_string(),
+        detail: refused.to_string(),
+        free: if let Denial::NotEnough { free } = refused.reason { Some(free) } else { None },
+    });
+    let status = match (authorization.licenses.is_empty(), authorization.in_compliance()) {
+        (true, _) => AuthorizationStatus::NoLicensesInUse,
+        (false, true) => AuthorizationStatus::Authorized,
+        (false, false) => AuthorizationStatus::OutOfCompliance,
+    };
+    AnswerBody::Authorized(AuthorizedAnswer {
+        instance: instance.into(),
+        number,
+        account: account.into(),
+        virtual_account: virtual_account.into(),
+        status,
+        licenses: licenses.collect(),
+        authorized: authorization.at.0,
+        next_contact: authorization.next_contact.0,
+        expires: authorization.expires.0,
+        enforce_from: authorization.enforce_from.map(|at| at.0),
+        export_controlled: authorization.export_controlled,
+        refused: refused.collect(),
+        link: authorization.link.map(|link| link.to_string()),
+        seat_key: seat_key.map(|key| B64.encode(key.0)),
+    })
+}

@@ -1,0 +1,163 @@
+//! Floating seats and copies, with agents and with a client that follows only `proto/product.md`.
+
+use super::agent::{product, reopen, settings, want};
+use super::client::{Client, assert_valid, authorize, register};
+use super::server::{BASE, Fault, LIFECYCLE, Node, Site, TOKEN};
+use aws_lc_rs::hmac;
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD as B64;
+use licraft::agent::Agent;
+use licraft::license::{AlertKind, Command, InstanceId, OverUse, Policy};
+use licraft::pki::jws::{Algorithm, SigningKey};
+use licraft::product::Serving;
+use licraft::raft::Ledger;
+use serde_json::{Value, json};
+use std::time::{Duration, Instant};
+use tempfile::TempDir;
+use tokio_util::sync::CancellationToken;
+
+/// A server with two seats of BASE.
+async fn two_seats(lease_seconds: u64) -> (Site, Node) {
+    let site = Site::new();
+    site.set_policy(Policy { over_use: OverUse::Refuse, lease_seconds, ..Policy::default() });
+    let node = site.serve().await;
+    (site, node)
+}
+
+async fn asking(site: &Site, node: &Node, sn: &str) -> (TempDir, Agent) {
+    let dir = tempfile::tempdir().unwrap();
+    let mut agent = Agent::open(dir.path(), settings(site, &[node]), Some(product(sn))).unwrap();
+    agent.register(TOKEN).await.unwrap();
+    agent.request(want(&[(BASE, 1), (LIFECYCLE, 1)])).await.unwrap();
+    (dir, agent)
+}
+
+fn seats(agent: &Agent) -> u64 {
+    agent.status().licenses.iter().filter(|license| license.tag == BASE).map(|license| license.count).sum()
+}
+
+async fn until(is: impl Fn() -> bool) {
+    let deadline = Instant::now() + Duration::from_secs(60);
+    while !is() {
+        assert!(Instant::now() < deadline);
+        tokio::time::sleep(Duration::from_millis(20)).await;
+    }
+}
+
+#[tokio::test]
+async fn the_seat_of_a_silent_product_goes_to_one_that_waits() {
+    let (site, node) = two_seats(5).await;
+    let (_a, mut running) = asking(&site, &node, "running").await;
+    let (_b, silent) = asking(&site, &node, "silent").await;
+    let (_c, waiting) = asking(&site, &node, "waiting").await;
+    let mut waiting = waiting.with_clock(std::sync::Arc::new(|| licraft::machine::now().plus(600_000)));
+    let refused = waiting.status().refused.remove(0);
+    assert_eq!((refused.code.as_str(), refused.free, site.in_use(LIFECYCLE)), ("not-enough-licenses", Some(0), 3));
+    let stop = CancellationToken::new();
+    let waits = waiting.run(&stop, |status, _| {
+        if status.refused.is_empty() {
+            assert_eq!(seats(&silent), 0, "three products hold two seats");
+            stop.cancel();
+        }
+    });
+    let both = async { tokio::try_join!(running.run(&stop, |_, _| {}), waits) };
+    tokio::time::timeout(Duration::from_secs(60), both).await.unwrap().unwrap();
+    let first = site.ledger.state().instances(None).next().unwrap().clone();
+    assert_eq!((first.seats.len(), first.number()), (1, 1), "renewals are no requests");
+    assert!(site.ledger.state().instances(None).all(|i| i.number() < 20), "a clock that is ahead causes no flood");
+    running.return_seats().await.unwrap();
+    assert_eq!((seats(&running), site.in_use(BASE), site.in_use(LIFECYCLE)), (0, 1, 3));
+}
+
+#[tokio::test]
+async fn an_outage_of_the_server_frees_no_seat() {
+    let (site, node) = two_seats(5).await;
+    let (_dir, mut agent) = asking(&site, &node, "A").await;
+    agent.renew_seats().await.unwrap();
+    node.become_(Serving::Standby { active: None });
+    // The outage lasts until another server has freed a younger seat.
+    let (other, other_node) = two_seats(6).await;
+    asking(&other, &other_node, "B").await;
+    until(|| other.in_use(BASE) == 0).await;
+    assert_eq!((seats(&agent), site.in_use(BASE)), (0, 1));
+    node.become_(Serving::Active);
+    agent.renew_seats().await.unwrap();
+    assert_eq!(seats(&agent), 1);
+    until(|| site.in_use(BASE) == 0).await;
+    assert_eq!(seats(&agent), 0, "the product stops before the server frees its seat");
+}
+
+#[tokio::test]
+async fn a_product_stops_using_a_seat_before_it_gives_it_back() {
+    let (site, node) = two_seats(600).await;
+    let (dir, agent) = asking(&site, &node, "A").await;
+    site.ledger.fail_next([Fault::UnknownAfter]);
+    agent.with_patience(Duration::ZERO).release(&[]).await.unwrap_err();
+    assert_eq!((site.in_use(BASE), seats(&reopen(dir.path()))), (0, 0));
+}
+
+#[tokio::test]
+async fn holders_come_back_to_a_restored_server_before_anybody_else() {
+    let (site, node) = two_seats(600).await;
+    let backup = site.ledger.state();
+    let (_a, mut holder) = asking(&site, &node, "A").await;
+    site.ledger.restore(&backup);
+    assert_eq!(asking(&site, &node, "B").await.1.status().refused[0].code, "seats-recovering");
+    holder.renew_seats().await.unwrap();
+    assert_eq!((seats(&holder), site.in_use(BASE)), (1, 1));
+}
+
+#[tokio::test]
+async fn a_copied_folder_is_noticed_while_both_only_renew_their_seat() {
+    let (site, node) = two_seats(600).await;
+    let (dir, mut original) = asking(&site, &node, "A").await;
+    let elsewhere = tempfile::tempdir().unwrap();
+    for file in std::fs::read_dir(dir.path()).unwrap().map(Result::unwrap) {
+        std::fs::copy(file.path(), elsewhere.path().join(file.file_name())).unwrap();
+    }
+    let mut copy = reopen(elsewhere.path());
+    for _ in 0..3 {
+        copy.renew_seats().await.unwrap();
+        original.renew_seats().await.unwrap();
+    }
+    assert_eq!(site.ledger.state().alerts().filter(|alert| alert.key.kind == AlertKind::DuplicateInstance).count(), 1);
+}
+
+#[tokio::test]
+async fn a_renewal_needs_the_key_a_new_counter_a_quorum_and_the_seat() {
+    let (site, node) = two_seats(600).await;
+    let (client, key) = (Client::new(&node), SigningKey::generate(Algorithm::Es256).unwrap());
+    let registered = client.request(&key, None, &register(&key, "SN1")).await;
+    let id = registered.value["instance"].as_str().unwrap();
+    let mut request = authorize(1, &[(BASE, 1)]);
+    request["can"] = json!(["seats"]);
+    let answer = client.request(&key, Some(id), &request).await.value;
+    assert_eq!(answer["licenses"][0]["lease_seconds"], 600);
+    let secret = B64.decode(answer["seat_key"].as_str().unwrap()).unwrap();
+    let renew = async |secret: &[u8], counter: u64| {
+        let mac = |text: String| B64.encode(hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, secret), text.as_bytes()));
+        let payload = json!({"type": "renew-seats", "protocol": 1, "nonce": "0123456789abcdef", "counter": counter});
+        assert_valid("renew-seats.request", &payload);
+        let header = json!({"alg": "HS256", "typ": "licraft-renewal+jws", "kid": id});
+        let [protected, payload] = [header, payload].map(|part| B64.encode(part.to_string()));
+        let body =
+            json!({"signature": mac(format!("{protected}.{payload}")), "protected": protected, "payload": payload});
+        let answer: Value = client.http.post(node.url()).json(&body).send().await.unwrap().json().await.unwrap();
+        let text = |member: &str| answer[member].as_str().unwrap_or_default().to_owned();
+        if text("code").is_empty() {
+            assert_eq!(text("signature"), mac(format!("{}.{}", text("protected"), text("payload"))));
+            assert_valid(
+                "seats-renewed.answer",
+                &serde_json::from_slice(&B64.decode(text("payload")).unwrap()).unwrap(),
+            );
+        }
+        text("code")
+    };
+    assert_eq!(renew(&[0; 32], 9).await, "renewal-refused");
+    assert_eq!([renew(&secret, 1).await, renew(&secret, 1).await], ["", "renewal-refused"]);
+    site.ledger.fail_next([Fault::NotActive]);
+    assert_eq!([renew(&secret, 2).await, renew(&secret, 3).await], ["standby", ""]);
+    let license = site.ledger.state().license_by_tag(site.account, BASE).unwrap().id;
+    site.ledger.apply(Command::FreeSeat { instance: InstanceId(id.parse().unwrap()), license });
+    assert_eq!(renew(&secret, 4).await, "renewal-refused");
+}
