@@ -741,7 +741,9 @@ async fn licenses_and_instances_show_the_known_columns_and_totals() {
     let cookie = gui.sign_in("admin", PASSWORD).await;
     let licenses = gui.get("/licenses", &cookie).await;
     licenses.says("Billing Purchased In Use Substitution Balance Usage Alerts");
-    licenses.says("TEST regid.base TEST / TEST2 – 0 34 0 -34 TEST2: 34 in use of 0, balance -34 Insufficient Licenses");
+    licenses.says(
+        "TEST regid.base TEST / TEST2 Prepaid 0 34 0 -34 TEST2: 34 in use of 0, balance -34 Insufficient Licenses",
+    );
     licenses.says("Showing Page 1 of 1 (1 Record)");
     gui.get("/licenses?q=nothing", &cookie).await.says("Showing Page 1 of 1 (0 Records)");
 
@@ -960,7 +962,7 @@ async fn licenses_and_instances_have_their_own_pages() {
     assert!(sorted.0.body().contains(r#"aria-sort="descending""#));
     let csv = gui.get("/licenses.csv", &cookie).await;
     assert!(
-        csv.0.body().contains("TEST,regid.base,TEST,TEST2,,0,34,0,-34,Insufficient Licenses,\r\n"),
+        csv.0.body().contains("TEST,regid.base,TEST,TEST2,Prepaid,0,34,0,-34,Insufficient Licenses,\r\n"),
         "{}",
         csv.0.body()
     );

@@ -1029,7 +1029,9 @@ fn certificates_checks_and_events_are_available_by_rest() {
     let new = json!({ "name": "ops", "role": "system-operator", "csr": csr_pem(&key, "ops").unwrap() });
     api.post(identities, &reader, &new).problem(403);
     assert!(api.post(identities, &server, &json!({ "name": "ops", "csr": "x" })).problem(400).contains("not PKCS#10"));
-    let made = api.post(identities, &server, &new).ok();
+    let made = api.post(identities, &server, &new);
+    assert_eq!(api.get(made.header("location"), &reader).ok()["role"], "system-operator");
+    let made = made.ok();
     let certificate = certificates_from_pem(made["certificate"].as_str().unwrap().as_bytes()).unwrap().remove(0);
     assert_eq!(certificate_key(&certificate).unwrap().hash(), key.public_key().hash());
     assert!(made["clusterCa"].as_str().unwrap().starts_with("-----BEGIN CERTIFICATE-----"));
@@ -1046,10 +1048,10 @@ fn certificates_checks_and_events_are_available_by_rest() {
     assert!(said.starts_with("Changing the key for api client "), "{said}");
 
     let checks = api.get("/api/v1/doctor", &reader).ok();
-    assert_eq!((&checks[0]["name"], &checks[0]["result"]), (&json!("kept totals"), &json!("passed")));
+    assert_eq!((&checks[0]["name"], &checks[0]["result"]), (&json!("stored totals"), &json!("passed")));
     api.get("/api/v1/doctor", &mine).problem(403);
     let bundle = api.get("/api/v1/diagnostics", &server).ok();
-    assert_eq!((&bundle["checks"][0]["name"], &bundle["node"]), (&json!("kept totals"), &json!("primary-node")));
+    assert_eq!((&bundle["checks"][0]["name"], &bundle["node"]), (&json!("stored totals"), &json!("primary-node")));
     api.get("/api/v1/diagnostics", &reader).problem(403);
     let backup = |token: &str, passphrase: &str| {
         api.call(Method::POST, "/api/v1/backups", token, &json!({ "passphrase": passphrase }))

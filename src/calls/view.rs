@@ -186,6 +186,6 @@ fn id(name: &str) -> Option<u64> {
     name.strip_prefix("id:")?.parse().ok()
 }
 
-fn missing(what: &str, name: &str, hint: &str) -> AdminError {
+pub fn missing(what: &str, name: &str, hint: &str) -> AdminError {
     AdminError::new(Kind::NotFound, format!("there is no {what} `{name}`")).hint(hint)
 }

@@ -426,7 +426,7 @@ pub enum Command {
 impl Command {
     /// The record that it changes, if callers can read this record alone. Then the change can have a condition.
     #[must_use]
-    pub const fn thing(&self) -> Option<RecordKey> {
+    pub fn thing(&self) -> Option<RecordKey> {
         match self {
             Self::SetContact { account, .. } | Self::DeleteAccount { account } | Self::AbandonAccount { account } => {
                 Some(RecordKey::Account(*account))
@@ -437,6 +437,9 @@ impl Command {
             Self::SetLocation { instance, .. } | Self::RemoveInstance { instance } => {
                 Some(RecordKey::Instance(*instance))
             }
+            Self::DeleteUser { name } => Some(RecordKey::User(name.clone())),
+            Self::RevokeApiClient { id } => Some(RecordKey::ApiClient(id.clone())),
+            Self::RevokeAdminIdentity { name } => Some(RecordKey::AdminIdentity(name.clone())),
             _ => None,
         }
     }

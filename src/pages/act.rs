@@ -167,7 +167,7 @@ impl From<AdminError> for Failed {
 
 impl IntoResponse for Failed {
     fn into_response(self) -> Response {
-        Extension(self).into_response()
+        (status(&self.error), Extension(self)).into_response()
     }
 }
 

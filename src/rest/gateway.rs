@@ -13,9 +13,7 @@ use http::header::{CONTENT_TYPE, ETAG, HeaderName, LINK, LOCATION};
 use http::uri::PathAndQuery;
 use http::{HeaderValue, Method, StatusCode, Uri};
 use net::{AdminError, Problem};
-use prost_reflect::{
-    DynamicMessage, FieldDescriptor, Kind, MessageDescriptor, MethodDescriptor, ReflectMessage, Value,
-};
+use prost_reflect::{DynamicMessage, FieldDescriptor, MessageDescriptor, MethodDescriptor, ReflectMessage, Value};
 use prost_types::method_options::IdempotencyLevel;
 use proto::{Fields, POOL, from_json, from_text, is_required};
 use std::sync::Arc;
@@ -37,10 +35,8 @@ pub struct Operation {
     pub body: bool,
     /// The field of the reply that is the answer. `None`: the whole reply.
     pub answer: Option<FieldDescriptor>,
-    /// Whether it creates a record in the list at its path, and returns the id.
-    pub creates: bool,
-    /// The text before this id in the URL of the record. Empty if the URL has no names.
-    before_number: &'static str,
+    /// If it creates a record: the path at which GET reads it.
+    pub creates: Option<String>,
     /// Whether this is an additional path of the call.
     pub further: bool,
     /// Whether a repeated request cannot have the first answer. Either it contains a secret (`debug_redact`), or the
@@ -54,16 +50,12 @@ pub struct Operation {
 pub fn operations() -> Vec<Arc<Operation>> {
     let methods = POOL.services().flat_map(|service| service.methods().collect::<Vec<_>>());
     let mut operations: Vec<Operation> = methods.flat_map(Operation::of).collect();
-    let lists: Vec<String> = operations.iter().filter(|o| o.verb == Method::GET).map(|o| o.path.clone()).collect();
     let shown = operations.iter().filter(|o| o.shows_one()).map(|o| (o.path.clone(), o.method.clone()));
     let shown: Vec<(String, MethodDescriptor)> = shown.collect();
     for operation in &mut operations {
-        let id = operation.method.output().get_field_by_name("id").map(|id| id.kind());
-        operation.creates =
-            operation.verb == Method::POST && id == Some(Kind::Uint64) && lists.contains(&operation.path);
-        if lists.contains(&format!("{}/{{id}}", operation.path)) {
-            operation.before_number = "";
-        }
+        let own = shown.iter().find(|(_, show)| show.parent_service() == operation.method.parent_service());
+        let creates = operation.verb == Method::POST && matches!(operation.method.name(), "Create" | "Request");
+        operation.creates = own.filter(|_| creates).map(|(path, _)| path.clone());
         let changes = operation.verb != Method::GET && !operation.keyless;
         let show = shown.iter().find(|(path, _)| changes && *path == operation.path);
         operation.shown_by = show.map(|(_, method)| method.clone());
@@ -105,8 +97,7 @@ impl Operation {
             path,
             body,
             answer,
-            creates: false,
-            before_number: "id:",
+            creates: None,
             further: false,
             keyless: secret || harmless,
             shown_by: None,
@@ -299,12 +290,22 @@ fn answer(operation: &Operation, uri: &Uri, window: Window, reply: Fields) -> Re
         headers.insert(TOTAL_COUNT, total.into());
         headers.extend(window.links(uri, total).map(|links| (LINK, links)));
     }
-    if let (true, Some(id)) = (operation.creates, number("id")) {
-        let at = format!("{}/{}{id}", uri.path(), operation.before_number);
-        headers.extend(at.try_into().ok().map(|at| (LOCATION, at)));
+    if let Some(at) = &operation.creates {
+        headers.extend(location(at, uri, &reply.0).map(|at| (LOCATION, at)));
         *response.status_mut() = StatusCode::CREATED;
     }
     response
+}
+
+/// The address of a new record. It has the id of the record, or its name if it has no id.
+fn location(shown_at: &str, created_at: &Uri, record: &DynamicMessage) -> Option<HeaderValue> {
+    let (list, field) = shown_at.rsplit_once('/')?;
+    let key = match &*record.get_field_by_name("id").or_else(|| record.get_field_by_name("name"))? {
+        Value::U64(id) if field == "{id}" => id.to_string(),
+        Value::U64(id) => format!("id:{id}"),
+        text => form_urlencoded::byte_serialize(text.as_str()?.as_bytes()).collect::<String>().replace('+', "%20"),
+    };
+    format!("{}/{key}", if list.contains('{') { created_at.path() } else { list }).try_into().ok()
 }
 
 /// Encodes and decodes messages by their descriptors. This one is for the reply.

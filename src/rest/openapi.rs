@@ -188,7 +188,7 @@ fn responses(operation: &Operation, schemas: &mut Map<String, Value>) -> Value {
         None => reference(&reply, schemas),
     };
     let content = json!({ "application/json": { "schema": schema } });
-    let (status, answer) = match operation.creates {
+    let (status, answer) = match operation.creates.is_some() {
         true => {
             let headers = json!({ "Location": header("The URL of the new record, with its id", "string") });
             ("201", json!({ "description": "Created", "headers": headers, "content": content }))

@@ -636,12 +636,12 @@ fn events_alerts_sync_settings_doctor() {
     assert_eq!(table(&node, &["settings", "set", "proxy-login", ""]), "proxy-login is empty now.\n");
 
     let report = table(&node, &["doctor"]);
-    assert!(report.contains("passed   kept totals") && report.contains("2 of 2 nodes have equal data"), "{report}");
+    assert!(report.contains("passed   stored totals") && report.contains("2 of 2 nodes have equal data"), "{report}");
     let file = dir.path().join("diagnostics.json");
     let bundle = ["doctor", "--bundle", file.to_str().unwrap()];
     assert_eq!(table(&node, &bundle), report);
     let read: Value = serde_json::from_slice(&std::fs::read(&file).unwrap()).unwrap();
-    assert_eq!(read["checks"][0]["name"], "kept totals");
+    assert_eq!(read["checks"][0]["name"], "stored totals");
     // An existing file is not overwritten.
     let said = stderr(&node.run(&bundle).code(1));
     assert!(said.contains("cannot be written") && said.contains("use a new file name"), "{said}");

@@ -288,3 +288,33 @@ fn programs_can_ask_whether_a_node_serves_and_which_calls_it_has() {
         assert!(names.contains(&"licraft.admin.Accounts") && names.contains(&"licraft.admin.Cluster"), "{names:?}");
     });
 }
+
+/// Sends an empty request to every call. A new one that answers it without a check of its caller fails here.
+#[test]
+fn read_only_is_refused_by_every_call_that_does_not_only_read() {
+    let node = Node::with_account();
+    let address = Site::of(&node).open(&node, Route::Here);
+    create(&node, "viewer", &[]).success();
+    let (chain, key_pkcs8) = identity_file(&node, "viewer");
+    let authority = vec![authority_of(&node.authority).cert_der().to_vec()];
+    let tls = Arc::new(pki_tls::admin_client(authority, &pki_tls::Identity { chain, key_pkcs8 }).unwrap());
+    let (before, mut allowed) = (node.ledger.state(), Vec::new());
+    node.runtime.block_on(async {
+        let mut grpc = tonic::client::Grpc::new(channel(address.to_string(), "127.0.0.1".try_into().unwrap(), tls));
+        let services = licraft::proto::POOL.services().filter(|service| service.package_name() == "licraft.admin");
+        for method in services.flat_map(|service| service.methods().collect::<Vec<_>>()) {
+            let name = format!("{}/{}", method.parent_service().name(), method.name());
+            let (path, codec) = (format!("/licraft.admin.{name}"), tonic_prost::ProstCodec::<(), ()>::default());
+            grpc.ready().await.unwrap();
+            if grpc.server_streaming(tonic::Request::new(()), path.parse().unwrap(), codec).await.is_ok() {
+                allowed.push(name);
+            }
+        }
+    });
+    assert!(node.ledger.state() == before);
+    let reads = "Cluster/Status Cluster/History Cluster/ListSetAside Accounts/List Accounts/Show Accounts/Check \
+                 VirtualAccounts/List VirtualAccounts/Show Tokens/List Licenses/List Licenses/Usage Seats/List \
+                 Instances/List Sync/List Sync/Show Events/List Events/Follow Alerts/List Alerts/History Clock/Show \
+                 Certificates/Show Settings/List AdminIdentities/List Doctor/Check";
+    assert_eq!(allowed.join(" "), reads);
+}

@@ -12,6 +12,7 @@ mod auditor;
 mod conditions;
 mod copies;
 mod events;
+mod keys;
 mod life;
 mod policy;
 #[path = "../support/rig.rs"]

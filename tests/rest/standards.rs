@@ -276,3 +276,20 @@ fn the_description_has_valid_examples_and_says_where_conditions_are_possible() {
     let asked = &document["paths"]["/api/v1/users/{name}/preferences"]["put"]["requestBody"]["content"];
     assert_eq!(asked["application/json"]["example"]["timeZone"], "Europe/Berlin", "as its comment says");
 }
+
+#[test]
+fn new_users_and_clients_can_be_read_and_deleted_at_their_location() {
+    let api = Api::new();
+    let (token, reader) = (api.token(&["--server", "--role", "system-administrator"]), api.token(&["--server"]));
+    let ann = json!({ "name": "ann", "password": "four unrelated words" });
+    for (list, new) in [("users", ann), ("api-clients", json!({})), ("accounts/TEST/api-clients", json!({}))] {
+        let made = api.post(&format!("/api/v1/{list}"), &token, &new);
+        assert_eq!(made.status, StatusCode::CREATED, "{list}");
+        let at = made.header("location");
+        api.get(at, &reader).problem(403);
+        let delete = |tag: &str| call(&api, &token, ("If-Match", tag), Method::DELETE, at, &Value::Null);
+        delete(ANOTHER).problem(412);
+        delete(&tag(&api, &token, at)).ok();
+        api.get(at, &token).problem(404);
+    }
+}

@@ -3,6 +3,7 @@
 use super::page;
 use crate::caller::ADMIN_URI;
 use crate::service::{Call, Service};
+use crate::view::missing;
 use license::{ADMIN_IDENTITY_DAYS, Action, CERTIFICATE_BACKDATE, Command, Millis, Place};
 use net::{AdminError, Kind};
 use pki::ca::{Authority, Leaf, Purpose, certificates_pem, csr_public_key};
@@ -23,16 +24,16 @@ impl admin_identities_server::AdminIdentities for Service {
         let (call, asked) = Call::split(request)?;
         let state = self.state();
         call.permit(Action::Look, &state)?;
-        let message = |identity: &license::AdminIdentity| AdminIdentity {
-            name: identity.name.clone(),
-            role: Role::from(identity.role).into(),
-            expired: !identity.live(self.now()),
-            expires: time(identity.expires),
-            created: time(identity.created),
-            created_by: identity.created_by.clone(),
-        };
-        let (admin_identities, total) = page(state.admin_identities().map(message), &asked)?;
+        let (admin_identities, total) = page(state.admin_identities().map(|one| message(one, self.now())), &asked)?;
         Ok(Response::new(ListAdminIdentitiesReply { admin_identities, total }))
+    }
+
+    async fn show(&self, request: Request<AdminIdentityRef>) -> Result<Response<AdminIdentity>, Status> {
+        let (call, AdminIdentityRef { name }) = Call::split(request)?;
+        let state = self.state();
+        call.permit(Action::Look, &state)?;
+        let unknown = || missing("admin identity", &name, "`licraft admin-identity list` shows them");
+        Ok(Response::new(message(state.admin_identity(&name).ok_or_else(unknown)?, self.now())))
     }
 
     /// The record contains only the key, so a repeated call may return another certificate.
@@ -75,6 +76,7 @@ impl admin_identities_server::AdminIdentities for Service {
             certificate: certificates_pem([&*certificate]),
             cluster_ca: certificates_pem([authority.cert_der()]),
             expires: time(expires),
+            name: asked.name,
         }))
     }
 
@@ -100,5 +102,16 @@ impl Service {
             AdminError::new(Kind::State, "this node has no key of the cluster's authority")
                 .hint("run this command on a data node of the cluster")
         })
+    }
+}
+
+fn message(identity: &license::AdminIdentity, now: Millis) -> AdminIdentity {
+    AdminIdentity {
+        name: identity.name.clone(),
+        role: Role::from(identity.role).into(),
+        expired: !identity.live(now),
+        expires: time(identity.expires),
+        created: time(identity.created),
+        created_by: identity.created_by.clone(),
     }
 }

@@ -2,7 +2,7 @@
 
 use super::page;
 use crate::service::{Call, Service};
-use crate::view::{View, account_name};
+use crate::view::{View, account_name, missing};
 use license::{AccountId, Action, Command, Place, State};
 use pki::{random, sha256};
 use proto::admin::*;
@@ -27,6 +27,15 @@ impl api_clients_server::ApiClients for Service {
         let clients = owners.into_iter().flat_map(|owner| state.api_clients(owner));
         let (api_clients, total) = page(clients.map(|client| api_client_message(&state, client)), &asked)?;
         Ok(Response::new(ListApiClientsReply { api_clients, total }))
+    }
+
+    async fn show(&self, request: Request<ApiClientRef>) -> Result<Response<ApiClient>, Status> {
+        let (call, ApiClientRef { id }) = Call::split(request)?;
+        let state = self.state();
+        let client = state.api_client(&id);
+        call.view(&state).permit(Action::ManageApiClients, place(client.and_then(|client| client.account)))?;
+        let client = client.ok_or_else(|| missing("API client", &id, "`licraft api-client list` shows them"))?;
+        Ok(Response::new(api_client_message(&state, client)))
     }
 
     /// Each call creates another client.

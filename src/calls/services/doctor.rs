@@ -42,7 +42,7 @@ impl Service {
         let findings = findings.await.map_err(|_| Status::internal("the recount ended unexpectedly"))?;
         let status = self.cluster_status().await;
         let checks = [
-            ("kept totals", totals(&findings, state.instance_count())),
+            ("stored totals", totals(&findings, state.instance_count())),
             ("replicas", digests(self.cluster(permit).digests().await)),
             ("cluster", (cluster(status.cluster), status.verdict)),
             ("failed actions", failed_actions(status.failed_actions.len())),

@@ -147,6 +147,7 @@ fn name(row: &License) -> (&str, &str, &str, &str) {
 
 fn message(state: &State, pool: &license::Pool) -> Option<License> {
     let (license, va) = (state.license(pool.license)?, state.virtual_account(pool.va)?);
+    let valid = pool.terms.iter().filter(|term| term.in_force(state.now()));
     let short = pool.balance() < 0;
     let alert = short.then(|| AlertKind::InsufficientLicenses.title().to_owned());
     Some(License {
@@ -156,7 +157,7 @@ fn message(state: &State, pool: &license::Pool) -> Option<License> {
         account: account_name(state, Some(va.account)),
         virtual_account: va.name.clone(),
         virtual_account_id: va.id.0,
-        billing: pool.terms.first().map(|term| billing(term.billing).into()),
+        billing: billing(valid.map(|term| term.billing).max().unwrap_or(license::Billing::Prepaid)).into(),
         purchased: pool.purchased,
         in_use: pool.in_use,
         substitution: pool.substitution,

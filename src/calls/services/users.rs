@@ -2,13 +2,12 @@
 
 use super::{gone, page};
 use crate::service::{Call, Service};
-use crate::view::{View, account_name};
+use crate::view::{View, account_name, missing};
 use license::{AccountId, Action, Command, MAX_NAME, Millis, Place, StartPage, State, UserChange, VirtualAccountId};
 use net::{AdminError, Kind};
-use pki::PkiError;
-use pki::passwords;
 use pki::passwords::PasswordError;
 use pki::totp::Seed;
+use pki::{PkiError, passwords};
 use proto::admin::*;
 use proto::time;
 use tonic::{Request, Response, Status};
@@ -22,6 +21,12 @@ impl users_server::Users for Service {
         call.permit(Action::ManageUsers, &state)?;
         let (users, total) = page(state.users().map(|user| user_message(&state, user, state.now())), &asked)?;
         Ok(Response::new(ListUsersReply { users, total }))
+    }
+
+    async fn show(&self, request: Request<UserRef>) -> Result<Response<User>, Status> {
+        let (call, UserRef { name }) = Call::split(request)?;
+        call.caller.permit_user(&name, &self.state())?;
+        self.user(&name).map_err(|_| missing("user", &name, "`licraft user list` shows them").into())
     }
 
     async fn create(&self, request: Request<CreateUserRequest>) -> Result<Response<User>, Status> {

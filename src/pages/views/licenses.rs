@@ -46,15 +46,8 @@ fn title(license: &proto::admin::License) -> &str {
     if license.license.is_empty() { &license.tag } else { &license.license }
 }
 
-/// The billing of the current terms.
-fn paid(license: &proto::admin::License) -> &'static str {
-    let has = |billing| license.terms.iter().any(|t| t.status() == TermStatus::Active && t.billing() == billing);
-    match (has(Billing::Prepaid), has(Billing::Usage)) {
-        (true, true) => "Prepaid, usage",
-        (true, false) => "Prepaid",
-        (false, true) => "Usage",
-        (false, false) => "\u{2013}",
-    }
+const fn paid(billing: Billing) -> &'static str {
+    if matches!(billing, Billing::Usage) { "Usage" } else { "Prepaid" }
 }
 
 fn alert(license: &proto::admin::License) -> Option<Badge> {
@@ -123,7 +116,7 @@ async fn csv(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Ans
     );
     for row in rows {
         let alert = field(&row.alerts.join(", "));
-        let billing = paid(&row).trim_matches('\u{2013}');
+        let billing = paid(row.billing());
         let texts = [title(&row), &row.tag, &row.account, &row.virtual_account].map(field);
         let numbers = format!("{},{},{},{}", row.purchased, row.in_use, row.substitution, row.balance);
         let labels = field(&row.labels.join(", "));

@@ -32,38 +32,44 @@ pub fn routes() -> Router<Arc<App>> {
     routes
 }
 
-/// The calls by name, for the description of the API.
+/// The calls, for the description of the API: path, summary, and an example of the body. Those without one are GET.
 const CALLS: [(&str, &str, &str); 11] = [
-    ("post", "licenses", "Licenses of an account"),
-    ("post", "alerts", "Alerts of an account"),
-    ("post", "devices", "Product instances of an account"),
-    ("get", "virtual-accounts/{va}/tokens", "Registration tokens that can be used, the one that lasts longest first"),
-    ("post", "virtual-accounts/{va}/tokens", "Create a registration token"),
-    ("post", "virtual-accounts/{va}/tokens/revoke", "Revoke registration tokens"),
-    ("post", "virtual-accounts/{va}/licenses/transfer", "Transfer licenses to other virtual accounts"),
-    ("get", "customer/virtual-accounts", "Virtual accounts of an account"),
-    ("post", "customer/virtual-accounts", "Create a virtual account"),
-    ("get", "CUSTOMER/virtual-accounts", "Virtual accounts of an account"),
-    ("post", "CUSTOMER/virtual-accounts", "Create a virtual account"),
+    ("licenses", "Licenses of an account", r#"{"limit":50,"offset":0,"virtualAccounts":["Default"]}"#),
+    ("alerts", "Alerts of an account", r#"{"limit":50,"offset":0}"#),
+    ("devices", "Product instances of an account", r#"{"limit":50,"offset":0}"#),
+    ("virtual-accounts/{va}/tokens", "Registration tokens that can be used, the one that lasts longest first", ""),
+    ("virtual-accounts/{va}/tokens", "Create a registration token", r#"{"description":"Lab","expiresAfterDays":30}"#),
+    ("virtual-accounts/{va}/tokens/revoke", "Revoke registration tokens", r#"{"tokens":["TOKEN"]}"#),
+    (
+        "virtual-accounts/{va}/licenses/transfer",
+        "Transfer licenses to other virtual accounts",
+        r#"{"licenses":[{"license":"Router Advantage","quantity":1,"targetVirtualAccount":"Lab"}]}"#,
+    ),
+    ("customer/virtual-accounts", "Virtual accounts of an account", ""),
+    ("customer/virtual-accounts", "Create a virtual account", r#"{"name":"Lab"}"#),
+    ("CUSTOMER/virtual-accounts", "Virtual accounts of an account", ""),
+    ("CUSTOMER/virtual-accounts", "Create a virtual account", r#"{"name":"Lab"}"#),
 ];
 
 /// Adds the calls to the description of the API, marked as deprecated.
 pub fn describe(document: &mut Value) {
-    for (number, (verb, path, summary)) in CALLS.into_iter().enumerate() {
+    for (number, (path, summary, example)) in CALLS.into_iter().enumerate() {
         let parameter = |name: &str| json!({ "name": name, "in": "path", "required": true, "schema": { "type": "string", "minLength": 1 } });
         let parameters: Vec<Value> = ["account", "va"]
             .into_iter()
             .filter(|name| *name == "account" || path.contains("{va}"))
             .map(parameter)
             .collect();
-        let object = json!({ "application/json": { "schema": { "type": "object" } } });
+        let mut object = json!({ "application/json": { "schema": { "type": "object" } } });
         let mut responses = errors();
         responses.insert("200".into(), json!({ "description": "Done, or `status` has the reason", "content": object }));
         let mut call = json!({
             "operationId": format!("incumbent{number}"), "tags": ["incumbent"], "deprecated": true, "summary": summary,
             "parameters": parameters, "responses": responses, "security": [{ "bearer": [] }],
         });
-        if verb == "post" {
+        let verb = if example.is_empty() { "get" } else { "post" };
+        if let Ok(example) = serde_json::from_str(example) {
+            object["application/json"]["example"] = example;
             call["requestBody"] = json!({ "content": object });
         }
         document["paths"][format!("/api/v1/accounts/{{account}}/{path}")][verb] = call;
