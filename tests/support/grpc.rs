@@ -98,6 +98,9 @@ impl Cluster {
         );
         let initialize = Command::Initialize { server_uid: "ab".repeat(16), administrator };
         assert_eq!(cluster.propose(initialize).await, Outcome::Done);
+        // As `licraft init` does. Otherwise the leader does it in the middle of a test.
+        let version = Command::UseDataVersion { version: licraft::license::DATA_VERSION };
+        assert_eq!(cluster.propose(version).await, Outcome::Done);
         cluster
     }
 

@@ -303,6 +303,8 @@ impl Sim {
             first.membership().add_voter(id, info, Duration::from_secs(20), |_, _| {}).await.unwrap();
         }
         let done = first.ledger().propose(1 << 100, "init", initialize()).await;
+        let version = Command::UseDataVersion { version: licraft::license::DATA_VERSION };
+        first.ledger().propose(0, "init", version).await.unwrap();
         assert_eq!(done.unwrap(), Outcome::Done);
         sim
     }
