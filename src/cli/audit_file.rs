@@ -71,7 +71,7 @@ pub fn verify_file(file: &Path, format: Format) -> Result<(), CliError> {
 /// The entry in a line.
 fn read(line: &str) -> Result<AuditEntry, String> {
     let json = serde_json::from_str(line).map_err(|e| e.to_string())?;
-    let mut message = to_json(&admin::AuditEntry::default()).0;
+    let mut message = proto::DynamicMessage::new(to_json(&admin::AuditEntry::default()).0);
     from_json(&mut message, &json)?;
     let entry: admin::AuditEntry = message.transcode_to().map_err(|e| e.to_string())?;
     let at = entry.time.as_ref().and_then(millis).ok_or("it has no time")?;

@@ -6,10 +6,15 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use license::Millis;
 use machine::rfc3339;
+use prost::bytes::Bytes;
+use prost::encoding::{WireType, decode_key, decode_varint};
 use prost::{Message, Name};
-use prost_reflect::{DescriptorPool, DynamicMessage, FieldDescriptor, Kind, MessageDescriptor, ReflectMessage, Value};
+use prost_reflect::{
+    DescriptorPool, DynamicMessage, EnumValueDescriptor, FieldDescriptor, Kind, MessageDescriptor, ReflectMessage,
+    Value,
+};
 use prost_types::Timestamp;
-use serde::ser::{Serialize, SerializeMap, SerializeSeq, Serializer};
+use serde::ser::{Serialize, SerializeMap, Serializer};
 use serde_json::Value as Json;
 use std::sync::LazyLock;
 
@@ -23,121 +28,134 @@ pub const DESCRIPTORS: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/descrip
 /// The name of the type for times.
 pub const TIME: &str = "google.protobuf.Timestamp";
 
-/// The fields of a message for JSON, in the order of the `.proto` file.
+/// An encoded message. Its JSON has the fields in the order of the `.proto` file. It is written directly from the
+/// bytes, which is several times faster than from a `DynamicMessage`.
 #[derive(Clone, Debug)]
-pub struct Fields(pub DynamicMessage);
+pub struct Fields(pub MessageDescriptor, pub Bytes);
 
 /// A message with its fields for JSON.
 #[must_use]
 pub fn to_json<M: Message + Name>(message: &M) -> Fields {
     let descriptor = POOL.get_message_by_name(&M::full_name()).expect("the pool is made of the same files");
-    let mut dynamic = DynamicMessage::new(descriptor);
-    dynamic.merge(&*message.encode_to_vec()).expect("a message reads what it has written");
-    Fields(dynamic)
+    Fields(descriptor, message.encode_to_vec().into())
 }
 
 impl Fields {
     /// The name and value of each field.
     #[must_use]
     pub fn entries(&self) -> Vec<(String, Json)> {
-        let fields = self.0.descriptor();
-        let entry = |field: FieldDescriptor| {
-            let value = serde_json::to_value(Part::of(&self.0, &field)).unwrap_or_default();
-            (field.json_name().to_owned(), value)
-        };
-        fields.fields().map(entry).collect()
+        self.0.fields().map(|field| (field.json_name().to_owned(), self.get(field.name()))).collect()
     }
 
-    /// The value of only one field.
+    /// The value of a field. Null if there is no such field.
     #[must_use]
-    pub fn part<'a>(&'a self, field: &FieldDescriptor) -> impl Serialize + 'a {
-        Part::of(&self.0, field)
+    pub fn get(&self, name: &str) -> Json {
+        self.0
+            .get_field_by_name(name)
+            .and_then(|field| self.part(&field, serde_json::value::Serializer).ok())
+            .unwrap_or_default()
+    }
+
+    /// Writes the value of only one field.
+    ///
+    /// # Errors
+    /// Those of the serializer.
+    pub fn part<S: Serializer>(&self, field: &FieldDescriptor, serializer: S) -> Result<S::Ok, S::Error> {
+        Part(field, &split(&self.1).ok_or_else(damaged)?).serialize(serializer)
     }
 }
 
 impl Serialize for Fields {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        write(&self.0, serializer)
+        One(&Kind::Message(self.0.clone()), Raw { bytes: &self.1, ..Raw::default() }).serialize(serializer)
     }
 }
 
-fn write<S: Serializer>(message: &DynamicMessage, serializer: S) -> Result<S::Ok, S::Error> {
-    let descriptor = message.descriptor();
-    if descriptor.full_name() == TIME {
-        let at = message.transcode_to::<Timestamp>().ok().as_ref().and_then(millis);
-        return at.map(rfc3339).serialize(serializer);
-    }
-    let mut map = serializer.serialize_map(None)?;
-    for field in descriptor.fields() {
-        map.serialize_entry(field.json_name(), &Part::of(message, &field))?;
-    }
-    map.end()
+/// One value in the protobuf encoding: a number or bytes.
+#[derive(Clone, Copy, Default)]
+struct Raw<'a> {
+    field: u32,
+    number: u64,
+    bytes: &'a [u8],
 }
 
-/// A value, and the field that decides its format. `None` if the value is not known.
-struct Part {
-    kind: Kind,
-    value: Option<Value>,
-}
-
-impl Part {
-    fn of(message: &DynamicMessage, field: &FieldDescriptor) -> Self {
-        let known = message.has_field(field) || !field.supports_presence();
-        Self { kind: field.kind(), value: known.then(|| message.get_field(field).into_owned()) }
+fn split(mut rest: &[u8]) -> Option<Vec<Raw<'_>>> {
+    let mut values = Vec::with_capacity(24);
+    while !rest.is_empty() {
+        let (field, wire) = decode_key(&mut rest).ok()?;
+        let (number, length) = match wire {
+            WireType::Varint => (decode_varint(&mut rest).ok()?, 0),
+            WireType::SixtyFourBit => (u64::from_le_bytes(*rest.first_chunk()?), 8),
+            WireType::LengthDelimited => (0, prost::decode_length_delimiter(&mut rest).ok()?),
+            _ => return None,
+        };
+        values.push(Raw { field, number, bytes: rest.split_off(..length)? });
     }
+    Some(values)
 }
 
-impl Serialize for Part {
+fn damaged<E: serde::ser::Error>() -> E {
+    E::custom("the message is damaged, or has a type without JSON")
+}
+
+/// A field, and all values of its message.
+struct Part<'a>(&'a FieldDescriptor, &'a [Raw<'a>]);
+
+impl Serialize for Part<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        match &self.value {
-            Some(value) => One(&self.kind, value).serialize(serializer),
-            None => serializer.serialize_unit(),
+        let (kind, field) = (self.0.kind(), self.0.number());
+        let mut values = self.1.iter().filter(|value| value.field == field).copied();
+        if self.0.is_packed() {
+            let mut rest = values.next().unwrap_or_default().bytes;
+            let numbers = std::iter::from_fn(|| decode_varint(&mut rest).ok());
+            serializer.collect_seq(numbers.map(|number| One(&kind, Raw { number, ..Raw::default() })))
+        } else if self.0.is_list() {
+            serializer.collect_seq(values.map(|value| One(&kind, value)))
+        } else {
+            let value = values.next().or_else(|| (!self.0.supports_presence()).then(Raw::default));
+            value.map(|value| One(&kind, value)).serialize(serializer)
         }
     }
 }
 
-struct One<'a>(&'a Kind, &'a Value);
+struct One<'a>(&'a Kind, Raw<'a>);
 
 impl Serialize for One<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        match self.1 {
-            Value::Bool(value) => serializer.serialize_bool(*value),
-            Value::I32(value) => serializer.serialize_i32(*value),
-            Value::I64(value) => serializer.serialize_i64(*value),
-            Value::U32(value) => serializer.serialize_u32(*value),
-            Value::U64(value) => serializer.serialize_u64(*value),
-            Value::F32(value) => serializer.serialize_f32(*value),
-            Value::F64(value) => serializer.serialize_f64(*value),
-            Value::String(value) => serializer.serialize_str(value),
-            Value::Bytes(value) => serializer.serialize_str(&STANDARD.encode(value)),
-            Value::EnumNumber(number) => word(self.0, *number).serialize(serializer),
-            Value::Message(message) => write(message, serializer),
-            Value::List(values) => {
-                let mut list = serializer.serialize_seq(Some(values.len()))?;
-                for value in values {
-                    list.serialize_element(&One(self.0, value))?;
-                }
-                list.end()
+        let Raw { number, bytes, .. } = self.1;
+        match self.0 {
+            Kind::Bool => serializer.serialize_bool(number != 0),
+            Kind::Int32 | Kind::Int64 => serializer.serialize_i64(number.cast_signed()),
+            Kind::Uint32 | Kind::Uint64 => serializer.serialize_u64(number),
+            Kind::Double => serializer.serialize_f64(f64::from_bits(number)),
+            Kind::String => serializer.serialize_str(std::str::from_utf8(bytes).map_err(|_| damaged())?),
+            Kind::Bytes => serializer.serialize_str(&STANDARD.encode(bytes)),
+            Kind::Enum(of) => of.get_value(number as i32).as_ref().and_then(word).serialize(serializer),
+            Kind::Message(of) if of.full_name() == TIME => {
+                Timestamp::decode(bytes).ok().as_ref().and_then(millis).map(rfc3339).serialize(serializer)
             }
-            // No message has a map.
-            Value::Map(_) => serializer.serialize_unit(),
+            Kind::Message(of) => {
+                let (values, mut map) = (split(bytes).ok_or_else(damaged)?, serializer.serialize_map(None)?);
+                of.fields().try_for_each(|field| map.serialize_entry(field.json_name(), &Part(&field, &values)))?;
+                map.end()
+            }
+            _ => Err(damaged()),
         }
     }
 }
 
 /// The word for an enum value. `None` for the unspecified value.
-fn word(kind: &Kind, number: i32) -> Option<String> {
-    words(kind).into_iter().find(|(_, known)| *known == number).map(|(word, _)| word)
+fn word(value: &EnumValueDescriptor) -> Option<String> {
+    let nothing = value.parent_enum().default_value();
+    let name = value.name().trim_start_matches(nothing.name().trim_end_matches("UNSPECIFIED"));
+    (value.number() != nothing.number()).then(|| name.to_ascii_lowercase().replace('_', "-"))
 }
 
 /// The words of an enum with their numbers: `ACCOUNT_STATUS_ACTIVE` is `active`.
 #[must_use]
 pub fn words(kind: &Kind) -> Vec<(String, i32)> {
     let Kind::Enum(of) = kind else { return Vec::new() };
-    let nothing = of.default_value().name().to_owned();
-    let prefix = nothing.trim_end_matches("UNSPECIFIED");
-    let word = |name: &str| name.trim_start_matches(prefix).to_ascii_lowercase().replace('_', "-");
-    of.values().filter(|value| value.name() != nothing).map(|value| (word(value.name()), value.number())).collect()
+    of.values().filter_map(|value| Some((word(&value)?, value.number()))).collect()
 }
 
 /// Whether the field is required in a request.
@@ -260,7 +278,7 @@ mod tests {
     use serde_json::json;
 
     fn read(json: Json) -> Result<ListAccountsRequest, String> {
-        let mut message = to_json(&ListAccountsRequest::default()).0;
+        let mut message = DynamicMessage::new(to_json(&ListAccountsRequest::default()).0);
         from_json(&mut message, &json)?;
         message.transcode_to().map_err(|error| error.to_string())
     }
@@ -310,7 +328,7 @@ mod tests {
 
     #[test]
     fn a_url_can_have_texts_and_numbers() {
-        let mut message = to_json(&ListAccountsRequest::default()).0;
+        let mut message = DynamicMessage::new(to_json(&ListAccountsRequest::default()).0);
         for (name, text) in [("search", "12"), ("limit", "12"), ("status", "active"), ("status", "rejected")] {
             from_text(&mut message, name, text).unwrap();
         }

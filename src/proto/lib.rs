@@ -7,7 +7,8 @@ mod row;
 mod time;
 
 pub use json::{DESCRIPTORS, Fields, POOL, TIME, from_json, from_text, is_required, to_json, words};
-pub use row::{Row, Value, folded, page, sorting};
+pub use prost_reflect::DynamicMessage;
+pub use row::{Row, Value, folded, page, page_of, sorting};
 pub use time::{millis, time};
 
 use row::word;

@@ -60,14 +60,20 @@ impl Value<'_> {
         }
     }
 
-    /// Whether it contains the text, which is folded.
+    /// Whether it contains the text, which is folded and not empty.
     fn holds(&self, text: &str) -> bool {
-        let words = |text: &str| format!("_{}", folded(text).replace([' ', '-'], "_"));
         match self {
+            Self::Text(value) if value.is_ascii() => {
+                value.as_bytes().windows(text.len()).any(|part| part.eq_ignore_ascii_case(text.as_bytes()))
+            }
             Self::Text(value) => folded(value).contains(text),
             // Only whole words: `active` is not in `inactive`. `SYNCHRONIZATION_STATUS_FAILED` is `synchronization
             // failed`.
-            Self::Word(_, name) => words(&name.replace("STATUS_", "")).ends_with(&words(text)),
+            Self::Word(_, name) => {
+                let mut words = name.rsplit('_').filter(|word| *word != "STATUS");
+                text.rsplit([' ', '-', '_'])
+                    .all(|wanted| words.next().is_some_and(|word| word.eq_ignore_ascii_case(wanted)))
+            }
             Self::List(values) => values.iter().any(|value| value.holds(text)),
             _ => false,
         }
@@ -166,6 +172,18 @@ pub(super) fn word(number: i32, name: &'static str) -> Value<'static> {
 /// # Errors
 /// When the rows do not have the field to sort by. The error names the possible ones.
 pub fn page<R: Row>(rows: impl IntoIterator<Item = R>, asked: &impl Row) -> Result<(Vec<R>, u64), String> {
+    page_of(rows, |row| row, asked)
+}
+
+/// As [`page`]. Without a search, a filter and an order, only the records on the page are made into rows.
+///
+/// # Errors
+/// As [`page`].
+pub fn page_of<T, R: Row>(
+    records: impl IntoIterator<Item = T>,
+    row: impl Fn(T) -> R,
+    asked: &impl Row,
+) -> Result<(Vec<R>, u64), String> {
     let text = |name| if let Value::Text(text) = asked.named(name) { text } else { "" };
     let number =
         |name| if let Value::Number(n) = asked.named(name) { usize::try_from(n).unwrap_or(usize::MAX) } else { 0 };
@@ -175,16 +193,29 @@ pub fn page<R: Row>(rows: impl IntoIterator<Item = R>, asked: &impl Row) -> Resu
         (search.is_empty() || (0..R::FIELDS.len()).any(|field| row.value(field).holds(&search)))
             && wanted.iter().all(|(field, value)| value.takes(&row.value(*field)))
     };
-    let mut rows: Vec<R> = rows.into_iter().filter(found).collect();
-    if let Some((field, descending)) = sort {
-        rows.sort_by(|a, b| {
-            let order = a.value(field).order(&b.value(field));
-            if descending { order.reverse() } else { order }
-        });
+    let (offset, limit) = (number("offset"), Some(number("limit")).filter(|limit| *limit > 0).unwrap_or(usize::MAX));
+    if search.is_empty() && wanted.is_empty() && sort.is_none() {
+        let (records, total) = window(records.into_iter(), offset, limit);
+        return Ok((records.into_iter().map(row).collect(), total));
     }
-    let total = rows.len() as u64;
-    let limit = Some(number("limit")).filter(|limit| *limit > 0).unwrap_or(usize::MAX);
-    Ok((rows.into_iter().skip(number("offset")).take(limit).collect(), total))
+    let rows = records.into_iter().map(row).filter(found);
+    let Some((field, descending)) = sort else { return Ok(window(rows, offset, limit)) };
+    // Rows are large, so only their values are sorted.
+    let mut rows: Vec<_> = rows.map(Some).collect();
+    let mut order: Vec<_> = rows.iter().flatten().map(|row| row.value(field)).enumerate().collect();
+    order.sort_by(|(_, a), (_, b)| if descending { b.order(a) } else { a.order(b) });
+    let (places, total) = window(order.into_iter().map(|(place, _)| place), offset, limit);
+    Ok((places.into_iter().filter_map(|place| rows[place].take()).collect(), total))
+}
+
+/// Some of the items, and the number of all.
+fn window<T>(items: impl Iterator<Item = T>, offset: usize, limit: usize) -> (Vec<T>, u64) {
+    let mut total = 0;
+    let some = items.filter(|_| {
+        total += 1;
+        total > offset && total - offset <= limit
+    });
+    (some.collect(), total as u64)
 }
 
 /// The values of a request that rows must have, with their fields.

@@ -13,9 +13,11 @@ use http::header::{CONTENT_TYPE, ETAG, HeaderName, LINK, LOCATION};
 use http::uri::PathAndQuery;
 use http::{HeaderValue, Method, StatusCode, Uri};
 use net::{AdminError, Problem};
+use prost::bytes::Buf;
 use prost_reflect::{DynamicMessage, FieldDescriptor, MessageDescriptor, MethodDescriptor, ReflectMessage, Value};
 use prost_types::method_options::IdempotencyLevel;
 use proto::{Fields, POOL, from_json, from_text, is_required};
+use serde_json::Value as Json;
 use std::sync::Arc;
 use tonic::Status;
 use tonic::client::Grpc;
@@ -121,7 +123,7 @@ impl Operation {
     /// The highest number of bytes in its body.
     fn largest(&self) -> usize {
         match self.method.full_name() {
-            "licraft.admin.Sync.ImportResponse" => MAX_RESPONSE,
+            "licraft.admin.Sync.ImportResponse" | "licraft.admin.Instances.Answer" => MAX_RESPONSE,
             _ => MAX_BODY,
         }
     }
@@ -154,7 +156,7 @@ async fn call(app: Api, client: Repeatable, operation: Arc<Operation>, request: 
     if method.is_server_streaming() {
         let replies = connect(&app).server_streaming(asked, address(method)?, Dynamic(method.output())).await;
         let replies = replies.map_err(AdminError::from)?.into_inner();
-        let replies: Vec<Fields> = replies.map_ok(Fields).try_collect().await.map_err(AdminError::from)?;
+        let replies: Vec<Fields> = replies.try_collect().await.map_err(AdminError::from)?;
         return Ok(axum::Json(replies).into_response());
     }
     let reply = reply(&app, method, asked).await?;
@@ -167,7 +169,7 @@ async fn read(operation: &Operation, paths: &RawPathParams, request: Request) ->
     let named: Vec<(String, String)> = form_urlencoded::parse(query).into_owned().collect();
     let mut asked = DynamicMessage::new(operation.method.input());
     if operation.body {
-        let json: serde_json::Value = json_body(request, operation.largest()).await?;
+        let json: Json = json_body(request, operation.largest()).await?;
         from_json(&mut asked, &json).map_err(Problem::invalid)?;
         if !named.is_empty() {
             return Err(Problem::invalid("this call takes its values in the body, not in the address"));
@@ -225,7 +227,7 @@ pub async fn reply(
     asked: tonic::Request<DynamicMessage>,
 ) -> Result<Fields, Problem> {
     let reply = connect(app).unary(asked, address(method)?, Dynamic(method.output())).await;
-    Ok(Fields(reply.map_err(AdminError::from)?.into_inner()))
+    Ok(reply.map_err(AdminError::from)?.into_inner())
 }
 
 /// Sets the default number of rows on a page.
@@ -272,38 +274,41 @@ impl Window {
 }
 
 fn answer(operation: &Operation, uri: &Uri, window: Window, reply: Fields) -> Response {
-    let descriptor = reply.0.descriptor();
-    if descriptor.fields().len() == 0 {
+    if reply.0.fields().len() == 0 {
         return StatusCode::NO_CONTENT.into_response();
     }
-    let json = match &operation.answer {
-        Some(field) => serde_json::to_vec(&reply.part(field)),
-        None => serde_json::to_vec(&reply),
+    let mut json = Vec::with_capacity(3 * reply.1.len());
+    let written = match &operation.answer {
+        Some(field) => reply.part(field, &mut serde_json::Serializer::new(&mut json)),
+        None => serde_json::to_writer(&mut json, &reply),
     };
-    let Ok(json) = json else { return Problem::failed("the answer cannot be written").into_response() };
-    let number = |name: &str| reply.0.get_field_by_name(name).and_then(|value| value.as_u64());
+    if written.is_err() {
+        return Problem::failed("the answer cannot be written").into_response();
+    }
     let tag = operation.shows_one().then(|| condition::tag(&json));
     let mut response = ([(CONTENT_TYPE, "application/json")], json).into_response();
     let headers = response.headers_mut();
     headers.extend(tag.and_then(|tag| tag.try_into().ok()).map(|tag| (ETAG, tag)));
-    if let (Some(_), Some(total)) = (&operation.answer, number("total")) {
+    if let (Some(_), Some(total)) = (&operation.answer, reply.get("total").as_u64()) {
         headers.insert(TOTAL_COUNT, total.into());
         headers.extend(window.links(uri, total).map(|links| (LINK, links)));
     }
     if let Some(at) = &operation.creates {
-        headers.extend(location(at, uri, &reply.0).map(|at| (LOCATION, at)));
+        headers.extend(location(at, uri, &reply).map(|at| (LOCATION, at)));
         *response.status_mut() = StatusCode::CREATED;
     }
     response
 }
 
 /// The address of a new record. It has the id of the record, or its name if it has no id.
-fn location(shown_at: &str, created_at: &Uri, record: &DynamicMessage) -> Option<HeaderValue> {
+fn location(shown_at: &str, created_at: &Uri, record: &Fields) -> Option<HeaderValue> {
     let (list, field) = shown_at.rsplit_once('/')?;
-    let key = match &*record.get_field_by_name("id").or_else(|| record.get_field_by_name("name"))? {
-        Value::U64(id) if field == "{id}" => id.to_string(),
-        Value::U64(id) => format!("id:{id}"),
-        text => form_urlencoded::byte_serialize(text.as_str()?.as_bytes()).collect::<String>().replace('+', "%20"),
+    let key = match (record.get("id"), record.get("name")) {
+        (Json::Number(id), _) if field == "{id}" => id.to_string(),
+        (Json::Number(id), _) => format!("id:{id}"),
+        (Json::Null, text) | (text, _) => {
+            form_urlencoded::byte_serialize(text.as_str()?.as_bytes()).collect::<String>().replace('+', "%20")
+        }
     };
     format!("{}/{key}", if list.contains('{') { created_at.path() } else { list }).try_into().ok()
 }
@@ -313,7 +318,7 @@ struct Dynamic(MessageDescriptor);
 
 impl Codec for Dynamic {
     type Encode = DynamicMessage;
-    type Decode = DynamicMessage;
+    type Decode = Fields;
     type Encoder = Self;
     type Decoder = Self;
 
@@ -336,12 +341,11 @@ impl Encoder for Dynamic {
 }
 
 impl Decoder for Dynamic {
-    type Item = DynamicMessage;
+    type Item = Fields;
     type Error = Status;
 
-    fn decode(&mut self, from: &mut DecodeBuf<'_>) -> Result<Option<DynamicMessage>, Status> {
-        let message = DynamicMessage::decode(self.0.clone(), from);
-        message.map(Some).map_err(|error| Status::internal(error.to_string()))
+    fn decode(&mut self, from: &mut DecodeBuf<'_>) -> Result<Option<Fields>, Status> {
+        Ok(Some(Fields(self.0.clone(), from.copy_to_bytes(from.remaining()))))
     }
 }
 

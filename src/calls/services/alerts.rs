@@ -18,7 +18,7 @@ impl alerts_server::Alerts for Service {
         let seen = seen(call.view(&state), std::mem::take(&mut asked.account))?;
         let mut alerts: Vec<_> = state.alerts().filter(|alert| seen(alert)).collect();
         alerts.sort_by_key(|a| (a.acknowledged.is_some(), Reverse(a.severity), a.due.is_none(), a.due, a.raised));
-        let (alerts, total) = page(alerts.into_iter().map(|alert| message(&state, alert)), &asked)?;
+        let (alerts, total) = super::page_of(alerts, |alert| message(&state, alert), &asked)?;
         Ok(Response::new(ListAlertsReply { alerts, total }))
     }
 

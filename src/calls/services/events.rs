@@ -1,6 +1,6 @@
 //! The event log, as pages or as a stream.
 
-use super::{Replies, page};
+use super::{Replies, page_of};
 use crate::caller::{Caller, Peer};
 use crate::service::{Call, Service};
 use crate::view::View;
@@ -30,12 +30,19 @@ impl Events for Service {
         let account = std::mem::take(&mut asked.account);
         let account = call.view(&self.state()).account_or_server(&account)?.map(|account| account.id);
         check_wait(&asked, call.view(&self.state()))?;
-        // Events of the same millisecond are sorted by number.
-        asked.sort = asked.sort.replace("time", "number");
+        // The log is already sorted by time and number.
+        let newest_first = matches!(asked.sort.trim(), "-time" | "-number");
+        if newest_first || matches!(asked.sort.trim(), "time" | "number") {
+            asked.sort.clear();
+        }
         let until = Instant::now() + Duration::from_secs(asked.wait);
         loop {
             let state = self.state();
-            let (events, total) = page(seen(call.view(&state), account, asked.after), &asked)?;
+            let mut events: Vec<_> = seen(call.view(&state), account, asked.after).collect();
+            if newest_first {
+                events.reverse();
+            }
+            let (events, total) = page_of(events, |event| event_message(&state, event), &asked)?;
             if total > 0 || Instant::now() >= until || !self.is_active() {
                 return Ok(Response::new(ListEventsReply { events, total }));
             }
@@ -78,7 +85,8 @@ impl Service {
             }
             let view = View { state: &state, caller: &caller };
             // Copies the events, so that a slow reader does not keep the state in memory.
-            let news: Vec<Event> = seen(view, account, after).take(BUFFER).collect();
+            let news: Vec<Event> =
+                seen(view, account, after).take(BUFFER).map(|event| event_message(&state, event)).collect();
             let more = news.len() == BUFFER;
             after = news.last().map_or(state.meta().last_event, |event| event.number);
             drop(state);
@@ -121,11 +129,10 @@ fn check_wait(asked: &ListEventsRequest, View { state, caller }: View<'_>) -> Re
 }
 
 /// The events that the caller sees after a certain number, of one account or of all, oldest first.
-fn seen(view: View<'_>, account: Option<AccountId>, after: u64) -> impl Iterator<Item = Event> {
+fn seen(view: View<'_>, account: Option<AccountId>, after: u64) -> impl Iterator<Item = &license::Event> {
     let View { state, caller } = view;
     let of = move |event: &&license::Event| account.is_none() || event.account == account;
-    let found = state.events(after).filter(of).filter(move |event| caller.rights.sees_event(event, state));
-    found.map(move |event| event_message(state, event))
+    state.events(after).filter(of).filter(move |event| caller.rights.sees_event(event, state))
 }
 
 /// An event as a message.

@@ -1,6 +1,6 @@
 //! Licenses: the quantity and usage of each virtual account.
 
-use super::{gone, page};
+use super::{gone, page_of};
 use crate::service::{Call, Service};
 use crate::view::{View, account_name};
 use license::{Action, AlertKind, Command, LicenseId, MAX_USAGE_DAYS, Millis, State, UsageTotal, VirtualAccountId};
@@ -21,11 +21,14 @@ impl licenses_server::Licenses for Service {
         let place = VirtualAccountRef { account, virtual_account: std::mem::take(&mut asked.virtual_account) };
         let state = self.state();
         let vas = call.view(&state).virtual_accounts(Some(&place))?;
-        let pools = vas.iter().flat_map(|(_, va)| state.pools(va.id));
-        let mut rows: Vec<License> = pools.filter_map(|pool| message(&state, pool)).collect();
+        let pools = vas.iter().flat_map(|place| state.pools(place.1.id).map(move |pool| (pool, *place)));
+        let mut pools: Vec<_> =
+            pools.filter_map(|(pool, place)| Some((state.license(pool.license)?, pool, place))).collect();
         // Rows that are equal in the requested order stay sorted by name.
-        rows.sort_by(|a, b| name(a).cmp(&name(b)));
-        let (licenses, total) = page(rows.into_iter(), &asked)?;
+        pools.sort_unstable_by_key(|&(license, _, (account, va))| {
+            (&license.name, &license.tag, &account.name, &va.name)
+        });
+        let (licenses, total) = page_of(pools, |(license, pool, (_, va))| message(&state, license, va, pool), &asked)?;
         Ok(Response::new(ListLicensesReply { licenses, total }))
     }
 
@@ -95,7 +98,8 @@ fn detail(view: View<'_>, named: &LicenseRef) -> Result<LicenseDetail, AdminErro
     let license = view.license(view.account(&named.account)?, &named.license)?;
     let place = VirtualAccountRef { account: named.account.clone(), ..Default::default() };
     let vas = view.virtual_accounts(Some(&place))?;
-    let licenses = vas.iter().filter_map(|(_, va)| message(state, state.pool(va.id, license.id)?)).collect();
+    let licenses =
+        vas.iter().filter_map(|(_, va)| Some(message(state, license, va, state.pool(va.id, license.id)?))).collect();
     let name = |id| state.license(id).map(|l| l.name.clone()).unwrap_or_default();
     let seen = |id: &LicenseId| state.license(*id).is_some_and(|license| view.sees_license(license));
     let loan = |va: &license::VirtualAccount, loan: license::Loan| Loan {
@@ -141,16 +145,11 @@ fn usage_day(total: &UsageTotal) -> UsageDay {
     }
 }
 
-fn name(row: &License) -> (&str, &str, &str, &str) {
-    (&row.license, &row.tag, &row.account, &row.virtual_account)
-}
-
-fn message(state: &State, pool: &license::Pool) -> Option<License> {
-    let (license, va) = (state.license(pool.license)?, state.virtual_account(pool.va)?);
+fn message(state: &State, license: &license::License, va: &license::VirtualAccount, pool: &license::Pool) -> License {
     let valid = pool.terms.iter().filter(|term| term.in_force(state.now()));
     let short = pool.balance() < 0;
     let alert = short.then(|| AlertKind::InsufficientLicenses.title().to_owned());
-    Some(License {
+    License {
         id: license.id.0,
         license: license.name.clone(),
         tag: license.tag.clone(),
@@ -169,7 +168,7 @@ fn message(state: &State, pool: &license::Pool) -> Option<License> {
         export_controlled: license.export_controlled,
         terms: pool.terms.iter().map(|t| term(t, state.now())).collect(),
         policy: Some(policy(&license.policy)),
-    })
+    }
 }
 
 /// A policy as all interfaces show it.

@@ -41,7 +41,16 @@ pub type Replies<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send>>;
 
 /// The requested page of a list, and the number of rows on all pages.
 fn page<R: proto::Row>(rows: impl Iterator<Item = R>, asked: &impl proto::Row) -> Result<(Vec<R>, u64), AdminError> {
-    proto::page(rows, asked).map_err(|why| AdminError::new(Kind::Invalid, why))
+    page_of(rows, |row| row, asked)
+}
+
+/// The same for a long list of records.
+fn page_of<T, R: proto::Row>(
+    records: impl IntoIterator<Item = T>,
+    row: impl Fn(T) -> R,
+    asked: &impl proto::Row,
+) -> Result<(Vec<R>, u64), AdminError> {
+    proto::page_of(records, row, asked).map_err(|why| AdminError::new(Kind::Invalid, why))
 }
 
 /// Sets the default order of a list.
