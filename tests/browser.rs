@@ -20,6 +20,8 @@ mod administration;
 mod central;
 #[path = "browser/failover.rs"]
 mod failover;
+#[path = "browser/models.rs"]
+mod models;
 #[path = "browser/people.rs"]
 mod people;
 #[path = "browser/requests.rs"]

@@ -13,6 +13,8 @@ mod forward;
 mod keys;
 #[path = "central/limits.rs"]
 mod limits;
+#[path = "central/models.rs"]
+mod models;
 #[path = "central/once.rs"]
 mod once;
 #[path = "central/operators.rs"]

@@ -132,6 +132,8 @@ fn central_reads_every_document() {
         usage: vec![document::TagUsage { tag: "T".into(), in_use: 1, substitution: 0 }],
         certificate: None,
         closing: false,
+        reports: vec![],
+        conversions: vec![],
         keys: Some(NewKeys {
             ca_csr: registration.ca_csr.clone(),
             signer_key: registration.signer_key.clone(),

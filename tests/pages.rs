@@ -56,12 +56,14 @@ const PASSWORD: &str = "four unrelated words";
 const NOW: Millis = Millis(1_795_400_000_000);
 /// A text that products and users can put into the fields on the pages.
 const HOSTILE: &str = "<script>alert(1)</script>\"'><img src=x onerror=alert(2)>";
-const PAGES: [&str; 27] = [
+const PAGES: [&str; 29] = [
     "/",
     "/high-availability",
     "/high-availability/log",
     "/licenses",
     "/seats",
+    "/usage-reports",
+    "/conversions",
     "/product-instances",
     "/inventory",
     "/accounts",
@@ -897,8 +899,15 @@ async fn usage_over_time_is_a_chart_and_a_table() {
             policy: Default::default(),
         };
         let (entitlements, response) = (vec![entitlement], [1; 32]);
-        let complete =
-            Command::CompleteSync { account: id, seq: day, entitlements, response, signed: None, certified: None };
+        let complete = Command::CompleteSync {
+            account: id,
+            seq: day,
+            entitlements,
+            response,
+            signed: None,
+            certified: None,
+            receipts: Default::default(),
+        };
         for command in [complete, Command::BeginSync { account: id }] {
             let outcome = gui.ledger.carry_out_at(at, 0, "test", command);
             assert!(!matches!(outcome, Outcome::Refused(_)), "{outcome:?}");

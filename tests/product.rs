@@ -22,6 +22,8 @@ mod life;
 mod listener;
 #[path = "product/load.rs"]
 mod load;
+#[path = "product/offline.rs"]
+mod offline;
 #[path = "product/protocol.rs"]
 mod protocol;
 #[path = "product/proxy.rs"]

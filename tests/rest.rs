@@ -850,7 +850,7 @@ fn the_schema_fuzzer_finds_no_failure_and_no_undescribed_answer() {
             // It would revoke its own client, and then receive only 401.
             .args(["--exclude-name", "DELETE /api/v1/api-clients/{id}"]),
     );
-    assert!(said.contains("Selected: 89/91") && said.contains("Tested: 89"), "{said}");
+    assert!(said.contains("Selected: 98/100") && said.contains("Tested: 98"), "{said}");
     assert!(api.node.ledger.state().check().is_empty());
 }
 

@@ -1,6 +1,7 @@
 //! Measurements of the whole system: `cargo bench --bench cluster`, or with names of parts: `-- proposer https`.
 //!
-//! Parts: `disk`, `proposer`, `https`, `failover`, `trap`, `quiet`, `scale`, `licensing`, `seats`, `postgres`, `etcd`.
+//! Parts: `disk`, `proposer`, `https`, `failover`, `trap`, `quiet`, `scale`, `licensing`, `seats`, `reports`,
+//!  `postgres`, `etcd`.
 //! `--quick` makes few and short runs, to check that everything works. A slow result is no failure.
 
 mod disk;
@@ -18,8 +19,20 @@ mod system;
 use anyhow::Result;
 use std::time::Duration;
 
-const PARTS: [&str; 11] =
-    ["disk", "proposer", "https", "failover", "trap", "quiet", "scale", "licensing", "seats", "postgres", "etcd"];
+const PARTS: [&str; 12] = [
+    "disk",
+    "proposer",
+    "https",
+    "failover",
+    "trap",
+    "quiet",
+    "scale",
+    "licensing",
+    "seats",
+    "reports",
+    "postgres",
+    "etcd",
+];
 
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
@@ -56,6 +69,9 @@ fn main() -> Result<()> {
     }
     if wanted("seats") {
         report::print("Floating seats", &seats::measure(runs, time, quick)?);
+    }
+    if wanted("reports") {
+        report::print("Usage reports", &seats::reports(runs, quick)?);
     }
     if wanted("postgres") {
         match postgres::measure(runs, time)? {

@@ -175,7 +175,8 @@ pub fn contention(seats: u64, clients: usize, runs: usize, time: Duration) -> Re
     let [mut taken, mut answers] = [Runs::default(), Runs::default()];
     for _ in 0..runs {
         pair.sql("truncate event")?;
-        let (attempts, _) = pair.pgbench(&sql, clients, time)?;
+        // The time of pgbench includes opening the connections, but its rate does not.
+        let (attempts, _) = pair.pgbench(&sql, clients, time + Duration::from_secs(12))?;
         let rate =
             pair.sql("select count(*) / 2 / extract(epoch from max(at) - min(at)) from event")?.trim().parse()?;
         taken.0.push(rate);

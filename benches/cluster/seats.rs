@@ -1,4 +1,4 @@
-//! Floating seats: many clients for a few seats, and the processor time of renewals.
+//! Floating seats: many clients for a few seats, and the processor time of renewals. Also usage reports.
 
 use super::postgres;
 use super::report::{Row, Runs};
@@ -22,7 +22,7 @@ pub fn measure(runs: usize, time: Duration, quick: bool) -> Result<Vec<Row>> {
     system.start_central()?;
     system.until("a synchronization", |system| system.run(&["sync", "now"]).ok())?;
     let mut rows = Vec::new();
-    let peer = postgres::contention(HOT_SEATS, CLIENTS, runs, time)?;
+    let peer = postgres::contention(HOT_SEATS, CLIENTS, runs.min(3), time)?;
     for (who, measured) in [("licraft", Some(contention(&system, runs, time)?)), ("PostgreSQL", peer)] {
         for (what, runs) in ["seats taken", "answers"].into_iter().zip(measured.unwrap_or_default()) {
             rows.push(row(&format!("{who}, {CLIENTS} clients for {HOT_SEATS} seats: {what}"), "/s", runs.0));
@@ -32,6 +32,32 @@ pub fn measure(runs: usize, time: Duration, quick: bool) -> Result<Vec<Row>> {
     rows.extend(renewals(&system, ("NEW", 2_000, 4), runs, time)?);
     rows.extend(renewals(&system, ("KEPT", seats, every), runs, time)?);
     Ok(rows)
+}
+
+/// Each product sends ten reports with one record. Then central counts them.
+pub fn reports(runs: usize, quick: bool) -> Result<Vec<Row>> {
+    let mut system = System::build()?;
+    system.start_central()?;
+    system.until("a synchronization", |system| system.run(&["sync", "now"]).ok())?;
+    let (products, mut taken, mut counted) = (if quick { 200 } else { 2_000 }, Vec::new(), Vec::new());
+    for run in 1..=runs {
+        let options = format!("--report --instances {products} --requests {}", 10 * products);
+        let done = report(system.simulate_with(
+            &system.token,
+            &["TRAFFIC=3".into()],
+            &options.split(' ').collect::<Vec<_>>(),
+        )?)?;
+        taken.push(number(&done, "requestsPerSecond")?);
+        let start = Instant::now();
+        system.run(&["sync", "now"])?;
+        counted.push(number(&done, "requests")? / start.elapsed().as_secs_f64());
+        let sums = system.central(&["usage"])?;
+        ensure!(sums[0]["amount"] == 30 * products * run, "the sum is wrong: {sums}");
+    }
+    Ok(vec![
+        row("signed reports over HTTPS", "/s", taken),
+        row("records counted and acknowledged by central", "/s", counted),
+    ])
 }
 
 fn row(what: &str, unit: &'static str, runs: Vec<f64>) -> Row {

@@ -1,14 +1,16 @@
-//! Trusts the authority of the server's TLS certificate by its fingerprint. The server sends the
-//! certificate of the authority.
+//! Checks the server's TLS certificate: its authority, its name, and its dates by the time of the server.
 
 use super::AgentError;
 use pki::sha256;
 use pki::tls::provider;
+use rustls::CertificateError::{ExpiredContext, NotValidYetContext};
 use rustls::client::WebPkiServerVerifier;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::{DigitallySignedStruct, Error, RootCertStore, SignatureScheme};
 use rustls_pki_types::{CertificateDer, ServerName, UnixTime};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
+use std::time::Duration;
 
 /// The prefix of a fingerprint in `--ca`.
 pub const SHA256: &str = "sha256:";
@@ -25,29 +27,51 @@ pub(super) fn pins(text: &str) -> Result<Vec<[u8; 32]>, AgentError> {
     })
 }
 
-/// Trusts an authority that the server sends if it has one of these fingerprints.
-#[derive(Debug)]
-pub(super) struct Pinned(pub(super) Vec<[u8; 32]>);
+#[derive(Debug, Default)]
+pub(super) struct Verifier {
+    pub authorities: Vec<Vec<u8>>,
+    /// An authority that the server sends is trusted if it has one of these fingerprints.
+    pub pins: Vec<[u8; 32]>,
+    pub now: AtomicU64,
+    /// The real time can be later than `now`. Such a connection is only used to ask for the time.
+    pub or_later: bool,
+    /// The last certificate was refused for its dates.
+    pub wrong_dates: AtomicBool,
+}
 
-impl ServerCertVerifier for Pinned {
+impl ServerCertVerifier for Verifier {
     fn verify_server_cert(
         &self,
         end_entity: &CertificateDer<'_>,
         intermediates: &[CertificateDer<'_>],
         name: &ServerName<'_>,
         ocsp: &[u8],
-        now: UnixTime,
+        _: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
         let mut roots = RootCertStore::empty();
-        for der in intermediates.iter().filter(|der| self.0.contains(&sha256(der))) {
-            roots.add(der.clone().into_owned())?;
+        let pinned = intermediates.iter().filter(|der| self.pins.contains(&sha256(der))).map(|der| &**der);
+        for der in pinned.chain(self.authorities.iter().map(Vec::as_slice)) {
+            roots.add(der.into())?;
         }
         if roots.is_empty() {
             return Err(Error::General("its certificate comes from another authority than the one of --ca".into()));
         }
         let verifier = WebPkiServerVerifier::builder_with_provider(Arc::new(roots), provider()).build();
         let verifier = verifier.map_err(|error| Error::General(error.to_string()))?;
-        verifier.verify_server_cert(end_entity, intermediates, name, ocsp, now)
+        let starts = intermediates
+            .iter()
+            .chain([end_entity])
+            .filter(|_| self.or_later)
+            .filter_map(|der| pki::ca::not_before(der).ok());
+        let now = UnixTime::since_unix_epoch(Duration::from_millis(
+            starts.map(|start| start.0).fold(self.now.load(Relaxed), u64::max),
+        ));
+        let result = verifier.verify_server_cert(end_entity, intermediates, name, ocsp, now);
+        self.wrong_dates.store(
+            matches!(result, Err(Error::InvalidCertificate(ExpiredContext { .. } | NotValidYetContext { .. }))),
+            Relaxed,
+        );
+        result
     }
 
     fn verify_tls12_signature(

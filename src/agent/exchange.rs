@@ -2,10 +2,14 @@
 
 use super::record::{Pending, Wanted};
 use super::seats::Sent;
+use super::transport::Transport;
 use super::{Agent, AgentError};
 use crate::message::{Answer, AnswerBody, CAN, REQUEST_TYP, RefusedAnswer, RequestPayload, RequestType};
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD as B64;
+use license::Millis;
 use pki::jws::{Header, Jws, SigningKey};
-use pki::random;
+use pki::{random, sha256};
 use std::time::{Duration, Instant};
 
 /// The wait between attempts doubles from the first value to the last.
@@ -48,7 +52,8 @@ impl Agent {
         let mut renumbered = 0;
         loop {
             let error = match self.exchange_pending(&pending).await {
-                Ok(answer) => return self.accept(&pending.wanted, answer.time, answer.body),
+                Ok(None) => return Ok(()),
+                Ok(Some(answer)) => return self.accept(&pending.wanted, answer.time, answer.body),
                 Err(error) => error,
             };
             let AgentError::Refused { code, number, .. } = &error else { return Err(error) };
@@ -63,7 +68,7 @@ impl Agent {
                 ("instance-unknown", _) => return self.unknown(pending.wanted, error).await,
                 _ => {
                     self.record.pending = None;
-                    self.record.last_failure = Some(((self.clock)().0, error.to_string()));
+                    self.record.last_failure = Some((self.now().0, error.to_string()));
                     self.dir.save(&self.record)?;
                     return Err(error);
                 }
@@ -74,16 +79,16 @@ impl Agent {
     /// Handles the answer that the server does not know this product. This happens when the server was restored from a
     /// backup that is older than the registration. Such a server accepts the ID certificate as proof.
     async fn unknown(&mut self, wanted: Wanted, error: AgentError) -> Result<(), AgentError> {
-        let licenses = match wanted {
+        let then = match wanted {
             // The server gives this answer to a repeated deregistration when its first answer was lost.
             Wanted::Deregister => {
                 self.record.forget_registration();
                 return self.dir.save(&self.record);
             }
-            Wanted::Authorize { licenses } => licenses,
-            Wanted::RenewAuthorization | Wanted::RenewId { .. } => self.record.wanted(),
+            Wanted::Authorize { .. } => wanted,
+            Wanted::RenewAuthorization | Wanted::RenewId { .. } => Wanted::authorize(self.record.wanted()),
         };
-        match self.come_back(licenses).await {
+        match self.come_back(then).await {
             Ok(()) => {}
             Err(AgentError::Unreachable { .. } | AgentError::State { .. }) => return Err(error),
             Err(_) => {
@@ -99,10 +104,10 @@ impl Agent {
         }
     }
 
-    async fn exchange_pending(&mut self, pending: &Pending) -> Result<Answer<'static>, AgentError> {
+    async fn exchange_pending(&mut self, pending: &Pending) -> Result<Option<Answer<'static>>, AgentError> {
         let instance = self.registration()?.instance.clone();
         let (kind, licenses, csr) = match &pending.wanted {
-            Wanted::Authorize { licenses } => (RequestType::Authorize, Some(licenses.clone()), None),
+            Wanted::Authorize { licenses, .. } => (RequestType::Authorize, Some(licenses.clone()), None),
             Wanted::RenewAuthorization => (RequestType::RenewAuthorization, None, None),
             Wanted::RenewId { csr, .. } => (RequestType::RenewId, None, Some(csr.clone())),
             Wanted::Deregister => (RequestType::Deregister, None, None),
@@ -111,6 +116,12 @@ impl Agent {
         payload.number = Some(pending.number);
         payload.licenses = licenses;
         payload.csr = csr;
+        if let Wanted::Authorize { borrow_days, .. } = pending.wanted {
+            payload.borrow_days = borrow_days;
+            payload.must_understand.extend(borrow_days.map(|_| "borrow".to_owned()));
+            [payload.user, payload.label] =
+                [&self.record.user, &self.record.label].map(|name| Some(name.clone()).filter(|name| !name.is_empty()));
+        }
         payload.link = self.record.authorization.as_ref().and_then(|authorization| authorization.link.clone());
         payload.device.clone_from(&self.record.device);
         let key = self.dir.key()?;
@@ -127,24 +138,29 @@ impl Agent {
         }
     }
 
-    /// Sends a request until a trusted answer arrives. A refusal is an error, and so is no answer in time.
+    /// Sends a request until a trusted answer arrives. A refusal is an error, and so is no answer in time. `None`: the
+    /// request travels as a file.
     pub(super) async fn exchange(
         &mut self,
         key: &SigningKey,
         instance: Option<&str>,
         mut payload: RequestPayload,
-    ) -> Result<Answer<'static>, AgentError> {
+    ) -> Result<Option<Answer<'static>>, AgentError> {
+        if self.file.is_some() {
+            return self.write(key, instance, payload).map(|()| None);
+        }
         self.transport.check()?;
+        let mut clock = Transport::new(&self.record, true)?;
         let start = Instant::now();
         let mut retry =
             Retry::new(FIRST_WAIT, self.record.renew_every().map_or(LAST_WAIT, |every| LAST_WAIT.min(every / 2)));
         let mut attempts = 0;
         loop {
             attempts += 1;
-            let error = match self.attempt(key, instance, &mut payload).await {
+            let error = match self.timed_attempt(key, instance, &mut payload, &mut clock).await {
                 Ok(answer) => {
                     self.record.silent_since = None;
-                    return into_result(answer);
+                    return into_result(answer).map(Some);
                 }
                 Err(Failure::Final(error)) => error,
                 Err(Failure::Again { error, after }) => {
@@ -153,14 +169,60 @@ impl Agent {
                         tokio::time::sleep(wait).await;
                         continue;
                     }
-                    self.record.silent_since.get_or_insert((self.clock)().0);
+                    self.record.silent_since = self.record.silent_since.or(Some(self.now().0));
                     AgentError::Unreachable { seconds: self.patience.as_secs(), attempts, last: error }
                 }
             };
-            self.record.last_failure = Some(((self.clock)().0, error.to_string()));
+            self.record.last_failure = Some((self.now().0, error.to_string()));
             self.dir.save(&self.record)?;
             return Err(error);
         }
+    }
+
+    /// An attempt that does not fail for the clock of the product. `clock` is the transport that asks for the time.
+    async fn timed_attempt(
+        &mut self,
+        key: &SigningKey,
+        instance: Option<&str>,
+        payload: &mut RequestPayload,
+        clock: &mut Transport,
+    ) -> Result<Answer<'static>, Failure> {
+        // A token is sent only to a server whose certificate is known to be valid now.
+        if payload.token.is_none() {
+            match self.attempt(key, instance, payload, None).await {
+                Ok(Answer { body: AnswerBody::Refused(refused), .. }) if refused.code == "clock-skew" => {
+                    return self.attempt(key, instance, payload, None).await;
+                }
+                Err(_) if self.transport.had_wrong_dates() => {}
+                other => return other,
+            }
+        }
+        let mut question = RequestPayload::new(RequestType::Time, String::new(), 0);
+        question.token_hash = payload.token.as_ref().map(|token| B64.encode(sha256(token.as_bytes())));
+        match self.attempt(key, instance, &mut question, Some(clock)).await {
+            Ok(_) => {}
+            // An older server does not know the question.
+            Err(Failure::Final(AgentError::Unsigned(problem))) if problem.code == "malformed-request" => {}
+            failed => return failed,
+        }
+        self.attempt(key, instance, payload, None).await
+    }
+
+    /// The body of a new attempt, and the SHA-256 of its payload.
+    pub(super) fn signed(
+        &mut self,
+        key: &SigningKey,
+        instance: Option<&str>,
+        payload: &mut RequestPayload,
+    ) -> Result<(Vec<u8>, [u8; 32]), AgentError> {
+        payload.nonce = hex::encode(random::bytes::<12>());
+        payload.time = self.record.time.estimate((self.clock)()).0;
+        payload.signer = self.record.trust.signer();
+        payload.can = CAN.map(str::to_owned).into();
+        payload.seats = Some(self.record.seats()).filter(|seats| !seats.is_empty() && payload.licenses.is_some());
+        self.sent = Sent::now();
+        let bytes = serde_json::to_vec(payload).expect("a struct of strings and numbers always serialises");
+        Ok((sign(key, instance, &bytes)?, sha256(&bytes)))
     }
 
     async fn attempt(
@@ -168,22 +230,23 @@ impl Agent {
         key: &SigningKey,
         instance: Option<&str>,
         payload: &mut RequestPayload,
+        clock: Option<&mut Transport>,
     ) -> Result<Answer<'static>, Failure> {
-        let now = (self.clock)();
-        payload.nonce = hex::encode(random::bytes::<12>());
-        payload.time = now.0;
-        payload.signer = self.record.trust.signer();
-        payload.can = CAN.map(str::to_owned).into();
-        payload.seats = Some(self.record.seats()).filter(|seats| !seats.is_empty() && payload.licenses.is_some());
-        self.sent = Sent::now();
-        let bytes = serde_json::to_vec(payload).expect("a struct of strings and numbers always serialises");
-        let body = sign(key, instance, &bytes).map_err(Failure::Final)?;
+        let (body, request) = self.signed(key, instance, payload).map_err(Failure::Final)?;
+        let newest = self.record.time.newest;
+        let now = if clock.is_some() { newest } else { self.now() };
         let again = |error: String, after| Failure::Again { error, after };
-        let received = self.transport.post(body).await.map_err(|e| again(e, None))?;
+        let received = clock.unwrap_or(&mut self.transport).post(body, now).await.map_err(|e| again(e, None))?;
         if received.signed {
             // A forged answer must not stop the attempts: the true answer may still arrive.
-            let answer = self.record.trust.verify(&received.body, &bytes, payload.token.is_some(), now);
-            return answer.map_err(|error| again(error.to_string(), None));
+            let newcomer = payload.token.is_some() || payload.token_hash.is_some();
+            let answer = self
+                .record
+                .trust
+                .verify(&received.body, &request, newcomer, newest)
+                .map_err(|error| again(error.to_string(), None))?;
+            self.record.time.learn(Millis(answer.time), (self.clock)());
+            return Ok(answer);
         }
         let Ok(problem) = serde_json::from_slice::<RefusedAnswer<'static>>(&received.body) else {
             return Err(again(format!("HTTP {} from something that is not a license server", received.status), None));

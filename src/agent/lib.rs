@@ -8,15 +8,18 @@
 mod authority;
 mod error;
 mod exchange;
+mod files;
 #[cfg(test)]
 #[path = "../../tests/support/json_files.rs"]
 mod json_files;
 pub mod message;
 mod record;
 pub mod renewal;
+mod reports;
 mod seats;
 pub mod simulate;
 mod status;
+mod time;
 mod transport;
 mod trust;
 mod wire;
@@ -32,8 +35,8 @@ use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
 use exchange::Retry;
 use license::Millis;
-use machine::{Clock, wall_clock};
-use message::{AnswerBody, FormerKeyMember, LicenseCount, RequestPayload, RequestType, UdiMember};
+use machine::Clock;
+use message::{Answer, AnswerBody, FormerKeyMember, LicenseCount, RequestPayload, RequestType, UdiMember};
 use pki::ca::csr;
 use pki::random;
 use record::{Authorization, Pending, Record, Registration, StateDir, Wanted};
@@ -63,11 +66,13 @@ pub struct Agent {
     /// When the last signed request was sent.
     sent: Sent,
     renewals: Option<Renewals>,
+    /// The next request is written there instead of sent.
+    file: Option<std::path::PathBuf>,
 }
 
 impl std::fmt::Debug for Agent {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Agent").field("dir", &self.dir).field("record", &self.record).finish_non_exhaustive()
+        f.debug_struct("Agent").field("dir", &self.dir).finish_non_exhaustive()
     }
 }
 
@@ -78,10 +83,11 @@ impl Agent {
     /// # Errors
     /// When the folder cannot be used, another agent uses it, or a setting that a new state needs is missing.
     pub fn open(dir: &Path, settings: Settings, product: Option<Product>) -> Result<Self, AgentError> {
-        let clock = wall_clock();
+        let clock = time::steady_clock();
         let (dir, mut record) = StateDir::open(dir, clock())?;
         record.merge(settings, product)?;
-        let transport = Transport::new(&record)?;
+        let transport = Transport::new(&record, false)?;
+        record.time.tick(clock());
         dir.save(&record)?;
         Ok(Self {
             dir,
@@ -91,7 +97,14 @@ impl Agent {
             patience: Duration::from_secs(30),
             sent: Sent::default(),
             renewals: None,
+            file: None,
         })
+    }
+
+    /// Whether `dir` has the state of a product.
+    #[must_use]
+    pub fn exists(dir: &Path) -> bool {
+        dir.join(record::RECORD).exists()
     }
 
     /// Sets how long one call keeps trying. The default is 30 s.
@@ -104,8 +117,13 @@ impl Agent {
     /// Sets another clock, for tests.
     #[must_use]
     pub fn with_clock(mut self, clock: Clock) -> Self {
+        self.record.time.read = clock();
         self.clock = clock;
         self
+    }
+
+    fn now(&self) -> Millis {
+        self.record.time.now((self.clock)())
     }
 
     /// Registers with `token`. A call that is repeated with the same token gives the same instance, even
@@ -115,7 +133,7 @@ impl Agent {
     /// # Errors
     /// When the server refuses (see [`AgentError::Refused`]), or no server answers in time.
     pub async fn register(&mut self, token: &str) -> Result<(), AgentError> {
-        self.introduce(false, |payload| payload.token = Some(token.trim().to_owned()), None).await
+        self.enrol(token, false).await
     }
 
     /// Registers with `token` and a new key. This makes a new instance that replaces the old one. A call that is
@@ -124,15 +142,39 @@ impl Agent {
     /// # Errors
     /// As [`Agent::register`]; the old registration then stays valid.
     pub async fn register_anew(&mut self, token: &str) -> Result<(), AgentError> {
-        self.introduce(true, |payload| payload.token = Some(token.trim().to_owned()), None).await
+        // A server with a wrong clock may have signed a time in the future.
+        self.record.time.newest = Millis(0);
+        self.enrol(token, true).await
+    }
+
+    async fn enrol(&mut self, token: &str, new_key: bool) -> Result<(), AgentError> {
+        if self.record.registering.replace((token.to_owned(), new_key)) != self.record.registering {
+            self.record.written.retain(files::Written::is_report);
+        }
+        let result = self.introduce(new_key, |payload| payload.token = Some(token.trim().to_owned()), None).await;
+        if matches!(result, Err(AgentError::Refused { .. } | AgentError::Unsigned(_))) {
+            self.record.registering = None;
+            self.dir.save(&self.record)?;
+        }
+        result
+    }
+
+    /// A request that says which product this is.
+    fn identified(&self, kind: RequestType) -> Result<(RequestPayload, Product), AgentError> {
+        let product =
+            self.record.product.clone().ok_or(AgentError::Incomplete { what: "the product's identity (UDI)" })?;
+        let mut payload = RequestPayload::new(kind, String::new(), 0);
+        payload.host_name = product.host_name.clone().filter(|_| !self.record.private);
+        payload.udi = Some(UdiMember { pid: product.pid.clone(), sn: product.sn.clone() });
+        payload.product_type = Some(product.product_type.clone());
+        Ok((payload, product))
     }
 
     /// Registers again with the ID certificate, at a server that was restored from an older backup.
-    /// `licenses` are then pending.
-    async fn come_back(&mut self, licenses: Vec<LicenseCount>) -> Result<(), AgentError> {
+    /// `then` is pending after that.
+    async fn come_back(&mut self, then: Wanted) -> Result<(), AgentError> {
         let certificate = self.registration()?.certificate.der.clone();
-        let then = Some(Wanted::Authorize { licenses });
-        self.introduce(false, |payload| payload.certificate = Some(certificate), then).await
+        self.introduce(false, |payload| payload.certificate = Some(certificate), Some(then)).await
     }
 
     async fn introduce(
@@ -141,10 +183,8 @@ impl Agent {
         entitle: impl FnOnce(&mut RequestPayload),
         then: Option<Wanted>,
     ) -> Result<(), AgentError> {
-        let product =
-            self.record.product.clone().ok_or(AgentError::Incomplete { what: "the product's identity (UDI)" })?;
+        let (mut payload, product) = self.identified(RequestType::Register)?;
         let key = if new_key { self.dir.next_key()? } else { self.dir.key()? };
-        let mut payload = RequestPayload::new(RequestType::Register, String::new(), 0);
         entitle(&mut payload);
         let csr = csr(&key, &product.sn)?;
         let former = if new_key { Some(self.dir.key()?) } else { self.dir.begun_key()? };
@@ -153,26 +193,29 @@ impl Agent {
             payload.former_key = Some(FormerKeyMember { jwk, signature });
         }
         payload.csr = Some(STANDARD.encode(csr));
-        payload.host_name = product.host_name.filter(|_| !self.record.private);
         let shared = |d: DeviceMember| DeviceMember { host_name: d.host_name.filter(|_| !self.record.private), ..d };
         let devices: Vec<DeviceMember> = product.devices.into_iter().map(shared).collect();
         payload.devices = Some(devices).filter(|d| !d.is_empty());
-        payload.udi = Some(UdiMember { pid: product.pid, sn: product.sn });
-        payload.product_type = Some(product.product_type);
         payload.software_version = Some(product.software_version);
         // The registration can replace the instance, which frees its seats.
         if then.is_none() {
-            self.record.keep_seats(&[]);
+            self.record.keep_seats(&self.record.borrowed());
             self.dir.save(&self.record)?;
         }
         self.renewals = None;
         let answer = self.exchange(&key, None, payload).await?;
+        answer.map_or(Ok(()), |answer| self.registered(answer, new_key, then))
+    }
+
+    fn registered(&mut self, answer: Answer<'static>, new_key: bool, then: Option<Wanted>) -> Result<(), AgentError> {
+        let key = if new_key { self.dir.next_key()? } else { self.dir.key()? };
         let AnswerBody::Registered(registered) = answer.body else { return Err(AgentError::unexpected("register")) };
-        let certificate =
-            self.record.trust.id_certificate(&registered.certificate, &key.public_key(), (self.clock)())?;
+        let certificate = self.record.trust.id_certificate(&registered.certificate, &key.public_key(), self.now())?;
         if new_key {
             self.dir.promote_next_key()?;
         }
+        self.record.registering = None;
+        self.record.written.clear();
         self.record.registration = Some(Registration {
             instance: registered.instance.into_owned(),
             account: registered.account.into_owned(),
@@ -204,9 +247,29 @@ impl Agent {
     /// # Errors
     /// When the server refuses, or no server answers in time. The last authorization then stays valid.
     pub async fn request(&mut self, licenses: Vec<LicenseCount>) -> Result<(), AgentError> {
+        self.authorize(licenses, None).await
+    }
+
+    /// As [`Agent::request`], for use without a network. The vendor can allow fewer `days`: see
+    /// [`LicenseLine::borrowed_until`]. [`Agent::release`] gives the licenses back early.
+    ///
+    /// # Errors
+    /// As [`Agent::request`].
+    pub async fn borrow(&mut self, licenses: Vec<LicenseCount>, days: u64) -> Result<(), AgentError> {
+        // The server may free them on this date, even if its answer gets lost.
+        let until = self.now().plus(days.saturating_mul(Millis::DAY)).0;
+        if let Some(held) = self.record.authorization.as_mut().filter(|_| days > 0) {
+            for license in held.licenses.iter_mut().filter(|license| license.lease_seconds.is_none()) {
+                license.borrowed_until.get_or_insert(until.min(held.expires));
+            }
+        }
+        self.authorize(licenses, Some(days)).await
+    }
+
+    async fn authorize(&mut self, licenses: Vec<LicenseCount>, borrow_days: Option<u64>) -> Result<(), AgentError> {
         self.registration()?;
         let before = self.record.wanted.replace(licenses.clone());
-        let result = self.numbered(Wanted::Authorize { licenses }).await;
+        let result = self.numbered(Wanted::Authorize { licenses, borrow_days }).await;
         // A request that was refused as a whole would spoil all renewals.
         if result.as_ref().is_err_and(AgentError::is_refusal) && self.record.registration.is_some() {
             self.record.wanted = before;
@@ -225,7 +288,8 @@ impl Agent {
             return Err(AgentError::NotHeld { tag: unknown.clone() });
         }
         wanted.retain(|l| !tags.is_empty() && !tags.contains(&l.tag));
-        self.request(wanted).await
+        // The other licenses keep their dates.
+        self.authorize(wanted, self.file.is_some().then_some(0)).await
     }
 
     /// Renews the authorization. Seats and refused licenses are requested again.
@@ -233,8 +297,10 @@ impl Agent {
     /// # Errors
     /// As [`Agent::request`].
     pub async fn renew(&mut self) -> Result<(), AgentError> {
-        match self.record.lacks() || self.record.renew_every().is_some() {
-            true => self.numbered(Wanted::Authorize { licenses: self.record.wanted() }).await,
+        let borrows = self.file.is_some() || !self.record.borrowed().is_empty();
+        let named = !self.record.user.is_empty() || !self.record.label.is_empty();
+        match named || borrows || self.record.lacks() || self.record.renew_every().is_some() {
+            true => self.numbered(Wanted::authorize(self.record.wanted())).await,
             false => self.numbered(Wanted::RenewAuthorization).await,
         }
     }
@@ -261,7 +327,7 @@ impl Agent {
     /// The status that the product can show to its user. It is read from disk, without asking a server.
     #[must_use]
     pub fn status(&self) -> Status {
-        Status::of(&self.record, (self.clock)())
+        Status::of(&self.record, self.now())
     }
 
     /// Renews the authorization, the seats and the certificate in time until `shutdown`. Calls `report` after every
@@ -278,13 +344,31 @@ impl Agent {
         let mut retry = Retry::new(*RUN_RETRY.start(), *RUN_RETRY.end());
         let leased_before = self.record.leased.clone();
         loop {
-            let now = (self.clock)();
+            // A product without a battery for its clock must remember how long it has used what it has borrowed.
+            let clock = (self.clock)();
+            if clock > self.record.time.read.plus(10 * Millis::MINUTE) && !self.record.borrowed().is_empty() {
+                self.record.time.tick(clock);
+                self.dir.save(&self.record)?;
+            }
+            let now = self.record.time.estimate(clock);
             // A product that starts asks at once for what it lacks.
             let starts = self.record.leased == leased_before && self.record.lacks();
-            let due = starts || self.record.pending.is_some() || self.authorization_due(now) || self.id_due(now);
-            let wait = if due || self.record.until_renewal() == Some(Duration::ZERO) {
-                let limit = self.record.until_lease_ends();
-                let attempt = async { if due { self.refresh(now).await } else { self.renew_seats().await } };
+            let open = self.record.pending.is_some() || self.record.registering.is_some();
+            let due = starts || open || self.authorization_due(now) || self.id_due(now);
+            let renews = self.record.until_renewal() == Some(Duration::ZERO);
+            let wait = if due || renews || self.record.usage.take_turn(now, self.record.registration.is_some()) {
+                // A report must not delay the next renewal.
+                let limit =
+                    self.record.until_renewal().filter(|_| !due && !renews).unwrap_or(self.record.until_lease_ends());
+                let attempt = async {
+                    if due {
+                        self.refresh(now).await
+                    } else if renews {
+                        self.renew_seats().await
+                    } else {
+                        self.report(None).await
+                    }
+                };
                 let attempt = shutdown.run_until_cancelled(tokio::time::timeout(limit, attempt));
                 let Some(result) = attempt.await else { return Ok(()) };
                 let result =
@@ -313,9 +397,17 @@ impl Agent {
     }
 
     async fn refresh(&mut self, now: Millis) -> Result<(), AgentError> {
+        if let Some((token, new_key)) = self.record.registering.clone() {
+            return self.enrol(&token, new_key).await;
+        }
         // An open request that gave seats back is replaced by one that takes them again.
-        if let Some(pending) =
-            self.record.pending.clone().filter(|p| p.wanted.must_be_settled() || !self.record.lacks())
+        let current =
+            |wanted: &Wanted| matches!(wanted, Wanted::Authorize { licenses, .. } if *licenses == self.record.wanted());
+        if let Some(pending) = self
+            .record
+            .pending
+            .clone()
+            .filter(|p| p.wanted.must_be_settled() || current(&p.wanted) || !self.record.lacks())
         {
             return self.numbered(pending.wanted).await;
         }
@@ -353,11 +445,15 @@ impl Agent {
             && earlier.wanted.must_be_settled()
             && earlier.wanted != wanted
         {
+            if self.file.is_some() {
+                let what = format!("the {} request has no answer yet", earlier.wanted.name());
+                return Err(AgentError::Invalid { what, why: "import its answer first, or write it again".into() });
+            }
             self.settle(earlier).await?;
             self.registration()?;
         }
         match &wanted {
-            Wanted::Authorize { licenses } => self.record.keep_seats(licenses),
+            Wanted::Authorize { licenses, .. } => self.record.keep_seats(licenses),
             Wanted::Deregister => self.record.keep_seats(&[]),
             Wanted::RenewAuthorization | Wanted::RenewId { .. } => {}
         }
@@ -384,14 +480,13 @@ impl Agent {
                 }
                 let key = answer.seat_key.as_deref().and_then(SeatKey::read);
                 self.renewals = key.map(|key| Renewals { key, counter: 0 });
-                self.record.due = Some((self.clock)().plus(answer.next_contact.saturating_sub(time)).0);
                 self.record.leased = self.sent.clone();
                 self.record.authorization = Some(Authorization::from(answer));
             }
             (Wanted::RenewId { new_key, .. }, AnswerBody::IdRenewed(answer)) => {
                 let key = if *new_key { self.dir.next_key()? } else { self.dir.key()? };
                 let certificate =
-                    self.record.trust.id_certificate(&answer.certificate, &key.public_key(), (self.clock)())?;
+                    self.record.trust.id_certificate(&answer.certificate, &key.public_key(), self.now())?;
                 if *new_key {
                     self.dir.promote_next_key()?;
                 }

@@ -15,7 +15,7 @@ pub const PROTOCOL: u32 = 1;
 /// The optional parts of the protocol. Both sides name those that they support in `can`.
 pub const CHAIN: &str = "chain";
 pub const SEATS: &str = "seats";
-pub const CAN: [&str; 2] = [CHAIN, SEATS];
+pub const CAN: [&str; 4] = ["borrow", CHAIN, "reports", SEATS];
 
 /// The first of the names in `must_understand` that is not known: it is not in [`CAN`], and not a member of the message
 /// as it was read.
@@ -51,19 +51,22 @@ pub fn thumbprint(certificate_der: &[u8]) -> String {
 pub const NONCE_LEN: std::ops::RangeInclusive<usize> = 16..=64;
 
 /// The type of a request.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum RequestType {
+    #[default]
+    Time,
     Register,
     Authorize,
     RenewAuthorization,
     RenewId,
     Deregister,
+    Report,
 }
 
 /// The payload of a request: one flat object, so that it is read in one pass. [`super::request`] checks
 /// which members each type needs.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RequestPayload {
     #[serde(rename = "type")]
     pub kind: RequestType,
@@ -115,6 +118,18 @@ pub struct RequestPayload {
     /// The seats whose lease has not ended.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub seats: Option<Vec<LicenseCount>>,
+    /// For how many days the product needs its licenses without a network.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub borrow_days: Option<u64>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub user: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub label: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub records: Option<Vec<license::UsageRecord>>,
+    /// SHA-256 of a registration token in base64url. Its account signs the time.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub token_hash: Option<String>,
     /// The members that the reader has ignored.
     #[serde(skip)]
     pub ignored: Vec<String>,
@@ -132,30 +147,7 @@ impl RequestPayload {
     /// A payload with only the members that every request has.
     #[must_use]
     pub fn new(kind: RequestType, nonce: String, time: u64) -> Self {
-        Self {
-            kind,
-            protocol: PROTOCOL,
-            nonce,
-            time,
-            number: None,
-            signer: None,
-            licenses: None,
-            token: None,
-            certificate: None,
-            csr: None,
-            udi: None,
-            host_name: None,
-            product_type: None,
-            software_version: None,
-            devices: None,
-            former_key: None,
-            can: Vec::new(),
-            must_understand: Vec::new(),
-            link: None,
-            device: None,
-            seats: None,
-            ignored: Vec::new(),
-        }
+        Self { kind, protocol: PROTOCOL, nonce, time, ..Self::default() }
     }
 }
 
@@ -226,7 +218,29 @@ pub enum AnswerBody<'a> {
     Authorized(AuthorizedAnswer<'a>),
     IdRenewed(IdRenewedAnswer<'a>),
     Deregistered(DeregisteredAnswer<'a>),
+    Reported(ReportedAnswer),
+    Time,
     Refused(RefusedAnswer<'a>),
+}
+
+/// The state of the product's usage records.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ReportedAnswer {
+    pub account: String,
+    pub virtual_account: String,
+    /// The sequence numbers in the report that central has counted. The product deletes these records.
+    pub acknowledged: Vec<u64>,
+    /// How many records of the product wait for central.
+    pub waiting: u64,
+    pub next_report: u64,
+    pub meters: Vec<MeterAnswer>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct MeterAnswer {
+    pub tag: String,
+    pub unit: String,
+    pub period: String,
 }
 
 /// The product is registered.
@@ -303,6 +317,9 @@ pub struct LicenseAnswer<'a> {
     pub lease_seconds: Option<u64>,
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub attributes: BTreeMap<String, String>,
+    /// The license is valid until then without a contact, and no longer.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub borrowed_until: Option<u64>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

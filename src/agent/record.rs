@@ -1,7 +1,10 @@
 //! The files of an agent: its keys, and one JSON file that is always replaced as a whole.
 
 use super::AgentError;
+use super::files::Written;
+use super::reports::Usage;
 use super::seats::Sent;
+use super::time::ServerTime;
 use super::trust::{RootPin, Trust};
 use crate::message::{
     AuthorizationStatus, AuthorizedAnswer, DeviceMember, LicenseAnswer, LicenseCount, RefusedLicense, UdiMember,
@@ -16,7 +19,7 @@ use std::io::Write;
 use std::path::{Path, PathBuf};
 use url::Url;
 
-const RECORD: &str = "agent.json";
+pub(super) const RECORD: &str = "agent.json";
 const KEY: &str = "key.pk8";
 /// The key of a renewal that has started. It replaces `KEY` when the server has certified it.
 const NEXT_KEY: &str = "key-next.pk8";
@@ -39,6 +42,10 @@ pub struct Settings {
     pub private: Option<bool>,
     /// For a product that is a cluster: the device on which this agent runs, if another one has registered.
     pub device: Option<UdiMember>,
+    /// The user of the product: a name or a pseudonym. Empty: none.
+    pub user: Option<String>,
+    /// The group of products for which an administrator can reserve seats. Empty: none.
+    pub label: Option<String>,
 }
 
 /// The identity of the product.
@@ -108,13 +115,24 @@ impl From<AuthorizedAnswer<'static>> for Authorization {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "type", rename_all = "kebab-case")]
 pub(super) enum Wanted {
-    Authorize { licenses: Vec<LicenseCount> },
+    Authorize {
+        licenses: Vec<LicenseCount>,
+        #[serde(default)]
+        borrow_days: Option<u64>,
+    },
     RenewAuthorization,
-    RenewId { csr: String, new_key: bool },
+    RenewId {
+        csr: String,
+        new_key: bool,
+    },
     Deregister,
 }
 
 impl Wanted {
+    pub(super) const fn authorize(licenses: Vec<LicenseCount>) -> Self {
+        Self::Authorize { licenses, borrow_days: None }
+    }
+
     /// Whether the outcome must be known before the next request. After a lost answer to one of these, the agent does
     /// not know which key is valid, or whether it is registered. A newer request simply replaces the others.
     pub(super) const fn must_be_settled(&self) -> bool {
@@ -139,7 +157,7 @@ pub(super) struct Pending {
 }
 
 /// Everything except the keys.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Record {
     format: u32,
     /// When this state was created. The evaluation period starts here.
@@ -166,36 +184,26 @@ pub(super) struct Record {
     /// The start of the leases.
     #[serde(default)]
     pub leased: Sent,
-    /// The next contact, by the clock of the product.
     #[serde(default)]
-    pub due: Option<u64>,
+    pub time: ServerTime,
+    /// The token of a registration without an outcome, and whether it has a new key.
+    #[serde(default)]
+    pub registering: Option<(String, bool)>,
+    #[serde(default)]
+    pub written: Vec<Written>,
+    #[serde(default)]
+    pub usage: Usage,
+    #[serde(default)]
+    pub user: String,
+    #[serde(default)]
+    pub label: String,
     #[serde(default)]
     pub device: Option<UdiMember>,
 }
 
 impl Record {
     fn new(now: Millis) -> Self {
-        Self {
-            format: FORMAT,
-            started: now.0,
-            urls: Vec::new(),
-            tls_ca_pem: String::new(),
-            proxy: None,
-            private: false,
-            product: None,
-            trust: Trust::default(),
-            registration: None,
-            number: 0,
-            pending: None,
-            authorization: None,
-            last_contact: None,
-            last_failure: None,
-            silent_since: None,
-            wanted: None,
-            leased: Sent::default(),
-            due: None,
-            device: None,
-        }
+        Self { format: FORMAT, started: now.0, ..Self::default() }
     }
 
     pub(super) fn merge(&mut self, settings: Settings, product: Option<Product>) -> Result<(), AgentError> {
@@ -211,8 +219,25 @@ impl Record {
         if settings.proxy.is_some() {
             self.proxy = settings.proxy;
         }
+        let (user, label) = (settings.user.unwrap_or(self.user.clone()), settings.label.unwrap_or(self.label.clone()));
+        // The next request can give back what the product has received for the old ones.
+        if (&user, &label) != (&self.user, &self.label) {
+            self.keep_seats(&[]);
+            self.pending.take_if(|pending| !pending.wanted.must_be_settled());
+        }
+        (self.user, self.label) = (user, label);
         self.device = settings.device.or(self.device.take());
         self.private = settings.private.unwrap_or(self.private);
+        if let (Some(old), Some(new)) = (&self.product, &product)
+            && (&old.pid, &old.sn) != (&new.pid, &new.sn)
+            && !self.usage.records.is_empty()
+        {
+            let what = format!("usage records of {}:{} are not acknowledged yet", old.pid, old.sn);
+            return Err(AgentError::Invalid {
+                what,
+                why: "keep this product id and serial number until they are".into(),
+            });
+        }
         if product.is_some() {
             self.product = product;
         }
@@ -224,8 +249,12 @@ impl Record {
         self.authorization.as_ref().map_or(&[], |authorization| &authorization.licenses)
     }
 
+    pub(super) fn borrowed(&self) -> Vec<LicenseCount> {
+        self.licenses().iter().filter(|license| license.borrowed_until.is_some()).map(LicenseAnswer::counted).collect()
+    }
+
     pub(super) fn next_contact(&self) -> u64 {
-        self.authorization.as_ref().map_or(u64::MAX, |authorization| self.due.unwrap_or(authorization.next_contact))
+        self.authorization.as_ref().map_or(u64::MAX, |authorization| authorization.next_contact)
     }
 
     pub(super) fn wanted(&self) -> Vec<LicenseCount> {
@@ -249,6 +278,7 @@ impl Record {
         self.authorization = None;
         self.pending = None;
         self.wanted = None;
+        self.written.retain(Written::is_report);
         self.number = 0;
     }
 }

@@ -68,10 +68,15 @@ impl Record {
         left.filter(|left| !left.is_zero()).min().unwrap_or(Duration::MAX)
     }
 
-    /// Stops using the seats that a request gives back. Another product can have them before the answer arrives.
+    /// Stops using the seats and borrowed licenses that a request gives back. Another product can have them before the
+    /// answer arrives.
     pub(super) fn keep_seats(&mut self, kept: &[LicenseCount]) {
         let Some(authorization) = &mut self.authorization else { return };
-        for seat in authorization.licenses.iter_mut().filter(|license| license.lease_seconds.is_some()) {
+        for seat in authorization
+            .licenses
+            .iter_mut()
+            .filter(|license| license.lease_seconds.or(license.borrowed_until).is_some())
+        {
             seat.count = kept.iter().find(|kept| kept.tag == seat.tag).map_or(0, |kept| kept.count.min(seat.count));
         }
         authorization.licenses.retain(|license| license.count > 0);
@@ -85,17 +90,18 @@ impl Agent {
     /// # Errors
     /// When no server answers. The seats then end with their lease.
     pub async fn renew_seats(&mut self) -> Result<(), AgentError> {
-        let instance = self.registration()?.instance.clone();
+        let (instance, now) = (self.registration()?.instance.clone(), self.now());
         let Some(Renewals { key, counter }) = &mut self.renewals else { return self.renew().await };
         *counter += 1;
         let (sent, (body, request)) = (Sent::now(), key.request(&instance, *counter));
-        match self.transport.post(body).await {
+        match self.transport.post(body, now).await {
             Ok(answer) if key.confirms(&answer.body, &request) => {
                 self.record.leased = sent;
                 Ok(())
             }
             Ok(answer) if answer.status < 500 => self.renew().await,
             Ok(answer) => Err(AgentError::NotRenewed(format!("the server answered with status {}", answer.status))),
+            Err(_) if self.transport.had_wrong_dates() => self.renew().await,
             Err(why) => Err(AgentError::NotRenewed(why)),
         }
     }
@@ -110,6 +116,6 @@ impl Agent {
         }
         self.record.wanted = Some(self.record.wanted());
         let others = self.record.licenses().iter().filter(|license| license.lease_seconds.is_none());
-        self.numbered(Wanted::Authorize { licenses: others.map(LicenseAnswer::counted).collect() }).await
+        self.numbered(Wanted::authorize(others.map(LicenseAnswer::counted).collect())).await
     }
 }

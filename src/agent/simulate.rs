@@ -17,6 +17,7 @@ use pki::jws::{Header, Jws, PublicKey, SigningKey};
 use pki::tls::client_config;
 use pki::{PkiError, random, sha256};
 use serde::Serialize;
+use serde_json::json;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
@@ -57,6 +58,8 @@ pub enum Work {
     TakeTurns,
     /// Take seats once, then renew them at this interval.
     Renew(Duration),
+    /// Report the counts as usage, with one new record each time.
+    Report,
 }
 
 /// The results. Latency is the time from the first attempt of a request to its complete answer, including retries.
@@ -135,6 +138,7 @@ struct Simulated {
     number: u64,
     /// The next request gives the licenses back.
     gives_back: bool,
+    serial: usize,
     seat_key: Option<SeatKey>,
     link: Option<String>,
 }
@@ -238,7 +242,7 @@ impl Worker {
             payload.time = now.0;
             let bytes = serde_json::to_vec(&payload).expect("a struct of strings and numbers always serialises");
             match self.post(sign(&key, None, &bytes)?).await {
-                Ok(reply) if reply.signed => return self.registered(key, &reply, &bytes, now),
+                Ok(reply) if reply.signed => return self.registered((key, serial), &reply, &bytes, now),
                 Ok(reply) => {
                     let wait = self.repeatable(&reply)?;
                     tokio::time::sleep(retry.next_wait(wait)).await;
@@ -257,7 +261,7 @@ impl Worker {
 
     fn registered(
         &mut self,
-        key: SigningKey,
+        (key, serial): (SigningKey, usize),
         reply: &Reply,
         payload: &[u8],
         now: Millis,
@@ -265,7 +269,8 @@ impl Worker {
         let answer = into_result(self.check(&reply.body, payload, now)?)?;
         let AnswerBody::Registered(registered) = answer.body else { return Err(AgentError::unexpected("register")) };
         let id = registered.instance.into_owned();
-        let mut header = Header::typ(REQUEST_TYP).with_key(&key.public_key()).with_kid(id.as_str());
+        let kid = (self.shared.load.work != Work::Report).then(|| id.clone());
+        let mut header = Header { kid, ..Header::typ(REQUEST_TYP).with_key(&key.public_key()) };
         header.alg = "EdDSA".into();
         let header = serde_json::to_vec(&header).expect("a struct of strings always serialises");
         Ok(Simulated {
@@ -274,6 +279,7 @@ impl Worker {
             protected: B64.encode(header),
             number: registered.number.unwrap_or_default(),
             gives_back: false,
+            serial,
             seat_key: None,
             link: None,
         })
@@ -344,6 +350,7 @@ impl Worker {
                 }
                 Ok(())
             }
+            AnswerBody::Reported(_) => Ok(()),
             AnswerBody::Refused(refused) => {
                 self.note(format!("refused: {}", refused.code));
                 Ok(())
@@ -358,7 +365,7 @@ impl Worker {
         let jws: Jws = serde_json::from_slice(body).map_err(|e| untrusted(e.to_string()))?;
         let header = jws.header()?;
         let Some((_, key)) = self.signer.as_ref().filter(|(kid, _)| header.kid.as_ref() == Some(kid)) else {
-            let answer = self.trust.verify(body, payload, true, now)?;
+            let answer = self.trust.verify(body, &sha256(payload), true, now)?;
             let leaf = header.chain()?.into_iter().next();
             let leaf = leaf.ok_or_else(|| untrusted("the first answer shows no certificates".into()))?;
             self.signer = Some((header.kid.unwrap_or_default(), certificate_key(&leaf)?));
@@ -376,6 +383,14 @@ impl Worker {
         let instance = &self.instances[index];
         let signer = self.signer.as_ref().map_or("", |(kid, _)| kid);
         let (nonce, time, number) = (hex::encode(random::bytes::<12>()), now.0, instance.number);
+        if let Load { work: Work::Report, licenses, prefix, .. } = &self.shared.load {
+            let record = |LicenseCount { tag, count }: &_| json!([{"sequence": number, "tag": tag, "amount": count, "from": 0, "to": 0}]);
+            let (records, sn) =
+                (licenses.first().map(record).unwrap_or_default(), json!(format!("{prefix}{}", instance.serial)));
+            return format!(
+                r#"{{"type":"report","protocol":{PROTOCOL},"nonce":"{nonce}","time":{time},"signer":"{signer}","udi":{{"pid":"SIMULATED","sn":{sn}}},"product_type":"Simulated product","records":{records}}}"#
+            );
+        }
         let link = instance.link.as_deref().unwrap_or_default();
         let licenses = if instance.gives_back { "[]" } else { &self.shared.licenses };
         // A chain needs every answer to be read.

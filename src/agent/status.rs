@@ -4,7 +4,7 @@ use super::record::Record;
 use crate::message::{AuthorizationStatus, ComplianceStatus, LicenseAnswer, RefusedLicense};
 use license::{LAPSE_GRACE, Millis};
 use serde::Serialize;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 /// How many days a product may be used before it is registered.
@@ -43,6 +43,11 @@ pub struct Status {
     /// A request whose outcome is not yet known.
     pub pending: Option<String>,
     pub root_fingerprint: Option<String>,
+    /// The usage records that central has not acknowledged yet.
+    pub usage_records: usize,
+    pub next_report: Option<String>,
+    /// Their tags that the server has not named as meters. They may be misspelt.
+    pub without_meter: BTreeSet<String>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -50,18 +55,20 @@ pub struct Status {
 pub struct LicenseLine {
     pub tag: String,
     pub name: String,
-    /// How many the product may use now. 0 for a seat whose lease has ended.
+    /// How many the product may use now. 0 after the end of a lease, or the date of a borrowed license.
     pub count: u64,
     pub status: String,
     /// For a seat: how long it is still valid without a renewal.
     pub lease_seconds_left: Option<u64>,
+    pub borrowed_until: Option<String>,
     pub attributes: BTreeMap<String, String>,
 }
 
 impl LicenseLine {
-    fn of(license: &LicenseAnswer<'_>, lease_left: Option<Duration>) -> Self {
+    fn of(license: &LicenseAnswer<'_>, lease_left: Option<Duration>, now: Millis) -> Self {
         let (count, status) = match license.status {
             _ if lease_left == Some(Duration::ZERO) => (0, "Lease Ended"),
+            _ if license.borrowed_until.is_some_and(|until| until <= now.0) => (0, "Expired"),
             ComplianceStatus::InCompliance => (license.count, "In Compliance"),
             ComplianceStatus::OutOfCompliance => (license.count, "Out of Compliance"),
         };
@@ -71,6 +78,7 @@ impl LicenseLine {
             count,
             status: status.into(),
             lease_seconds_left: lease_left.map(|left| left.as_secs()),
+            borrowed_until: license.borrowed_until.map(date),
             attributes: license.attributes.clone(),
         }
     }
@@ -83,14 +91,23 @@ impl Status {
         let product = record.product.as_ref();
         let udi = product.map(|p| format!("UDI_PID:{};UDI_SN:{}", p.pid, p.sn)).unwrap_or_default();
         let host = product.and_then(|p| p.host_name.clone()).filter(|_| !record.private);
+        let reported = record.usage.answer.as_ref();
+        let no_meter =
+            |tag: &String| reported.is_some_and(|answer| answer.meters.iter().all(|meter| meter.tag != *tag));
         let held = authorization.map_or(&[][..], |a| &a.licenses);
         Self {
             licensing_mode: "Smart Licensing".into(),
             product_name: product.map(|p| p.product_type.clone()).unwrap_or_default(),
             registration: registration_line(record, now),
             authorization: authorization_line(record, now),
-            smart_account: registration.map(|r| r.account.clone()).unwrap_or_default(),
-            virtual_account: registration.map(|r| r.virtual_account.clone()).unwrap_or_default(),
+            smart_account: registration
+                .map(|r| r.account.clone())
+                .or(reported.map(|r| r.account.clone()))
+                .unwrap_or_default(),
+            virtual_account: registration
+                .map(|r| r.virtual_account.clone())
+                .or(reported.map(|r| r.virtual_account.clone()))
+                .unwrap_or_default(),
             instance_name: host.unwrap_or(udi),
             instance: registration.map(|r| r.instance.clone()),
             transport: transport_line(record),
@@ -98,7 +115,7 @@ impl Status {
                 Some(r) if r.export_controlled => "Allowed".into(),
                 _ => "Not allowed".into(),
             },
-            licenses: held.iter().map(|license| LicenseLine::of(license, record.lease_left(license))).collect(),
+            licenses: held.iter().map(|license| LicenseLine::of(license, record.lease_left(license), now)).collect(),
             refused: authorization.map(|a| a.refused.clone()).unwrap_or_default(),
             next_contact: authorization.map(|a| date(a.next_contact)),
             expires: authorization.map(|a| date(a.expires)),
@@ -110,6 +127,16 @@ impl Status {
             last_failure: record.last_failure.as_ref().map(|(at, why)| format!("{}: {why}", date(*at))),
             pending: record.pending.as_ref().map(|p| format!("{} number {}", p.wanted.name(), p.number)),
             root_fingerprint: record.trust.root_fingerprint(),
+            usage_records: record.usage.records.len(),
+            next_report: reported.map(|answer| date(answer.next_report)),
+            without_meter: record
+                .usage
+                .records
+                .iter()
+                .filter(|kept| kept.to <= record.usage.answered)
+                .map(|kept| kept.tag.clone())
+                .filter(no_meter)
+                .collect(),
         }
     }
 }
@@ -121,6 +148,9 @@ fn registration_line(record: &Record, now: Millis) -> String {
         } else {
             format!("Registered ({})", date(registration.registered))
         };
+    }
+    if record.usage.answer.is_some() {
+        return "Not needed: the product reports its usage".into();
     }
     let end = record.started + EVALUATION_DAYS * Millis::DAY;
     match end.checked_sub(now.0) {
@@ -136,6 +166,7 @@ fn authorization_line(record: &Record, now: Millis) -> String {
     let since = date(authorization.authorized);
     match authorization.status {
         AuthorizationStatus::NoLicensesInUse => "No Licenses In Use".into(),
+        _ if authorization.licenses.is_empty() => "No Licenses In Use".into(),
         _ if now.0 >= authorization.expires => format!("Authorization Expired ({})", date(authorization.expires)),
         _ if record.licenses().iter().any(|license| record.lease_left(license) == Some(Duration::ZERO)) => {
             "Lease Ended".into()

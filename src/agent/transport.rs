@@ -1,16 +1,18 @@
 //! Sends requests to a license server over HTTPS, through a proxy if one is set.
 
 use super::AgentError;
-use super::authority::{Pinned, SHA256, pins};
+use super::authority::{SHA256, Verifier, pins};
 use super::record::Record;
 use crate::message::JOSE_JSON;
 use crate::message::MAX_BODY;
 use bytes::{Bytes, BytesMut};
 use http::header::CONTENT_TYPE;
+use license::Millis;
 use pki::ca::certificates_from_pem;
 use pki::tls::client_config;
 use std::error::Error;
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 use url::Url;
 
@@ -34,6 +36,7 @@ pub(super) struct Received {
 #[derive(Debug)]
 pub(super) struct Transport {
     client: Option<reqwest::Client>,
+    verifier: Arc<Verifier>,
     /// Host and port, without a password.
     proxy: Option<String>,
     urls: Vec<Url>,
@@ -41,20 +44,28 @@ pub(super) struct Transport {
 }
 
 impl Transport {
-    pub(super) fn new(record: &Record) -> Result<Self, AgentError> {
+    /// See [`Verifier::or_later`].
+    pub(super) fn new(record: &Record, or_later: bool) -> Result<Self, AgentError> {
         for url in &record.urls {
             if url.scheme() != "https" || url.host().is_none() {
                 let why = "expected https://HOST:PORT/SmartTransport".to_owned();
                 return Err(AgentError::Invalid { what: format!("the URL {url}"), why });
             }
         }
-        let client = client(record)?;
+        let (pins, authorities) = match record.tls_ca_pem.as_str() {
+            "" => Default::default(),
+            text if text.starts_with(SHA256) => (pins(text)?, Vec::new()),
+            pem => (Vec::new(), certificates_from_pem(pem.as_bytes())?),
+        };
+        let verifier = Arc::new(Verifier { authorities, pins, or_later, ..Verifier::default() });
+        let client = client(record, verifier.clone())?;
         let proxy = record.proxy.as_ref().map(|p| p[url::Position::BeforeHost..url::Position::AfterPort].to_owned());
-        Ok(Self { client, proxy, urls: record.urls.clone(), next: 0 })
+        Ok(Self { client, verifier, proxy, urls: record.urls.clone(), next: 0 })
     }
 
     /// Posts `body` to the next URL. The error is a sentence about the network, not about licenses.
-    pub(super) async fn post(&mut self, body: Vec<u8>) -> Result<Received, String> {
+    pub(super) async fn post(&mut self, body: Vec<u8>, now: Millis) -> Result<Received, String> {
+        self.verifier.now.store(now.0, Relaxed);
         let url = self.urls[self.next % self.urls.len()].clone();
         let attempt = async {
             let client = self.client.as_ref().ok_or_else(|| "no TLS authority is configured".to_owned())?;
@@ -66,6 +77,11 @@ impl Transport {
             self.next += 1;
         }
         result.map_err(|why| format!("{url}: {why}"))
+    }
+
+    /// Whether the last attempt has failed for the dates of the certificate.
+    pub(super) fn had_wrong_dates(&self) -> bool {
+        self.verifier.wrong_dates.swap(false, Relaxed)
     }
 
     /// Describes an error of sending. Behind a proxy, it names the proxy and says what a refusal means, because the
@@ -100,16 +116,12 @@ impl Transport {
 
 /// `None` until it is known which authorities to trust. The vendor root is not one of them: otherwise, the servers of
 /// the vendor's other customers could receive the token.
-fn client(record: &Record) -> Result<Option<reqwest::Client>, AgentError> {
-    let mut tls = match record.tls_ca_pem.as_str() {
-        "" => return Ok(None),
-        text if text.starts_with(SHA256) => {
-            let mut tls = client_config(std::iter::empty())?;
-            tls.dangerous().set_certificate_verifier(Arc::new(Pinned(pins(text)?)));
-            tls
-        }
-        pem => client_config(certificates_from_pem(pem.as_bytes())?.iter().map(Vec::as_slice))?,
-    };
+fn client(record: &Record, verifier: Arc<Verifier>) -> Result<Option<reqwest::Client>, AgentError> {
+    if record.tls_ca_pem.is_empty() {
+        return Ok(None);
+    }
+    let mut tls = client_config(std::iter::empty())?;
+    tls.dangerous().set_certificate_verifier(verifier);
     tls.alpn_protocols = vec![b"http/1.1".to_vec()];
     let mut builder = reqwest::Client::builder()
         .tls_backend_preconfigured(tls)

@@ -76,14 +76,15 @@ impl Trust {
         decode(self.chain.first()?).ok().map(|der| thumbprint(&der))
     }
 
-    /// Reads the answer in `body` if a trusted signer signed it and it answers the request with `payload`. A `newcomer`
-    /// sends the token of an account, so it accepts any account as the signer.
+    /// Reads the answer in `body` if a trusted signer signed it and it answers the request whose payload has the
+    /// SHA-256 `request`. A `newcomer` sends the token of an account, so it accepts any account as the signer.
+    /// Certificates must be valid at the time in the answer, or at `newest` if that is later.
     pub(super) fn verify(
         &mut self,
         body: &[u8],
-        payload: &[u8],
+        request: &[u8; 32],
         newcomer: bool,
-        now: Millis,
+        newest: Millis,
     ) -> Result<Answer<'static>, AgentError> {
         let untrusted = |why: String| AgentError::Untrusted(why);
         let jws: Jws = serde_json::from_slice(body).map_err(|e| untrusted(format!("it is not a JWS: {e}")))?;
@@ -98,17 +99,17 @@ impl Trust {
         if header.kid.as_deref() != Some(thumbprint(signer).as_str()) {
             return Err(untrusted("it is signed by another signer than its certificates show".into()));
         }
-        let account = accepted.accept_chain(&chain, now)?;
-        if !newcomer && self.account.is_some() && self.account != account {
-            return Err(untrusted("it comes from another account than the one of this product".into()));
-        }
         let bytes = jws.verify(&certificate_key(signer)?)?;
         let answer: Answer<'static> =
             serde_json::from_slice(&bytes).map_err(|e| untrusted(format!("its payload is not an answer: {e}")))?;
-        if answer.request != B64.encode(sha256(payload)) {
+        let account = accepted.accept_chain(&chain, newest.max(Millis(answer.time)))?;
+        if !newcomer && self.account.is_some() && self.account != account {
+            return Err(untrusted("it comes from another account than the one of this product".into()));
+        }
+        if answer.request != B64.encode(request) {
             return Err(untrusted("it answers another request".into()));
         }
-        if matches!(answer.body, AnswerBody::Registered(_)) {
+        if matches!(answer.body, AnswerBody::Registered(_) | AnswerBody::Reported(_)) {
             accepted.account = account;
         }
         *self = accepted;
@@ -130,7 +131,7 @@ impl Trust {
             return Err(untrusted(&format!("its root is {}, not the pinned one", fingerprint(&root))));
         }
         let issuer = issuer(signer, above, std::slice::from_ref(&root), now, Use::DocumentSigner)
-            .map_err(|e| AgentError::Untrusted(format!("{e}; if dates are the reason, check this product's clock")))?;
+            .map_err(|e| AgentError::Untrusted(e.to_string()))?;
         self.root = Some(STANDARD.encode(&root));
         self.fingerprint = Some(found);
         self.chain = chain.iter().map(|der| STANDARD.encode(der)).collect();
@@ -220,13 +221,41 @@ mod tests {
     }
 
     #[test]
+    fn each_vector_is_refused_at_its_step() {
+        let vectors: serde_json::Value =
+            serde_json::from_str(include_str!("../../tests/vectors/product/verification.json")).unwrap();
+        let text = |name: &str| vectors[name].as_str().unwrap().to_owned();
+        for vector in vectors["answers"].as_array().unwrap() {
+            let mut trust =
+                Trust { root: Some(text("vendor_root")), account: Some(text("account")), ..Trust::default() };
+            let (request, newest) =
+                (sha256(text("request_payload").as_bytes()), Millis(vectors["newest_time"].as_u64().unwrap()));
+            let said = trust
+                .verify(vector["jws"].to_string().as_bytes(), &request, false, newest)
+                .map_or_else(|error| error.to_string(), |_| "accepted".into());
+            let expected = match vector["refuse"].as_str() {
+                None => "accepted",
+                Some("typ") => "its typ",
+                Some("kid") => "another signer",
+                Some("chain") => "UnknownIssuer",
+                Some("dates") => "Cert",
+                Some("usage") => "Eku",
+                Some("alg") => "says alg",
+                Some("signature") => "signature does not match",
+                Some(other) => &format!("another {other}"),
+            };
+            assert!(said.contains(expected), "{}: {said}", vector["description"]);
+        }
+    }
+
+    #[test]
     fn another_account_below_the_same_root_is_trusted_only_with_its_token() {
         let root = Authority::self_signed("Vendor Root", 7_300, NOW).unwrap();
         let (own, other) = (Signer::of(&root, 1), Signer::of(&root, 2));
         let mut trust = Trust::default();
         trust.pin(RootPin::Certificate(root.cert_der().to_vec())).unwrap();
         let mut hears = |signer: &Signer, newcomer| {
-            trust.verify(&signer.answer(registered()), b"asked", newcomer, NOW.plus(1)).map(drop)
+            trust.verify(&signer.answer(registered()), &sha256(b"asked"), newcomer, NOW.plus(1)).map(drop)
         };
         hears(&own, true).unwrap();
         hears(&own, false).unwrap();

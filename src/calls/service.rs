@@ -7,7 +7,7 @@ use super::route::{Forwarder, Route};
 use super::status::ClusterStatus;
 use super::view::View;
 use central::document::MAX_DOCUMENT_BYTES;
-use license::{Access, Action, Command, Millis, Outcome, Place, RecordKey, RequestId, State};
+use license::{Access, Action, Command, Millis, Outcome, Place, RecordKey, RequestId, State, VirtualAccountId};
 use listing::Lists;
 use machine::Clock;
 use net::{AdminError, Kind};
@@ -15,6 +15,7 @@ use pki::ca::Authority;
 use pki::passwords::Passwords;
 use pki::random;
 use pki::seal::Sealer;
+use product::{Files, ProductContext, Serving};
 use proto::admin::accounts_server::AccountsServer;
 use proto::admin::admin_identities_server::AdminIdentitiesServer;
 use proto::admin::alerts_server::AlertsServer;
@@ -23,10 +24,13 @@ use proto::admin::audit_server::AuditServer;
 use proto::admin::certificates_server::CertificatesServer;
 use proto::admin::clock_server::ClockServer;
 use proto::admin::cluster_server::ClusterServer;
+use proto::admin::conversions_server::ConversionsServer;
 use proto::admin::doctor_server::DoctorServer;
 use proto::admin::events_server::EventsServer;
 use proto::admin::instances_server::InstancesServer;
 use proto::admin::licenses_server::LicensesServer;
+use proto::admin::reports_server::ReportsServer;
+use proto::admin::seat_rules_server::SeatRulesServer;
 use proto::admin::seats_server::SeatsServer;
 use proto::admin::settings_server::SettingsServer;
 use proto::admin::sync_server::SyncServer;
@@ -102,6 +106,9 @@ impl Service {
             .add_service(TokensServer::new(self.clone()))
             .add_service(LicensesServer::new(self.clone()))
             .add_service(SeatsServer::new(self.clone()))
+            .add_service(SeatRulesServer::new(self.clone()))
+            .add_service(ReportsServer::new(self.clone()))
+            .add_service(ConversionsServer::new(self.clone()))
             .add_service(InstancesServer::new(self.clone()))
             .add_service(SyncServer::new(self.clone()).max_decoding_message_size(MAX_IMPORT))
             .add_service(EventsServer::new(self.clone()))
@@ -137,6 +144,14 @@ impl Service {
     #[must_use]
     pub fn cluster(&self, _: &Permit) -> Arc<dyn ClusterControl> {
         self.parts.cluster.clone()
+    }
+
+    /// Answers the files of products. A node that is not active cannot commit their commands.
+    pub(super) fn files(&self, call: &Call, _: &Permit, named: Option<VirtualAccountId>) -> Result<Files, AdminError> {
+        let Parts { ledger, metrics, clock, .. } = Parts::clone(&self.parts);
+        let context =
+            ProductContext { ledger, serving: Arc::new(Serving::Active), sealer: self.need_sealer()?, metrics, clock };
+        Ok(Files::new(context, &call.caller.actor, named))
     }
 
     /// Synchronization with central.

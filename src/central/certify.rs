@@ -51,9 +51,9 @@ impl Upstream {
     }
 
     pub(super) fn make_keys(&self, account: &Account) -> Result<AccountKeys> {
-        // Use Ed25519 for both: its signatures are deterministic, so that certificates and requests
-        // always have the same bytes.
-        let ca_key = SigningKey::generate(Algorithm::EdDsa)?;
+        // With P-256, products need no Ed25519. Nodes with the first data version cannot sign answers with it.
+        let algorithm = if self.ledger().state().has_policies() { Algorithm::Es256 } else { Algorithm::EdDsa };
+        let ca_key = SigningKey::generate(algorithm)?;
         let signer_key = SigningKey::generate(Algorithm::EdDsa)?;
         Ok(AccountKeys {
             ca_csr: ca::csr(&ca_key, &account.name)?,
@@ -101,7 +101,8 @@ impl Upstream {
             not_after: now.plus(SIGNER_DAYS * Millis::DAY).min(ca::not_after(ca_cert)?),
         };
         let authority = Authority::from_parts(ca_cert.clone(), ca_key.to_pkcs8_der()?)?;
-        let cert = authority.issue_leaf(&ca::csr(signer_key, &leaf.common_name)?, &leaf)?;
+        let cert =
+            authority.issue_leaf(&ca::csr(&signer_key.for_answers(ca_key.algorithm())?, &leaf.common_name)?, &leaf)?;
         let path: Vec<Vec<u8>> = std::iter::once(ca_cert).chain(intermediates).cloned().collect();
         chain::verify(&cert, &path, &[self.vendor_root().der().to_vec()], now, chain::Use::DocumentSigner)
             .map_err(DocumentError::from)?;

@@ -28,6 +28,9 @@ const CENTRAL: &str = "central";
 const COMMIT_TRIES: u32 = 5;
 const COMMIT_PAUSE: Duration = Duration::from_millis(300);
 
+/// The most requests in a row. Products can report faster than central counts.
+const MAX_EXCHANGES: usize = 16;
+
 /// Why an account is not registered or synchronized.
 #[derive(Debug, thiserror::Error)]
 pub enum UpstreamError {
@@ -161,7 +164,7 @@ impl Upstream {
     }
 
     /// Synchronizes an account over the network: repeats the outstanding request, or starts a new one. If the keys were
-    /// replaced after that request was made, a second synchronization sends the new keys.
+    /// replaced after that request was made, or it had no room for all that waits, more synchronizations follow.
     ///
     /// # Errors
     /// When central is not reached or refuses, or its response is not valid. The reason is stored in the account, and
@@ -186,8 +189,15 @@ impl Upstream {
     }
 
     async fn synchronize_now(&self, id: AccountId, actor: &str) -> Result<Synchronized> {
-        let done = self.exchange(id, actor).await?;
-        if self.account(id)?.sync.lacks_keys() { self.exchange(id, actor).await } else { Ok(done) }
+        let mut done = self.exchange(id, actor).await?;
+        for _ in 1..MAX_EXCHANGES {
+            let sync = self.account(id)?.sync;
+            if !sync.lacks_keys() && !sync.backlog {
+                break;
+            }
+            done = self.exchange(id, actor).await?;
+        }
+        Ok(done)
     }
 
     async fn exchange(&self, id: AccountId, actor: &str) -> Result<Synchronized> {
@@ -370,7 +380,7 @@ impl Upstream {
         let signer_key = self.open(AccountKeys::SIGNER_KEY_CONTEXT, &keys.signer_key)?;
         let signer_cert = self.certify_signer(&account, &ca_chain, &ca_key, &signer_key)?;
         let (entitlements, response) = (entitlements(body.entitlements), digest.0);
-        let signed = self.check_certificate(account.server.as_ref(), body.certificate)?;
+        let signed = self.check_certificate(account.server.as_ref(), body.certificate, body.delegate)?;
         Ok(Command::ActivateAccount { account: id, ca_chain, signer_cert, entitlements, response, signed })
     }
 
@@ -383,11 +393,19 @@ impl Upstream {
             let (found, expected) = (body.seq.to_string(), seq.to_string());
             return Err(DocumentError::Mismatch { what: "sequence number", found, expected }.into());
         }
-        let signed = self.check_certificate(outstanding.server.as_ref(), body.certificate)?;
+        let signed = self.check_certificate(outstanding.server.as_ref(), body.certificate, body.delegate)?;
         let chain = body.ca_chain.into_iter().map(|der| der.0).collect();
         let certified = outstanding.renews_keys.then(|| self.certification(&account, chain)).transpose()?;
         let (entitlements, response) = (entitlements(body.entitlements), digest.0);
-        Ok(Command::CompleteSync { account: id, seq, entitlements, response, signed, certified })
+        Ok(Command::CompleteSync {
+            account: id,
+            seq,
+            entitlements,
+            response,
+            signed,
+            certified,
+            receipts: body.receipts,
+        })
     }
 
     /// Checks everything in a response that can be checked before a command is proposed.
@@ -403,7 +421,12 @@ impl Upstream {
 
     /// The certificate for the product port, if it was requested. It must be for our key, and the issuer in the
     /// response must have issued it.
-    fn check_certificate(&self, asked: Option<&ServerRequest>, chain: Vec<Der>) -> Result<Option<SignedCertificate>> {
+    fn check_certificate(
+        &self,
+        asked: Option<&ServerRequest>,
+        chain: Vec<Der>,
+        delegate: Option<Der>,
+    ) -> Result<Option<SignedCertificate>> {
         let Some(asked) = asked.filter(|_| !chain.is_empty()) else { return Ok(None) };
         let chain: Vec<Vec<u8>> = chain.into_iter().map(|der| der.0).collect();
         let [leaf, issuer] = chain.as_slice() else {
@@ -418,6 +441,8 @@ impl Upstream {
         chain::verify(leaf, &[], std::slice::from_ref(issuer), (self.clock)(), chain::Use::Server)
             .map_err(DocumentError::from)?;
         let not_after = ca::not_after(leaf)?;
+        let delegate = delegate.filter(|_| self.ledger.state().has_policies()).map(|der| der.0);
+        let chain = [leaf.clone()].into_iter().chain(delegate).chain([issuer.clone()]).collect();
         Ok(Some(SignedCertificate { chain, not_after }))
     }
 

@@ -215,7 +215,8 @@ pub fn tls_issuer(uid: &str, now: Millis) -> Result<Authority, PkiError> {
     Authority::self_signed(&format!("License Server {uid}"), ROOT_DAYS, now)
 }
 
-/// Issues the certificate of a server for products. Returns it with that of its issuer.
+/// Issues the certificate of a server for products. Returns it with that of its issuer, and a CA certificate for the
+/// same key. With that one, the server certifies a new address itself, so products need only one authority.
 ///
 /// # Errors
 /// When the request is malformed, or a host cannot be in a certificate.
@@ -225,9 +226,10 @@ pub fn certify_server(
     common_name: &str,
     hosts: &[String],
     now: Millis,
-) -> Result<Vec<Vec<u8>>, PkiError> {
+) -> Result<[Vec<u8>; 3], PkiError> {
+    let delegate = issuer.issue_ca(csr, "License Server Addresses", now, SERVER_DAYS, 0)?;
     let leaf = server(common_name, hosts, now, SERVER_DAYS);
-    Ok(vec![issuer.issue_leaf(csr, &leaf)?, issuer.cert_der().to_vec()])
+    Ok([issuer.issue_leaf(csr, &leaf)?, issuer.cert_der().to_vec(), delegate])
 }
 
 fn server(common_name: &str, hosts: &[String], now: Millis, days: u64) -> Leaf {

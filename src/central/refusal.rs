@@ -179,5 +179,12 @@ pub(super) fn check_sync(body: &SyncRequest) -> Result<()> {
             format!("the usage must have at most {MAX_LICENSES_PER_ACCOUNT} licenses, each once, sorted by tag");
         return Err(refused(RefusalReason::Invalid, message));
     }
+    let room = if body.closing { 0 } else { license::CONVERSIONS_AT_ONCE };
+    if body.conversions.len() > room || !body.conversions.is_sorted_by(|a, b| a.old.0 < b.old.0) {
+        return Err(refused(
+            RefusalReason::Invalid,
+            format!("this request can have {room} old licenses, each once, sorted"),
+        ));
+    }
     body.usage.iter().try_for_each(|u| check_text("license tag", &u.tag))
 }

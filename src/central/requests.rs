@@ -4,8 +4,8 @@
 use super::certify::before;
 use super::client::{Result, Upstream, UpstreamError, status};
 use super::document::{
-    self, CertificateRequest, Der, Digest, FormerKey, Life, NewKeys, Proof, RegistrationRequest, SignedRequest,
-    SyncRequest, TagUsage,
+    self, CertificateRequest, Der, DeviceRecords, Digest, FormerKey, Life, NewKeys, OldQuestion, Proof,
+    RegistrationRequest, SignedRequest, SyncRequest, TagUsage,
 };
 use license::{
     Account, AccountKeys, AccountStatus, Sealed, ServerCertificate, ServerNames, ServerRequest, SyncOutstanding,
@@ -72,9 +72,14 @@ impl Upstream {
             in_use: *in_use,
             substitution: *substitution,
         };
+        let state = self.ledger().state();
+        if state.account(account.id).and_then(|account| account.sync.outstanding.as_ref()) != Some(outstanding) {
+            return Err(status(account, "its synchronization has just ended; try again"));
+        }
+        let senders = state.reporters(account.id).filter(|reporter| reporter.sent().next().is_some());
         let body = SyncRequest {
             version: document::VERSION,
-            server: self.ledger().state().meta().server_uid.clone(),
+            server: state.meta().server_uid.clone(),
             life: Life { incarnation: outstanding.incarnation, since: outstanding.incarnation_since.0 },
             account: account.name.clone(),
             seq: outstanding.seq,
@@ -85,6 +90,14 @@ impl Upstream {
             keys: new_keys,
             certificate: outstanding.server.as_ref().map(certificate_request),
             closing: outstanding.closing,
+            reports: senders
+                .map(|sender| DeviceRecords { udi: sender.udi.clone(), records: sender.sent().cloned().collect() })
+                .collect(),
+            conversions: outstanding
+                .conversions
+                .iter()
+                .map(|&(old, convert)| OldQuestion { old: Digest(old), convert })
+                .collect(),
         };
         Ok((self.signed(document::text(&body), None)?, signer))
     }

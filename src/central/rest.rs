@@ -39,6 +39,8 @@ pub fn router(shared: Shared) -> Router {
         )
         .route(&at("/entitlements"), post(entitle).patch(set_policy))
         .route(&at("/orders"), get(orders))
+        .route(&at("/usage"), get(|call: Call| call.ask(AdminRequest::Metered)))
+        .route(&at("/old-licenses"), get(|call: Call| call.ask(AdminRequest::OldLicenses)).post(set_old_license))
         .route(&at("/registrations"), get(registrations).post(create_registration))
         .route(&at("/registrations/{id}"), delete(revoke_registration))
         .route(&at("/registrations/{id}/approve"), post(approve_registration))
@@ -209,6 +211,10 @@ async fn entitle(call: Call, body: Bytes) -> Answer {
 
 async fn set_policy(call: Call, body: Bytes) -> Answer {
     call.ask(AdminRequest::SetPolicy(read(&body)?)).await
+}
+
+async fn set_old_license(call: Call, body: Bytes) -> Answer {
+    call.ask(AdminRequest::SetOldLicense(read(&body)?)).await
 }
 
 async fn orders(call: Call, query: Wanted<WantedOrders>) -> Answer {

@@ -16,7 +16,9 @@ const DAYS: i64 = 32;
 /// once after its keys were replaced, so that a thief with the old keys does not reach central first.
 pub(super) fn is_due(state: &State, account: &Account, now: Millis) -> bool {
     let sync = &account.sync;
-    sync.outstanding.is_some() || sync.lacks_keys() || next(state, account).is_some_and(|time| time <= now)
+    sync.outstanding.is_some()
+        || sync.lacks_keys()
+        || next(state, account).is_some_and(|time| time <= now || sync.backlog)
 }
 
 /// The next time, which may be in the past. `None` if the account does not synchronize automatically.

@@ -188,7 +188,7 @@ impl Service {
         let id = known.unwrap_or(change.meta.last_id + 1);
         change.meta.last_id = change.meta.last_id.max(id);
         let chain = self.keys().certify_account(&body.ca_csr.0, id, &body.account, now)?;
-        let certificate = self.certify_server(&body.server, body.certificate.as_ref(), change)?;
+        let (certificate, delegate) = self.certify_server(&body.server, body.certificate.as_ref(), change)?;
         let entitlements = self.entitlements(&body.smart_account, &body.virtual_account)?;
         let response = document::text(&RegistrationResponse {
             version: document::version_for(&entitlements),
@@ -200,6 +200,7 @@ impl Service {
             ca_chain: chain.iter().cloned().map(Der).collect(),
             entitlements,
             certificate,
+            delegate,
             time: now.0,
         });
         let signed = self.sign::<RegistrationResponse>(&response)?;
@@ -321,10 +322,14 @@ impl Service {
         change: &mut Change,
     ) -> Result<Vec<u8>> {
         let (body, now) = (&request.body, change.now);
-        let certificate = self.certify_server(&account.server, body.certificate.as_ref(), change)?;
-        let entitlements = match body.closing {
+        let (certificate, delegate) = self.certify_server(&account.server, body.certificate.as_ref(), change)?;
+        let mut entitlements = match body.closing {
             true => Vec::new(),
             false => self.entitlements(&account.smart_account, &account.virtual_account)?,
+        };
+        let receipts = license::Receipts {
+            conversions: self.convert(&account, &body.conversions, &mut entitlements, change)?,
+            totals: self.count_records(&account, &body.reports, change)?,
         };
         let ca_chain = body.keys.as_ref().map(|keys| self.take_keys(&mut account, keys, now)).transpose()?;
         let response = document::text(&SyncResponse {
@@ -335,7 +340,9 @@ impl Service {
             seq: body.seq,
             entitlements,
             certificate,
+            delegate,
             ca_chain: ca_chain.unwrap_or_default(),
+            receipts,
             time: now.0,
         });
         let signed = self.sign::<SyncResponse>(&response)?;
@@ -376,8 +383,13 @@ impl Service {
 
     /// Issues the certificate of a server for products, with the names that the server requests. The site may choose
     /// any names, because only its own products trust the issuer.
-    fn certify_server(&self, uid: &str, asked: Option<&CertificateRequest>, change: &mut Change) -> Result<Vec<Der>> {
-        let Some(asked) = asked else { return Ok(Vec::new()) };
+    fn certify_server(
+        &self,
+        uid: &str,
+        asked: Option<&CertificateRequest>,
+        change: &mut Change,
+    ) -> Result<(Vec<Der>, Option<Der>)> {
+        let Some(asked) = asked else { return Ok(Default::default()) };
         if asked.hosts.is_empty() || asked.hosts.len() > MAX_SERVER_HOSTS {
             let message =
                 format!("a server's certificate has 1 to {MAX_SERVER_HOSTS} names, not {}", asked.hosts.len());
@@ -395,7 +407,8 @@ impl Service {
         let chain = keys::certify_server(&issuer, &asked.csr.0, &asked.common_name, &asked.hosts, change.now);
         let chain =
             chain.map_err(|error| refused(RefusalReason::Invalid, format!("the server's certificate: {error}")))?;
-        Ok(chain.into_iter().map(Der).collect())
+        let [leaf, issuer, delegate] = chain.map(Der);
+        Ok((vec![leaf, issuer], Some(delegate)))
     }
 
     /// Makes these the keys of the account. Requests with the former keys are then refused. The new certificate of the

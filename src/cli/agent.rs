@@ -46,6 +46,24 @@ enum Command {
     Deregister(Connection),
     /// Renew authorization, seats and certificate until interrupted, then give the seats back.
     Run(Connection),
+    /// Store an amount that the product has used. This needs no registration and no server.
+    Measure(Box<MeasureArgs>),
+    /// Send the stored amounts, and delete those that central has acknowledged.
+    Report {
+        #[command(flatten)]
+        connection: Connection,
+        /// Registration token for the first report, if the product is not registered; `-` reads it from standard input.
+        #[arg(long, env = "LICRAFT_TOKEN", hide_env_values = true)]
+        token: Option<String>,
+    },
+    /// Import the answer to a request that was written with --to-file.
+    Import {
+        #[command(flatten)]
+        connection: Connection,
+        /// The answer file.
+        #[arg(conflicts_with = "to_file")]
+        file: PathBuf,
+    },
     /// Simulate many products, to measure a server.
     Simulate(SimulateArgs),
 }
@@ -73,6 +91,15 @@ struct Connection {
     /// If the product is a cluster: the device on which this runs, unless it is the one that registered. Remembered.
     #[arg(long, value_name = "PID:SN", value_parser = device)]
     as_device: Option<DeviceMember>,
+    /// User of the product: a name or a pseudonym. Remembered.
+    #[arg(long, value_name = "NAME")]
+    user: Option<String>,
+    /// Group of products for which an administrator can reserve seats. Remembered.
+    #[arg(long)]
+    label: Option<String>,
+    /// Write the request into this new file, for a product without a network.
+    #[arg(long, value_name = "FILE")]
+    to_file: Option<PathBuf>,
     /// How long to retry, in seconds.
     #[arg(long, default_value_t = 30, value_name = "SECONDS")]
     timeout: u64,
@@ -97,6 +124,18 @@ struct RegisterArgs {
     /// Registration token; `-` reads it from standard input, so that other users cannot see it.
     #[arg(long, env = "LICRAFT_TOKEN", hide_env_values = true)]
     token: String,
+    #[command(flatten)]
+    identity: Identity,
+    /// Another device of this product, if the product itself is a cluster; may be repeated.
+    #[arg(long = "device", value_name = "PID:SN[=HOST]", value_parser = device)]
+    devices: Vec<DeviceMember>,
+    /// Register again with a new key, as a new instance that replaces the old one.
+    #[arg(long)]
+    force: bool,
+}
+
+#[derive(clap::Args, Debug)]
+struct Identity {
     /// Product id of the device.
     #[arg(long, default_value = "licraft-agent")]
     pid: String,
@@ -110,16 +149,41 @@ struct RegisterArgs {
     /// Host name to send. Default: the name of this machine.
     #[arg(long)]
     host_name: Option<String>,
-    /// Another device of this product, if the product itself is a cluster; may be repeated.
-    #[arg(long = "device", value_name = "PID:SN[=HOST]", value_parser = device)]
-    devices: Vec<DeviceMember>,
-    /// Register again with a new key, as a new instance that replaces the old one.
-    #[arg(long)]
-    force: bool,
+}
+
+impl Identity {
+    fn product(self, devices: Vec<DeviceMember>) -> Result<Product, CliError> {
+        let Self { pid, sn, product_type, software_version, host_name } = self;
+        Ok(Product {
+            pid,
+            sn: sn.map_or_else(this_machine, Ok)?,
+            product_type,
+            software_version,
+            host_name: host_name.or_else(this_host),
+            devices,
+        })
+    }
+}
+
+#[derive(clap::Args, Debug)]
+struct MeasureArgs {
+    /// Entitlement tag and amount.
+    #[arg(value_name = "TAG=AMOUNT", value_parser = license_count, conflicts_with = "to_file")]
+    used: LicenseCount,
+    /// The time until now in which it was used.
+    #[arg(long, value_name = "SECONDS", default_value_t = 0)]
+    during: u64,
+    #[command(flatten)]
+    connection: Connection,
+    #[command(flatten, next_help_heading = "For a new folder")]
+    identity: Identity,
 }
 
 #[derive(clap::Args, Debug)]
 struct RequestArgs {
+    /// Use the licenses without a network for this long. Default with --to-file: as long as the vendor allows.
+    #[arg(long, value_name = "DAYS", value_parser = clap::value_parser!(u64).range(1..=license::MAX_BORROW_DAYS))]
+    borrow: Option<u64>,
     #[command(flatten)]
     connection: Connection,
     /// License and count; may be repeated.
@@ -135,7 +199,7 @@ struct RenewArgs {
     #[arg(long)]
     id: bool,
     /// Use a new key.
-    #[arg(long, requires = "id")]
+    #[arg(long, requires = "id", conflicts_with = "to_file")]
     new_key: bool,
 }
 
@@ -193,6 +257,9 @@ struct SimulateArgs {
     /// Give the licenses back when they are granted, then request them again.
     #[arg(long)]
     take_turns: bool,
+    /// Report the count of the first license as usage. Central counts it.
+    #[arg(long, conflicts_with_all = ["take_turns", "renew_every"], requires = "licenses")]
+    report: bool,
     /// Open a new connection for each request.
     #[arg(long)]
     reconnect: bool,
@@ -207,11 +274,26 @@ pub fn run(args: Args, format: Format) -> Result<ExitCode, CliError> {
 
 async fn dispatch(command: Command, format: Format) -> Result<ExitCode, CliError> {
     let requests = matches!(command, Command::Request(_));
+    let to_file = match &command {
+        Command::Register(args) => args.connection.to_file.clone(),
+        Command::Request(RequestArgs { connection, .. })
+        | Command::Renew(RenewArgs { connection, .. })
+        | Command::Release(ReleaseArgs { connection, .. })
+        | Command::Deregister(connection)
+        | Command::Report { connection, .. } => connection.to_file.clone(),
+        Command::Run(connection) | Command::Status(connection) if connection.to_file.is_some() => {
+            return Err(CliError::usage("this command writes no request; leave out --to-file"));
+        }
+        _ => None,
+    };
     let agent = match command {
         Command::Register(args) => register(*args).await?,
         Command::Request(args) => {
             let mut agent = open(&args.connection, None)?;
-            agent.request(args.licenses).await?;
+            match args.borrow {
+                Some(days) => agent.borrow(args.licenses, days).await?,
+                None => agent.request(args.licenses).await?,
+            }
             agent
         }
         Command::Status(connection) => open(&connection, None)?,
@@ -235,21 +317,52 @@ async fn dispatch(command: Command, format: Format) -> Result<ExitCode, CliError
             agent
         }
         Command::Run(connection) => keep_fresh(open(&connection, None)?, format).await?,
+        Command::Measure(args) => {
+            let MeasureArgs { used, during, connection, identity } = *args;
+            // Central knows a record by its device, so that must not change.
+            let new = (!Agent::exists(&connection.dir)).then(|| identity.product(Vec::new()));
+            let mut agent = open(&connection, new.transpose()?)?;
+            agent.measure(&used.tag, used.count, during)?;
+            agent
+        }
+        Command::Report { connection, token } => {
+            let mut agent = open(&connection, None)?;
+            agent.report(token.map(secret).transpose()?.as_deref()).await?;
+            agent
+        }
+        Command::Import { connection, file } => {
+            let mut agent = open(&connection, None)?;
+            agent.import(read_text(file)?.trim_start_matches('\u{feff}').as_bytes())?;
+            agent
+        }
         Command::Simulate(args) => return simulate(args, format).await,
     };
+    if let Some(file) = to_file.as_ref().filter(|_| format == Format::Table).map(|file| file.display()) {
+        put(&format!(
+            "The request is in {file}.\nNext: run `licraft instance answer {file}` on the server, then `licraft agent \
+             import ANSWER` here.\n"
+        ));
+        return Ok(ExitCode::SUCCESS);
+    }
     let status = agent.status();
     print_status(&status, format);
-    if requests && !status.refused.is_empty() {
+    if requests && to_file.is_none() && !status.refused.is_empty() {
         let why: Vec<String> = status.refused.iter().map(|one| format!("{} ({})", one.detail, one.code)).collect();
-        return Err(CliError::failed("not all licenses were granted")
-            .because(why.join(" "))
-            .hint("`licraft agent run` asks again until they are"));
+        return Err(CliError::failed("not all licenses were granted").because(why.join(" ")).hint(
+            match status.refused[0].code.as_str() {
+                "user-missing" => "add --user NAME",
+                "not-enough-licenses" | "seats-recovering" | "user-capped" => {
+                    "`licraft agent run` asks again until they are"
+                }
+                _ => "",
+            },
+        ));
     }
     Ok(ExitCode::SUCCESS)
 }
 
 fn open(connection: &Connection, product: Option<Product>) -> Result<Agent, CliError> {
-    if product.is_none() && !connection.dir.is_dir() {
+    if product.is_none() && !Agent::exists(&connection.dir) {
         let what = format!("{} contains no licensing data", connection.dir.display());
         return Err(CliError::failed(what).hint("register first: `licraft agent register --dir …`"));
     }
@@ -259,22 +372,20 @@ fn open(connection: &Connection, product: Option<Product>) -> Result<Agent, CliE
         root: root_pin(&connection.root)?,
         proxy: connection.proxy.clone(),
         private: connection.private,
+        user: connection.user.clone(),
+        label: connection.label.clone(),
         device: connection.as_device.clone().map(|DeviceMember { pid, sn, .. }| UdiMember { pid, sn }),
     };
-    let agent = Agent::open(&connection.dir, settings, product)?;
+    let mut agent = Agent::open(&connection.dir, settings, product)?;
+    if let Some(file) = &connection.to_file {
+        agent.by_file(file.clone())?;
+    }
     Ok(agent.with_patience(Duration::from_secs(connection.timeout)))
 }
 
 async fn register(args: RegisterArgs) -> Result<Agent, CliError> {
     let token = secret(args.token)?;
-    let product = Product {
-        pid: args.pid,
-        sn: args.sn.map_or_else(this_machine, Ok)?,
-        product_type: args.product_type,
-        software_version: args.software_version,
-        host_name: args.host_name.or_else(this_host),
-        devices: args.devices,
-    };
+    let product = args.identity.product(args.devices)?;
     let mut agent = open(&args.connection, Some(product))?;
     if args.force {
         agent.register_anew(&token).await?;
@@ -349,6 +460,8 @@ fn print_status(status: &Status, format: Format) {
         .with("expires", optional(&status.expires));
     for (name, value) in [
         ("enforcementDate", &status.enforcement_date),
+        ("nextReport", &status.next_report),
+        ("withoutMeter", &status.without_meter.iter().cloned().reduce(|all, tag| all + ", " + &tag)),
         ("outage", &status.outage),
         ("pending", &status.pending),
         ("lastFailure", &status.last_failure),
@@ -357,13 +470,19 @@ fn print_status(status: &Status, format: Format) {
             row = row.with(name, optional(value));
         }
     }
+    if status.usage_records > 0 || status.next_report.is_some() {
+        row = row.with("unacknowledgedRecords", cell(status.usage_records));
+    }
     if !status.refused.is_empty() {
         let refused: Vec<String> =
             status.refused.iter().map(|one| format!("{}={} ({})", one.tag, one.count, one.code)).collect();
         row = row.with("refused", cell(refused.join(", ")));
     }
     print_one(format, &row);
-    let has_details = status.licenses.iter().any(|l| l.lease_seconds_left.is_some() || !l.attributes.is_empty());
+    let has_details = status
+        .licenses
+        .iter()
+        .any(|l| l.lease_seconds_left.is_some() || l.borrowed_until.is_some() || !l.attributes.is_empty());
     let line = |l: &LicenseLine| {
         let row = Row::new()
             .with("license", cell(l.name.as_str()))
@@ -371,6 +490,7 @@ fn print_status(status: &Status, format: Format) {
             .with("count", cell(l.count))
             .with("status", cell(l.status.as_str()));
         let lease = l.lease_seconds_left.map(|left| format!("seat, {left} s left"));
+        let lease = lease.or(l.borrowed_until.as_ref().map(|until| format!("borrowed until {until}")));
         let details = lease.into_iter().chain(l.attributes.iter().map(|(name, value)| format!("{name}={value}")));
         if has_details { row.with("details", cell(details.collect::<Vec<_>>().join("; "))) } else { row }
     };
@@ -399,6 +519,7 @@ async fn simulate(args: SimulateArgs, format: Format) -> Result<ExitCode, CliErr
         work: match args.renew_every {
             Some(seconds) => Work::Renew(Duration::from_secs(seconds.into())),
             None if args.take_turns => Work::TakeTurns,
+            None if args.report => Work::Report,
             None => Work::Authorize,
         },
         reconnect: args.reconnect,
@@ -493,7 +614,7 @@ impl From<AgentError> for CliError {
             AgentError::Unreachable { .. } => {
                 "the last authorization stays valid; check the server, then repeat the command"
             }
-            AgentError::Untrusted(_) => "check --root or --root-fingerprint and this product's clock",
+            AgentError::Untrusted(_) => "check --root or --root-fingerprint ",
             AgentError::Refused { code, .. }
             | AgentError::Unsigned(agent::message::RefusedAnswer { code: std::borrow::Cow::Owned(code), .. })
                 if code == "instance-unknown" || code == "wrong-key" || code == "certificate-expired" =>

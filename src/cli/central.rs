@@ -3,6 +3,7 @@
 mod account;
 mod audit;
 mod issuing;
+mod old_license;
 mod order;
 mod print;
 mod registration;
@@ -52,8 +53,12 @@ enum Command {
     Init(InitArgs),
     Serve(ServeArgs),
     Account(account::Args),
-    Entitle(order::EntitleArgs),
+    Entitle(Box<order::EntitleArgs>),
     Order(order::Args),
+    /// List the sums of the usage that products have reported.
+    #[command(after_help = "Examples:\n  licraft central usage -o json")]
+    Usage,
+    OldLicense(old_license::Args),
     Registration(registration::Args),
     Server(server::Args),
     Answer(AnswerArgs),
@@ -129,7 +134,9 @@ async fn dispatch(args: Args, format: Format) -> Result<(), CliError> {
         Command::Init(init) => self::init(dir, &init, format),
         Command::Serve(serve) => self::serve(dir, serve).await,
         Command::Account(args) => account::run(dir, args, format).await,
-        Command::Entitle(args) => order::entitle(dir, args, format).await,
+        Command::Entitle(args) => order::entitle(dir, *args, format).await,
+        Command::Usage => print::list(format, ask(dir, AdminRequest::Metered).await?),
+        Command::OldLicense(args) => old_license::run(dir, args, format).await,
         Command::Order(args) => order::run(dir, args, format).await,
         Command::Registration(args) => registration::run(dir, args, format).await,
         Command::Server(args) => server::run(dir, args, format).await,

@@ -53,6 +53,11 @@ enum Verb {
         /// For example a city, a room and a rack. An empty text removes the location.
         location: String,
     },
+    /// Answer the request file of a product without a network.
+    #[command(
+        after_help = "Examples:\n  licraft instance answer request.json\n  licraft instance answer request.json answer.json"
+    )]
+    Answer(super::answer_file::Args),
     /// Remove a product instance and free its licenses.
     #[command(after_help = "Examples:\n  licraft instance remove 1042 --yes")]
     Remove {
@@ -91,6 +96,7 @@ impl From<Named> for InstanceRef {
 
 pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
     match args.verb {
+        Verb::Answer(args) => super::answer_file::run(args, context).await?,
         Verb::List(args) => list(args, context).await?,
         Verb::Show(named) => {
             let asked = InstanceRef::from(named);
@@ -111,7 +117,7 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
         }
         Verb::Remove { named, yes } => {
             yes.confirm(&format!("Remove product instance {}?", named.instance))?;
-            let done = format!("{} is removed. Its licenses are free.", named.instance);
+            let done = format!("{} is removed. Its licenses are free, except borrowed ones.", named.instance);
             let asked = InstanceRef::from(named);
             context.change(&done, asked, |c, r| async move { InstancesClient::new(c).remove(r).await }).await?;
         }

@@ -145,7 +145,7 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
                 context.list(
                     "rules",
                     std::slice::from_ref(policy),
-                    &["overUse", "leaseSeconds", "copies", "attributes"],
+                    &["overUse", "leaseSeconds", "borrowDays", "countedBy", "meter", "copies", "attributes"],
                 );
             }
             for loan in &shown.loans {

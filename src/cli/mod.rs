@@ -4,6 +4,7 @@ mod account;
 mod admin_identity;
 mod agent;
 mod alert;
+mod answer_file;
 mod api_client;
 mod audit;
 mod audit_file;
@@ -15,6 +16,7 @@ mod checks;
 mod client;
 mod clock;
 mod completion;
+mod conversion;
 mod demo;
 mod doctor;
 mod error;
@@ -28,6 +30,7 @@ mod node;
 mod output;
 mod password;
 mod place;
+mod report;
 mod seat;
 mod settings;
 mod stream;
@@ -82,6 +85,9 @@ enum Command {
     License(license::Args),
     Instance(instance::Args),
     Seat(seat::Args),
+    Report(report::Args),
+    #[command(visible_alias = "convert")]
+    Conversion(conversion::Args),
     Sync(sync::Args),
     Event(event::Args),
     Alert(alert::Args),
@@ -96,7 +102,7 @@ enum Command {
     Doctor(doctor::Args),
     Check(check::Args),
     Central(central::Args),
-    Agent(agent::Args),
+    Agent(Box<agent::Args>),
     #[command(alias = "completions")]
     Completion(completion::Args),
     Version(version::Args),
@@ -210,7 +216,7 @@ fn dispatch(cli: Cli) -> Result<ExitCode, CliError> {
     match cli.command {
         Command::Demo(args) => demo::run(args),
         Command::Node(args) => node::run(&args),
-        Command::Agent(args) => agent::run(args, context.format),
+        Command::Agent(args) => agent::run(*args, context.format),
         Command::Central(args) => central::run(args, context.format),
         Command::Completion(args) => Ok(completion::run(&args)),
         Command::Version(_) => version::run(context.format),
@@ -223,6 +229,8 @@ fn dispatch(cli: Cli) -> Result<ExitCode, CliError> {
         Command::License(args) => block_on(license::run(args, &context)),
         Command::Instance(args) => block_on(instance::run(args, &context)),
         Command::Seat(args) => block_on(seat::run(args, &context)),
+        Command::Report(args) => block_on(report::run(args, &context)),
+        Command::Conversion(args) => block_on(conversion::run(args, &context)),
         Command::Sync(args) => block_on(sync::run(args, &context)),
         Command::Event(args) => block_on(event::run(args, &context)),
         Command::Alert(args) => block_on(alert::run(args, &context)),

@@ -6,13 +6,18 @@ use super::instance::Named;
 use super::place::{Place, Search};
 use super::terminal::Yes;
 use clap::Subcommand;
+use proto::admin::seat_rules_client::SeatRulesClient;
 use proto::admin::seats_client::SeatsClient;
-use proto::admin::{FreeSeatRequest, InstanceRef, ListSeatsRequest, VirtualAccountRef};
+use proto::admin::{
+    FreeSeatRequest, InstanceRef, ListSeatRulesRequest, ListSeatsRequest, SeatRuleKind, SetSeatRuleRequest,
+    VirtualAccountRef,
+};
 use std::process::ExitCode;
 
-const COLUMNS: &[&str] = &["license", "instance", "account", "virtualAccount", "count", "since"];
+const COLUMNS: &[&str] =
+    &["license", "instance", "account", "virtualAccount", "count", "since", "user", "borrowedUntil"];
 
-/// Floating seats: who holds which, and since when.
+/// Floating seats and borrowed licenses: who holds which, reservations, and caps.
 #[derive(clap::Args, Debug)]
 #[command(after_help = "Examples:\n  licraft seat list\n  licraft seat free desk-7 'Operator Console'")]
 pub struct Args {
@@ -43,6 +48,44 @@ enum Verb {
         #[command(flatten)]
         yes: Yes,
     },
+    /// Reserve seats for the products with a label. For a virtual account, use `licraft license transfer`.
+    #[command(after_help = "Examples:\n  licraft seat reserve 'Operator Console' support 5")]
+    Reserve(Rule),
+    /// Limit how many the products of one user can have. The user * is each user without another cap.
+    #[command(
+        after_help = "Examples:\n  licraft seat cap 'Operator Console' ann 2\n  licraft seat cap 'Operator Console' ann --remove"
+    )]
+    Cap(Rule),
+    /// List the reservations and caps.
+    #[command(after_help = "Examples:\n  licraft seat rules")]
+    Rules(Place),
+}
+
+#[derive(clap::Args, Debug)]
+struct Rule {
+    /// Name, entitlement tag or id:ID.
+    license: String,
+    /// The label or the user, as products name it.
+    name: String,
+    /// Number of seats.
+    #[arg(required_unless_present = "remove")]
+    count: Option<u64>,
+    /// Remove the rule.
+    #[arg(long, conflicts_with = "count")]
+    remove: bool,
+    #[command(flatten)]
+    place: Place,
+}
+
+async fn set(
+    kind: SeatRuleKind,
+    Rule { license, name, count, remove, place }: Rule,
+    context: &Context,
+) -> Result<(), CliError> {
+    let VirtualAccountRef { account, virtual_account } = place.into();
+    let done = if remove { "The rule is removed." } else { "The rule is saved. Products keep what they already have." };
+    let asked = SetSeatRuleRequest { account, virtual_account, license, kind: kind.into(), name, count };
+    context.change(done, asked, |c, r| async move { SeatRulesClient::new(c).set(r).await }).await
 }
 
 pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
@@ -54,6 +97,18 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
                 SeatsClient::new(c).max_decoding_message_size(usize::MAX).list(r).await
             });
             context.list("seats in use", &reply.await?.seats, COLUMNS);
+        }
+        Verb::Reserve(rule) => set(SeatRuleKind::Reservation, rule, context).await?,
+        Verb::Cap(rule) => set(SeatRuleKind::Cap, rule, context).await?,
+        Verb::Rules(place) => {
+            let VirtualAccountRef { account, virtual_account } = place.into();
+            let asked = ListSeatRulesRequest { account, virtual_account, ..Default::default() };
+            let reply = context.call(asked, |c, r| async move { SeatRulesClient::new(c).list(r).await }).await?;
+            context.list(
+                "reservations or caps",
+                &reply.rules,
+                &["account", "virtualAccount", "license", "kind", "name", "count", "inUse"],
+            );
         }
         Verb::Free { named, license, yes } => {
             let InstanceRef { account, instance } = named.into();

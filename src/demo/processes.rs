@@ -44,6 +44,8 @@ impl Program {
 
     fn command(&self, args: &[&str]) -> Command {
         let mut command = Command::new(&self.exe);
+        // The demo must never work on a real server.
+        command.env_remove("LICRAFT_ENDPOINT");
         command.args(args).stdin(Stdio::null()).env(PARENT, std::process::id().to_string()).kill_on_drop(true);
         command
     }

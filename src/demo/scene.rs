@@ -65,8 +65,11 @@ pub const ENTITLEMENTS: [Purchase; 8] = [
 ];
 
 /// More licenses, with the options for their policy.
-pub const WITH_POLICY: [(Purchase, &[&str]); 2] = [
-    (("CONSOLE", "Operator Console", 2), &["--over-use", "refuse", "--lease", "30"]),
+pub const WITH_POLICY: [(Purchase, &[&str]); 5] = [
+    (("CONSOLE", "Operator Console", 2), &["--over-use", "refuse", "--lease", "30", "--borrow", "7"]),
+    (("SOFTPHONE", "Softphone", 5), &["--counted-by", "user"]),
+    (("SURVIVABILITY", "Site Survivability", 3), &["--counted-by", "device"]),
+    (("TRAFFIC", "Trunk Traffic", 1000), &["--billing", "usage", "--meter", "GB/month"]),
     (
         ("RECORDING", "Call Recording", 10),
         &["--over-use", "20%", "--copies", "count-both", "--attribute", "edition=pro"],

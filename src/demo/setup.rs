@@ -67,8 +67,10 @@ async fn central(scene: &mut Scene) -> Result<()> {
         let what = ["central", "entitle", "--license", tag, "--name", name, "--quantity", &quantity];
         scene.program.run(&[&what[..], policy, &to].concat()).await?;
     }
+    let old = "central old-license set --serial OLD-4711 --license LIFECYCLE --name Lifecycle --quantity 50 --dir";
+    scene.program.run(&old.split(' ').chain([dir.as_str()]).collect::<Vec<_>>()).await?;
     scene.start(CENTRAL)?;
-    done("the vendor's central: root, issuing CA, a smart account with ten licenses");
+    done("the vendor's central: root, issuing CA, a smart account with 13 licenses");
     Ok(())
 }
 

@@ -16,8 +16,8 @@ use tokio_util::sync::CancellationToken;
 /// How often the revocation list is checked. It is issued once a day.
 const LOOK: Duration = Duration::from_millis(500);
 
-/// The certificate for products: central's, if it contains the addresses that products use, otherwise one from the
-/// cluster CA. This is needed after the virtual address has changed and before the next synchronization.
+/// The certificate for products: central's, if it contains the addresses that products use. After a change of addresses
+/// or a restore, the node makes one below the same authority. Without a valid one from central, it uses the cluster CA.
 ///
 /// # Errors
 /// When no certificate can be created.
@@ -31,11 +31,21 @@ pub(super) fn for_products(
     let own = [address.to_string()];
     let reached = if settings.vip.is_empty() { own.as_slice() } else { settings.vip.as_slice() };
     if let (Some(current), Some(sealer)) = (&state.server_certificate().current, &identity.sealer)
-        && reached.iter().all(|host| current.names.hosts.contains(host))
         && now < current.not_after
     {
         match sealer.open(ServerCertificate::KEY_CONTEXT, &current.key) {
-            Ok(key_pkcs8) => return Ok(TlsIdentity { chain: current.chain.clone(), key_pkcs8 }),
+            Ok(key_pkcs8) => match current.chain.as_slice() {
+                [leaf, .., issuer] if reached.iter().all(|host| current.names.hosts.contains(host)) => {
+                    return Ok(TlsIdentity { chain: vec![leaf.clone(), issuer.clone()], key_pkcs8 });
+                }
+                [_, delegate, issuer] => {
+                    let authority = pki::ca::Authority::from_parts(delegate.clone(), key_pkcs8)?;
+                    let mut own = Ports::certificate_from(&authority, identity, address, settings, now)?;
+                    own.chain.extend([delegate.clone(), issuer.clone()]);
+                    return Ok(own);
+                }
+                _ => {}
+            },
             Err(error) => tracing::error!(%error, "the key of central's certificate cannot be opened"),
         }
     }

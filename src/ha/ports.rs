@@ -60,6 +60,19 @@ impl Ports {
         now: Millis,
     ) -> Result<TlsIdentity, PkiError> {
         let authority = identity.authority().ok_or(PkiError::Key("a witness has no CA"))?;
+        let mut own = Self::certificate_from(&authority, identity, address, settings, now)?;
+        own.chain.extend(identity.ca.load().chain());
+        Ok(own)
+    }
+
+    /// The same from any authority, without its chain.
+    pub(super) fn certificate_from(
+        authority: &ca::Authority,
+        identity: &NodeIdentity,
+        address: IpAddr,
+        settings: &Settings,
+        now: Millis,
+    ) -> Result<TlsIdentity, PkiError> {
         let mut hosts = settings.vip.clone();
         hosts.push(address.to_string());
         hosts.push(identity.file.name.clone());
@@ -84,8 +97,7 @@ impl Ports {
             not_after: now.plus(CERTIFICATE_DAYS * Millis::DAY),
         };
         let cert = authority.issue_leaf(&ca::csr(&key, &common_name)?, &leaf)?;
-        let chain = std::iter::once(cert).chain(identity.ca.load().chain()).collect();
-        Ok(TlsIdentity { chain, key_pkcs8: key.to_pkcs8_der()? })
+        Ok(TlsIdentity { chain: vec![cert], key_pkcs8: key.to_pkcs8_der()? })
     }
 
     /// # Errors

@@ -157,6 +157,26 @@ impl State {
             Command::FreeSeat { instance: id, license } => {
                 ("seat-free", format!("{}: {}", instance(*id), self.license(*license).map_or("", |l| &l.tag)))
             }
+            Command::SetSeatRule { va: id, license, rule, name, count } => {
+                let tag = self.license(*license).map_or("", |l| &l.tag);
+                let count = count.map_or_else(|| "removed".to_owned(), |count| count.to_string());
+                (
+                    if *rule == SeatRule::Cap { "seat-cap" } else { "seat-reserve" },
+                    format!("{}: {tag} for {name}: {count}", va(*id)),
+                )
+            }
+            Command::Report(report) if report.by_file => {
+                ("report-upload", format!("{}:{}", report.udi.pid, report.udi.sn))
+            }
+            Command::RemoveReporter { account: id, udi } => {
+                ("report-remove", format!("{}: {}:{}", account(*id), udi.pid, udi.sn))
+            }
+            Command::CheckOldLicenses { account: id, old } => {
+                ("conversion-add", format!("{}: {}", account(*id), old.len()))
+            }
+            Command::ConvertOldLicenses { account: id, old } => {
+                ("conversion-start", format!("{}: {}", account(*id), old.len()))
+            }
             Command::SetLocation { instance: id, location } => {
                 ("instance-location", format!("{}: {location}", instance(*id)))
             }
@@ -166,6 +186,7 @@ impl State {
             Command::Resume { .. }
             | Command::PassTime
             | Command::EndLeases { .. }
+            | Command::Report(_)
             | Command::UseDataVersion { .. }
             | Command::DigestMark { .. }
             | Command::RaiseAlert { .. }

@@ -71,8 +71,14 @@ impl State {
     /// Compares pools with instances, terms and alerts.
     fn check_pools(&self, found: &mut Vec<String>) {
         let mut used: BTreeMap<(VirtualAccountId, LicenseId), (u64, u64)> = BTreeMap::new();
-        for instance in self.instances(None) {
-            for (license, count) in instance.counted().iter() {
+        let mut highest = BTreeMap::new();
+        for instance in self.instances(None).chain(self.unreturned()) {
+            for (license, count) in instance.usage.iter() {
+                let mut count = count * instance.copies(*license);
+                if let Some(highest) = instance.group(*license).map(|group| highest.entry(group).or_insert(0)) {
+                    count = count.saturating_sub(*highest);
+                    *highest += count;
+                }
                 let (counted, over_used) = used.entry((instance.va, *license)).or_default();
                 *counted += count;
                 *over_used += self.pool(instance.va, *license).map_or(0, |pool| instance.over_used(pool));
@@ -242,6 +248,10 @@ impl State {
         }
         for token in self.tokens.values().filter(|t| self.virtual_account(t.va).is_none()) {
             found.push(format!("Token {} belongs to no virtual account.", token.id));
+        }
+        let vas = self.reporters.values().map(|reporter| reporter.va).chain(self.seat_rules.keys().map(|key| key.0));
+        for va in vas.filter(|va| self.virtual_account(*va).is_none()) {
+            found.push(format!("Virtual account {va} has reports or seat rules, but does not exist."));
         }
         let highest = [
             self.accounts.get_max().map(|(id, _)| id.0),

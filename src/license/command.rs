@@ -186,6 +186,7 @@ pub enum Command {
         signed: Option<SignedCertificate>,
         /// The certificates for the new keys of the account, if the request contained some.
         certified: Option<AccountCertificates>,
+        receipts: Receipts,
     },
     /// An attempt failed. The request stays outstanding and is sent again.
     FailSync {
@@ -416,6 +417,28 @@ pub enum Command {
         instance: InstanceId,
         license: LicenseId,
     },
+    /// Sets a reservation or a cap. `None` removes it.
+    SetSeatRule {
+        va: VirtualAccountId,
+        license: LicenseId,
+        rule: SeatRule,
+        name: String,
+        count: Option<u64>,
+    },
+    Report(Box<Report>),
+    RemoveReporter {
+        account: AccountId,
+        udi: Udi,
+    },
+    /// Asks central what these old licenses become. Each has its SHA-256 and a name.
+    CheckOldLicenses {
+        account: AccountId,
+        old: Vec<(Digest32, String)>,
+    },
+    ConvertOldLicenses {
+        account: AccountId,
+        old: Vec<Digest32>,
+    },
     #[cfg(feature = "next")]
     NoteUser {
         name: String,
@@ -478,7 +501,7 @@ pub enum InstanceAction {
     Deregister,
 }
 
-/// What a product says about itself. Unlike its action, this can differ in a repeated request.
+/// What a product says about itself.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Sender {
     /// The link in the last answer that it received. `None`: it keeps no links.
@@ -487,6 +510,26 @@ pub struct Sender {
     pub seats: Option<Vec<(String, u64)>>,
     /// The device that sends, if the product is a cluster.
     pub device: Option<Box<Udi>>,
+    /// It will have no network for this many days, and borrows its licenses.
+    pub borrow_days: Option<u64>,
+    /// See [`Holder`].
+    pub user: String,
+    pub label: String,
+}
+
+/// All usage records that a product still has, or the oldest ones. See [`Reporter`].
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Report {
+    pub udi: Udi,
+    pub key_hash: Digest32,
+    pub host_name: Option<String>,
+    pub product_type: String,
+    pub records: Vec<UsageRecord>,
+    pub request: Digest32,
+    pub by_file: bool,
+    /// For the first report: a token, or the virtual account that an administrator has named.
+    pub token_hash: Option<Digest32>,
+    pub va: Option<VirtualAccountId>,
 }
 
 /// A holder of seats that has not renewed them.

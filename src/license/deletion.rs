@@ -48,6 +48,14 @@ impl State {
             let next = format!("licraft instance list --account {name:?}, then licraft instance remove ID for each");
             add(Hindrance::Instances, true, what, next);
         }
+        if self.unreturned().any(|kept| self.virtual_account(kept.va).is_some_and(|va| va.account == id)) {
+            add(
+                Hindrance::Instances,
+                true,
+                "removed product instances have borrowed licenses".into(),
+                "wait for their date; see licraft seat list".into(),
+            );
+        }
         if account.status == AccountStatus::Active {
             add(Hindrance::Active, false, "the account is active".into(), "it is deactivated".into());
         }
@@ -62,6 +70,10 @@ impl State {
         if moved > 0 {
             let what = format!("{} were transferred to other virtual accounts", counted(moved, "purchased license"));
             add(Hindrance::LicensesMoved, false, what, "all licenses are returned to central".into());
+        }
+        if self.waiting_reporters(id).next().is_some() {
+            let next = if by_network { format!("licraft sync now --account {name:?}") } else { by_files(name) };
+            add(Hindrance::Outstanding, true, "usage records wait for central".into(), next);
         }
         if let Some(outstanding) = sync.outstanding.as_ref().filter(|o| !o.closing) {
             let what = format!("central has not answered synchronization {}", outstanding.seq);

@@ -21,6 +21,9 @@ pub(super) struct Index {
     pub certificate_ends: OrdSet<(u64, InstanceId)>,
     /// See [`State::seat_holders`].
     pub seat_holders: OrdMap<InstanceId, u64>,
+    /// Instances by the first end of a borrowed license.
+    pub borrowers: OrdSet<(Millis, InstanceId)>,
+    pub holders: holders::Holders,
     /// Instances that have failed to connect, and to renew, by the day on which they are lost.
     pub silent: OrdMap<VirtualAccountId, OrdSet<(u64, InstanceId)>>,
     pub unrenewed: OrdMap<VirtualAccountId, OrdSet<(u64, InstanceId)>>,
@@ -68,6 +71,7 @@ impl Index {
                 index.note_faults(instance, state.meta.marks.faults(instance));
             }
         }
+        state.unreturned().for_each(|product| index.holders.add(product));
         for request in state.requests.values() {
             index.requests.insert((request.at, request.key));
         }
@@ -144,17 +148,26 @@ impl Index {
         self.lapses.insert((instance.lapse_day(), instance.id));
         self.certificate_ends.insert((instance.certificate_day(), instance.id));
         self.note_seats(instance);
+        self.holders.add(instance);
     }
     fn note_seats(&mut self, instance: &Instance) {
-        match instance.seats.iter().map(Seat::believed).min() {
-            Some(lease) => self.seat_holders.insert(instance.id, lease),
-            None => self.seat_holders.remove(&instance.id),
-        };
+        self.borrowers.extend(instance.borrowed().min().map(|until| (until, instance.id)));
+        self.seat_holders.extend(instance.leased().map(Seat::believed).min().map(|lease| (instance.id, lease)));
     }
+    fn forget_seats(&mut self, instance: &Instance) {
+        self.seat_holders.remove(&instance.id);
+        instance.borrowed().min().map(|until| self.borrowers.remove(&(until, instance.id)));
+    }
+
     /// An instance has changed, but is in the same virtual account.
     pub fn move_instance(&mut self, old: &Instance, new: &Instance) {
         if old.seats != new.seats {
+            self.forget_seats(old);
             self.note_seats(new);
+        }
+        if old.holder.is_some() || new.holder.is_some() {
+            self.holders.remove(old);
+            self.holders.add(new);
         }
         let lapse = (old.lapse_day(), new.lapse_day(), &mut self.lapses);
         let certificate = (old.certificate_day(), new.certificate_day(), &mut self.certificate_ends);
@@ -174,7 +187,8 @@ impl Index {
                 self.udis.remove(&account);
             }
         }
-        self.seat_holders.remove(&instance.id);
+        self.forget_seats(instance);
+        self.holders.remove(instance);
         self.instances_of.remove(&(instance.va, instance.id));
         self.lapses.remove(&(instance.lapse_day(), instance.id));
         self.certificate_ends.remove(&(instance.certificate_day(), instance.id));

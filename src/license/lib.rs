@@ -14,6 +14,7 @@ mod chain;
 mod check;
 mod command;
 mod deletion;
+mod holders;
 mod ids;
 mod index;
 mod limits;
@@ -38,7 +39,8 @@ pub use audit::AuditEntry;
 pub use browser_certificate::BrowserCertificate;
 pub use chain::{Chain, Link};
 pub use command::{
-    Access, Command, Entitlement, InstanceAction, NewEvent, Request, RequestId, Sender, Silent, Stamp, UserChange,
+    Access, Command, Entitlement, InstanceAction, NewEvent, Report, Request, RequestId, Sender, Silent, Stamp,
+    UserChange,
 };
 pub use deletion::{Finding, Hindrance};
 pub use ids::*;

@@ -50,7 +50,12 @@ pub const MAX_COVERS: usize = 8;
 /// record of the account. Together with the certificates, it must fit into 128 KiB.
 pub const MAX_LICENSES_PER_ACCOUNT: usize = 600;
 const _: () = assert!(
-    MAX_LICENSES_PER_ACCOUNT * (MAX_TAG + 22) + (MAX_CHAIN + 4) * MAX_BLOB + 3 * MAX_KEY + 8 * MAX_TEXT < 128 * 1024
+    MAX_LICENSES_PER_ACCOUNT * (MAX_TAG + 22)
+        + (MAX_CHAIN + 4) * MAX_BLOB
+        + 3 * MAX_KEY
+        + 8 * MAX_TEXT
+        + 33 * CONVERSIONS_AT_ONCE
+        < 128 * 1024
 );
 /// Attributes of one license, and the bytes of their names and values together. An answer has up to 64 licenses.
 pub const MAX_ATTRIBUTES: usize = 32;
@@ -62,6 +67,23 @@ pub const MAX_TOLERATED: u64 = 1_000;
 pub const LEASE_SECONDS: std::ops::RangeInclusive<u64> = 5..=7 * 24 * 3_600;
 /// How many holders lose their seats with one command, so that other commands do not wait long.
 pub const LEASES_PER_COMMAND: usize = 256;
+/// As long as an ID certificate is valid.
+pub const MAX_BORROW_DAYS: u64 = 365;
+/// A borrowed license is free this long after its date, because the clock of the product can be slow.
+pub const BORROW_MARGIN: u64 = Millis::HOUR;
+/// Reservations and caps for one license in one virtual account.
+pub const MAX_SEAT_RULES: usize = 500;
+/// Usage records of one product: in a report, and on the server.
+pub const MAX_USAGE_RECORDS: usize = 500;
+/// The room for usage records in a request to central, in bytes.
+pub const SYNC_RECORD_BYTES: usize = 2_000_000;
+/// The days between two reports, unless the vendor sets others, and the most that it can set.
+pub const REPORT_DAYS: u64 = 30;
+pub const MAX_REPORT_DAYS: u64 = 365;
+/// Old licenses of one account. New ones replace the oldest finished ones.
+pub const MAX_CONVERSIONS: usize = 5_000;
+/// Old licenses in one command, and in one synchronization.
+pub const CONVERSIONS_AT_ONCE: usize = 90;
 /// How many forks of a chain are kept. A copy from before them is noticed one contact later.
 pub const MAX_FORKS: usize = 8;
 /// Labels of one license, and bytes of one label. They fit on a line.

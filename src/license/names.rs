@@ -42,6 +42,18 @@ names!(Copies {
     Self::RegisterAgain => "register-again",
 });
 
+names!(CountedBy {
+    Self::Instance => "instance",
+    Self::Device => "device",
+    Self::User => "user",
+});
+
+names!(Period {
+    Self::Hour => "hour",
+    Self::Day => "day",
+    Self::Month => "month",
+});
+
 names!(Denial {
     Self::Unknown => "license-unknown",
     Self::ExportControlled => "export-controlled",
@@ -49,6 +61,10 @@ names!(Denial {
     Self::SeatsUnsupported => "seats-unsupported",
     Self::SeatsRecovering => "seats-recovering",
     Self::SeatFreed => "seat-freed",
+    Self::NotBorrowable => "not-borrowable",
+    Self::AlreadyBorrowed => "already-borrowed",
+    Self::UserMissing => "user-missing",
+    Self::UserCapped { .. } => "user-capped",
 });
 
 names!(Severity {
@@ -76,6 +92,7 @@ names!(AlertKind {
     Self::DeviceClaimed => "device-claimed",
     Self::NodeMoved => "node-moved",
     Self::DuplicateInstance => "duplicate-product-instance",
+    Self::BorrowedUnknown => "borrowed-licenses-unknown",
 });
 
 names!(Role {
@@ -138,6 +155,7 @@ impl AlertKind {
             Self::DeviceClaimed => "Device Claimed",
             Self::NodeMoved => "Node Moved",
             Self::DuplicateInstance => "Duplicate Product Instance",
+            Self::BorrowedUnknown => "Borrowed Licenses Unknown",
         }
     }
 }

@@ -75,6 +75,7 @@ pub struct LicenseStatus {
     pub lease_seconds: u64,
     /// See [`super::Policy::attributes`].
     pub attributes: BTreeMap<String, String>,
+    pub borrowed_until: Option<Millis>,
 }
 
 /// A license that a product requested, but did not receive.
@@ -98,6 +99,12 @@ pub enum Denial {
     SeatsUnsupported,
     SeatsRecovering,
     SeatFreed,
+    NotBorrowable,
+    AlreadyBorrowed,
+    UserMissing,
+    UserCapped {
+        cap: u64,
+    },
 }
 
 impl fmt::Display for RefusedLicense {
@@ -123,6 +130,14 @@ impl fmt::Display for RefusedLicense {
                 "The server has lost data, and waits one lease for the holders of \"{tag}\"; try again after that."
             ),
             Denial::SeatFreed => write!(f, "The seat of \"{tag}\" was freed; request it again."),
+            Denial::NotBorrowable => write!(f, "\"{tag}\" cannot be borrowed; request it over the network."),
+            Denial::AlreadyBorrowed => {
+                write!(f, "\"{tag}\" is borrowed; borrow the higher count, too, or give it back first.")
+            }
+            Denial::UserMissing => write!(f, "\"{tag}\" is counted or capped by user; name the user in the request."),
+            Denial::UserCapped { cap } => {
+                write!(f, "This user can have at most {cap} of \"{tag}\"; give some back, or ask an administrator.")
+            }
         }
     }
 }

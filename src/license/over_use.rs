@@ -9,7 +9,7 @@ use super::*;
 
 impl OverUse {
     /// How many more licenses than `purchased` products can use. `None`: no limit.
-    const fn beyond(self, purchased: u64) -> Option<u64> {
+    pub(super) const fn beyond(self, purchased: u64) -> Option<u64> {
         match self {
             Self::Allow => None,
             Self::Tolerate(percent) => Some(purchased.saturating_mul(percent) / 100),

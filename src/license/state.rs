@@ -140,6 +140,16 @@ impl State {
     pub fn seat_holders(&self) -> impl Iterator<Item = (InstanceId, u64)> + Send + '_ {
         self.index.seat_holders.iter().map(|(id, lease)| (*id, *lease))
     }
+    /// The instances with borrowed licenses.
+    pub fn borrowers(&self) -> impl Iterator<Item = InstanceId> {
+        self.index.borrowers.iter().map(|(_, id)| *id)
+    }
+
+    /// See [`Unreturned`].
+    pub fn unreturned(&self) -> impl Iterator<Item = &Instance> {
+        self.unreturned.values().map(|kept| &kept.product)
+    }
+
     /// The changed instances since `before`, sorted by id. This is fast if one state was made from the other.
     pub fn instance_changes<'a>(&'a self, before: &'a Self) -> impl Iterator<Item = InstanceChange<'a>> {
         before.instances.diff(&self.instances).map(|item| match item {
@@ -163,7 +173,7 @@ impl State {
     /// server outage is valid for one day after service has resumed.
     #[must_use]
     pub fn in_force_until(&self, instance: &Instance) -> Option<Millis> {
-        let until = instance.authorized_until?;
+        let until = instance.offline_until().or(instance.authorized_until)?;
         let ended_meanwhile = until >= self.meta.left_at;
         Some(if ended_meanwhile { until.max(self.meta.resumed_at.plus(RESUME_GRACE)) } else { until })
     }
@@ -220,6 +230,7 @@ impl State {
                 in_compliance: uncovered & (1 << n) == 0,
                 lease_seconds: instance.seat(*id).map_or(0, |seat| seat.lease_seconds),
                 attributes: license.policy.attributes.clone(),
+                borrowed_until: instance.seat(*id).and_then(|seat| seat.until),
             })
         });
         let content = uncovered == 0 && refused.is_empty();
@@ -232,8 +243,10 @@ impl State {
             instance: instance.id,
             at,
             licenses: licenses.collect(),
-            next_contact: at.plus(renew),
-            expires: at.plus(AUTHORIZATION_LIFE),
+            next_contact: instance
+                .borrowed()
+                .fold(instance.offline_until().filter(|_| content).unwrap_or(at.plus(renew)), Millis::min),
+            expires: instance.offline_until().unwrap_or(at.plus(AUTHORIZATION_LIFE)),
             enforce_from,
             export_controlled: instance.export_controlled,
             refused: refused.to_vec(),

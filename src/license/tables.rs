@@ -158,6 +158,10 @@ records! {
     24 Sealing = maybe Sealing, sealing;
     25 AdminIdentity(name: String) = map AdminIdentity, admin_identities;
     26 Usage(va: VirtualAccountId, license: LicenseId) = map UsageHistory, usage;
+    27 Unreturned(until: Millis, instance: InstanceId, license: LicenseId) = map Unreturned, unreturned;
+    28 SeatRules(va: VirtualAccountId, license: LicenseId) = map SeatRules, seat_rules;
+    29 Reporter(account: AccountId, udi: Udi) = map Reporter, reporters;
+    30 Conversion(account: AccountId, old: Digest32) = map Conversion, conversions;
 }
 
 impl State {
@@ -205,6 +209,7 @@ key_parts! {
     Millis: |part| part.0.to_be_bytes();
     Digest32: |part| part;
     String: |part| part;
+    Udi: |part| [part.pid.as_bytes(), &[0], part.sn.as_bytes()].concat();
     AlertKey: |part| [&[part.kind as u8 + 1], part.source.as_bytes()].concat();
 }
 

@@ -24,7 +24,14 @@ impl Command {
                 2
             }
             Self::Numbered { sender, .. } if *sender != Sender::default() => 2,
-            Self::EndLeases { .. } | Self::FreeSeat { .. } => 2,
+            Self::CompleteSync { receipts, .. } if !receipts.is_empty() => 2,
+            Self::SetSeatRule { .. }
+            | Self::Report(_)
+            | Self::RemoveReporter { .. }
+            | Self::CheckOldLicenses { .. }
+            | Self::ConvertOldLicenses { .. }
+            | Self::EndLeases { .. }
+            | Self::FreeSeat { .. } => 2,
             Self::IfUnchanged { command, .. } => command.data_version(),
             _ => 1,
         }

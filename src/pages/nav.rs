@@ -34,7 +34,7 @@ const fn administration(href: &'static str, text: &'static str, action: Action, 
 
 const INVENTORY: Option<&str> = Some("/inventory");
 
-const ENTRIES: [Entry; 21] = [
+const ENTRIES: [Entry; 24] = [
     licensing("/", "Overview", None),
     licensing("/alerts", "Alerts", None),
     licensing("/inventory", "Inventory", None),
@@ -42,7 +42,10 @@ const ENTRIES: [Entry; 21] = [
     licensing("/licenses", "Licenses", INVENTORY),
     licensing("/product-instances", "Product Instances", INVENTORY),
     licensing("/seats", "Seats", INVENTORY),
+    licensing("/usage-reports", "SL Using Policy", INVENTORY),
+    Entry { action: Action::ManageInstances, ..licensing("/offline", "Offline", INVENTORY) },
     licensing("/event-log", "Event Log", INVENTORY),
+    licensing("/conversions", "Convert to Smart Licensing", None),
     licensing("/activity", "Activity", None),
     licensing("/preferences", "Preferences", None),
     administration("/administration", "Overview", Action::Look, true),
@@ -120,7 +123,7 @@ impl Entry {
         match self.href {
             "/high-availability" => clustered(state) && !viewer.retired,
             // On a retired node, this data is out of date, and nothing can be changed.
-            "/network" | "/backups" | "/support" | "/preferences" => !viewer.retired,
+            "/offline" | "/network" | "/backups" | "/support" | "/preferences" => !viewer.retired,
             _ => true,
         }
     }
@@ -177,7 +180,7 @@ mod tests {
         };
         assert_eq!(
             hrefs(Role::VirtualAccountAdministrator, "/"),
-            (1, vec!["/", "/alerts", "/inventory", "/activity", "/preferences"])
+            (1, vec!["/", "/alerts", "/inventory", "/conversions", "/activity", "/preferences"])
         );
         let account = hrefs(Role::LocalAccountAdministrator, "/accounts");
         assert_eq!(account, (2, vec!["/accounts", "/synchronization", "/api-toolkit"]));

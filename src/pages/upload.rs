@@ -18,8 +18,11 @@ const PATIENCE: Duration = Duration::from_secs(30);
 /// A form with files from a signed-in user. Its route limits the size.
 pub struct Uploaded {
     pub viewer: Viewer,
-    fields: Vec<(String, Zeroizing<Vec<u8>>)>,
+    fields: Vec<Field>,
 }
+
+/// The name of a field, the name of its file, and its content.
+type Field = (String, String, Zeroizing<Vec<u8>>);
 
 impl FromRequest<Arc<App>> for Uploaded {
     type Rejection = Response;
@@ -39,11 +42,15 @@ impl FromRequest<Arc<App>> for Uploaded {
     }
 }
 
-async fn fields(mut upload: Multipart) -> Result<Vec<(String, Zeroizing<Vec<u8>>)>, MultipartError> {
+async fn fields(mut upload: Multipart) -> Result<Vec<Field>, MultipartError> {
     let mut fields = Vec::new();
     while let Some(field) = upload.next_field().await? {
         let name = field.name().unwrap_or_default().to_owned();
-        fields.push((name, Zeroizing::new(field.bytes().await?.into())));
+        fields.push((
+            name,
+            field.file_name().unwrap_or_default().to_owned(),
+            Zeroizing::new(field.bytes().await?.into()),
+        ));
     }
     Ok(fields)
 }
@@ -51,7 +58,15 @@ async fn fields(mut upload: Multipart) -> Result<Vec<(String, Zeroizing<Vec<u8>>
 impl Uploaded {
     /// The content of a field or a file, or nothing if it does not exist.
     pub fn get(&self, name: &str) -> &[u8] {
-        self.fields.iter().find(|(known, _)| known == name).map_or(&[], |(_, content)| content)
+        self.fields.iter().find(|(known, ..)| known == name).map_or(&[], |(.., content)| content)
+    }
+
+    /// The name and the content of each chosen file.
+    pub fn files(&self) -> impl Iterator<Item = (&str, &[u8])> {
+        self.fields
+            .iter()
+            .filter(|(_, file, _)| !file.is_empty())
+            .map(|(_, file, content)| (file.as_str(), content.as_slice()))
     }
 
     /// # Errors

@@ -60,7 +60,29 @@ pub const MAX_BRIDGES: usize = 4;
 pub struct Authority {
     cert_der: Vec<u8>,
     key_pkcs8: Zeroizing<Vec<u8>>,
-    issuer: Issuer<'static, KeyPair>,
+    issuer: Issuer<'static, IssuerKey>,
+}
+
+/// Always makes the same signature, so that each node can make a certificate or a revocation list again.
+struct IssuerKey(KeyPair, Option<p256::ecdsa::SigningKey>);
+
+impl rcgen::PublicKeyData for IssuerKey {
+    fn der_bytes(&self) -> &[u8] {
+        self.0.der_bytes()
+    }
+
+    fn algorithm(&self) -> &'static rcgen::SignatureAlgorithm {
+        self.0.algorithm()
+    }
+}
+
+impl rcgen::SigningKey for IssuerKey {
+    fn sign(&self, message: &[u8]) -> Result<Vec<u8>, rcgen::Error> {
+        match &self.1 {
+            Some(key) => Ok(super::jws::ecdsa(key, message).to_der().as_bytes().to_vec()),
+            None => self.0.sign(message),
+        }
+    }
 }
 
 impl std::fmt::Debug for Authority {
@@ -105,8 +127,8 @@ impl Authority {
     /// # Errors
     /// When one of them cannot be parsed.
     pub fn from_parts(cert_der: Vec<u8>, key_pkcs8: Zeroizing<Vec<u8>>) -> Result<Self, PkiError> {
-        let issuer = Issuer::from_ca_cert_der(&CertificateDer::from(cert_der.as_slice()), key_pair(&key_pkcs8)?)
-            .map_err(cert_error)?;
+        let key = IssuerKey(key_pair(&key_pkcs8)?, SigningKey::from_pkcs8_der(&key_pkcs8)?.deterministic()?);
+        let issuer = Issuer::from_ca_cert_der(&CertificateDer::from(cert_der.as_slice()), key).map_err(cert_error)?;
         Ok(Self { cert_der, key_pkcs8, issuer })
     }
 
@@ -164,8 +186,8 @@ impl Authority {
         Ok(params.signed_by(&csr.public_key, &self.issuer).map_err(cert_error)?.der().to_vec())
     }
 
-    /// Certifies an end entity from its PKCS#10 request. Everything except the key comes from `leaf`. With an Ed25519
-    /// authority, the result always has the same bytes.
+    /// Certifies an end entity from its PKCS#10 request. Everything except the key comes from `leaf`. The result
+    /// always has the same bytes.
     ///
     /// # Errors
     /// When the request is malformed, its signature is wrong, or a name in `leaf` is not allowed.
@@ -175,8 +197,7 @@ impl Authority {
         Ok(params.signed_by(&csr.public_key, &self.issuer).map_err(cert_error)?.der().to_vec())
     }
 
-    /// Signs a list of revoked certificates (RFC 5280, section 5), as DER. With an Ed25519 authority, the result
-    /// always has the same bytes.
+    /// Signs a list of revoked certificates (RFC 5280, section 5), as DER. The result always has the same bytes.
     ///
     /// # Errors
     /// When a date is out of range.

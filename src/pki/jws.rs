@@ -2,6 +2,7 @@
 //! and ECDSA P-256 (RFC 7518, `ES256`) keys.
 
 use super::{PkiError, sha256};
+use aws_lc_rs::encoding::AsBigEndian;
 use aws_lc_rs::signature::{self, EcdsaKeyPair, Ed25519KeyPair, KeyPair};
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD as B64;
@@ -86,6 +87,31 @@ impl SigningKey {
         }
     }
 
+    /// The key that signs the answers of an account with this signer key. It has the `algorithm` of the account's CA,
+    /// so that products need only one.
+    ///
+    /// # Errors
+    /// When the library fails.
+    pub fn for_answers(&self, algorithm: Algorithm) -> Result<Self, PkiError> {
+        let own = self.to_pkcs8_der()?;
+        if algorithm == self.algorithm() {
+            return Self::from_pkcs8_der(&own);
+        }
+        let mut scalar = Zeroizing::new(super::hmac_sha256(&own, b"licraft answers"));
+        // It must be below the order of the curve.
+        scalar[0] &= 0x7f;
+        Self::from_pkcs8_der(&Zeroizing::new([P256_PKCS8, &*scalar].concat()))
+    }
+
+    /// A P-256 key in the form that always makes the same signature (RFC 6979). It is slower.
+    pub(crate) fn deterministic(&self) -> Result<Option<p256::ecdsa::SigningKey>, PkiError> {
+        const WHY: PkiError = PkiError::Key("it cannot be exported");
+        let Self::P256(key) = self else { return Ok(None) };
+        p256::ecdsa::SigningKey::from_slice(key.private_key().as_be_bytes().map_err(|_| WHY)?.as_ref())
+            .map(Some)
+            .map_err(|_| WHY)
+    }
+
     /// The raw signature: 64 bytes for both algorithms. Ed25519 is deterministic, P-256 is not.
     ///
     /// # Errors
@@ -101,6 +127,10 @@ impl SigningKey {
     }
 }
 
+pub(crate) fn ecdsa(key: &p256::ecdsa::SigningKey, message: &[u8]) -> p256::ecdsa::Signature {
+    p256::ecdsa::signature::Signer::sign(key, message)
+}
+
 /// A public key: 32 bytes for Ed25519, an uncompressed point of 65 for P-256.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PublicKey {
@@ -113,6 +143,12 @@ const ED25519_SPKI: &[u8] = &[0x30, 0x2a, 0x30, 0x05, 0x06, 0x03, 0x2b, 0x65, 0x
 const P256_SPKI: &[u8] = &[
     0x30, 0x59, 0x30, 0x13, 0x06, 0x07, 0x2a, 0x86, 0x48, 0xce, 0x3d, 0x02, 0x01, 0x06, 0x08, 0x2a, 0x86, 0x48, 0xce,
     0x3d, 0x03, 0x01, 0x07, 0x03, 0x42, 0x00,
+];
+
+/// The same before the scalar in a PKCS#8 key (RFC 5915).
+const P256_PKCS8: &[u8] = &[
+    0x30, 0x41, 0x02, 0x01, 0x00, 0x30, 0x13, 0x06, 0x07, 0x2a, 0x86, 0x48, 0xce, 0x3d, 0x02, 0x01, 0x06, 0x08, 0x2a,
+    0x86, 0x48, 0xce, 0x3d, 0x03, 0x01, 0x07, 0x04, 0x27, 0x30, 0x25, 0x02, 0x01, 0x01, 0x04, 0x20,
 ];
 
 /// Ed25519 keys for which one signature is valid for many messages: the points whose order divides eight, in every
@@ -312,7 +348,7 @@ pub struct Jws {
 }
 
 impl Jws {
-    /// Signs `payload`, and sets `header.alg` from the key.
+    /// Signs `payload`, and sets `header.alg` from the key. The result always has the same bytes.
     ///
     /// # Errors
     /// When signing fails.
@@ -326,7 +362,10 @@ impl Jws {
         let split = signed.len();
         signed.push('.');
         B64.encode_string(payload, &mut signed);
-        let signature = B64.encode(key.sign(signed.as_bytes())?);
+        let signature = match key.deterministic()? {
+            Some(key) => B64.encode(ecdsa(&key, signed.as_bytes()).to_bytes()),
+            None => B64.encode(key.sign(signed.as_bytes())?),
+        };
         let payload = signed[split + 1..].to_owned();
         signed.truncate(split);
         Ok(Self { protected: signed, payload, signature })

@@ -24,7 +24,7 @@ pub(super) struct Signed {
 /// A request of a known account: the keys that sign the answer, and the request that the answer must name.
 pub(super) struct Attributed<'a> {
     pub signer: &'a AccountSigner,
-    request: Digest32,
+    pub request: Digest32,
     known_signer: Option<String>,
     now: Millis,
     can: &'static [&'static str],
@@ -105,6 +105,7 @@ pub(super) fn authorized<'a>(
         status: if l.in_compliance { ComplianceStatus::InCompliance } else { ComplianceStatus::OutOfCompliance },
         lease_seconds: Some(l.lease_seconds).filter(|seconds| *seconds > 0),
         attributes: l.attributes.clone(),
+        borrowed_until: l.borrowed_until.map(|until| until.0),
     });
     let refused = authorization.refused.iter().map(|refused| RefusedLicense {
         tag: refused.tag.clone(),

@@ -34,8 +34,9 @@ pub(super) struct AccountSigner {
 impl AccountSigner {
     fn open(sealer: &Sealer, keys: &AccountKeys) -> Result<Self, PkiError> {
         let secret = sealer.open(AccountKeys::SIGNER_KEY_CONTEXT, &keys.signer_key)?;
-        let key = SigningKey::from_pkcs8_der(&secret)?;
-        if certificate_key(&keys.signer_cert)? != key.public_key() {
+        let certified = certificate_key(&keys.signer_cert)?;
+        let key = SigningKey::from_pkcs8_der(&secret)?.for_answers(certified.algorithm())?;
+        if certified != key.public_key() {
             return Err(PkiError::Certificate("the answer signer's certificate is for another key".into()));
         }
         let ca_cert = keys.ca_chain.first().ok_or(PkiError::Certificate("the account has no CA chain".into()))?;
@@ -88,14 +89,14 @@ impl AccountSigner {
     /// product with the right key knows its seats.
     pub(super) fn seat_key(&self, instance: &Instance) -> Option<SeatKey> {
         // Without a key, the product sends a request, which confirms its seats.
-        let renews = !instance.seats.is_empty() && instance.seats.iter().all(|seat| !seat.unconfirmed);
+        let renews = instance.leased().next().is_some() && instance.seats.iter().all(|seat| !seat.unconfirmed);
         let last = instance.last_request.as_ref().filter(|_| renews)?;
         let facts = [instance.id.0, last.number, last.at.0, instance.seats.len() as u64];
         Some(SeatKey(hmac_sha256(&self.seat_secret, facts.map(u64::to_le_bytes).as_flattened())))
     }
 
-    /// Issues the ID certificate of this record as X.509. The key of the account CA is Ed25519, so the same record
-    /// always gives the same bytes. A product that repeats its request receives the same certificate.
+    /// Issues the ID certificate of this record as X.509. The same record always gives the same bytes, so a
+    /// product that repeats its request receives the same certificate.
     pub(super) fn issue(
         &self,
         instance: InstanceId,
@@ -183,9 +184,12 @@ impl Keyring {
     /// The account whose answer signer has this thumbprint. With it, a product that is no longer known still receives a
     /// signed answer. This searches all accounts, so use it only for requests with a rate limit.
     pub(super) fn by_thumbprint(&self, state: &State, wanted: &str) -> Result<Option<Arc<AccountSigner>>, PkiError> {
-        let account = state.accounts().find(|a| {
-            a.status == AccountStatus::Active && a.keys.as_ref().is_some_and(|k| thumbprint(&k.signer_cert) == wanted)
-        });
-        account.map_or(Ok(None), |account| self.signer(account))
+        signing_account(state, wanted).map_or(Ok(None), |account| self.signer(account))
     }
+}
+
+pub(super) fn signing_account<'a>(state: &'a State, signer: &str) -> Option<&'a Account> {
+    state.accounts().find(|a| {
+        a.status == AccountStatus::Active && a.keys.as_ref().is_some_and(|k| thumbprint(&k.signer_cert) == signer)
+    })
 }

@@ -8,15 +8,18 @@ mod answer;
 mod code;
 mod context;
 mod crl;
+mod files;
 mod handler;
 mod keyring;
 mod leases;
+mod reports;
 mod request;
 mod service;
 
 pub use code::Code;
 pub use context::{ProductContext, Serving, ServingGuard};
 pub use crl::crl_path;
+pub use files::{AnswerFile, Files};
 pub use handler::{Routers, out_of_service, router, routers};
 pub use keyring::INSTANCE_URI;
 pub use leases::Leases;

@@ -128,7 +128,7 @@ pub(super) fn payload(bytes: &[u8]) -> Result<RequestPayload, Problem> {
 
 /// Ignores the members that only other types of requests have. A later version may add them to this type.
 fn ignore_foreign(payload: &mut RequestPayload) {
-    use RequestType::{Authorize, Deregister, Register, RenewAuthorization, RenewId};
+    use RequestType::{Authorize, Deregister, Register, RenewAuthorization, RenewId, Report, Time};
     macro_rules! only {
         ($types:pat => $($member:ident),+) => {$(
             if !matches!(payload.kind, $types) && payload.$member.take().is_some() {
@@ -136,9 +136,12 @@ fn ignore_foreign(payload: &mut RequestPayload) {
             }
         )+};
     }
-    only!(Register => token, certificate, udi, host_name, product_type, software_version, devices, former_key);
+    only!(Register | Report => token, udi, host_name, product_type);
+    only!(Register => certificate, software_version, devices, former_key);
+    only!(Report => records);
+    only!(Time => token_hash);
     only!(Register | RenewId => csr);
-    only!(Authorize => licenses, seats);
+    only!(Authorize => licenses, seats, borrow_days, user, label);
     only!(Authorize | RenewAuthorization | RenewId | Deregister => number, link, device);
 }
 
@@ -201,7 +204,9 @@ fn device(device: DeviceMember) -> Device {
 pub(super) fn numbered(mut payload: RequestPayload) -> Result<Numbered, Problem> {
     let kind = payload.kind;
     let asked = match kind {
-        RequestType::Register => return Err(malformed("a register request has no kid; leave it out of the header")),
+        RequestType::Register | RequestType::Report | RequestType::Time => {
+            return Err(malformed(format!("a {} request has no kid; leave it out of the header", name_of(kind))));
+        }
         RequestType::Authorize => Asked::Authorize(usage(need(kind, "licenses", payload.licenses.take())?)?),
         RequestType::RenewAuthorization => Asked::RenewAuthorization,
         RequestType::RenewId => {
@@ -221,10 +226,34 @@ pub(super) fn numbered(mut payload: RequestPayload) -> Result<Numbered, Problem>
     let seats = payload.seats.into_iter().flatten().take(MAX_LICENSES_PER_INSTANCE);
     let sender = Sender {
         link: can(CHAIN).then(|| Link::read(payload.link.as_deref().unwrap_or_default())),
-        seats: can(SEATS).then(|| seats.map(|seat| (seat.tag, seat.count)).collect()),
+        seats: (can(SEATS) || payload.borrow_days.is_some())
+            .then(|| seats.map(|seat| (seat.tag, seat.count)).collect()),
         device: payload.device.map(|device| Box::new(Udi { pid: device.pid, sn: device.sn })),
+        borrow_days: payload.borrow_days,
+        user: payload.user.unwrap_or_default(),
+        label: payload.label.unwrap_or_default(),
     };
-    Ok(Numbered { number, digest: asked.digest(), asked, sender })
+    let digest = match (sender.borrow_days, sender.user.as_str(), sender.label.as_str()) {
+        (None, "", "") => asked.digest(),
+        more => sha256(serde_json::json!([asked.digest(), more]).to_string().as_bytes()),
+    };
+    Ok(Numbered { number, digest, asked, sender })
+}
+
+/// Parses a report. `bytes` are its payload.
+pub(super) fn report(payload: &RequestPayload, bytes: &[u8], key: &PublicKey) -> Result<license::Report, Problem> {
+    let udi = need(payload.kind, "udi", payload.udi.clone())?;
+    Ok(license::Report {
+        udi: Udi { pid: udi.pid, sn: udi.sn },
+        key_hash: key.hash(),
+        host_name: payload.host_name.clone(),
+        product_type: need(payload.kind, "product_type", payload.product_type.clone())?,
+        records: need(payload.kind, "records", payload.records.clone())?,
+        request: sha256(bytes),
+        by_file: false,
+        token_hash: payload.token.as_deref().map(super::token_hash),
+        va: None,
+    })
 }
 
 /// The requested counts in a fixed order. Each license may occur only once.
@@ -279,10 +308,12 @@ const fn name_of(kind: RequestType) -> &'static str {
         RequestType::RenewAuthorization => "renew-authorization",
         RequestType::RenewId => "renew-id",
         RequestType::Deregister => "deregister",
+        RequestType::Report => "report",
+        RequestType::Time => "time",
     }
 }
 
-fn malformed(detail: impl Into<String>) -> Problem {
+pub(super) fn malformed(detail: impl Into<String>) -> Problem {
     Problem::new(Code::MalformedRequest, detail)
 }
 

@@ -3,13 +3,16 @@
 use super::answer::{Attributed, Signed, authorized};
 use super::context::{ProductContext, Serving};
 use super::crl::{RevocationLists, crl_url};
-use super::keyring::{AccountSigner, Keyring};
+use super::files::Upload;
+use super::keyring::{AccountSigner, Keyring, signing_account};
 use super::request::{self, Asked, Envelope, Numbered};
 use super::{Code, ID_CERTIFICATE_DAYS, Leases, MAX_CLOCK_SKEW_MS, token_hash};
-use agent::message::{AnswerBody, DeregisteredAnswer, IdRenewedAnswer, PROTOCOL, RegisteredAnswer, RequestPayload};
+use agent::message::{
+    AnswerBody, DeregisteredAnswer, IdRenewedAnswer, PROTOCOL, RegisteredAnswer, RequestPayload, RequestType,
+};
 use agent::renewal::{RENEWAL_ALG, RENEWAL_TYP, Renewal};
 use base64::Engine;
-use base64::engine::general_purpose::STANDARD;
+use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
 use license::{
     Account, AccountStatus, CERTIFICATE_BACKDATE, Command, Digest32, IdCertificate, Instance, InstanceAction,
     InstanceId, Millis, Outcome, Reason, Sender, State, VirtualAccountId,
@@ -38,6 +41,8 @@ pub(super) struct Service {
     registrations: Semaphore,
     pub(super) leases: Arc<Leases>,
     pub(super) lists: RevocationLists,
+    /// The request is a file from an administrator.
+    pub(super) upload: Option<Upload>,
 }
 
 impl Service {
@@ -45,7 +50,15 @@ impl Service {
         let keyring = Keyring::new(context.sealer.clone());
         let registrations = Semaphore::new(MAX_REGISTRATIONS_AT_ONCE);
         let leases = Arc::new(Leases::new(context.clone()));
-        Self { context, keyring, leases, limiter: Limiter::default(), registrations, lists: RevocationLists::default() }
+        Self {
+            context,
+            keyring,
+            leases,
+            limiter: Limiter::default(),
+            registrations,
+            lists: RevocationLists::default(),
+            upload: None,
+        }
     }
 
     /// Answers one request from `source`. A [`Problem`] is an unsigned error: nothing has changed, or, with the code
@@ -58,7 +71,7 @@ impl Service {
         }
         let envelope = Envelope::read(jws, header).map_err(|p| self.charge(source, p))?;
         match envelope.header.kid.as_deref() {
-            None => self.register(&envelope, source).await,
+            None => self.unnumbered(&envelope, source).await,
             Some(kid) => {
                 let id = kid.parse().map(InstanceId).map_err(|_| {
                     let detail = "the header's kid must be the instance id from the registration answer";
@@ -126,32 +139,28 @@ impl Service {
     }
 
     /// Counts a failed or unknown attempt of its source. After too many, the answer is 429.
-    fn charge(&self, source: IpAddr, problem: Problem) -> Problem {
+    pub(super) fn charge(&self, source: IpAddr, problem: Problem) -> Problem {
         match self.limiter.take(source, Instant::now()) {
             Ok(()) => problem,
             Err(wait) => too_many(source, wait, &format!("; the last one: {} ({})", problem.title, problem.code)),
         }
     }
 
-    async fn register(&self, envelope: &Envelope, source: IpAddr) -> Result<Signed, Problem> {
+    async fn unnumbered(&self, envelope: &Envelope, source: IpAddr) -> Result<Signed, Problem> {
         // Read the payload before the signature is checked: only a request with a known token may cause this work.
         let bytes = envelope
             .jws
             .payload_unverified()
             .map_err(|e| self.charge(source, Problem::new(Code::MalformedRequest, e.to_string())))?;
         let payload = request::payload(&bytes).map_err(|p| self.charge(source, p))?;
-        let Some(token) = payload.token.as_deref().filter(|_| payload.certificate.is_none()) else {
-            return self.readmit(envelope, payload, source).await;
+        let token_hash = match (payload.kind, payload.token.as_deref()) {
+            (RequestType::Report, _) => return self.report(envelope, &payload, &bytes, source).await,
+            (RequestType::Time, _) => return self.tell_time(&payload, &bytes).map_err(|p| self.charge(source, p)),
+            (_, Some(token)) if payload.certificate.is_none() => token_hash(token),
+            _ => return self.readmit(envelope, payload, source).await,
         };
-        let token_hash = token_hash(token);
-        let state = self.context.ledger.state();
-        let Some(account) = state.token_by_hash(&token_hash).and_then(|t| account_of(&state, t.va)) else {
-            let detail = "no such registration token here; copy the whole token from its virtual account, or create a \
-                          new one with `licraft token create`";
-            return Err(self.charge(source, Problem::new(Code::Refused(Reason::TokenUnknown), detail)));
-        };
-        let signer = self.signer(account)?;
-        drop(state);
+        let signer =
+            self.signer(account_with(&self.context.ledger.state(), &token_hash).map_err(|p| self.charge(source, p))?)?;
         let Ok(_place) = self.registrations.try_acquire() else { return Err(no_place()) };
         envelope.verify().map_err(|p| self.charge(source, p))?;
         let ask = self.attribute(&signer, &bytes, &payload);
@@ -174,6 +183,16 @@ impl Service {
         };
         let outcome = self.propose("product", command).await?;
         self.registered(&ask, outcome, &registration.csr)
+    }
+
+    /// The account of the token signs the time. Without a token, the signer that the product knows does.
+    fn tell_time(&self, payload: &RequestPayload, bytes: &[u8]) -> Result<Signed, Problem> {
+        let state = self.context.ledger.state();
+        let hash = payload.token_hash.as_ref().and_then(|hash| URL_SAFE_NO_PAD.decode(hash).ok()?.try_into().ok());
+        let known =
+            payload.signer.as_ref().filter(|_| hash.is_none()).and_then(|signer| signing_account(&state, signer));
+        let signer = self.signer(known.map_or_else(|| account_with(&state, &hash.unwrap_or_default()), Ok)?)?;
+        self.attribute(&signer, bytes, payload).answer(AnswerBody::Time)
     }
 
     fn registered(&self, ask: &Attributed<'_>, outcome: Outcome, csr: &[u8]) -> Result<Signed, Problem> {
@@ -251,11 +270,18 @@ impl Service {
         let account = account_of(&state, instance.va).ok_or_else(|| internal("the instance has no account"))?;
         let signer = self.signer(account)?;
         drop(state);
-        let payload = match request::payload(&bytes) {
+        let mut payload = match request::payload(&bytes) {
             Ok(payload) => payload,
             Err(problem) => return Attributed::new(&signer, &bytes, None, self.now()).refuse_problem(&problem),
         };
         let ask = self.attribute(&signer, &bytes, &payload);
+        match payload.kind {
+            RequestType::Time => return ask.answer(AnswerBody::Time),
+            RequestType::Authorize if self.upload.is_some() => {
+                _ = payload.borrow_days.get_or_insert(license::MAX_BORROW_DAYS)
+            }
+            _ => {}
+        }
         if let Err(problem) = self.check_clock(&payload) {
             return ask.refuse_problem(&problem);
         }
@@ -267,7 +293,11 @@ impl Service {
 
     async fn carry_out(&self, ask: &Attributed<'_>, id: InstanceId, request: Numbered) -> Result<Signed, Problem> {
         let Numbered { number, digest, asked, sender } = request;
-        let sender = if self.context.ledger.state().has_policies() { sender } else { Sender::default() };
+        let sender = if self.context.ledger.state().has_policies() || sender.borrow_days.is_some() {
+            sender
+        } else {
+            Sender::default()
+        };
         self.leases.hear(id).await?;
         let (action, csr) = match asked {
             Asked::Authorize(usage) => (InstanceAction::Authorize { usage }, None),
@@ -287,7 +317,7 @@ impl Service {
                 let names = known.map_or_else(Default::default, |known| names(&state, known.va));
                 // If the seats have changed in the meantime, the product must not receive their key.
                 let seats = authorization.licenses.iter().filter(|license| license.lease_seconds > 0).count();
-                let same = known.filter(|known| (known.number(), known.seats.len()) == (number, seats));
+                let same = known.filter(|known| (known.number(), known.leased().count()) == (number, seats));
                 ask.answer(authorized(
                     &instance,
                     number,
@@ -337,6 +367,25 @@ impl Service {
         let signer = self.keyring.by_thumbprint(&self.context.ledger.state(), known).map_err(internal)?;
         let Some(signer) = signer else { return Err(unsigned) };
         let ask = self.attribute(&signer, &bytes, &payload);
+        let returns = payload.kind == RequestType::Deregister || payload.licenses == Some(Vec::new());
+        let (key, number) = (envelope.key.hash(), payload.number.unwrap_or_default());
+        let borrower =
+            |removed: &Instance| (removed.id, removed.certificate.key_hash) == (id, key) && removed.number() < number;
+        if returns && self.context.ledger.state().unreturned().any(borrower) {
+            let command = Command::Numbered {
+                instance: id,
+                number,
+                digest: [0; 32],
+                action: InstanceAction::Deregister,
+                sender: Sender::default(),
+            };
+            self.propose("product", command).await?;
+            return ask.refuse(
+                Code::Refused(Reason::InstanceUnknown),
+                &format!("the borrowed licenses are free now; {}", unsigned.detail),
+                None,
+            );
+        }
         let action = InstanceAction::RenewAuthorization;
         let look = Command::Numbered { instance: id, number: 0, digest: [0; 32], action, sender: Sender::default() };
         match self.propose("product", look).await? {
@@ -348,7 +397,7 @@ impl Service {
         }
     }
 
-    fn signer(&self, account: &Account) -> Result<Arc<AccountSigner>, Problem> {
+    pub(super) fn signer(&self, account: &Account) -> Result<Arc<AccountSigner>, Problem> {
         self.keyring.signer(account).map_err(internal)?.ok_or_else(|| {
             let detail = format!(
                 "the account {} has not been certified by the vendor's central service yet; synchronize it, then repeat \
@@ -359,19 +408,28 @@ impl Service {
         })
     }
 
-    fn attribute<'a>(&self, signer: &'a AccountSigner, bytes: &[u8], payload: &RequestPayload) -> Attributed<'a> {
+    pub(super) fn attribute<'a>(
+        &self,
+        signer: &'a AccountSigner,
+        bytes: &[u8],
+        payload: &RequestPayload,
+    ) -> Attributed<'a> {
         Attributed::new(signer, bytes, Some(payload), self.now())
     }
 
     /// The time for answers and certificates. The state time may be slightly ahead of this clock, or far behind it
     /// while the clock is in doubt. All dates use the state time.
-    fn now(&self) -> Millis {
+    pub(super) fn now(&self) -> Millis {
         self.context.ledger.state().time((self.context.clock)())
     }
 
     /// While this server's clock is in doubt, a product's clock may agree with the clock or with the state time. It may
     /// also agree with the newest time stamp, because a clock that has just jumped is not yet in doubt.
-    fn check_clock(&self, payload: &RequestPayload) -> Result<(), Problem> {
+    pub(super) fn check_clock(&self, payload: &RequestPayload) -> Result<(), Problem> {
+        // A file can be on its way for days.
+        if self.upload.is_some() {
+            return Ok(());
+        }
         let times = [(self.context.clock)(), self.context.ledger.state().now()];
         let agrees = |time: &Millis| check_clock(payload, *time).is_ok();
         check_clock(payload, self.now()).or_else(|problem| if times.iter().any(agrees) { Ok(()) } else { Err(problem) })
@@ -388,7 +446,8 @@ impl Service {
         }
     }
 
-    async fn propose(&self, actor: &str, command: Command) -> Result<Outcome, Problem> {
+    pub(super) async fn propose(&self, actor: &str, command: Command) -> Result<Outcome, Problem> {
+        let actor = self.upload.as_ref().map_or(actor, |upload| &upload.actor);
         let request = license::Request { id: None, actor: actor.to_owned(), command };
         self.context.ledger.submit(request).await.map_err(|error| self.not_committed(error))
     }
@@ -415,12 +474,20 @@ impl Service {
     }
 }
 
-fn account_of(state: &State, va: VirtualAccountId) -> Option<&Account> {
+/// The account of a registration token.
+fn account_with<'a>(state: &'a State, token_hash: &Digest32) -> Result<&'a Account, Problem> {
+    let detail = "no such registration token here; copy the whole token from its virtual account, or create a new one \
+                  with `licraft token create`";
+    let account = state.token_by_hash(token_hash).and_then(|token| account_of(state, token.va));
+    account.ok_or_else(|| Problem::new(Code::Refused(Reason::TokenUnknown), detail))
+}
+
+pub(super) fn account_of(state: &State, va: VirtualAccountId) -> Option<&Account> {
     state.account(state.virtual_account(va)?.account)
 }
 
 /// The names of an account and its virtual account. Empty if they were deleted in the meantime.
-fn names(state: &State, va: VirtualAccountId) -> (&str, &str) {
+pub(super) fn names(state: &State, va: VirtualAccountId) -> (&str, &str) {
     let account = account_of(state, va).map_or("", |a| a.name.as_str());
     (account, state.virtual_account(va).map_or("", |v| v.name.as_str()))
 }

@@ -223,7 +223,12 @@ fn object(fields: impl Iterator<Item = FieldDescriptor>, schemas: &mut Map<Strin
         if answered || is_required(&field) {
             required.push(field.json_name().to_owned());
         }
-        let mut schema = value(&field, schemas);
+        let mut schema = match field.kind() {
+            Kind::Message(item) if field.is_list() && !answered => {
+                json!({ "type": "array", "items": object(item.fields(), schemas, false) })
+            }
+            _ => value(&field, schemas),
+        };
         let about = comment(&field.parent_message().parent_file(), field.path());
         if !about.is_empty() {
             schema["description"] = about.into();

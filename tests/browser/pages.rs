@@ -25,6 +25,9 @@ const fn change(name: &'static str, path: &'static str) -> Page {
 pub const PAGES: &[Page] = &[
     page("overview", "/"),
     page("seats", "/seats"),
+    page("usage-reports", "/usage-reports"),
+    page("conversions", "/conversions"),
+    change("offline", "/offline"),
     page("high-availability", "/high-availability"),
     page("high-availability-log", "/high-availability/log"),
     change("switchover", "/high-availability/switchover"),
@@ -94,6 +97,8 @@ pub const STANDBY: Page = Page { status: 503, ..page("standby", "/") };
 
 /// The pages of central, for operators.
 pub const CENTRAL: &[Page] = &[
+    page("central-usage", "/usage"),
+    page("central-old-licenses", "/old-licenses"),
     page("central-accounts", "/"),
     page("central-servers", "/servers"),
     page("central-orders", "/orders"),

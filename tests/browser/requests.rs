@@ -142,7 +142,7 @@ fn users_of_one_account_see_nothing_of_another() {
     lab.user("lab", &["--role", "virtual-account-administrator", "--virtual-account", "TEST/Lab"]);
     lab.user("default", &["--role", "virtual-account-administrator", "--virtual-account", "TEST/Default"]);
     let caller = Caller::new(&lab, 1);
-    for (user, in_use, alerts) in [("own", 10, 5), ("default", 10, 5), ("other", 0, 1), ("lab", 0, 0)] {
+    for (user, in_use, alerts) in [("own", 13, 5), ("default", 13, 5), ("other", 0, 1), ("lab", 0, 0)] {
         let session = caller.sign_in(user, PASSWORD);
         let session = session.cookie();
         let says = |path: &str, expected: &str| {

@@ -269,3 +269,31 @@ async fn a_policy_reaches_a_server_that_can_obey_it() {
     let policy = scene.ledger.state().license_by_tag(scene.account, "BASE").unwrap().policy.in_words();
     assert_eq!(policy, ["over-use: tolerate 10 %", "lease: 60 s", "edition=pro"]);
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn only_an_operator_sets_meters_and_old_licenses() {
+    let central = Central::start().await;
+    let mut ann = signed_in(&central, &["ann"]).await;
+    let policy = [
+        ("over-use", "allow"),
+        ("lease", "0"),
+        ("copies", "warn"),
+        ("borrow", "7"),
+        ("counted-by", "user"),
+        ("meter", "GB/day"),
+    ];
+    assert_eq!(ann.post("/policy?smart=Example&va=Default&tag=BASE", &policy).await.status, 303);
+    assert!(ann.get("/orders").await.text.contains("borrow: 7 days; counted by: user; meter: GB"));
+    let old = [("old", "PAK-1"), ("tag", "BASE"), ("name", "Base"), ("quantity", "5")];
+    assert_eq!(ann.post("/old-licenses", &old).await.status, 303);
+    assert!(ann.get("/old-licenses").await.text.contains("Base (5 perpetual)"));
+    let mut customer = signed_in(&central, &["bob", "--smart-account", "Example"]).await;
+    assert_eq!(
+        [
+            customer.post("/old-licenses", &old).await.status,
+            customer.get("/old-licenses").await.status,
+            customer.get("/usage").await.status
+        ],
+        [403, 403, 200]
+    );
+}

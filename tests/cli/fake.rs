@@ -308,9 +308,20 @@ impl SyncControl for Central {
         self.commit(actor, Command::CloseAccount { account }).await?;
         let seq = self.0.state().account(account).unwrap().sync.seq;
         let (entitlements, response, signed) = (Vec::new(), [0; 32], None);
-        self.commit(actor, Command::CompleteSync { account, seq, entitlements, response, signed, certified: None })
-            .await
-            .map(|_| ())
+        self.commit(
+            actor,
+            Command::CompleteSync {
+                account,
+                seq,
+                entitlements,
+                response,
+                signed,
+                certified: None,
+                receipts: Default::default(),
+            },
+        )
+        .await
+        .map(|_| ())
     }
     async fn export_request(&self, account: AccountId, actor: &str) -> Result<Asked, AdminError> {
         self.commit(actor, Command::BeginSync { account }).await?;

@@ -243,6 +243,120 @@ fn a_reinstalled_device_spends_no_second_use_of_its_token() {
     assert_eq!(server.state.token_by_hash(&server.token).unwrap().uses, 4);
 }
 
+impl Server {
+    fn borrow(&mut self, product: usize, count: u64, days: u64) -> Authorization {
+        self.ask_as(product, &[("BASE", count)], Sender { borrow_days: Some(days), ..holding(0) })
+    }
+
+    /// Requests BASE with this name as the user and the label.
+    fn ask_for(&mut self, product: usize, name: &str, count: u64) -> (u64, Option<Denial>) {
+        short(&self.ask_as(product, &[("BASE", count)], Sender { user: name.into(), label: name.into(), ..holding(0) }))
+    }
+
+    fn rule(&mut self, rule: SeatRule, name: &str, count: u64) -> bool {
+        self.run(Command::SetSeatRule {
+            va: self.vas[0],
+            license: self.base(),
+            rule,
+            name: name.into(),
+            count: Some(count),
+        }) == Outcome::Done
+    }
+
+    fn in_use_after(&mut self, ms: u64) -> u64 {
+        self.now += ms;
+        self.run(Command::PassTime);
+        self.in_use()
+    }
+}
+
+#[test]
+fn only_its_date_or_the_product_frees_a_borrowed_seat() {
+    let mut server = Server::with(seats());
+    assert_eq!(short(&server.borrow(0, 4, 5)), (0, Some(Denial::NotBorrowable)));
+    server.sell(|base| base.policy.borrow_days = Some(200));
+    let until = Millis(server.now + 200 * Millis::DAY);
+    assert_eq!(
+        [server.borrow(0, 4, 300).expires, server.borrow(0, 4, 1).expires, server.borrow(1, 3, 200).expires],
+        [until; 3]
+    );
+    server.silent(0, 3, 0, u64::MAX);
+    server.run(Command::FreeSeat { instance: server.products[0], license: server.base() });
+    server.run(Command::SkipIds { ids: 100 });
+    assert!(server.state.alerts().any(|alert| alert.message.contains("Up to 10 borrowed licenses")));
+    server.run(Command::RemoveInstance { instance: server.products[1] });
+    assert_eq!(server.in_use_after(200 * Millis::DAY), 7);
+    assert_eq!(server.in_use_after(BORROW_MARGIN), 0);
+    assert!(
+        server
+            .state
+            .failures(server.state.instance(server.products[0]).unwrap())
+            .all(|kind| kind != AlertKind::FailedToConnect)
+    );
+}
+
+#[test]
+fn a_new_registration_or_a_plain_request_does_not_change_what_is_borrowed() {
+    let mut server = Server::with(Policy::default());
+    server.ask(0, 10);
+    server.ask(1, 5);
+    assert_eq!(server.borrow(1, 5, 9).expires.0, server.now + 9 * Millis::DAY);
+    assert_eq!(server.ask(1, 6), (5, Some(Denial::AlreadyBorrowed)));
+    server.register(1, 2, vec![]);
+    assert_eq!((server.in_use(), server.complies()), (15, [true; 4]));
+}
+
+#[test]
+fn the_over_use_of_a_user_stays_with_that_user() {
+    let mut server = Server::with(Policy { counted_by: CountedBy::User, ..Policy::default() });
+    for (product, user, count) in [(0, "ann", 10), (1, "bob", 1), (2, "bob", 1), (1, "bob", 0)] {
+        server.ask_for(product, user, count);
+    }
+    assert_eq!(server.complies(), [true, true, false, true]);
+}
+
+#[test]
+fn a_user_is_counted_once() {
+    let mut server = Server::with(Policy { counted_by: CountedBy::User, ..seats() });
+    assert_eq!(server.ask(0, 1), (0, Some(Denial::UserMissing)));
+    assert_eq!(
+        [server.ask_for(0, "ann", 8), server.ask_for(1, "ann", 9), server.ask_for(2, "bob", 2)],
+        [(8, None), (9, None), (0, only(1))]
+    );
+    assert_eq!(server.ask_for(1, "bob", 9), (0, only(2)), "bob does not inherit what ann had");
+    server.ask_for(1, "ann", 3);
+    server.ask_for(0, "ann", 0);
+    assert_eq!(server.in_use(), 3);
+}
+
+#[test]
+fn two_products_on_one_device_are_counted_once() {
+    let mut server = Server::with(Policy { counted_by: CountedBy::Device, ..seats() });
+    let mut second = register(server.token, 0, Rig::new().certificate(9));
+    if let Command::Register { udi, .. } = &mut second {
+        udi.pid = "OTHER".into();
+    }
+    let Outcome::Registered(second) = server.run(second) else { panic!() };
+    server.products[1] = second.instance;
+    assert_eq!([server.ask(0, 10), server.ask(1, 10), server.ask(2, 1)], [(10, None), (10, None), (0, only(0))]);
+}
+
+#[test]
+fn reservations_and_caps_hold() {
+    let mut server = Server::with(seats());
+    assert!(server.rule(SeatRule::Reservation, "ann", 6) && !server.rule(SeatRule::Reservation, "bob", 5));
+    assert_eq!([server.ask(0, 5), server.ask_for(1, "ann", 2), server.ask(0, 4)], [(0, only(4)), (2, None), (4, None)]);
+    assert_eq!(server.ask_for(1, "bob", 2), (0, only(0)));
+    assert!(server.rule(SeatRule::Cap, "*", 3));
+    assert_eq!(server.ask(3, 1), (0, Some(Denial::UserMissing)));
+    assert_eq!(
+        [server.ask_for(1, "ann", 2), server.ask_for(2, "ann", 2)],
+        [(2, None), (0, Some(Denial::UserCapped { cap: 3 }))]
+    );
+    assert!(server.rule(SeatRule::Cap, "ann", 6));
+    assert_eq!(server.ask_for(2, "ann", 4), (4, None));
+}
+
 proptest! {
     #![proptest_config(ProptestConfig { cases: 48, failure_persistence: None, ..ProptestConfig::default() })]
 
@@ -260,6 +374,28 @@ proptest! {
                 _ => _ = server.ask(product, count),
             }
             prop_assert!(server.in_use() <= 10);
+        }
+    }
+
+    #[test]
+    fn shared_and_borrowed_licenses_add_up(steps in prop::collection::vec((0..16u8, 0..4usize, 0..8u64, 0..3usize), 100)) {
+        let mut server = Server::with(Policy { counted_by: CountedBy::User, borrow_days: Some(3), ..Policy::default() });
+        for (what, product, count, pick) in steps {
+            let (instance, name) = (server.products[product], ["ann", "bob", ""][pick]);
+            match what {
+                0 => _ = server.run(Command::TransferInstance { instance, to: server.vas[pick % 2] }),
+                1 => server.sell(|base| base.policy.counted_by = CountedBy::ALL[pick]),
+                2 => server.sell(|base| base.policy.over_use = [OverUse::Allow, OverUse::Refuse][pick % 2]),
+                3 => server.sell(|base| base.policy.lease_seconds = pick as u64 * 60),
+                4 => _ = server.rule([SeatRule::Cap, SeatRule::Reservation][product % 2], name, count),
+                5 => _ = server.in_use_after(Millis::DAY),
+                6 if count == 0 => _ = server.run(Command::RemoveInstance { instance }),
+                _ => {
+                    let borrow_days = (what > 12).then_some(count % 3);
+                    let sender = Sender { user: name.into(), label: name.into(), borrow_days, ..holding(0) };
+                    server.send(product, server.number(product) + 1, &[("BASE", count)], sender);
+                }
+            }
         }
     }
 

@@ -169,4 +169,24 @@ fn the_guide_leads_from_new_hosts_to_a_product_with_a_license() {
         (&"BASE".into(), &1.into()),
         "{product}"
     );
+
+    // The product moves to the host of the server, so that both have the same files.
+    site.run(CLIENT, "licraft agent deregister");
+    for (host, old) in [(PRIMARY, "--serial OLD-4711"), (CENTRAL, "--file old.lic")] {
+        std::fs::write(site.home(host).join("old.lic"), "FEATURE base").unwrap();
+        site.run(
+            CENTRAL,
+            &format!("licraft central old-license set {old} --license BASE --name Base --quantity 5 --dir D"),
+        );
+    }
+    let register = site.filled_in(blocks("Licenses")[2].replace(EXAMPLES, PUBLIC).lines().next().unwrap());
+    let (token, server) = register.trim_start_matches("LICRAFT_TOKEN=").split_once(" licraft agent register ").unwrap();
+    for line in blocks("Files, reports and old licenses").concat().lines() {
+        let line = line.replace("TOKEN", token).replace("--url URL --ca CA", server);
+        site.run(
+            if line.starts_with("licraft central") { CENTRAL } else { PRIMARY },
+            &format!("LICRAFT_CENTRAL_DIR=D {line}"),
+        );
+    }
+    assert!(site.run(CENTRAL, "licraft central usage --dir D").contains("TRAFFIC"));
 }

@@ -1,4 +1,4 @@
-//! Floating seats from the vendor's order to a failover.
+//! License models from the vendor's order to a failover.
 
 use super::cluster::{Cluster, PRIMARY, SECONDARY, VIP, text, until};
 
@@ -38,4 +38,60 @@ fn seats_stay_with_running_products_through_a_failover() {
     cluster.run(SECONDARY, &["seat", "free", "waits", "Base", "--yes"]);
     assert_eq!(holders(&cluster), [""; 0]);
     assert!(!cluster.run(SECONDARY, &["alert", "list"]).to_lowercase().contains("duplicate"));
+}
+
+#[test]
+fn reports_files_and_conversions_survive_a_failover_and_a_new_address() {
+    let Some(mut cluster) = Cluster::deployed(VIP) else { return };
+    cluster.licensed();
+    let stick = tempfile::tempdir().unwrap();
+    let [request, answer, report, done, authority] = ["1.json", "1.answer.json", "2.json", "3.json", "ca.pem"]
+        .map(|name| super::cluster::path(&stick.path().join(name)));
+    cluster.register("online");
+    cluster.agent("online", "measure", &["BASE=40"]);
+    cluster.agent("online", "report", &[]);
+    cluster.agent("online", "request", &["--license", "BASE=3", "--to-file", &request]);
+    cluster.run(SECONDARY, &["instance", "answer", &request]);
+    assert!(cluster.agent("online", "import", &[&answer]).contains("borrowed until"));
+    cluster.agent("offline", "measure", &["BASE=2", "--sn", "2", "--host-name", "offline"]);
+    cluster.agent("offline", "report", &["--to-file", &report]);
+    assert!(cluster.ends(PRIMARY, &["report", "upload", &report]).1.contains("name the account"));
+    cluster.run(PRIMARY, &["report", "upload", &report, "--account", "TEST-1"]);
+    cluster.central(&[
+        "central",
+        "old-license",
+        "set",
+        "--file",
+        &request,
+        "--license",
+        "NEW",
+        "--name",
+        "New",
+        "--quantity",
+        "7",
+    ]);
+
+    cluster.kill(PRIMARY);
+    cluster.held_by(SECONDARY, SECONDARY);
+    let records = |cluster: &Cluster, product, verb, args: &[&str]| {
+        let status = cluster.agent(product, verb, &[args, &["-o", "json"]].concat());
+        serde_json::from_str::<serde_json::Value>(&status).unwrap()["usageRecords"].clone()
+    };
+    assert_eq!((records(&cluster, "online", "report", &[]), cluster.in_use(SECONDARY)), (1.into(), 3));
+    let add = ["conversion", "add", &request, "--account", "TEST-1"];
+    assert!(cluster.run(SECONDARY, &add).contains("New (7 perpetual)"));
+    cluster.run(SECONDARY, &["conversion", "start", "--account", "TEST-1", "--yes"]);
+    assert_eq!(cluster.ends(SECONDARY, &add).0, Some(1));
+    cluster.run(SECONDARY, &["report", "download", "offline", &done]);
+    assert_eq!([records(&cluster, "online", "report", &[]), records(&cluster, "offline", "import", &[&done])], [0, 0]);
+    assert!(cluster.central(&["central", "usage"]).contains(" 42 "));
+
+    // Without central, a product that trusts only its authority reaches the new address.
+    cluster.kill(super::cluster::CENTRAL);
+    cluster.start(PRIMARY);
+    cluster.normal();
+    let both = text(&cluster.json(SECONDARY, &["cert", "show"]), "authorities");
+    std::fs::write(&authority, &both[both.rfind("-----BEGIN").unwrap()..]).unwrap();
+    cluster.run(SECONDARY, &["ha", "deploy", "--vip", "10.77.0.13", "--yes"]);
+    cluster.agent("online", "release", &["--url", "https://10.77.0.13/SmartTransport", "--ca", &authority]);
 }

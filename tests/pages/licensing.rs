@@ -103,6 +103,7 @@ impl Scene {
                 response: [2; 32],
                 signed,
                 certified: None,
+                receipts: Default::default(),
             });
         }
         let state = gui.ledger.state();
@@ -349,7 +350,15 @@ fn substituting() -> (Gui, LicenseId) {
         entitlement("better", 4, &["best"]),
         entitlement("best", 50, &[]),
     ];
-    gui.done(Command::CompleteSync { account, seq: 1, entitlements, response: [2; 32], signed: None, certified: None });
+    gui.done(Command::CompleteSync {
+        account,
+        seq: 1,
+        entitlements,
+        response: [2; 32],
+        signed: None,
+        certified: None,
+        receipts: Default::default(),
+    });
     let state = gui.ledger.state();
     let va = state.virtual_account_by_name(account, "TEST2").unwrap().id;
     let default = state.account(account).unwrap().default_va;
@@ -628,7 +637,15 @@ async fn a_seat_is_listed_with_its_holder_and_can_be_freed() {
     let (tag, name) = ("seat".to_owned(), "Console".to_owned());
     let entitlements =
         vec![Entitlement { tag, name, export_controlled: false, terms: vec![], covered_by: vec![], policy }];
-    gui.done(Command::CompleteSync { account, seq: 1, entitlements, response: [2; 32], signed: None, certified: None });
+    gui.done(Command::CompleteSync {
+        account,
+        seq: 1,
+        entitlements,
+        response: [2; 32],
+        signed: None,
+        certified: None,
+        receipts: Default::default(),
+    });
     let action = InstanceAction::Authorize { usage: vec![("seat".into(), 3)] };
     let sender = Sender { seats: Some(vec![]), ..Sender::default() };
     gui.done(Command::Numbered { instance, number: 2, digest: [2; 32], action, sender });
@@ -638,5 +655,5 @@ async fn a_seat_is_listed_with_its_holder_and_can_be_freed() {
     gui.get("/seats?q=console", &cookie).await.says("TEST Console TEST / TEST2 3 2026-11-23");
     gui.get(&free, &cookie).await.says("TEST holds 3 of Console.");
     gui.submit(&free, &cookie, &[]).await;
-    gui.get("/seats", &cookie).await.says("No product holds a floating seat.");
+    gui.get("/seats", &cookie).await.says("No product holds a floating seat");
 }

@@ -378,20 +378,46 @@ async fn a_private_agent_shares_no_host_name() {
 }
 
 #[tokio::test]
-async fn a_wrong_clock_is_reported_and_nothing_changes() {
+async fn a_product_works_with_a_clock_that_is_hours_or_years_off() {
     let site = Site::new();
     let node = site.serve().await;
-    let (_dir, mut agent) = registered(&site, &[&node]).await;
-    site.clock.forward(3 * Millis::HOUR);
-    // Another command was processed in between, so the server's clock has not just jumped.
-    site.ledger.apply(Command::PassTime);
-    let before = site.records();
-    let error = agent.request(want(&[(BASE, 1)])).await.unwrap_err();
-    assert!(error.refused_as("clock-skew") && error.to_string().contains("behind"), "{error}");
-    assert_eq!(site.records(), before);
-    site.clock.back(3 * Millis::HOUR);
-    agent.request(want(&[(BASE, 1)])).await.unwrap();
-    node.stop().await;
+    for (n, (hours, ahead)) in [(2, true), (2, false), (87_600, true), (87_600, false)].into_iter().enumerate() {
+        let (dir, clock) = (tempfile::tempdir().unwrap(), super::server::TestClock::default());
+        let shift = |ahead| if ahead { clock.forward(hours * Millis::HOUR) } else { clock.back(hours * Millis::HOUR) };
+        shift(ahead);
+        let agent = Agent::open(dir.path(), settings(&site, &[&node]), Some(product(&n.to_string()))).unwrap();
+        let mut agent = agent.with_clock(clock.clock());
+        agent.register(TOKEN).await.unwrap();
+        // The clock is corrected. A product that starts again has a new connection.
+        shift(!ahead);
+        drop(agent);
+        let mut agent = reopen(dir.path());
+        agent.request(want(&[(LIFECYCLE, 1)])).await.unwrap();
+        assert!(agent.status().authorization.starts_with("Out of Compliance"), "{:?}", agent.status());
+    }
+}
+
+#[tokio::test]
+async fn no_token_goes_to_a_server_whose_certificate_has_expired_by_its_own_time() {
+    let site = Site::new();
+    let node = site.serve().await;
+    site.clock.forward(2_001 * Millis::DAY);
+    let dir = tempfile::tempdir().unwrap();
+    let error =
+        open(dir.path(), settings(&site, &[&node])).with_patience(Duration::ZERO).register(TOKEN).await.unwrap_err();
+    assert!(error.to_string().contains("certificate expired"), "{error}");
+}
+
+#[tokio::test]
+async fn a_registration_with_a_lost_answer_is_finished_after_a_restart() {
+    let site = Site::new();
+    let (node, dir, stop) = (site.serve().await, tempfile::tempdir().unwrap(), CancellationToken::new());
+    site.ledger.fail_next([Fault::UnknownAfter]);
+    open(dir.path(), settings(&site, &[&node])).with_patience(Duration::ZERO).register(TOKEN).await.unwrap_err();
+    let mut agent = reopen(dir.path());
+    tokio::time::timeout(Duration::from_secs(20), agent.run(&stop, |_, _| stop.cancel())).await.unwrap().unwrap();
+    assert!(agent.status().instance.is_some() && site.instances() == 1);
+    assert!(!std::fs::read_to_string(dir.path().join("agent.json")).unwrap().contains(TOKEN));
 }
 
 #[tokio::test]

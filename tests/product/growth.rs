@@ -27,6 +27,6 @@ async fn a_newer_agent_learns_what_this_server_knows() {
     let mut ignored: Vec<String> = serde_json::from_value(answer["ignored"].clone()).unwrap();
     ignored.sort();
     assert_eq!(ignored, ["colour", "licenses.0.size", "software_version"]);
-    assert_eq!((&answer["can"], site.in_use(BASE)), (&json!(["chain", "seats"]), 1));
+    assert_eq!((&answer["can"], site.in_use(BASE)), (&json!(["borrow", "chain", "reports", "seats"]), 1));
     assert_eq!(client.request(&key, None, &register(&key, "SN1")).await.value["number"], 7, "a repeated registration");
 }

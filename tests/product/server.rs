@@ -183,7 +183,7 @@ impl Site {
             ..AccountRequest::default()
         };
         let Outcome::Created(account) = self.ledger.apply(Command::RequestAccount(request)) else { panic!("account") };
-        let ca = authority(Algorithm::EdDsa, |csr| issuing.issue_account_ca(csr, "Account CA", account, now, 3_650));
+        let ca = authority(Algorithm::Es256, |csr| issuing.issue_account_ca(csr, "Account CA", account, now, 3_650));
         let account = AccountId(account);
         let keys = AccountKeys {
             ca_csr: vec![1],
@@ -204,7 +204,8 @@ impl Site {
                 not_before: Millis(now.0 - Millis::HOUR),
                 not_after: now.plus(3_650 * Millis::DAY),
             };
-            let signer_cert = ca.issue_leaf(&csr(&signer, "signer").unwrap(), &leaf).unwrap();
+            let signer_cert =
+                ca.issue_leaf(&csr(&signer.for_answers(Algorithm::Es256).unwrap(), "signer").unwrap(), &leaf).unwrap();
             let chain = [&ca, &issuing, root].map(|a| a.cert_der().to_vec());
             let command = Command::ActivateAccount {
                 account,
@@ -245,8 +246,15 @@ impl Site {
         let (account, mut entitlements) = (self.account, entitlements(Millis(0)));
         entitlements[0].policy = policy;
         let Outcome::SyncBegun { seq } = self.ledger.apply(Command::BeginSync { account }) else { panic!("sync") };
-        let complete =
-            Command::CompleteSync { account, seq, entitlements, response: [1; 32], signed: None, certified: None };
+        let complete = Command::CompleteSync {
+            account,
+            seq,
+            entitlements,
+            response: [1; 32],
+            signed: None,
+            certified: None,
+            receipts: Default::default(),
+        };
         assert_eq!(self.ledger.apply(complete), Outcome::Done);
     }
 
@@ -278,6 +286,10 @@ impl Site {
         }
     }
 
+    pub fn files(&self) -> licraft::product::Files {
+        licraft::product::Files::new(self.context(Arc::new(Guard(Mutex::new(Serving::Active)))), "admin", None)
+    }
+
     /// The routers of a node that serves.
     pub fn routers(&self) -> Routers {
         routers(self.context(Arc::new(Guard(Mutex::new(Serving::Active)))))
@@ -299,7 +311,7 @@ impl Site {
             crl: None,
             serial: random::bytes(),
             not_before: Millis(now.0 - Millis::DAY),
-            not_after: now.plus(90 * Millis::DAY),
+            not_after: now.plus(2_000 * Millis::DAY),
         };
         let cert = self.tls_ca.issue_leaf(&csr(&key, "server").unwrap(), &leaf).unwrap();
         Identity { chain: vec![cert], key_pkcs8: key.to_pkcs8_der().unwrap() }

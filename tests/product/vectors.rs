@@ -138,7 +138,71 @@ fn write_if_asked() {
     }
 }
 
+/// The unit tests of the agent check these answers.
+fn write_verification() {
+    let new_key = || SigningKey::generate(licraft::pki::jws::Algorithm::Es256).unwrap();
+    let (product, signer, start) = (new_key(), new_key(), Millis(NOW - 100 * Millis::DAY));
+    let [root, other] = ["Vendor Root", "Other Root"].map(|name| Authority::self_signed(name, 7_300, start).unwrap());
+    let path = |root: &Authority, account, purpose, first_day: u64| {
+        let key = new_key();
+        let cert = root.issue_account_ca(&csr(&key, "x").unwrap(), "Account CA", account, start, 3_650).unwrap();
+        let ca = Authority::from_parts(cert.clone(), key.to_pkcs8_der().unwrap()).unwrap();
+        let [not_before, not_after] = [first_day, first_day + 20].map(|day| start.plus(day * Millis::DAY));
+        let leaf = Leaf {
+            common_name: "Answer signer".into(),
+            purpose,
+            hosts: vec![],
+            uris: vec![],
+            crl: None,
+            serial: [1; 16],
+            not_before,
+            not_after,
+        };
+        vec![ca.issue_leaf(&csr(&signer, "x").unwrap(), &leaf).unwrap(), cert, root.cert_der().to_vec()]
+    };
+    let request = json!({"type": "deregister", "protocol": 1, "nonce": NONCE, "time": NOW, "number": 4}).to_string();
+    let header = |path: Vec<Vec<u8>>| {
+        Header::typ(ANSWER_TYP).with_kid(thumbprint(&path[0])).with_chain(path.iter().map(Vec::as_slice))
+    };
+    let sign = |key: &SigningKey, header, request: &str, time: u64| {
+        let request = B64.encode(sha256(request.as_bytes()));
+        let payload = json!({"type": "deregistered", "protocol": 1, "request": request, "time": time, "instance": "12", "number": 4});
+        Jws::sign(key, header, payload.to_string().as_bytes()).unwrap()
+    };
+    let (with, signs) = (|header| sign(&signer, header, &request, NOW), Purpose::DocumentSigner);
+    let good = || header(path(&root, 7, signs, 90));
+    let answers = [
+        (None, "The right answer.", with(good())),
+        (Some("typ"), "The type of a request.", with(Header { typ: Some(REQUEST_TYP.into()), ..good() })),
+        (Some("kid"), "The kid of another certificate.", with(good().with_kid(thumbprint(root.cert_der())))),
+        (Some("chain"), "Another root.", with(header(path(&other, 7, signs, 90)))),
+        (Some("dates"), "An expired signer.", with(header(path(&root, 7, signs, 0)))),
+        (
+            Some("dates"),
+            "An expired signer that claims an earlier time.",
+            sign(&signer, header(path(&root, 7, signs, 0)), &request, start.0),
+        ),
+        (Some("dates"), "A signer that is not valid yet.", with(header(path(&root, 7, signs, 101)))),
+        (Some("usage"), "An ID certificate as the signer.", with(header(path(&root, 7, Purpose::Client, 90)))),
+        (Some("account"), "Another account.", with(header(path(&root, 8, signs, 90)))),
+        (Some("alg"), "Another algorithm than that of the key.", sign(&key(&seed(2)), good(), &request, NOW)),
+        (Some("signature"), "Another key.", sign(&product, good(), &request, NOW)),
+        (Some("request"), "The answer to another request.", sign(&signer, good(), "{}", NOW)),
+    ];
+    write(
+        "verification",
+        &json!({
+            "description": "ES256. An agent with this root, account and newest time has sent the request.",
+            "vendor_root": STANDARD.encode(root.cert_der()), "account": "licraft:account:7", "newest_time": NOW,
+            "product_key_pkcs8": STANDARD.encode(product.to_pkcs8_der().unwrap()),
+            "request_payload": request, "request": super::client::sign(&product, Some("12"), request.as_bytes()),
+            "answers": answers.map(|(refuse, why, jws)| json!({"description": why, "refuse": refuse, "jws": jws})),
+        }),
+    );
+}
+
 fn write_all() {
+    write_verification();
     let (product, signer) = (key(&seed(1)), key(&seed(2)));
     let ca_key = key(&seed(3));
     let root = Authority::self_signed("Vendor Root", 7_300, Millis(NOW)).unwrap();

@@ -129,7 +129,18 @@ fn the_usage_records_of_format_1() {
     for (seq, day) in [(1, 20_001), (2, 20_031)] {
         carry_out(day, Command::BeginSync { account });
         let entitlements = entitlements(seq * 1_000);
-        carry_out(day, Command::CompleteSync { account, seq, entitlements, response, signed: None, certified: None });
+        carry_out(
+            day,
+            Command::CompleteSync {
+                account,
+                seq,
+                entitlements,
+                response,
+                signed: None,
+                certified: None,
+                receipts: Default::default(),
+            },
+        );
     }
     let records = state.records().map(|(_, record)| record);
     let records: Vec<_> = records.filter(|r| matches!(r, Record::Pool(_) | Record::Usage(_))).collect();

@@ -398,6 +398,11 @@ impl Auditor {
             | Command::SkipIds { .. }
             | Command::EndLeases { .. }
             | Command::FreeSeat { .. }
+            | Command::SetSeatRule { .. }
+            | Command::Report(_)
+            | Command::RemoveReporter { .. }
+            | Command::CheckOldLicenses { .. }
+            | Command::ConvertOldLicenses { .. }
             | Command::UseDataVersion { .. } => {}
             Command::NoteEvent { .. } | Command::NoteAccess { .. } => {}
             Command::SetSettings { settings } => {

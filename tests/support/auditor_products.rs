@@ -206,6 +206,7 @@ impl Auditor {
                 let (_, tag, name, _) = self.licenses[id].clone();
                 LicenseStatus {
                     lease_seconds: 0,
+                    borrowed_until: None,
                     attributes: Default::default(),
                     tag,
                     name,

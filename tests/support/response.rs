@@ -6,6 +6,8 @@ use licraft::pki::jws::{Algorithm, Header, SigningKey};
 /// A response for the account with this name. No server trusts the key of its signature.
 pub fn forged_response(account: &str) -> String {
     let body = SyncResponse {
+        delegate: None,
+        receipts: Default::default(),
         version: VERSION,
         request: Digest::default(),
         server: "00ff".into(),

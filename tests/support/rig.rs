@@ -272,7 +272,15 @@ pub fn activate(account: AccountId, entitlements: Vec<Entitlement>) -> Command {
 }
 
 pub fn complete(account: AccountId, seq: u64, entitlements: Vec<Entitlement>) -> Command {
-    Command::CompleteSync { account, seq, entitlements, response: [7; 32], signed: None, certified: None }
+    Command::CompleteSync {
+        account,
+        seq,
+        entitlements,
+        response: [7; 32],
+        signed: None,
+        certified: None,
+        receipts: Default::default(),
+    }
 }
 
 pub fn create_token(va: VirtualAccountId, hash: Digest32, expires_days: u64, max_uses: u64, export: bool) -> Command {

@@ -16,6 +16,11 @@ const MOST_ROWS: u64 = 1_000;
 
 #[tonic::async_trait]
 impl instances_server::Instances for Service {
+    async fn answer(&self, request: Request<AnswerFileRequest>) -> Result<Response<AnswerFile>, Status> {
+        let (call, asked) = Call::split(request)?;
+        Ok(Response::new(self.answer_file(&call, asked).await?))
+    }
+
     async fn list(&self, request: Request<ListInstancesRequest>) -> Result<Response<ListInstancesReply>, Status> {
         let (call, asked) = Call::split(request)?;
         let (lists, state) = (self.lists().clone(), self.state());
@@ -164,5 +169,6 @@ fn message(state: &State, instance: &license::Instance) -> Instance {
         licenses: authorization.iter().flat_map(|a| &a.licenses).map(license).collect(),
         devices: instance.devices().iter().map(device).collect(),
         location: instance.location.as_deref().unwrap_or_default().to_owned(),
+        user: instance.name_for(license::SeatRule::Cap).to_owned(),
     }
 }

@@ -178,6 +178,11 @@ pub fn policy(policy: &license::Policy) -> Policy {
         over_use: policy.over_use.to_string(),
         lease_seconds: policy.lease_seconds,
         copies: policy.copies.to_string(),
+        borrow_days: policy.longest_borrow(),
+        counted_by: policy.counted_by.to_string(),
+        meter: policy.meter.as_ref().map(ToString::to_string).unwrap_or_default(),
+        first_report_days: policy.meter.as_ref().map_or(0, |meter| meter.first_report_days),
+        report_days: policy.meter.as_ref().map_or(0, |meter| meter.report_days),
         attributes: policy.attributes.iter().map(|(name, value)| format!("{name}={value}")).collect(),
     }
 }

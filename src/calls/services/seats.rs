@@ -3,11 +3,11 @@
 use super::page;
 use crate::service::{Call, Service};
 use crate::view::{View, account_name};
-use license::{Action, Command, Place};
+use license::{Action, Command, Place, SeatRule};
 use net::{AdminError, Kind};
 use proto::admin::*;
 use proto::time;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::mem::take;
 use tonic::{Request, Response, Status};
 
@@ -45,22 +45,28 @@ fn find(view: View<'_>, mut asked: ListSeatsRequest) -> Result<ListSeatsReply, A
         name => Some(view.license(view.account(&place.account)?, name)?.id),
     };
     let seen: BTreeMap<_, _> = view.virtual_accounts(Some(&place))?.into_iter().map(|seen| (seen.1.id, seen)).collect();
-    let holders = state.seat_holders().filter_map(|(id, _)| state.instance(id));
-    let seats = holders.flat_map(|instance| instance.seats.iter().map(move |seat| (instance, seat)));
-    let rows = seats.filter(|(_, seat)| only.is_none_or(|only| only == seat.license)).filter_map(|(instance, seat)| {
-        let (account, va) = seen.get(&instance.va)?;
-        Some(Seat {
-            license: state.license(seat.license)?.name.clone(),
-            license_id: seat.license.0,
-            instance: instance.name(),
-            instance_id: instance.id.0,
-            account: account.name.clone(),
-            virtual_account: va.name.clone(),
-            count: instance.count(seat.license),
-            since: time(seat.since),
-            lease_seconds: seat.lease_seconds,
-        })
-    });
-    let (seats, total) = page(rows, &asked)?;
+    let holders: BTreeSet<_> = state.seat_holders().map(|(id, _)| id).chain(state.borrowers()).collect();
+    let holders = holders.into_iter().filter_map(|id| state.instance(id)).chain(state.unreturned());
+    let held = holders.flat_map(|instance| instance.seats.iter().map(move |seat| (instance, seat))).filter_map(
+        |(instance, seat)| {
+            let (account, va) = seen.get(&instance.va).filter(|_| only.is_none_or(|only| only == seat.license))?;
+            Some(Seat {
+                license: state.license(seat.license)?.name.clone(),
+                license_id: seat.license.0,
+                instance_id: instance.id.0,
+                account: account.name.clone(),
+                virtual_account: va.name.clone(),
+                instance: instance.name(),
+                count: instance.count(seat.license),
+                since: time(seat.since),
+                lease_seconds: seat.lease_seconds,
+                borrowed_until: time(seat.until),
+                user: instance.name_for(SeatRule::Cap).to_owned(),
+                label: instance.name_for(SeatRule::Reservation).to_owned(),
+                removed: state.instance(instance.id).is_none(),
+            })
+        },
+    );
+    let (seats, total) = page(held, &asked)?;
     Ok(ListSeatsReply { seats, total })
 }

@@ -121,8 +121,8 @@ impl Service {
         }
     }
 
-    /// The product port uses the certificate from central if there is one. Before, and after a change of addresses, it
-    /// uses one of the cluster CA. A token can outlive such a change, so products trust both.
+    /// The product port uses the authority that central has for this server. The cluster CA is the last resort, if the
+    /// certificate from central has expired.
     pub(super) fn authorities(&self, state: &State) -> Vec<Vec<u8>> {
         let (own, central) = (self.own_authority(), state.server_certificate().issuer());
         own.map(|ca| ca.cert_der().to_vec()).into_iter().chain(central.map(<[u8]>::to_vec)).collect()

@@ -3,8 +3,10 @@
 
 mod accounts;
 mod backup;
+mod conversions;
 mod issuing;
 mod log;
+mod meters;
 mod orders;
 mod people;
 mod registrations;
@@ -12,6 +14,8 @@ mod request;
 mod rows;
 mod servers;
 
+pub use conversions::{Converted, OldLicense, SetOldLicense};
+pub use meters::MeterSum;
 pub use request::{AdminReply, AdminRequest, Entitle, PolicyChange, SetPolicy, attribute};
 pub use rows::{AccountRow, AuditRow, IssuingRow, RegistrationRow, ServerRow, TokenRow, UserRow};
 
@@ -66,7 +70,10 @@ impl Caller {
 
     fn may(&self, request: &AdminRequest) -> bool {
         use AdminRequest as R;
-        let looks = matches!(request, R::ListAccounts | R::ListServers { .. } | R::Orders { .. } | R::Answer { .. });
+        let looks = matches!(
+            request,
+            R::Metered | R::ListAccounts | R::ListServers { .. } | R::Orders { .. } | R::Answer { .. }
+        );
         self.smart_account.is_none() || looks
     }
 }
@@ -104,6 +111,9 @@ impl Service {
             }
             R::ListAccounts => self.list_accounts(caller),
             R::Entitle(entitle) => self.entitle(entitle, changes),
+            R::Metered => self.list_metered(caller),
+            R::SetOldLicense(asked) => self.set_old_license(asked, changes),
+            R::OldLicenses => Ok(AdminReply::OldLicenses(self.store.scan(&[OldLicense::TABLE])?)),
             R::SetPolicy(asked) => self.set_policy(asked, changes),
             R::Orders { smart_account, virtual_account, tag, limit } => {
                 let wanted = (smart_account.as_deref(), virtual_account.as_deref(), tag.as_deref());

@@ -12,7 +12,12 @@ impl Service {
     /// Sets the term with this billing and end. With a quantity of 0, only the catalog entry is left.
     pub(super) fn entitle(&self, entitle: Entitle, change: &mut Change) -> Result<AdminReply> {
         let now = change.now;
-        check_entitle(&entitle, now)?;
+        check_purchase(
+            (&entitle.tag, &entitle.name),
+            entitle.quantity,
+            entitle.term_start.unwrap_or(now),
+            entitle.term_end,
+        )?;
         let (smart, va, tag) = (&entitle.smart_account, &entitle.virtual_account, &entitle.tag);
         self.virtual_account(smart, va)?;
         let key = EntitlementRecord::key(smart, va, tag);
@@ -141,14 +146,21 @@ fn new_terms(entitle: &Entitle, mut terms: Vec<TermTerms>, now: Millis) -> Resul
     Ok(terms)
 }
 
-fn check_entitle(entitle: &Entitle, now: Millis) -> Result<()> {
-    check_text("license tag", &entitle.tag)?;
-    check_text("license name", &entitle.name)?;
-    if entitle.quantity > MAX_COUNT {
+pub(super) fn check_purchase(
+    (tag, name): (&str, &str),
+    quantity: u64,
+    start: Millis,
+    end: Option<Millis>,
+) -> Result<()> {
+    check_text("license tag", tag)?;
+    check_text("license name", name)?;
+    if tag.len() > license::MAX_TAG {
+        return Err(refused(RefusalReason::Invalid, format!("a tag has at most {} bytes", license::MAX_TAG)));
+    }
+    if quantity > MAX_COUNT {
         return Err(refused(RefusalReason::Invalid, format!("the quantity is at most {MAX_COUNT}")));
     }
-    let start = entitle.term_start.unwrap_or(now);
-    if entitle.term_end.is_some_and(|end| end <= start) {
+    if end.is_some_and(|end| end <= start) {
         return Err(refused(RefusalReason::Invalid, "the term must end after it starts"));
     }
     Ok(())

@@ -1,10 +1,11 @@
 //! The requests to central, and their replies.
 
 use super::rows::{AccountRow, AuditRow, IssuingRow, RegistrationRow, ServerRow, TokenRow, UserRow};
+use super::{MeterSum, OldLicense, SetOldLicense};
 use crate::document::{BillingKind, Digest};
 use crate::records::{CentralEvent, Order};
 use crate::refusal::{RefusalReason, Result, refused};
-use license::{Copies, Millis, OverUse, Policy};
+use license::{Copies, CountedBy, Meter, Millis, OverUse, Policy, REPORT_DAYS};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -38,6 +39,10 @@ pub enum AdminRequest {
     ListAccounts,
     Entitle(Entitle),
     SetPolicy(SetPolicy),
+    /// The sums of the usage records.
+    Metered,
+    SetOldLicense(SetOldLicense),
+    OldLicenses,
     /// The newest orders first. The given names are filters.
     Orders {
         smart_account: Option<String>,
@@ -175,17 +180,44 @@ pub struct PolicyChange {
     pub lease_seconds: Option<u64>,
     pub copies: Option<Copies>,
     pub attributes: Option<BTreeMap<String, String>>,
+    pub borrow_days: Option<u64>,
+    pub counted_by: Option<CountedBy>,
+    /// `UNIT/PERIOD`, or `none`.
+    pub meter: Option<String>,
+    pub first_report_days: Option<u64>,
+    pub report_days: Option<u64>,
 }
 
 impl PolicyChange {
     pub(super) fn applied_to(self, old: Policy) -> Result<Policy> {
+        let meter = self.meter(old.meter).map_err(|why| refused(RefusalReason::Invalid, why))?;
         let new = Policy {
             over_use: self.over_use.unwrap_or(old.over_use),
             lease_seconds: self.lease_seconds.unwrap_or(old.lease_seconds),
             copies: self.copies.unwrap_or(old.copies),
             attributes: self.attributes.unwrap_or(old.attributes),
+            borrow_days: self.borrow_days.or(old.borrow_days),
+            counted_by: self.counted_by.unwrap_or(old.counted_by),
+            meter,
         };
         new.check().map(|()| new).map_err(|refusal| refused(RefusalReason::Invalid, refusal.message))
+    }
+
+    fn meter(&self, old: Option<Meter>) -> std::result::Result<Option<Meter>, &'static str> {
+        let text = self.meter.clone().or(old.as_ref().map(Meter::to_string)).filter(|text| text != "none");
+        let Some(text) = text else {
+            return self.first_report_days.or(self.report_days).map_or(Ok(None), |_| {
+                Err("only a license with a meter has reports; set a meter, for example GB/month")
+            });
+        };
+        let (unit, period) = text.split_once('/').unwrap_or_default();
+        let (first, next) = old.map_or((REPORT_DAYS, REPORT_DAYS), |old| (old.first_report_days, old.report_days));
+        Ok(Some(Meter {
+            unit: unit.trim().to_owned(),
+            period: period.trim().parse()?,
+            first_report_days: self.first_report_days.unwrap_or(first),
+            report_days: self.report_days.unwrap_or(next),
+        }))
     }
 }
 
@@ -205,6 +237,8 @@ pub enum AdminReply {
     Done(String),
     Accounts(Vec<AccountRow>),
     Orders(Vec<Order>),
+    Metered(Vec<MeterSum>),
+    OldLicenses(Vec<OldLicense>),
     Registrations(Vec<RegistrationRow>),
     Servers(Vec<ServerRow>),
     Events(Vec<CentralEvent>),
@@ -248,6 +282,7 @@ impl AdminRequest {
                 let what = format!("{}/{}: {} of {}", e.smart_account, e.virtual_account, e.quantity, e.tag);
                 ("entitle", what)
             }
+            Self::SetOldLicense(o) => ("old-license", format!("{}: {} of {}", o.description, o.quantity, o.tag)),
             Self::SetPolicy(p) => ("policy", format!("{}/{}: {}", p.smart_account, p.virtual_account, p.tag)),
             Self::CreateRegistration { smart_account, virtual_account, id, .. } => {
                 ("registration-create", format!("{id} for {smart_account}/{virtual_account}"))
@@ -270,6 +305,8 @@ impl AdminRequest {
             Self::Answer { .. } | Self::UseIssuing { .. } => return None,
             Self::ListAccounts
             | Self::Orders { .. }
+            | Self::Metered
+            | Self::OldLicenses
             | Self::ListRegistrations
             | Self::ListServers { .. }
             | Self::Events

@@ -4,7 +4,9 @@
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as B64;
-use license::{Billing, Digest32, Entitlement, LIVES, Millis, Policy, RESTORE_MARK_SHIFT, Term};
+use license::{
+    Billing, Digest32, Entitlement, LIVES, Millis, Policy, RESTORE_MARK_SHIFT, Receipts, Term, Udi, UsageRecord,
+};
 use pki::jws::Jwk;
 use pki::sha256;
 use serde::de::{DeserializeOwned, Error as _};
@@ -20,11 +22,25 @@ impl Digest {
     pub fn of(payload: &[u8]) -> Self {
         Self(sha256(payload))
     }
+
+    /// The digest of an old license that is a serial number or a text. White space at its ends does not count.
+    #[must_use]
+    pub fn of_text(text: &str) -> Self {
+        Self::of(text.trim().as_bytes())
+    }
 }
 
 impl fmt::Display for Digest {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&hex::encode(self.0))
+    }
+}
+
+impl std::str::FromStr for Digest {
+    type Err = &'static str;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        hex::FromHex::from_hex(text).map(Self).map_err(|_| "a SHA-256 has 64 hexadecimal digits")
     }
 }
 
@@ -36,9 +52,7 @@ impl Serialize for Digest {
 
 impl<'de> Deserialize<'de> for Digest {
     fn deserialize<D: Deserializer<'de>>(d: D) -> Result<Self, D::Error> {
-        let mut out = [0; 32];
-        hex::decode_to_slice(String::deserialize(d)?, &mut out).map_err(D::Error::custom)?;
-        Ok(Self(out))
+        String::deserialize(d)?.parse().map_err(D::Error::custom)
     }
 }
 
@@ -174,6 +188,9 @@ pub struct RegistrationResponse {
     /// As in [`SyncResponse`].
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub certificate: Vec<Der>,
+    /// A CA certificate for the same key, from the same issuer.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub delegate: Option<Der>,
     /// Central's time in milliseconds.
     pub time: u64,
 }
@@ -202,6 +219,25 @@ pub struct SyncRequest {
     pub closing: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub keys: Option<NewKeys>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub reports: Vec<DeviceRecords>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub conversions: Vec<OldQuestion>,
+}
+
+/// The usage records of one product.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DeviceRecords {
+    pub udi: Udi,
+    pub records: Vec<UsageRecord>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OldQuestion {
+    /// SHA-256 of the old license.
+    pub old: Digest,
+    /// `false`: only say what it becomes.
+    pub convert: bool,
 }
 
 /// Requests the server's certificate for products. Its names come from here, not from the PKCS#10 request.
@@ -242,11 +278,16 @@ pub struct SyncResponse {
     /// The requested certificate and that of its issuer, which issues certificates only for this server.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub certificate: Vec<Der>,
+    /// A CA certificate for the same key, from the same issuer.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub delegate: Option<Der>,
     /// Account CA, issuing CA and vendor root, if the request contained new keys.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub ca_chain: Vec<Der>,
     /// Central's time in milliseconds.
     pub time: u64,
+    #[serde(default, skip_serializing_if = "Receipts::is_empty")]
+    pub receipts: Receipts,
 }
 
 /// One license of the catalog and its purchased terms. No terms: nothing is purchased.

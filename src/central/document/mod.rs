@@ -306,6 +306,8 @@ mod tests {
             usage: vec![TagUsage { tag: "BASE".into(), in_use: 3, substitution: 0 }],
             certificate: None,
             closing: false,
+            reports: vec![],
+            conversions: vec![],
             keys: None,
         }
     }

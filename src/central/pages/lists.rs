@@ -1,7 +1,7 @@
 //! The history: orders, events and the audit log, newest first.
 
 use super::{Answer, App, Viewer, unexpected};
-use crate::admin::{AdminReply, AdminRequest, AuditRow, CentralEvent, Order};
+use crate::admin::{AdminReply, AdminRequest, AuditRow, CentralEvent, MeterSum, Order};
 use askama::Template;
 use axum::Extension;
 use axum::extract::State;
@@ -60,6 +60,26 @@ fn order(order: Order) -> Row {
         about: format!("{} → {}", words(order.before.as_ref()), words(order.after.as_ref())),
         who: order.actor,
     }
+}
+
+pub async fn usage(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>, uri: Uri) -> Answer {
+    let AdminReply::Metered(mut sums) = app.ask(&viewer, AdminRequest::Metered).await? else {
+        return Err(unexpected());
+    };
+    sums.sort_by(|a, b| b.period.cmp(&a.period));
+    let row = |sum: MeterSum| Row {
+        time: Time(sum.changed),
+        who: format!("{} of {}/{}", sum.tag, sum.smart_account, sum.virtual_account),
+        what: sum.period,
+        about: format!("{} {}", sum.amount, sum.unit),
+    };
+    Ok(show(
+        &viewer,
+        &uri,
+        ("/usage", "Usage"),
+        ["License", "Period (UTC)", "Sum"],
+        sums.into_iter().map(row).collect(),
+    ))
 }
 
 pub async fn events(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>, uri: Uri) -> Answer {

@@ -5,6 +5,7 @@ mod accounts;
 mod files;
 mod guard;
 mod lists;
+mod old_licenses;
 mod policy;
 mod registrations;
 mod servers;
@@ -58,10 +59,20 @@ impl Viewer {
 
     /// The frame of a page.
     fn shell(&self, href: &'static str, title: &'static str) -> Shell {
-        let mut pages =
-            vec![("/", "Accounts"), ("/servers", "Servers"), ("/orders", "Orders"), ("/files", "Request Files")];
+        let mut pages = vec![
+            ("/", "Accounts"),
+            ("/servers", "Servers"),
+            ("/orders", "Orders"),
+            ("/usage", "Usage"),
+            ("/files", "Request Files"),
+        ];
         if self.is_operator() {
-            pages.extend([("/registrations", "Registrations"), ("/event-log", "Event Log"), ("/audit", "Audit Log")]);
+            pages.extend([
+                ("/old-licenses", "Old Licenses"),
+                ("/registrations", "Registrations"),
+                ("/event-log", "Event Log"),
+                ("/audit", "Audit Log"),
+            ]);
         }
         // A user who must change the password sees no links before that.
         let pages = if self.user.must_change { Vec::new() } else { pages };
@@ -95,6 +106,8 @@ pub fn router(shared: Shared, clock: Clock) -> Router {
         .route("/registrations", get(registrations::show))
         .route("/policy", get(policy::form).post(policy::save))
         .route("/orders", get(lists::orders))
+        .route("/usage", get(lists::usage))
+        .route("/old-licenses", get(old_licenses::show).post(old_licenses::save))
         .route("/files", upload.get(files::form))
         .route("/event-log", get(lists::events))
         .route("/audit", get(lists::audit))

@@ -6,7 +6,7 @@ use askama::Template;
 use axum::Extension;
 use axum::extract::State;
 use axum::http::{StatusCode, Uri};
-use license::{Copies, Policy};
+use license::{Copies, CountedBy, Policy};
 use net::Problem;
 use std::sync::Arc;
 use web::form::{Form, query};
@@ -23,17 +23,44 @@ struct PolicyPage {
     lease: String,
     copies: String,
     attributes: String,
+    borrow: String,
+    counted_by: String,
+    meter: String,
+    first_report: String,
+    next_report: String,
     error: Option<String>,
 }
 
 impl PolicyPage {
-    fn new(viewer: &Viewer, uri: &Uri, [over_use, lease, copies, attributes]: [String; 4]) -> Self {
-        Self { shell: viewer.shell("/", "Policy"), place: place(uri), over_use, lease, copies, attributes, error: None }
+    fn new(viewer: &Viewer, uri: &Uri, values: [String; 9]) -> Self {
+        let [over_use, lease, copies, attributes, borrow, counted_by, meter, first_report, next_report] = values;
+        Self {
+            shell: viewer.shell("/", "Policy"),
+            place: place(uri),
+            over_use,
+            lease,
+            copies,
+            attributes,
+            borrow,
+            counted_by,
+            meter,
+            first_report,
+            next_report,
+            error: None,
+        }
     }
 
     fn request(&self) -> Result<AdminRequest, &'static str> {
         let lines = self.attributes.lines().filter(|line| !line.trim().is_empty());
+        let filled = |text: &str| Some(text.trim().to_owned()).filter(|text| !text.is_empty());
+        let days = |text| filled(text).map(|text| text.parse()).transpose().map_err(|_| "days are a whole number");
+        let meter = filled(&self.meter);
         let policy = PolicyChange {
+            borrow_days: days(&self.borrow)?,
+            counted_by: filled(&self.counted_by).map(|text| text.parse()).transpose()?,
+            first_report_days: days(&self.first_report)?.filter(|_| meter.is_some()),
+            report_days: days(&self.next_report)?.filter(|_| meter.is_some()),
+            meter: meter.or(Some("none".into())),
             over_use: Some(self.over_use.parse()?),
             lease_seconds: Some(self.lease.trim().parse().map_err(|_| "the lease is a number of seconds")?),
             copies: Some(self.copies.parse()?),
@@ -55,9 +82,22 @@ pub async fn form(State(app): State<Arc<App>>, Extension(viewer): Extension<View
     let [smart, va, tag] = place(&uri);
     let rows = rows.into_iter().filter(|row| row.smart_account == smart && row.virtual_account.as_ref() == Some(&va));
     let license = rows.flat_map(|row| row.licenses).find(|license| license.tag == tag && viewer.is_operator());
-    let Policy { over_use, lease_seconds, copies, attributes } = license.ok_or_else(not_found)?.policy;
+    let Policy { over_use, lease_seconds, copies, attributes, borrow_days, counted_by, meter } =
+        license.ok_or_else(not_found)?.policy;
     let lines: Vec<String> = attributes.iter().map(|(name, value)| format!("{name}={value}")).collect();
-    let values = [over_use.to_string(), lease_seconds.to_string(), copies.to_string(), lines.join("\n")];
+    let [meter, first, next] =
+        meter.map(|m| [m.to_string(), m.first_report_days.to_string(), m.report_days.to_string()]).unwrap_or_default();
+    let values = [
+        over_use.to_string(),
+        lease_seconds.to_string(),
+        copies.to_string(),
+        lines.join("\n"),
+        borrow_days.map(|days| days.to_string()).unwrap_or_default(),
+        counted_by.to_string(),
+        meter,
+        first,
+        next,
+    ];
     Ok(page(StatusCode::OK, &PolicyPage::new(&viewer, &uri, values)))
 }
 
@@ -65,7 +105,8 @@ pub async fn save(State(app): State<Arc<App>>, Extension(viewer): Extension<View
     let entered = PolicyPage::new(
         &viewer,
         &uri,
-        ["over-use", "lease", "copies", "attributes"].map(|name| form.get(name).to_string()),
+        ["over-use", "lease", "copies", "attributes", "borrow", "counted-by", "meter", "first-report", "next-report"]
+            .map(|name| form.get(name).to_string()),
     );
     let saved = async { app.shared.admin(viewer.caller(), entered.request().map_err(Problem::invalid)?).await };
     let Err(problem) = saved.await else { return Ok(see_other("/")) };

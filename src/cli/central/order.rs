@@ -55,10 +55,17 @@ pub struct EntitleArgs {
     /// Only products with a token for export-controlled functionality can use the license.
     #[arg(long)]
     export_controlled: bool,
+    #[command(flatten)]
+    policy: PolicyArgs,
+}
+
+#[derive(clap::Args, Debug)]
+pub(super) struct PolicyArgs {
     /// When products ask for more than is purchased: allow (at first), refuse, or a percentage to tolerate, such as 10%.
     #[arg(long, value_name = "RULE", help_heading = "Policy")]
     over_use: Option<OverUse>,
-    /// Make it a floating seat, which is free again when its product was silent this long. 0: no floating seat.
+    /// Make it a floating seat, which is free again when its product was silent this long (5 to 604800).
+    /// 0: no floating seat.
     #[arg(long, value_name = "SECONDS", help_heading = "Policy")]
     lease: Option<u64>,
     /// When two copies of a product run: warn (at first), count-both or register-again.
@@ -70,6 +77,38 @@ pub struct EntitleArgs {
     /// Remove all attributes.
     #[arg(long, conflicts_with = "attribute", help_heading = "Policy")]
     no_attributes: bool,
+    /// Longest use without a network. At first: 90 without a lease, 0 with one.
+    #[arg(long, value_name = "DAYS", help_heading = "Policy")]
+    borrow: Option<u64>,
+    /// What needs its own license: each instance (at first), device or user.
+    #[arg(long, value_name = "WHAT", help_heading = "Policy")]
+    counted_by: Option<license::CountedBy>,
+    /// Products report amounts, which are added up by hour, day or month: for example GB/month, or none.
+    #[arg(long, value_name = "UNIT/PERIOD", help_heading = "Policy")]
+    meter: Option<String>,
+    /// When the first report is due. At first: 30.
+    #[arg(long, value_name = "DAYS", help_heading = "Policy")]
+    first_report: Option<u64>,
+    /// When each later report is due. At first: 30.
+    #[arg(long, value_name = "DAYS", help_heading = "Policy")]
+    report_every: Option<u64>,
+}
+
+impl From<PolicyArgs> for PolicyChange {
+    fn from(args: PolicyArgs) -> Self {
+        Self {
+            over_use: args.over_use,
+            lease_seconds: args.lease,
+            copies: args.copies,
+            attributes: (args.no_attributes || !args.attribute.is_empty())
+                .then(|| args.attribute.into_iter().collect()),
+            borrow_days: args.borrow,
+            counted_by: args.counted_by,
+            meter: args.meter,
+            first_report_days: args.first_report,
+            report_days: args.report_every,
+        }
+    }
 }
 
 #[derive(Clone, Copy, Debug, ValueEnum)]
@@ -131,13 +170,7 @@ impl From<EntitleArgs> for Entitle {
                 BillingArg::Usage => BillingKind::Usage,
             },
             export_controlled: args.export_controlled,
-            policy: PolicyChange {
-                over_use: args.over_use,
-                lease_seconds: args.lease,
-                copies: args.copies,
-                attributes: (args.no_attributes || !args.attribute.is_empty())
-                    .then(|| args.attribute.into_iter().collect()),
-            },
+            policy: args.policy.into(),
             covered_by: match args.no_cover {
                 true => Some(Vec::new()),
                 false => Some(args.covered_by).filter(|tags| !tags.is_empty()),
@@ -151,7 +184,7 @@ fn first_moment(date: &str) -> Result<Millis, String> {
 }
 
 /// The last moment of a day is the start of the next day.
-fn last_moment(date: &str) -> Result<Millis, String> {
+pub(super) fn last_moment(date: &str) -> Result<Millis, String> {
     day(date, 1)
 }
 

@@ -3,7 +3,9 @@
 use super::super::error::CliError;
 use super::super::output::{Format, Row, cell, print_list, print_one, put, text_or_none, time};
 use super::unexpected;
-use central::admin::{AccountRow, AdminReply, Order, RegistrationRow, ServerRow, TokenRow, UserRow};
+use central::admin::{
+    AccountRow, AdminReply, MeterSum, OldLicense, Order, RegistrationRow, ServerRow, TokenRow, UserRow,
+};
 use central::document::LicenseTerms;
 use serde_json::{Value, json};
 
@@ -57,6 +59,31 @@ pub fn list(format: Format, reply: AdminReply) -> Result<(), CliError> {
         }
         AdminReply::Orders(orders) => {
             print_list(format, "orders", &orders.into_iter().map(order_row).collect::<Vec<_>>());
+        }
+        AdminReply::Metered(sums) => {
+            let row = |sum: MeterSum| {
+                Row::new()
+                    .with("smartAccount", cell(sum.smart_account))
+                    .with("virtualAccount", cell(sum.virtual_account))
+                    .with("license", cell(sum.tag))
+                    .with("period", cell(sum.period))
+                    .with("amount", cell(sum.amount))
+                    .with("unit", text_or_none(&sum.unit))
+                    .with("records", cell(sum.records))
+            };
+            print_list(format, "usage records", &sums.into_iter().map(row).collect::<Vec<_>>());
+        }
+        AdminReply::OldLicenses(all) => {
+            let row = |old: &OldLicense| {
+                Row::new()
+                    .with("oldLicense", cell(old.description.as_str()))
+                    .with("becomes", cell(old.in_words()))
+                    .with("status", cell(old.status()))
+                    .with("changed", time(old.changed.0))
+                    .json_only("sha256", cell(old.sha256.to_string()))
+                    .json_only("licenses", old.becomes.iter().map(license).collect())
+            };
+            print_list(format, "old licenses", &all.iter().map(row).collect::<Vec<_>>());
         }
         AdminReply::Users(users) => {
             let row = |user: UserRow| {

@@ -196,7 +196,12 @@ impl Apply<'_> {
 
     fn drop_account(&mut self, id: AccountId) {
         let Some(account) = self.state.account(id).cloned() else { return };
-        for kind in [AlertKind::AccountPending, AlertKind::SynchronizationFailed, AlertKind::SynchronizationOverdue] {
+        for kind in [
+            AlertKind::AccountPending,
+            AlertKind::SynchronizationFailed,
+            AlertKind::SynchronizationOverdue,
+            AlertKind::BorrowedUnknown,
+        ] {
             self.drop_account_alert(kind, id);
         }
         for key in self.duplicate_alerts(id) {
@@ -204,6 +209,12 @@ impl Apply<'_> {
         }
         let vas: Vec<_> = self.state.virtual_accounts(id).map(|va| va.id).collect();
         self.drop_access(id);
+        for udi in self.state.reporters(id).map(|reporter| reporter.udi.clone()).collect::<Vec<_>>() {
+            self.drop_reporter(id, udi);
+        }
+        for old in self.state.conversions(id).map(|conversion| conversion.old).collect::<Vec<_>>() {
+            self.drop_conversion(id, old);
+        }
         for va in vas {
             self.drop_virtual_account(va);
         }
@@ -221,7 +232,7 @@ impl Apply<'_> {
     pub fn require_empty(&self, id: AccountId) -> Result<(), Refusal> {
         let account = self.account(id)?;
         if account.instances == 0 {
-            return Ok(());
+            return self.state.virtual_accounts(id).try_for_each(|va| self.require_returned(va));
         }
         let (name, instances) = (&account.name, account.instances);
         let message = format!("Account \"{name}\" still has {instances} product instances; remove them.");

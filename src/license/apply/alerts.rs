@@ -16,6 +16,7 @@ fn kept(key: &AlertKey) -> bool {
         | AlertKind::FailedToConnect
         | AlertKind::FailedToRenew
         | AlertKind::DeviceClaimed
+        | AlertKind::BorrowedUnknown
         | AlertKind::DuplicateInstance => true,
         AlertKind::ClusterDegraded
         | AlertKind::WitnessLost
@@ -79,6 +80,9 @@ impl Apply<'_> {
             self.changes.insert(RecordKey::Alert(key.clone()));
         }
         self.close_duplicate_alert(key);
+        if key.kind == AlertKind::BorrowedUnknown {
+            self.drop_alert(key);
+        }
         Ok(Outcome::Done)
     }
 

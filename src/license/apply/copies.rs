@@ -90,7 +90,7 @@ impl Apply<'_> {
     }
 
     fn set_duplicate(&mut self, instance: &mut Instance, duplicate: Option<Duplicate>) {
-        let before = instance.counted();
+        let before = self.state.counted(instance);
         instance.duplicate = duplicate.map(Box::new);
         self.recount(instance, &before);
     }

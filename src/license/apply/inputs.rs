@@ -222,6 +222,16 @@ impl Policy {
             let (shortest, longest) = LEASE_SECONDS.into_inner();
             return Err(invalid(format!("A lease is {shortest} to {longest} seconds, or 0 for none.")));
         }
+        if self.longest_borrow() > MAX_BORROW_DAYS {
+            return Err(invalid(format!("A license can be borrowed for at most {MAX_BORROW_DAYS} days.")));
+        }
+        if let Some(Meter { unit, first_report_days, report_days, .. }) = &self.meter {
+            name("unit of the meter", unit)?;
+            text("unit of the meter", unit, MAX_LABEL)?;
+            if [first_report_days, report_days].iter().any(|days| !(1..=MAX_REPORT_DAYS).contains(days)) {
+                return Err(invalid(format!("A report is due after 1 to {MAX_REPORT_DAYS} days.")));
+            }
+        }
         let bytes: usize = self.attributes.iter().map(|(name, value)| name.len() + value.len()).sum();
         if bytes > MAX_ATTRIBUTE_BYTES || self.attributes.len() > MAX_ATTRIBUTES {
             return Err(invalid(format!(
@@ -236,6 +246,25 @@ impl Policy {
             }
             text("value of an attribute", value, MAX_ATTRIBUTE_BYTES)
         })
+    }
+}
+
+impl UsageRecord {
+    /// Checks a record of this device.
+    ///
+    /// # Errors
+    /// When a value is out of range.
+    pub fn check(&self, device: &Udi) -> Result<(), Refusal> {
+        /// The start of the year 3000.
+        const LATEST: Millis = Millis(32_503_680_000_000);
+        udi(device)?;
+        text("entitlement tag", &self.tag, MAX_TAG)?;
+        if self.tag.is_empty() || self.amount > MAX_COUNT || self.from > self.to || self.to > LATEST {
+            return Err(invalid(format!(
+                "A usage record needs a tag, an amount up to {MAX_COUNT}, and a start that is not after its end."
+            )));
+        }
+        Ok(())
     }
 }
 

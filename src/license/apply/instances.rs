@@ -98,15 +98,17 @@ impl Apply<'_> {
         }
     }
 
-    /// Removes an instance. Its licenses are free at once, and its certificate is revoked. Returns the old record.
+    /// Removes an instance. Its licenses are free, except borrowed ones, and its certificate is revoked. Returns the
+    /// old record.
     pub fn release_instance(&mut self, id: InstanceId, reason: RevocationReason) -> Option<Arc<Instance>> {
         let instance = self.state.instances.remove(&id)?;
         self.changes.insert(RecordKey::Instance(id));
         self.drop_alert(&AlertKey { kind: AlertKind::DeviceClaimed, source: format!("instance {id}") });
         self.drop_alert(&copies::alert_key(id));
-        self.give_back(&instance);
+
         let account = self.state.virtual_account(instance.va)?.account;
         self.state.index.remove_instance(account, &instance);
+        self.keep_only_borrowed(&instance);
         self.follow_faults(Some(&instance), None);
         self.change_va(instance.va, |va| va.instances -= 1);
         self.change_account(account, |a| a.instances -= 1);

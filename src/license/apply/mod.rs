@@ -3,9 +3,12 @@
 mod accounts;
 mod admin_identities;
 mod alerts;
+mod borrow;
 mod browser_certificate;
 mod cluster;
+mod conversions;
 mod copies;
+mod holders;
 mod inputs;
 mod instances;
 mod labels;
@@ -14,6 +17,7 @@ mod numbered;
 mod pool_alerts;
 mod pools;
 mod register;
+mod reports;
 mod restore;
 mod revocation;
 mod sealing;
@@ -75,6 +79,7 @@ impl State {
         }
         apply.actor = TIME;
         // After the command, so that a product that connects just in time is not marked or released.
+        apply.end_borrowing();
         apply.mark_instances();
         apply.lapse_instances();
         apply.forget_revoked();
@@ -171,6 +176,13 @@ impl Apply<'_> {
             }
             Command::EndLeases { term, silent } => self.end_leases(*term, silent),
             Command::FreeSeat { instance, license } => self.free_seat(*instance, *license),
+            Command::SetSeatRule { va, license, rule, name, count } => {
+                self.set_seat_rule((*va, *license), *rule, name, *count)
+            }
+            Command::Report(report) => self.report(report),
+            Command::RemoveReporter { account, udi } => self.remove_reporter(*account, udi),
+            Command::CheckOldLicenses { account, old } => self.check_old_licenses(*account, old),
+            Command::ConvertOldLicenses { account, old } => self.convert_old_licenses(*account, old),
             Command::RemoveInstance { instance } => self.remove_instance(*instance),
             Command::TransferInstance { instance, to } => self.transfer_instance(*instance, *to),
             Command::SetLocation { instance, location } => self.set_location(*instance, location),

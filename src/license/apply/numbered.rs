@@ -15,6 +15,7 @@ impl Apply<'_> {
     ) -> Done {
         let Some(instance) = self.state.instances.get(&id) else {
             if matches!(action, InstanceAction::Deregister) {
+                self.take_late_return(id, number);
                 return Ok(Outcome::Deregistered);
             }
             return Err(refuse(Reason::InstanceUnknown, format!("There is no instance {id}; register again.")));
@@ -90,12 +91,17 @@ impl Apply<'_> {
 
     fn renew_authorization(&mut self, instance: &mut Instance, sender: &Sender) -> Result<LastAnswer, Refusal> {
         self.may_ask(instance)?;
+        if self.state.has_policies() {
+            let [user, label] = [SeatRule::Cap, SeatRule::Reservation].map(|rule| instance.name_for(rule).to_owned());
+            self.set_holder(instance, (&user, &label), &instance.usage.clone());
+        }
         Ok(self.grant(instance, Vec::new(), sender))
     }
 
     /// Updates the dates, and returns the compliance of the licenses.
     fn grant(&self, instance: &mut Instance, refused: Vec<RefusedLicense>, sender: &Sender) -> LastAnswer {
         self.lease_seats(instance, sender);
+        instance.away_until = instance.borrowed().max().unwrap_or_default();
         instance.last_contact = self.now;
         instance.authorized_until = Some(self.now.plus(AUTHORIZATION_LIFE));
         let (uncovered, enforce_from) = self.state.compliance(instance);
@@ -117,6 +123,8 @@ impl Apply<'_> {
 
     fn deregister(&mut self, id: InstanceId) -> Done {
         let account = self.known_instance(id)?;
+        // Only the product itself can give borrowed licenses back.
+        self.drop_seats(id, |seat| seat.until.is_some());
         if let Some(old) = self.release_instance(id, RevocationReason::CessationOfOperation) {
             let message = format!("{} (instance {id}) deregistered.", old.name());
             self.inform_about(account, "instance-deregistered", message, old.subjects());

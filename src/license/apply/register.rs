@@ -47,7 +47,11 @@ impl Apply<'_> {
             return Ok(outcome);
         }
         // A product may register again with its token, even if it is used up. This does not count as another use.
-        let comes_back = own.is_some_and(|i| i.token == token_id);
+        let comes_back = own.is_some_and(|i| i.token == token_id)
+            || self
+                .state
+                .reporter(account, udi)
+                .is_some_and(|known| (known.token, known.key_hash) == (token_id, certificate.key_hash));
         let used_up = token.refusal(self.now) == Some(Reason::TokenExhausted);
         if !(used_up && comes_back) {
             self.check_token(token)?;
@@ -182,6 +186,7 @@ impl Apply<'_> {
         for udi in own.chain(newcomer.devices.iter().map(|d| &*d.udi)) {
             let holder = self.state.instance_by_udi(account, udi).filter(|i| Some(i.id) != except);
             let Some((id, owns)) = holder.map(|i| (i.id, *i.udi == *udi)) else { continue };
+
             if !owns {
                 let kept = self.state.instance(id).into_iter().flat_map(Instance::devices).filter(|d| *d.udi != *udi);
                 let kept: Vec<Device> = kept.cloned().collect();
@@ -256,7 +261,7 @@ impl Apply<'_> {
         Registered { instance: id, va, repeated: false, export_controlled, certificate }
     }
 
-    fn check_token(&self, token: &Token) -> Result<(), Refusal> {
+    pub fn check_token(&self, token: &Token) -> Result<(), Refusal> {
         let Some(reason) = token.refusal(self.now) else { return Ok(()) };
         let what = match reason {
             Reason::TokenRevoked => "was revoked",

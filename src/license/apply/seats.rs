@@ -15,15 +15,19 @@ impl Apply<'_> {
         waits.then_some((held, Denial::SeatsRecovering))
     }
 
-    /// Gives a lease to each license of the instance whose policy has one.
+    /// Gives a date to each license that the instance borrows, and a lease to the others whose policy has one.
     pub fn lease_seats(&self, instance: &mut Instance, sender: &Sender) {
         let seats = instance.usage.iter().filter_map(|(license, _)| {
             let license = self.state.license(*license)?;
+            if let Some(borrowed) = self.borrowed(instance, license, sender) {
+                return Some(borrowed);
+            }
             let lease_seconds = Some(license.policy.lease_seconds).filter(|lease| *lease > 0)?;
             let known = instance.seat(license.id).copied();
             let Some(named) = &sender.seats else { return known };
-            let unconfirmed = self.state.instance(instance.id)?.count(license.id) > 0;
-            let seat = known.unwrap_or(Seat { license: license.id, since: self.now, lease_seconds, unconfirmed });
+            let unconfirmed = known.is_none() && self.state.instance(instance.id)?.count(license.id) > 0;
+            let new = Seat { license: license.id, since: self.now, lease_seconds, unconfirmed, until: None };
+            let seat = known.filter(|seat| seat.until.is_none()).unwrap_or(new);
             Some(Seat { unconfirmed: seat.unconfirmed && named.iter().all(|(tag, _)| *tag != license.tag), ..seat })
         });
         instance.seats = seats.collect();
@@ -38,7 +42,8 @@ impl Apply<'_> {
         }
         for Silent { instance, number, for_ms } in silent {
             if self.state.instance(*instance).is_some_and(|instance| instance.number() == *number) {
-                let freed = self.drop_seats(*instance, |seat| Seat::patience(seat.believed()) <= *for_ms);
+                let freed = self
+                    .drop_seats(*instance, |seat| seat.until.is_none() && Seat::patience(seat.believed()) <= *for_ms);
                 self.note_freed(*instance, &freed, "its lease has ended");
             }
         }
@@ -46,6 +51,11 @@ impl Apply<'_> {
     }
 
     pub fn free_seat(&mut self, id: InstanceId, license: LicenseId) -> Done {
+        if self.state.instance(id).and_then(|instance| instance.seat(license)?.until).is_some() {
+            let message = "This license is borrowed, so the product can use it without the server. It is free on its \
+                           date, or when the product gives it back.";
+            return Err(refuse(Reason::State, message));
+        }
         let freed = self.drop_seats(id, |seat| seat.license == license);
         if freed.is_empty() {
             return Err(refuse(Reason::NotFound, format!("Instance {id} holds no seat of this license.")));
@@ -56,6 +66,7 @@ impl Apply<'_> {
 
     /// Data was lost, so the known holders may not be the real ones. These take their seats again within one lease.
     pub fn forget_seats(&mut self) {
+        self.alert_borrowed();
         if self.state.licenses.values().all(|license| license.policy.lease_seconds == 0) {
             return;
         }
@@ -66,7 +77,7 @@ impl Apply<'_> {
         self.state.meta.forgotten_lease = seats.filter(longer).map(|seat| seat.lease_seconds).max().unwrap_or(0);
         self.state.meta.seats_forgotten = self.now;
         for (id, _) in self.state.seat_holders().collect::<Vec<_>>() {
-            self.drop_seats(id, |_| true);
+            self.drop_seats(id, |seat| seat.until.is_none());
         }
         let message = "Data was lost, so the holders of seats are not known. For one lease, only products that still \
                        hold a limited seat can take it.";
@@ -74,7 +85,7 @@ impl Apply<'_> {
     }
 
     /// Frees some seats of an instance, and returns their licenses.
-    fn drop_seats(&mut self, id: InstanceId, ends: impl Fn(&Seat) -> bool) -> Vec<LicenseId> {
+    pub fn drop_seats(&mut self, id: InstanceId, ends: impl Fn(&Seat) -> bool) -> Vec<LicenseId> {
         let Some(old) = self.state.instances.get(&id).filter(|old| old.seats.iter().any(&ends)).cloned() else {
             return Vec::new();
         };
@@ -84,7 +95,7 @@ impl Apply<'_> {
             usage: old.usage.iter().filter(|(license, _)| !freed.contains(license)).copied().collect(),
             ..(*old).clone()
         };
-        self.recount(&mut instance, &old.counted());
+        self.recount(&mut instance, &self.state.counted(&old));
         // If the last request is repeated, its answer must not have these seats.
         let compliance = self.state.compliance(&instance);
         if let Some(LastRequest { answer: LastAnswer::Authorized { uncovered, enforce_from, refused }, .. }) =
@@ -101,7 +112,7 @@ impl Apply<'_> {
         freed
     }
 
-    fn note_freed(&mut self, id: InstanceId, freed: &[LicenseId], why: &str) {
+    pub fn note_freed(&mut self, id: InstanceId, freed: &[LicenseId], why: &str) {
         for license in freed {
             let (Some(instance), Some(license)) = (self.state.instance(id), self.state.license(*license)) else {
                 continue;

@@ -49,6 +49,9 @@ impl Apply<'_> {
                 let message = format!("Synchronization {seq} of account \"{name}\" is not finished; finish it first.");
                 Err(refuse(Reason::State, message))
             }
+            None if self.state.waiting_reporters(id).next().is_some() => {
+                Err(refuse(Reason::NotEmpty, "Usage records wait for central; synchronize first."))
+            }
             None => self.freeze(id, true),
         }
     }
@@ -73,6 +76,10 @@ impl Apply<'_> {
         let previous = account.sync.last_response;
         let server = self.server_request().filter(|_| !closing);
         let renews_keys = self.account(id)?.next_keys.is_some();
+        let questions =
+            self.state.conversions(id).filter_map(|known| Some((known.old, known.verdict.status.question()?)));
+        let conversions: Vec<_> = questions.take(if closing { 0 } else { CONVERSIONS_AT_ONCE }).collect();
+        let backlog = self.send_records(id) || conversions.len() == CONVERSIONS_AT_ONCE;
         let outstanding = SyncOutstanding {
             seq,
             begun,
@@ -84,16 +91,18 @@ impl Apply<'_> {
             server,
             closing,
             renews_keys,
+            conversions,
         };
         self.change_account(id, |account| {
-            account.sync.seq = seq;
+            (account.sync.seq, account.sync.backlog) = (seq, backlog);
             account.sync.outstanding = Some(outstanding);
         });
         Ok(Outcome::SyncBegun { seq })
     }
 
     pub fn complete_sync(&mut self, command: &Command) -> Done {
-        let Command::CompleteSync { account: id, seq, entitlements, response, signed, certified } = command else {
+        let Command::CompleteSync { account: id, seq, entitlements, response, signed, certified, receipts } = command
+        else {
             unreachable!("dispatched by carry_out")
         };
         let (id, seq) = (*id, *seq);
@@ -108,9 +117,13 @@ impl Apply<'_> {
             inputs::chain(&certified.ca_chain)?;
             inputs::blob("signer certificate", &certified.signer_cert)?;
         }
+        let conversions = outstanding.conversions.clone();
+        self.take_verdicts(id, &conversions, &receipts.conversions);
+        let acknowledged = self.acknowledge_records(id, &receipts.totals);
         let now = self.now;
         self.change_account(id, |account| {
             let sync = &mut account.sync;
+            sync.backlog &= acknowledged;
             sync.outstanding = None;
             sync.last_response = *response;
             sync.last_success = Some(now);

@@ -22,6 +22,11 @@ impl Apply<'_> {
         sender: &Sender,
     ) -> Result<Vec<RefusedLicense>, Refusal> {
         let (mut wanted, mut refused) = self.wanted_usage(instance, account, asked)?;
+        inputs::text("user", &sender.user, MAX_NAME)?;
+        inputs::text("label", &sender.label, MAX_NAME)?;
+        if self.state.has_policies() {
+            self.set_holder(instance, (&sender.user, &sender.label), &wanted);
+        }
         if *instance.usage != *wanted {
             self.take(instance, &mut wanted, &mut refused, sender);
         }
@@ -31,10 +36,11 @@ impl Apply<'_> {
             self.settle_pools();
             let message = self.usage_message(instance, &wanted);
             self.inform_about(account, "usage-changed", message, concerns);
-            let before = instance.counted();
+            let before = self.state.counted(instance);
             instance.usage = wanted.into();
             self.note_over_use(instance, &before);
         }
+        self.refuse_borrowing(instance, sender, &mut refused);
         self.note_refused(instance, account, &refused);
         Ok(refused)
     }
@@ -86,24 +92,52 @@ impl Apply<'_> {
         // What is released can cover the others.
         changes.sort_by_key(|(_, before, after)| after > before);
         for (id, before, asked) in changes {
-            let (copies, mut after) = (instance.copies(id), asked);
-            if let Some(license) = self.state.license(id).filter(|_| asked > before) {
-                let mut denial = None;
-                if let Some((limit, reason)) = self.seat_limit(license, sender).filter(|(limit, _)| *limit < asked) {
-                    (after, denial) = (limit.max(before), Some(reason));
-                }
-                let free = self.state.free(instance.va, id).map(|free| free / copies);
-                if let Some(free) = free.filter(|free| *free < after - before) {
-                    (after, denial) = (before, Some(Denial::NotEnough { free }));
-                }
-                refused.extend(denial.map(|reason| RefusedLicense { tag: license.tag.clone(), count: asked, reason }));
+            let mut after = asked;
+            if let Some(license) = self.state.license(id).filter(|_| asked > before)
+                && let Some((granted, reason)) = self.limit(instance, license, asked, sender)
+            {
+                after = granted;
+                refused.push(RefusedLicense { tag: license.tag.clone(), count: asked, reason });
                 wanted.iter_mut().filter(|(license, _)| *license == id).for_each(|(_, count)| *count = after);
             }
+            let [before, after] = [before, after].map(|count| self.state.adds(instance, id, count));
             if after != before {
-                self.change_use(instance.va, id, before * copies, after * copies);
+                self.change_use(instance.va, id, before, after);
             }
         }
         wanted.retain(|(_, count)| *count > 0);
+    }
+
+    /// If an instance cannot have the higher count `asked`: what it has instead, and why.
+    fn limit(&self, instance: &Instance, license: &License, asked: u64, sender: &Sender) -> Option<(u64, Denial)> {
+        let (id, before) = (license.id, instance.count(license.id));
+        if borrow::days(license, sender) == Some(0) {
+            return Some((before, Denial::NotBorrowable));
+        }
+        if sender.borrow_days.is_none() && instance.seat(id).is_some_and(|seat| seat.until > Some(self.now)) {
+            return Some((before, Denial::AlreadyBorrowed));
+        }
+        if sender.user.is_empty()
+            && (license.policy.counted_by == CountedBy::User || self.state.cap(instance, id).is_some())
+        {
+            return Some((before, Denial::UserMissing));
+        }
+        if let Some(cap) = self.state.exceeded_cap(instance, id, asked) {
+            return Some((before, Denial::UserCapped { cap }));
+        }
+        let seats = self.seat_limit(license, sender).filter(|(limit, _)| *limit < asked);
+        let seats = seats.map(|(limit, reason)| (limit.max(before), reason));
+        let Some(free) = self.state.free(instance.va, id) else { return seats };
+        let covering = license.covered_by.iter().filter_map(|tag| self.state.license_by_tag(license.account, tag));
+        let reserved =
+            covering.chain([license]).map(|license| self.state.reserved_for_others(instance, license.id)).sum();
+        let shared = self.state.shared_with(instance, id).saturating_sub(before * instance.copies(id));
+        let free = (free.saturating_sub(reserved) + shared) / instance.copies(id);
+        if before + free < seats.map_or(asked, |(limit, _)| limit) {
+            Some((before, Denial::NotEnough { free }))
+        } else {
+            seats
+        }
     }
 
     /// Records refused licenses as an event. If the product asks for the same ones again, there is no new event.
@@ -130,7 +164,7 @@ impl Apply<'_> {
 
     /// Changes the pools after a change that the product did not ask for. They have counted `before`.
     pub fn recount(&mut self, instance: &mut Instance, before: &[(LicenseId, u64)]) {
-        for (license, before, after) in differences(before, &instance.counted()) {
+        for (license, before, after) in differences(before, &self.state.counted(instance)) {
             self.change_use(instance.va, license, before, after);
         }
         self.note_over_use(instance, before);
@@ -138,7 +172,7 @@ impl Apply<'_> {
 
     /// Gives back all licenses of an instance, which leaves its virtual account.
     pub fn give_back(&mut self, instance: &Instance) {
-        self.recount(&mut Instance { usage: Arc::default(), ..instance.clone() }, &instance.counted());
+        self.recount(&mut Instance { usage: Arc::default(), ..instance.clone() }, &self.state.counted(instance));
     }
 
     /// Records which licenses an instance took although there were too few.
@@ -147,12 +181,18 @@ impl Apply<'_> {
             return;
         }
         self.settle_pools();
-        for (license, before, after) in differences(before, &instance.counted()) {
+        let counted = self.state.counted(instance);
+        // If a license is shared, the instance can give it back without a difference.
+        let left = instance.over_used.iter().filter(|over| instance.count(over.license) == 0);
+        let left: Vec<_> = left.map(|over| (over.license, over.count, 0)).collect();
+        left.iter().for_each(|(license, ..)| self.pass_on_over_use(instance, *license));
+        for (license, before, after) in differences(before, &counted).chain(left) {
             let mut now = None;
             if let Some(pool) = self.state.pools.get_mut(&(instance.va, license)).filter(|pool| pool.shortage() > 0) {
                 let (held, taken) = (instance.over_used(pool), after.saturating_sub(before).min(pool.shortage()));
                 let count = (held + taken).saturating_sub(before.saturating_sub(after));
                 Arc::make_mut(pool).over_used = pool.over_used - held + count;
+                self.changes.insert(RecordKey::Pool(instance.va, license));
                 now = (count > 0).then_some(OverUsed { license, count, shortage: pool.shortages });
             }
             let others = instance.over_used.iter().filter(|over| over.license != license);

@@ -60,6 +60,13 @@ impl Apply<'_> {
                 format!("\"{}\" still has {} product instances; transfer or remove them.", va.name, va.instances);
             return Err(refuse(Reason::NotEmpty, message));
         }
+        self.require_returned(&va)?;
+        if self.state.reporters(va.account).any(|reporter| reporter.va == id) {
+            return Err(refuse(
+                Reason::NotEmpty,
+                format!("\"{}\" still has products that report usage; remove them.", va.name),
+            ));
+        }
         let now = self.state.meta.expiry;
         let live = |p: &Pool| p.terms.iter().any(|t| t.end.is_none_or(|end| end > now));
         if self.state.pools(id).any(live) {
@@ -141,6 +148,10 @@ impl Apply<'_> {
         for license in self.state.licenses_with_usage(id) {
             self.state.usage.remove(&(id, license));
             self.changes.insert(RecordKey::Usage(id, license));
+        }
+        for license in self.state.seat_rules(id).map(|rules| rules.license).collect::<Vec<_>>() {
+            self.state.seat_rules.remove(&(id, license));
+            self.changes.insert(RecordKey::SeatRules(id, license));
         }
         self.drop_scope(&[], &[id]);
         if let Some(va) = self.state.virtual_accounts.remove(&id) {

@@ -70,6 +70,8 @@ pub enum AlertKind {
     NodeMoved,
     /// Two copies of one product instance run.
     DuplicateInstance,
+    /// Data was lost, so licenses that look free may be borrowed.
+    BorrowedUnknown,
 }
 
 /// The identity of an alert. There is one for each kind and source.

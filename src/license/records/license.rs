@@ -114,3 +114,20 @@ impl Pool {
         self.purchased_at(Millis(at.0.saturating_sub(1)))
     }
 }
+
+/// The rules of administrators for one license in one virtual account, at most [`crate::MAX_SEAT_RULES`].
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SeatRules {
+    pub va: VirtualAccountId,
+    pub license: LicenseId,
+    pub counts: BTreeMap<(SeatRule, String), u64>,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum SeatRule {
+    /// Only products with this label can take these licenses.
+    #[default]
+    Reservation,
+    /// The products of this user can have no more. `*` is for each user without another cap.
+    Cap,
+}

@@ -2,20 +2,24 @@
 
 mod account;
 mod alert;
+mod conversion;
 mod license;
 mod person;
 mod policy;
 mod product;
+mod report;
 mod server;
 mod synchronization;
 mod usage;
 
 pub use account::*;
 pub use alert::*;
+pub use conversion::*;
 pub use license::*;
 pub use person::*;
 pub use policy::*;
 pub use product::*;
+pub use report::*;
 pub use server::*;
 pub use synchronization::*;
 pub use usage::*;

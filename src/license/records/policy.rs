@@ -11,6 +11,42 @@ pub struct Policy {
     pub copies: Copies,
     /// Data for products, which they receive in the signed answer: for example, the edition.
     pub attributes: BTreeMap<String, String>,
+    /// See [`Self::longest_borrow`].
+    pub borrow_days: Option<u64>,
+    pub counted_by: CountedBy,
+    pub meter: Option<Meter>,
+}
+
+/// Product instances with the same device or user share a license: only the highest of their counts is in use.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum CountedBy {
+    #[default]
+    Instance,
+    /// By the serial number.
+    Device,
+    User,
+}
+
+/// Products measure their use, and report it later.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Meter {
+    pub unit: String,
+    /// Central has one sum for each period.
+    pub period: Period,
+    /// The first records are due this long after the first contact.
+    pub first_report_days: u64,
+    /// The next report is due this long after the last one.
+    pub report_days: u64,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Period {
+    Hour,
+    Day,
+    #[default]
+    Month,
 }
 
 /// What happens when products ask for more licenses than there are.
@@ -44,14 +80,23 @@ impl Policy {
         *self == Self::default()
     }
 
+    /// For how many days a product can use the license without a network.
+    #[must_use]
+    pub fn longest_borrow(&self) -> u64 {
+        self.borrow_days.unwrap_or(if self.lease_seconds == 0 { AUTHORIZATION_LIFE / Millis::DAY } else { 0 })
+    }
+
     /// The rules that differ from the default, as text.
     #[must_use]
     pub fn in_words(&self) -> Vec<String> {
-        let Self { over_use, lease_seconds, copies, attributes } = self;
+        let Self { over_use, lease_seconds, copies, attributes, borrow_days, counted_by, meter } = self;
         let rules = [
             (*over_use != OverUse::Allow).then(|| format!("over-use: {over_use}")),
             (*lease_seconds > 0).then(|| format!("lease: {lease_seconds} s")),
             (*copies != Copies::Warn).then(|| format!("copies: {copies}")),
+            borrow_days.map(|days| format!("borrow: {days} days")),
+            (*counted_by != CountedBy::Instance).then(|| format!("counted by: {counted_by}")),
+            meter.as_ref().map(|meter| format!("meter: {meter}")),
         ];
         rules.into_iter().flatten().chain(attributes.iter().map(|(name, value)| format!("{name}={value}"))).collect()
     }
@@ -80,15 +125,29 @@ impl std::str::FromStr for OverUse {
     }
 }
 
-impl Copies {
-    pub const ALL: [Self; 3] = [Self::Warn, Self::CountBoth, Self::RegisterAgain];
-}
-
-impl std::str::FromStr for Copies {
-    type Err = &'static str;
-
-    fn from_str(text: &str) -> Result<Self, Self::Err> {
-        let found = Self::ALL.into_iter().find(|rule| rule.as_str() == text);
-        found.ok_or("the rule for copies is warn, count-both or register-again")
+impl fmt::Display for Meter {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}/{}", self.unit, self.period)
     }
 }
+
+/// Lists the values of a rule, and reads them by their names.
+macro_rules! choices {
+    ($type:ident: $($value:ident),+; $error:literal) => {
+        impl $type {
+            pub const ALL: &[Self] = &[$(Self::$value),+];
+        }
+
+        impl std::str::FromStr for $type {
+            type Err = &'static str;
+
+            fn from_str(text: &str) -> Result<Self, Self::Err> {
+                Self::ALL.iter().copied().find(|value| value.as_str() == text).ok_or($error)
+            }
+        }
+    };
+}
+
+choices!(Copies: Warn, CountBoth, RegisterAgain; "the rule for copies is warn, count-both or register-again");
+choices!(CountedBy: Instance, Device, User; "a license is counted by instance, device or user");
+choices!(Period: Hour, Day, Month; "a meter is UNIT/hour, UNIT/day or UNIT/month, for example GB/month");

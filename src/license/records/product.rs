@@ -28,7 +28,7 @@ impl Token {
 }
 
 /// The unique identity of a device: product id and serial number.
-#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Udi {
     pub pid: String,
     pub sn: String,
@@ -113,14 +113,39 @@ pub struct Instance {
     pub location: Option<Arc<str>>,
     /// The licenses that it took when there were too few.
     pub over_used: Box<[OverUsed]>,
-    /// The licenses in `usage` that it holds only while it renews them.
+    /// The licenses in `usage` that it holds only while it renews them, or until a date.
     pub seats: Box<[Seat]>,
     /// One for each of its devices that has sent requests.
     pub chains: Box<[Chain]>,
     pub duplicate: Option<Box<Duplicate>>,
+    /// `None` for the many products without a user, a label and shared licenses.
+    pub holder: Option<Arc<Holder>>,
+    /// It has borrowed licenses, and is not expected back before this.
+    pub away_until: Millis,
 }
 
-/// A license that a product holds with a lease.
+/// For whom a product holds its licenses. See `holders.rs`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Holder {
+    /// A name or a pseudonym. Can be empty.
+    pub user: String,
+    /// The group of products to which it belongs. Can be empty.
+    pub label: String,
+    /// The licenses that are not counted by instance, as their policy was at the last request.
+    pub shared: Vec<(LicenseId, CountedBy)>,
+}
+
+/// A borrowed license of an instance that was removed. The product may still use it, so it stays in use.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Unreturned {
+    pub until: Millis,
+    pub instance: InstanceId,
+    pub license: LicenseId,
+    /// The removed instance, with only this license.
+    pub product: Instance,
+}
+
+/// A license that a product holds with a lease, or has borrowed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Seat {
     pub license: LicenseId,
@@ -129,6 +154,8 @@ pub struct Seat {
     pub lease_seconds: u64,
     /// The product had this license without a lease, and has not shown yet that it knows of one.
     pub unconfirmed: bool,
+    /// It is borrowed until then, and has no lease.
+    pub until: Option<Millis>,
 }
 
 impl Seat {
@@ -185,12 +212,19 @@ impl Instance {
         1 + u64::from(self.duplicate.as_ref().is_some_and(|duplicate| duplicate.doubled.contains(&license)))
     }
 
-    /// Its usage as pools count it.
-    pub(crate) fn counted(&self) -> Arc<[(LicenseId, u64)]> {
-        match self.duplicate {
-            None => self.usage.clone(),
-            Some(_) => self.usage.iter().map(|(license, count)| (*license, count * self.copies(*license))).collect(),
-        }
+    /// The seats that it must renew.
+    pub fn leased(&self) -> impl Iterator<Item = &Seat> {
+        self.seats.iter().filter(|seat| seat.until.is_none())
+    }
+
+    /// The dates on which its borrowed licenses end.
+    pub fn borrowed(&self) -> impl Iterator<Item = Millis> {
+        self.seats.iter().filter_map(|seat| seat.until)
+    }
+
+    /// The last of these dates, if all its licenses are borrowed.
+    pub(crate) fn offline_until(&self) -> Option<Millis> {
+        self.borrowed().max().filter(|_| self.borrowed().count() == self.usage.len())
     }
 
     /// The additional devices that it registered.
@@ -207,7 +241,9 @@ impl Instance {
     /// The end of its authorization and of the grace period without contact.
     #[must_use]
     pub fn lapses_at(&self) -> Millis {
-        self.last_contact.plus(AUTHORIZATION_LIFE + LAPSE_GRACE)
+        self.last_contact
+            .max(Millis(self.away_until.0.saturating_sub(crate::RENEW_IN_COMPLIANCE)))
+            .plus(AUTHORIZATION_LIFE + LAPSE_GRACE)
     }
 
     /// The day of its release: the first whole day (since the epoch) after [`Self::lapses_at`].

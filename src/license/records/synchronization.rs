@@ -89,6 +89,8 @@ pub struct SyncState {
     pub dropped: bool,
     /// The keys of the account are not safe any more, and must be replaced.
     pub renew_keys: bool,
+    /// Old licenses or many usage records wait, so the next synchronization should start now.
+    pub backlog: bool,
 }
 
 impl SyncState {
@@ -114,7 +116,8 @@ impl SyncState {
     }
 }
 
-/// The outstanding request. It has the whole content of the document, so that any later leader sends the same bytes.
+/// The outstanding request. Together with the usage records at [`Stage::Sent`], it has the whole content of the
+/// document, so that any later leader sends the same bytes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SyncOutstanding {
     pub seq: u64,
@@ -133,6 +136,24 @@ pub struct SyncOutstanding {
     pub closing: bool,
     /// Whether it contains [`Account::next_keys`].
     pub renews_keys: bool,
+    /// Old licenses, each with its [`ConversionStatus::question`].
+    pub conversions: Vec<(Digest32, bool)>,
+}
+
+/// The answers of central, in the order of the request. An older central sends none.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Receipts {
+    /// For each usage record: the sum for its device and license.
+    pub totals: Vec<u64>,
+    pub conversions: Vec<Verdict>,
+}
+
+impl Receipts {
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        *self == Self::default()
+    }
 }
 
 /// The certificate request for the product ports, which central must sign.

@@ -8,8 +8,10 @@ mod api_toolkit;
 mod availability;
 mod backups;
 mod browser_certificate;
+mod conversions;
 mod drawing;
 mod events;
+mod files;
 mod identities;
 mod instance_changes;
 mod instances;
@@ -21,6 +23,7 @@ mod licenses;
 mod network;
 mod overview;
 mod preferences;
+mod reports;
 mod seats;
 mod security;
 mod settings;
@@ -65,6 +68,9 @@ pub fn routes() -> Router<Arc<App>> {
         .merge(license_changes::routes())
         .merge(licenses::routes())
         .merge(seats::routes())
+        .merge(conversions::routes())
+        .merge(files::routes())
+        .merge(reports::routes())
         .merge(keys::routes())
         .merge(preferences::routes())
         .merge(security::routes())

@@ -1,0 +1,218 @@
+//! The catalog of old licenses, and their conversion. Each one is converted once, for one customer.
+
+use super::orders::check_purchase;
+use super::{AdminReply, PolicyChange};
+use crate::change::Change;
+use crate::document::{BillingKind, Digest, LicenseTerms, OldQuestion, TermTerms};
+use crate::records::{AccountRecord, EntitlementRecord};
+use crate::refusal::{RefusalReason, Result, check_text, refused};
+use crate::service::Service;
+use crate::store::key;
+use license::{ConversionStatus, MAX_COUNT, MAX_LICENSES_PER_ACCOUNT, MAX_TERMS, Millis, Verdict};
+use serde::{Deserialize, Serialize};
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct OldLicense {
+    pub sha256: Digest,
+    pub description: String,
+    /// The id of the only smart account that can convert it.
+    pub owner: Option<u64>,
+    /// The policy applies only if the virtual account does not have the license yet.
+    pub becomes: Vec<LicenseTerms>,
+    pub changed: Millis,
+    pub converted: Option<Converted>,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Converted {
+    pub smart_account: String,
+    pub virtual_account: String,
+}
+
+/// Sets one of the licenses that an old license becomes.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct SetOldLicense {
+    /// Of the file, or see [`Digest::of_text`].
+    pub sha256: Digest,
+    pub description: String,
+    /// Only this customer can convert it. `None`: no change.
+    pub smart_account: Option<String>,
+    pub tag: String,
+    pub name: String,
+    /// 0 removes the license.
+    pub quantity: u64,
+    pub term_end: Option<Millis>,
+    #[serde(default)]
+    pub export_controlled: bool,
+    #[serde(default)]
+    pub policy: PolicyChange,
+}
+
+impl OldLicense {
+    pub(super) const TABLE: &str = "old-license";
+
+    fn key(old: Digest) -> String {
+        key(&[Self::TABLE, &old.to_string()])
+    }
+
+    /// What it becomes.
+    #[must_use]
+    pub fn in_words(&self) -> String {
+        let licenses: Vec<_> =
+            self.becomes.iter().map(|license| format!("{} ({})", license.name, license.terms_in_words())).collect();
+        if licenses.is_empty() { "nothing".into() } else { licenses.join(", ") }
+    }
+
+    #[must_use]
+    pub fn status(&self) -> String {
+        self.converted
+            .as_ref()
+            .map_or_else(|| "open".into(), |by| format!("converted for {}/{}", by.smart_account, by.virtual_account))
+    }
+
+    /// The licenses that change when it is added to `purchased`.
+    fn added_to(
+        &self,
+        purchased: &[LicenseTerms],
+        now: Millis,
+    ) -> std::result::Result<Vec<LicenseTerms>, &'static str> {
+        let (mut changed, mut count) = (Vec::new(), purchased.len());
+        for new in &self.becomes {
+            let known = purchased.iter().find(|known| known.tag == new.tag);
+            count += usize::from(known.is_none());
+            let mut license = known.cloned().unwrap_or_else(|| LicenseTerms { terms: Vec::new(), ..new.clone() });
+            for term in &new.terms {
+                if term.end.is_some_and(|end| end <= now.0) {
+                    return Err("Its term has ended. Ask the vendor.");
+                }
+                match license
+                    .terms
+                    .iter_mut()
+                    .find(|t| (t.billing, t.end) == (term.billing, term.end) && t.start <= now.0)
+                {
+                    Some(same) => same.quantity += term.quantity,
+                    None => license.terms.push(term.clone()),
+                }
+            }
+            if count > MAX_LICENSES_PER_ACCOUNT || license.terms.len() > MAX_TERMS || license.purchased() > MAX_COUNT {
+                return Err("The account has no room for more licenses or terms. Ask the vendor.");
+            }
+            changed.push(license);
+        }
+        Ok(changed)
+    }
+}
+
+impl Service {
+    pub(super) fn set_old_license(&self, asked: SetOldLicense, change: &mut Change) -> Result<AdminReply> {
+        let SetOldLicense {
+            sha256,
+            description,
+            smart_account,
+            tag,
+            name,
+            quantity,
+            term_end,
+            export_controlled,
+            policy,
+        } = asked;
+        check_text("description", &description)?;
+        check_purchase((&tag, &name), quantity, change.now, term_end)?;
+        let key = OldLicense::key(sha256);
+        let mut old =
+            OldLicense { sha256, description, changed: change.now, ..self.store.get(&key)?.unwrap_or_default() };
+        if old.converted.is_some() {
+            return Err(refused(
+                RefusalReason::InUse,
+                format!("this old license is already {}; change the entitlement there", old.status()),
+            ));
+        }
+        if let Some(name) = smart_account {
+            old.owner = Some(self.smart_account(&name)?.id);
+        }
+        let before = old.becomes.extract_if(.., |license| license.tag == tag).next();
+        let policy = policy.applied_to(before.map(|license| license.policy).unwrap_or_default())?;
+        let terms = vec![TermTerms {
+            quantity,
+            start: change.now.0,
+            end: term_end.map(|end| end.0),
+            billing: BillingKind::Prepaid,
+        }];
+        old.becomes.extend((quantity > 0).then_some(LicenseTerms {
+            tag,
+            name,
+            export_controlled,
+            terms,
+            covered_by: Vec::new(),
+            policy,
+        }));
+        if old.becomes.is_empty() {
+            change.batch.remove(&key)
+        } else {
+            change.batch.put(&key, &old)
+        }
+        Ok(AdminReply::Done(format!("{} becomes {}.", old.description, old.in_words())))
+    }
+
+    /// Answers the questions of a synchronization, and adds the converted licenses to `purchased`.
+    pub(crate) fn convert(
+        &self,
+        account: &AccountRecord,
+        asked: &[OldQuestion],
+        purchased: &mut Vec<LicenseTerms>,
+        change: &mut Change,
+    ) -> Result<Vec<Verdict>> {
+        asked.iter().map(|asked| self.convert_one(account, asked, purchased, change)).collect()
+    }
+
+    fn convert_one(
+        &self,
+        account: &AccountRecord,
+        asked: &OldQuestion,
+        purchased: &mut Vec<LicenseTerms>,
+        change: &mut Change,
+    ) -> Result<Verdict> {
+        let verdict = |status, detail: &str| Ok(Verdict { status, detail: detail.to_owned() });
+        let (smart, va, key) = (&account.smart_account, &account.virtual_account, OldLicense::key(asked.old));
+        let customer = self.smart_account(smart)?.id;
+        let Some(old) =
+            self.store.get::<OldLicense>(&key)?.filter(|old| old.owner.is_none_or(|owner| owner == customer))
+        else {
+            return verdict(
+                ConversionStatus::Refused,
+                "The vendor does not know it. Check the spelling, or ask the vendor.",
+            );
+        };
+        if let Some(by) = &old.converted {
+            let whom = if by.smart_account == *smart {
+                format!("{smart}/{}", by.virtual_account)
+            } else {
+                "another customer".into()
+            };
+            return verdict(
+                ConversionStatus::AlreadyConverted,
+                &format!("It was converted on {} for {whom}.", machine::date(old.changed)),
+            );
+        }
+        let changed = match old.added_to(purchased, change.now) {
+            Err(why) => return verdict(ConversionStatus::Refused, why),
+            Ok(_) if !asked.convert => return verdict(ConversionStatus::Ready, &old.in_words()),
+            Ok(changed) => changed,
+        };
+        let record = |license| EntitlementRecord { smart_account: smart.clone(), virtual_account: va.clone(), license };
+        let actor = std::mem::replace(&mut change.actor, "conversion".into());
+        for license in changed {
+            let before = purchased.extract_if(.., |known| known.tag == license.tag).next().map(record);
+            let after = record(license.clone());
+            change.order(before.as_ref(), Some(&after));
+            change.batch.put(&EntitlementRecord::key(smart, va, &license.tag), &after);
+            purchased.push(license);
+        }
+        change.audit("convert", &format!("{} for {smart}/{va}", old.description));
+        change.actor = actor;
+        let converted = Some(Converted { smart_account: smart.clone(), virtual_account: va.clone() });
+        change.batch.put(&key, &OldLicense { converted, changed: change.now, ..old.clone() });
+        verdict(ConversionStatus::Converted, &old.in_words())
+    }
+}

@@ -1,0 +1,56 @@
+//! `licraft instance answer`, and other commands that write a file for a product.
+
+use super::Context;
+use super::error::CliError;
+use super::place::Place;
+use anyhow::Context as _;
+use proto::admin::instances_client::InstancesClient;
+use proto::admin::{AnswerFile, AnswerFileRequest, VirtualAccountRef};
+use std::fs::File;
+use std::io::{Read, Write};
+use std::path::{Path, PathBuf};
+
+#[derive(clap::Args, Debug)]
+pub struct Args {
+    /// The file that the product has written.
+    file: PathBuf,
+    /// New file for the answer. Default: the same name with .answer.json.
+    answer: Option<PathBuf>,
+    #[command(flatten, next_help_heading = "For the first usage report of a product")]
+    place: Place,
+}
+
+pub async fn run(Args { file, answer, place }: Args, context: &Context) -> Result<(), CliError> {
+    let (VirtualAccountRef { account, virtual_account }, mut document) = (place.into(), String::new());
+    // The server says when it is too large.
+    let read =
+        File::open(&file).and_then(|file| file.take(2 * agent::message::MAX_BODY as u64).read_to_string(&mut document));
+    read.with_context(|| format!("reading {}", file.display()))?;
+    let asked = AnswerFileRequest { account, virtual_account, document };
+    let call = context.call(asked, |c, r| async move { InstancesClient::new(c).answer(r).await });
+    save(&answer.unwrap_or_else(|| file.with_extension("answer.json")), call, context).await
+}
+
+/// Creates the file first, because the call can grant licenses.
+pub async fn save(
+    path: &Path,
+    call: impl Future<Output = Result<AnswerFile, CliError>>,
+    context: &Context,
+) -> Result<(), CliError> {
+    let failed = |error: std::io::Error| {
+        CliError::failed(format!("cannot write {}", path.display()))
+            .because(error.to_string())
+            .hint("run the same command with a new file name")
+    };
+    let mut out = File::create_new(path).map_err(failed)?;
+    let answer = match call.await {
+        Ok(answer) => answer,
+        Err(error) => return std::fs::remove_file(path).map_err(failed).and(Err(error)),
+    };
+    out.write_all(answer.document.as_bytes()).and_then(|()| out.sync_all()).map_err(failed)?;
+    context.done(
+        &format!("{}\nThe answer is in {}. Import it on the product.", answer.summary.join("\n"), path.display()),
+        &answer,
+    );
+    if answer.refused { Err(CliError::failed("the request was refused, or a part of it")) } else { Ok(()) }
+}

@@ -1,0 +1,95 @@
+//! `licraft central old-license`.
+
+use super::super::conversion::old_licenses;
+use super::super::error::CliError;
+use super::super::output::Format;
+use super::ask;
+use super::order::{PolicyArgs, last_moment};
+use super::print::{done, list};
+use central::admin::{AdminRequest, SetOldLicense};
+use central::document::Digest;
+use license::Millis;
+use std::path::{Path, PathBuf};
+
+/// The catalog of old licenses that customers can convert.
+#[derive(clap::Args, Debug)]
+#[command(after_help = "Examples:\n  licraft central old-license list")]
+pub struct Args {
+    #[command(subcommand)]
+    verb: Verb,
+}
+
+#[derive(clap::Subcommand, Debug)]
+enum Verb {
+    /// Set what an old license becomes. If it becomes several licenses, run this once for each.
+    #[command(after_help = "Examples:
+  licraft central old-license set --serial PAK-4711 --license LIC_BASE --name Base --quantity 25")]
+    Set(Box<SetArgs>),
+    /// List the old licenses, and who has converted them.
+    #[command(after_help = "Examples:\n  licraft central old-license list -o json")]
+    List,
+}
+
+#[derive(clap::Args, Debug)]
+#[command(group(clap::ArgGroup::new("old").required(true)))]
+struct SetArgs {
+    /// The old license is this serial number or text.
+    #[arg(long, value_name = "TEXT", group = "old")]
+    serial: Option<String>,
+    /// The old license is this file.
+    #[arg(long, group = "old")]
+    file: Option<PathBuf>,
+    /// The old license is a file with this SHA-256.
+    #[arg(long, value_name = "HEX", group = "old")]
+    sha256: Option<Digest>,
+    /// Only this customer can convert it. Use this if serial numbers are easy to guess.
+    #[arg(long, value_name = "NAME")]
+    smart_account: Option<String>,
+    /// Entitlement tag of the new license.
+    #[arg(long, value_name = "TAG")]
+    license: String,
+    /// Name of the new license. If the customer already has it, its name and policy stay.
+    #[arg(long)]
+    name: String,
+    /// It is added to what the customer has. 0 removes the license from the catalog.
+    #[arg(long, value_name = "N")]
+    quantity: u64,
+    /// Last day of the term (YYYY-MM-DD, UTC). Default: no end.
+    #[arg(long, value_name = "DATE", value_parser = last_moment)]
+    term_end: Option<Millis>,
+    /// The new license is export-controlled.
+    #[arg(long)]
+    export_controlled: bool,
+    #[command(flatten)]
+    policy: PolicyArgs,
+}
+
+pub async fn run(dir: &Path, args: Args, format: Format) -> Result<(), CliError> {
+    let Verb::Set(args) = args.verb else { return list(format, ask(dir, AdminRequest::OldLicenses).await?) };
+    let SetArgs {
+        serial,
+        file,
+        sha256,
+        smart_account,
+        license: tag,
+        name,
+        quantity,
+        term_end,
+        export_controlled,
+        policy,
+    } = *args;
+    let given = old_licenses(file.as_slice(), serial.as_slice())?.pop();
+    let (sha256, description) = given.or(sha256.map(|hash| (hash, format!("sha256:{hash}")))).unwrap_or_default();
+    let asked = SetOldLicense {
+        sha256,
+        description,
+        smart_account,
+        tag,
+        name,
+        quantity,
+        term_end,
+        export_controlled,
+        policy: policy.into(),
+    };
+    done(format, ask(dir, AdminRequest::SetOldLicense(asked)).await?)
+}

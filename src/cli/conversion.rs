@@ -1,0 +1,127 @@
+//! `licraft conversion`.
+
+use super::Context;
+use super::error::CliError;
+use super::place::Search;
+use super::terminal::Yes;
+use anyhow::Context as _;
+use central::document::Digest;
+use license::{CONVERSIONS_AT_ONCE, short_name};
+use proto::admin::conversions_client::ConversionsClient;
+use proto::admin::*;
+use std::path::PathBuf;
+use std::process::ExitCode;
+
+const COLUMNS: &[&str] = &["name", "account", "status", "detail"];
+
+/// Convert old licenses to entitlements (Convert to Smart Licensing).
+#[derive(clap::Args, Debug)]
+#[command(after_help = "Examples:\n  licraft conversion add old.lic --serial PAK-4711\n  licraft conversion start")]
+pub struct Args {
+    #[command(subcommand)]
+    verb: Verb,
+    /// Name or id:ID of the account; only needed if there are several.
+    #[arg(long, global = true, default_value = "", hide_default_value = true)]
+    account: String,
+}
+
+#[derive(clap::Subcommand, Debug)]
+enum Verb {
+    /// List the old licenses, and what each one becomes.
+    #[command(after_help = "Examples:\n  licraft conversion list --search ready")]
+    List(Search),
+    /// Ask central what old licenses become. Nothing is converted yet.
+    #[command(after_help = "Examples:\n  licraft conversion add old.lic --serial PAK-4711")]
+    Add {
+        /// Old license files. Only their SHA-256 is sent.
+        #[arg(required_unless_present = "serial")]
+        files: Vec<PathBuf>,
+        /// Serial number or text of an old license; may be repeated.
+        #[arg(long, value_name = "TEXT")]
+        serial: Vec<String>,
+    },
+    /// Convert old licenses. This cannot be undone.
+    #[command(after_help = "Examples:\n  licraft conversion start PAK-4711 --yes")]
+    Start {
+        /// Their names in the list. Default: all that are ready.
+        names: Vec<String>,
+        #[command(flatten)]
+        yes: Yes,
+    },
+}
+
+/// The SHA-256 and the name of each old license.
+pub fn old_licenses(files: &[PathBuf], serials: &[String]) -> Result<Vec<(Digest, String)>, CliError> {
+    let files = files.iter().map(|file| {
+        let content = std::fs::read(file).with_context(|| format!("reading {}", file.display()))?;
+        Ok((Digest::of(&content), short_name(&file.file_name().unwrap_or_default().to_string_lossy())))
+    });
+    files.chain(serials.iter().map(|text| Ok((Digest::of_text(text), short_name(text))))).collect()
+}
+
+pub async fn run(Args { verb, account }: Args, context: &Context) -> Result<ExitCode, CliError> {
+    let list = async |search| {
+        let asked = ListConversionsRequest { account: account.clone(), search, ..Default::default() };
+        let reply = context.call(asked, |c, r| async move {
+            ConversionsClient::new(c).max_decoding_message_size(usize::MAX).list(r).await
+        });
+        reply.await.map(|reply| reply.conversions)
+    };
+    let mut replies = Vec::new();
+    match verb {
+        Verb::List(Search { search }) => {
+            context.list("old licenses", &list(search).await?, COLUMNS);
+            return Ok(ExitCode::SUCCESS);
+        }
+        Verb::Add { files, serial } => {
+            for some in old_licenses(&files, &serial)?.chunks(CONVERSIONS_AT_ONCE) {
+                let old_licenses = some
+                    .iter()
+                    .map(|(hash, name)| OldLicense { name: name.clone(), sha256: hash.to_string() })
+                    .collect();
+                let asked = AddConversionsRequest { account: account.clone(), old_licenses };
+                replies.push(context.call(asked, |c, r| async move { ConversionsClient::new(c).add(r).await }).await?);
+            }
+        }
+        Verb::Start { names, yes } => {
+            let mut chosen = list(String::new()).await?;
+            chosen
+                .retain(|one| names.contains(&one.name) || names.is_empty() && one.status() == ConversionStatus::Ready);
+            let unknown = names
+                .iter()
+                .find(|name| chosen.iter().all(|one| one.name != **name))
+                .map(|name| format!("there is no old license `{name}`"));
+            if let Some(what) = unknown.or(chosen.is_empty().then(|| "no old license is ready".into())) {
+                return Err(CliError::failed(what)
+                    .hint("see `licraft conversion list`, or add it with `licraft conversion add`"));
+            }
+            let lines: Vec<_> = chosen.iter().map(|one| format!("{}: {}\n", one.name, one.detail)).collect();
+            yes.confirm(&(lines.concat() + "Convert? This cannot be undone."))?;
+            for some in chosen.chunks(CONVERSIONS_AT_ONCE) {
+                let asked = StartConversionsRequest {
+                    account: account.clone(),
+                    sha256: some.iter().map(|one| one.sha256.clone()).collect(),
+                };
+                replies
+                    .push(context.call(asked, |c, r| async move { ConversionsClient::new(c).start(r).await }).await?);
+            }
+        }
+    }
+    report(&replies, context)
+}
+
+fn report(replies: &[ConversionsReply], context: &Context) -> Result<ExitCode, CliError> {
+    let rows: Vec<_> = replies.iter().flat_map(|reply| reply.conversions.clone()).collect();
+    let any = |status| rows.iter().any(|row| row.status() == status);
+    context.list("old licenses", &rows, COLUMNS);
+    if let Some(reply) = replies.last().filter(|reply| !reply.waiting.is_empty()) {
+        context.say(&reply.waiting);
+    }
+    if any(ConversionStatus::Ready) {
+        context.say("Next: `licraft conversion start` converts those that are ready.");
+    }
+    match any(ConversionStatus::Refused) || any(ConversionStatus::AlreadyConverted) {
+        true => Err(CliError::failed("not all old licenses can be converted")),
+        false => Ok(ExitCode::SUCCESS),
+    }
+}

@@ -1,0 +1,131 @@
+//! Licenses that a product uses without a network. They stay in use until their date, or until the product itself gives
+//! them back.
+
+use super::*;
+
+/// For how many days a product receives this license. `None`: it does not borrow.
+pub(super) fn days(license: &License, sender: &Sender) -> Option<u64> {
+    sender.borrow_days.map(|days| days.min(license.policy.longest_borrow()))
+}
+
+impl Apply<'_> {
+    /// The seat of a license that the instance borrows now, or has borrowed before.
+    pub fn borrowed(&self, instance: &Instance, license: &License, sender: &Sender) -> Option<Seat> {
+        let known = instance.seat(license.id).copied();
+        let Some(days) = days(license, sender) else { return known.filter(|seat| seat.until > Some(self.now)) };
+        // The answer can get lost, so a date or a lease that the product knows never gets shorter.
+        let believed = match known {
+            Some(_) if days == 0 => return known,
+            Some(seat) => seat.until.or(Some(self.now.plus(seat.believed() * 1_000))),
+            None if days == 0 => instance.authorized_until,
+            None => None,
+        };
+        let until = believed.max(Some(self.now.plus(days * Millis::DAY)));
+        Some(Seat {
+            license: license.id,
+            since: known.map_or(self.now, |seat| seat.since),
+            lease_seconds: 0,
+            unconfirmed: false,
+            until,
+        })
+    }
+
+    /// Adds the licenses to `refused` that the instance has, but cannot borrow.
+    pub fn refuse_borrowing(&self, instance: &Instance, sender: &Sender, refused: &mut Vec<RefusedLicense>) {
+        for (license, count) in instance.usage.iter().filter(|_| sender.borrow_days > Some(0)) {
+            if let Some(License { tag, .. }) =
+                self.state.license(*license).filter(|license| days(license, sender) == Some(0))
+                && refused.iter().all(|known| known.tag != *tag)
+            {
+                refused.push(RefusedLicense { tag: tag.clone(), count: *count, reason: Denial::NotBorrowable });
+            }
+        }
+    }
+
+    /// Gives back the licenses of a removed instance, except the borrowed ones.
+    pub fn keep_only_borrowed(&mut self, removed: &Instance) {
+        let borrowed =
+            removed.usage.iter().filter(|(license, _)| removed.seat(*license).is_some_and(|seat| seat.until.is_some()));
+        let mut rest = Instance { usage: borrowed.copied().collect(), ..removed.clone() };
+        self.recount(&mut rest, &self.state.counted(removed));
+        for &seat @ Seat { license, until, .. } in &rest.seats {
+            let Some(until) = until else { continue };
+            let over_used = rest.over_used.iter().filter(|over| over.license == license).cloned().collect();
+            let product = Instance {
+                usage: [(license, rest.count(license))].into(),
+                seats: [seat].into(),
+                over_used,
+                ..rest.clone()
+            };
+            self.state.index.holders.add(&product);
+            self.state
+                .unreturned
+                .insert((until, rest.id, license), Arc::new(Unreturned { until, instance: rest.id, license, product }));
+            self.changes.insert(RecordKey::Unreturned(until, rest.id, license));
+        }
+    }
+
+    /// Frees borrowed licenses after their date, a few at a time.
+    pub fn end_borrowing(&mut self) {
+        let expiry = self.state.meta.expiry;
+        let over = |until: Millis| until.plus(BORROW_MARGIN) <= expiry;
+        for _ in 0..MARKS_PER_APPLY {
+            if let Some(&(_, id)) = self.state.index.borrowers.get_min().filter(|(until, _)| over(*until)) {
+                let freed = self.drop_seats(id, |seat| seat.until.is_some_and(over));
+                self.note_freed(id, &freed, "the time for which it was borrowed is over");
+            } else if let Some(&(key, _)) = self.state.unreturned.get_min().filter(|(_, kept)| over(kept.until)) {
+                self.free_unreturned(key);
+            } else {
+                break;
+            }
+        }
+    }
+
+    /// A removed instance gives its borrowed licenses back. An old request does not count.
+    pub fn take_late_return(&mut self, id: InstanceId, number: u64) {
+        let own =
+            self.state.unreturned.iter().filter(|(_, kept)| kept.instance == id && kept.product.number() < number);
+        for key in own.map(|(key, _)| *key).collect::<Vec<_>>() {
+            self.free_unreturned(key);
+        }
+    }
+
+    fn free_unreturned(&mut self, key: (Millis, InstanceId, LicenseId)) {
+        let Some(kept) = self.state.unreturned.remove(&key) else { return };
+        self.changes.insert(RecordKey::Unreturned(key.0, key.1, key.2));
+        self.state.index.holders.remove(&kept.product);
+        self.give_back(&kept.product);
+    }
+
+    pub fn require_returned(&self, va: &VirtualAccount) -> Result<(), Refusal> {
+        let Some(kept) = self.state.unreturned().find(|kept| kept.va == va.id) else { return Ok(()) };
+        let message = format!(
+            "{} has borrowed licenses of \"{}\"; wait for their date (`licraft seat list`).",
+            kept.name(),
+            va.name
+        );
+        Err(refuse(Reason::NotEmpty, message))
+    }
+
+    /// Data was lost. Each limited license may have been borrowed since, or borrowed for longer.
+    pub fn alert_borrowed(&mut self) {
+        let mut at_risk = std::collections::BTreeMap::<AccountId, (u64, u64)>::new();
+        let limited = |id| {
+            self.state.license(id).filter(|l| l.policy.over_use != OverUse::Allow && l.policy.longest_borrow() > 0)
+        };
+        for (pool, license) in self.state.pools.values().filter_map(|pool| Some((pool, limited(pool.license)?))) {
+            let (count, days) = at_risk.entry(license.account).or_default();
+            (*count, *days) = (
+                *count + pool.purchased + license.policy.over_use.beyond(pool.purchased).unwrap_or(0),
+                license.policy.longest_borrow().max(*days),
+            );
+        }
+        for (account, (count, days)) in at_risk.into_iter().filter(|(_, (count, _))| *count > 0) {
+            let message =
+                format!("Data was lost. Up to {count} borrowed licenses may be out twice, for at most {days} days.");
+            let action = "Let each product that has borrowed licenses since the lost changes request them again. One \
+                          that is not known here must first register. Then acknowledge this alert.";
+            self.alert_account(AlertKind::BorrowedUnknown, account, Severity::Major, message, action);
+        }
+    }
+}

@@ -1,0 +1,65 @@
+//! Reports, files, conversions and seat rules, with clicks.
+
+use super::driver::Driver;
+use super::lab::{Lab, PASSWORD, PRIMARY};
+use super::pages::faults_here;
+
+#[test]
+fn an_administrator_handles_files_old_licenses_and_reservations() {
+    let Some(lab) = Lab::new() else { return };
+    lab.user("ann", &["--role", "system-administrator"]);
+    let driver = Driver::new(&lab);
+    let browser = driver.browser();
+    browser.open(&lab.vip("/"));
+    browser.sign_in("ann", PASSWORD);
+    browser.until_at("/");
+    let path = |name: &str| lab.path(name).to_str().unwrap().to_owned();
+    let agent = |dir: &str, args: &[&str]| lab.run(PRIMARY, &[&["agent"], args, &["--dir", dir]].concat());
+    let send = |expected| {
+        browser.click(".card.form form button");
+        browser.until_says(expected);
+    };
+    let check = |name| assert_eq!(faults_here(&browser, name), [""; 0]);
+
+    agent(&path("meter"), &["measure", "TRAFFIC=40", "--sn", "1", "--host-name", "<b>gateway"]);
+    agent(&path("meter"), &["report", "--to-file", &path("report.json")]);
+    browser.open(&lab.vip("/usage-reports"));
+    browser.fill("#file", &path("report.json"));
+    browser.click("#place option:last-child");
+    send("1 waiting for central");
+
+    browser.open(&lab.vip("/conversions"));
+    browser.fill("#serials", "OLD-4711");
+    browser.fill("#files", &path("report.json"));
+    send("Lifecycle (50 perpetual)");
+    check("conversions-ready");
+    browser.click("a[aria-label='Convert OLD-4711']");
+    browser.until_says("cannot be undone");
+    send("Converted");
+
+    browser.open(&lab.vip("/usage-reports"));
+    browser.says("TRAFFIC: 40 GB");
+    check("usage-reports-acknowledged");
+    let script = "fetch(document.querySelector('a[href$=json]').href).then((file) => file.text()).then(arguments[0])";
+    std::fs::write(path("done.json"), browser.run_async(script, vec![]).as_str().unwrap()).unwrap();
+    agent(&path("meter"), &["import", &path("done.json")]);
+
+    let product = lab.folder().join("products/calls-1").to_str().unwrap().to_owned();
+    agent(&product, &["request", "--license", "CONSOLE=1", "--user", "bob", "--to-file", &path("borrow.json")]);
+    browser.open(&lab.vip("/offline"));
+    browser.fill("#file", &path("borrow.json"));
+    send("1 of Operator Console until");
+    check("offline-answer");
+    let file = browser.run("return decodeURIComponent(document.querySelector('a[download]').href.split(',')[1])");
+    std::fs::write(path("answer.json"), file.as_str().unwrap()).unwrap();
+    assert!(agent(&product, &["import", &path("answer.json")]).contains("borrowed until"));
+
+    browser.open(&lab.vip("/seats"));
+    for (field, value) in [("#license", "CONSOLE"), ("#name", "support"), ("#count", "1")] {
+        browser.fill(field, value);
+    }
+    send("Reserved for label support");
+    check("seats-reserved");
+    browser.click("button[aria-label='Remove the rule for support']");
+    browser.until_says("None.");
+}
