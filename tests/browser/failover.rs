@@ -60,7 +60,7 @@ fn open_pages_continue_after_the_active_node_was_killed() {
     search.until("going on", WENT_ON);
     assert_eq!(cluster.cookie().unwrap().value(), cookie, "the session is the same");
     assert_eq!((search.path(), search.value("#q")), ("/licenses?q=user".into(), "user typed".into()));
-    search.says("Showing Page 1 of 1 (4 Records)");
+    search.says("Showing Page 1 of 1 (5 Records)");
 
     // The form is sent to the new active node.
     assert_eq!(form.value("#new"), "five words nobody knows yet");

@@ -31,7 +31,8 @@ fn the_first_administrator_signs_in_and_must_choose_a_password() {
     browser.says("Overview");
 
     browser.open(&lab.vip("/licenses?q=user"));
-    browser.says("Showing Page 1 of 1 (4 Records)");
+    // Four have the word in their name, and one is counted by user.
+    browser.says("Showing Page 1 of 1 (5 Records)");
     browser.click(".person form button");
     browser.until_at("/sign-in");
     assert!(browser.cookie().is_none());
