@@ -173,7 +173,7 @@ impl State {
             if let Record::Instance(instance) = &mut record
                 && let Some(last) = last.replace(instance.id).and_then(|id| state.instance(id))
             {
-                instance.share_texts(last);
+                instance.share_with(last);
             }
             state.put(record);
         }

@@ -33,7 +33,12 @@ fn has(attributes: &[Attribute], path: &str, word: &str) -> bool {
 
 fn named(kind: &Type) -> String {
     // Without the spaces that the tokens have.
-    kind.to_token_stream().to_string().replace(' ', "")
+    let name = kind.to_token_stream().to_string().replace(' ', "");
+    // These two lists are stored in the same way.
+    match name.strip_prefix("Rare<").and_then(|rest| rest.strip_suffix('>')) {
+        Some(item) => format!("Box<[{item}]>"),
+        None => name,
+    }
 }
 
 /// The types of the fields, without those of the next version.

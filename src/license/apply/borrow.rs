@@ -48,12 +48,12 @@ impl Apply<'_> {
             removed.usage.iter().filter(|(license, _)| removed.seat(*license).is_some_and(|seat| seat.until.is_some()));
         let mut rest = Instance { usage: borrowed.copied().collect(), ..removed.clone() };
         self.recount(&mut rest, &self.state.counted(removed));
-        for &seat @ Seat { license, until, .. } in &rest.seats {
+        for &seat @ Seat { license, until, .. } in rest.seats.iter() {
             let Some(until) = until else { continue };
             let over_used = rest.over_used.iter().filter(|over| over.license == license).cloned().collect();
             let product = Instance {
                 usage: [(license, rest.count(license))].into(),
-                seats: [seat].into(),
+                seats: vec![seat].into(),
                 over_used,
                 ..rest.clone()
             };

@@ -25,7 +25,7 @@ impl Apply<'_> {
             return Ok(Outcome::Done);
         };
         self.give_back(&old);
-        let mut moved = Instance { va: to, over_used: Box::default(), ..(*old).clone() };
+        let mut moved = Instance { va: to, over_used: Rare::default(), ..(*old).clone() };
         self.recount(&mut moved, &[]);
         self.state.index.remove_instance(account, &old);
         self.state.index.add_instance(account, &moved);

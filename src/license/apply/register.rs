@@ -248,7 +248,7 @@ impl Apply<'_> {
             ..Instance::default()
         };
         if let Some((_, newest)) = self.state.instances.get_max() {
-            instance.share_texts(newest);
+            instance.share_with(newest);
         }
         self.state.index.add_instance(account, &instance);
         let instance = Arc::new(instance);

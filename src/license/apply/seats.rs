@@ -70,7 +70,7 @@ impl Apply<'_> {
         if self.state.licenses.values().all(|license| license.policy.lease_seconds == 0) {
             return;
         }
-        let seats = self.state.instances(None).flat_map(|instance| &instance.seats);
+        let seats = self.state.instances(None).flat_map(|instance| instance.seats.iter());
         let longer = |seat: &&Seat| {
             self.state.license(seat.license).is_some_and(|l| l.policy.lease_seconds < seat.lease_seconds)
         };

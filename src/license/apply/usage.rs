@@ -8,6 +8,9 @@ const NAMED_CHANGES: usize = 8;
 /// Most messages about usage are shorter than this, in bytes.
 const USAGE_MESSAGE: usize = 128;
 
+/// How many earlier instances are checked for the same usage.
+const NEIGHBORS: usize = 8;
+
 /// Counts, sorted by license.
 type Counts = Vec<(LicenseId, u64)>;
 
@@ -37,12 +40,22 @@ impl Apply<'_> {
             let message = self.usage_message(instance, &wanted);
             self.inform_about(account, "usage-changed", message, concerns);
             let before = self.state.counted(instance);
-            instance.usage = wanted.into();
+            instance.usage = self.known_usage(instance, &wanted).unwrap_or_else(|| wanted.into());
             self.note_over_use(instance, &before);
         }
         self.refuse_borrowing(instance, sender, &mut refused);
         self.note_refused(instance, account, &refused);
         Ok(refused)
+    }
+
+    /// Products that register together often use the same licenses, and then share one list to save memory. Only the
+    /// first request looks for it, so that later ones stay fast.
+    fn known_usage(&self, instance: &Instance, wanted: &[(LicenseId, u64)]) -> Option<Arc<[(LicenseId, u64)]>> {
+        if instance.last_request.is_some() {
+            return None;
+        }
+        let earlier = self.state.instances.range(..instance.id).rev().take(NEIGHBORS);
+        earlier.map(|(_, other)| &other.usage).find(|usage| ***usage == *wanted).cloned()
     }
 
     /// The requested counts, without zeros, and the licenses that the instance can never have.

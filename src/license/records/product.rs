@@ -72,7 +72,7 @@ pub enum LastAnswer {
         /// [`crate::MAX_LICENSES_PER_INSTANCE`] = 64 bits.
         uncovered: u64,
         enforce_from: Option<Millis>,
-        refused: Box<[RefusedLicense]>,
+        refused: Rare<RefusedLicense>,
     },
     CertificateRenewed,
     Refused(Box<Refusal>),
@@ -112,9 +112,9 @@ pub struct Instance {
     /// except with another key in another virtual account.
     pub location: Option<Arc<str>>,
     /// The licenses that it took when there were too few.
-    pub over_used: Box<[OverUsed]>,
+    pub over_used: Rare<OverUsed>,
     /// The licenses in `usage` that it holds only while it renews them, or until a date.
-    pub seats: Box<[Seat]>,
+    pub seats: Rare<Seat>,
     /// One for each of its devices that has sent requests.
     pub chains: Box<[Chain]>,
     pub duplicate: Option<Box<Duplicate>>,
@@ -123,6 +123,9 @@ pub struct Instance {
     /// It has borrowed licenses, and is not expected back before this.
     pub away_until: Millis,
 }
+
+// With the two counters of its `Arc`, an instance fits a block of 384 bytes. The next size of the allocator is 448.
+const _: () = assert!(size_of::<Instance>() + 16 <= 384);
 
 /// For whom a product holds its licenses. See `holders.rs`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -263,8 +266,11 @@ impl Instance {
 }
 
 impl Instance {
-    /// Shares equal texts with the other instance, so that many instances of one product store its name only once.
-    pub(crate) fn share_texts(&mut self, other: &Self) {
+    /// Shares equal texts and usage with the other instance, so that many instances of one product store them once.
+    pub(crate) fn share_with(&mut self, other: &Self) {
+        if self.usage == other.usage {
+            self.usage = other.usage.clone();
+        }
         if self.product_type == other.product_type {
             self.product_type = other.product_type.clone();
         }
