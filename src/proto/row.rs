@@ -64,7 +64,10 @@ impl Value<'_> {
     fn holds(&self, text: &str) -> bool {
         match self {
             Self::Text(value) if value.is_ascii() => {
-                value.as_bytes().windows(text.len()).any(|part| part.eq_ignore_ascii_case(text.as_bytes()))
+                let (value, text) = (value.as_bytes(), text.as_bytes());
+                let Some(last) = value.len().checked_sub(text.len()) else { return false };
+                let mut starts = memchr::memchr2_iter(text[0], text[0].to_ascii_uppercase(), &value[..=last]);
+                starts.any(|start| value[start..start + text.len()].eq_ignore_ascii_case(text))
             }
             Self::Text(value) => folded(value).contains(text),
             // Only whole words: `active` is not in `inactive`. `SYNCHRONIZATION_STATUS_FAILED` is `synchronization
@@ -278,6 +281,7 @@ mod tests {
     fn a_search_checks_every_text_and_word() {
         let search = |text: &str| ids(ListAccountsRequest { search: text.into(), ..Default::default() }).0;
         assert_eq!(search(" ALPHA "), [2]);
+        assert_eq!((search("ma"), search("gammas")), (vec![3], vec![]));
         assert_eq!(search("GRÖSSE"), [0; 0]);
         assert_eq!(search("größe"), [4]);
         assert_eq!(search("active"), [1, 3]);

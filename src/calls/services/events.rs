@@ -1,13 +1,13 @@
 //! The event log, as pages or as a stream.
 
-use super::{Replies, page_of};
+use super::{Replies, page_as, time_value};
 use crate::caller::{Caller, Peer};
 use crate::service::{Call, Service};
 use crate::view::View;
 use license::{AccountId, State};
 use net::{AdminError, Kind};
 use proto::admin::{Event, FollowEventsRequest, ListEventsReply, ListEventsRequest, Severity, events_server::Events};
-use proto::time;
+use proto::{Row, Value, time};
 use std::time::{Duration, Instant};
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
@@ -42,7 +42,8 @@ impl Events for Service {
             if newest_first {
                 events.reverse();
             }
-            let (events, total) = page_of(events, |event| event_message(&state, event), &asked)?;
+            let rows = events.into_iter().map(|event| EventRow { state: &state, event });
+            let (events, total) = page_as(rows, |row| event_message(&state, row.event), &asked)?;
             if total > 0 || Instant::now() >= until || !self.is_active() {
                 return Ok(Response::new(ListEventsReply { events, total }));
             }
@@ -133,6 +134,31 @@ fn seen(view: View<'_>, account: Option<AccountId>, after: u64) -> impl Iterator
     let View { state, caller } = view;
     let of = move |event: &&license::Event| account.is_none() || event.account == account;
     state.events(after).filter(of).filter(move |event| caller.rights.sees_event(event, state))
+}
+
+/// The values of [`event_message`], without copies of the texts.
+struct EventRow<'a> {
+    state: &'a State,
+    event: &'a license::Event,
+}
+
+impl Row for EventRow<'_> {
+    const FIELDS: &'static [&'static str] = Event::FIELDS;
+
+    fn value(&self, field: usize) -> Value<'_> {
+        let Self { state, event } = self;
+        let severity = Severity::from(event.severity);
+        match Self::FIELDS[field] {
+            "number" => Value::Number(event.seq.0.into()),
+            "time" => time_value(Some(event.at)),
+            "severity" => Value::Word(severity.into(), severity.as_str_name()),
+            "kind" => Value::Text(&event.kind),
+            "account" => event.account.and_then(|id| state.account(id)).map_or(Value::None, |of| Value::Text(&of.name)),
+            "actor" => Value::Text(&event.actor),
+            "message" => Value::Text(&event.message),
+            _ => Value::None,
+        }
+    }
 }
 
 /// An event as a message.

@@ -1,17 +1,21 @@
 //! Licenses: the quantity and usage of each virtual account.
 
-use super::{gone, page_of};
+use super::{gone, page_as, time_value};
 use crate::service::{Call, Service};
 use crate::view::{View, account_name};
 use license::{Action, AlertKind, Command, LicenseId, MAX_USAGE_DAYS, Millis, State, UsageTotal, VirtualAccountId};
 use machine::date;
 use net::{AdminError, Kind};
 use proto::admin::*;
-use proto::time;
+use proto::{Row, Value, time};
+use std::cell::OnceCell;
+use std::sync::LazyLock;
 use tonic::{Request, Response, Status};
 
 /// The default number of days of usage.
 const USAGE_DAYS: u64 = 30;
+/// The policy of most licenses.
+static DEFAULT_POLICY: LazyLock<Policy> = LazyLock::new(|| policy(&license::Policy::default()));
 
 #[tonic::async_trait]
 impl licenses_server::Licenses for Service {
@@ -28,7 +32,11 @@ impl licenses_server::Licenses for Service {
         pools.sort_unstable_by_key(|&(license, _, (account, va))| {
             (&license.name, &license.tag, &account.name, &va.name)
         });
-        let (licenses, total) = page_of(pools, |(license, pool, (_, va))| message(&state, license, va, pool), &asked)?;
+        let rows = pools.into_iter().map(|(license, pool, (account, va))| {
+            let (terms, policy) = Default::default();
+            LicenseRow { license, pool, account, va, now: state.now(), terms, policy }
+        });
+        let (licenses, total) = page_as(rows, |row| message(&state, row.license, row.va, row.pool), &asked)?;
         Ok(Response::new(ListLicensesReply { licenses, total }))
     }
 
@@ -145,8 +153,53 @@ fn usage_day(total: &UsageTotal) -> UsageDay {
     }
 }
 
+/// The values of [`message`], without copies of the texts. The terms and the policy are made only if they are needed.
+struct LicenseRow<'a> {
+    license: &'a license::License,
+    pool: &'a license::Pool,
+    account: &'a license::Account,
+    va: &'a license::VirtualAccount,
+    now: Millis,
+    terms: OnceCell<Vec<Term>>,
+    policy: OnceCell<Box<Policy>>,
+}
+
+impl Row for LicenseRow<'_> {
+    const FIELDS: &'static [&'static str] = License::FIELDS;
+
+    fn value(&self, field: usize) -> Value<'_> {
+        let Self { license, pool, account, va, now, .. } = *self;
+        let short = pool.balance() < 0;
+        match Self::FIELDS[field] {
+            "id" => Value::Number(license.id.0.into()),
+            "license" => Value::Text(&license.name),
+            "tag" => Value::Text(&license.tag),
+            "account" => Value::Text(&account.name),
+            "virtualAccount" => Value::Text(&va.name),
+            "virtualAccountId" => Value::Number(va.id.0.into()),
+            "billing" => {
+                let billing = current_billing(pool, now);
+                Value::Word(billing.into(), billing.as_str_name())
+            }
+            "purchased" => Value::Number(pool.purchased.into()),
+            "inUse" => Value::Number(pool.in_use.into()),
+            "substitution" => Value::Number(pool.substitution.into()),
+            "balance" => Value::Number(pool.balance().into()),
+            "status" => Value::Word(status(short).into(), status(short).as_str_name()),
+            "labels" => (&license.labels).into(),
+            "alerts" if short => Value::List(vec![Value::Text(AlertKind::InsufficientLicenses.title())]),
+            "alerts" => Value::List(Vec::new()),
+            "outOfComplianceSince" => time_value(pool.out_of_compliance_since),
+            "exportControlled" => Value::Flag(license.export_controlled),
+            "terms" => self.terms.get_or_init(|| pool.terms.iter().map(|t| term(t, now)).collect()).into(),
+            "policy" if license.policy == license::Policy::default() => (&*DEFAULT_POLICY).into(),
+            "policy" => (&**self.policy.get_or_init(|| Box::new(policy(&license.policy)))).into(),
+            _ => Value::None,
+        }
+    }
+}
+
 fn message(state: &State, license: &license::License, va: &license::VirtualAccount, pool: &license::Pool) -> License {
-    let valid = pool.terms.iter().filter(|term| term.in_force(state.now()));
     let short = pool.balance() < 0;
     let alert = short.then(|| AlertKind::InsufficientLicenses.title().to_owned());
     License {
@@ -156,7 +209,7 @@ fn message(state: &State, license: &license::License, va: &license::VirtualAccou
         account: account_name(state, Some(va.account)),
         virtual_account: va.name.clone(),
         virtual_account_id: va.id.0,
-        billing: billing(valid.map(|term| term.billing).max().unwrap_or(license::Billing::Prepaid)).into(),
+        billing: current_billing(pool, state.now()).into(),
         purchased: pool.purchased,
         in_use: pool.in_use,
         substitution: pool.substitution,
@@ -189,6 +242,11 @@ pub fn policy(policy: &license::Policy) -> Policy {
 
 const fn status(short: bool) -> LicenseStatus {
     if short { LicenseStatus::OutOfCompliance } else { LicenseStatus::InCompliance }
+}
+
+fn current_billing(pool: &license::Pool, now: Millis) -> Billing {
+    let valid = pool.terms.iter().filter(|term| term.in_force(now));
+    billing(valid.map(|term| term.billing).max().unwrap_or(license::Billing::Prepaid))
 }
 
 const fn billing(billing: license::Billing) -> Billing {

@@ -57,6 +57,27 @@ fn page_of<T, R: proto::Row>(
     proto::page_of(records, row, asked).map_err(|why| AdminError::new(Kind::Invalid, why))
 }
 
+/// The same for rows that read their values from the state. Only those on the page are made into messages.
+fn page_as<R: proto::Row, M: proto::Row>(
+    rows: impl Iterator<Item = R>,
+    message: impl Fn(&R) -> M,
+    asked: &impl proto::Row,
+) -> Result<(Vec<M>, u64), AdminError> {
+    let (rows, total) = page(rows, asked)?;
+    let messages = rows.iter().map(|row| {
+        let message = message(row);
+        let differs = |name: &&&str| row.named(name) != message.named(name);
+        debug_assert_eq!(M::FIELDS.iter().find(differs), None, "a row must have the values of its message");
+        message
+    });
+    Ok((messages.collect(), total))
+}
+
+/// A time as a value of a row.
+fn time_value(at: Option<license::Millis>) -> proto::Value<'static> {
+    proto::time(at).map_or(proto::Value::None, |time| proto::Value::Time(time.seconds, time.nanos))
+}
+
 /// Sets the default order of a list.
 fn usually_by(name: &str, sort: &mut String) {
     if sort.trim().is_empty() {
