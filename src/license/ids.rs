@@ -46,6 +46,12 @@ id!(
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Millis(pub u64);
 
+impl From<Millis> for u64 {
+    fn from(time: Millis) -> Self {
+        time.0
+    }
+}
+
 impl Millis {
     /// One minute, hour and day in milliseconds.
     pub const MINUTE: u64 = 60_000;

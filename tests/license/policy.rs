@@ -296,6 +296,15 @@ fn only_its_date_or_the_product_frees_a_borrowed_seat() {
 }
 
 #[test]
+fn a_lost_answer_frees_no_plain_license_that_the_product_still_uses() {
+    let mut server = Server::with(Policy { borrow_days: Some(7), ..Policy::default() });
+    server.ask_for(0, "", 1);
+    server.borrow(0, 1, 30);
+    server.borrow(1, 2, 30);
+    assert_eq!([server.in_use_after(30 * Millis::DAY), server.in_use_after(BORROW_MARGIN)], [1, 0]);
+}
+
+#[test]
 fn a_new_registration_or_a_plain_request_does_not_change_what_is_borrowed() {
     let mut server = Server::with(Policy::default());
     server.ask(0, 10);

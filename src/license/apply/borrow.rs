@@ -18,6 +18,10 @@ impl Apply<'_> {
             Some(_) if days == 0 => return known,
             Some(seat) => seat.until.or(Some(self.now.plus(seat.believed() * 1_000))),
             None if days == 0 => instance.authorized_until,
+            // A product that has the license does not know the limit of the vendor yet.
+            None if self.state.instance(instance.id).is_some_and(|before| before.count(license.id) > 0) => instance
+                .authorized_until
+                .min(sender.borrow_days.map(|asked| self.now.plus(asked.saturating_mul(Millis::DAY)))),
             None => None,
         };
         let until = believed.max(Some(self.now.plus(days * Millis::DAY)));
