@@ -111,6 +111,13 @@ async fn invite(scene: &Scene) -> Result<()> {
     if let Some(pid) = scene.pid(&active) {
         println!("  kill -9 {pid}      # {active} is active: the other node takes over in about a second");
     }
+    let authorities = pki::ca::certificates_from_pem(&std::fs::read(scene.ca_file())?)?;
+    let (url, ca, token, work) =
+        (plan.product_url(), agent::message::pins(&authorities), &scene.token, plan.dir.display());
+    println!("\nLicense a product of your own (src/sdk/README.md has C, Go, Java, Python and Rust):");
+    println!("  export URL={url} CA={ca} TOKEN={token} WORK='{work}'");
+    println!(r#"  {licraft} agent register --dir "$WORK/mine" --sn 1 --url $URL --ca $CA --token $TOKEN"#);
+    println!(r#"  {licraft} agent request --dir "$WORK/mine" --license ESSENTIAL=1"#);
     println!(
         "\nThe demo starts a dead node again after {} s; it comes back as standby. Ctrl-C ends everything.",
         RESTART_AFTER.as_secs()

@@ -9,8 +9,9 @@ pub mod demo;
 mod metrics;
 pub mod node;
 mod service_manager;
+pub mod simulate;
 
 pub use {
-    agent, backup, calls, central, config, grpc, ha, license, listing, machine, net, pages, pki, product, proto, raft,
-    rest, store, telemetry, vip,
+    backup, calls, central, client as agent, config, grpc, ha, license, listing, machine, net, pages, pki, product,
+    proto, raft, rest, store, telemetry, vip,
 };

@@ -1,7 +1,7 @@
 //! The errors of an agent. They tell a refusal by the server from a problem in the network.
 
 use crate::message::RefusedAnswer;
-use pki::PkiError;
+use crypto::PkiError;
 use std::path::PathBuf;
 
 /// Why a call of the agent failed. The last authorization stays valid, unless a variant says otherwise.
@@ -11,23 +11,24 @@ pub enum AgentError {
     #[error("refused by the license server: {title}: {detail} ({code})")]
     Refused { code: String, title: String, detail: String, number: Option<u64> },
     /// Something on the way answered without a signature, so it is only a hint.
-    #[error("an answer without signature, which is only a hint: {0}")]
+    #[error("{0}; this answer has no signature")]
     Unsigned(RefusedAnswer<'static>),
     /// No server answered in time.
     #[error("no license server answered within {seconds} s, {attempts} attempts; the last one: {last}")]
     Unreachable { seconds: u64, attempts: u32, last: String },
-    #[error("the seats were not renewed: {0}")]
-    NotRenewed(String),
+    /// Waiting does not help: a wrong name or issuer of a certificate, another root, or a wrong password of the proxy.
+    #[error("the settings do not fit the server: {0}")]
+    Mismatch(String),
     /// An answer with a wrong signature, from an untrusted key, or for another request.
     #[error("an answer that cannot be trusted: {0}")]
     Untrusted(String),
-    /// The state folder cannot be read or written.
-    #[error("the state in {}: {why}", path.display())]
-    State { path: PathBuf, why: String },
+    /// The state cannot be read or written.
+    #[error("the licensing state: {0}")]
+    State(String),
     /// Another process has the state folder open.
     #[error("another agent is using {}; stop it first", path.display())]
     Locked { path: PathBuf },
-    #[error("this product is not registered; register it with a token first (`licraft agent register`)")]
+    #[error("this product is not registered; register it with a token first")]
     NotRegistered,
     #[error("{what} is missing; give it on the first call, later ones remember it")]
     Incomplete { what: &'static str },
@@ -40,8 +41,23 @@ pub enum AgentError {
 }
 
 impl AgentError {
-    pub(super) fn unexpected(request: &str) -> Self {
-        Self::Untrusted(format!("it is signed, but not an answer to a {request} request"))
+    pub fn invalid(what: impl ToString, why: impl ToString) -> Self {
+        Self::Invalid { what: what.to_string(), why: why.to_string() }
+    }
+
+    /// A word for programs: the code of the server, or one of the agent.
+    #[must_use]
+    pub fn code(&self) -> &str {
+        match self {
+            Self::Refused { code, .. } => code,
+            Self::Unsigned(problem) => &problem.code,
+            Self::Unreachable { .. } => "unreachable",
+            Self::Mismatch(_) | Self::Untrusted(_) => "untrusted",
+            Self::State(_) => "storage",
+            Self::Locked { .. } => "locked",
+            Self::NotRegistered => "unregistered",
+            Self::Incomplete { .. } | Self::NotHeld { .. } | Self::Invalid { .. } | Self::Pki(_) => "invalid",
+        }
     }
 
     /// Whether the server has refused. False when the server was not reached.

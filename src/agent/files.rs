@@ -1,16 +1,12 @@
 //! Requests and answers that travel as files, for a product without a network.
 
-use super::exchange::into_result;
-use super::record::Wanted;
-use super::seats::Sent;
-use super::{Agent, AgentError};
-use crate::message::{Answer, AnswerBody, RequestPayload, RequestType};
+use crate::exchange::Job;
+use crate::message::{Answer, RequestType};
+use crate::{AgentError, Call, Core, Next};
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD as B64;
-use license::Millis;
-use pki::jws::{Jws, SigningKey};
+use crypto::jws::Jws;
 use serde::{Deserialize, Serialize};
-use std::path::PathBuf;
 
 /// Answers to older files are not accepted.
 const MAX_WRITTEN: usize = 16;
@@ -22,8 +18,8 @@ pub(super) struct Written {
     kind: RequestType,
     number: Option<u64>,
     has_token: bool,
-    /// By the clock of the product.
-    at: Millis,
+    /// The age of the state.
+    at: u64,
 }
 
 impl Written {
@@ -32,85 +28,60 @@ impl Written {
     }
 }
 
-/// The `request` that an answer names. Nothing is checked yet.
-fn answered(file: &[u8]) -> Option<String> {
-    let payload = serde_json::from_slice::<Jws>(file).ok()?.payload_unverified().ok()?;
-    Some(serde_json::from_slice::<Answer<'_>>(&payload).ok()?.request.into_owned())
+/// An answer, and the `request` that it names. Nothing is checked yet.
+fn read(file: &[u8]) -> Option<(Jws, String)> {
+    let jws: Jws = serde_json::from_slice(file.strip_prefix("\u{feff}".as_bytes()).unwrap_or(file)).ok()?;
+    let request = serde_json::from_slice::<Answer<'_>>(&jws.payload_unverified().ok()?).ok()?.request.into_owned();
+    Some((jws, request))
 }
 
-impl Agent {
-    /// The next call writes its request into this new file, and sends nothing. [`Agent::import`] takes the answer.
-    ///
-    /// # Errors
-    /// When the file exists, or cannot be created.
-    pub fn by_file(&mut self, path: PathBuf) -> Result<&mut Self, AgentError> {
-        // Try it now, because a request that gives licenses back takes effect before it is written.
-        let tried = std::fs::File::create_new(&path).and_then(|_| std::fs::remove_file(&path));
-        tried.map_err(|error| AgentError::Invalid { what: path.display().to_string(), why: error.to_string() })?;
-        self.file = Some(path);
-        Ok(self)
-    }
-
-    pub(super) fn write(
-        &mut self,
-        key: &SigningKey,
-        instance: Option<&str>,
-        mut payload: RequestPayload,
-    ) -> Result<(), AgentError> {
-        let path = self.file.take().unwrap_or_default();
-        let (body, request) = self.signed(key, instance, &mut payload)?;
+impl Core {
+    pub(super) fn export(&mut self, call: Call) -> Result<Next, AgentError> {
+        if let Some((_, open)) = self.blocker(&call) {
+            let what = format!("the {open} request has no answer yet");
+            return Err(AgentError::invalid(what, "import its answer first, or write it again"));
+        }
+        let impossible = || AgentError::invalid("this call", "it cannot travel as a file");
+        let call = match call {
+            // The other licenses keep their dates.
+            Call::Release(tags) => Call::Borrow { licenses: self.without(&tags)?, days: 0 },
+            Call::Renew => Call::Request(self.record.wanted()),
+            Call::Maintain
+            | Call::Measure { .. }
+            | Call::Import(_)
+            | Call::RenewSeats
+            | Call::RenewId { new_key: true } => return Err(impossible()),
+            other => other,
+        };
+        let Next::Attempt(round) = self.prepare(call)? else { return Err(impossible()) };
+        let payload = self.payload(&round.job)?;
+        let (kind, number, has_token) = (payload.kind, payload.number, payload.token.is_some());
+        let (body, request) = self.signed(&round.job, payload, false)?;
         let written = &mut self.record.written;
         written.drain(..written.len().saturating_sub(MAX_WRITTEN - 1));
-        written.push(Written {
-            request,
-            kind: payload.kind,
-            number: payload.number,
-            has_token: payload.token.is_some(),
-            at: (self.clock)(),
-        });
-        self.dir.save(&self.record)?;
-        Ok(pki::seal::write_secret(&path, &body)?)
+        written.push(Written { request, kind, number, has_token, at: self.record.time.age(self.now) });
+        self.unsaved = true;
+        Ok(Next::Write(body))
     }
 
-    /// Takes the answer to a request file.
-    ///
-    /// # Errors
-    /// When it is not the server's answer to an open request of this product, or the server has refused.
-    pub fn import(&mut self, file: &[u8]) -> Result<(), AgentError> {
-        let unusable = |why: &str| AgentError::Invalid { what: "this file cannot be imported".into(), why: why.into() };
-        let request = answered(file).ok_or_else(|| unusable("it is not an answer of a license server"))?;
-        let pending = self.record.pending.clone();
+    pub(super) fn import(&mut self, file: &[u8]) -> Result<Next, AgentError> {
+        let unusable = |why: &str| AgentError::invalid("this file cannot be imported", why);
+        let (jws, request) = read(file).ok_or_else(|| unusable("it is not an answer of a license server"))?;
         // An older answer could have licenses that the product has given back since.
-        let open = |written: &&Written| {
-            written.number.is_none() || written.number == pending.as_ref().map(|pending| pending.number)
-        };
-        let written =
-            self.record.written.iter().filter(open).find(|written| B64.encode(written.request) == request).cloned();
-        let written = written
+        let number = self.record.pending.as_ref().map(|pending| pending.number);
+        let mut open =
+            self.record.written.iter().filter(|written| written.number.is_none() || written.number == number);
+        let written = open
+            .find(|written| B64.encode(written.request) == request)
             .ok_or_else(|| unusable("it was already imported, or it answers another product or an older request"))?;
-        let answer = self.record.trust.verify(file, &written.request, written.has_token, self.record.time.newest)?;
-        self.record.time.learn_late(Millis(answer.time), written.at, (self.clock)());
+        let answer = self.record.trust.verify(&jws, &written.request, written.has_token, self.record.time.newest)?;
+        self.record.time.learn_late(answer.time, written.at, self.now);
+        let job = match written.kind {
+            RequestType::Register => Job::Register,
+            RequestType::Report => Job::Report(None),
+            _ => Job::Numbered,
+        };
         // An answer by file starts no lease.
-        self.sent = Sent::default();
-        match (into_result(answer), pending.filter(|_| written.number.is_some())) {
-            (Ok(answer), Some(pending)) => self.accept(&pending.wanted, answer.time, answer.body),
-            (Ok(answer @ Answer { body: AnswerBody::Reported(_), .. }), None) => self.reported(answer),
-            (Ok(answer), None) => self.registered(answer, matches!(self.record.registering, Some((_, true))), None),
-            (Err(error), Some(pending))
-                if pending.wanted == Wanted::Deregister && error.refused_as("instance-unknown") =>
-            {
-                self.record.forget_registration();
-                self.dir.save(&self.record)
-            }
-            (Err(error), pending) => {
-                self.record.registering.take_if(|_| written.kind == RequestType::Register);
-                if let (AgentError::Refused { number, .. }, Some(_)) = (&error, pending) {
-                    (self.record.pending, self.record.number) =
-                        (None, self.record.number.max(number.unwrap_or_default()));
-                }
-                self.dir.save(&self.record)?;
-                Err(error)
-            }
-        }
+        self.accept(&job, answer, None).map(|()| Next::OK)
     }
 }

@@ -3,8 +3,8 @@
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use pki::jws::Jwk;
-use pki::sha256;
+use crypto::jws::Jwk;
+use crypto::sha256;
 use serde::{Deserialize, Serialize};
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -40,6 +40,22 @@ pub const PATHS: [&str; 2] = ["/SmartTransport", "/Transportgateway/services/Dev
 /// The largest request body. A registration has about 3 KiB. An authorization with the most licenses of an instance and
 /// the longest tags has about 15 KiB in base64.
 pub const MAX_BODY: usize = 64 * 1024;
+
+/// Limits of the server that an agent must know. A record beyond them would block all later ones.
+pub const MAX_RECORDS: usize = 500;
+pub const MAX_TEXT: usize = 128;
+pub const MAX_AMOUNT: u64 = 1 << 40;
+/// How long the server keeps an instance after its authorization has expired.
+pub const GRACE: u64 = 90 * crate::time::DAY;
+
+/// The prefix of a fingerprint in `--ca`.
+pub const SHA256: &str = "sha256:";
+
+/// The value of `--ca` for these certificates.
+#[must_use]
+pub fn pins(authorities: &[Vec<u8>]) -> String {
+    authorities.iter().map(|der| format!("{SHA256}{}", hex::encode(sha256(der)))).collect::<Vec<_>>().join(",")
+}
 
 /// SHA-256 of a certificate in base64url. The `kid` in a header names a signer in this way.
 #[must_use]
@@ -126,7 +142,7 @@ pub struct RequestPayload {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub label: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub records: Option<Vec<license::UsageRecord>>,
+    pub records: Option<Vec<UsageRecord>>,
     /// SHA-256 of a registration token in base64url. Its account signs the time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub token_hash: Option<String>,
@@ -135,20 +151,22 @@ pub struct RequestPayload {
     pub ignored: Vec<String>,
 }
 
+/// An amount that the product has used.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct UsageRecord {
+    pub sequence: u64,
+    pub tag: String,
+    pub amount: u64,
+    pub from: u64,
+    pub to: u64,
+}
+
 /// Proof of a key.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FormerKeyMember {
     pub jwk: Jwk,
     /// Signature over the DER of the `csr`, in base64url.
     pub signature: String,
-}
-
-impl RequestPayload {
-    /// A payload with only the members that every request has.
-    #[must_use]
-    pub fn new(kind: RequestType, nonce: String, time: u64) -> Self {
-        Self { kind, protocol: PROTOCOL, nonce, time, ..Self::default() }
-    }
 }
 
 /// The requested count of one license.
@@ -364,5 +382,25 @@ pub struct RefusedAnswer<'a> {
 impl LicenseAnswer<'_> {
     pub(super) fn counted(&self) -> LicenseCount {
         LicenseCount { tag: self.tag.to_string(), count: self.count }
+    }
+}
+
+impl std::str::FromStr for LicenseCount {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let (tag, count) = text.rsplit_once('=').ok_or("expected TAG=COUNT, e.g. PRIME_BASE=1")?;
+        let count = count.parse().map_err(|_| format!("{count:?} is not a count"))?;
+        Ok(Self { tag: tag.to_owned(), count })
+    }
+}
+
+impl std::str::FromStr for DeviceMember {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let (udi, host_name) = text.split_once('=').map_or((text, None), |(udi, host)| (udi, Some(host.to_owned())));
+        let (pid, sn) = udi.rsplit_once(':').ok_or("expected PID:SN or PID:SN=HOST, e.g. ROUTER:SN2=router-2")?;
+        Ok(Self { pid: pid.to_owned(), sn: sn.to_owned(), host_name })
     }
 }

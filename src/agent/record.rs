@@ -1,65 +1,41 @@
-//! The files of an agent: its keys, and one JSON file that is always replaced as a whole.
+//! What the agent stores: one JSON object, which is always replaced as a whole.
 
-use super::AgentError;
-use super::files::Written;
-use super::reports::Usage;
-use super::seats::Sent;
-use super::time::ServerTime;
-use super::trust::{RootPin, Trust};
-use crate::message::{
-    AuthorizationStatus, AuthorizedAnswer, DeviceMember, LicenseAnswer, LicenseCount, RefusedLicense, UdiMember,
-};
-use fs4::{FileExt, TryLockError};
-use license::Millis;
-use pki::jws::{Algorithm, SigningKey};
-use pki::seal::write_secret;
+use crate::files::Written;
+use crate::message::{AuthorizationStatus, AuthorizedAnswer, LicenseAnswer, LicenseCount, RefusedLicense, UdiMember};
+use crate::reports::Usage;
+use crate::time::ServerTime;
+use crate::trust::Trust;
+use crate::{AgentError, Now, Product, Settings};
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use crypto::jws::{Algorithm, SigningKey};
 use serde::{Deserialize, Serialize};
-use std::fs::{self, File};
-use std::io::Write;
-use std::path::{Path, PathBuf};
-use url::Url;
+use std::sync::Arc;
 
-pub(super) const RECORD: &str = "agent.json";
-const KEY: &str = "key.pk8";
-/// The key of a renewal that has started. It replaces `KEY` when the server has certified it.
-const NEXT_KEY: &str = "key-next.pk8";
-const LOCK: &str = "lock";
-/// The format of the record. A record with another format is refused.
-const FORMAT: u32 = 1;
+/// A record with another format is refused.
+const FORMAT: u32 = 2;
 
-/// The address of the server and what the agent trusts. A given value replaces the stored one.
-#[derive(Clone, Debug, Default)]
-pub struct Settings {
-    /// URLs of the license server. The agent tries them in turn.
-    pub urls: Vec<Url>,
-    /// The authorities that may issue the server's TLS certificate: PEM, or fingerprints (`sha256:…`).
-    pub tls_ca_pem: Option<String>,
-    /// The vendor root at which the chain of each answer must end.
-    pub root: Option<RootPin>,
-    /// HTTP proxy, with its port.
-    pub proxy: Option<Url>,
-    /// Do not send the host name. `None` keeps the stored value.
-    pub private: Option<bool>,
-    /// For a product that is a cluster: the device on which this agent runs, if another one has registered.
-    pub device: Option<UdiMember>,
-    /// The user of the product: a name or a pseudonym. Empty: none.
-    pub user: Option<String>,
-    /// The group of products for which an administrator can reserve seats. Empty: none.
-    pub label: Option<String>,
+/// A private key, stored as base64 of PKCS#8.
+#[derive(Clone, Debug)]
+pub(super) struct Key(pub Arc<SigningKey>);
+
+impl Key {
+    pub(super) fn generate() -> Result<Self, AgentError> {
+        Ok(Self(SigningKey::generate(Algorithm::EdDsa)?.into()))
+    }
 }
 
-/// The identity of the product.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Product {
-    /// Unique device identity: product id and serial number.
-    pub pid: String,
-    pub sn: String,
-    pub product_type: String,
-    pub software_version: String,
-    pub host_name: Option<String>,
-    /// For a product that is a cluster and registers once for all its devices: the other devices.
-    #[serde(default)]
-    pub devices: Vec<DeviceMember>,
+impl Serialize for Key {
+    fn serialize<S: serde::Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
+        STANDARD.encode(self.0.to_pkcs8_der().map_err(serde::ser::Error::custom)?).serialize(to)
+    }
+}
+
+impl<'de> Deserialize<'de> for Key {
+    fn deserialize<D: serde::Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
+        let der = STANDARD.decode(String::deserialize(from)?).map_err(serde::de::Error::custom)?;
+        Ok(Self(SigningKey::from_pkcs8_der(&der).map_err(serde::de::Error::custom)?.into()))
+    }
 }
 
 /// The current registration.
@@ -94,6 +70,8 @@ pub(super) struct Authorization {
     pub refused: Vec<RefusedLicense>,
     #[serde(default)]
     pub link: Option<String>,
+    /// A request to borrow has no answer yet. Licenses without a lease or a date end at this time.
+    pub limit: Option<u64>,
 }
 
 impl From<AuthorizedAnswer<'static>> for Authorization {
@@ -107,6 +85,7 @@ impl From<AuthorizedAnswer<'static>> for Authorization {
             enforce_from: answer.enforce_from,
             refused: answer.refused,
             link: answer.link,
+            limit: None,
         }
     }
 }
@@ -122,7 +101,6 @@ pub(super) enum Wanted {
     },
     RenewAuthorization,
     RenewId {
-        csr: String,
         new_key: bool,
     },
     Deregister,
@@ -156,15 +134,17 @@ pub(super) struct Pending {
     pub wanted: Wanted,
 }
 
-/// Everything except the keys.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(super) struct Record {
     format: u32,
+    pub key: Option<Key>,
+    /// It replaces `key` when the server has certified it.
+    pub next_key: Option<Key>,
     /// When this state was created. The evaluation period starts here.
     pub started: u64,
-    pub urls: Vec<Url>,
+    pub urls: Vec<String>,
     pub tls_ca_pem: String,
-    pub proxy: Option<Url>,
+    pub proxy: Option<String>,
     pub private: bool,
     pub product: Option<Product>,
     pub trust: Trust,
@@ -181,9 +161,12 @@ pub(super) struct Record {
     /// The licenses that the product wants. It can have fewer.
     #[serde(default)]
     pub wanted: Option<Vec<LicenseCount>>,
+    /// The server may count other licenses than the last answer has.
+    #[serde(default)]
+    pub in_doubt: bool,
     /// The start of the leases.
     #[serde(default)]
-    pub leased: Sent,
+    pub lease_start: Option<Now>,
     #[serde(default)]
     pub time: ServerTime,
     /// The token of a registration without an outcome, and whether it has a new key.
@@ -202,11 +185,54 @@ pub(super) struct Record {
 }
 
 impl Record {
-    fn new(now: Millis) -> Self {
-        Self { format: FORMAT, started: now.0, ..Self::default() }
+    pub(super) fn new(key: Key, now: Now) -> Self {
+        Self { format: FORMAT, key: Some(key), started: now.wall, ..Self::default() }
+    }
+
+    pub(super) fn read(state: &[u8]) -> Result<Self, AgentError> {
+        #[derive(Deserialize)]
+        struct Versioned {
+            format: u32,
+        }
+        let damaged = |error| {
+            AgentError::State(format!(
+                "it is damaged ({error}); restore it, or delete it and let an administrator remove the instance"
+            ))
+        };
+        match serde_json::from_slice(state).map_err(damaged)? {
+            Versioned { format: FORMAT } => serde_json::from_slice(state).map_err(damaged),
+            Versioned { format } => {
+                Err(AgentError::State(format!("it has format {format}, this program reads {FORMAT}")))
+            }
+        }
+    }
+
+    /// The current key, or the next one.
+    pub(super) fn key(&self, next: bool) -> Result<&SigningKey, AgentError> {
+        let key = if next { &self.next_key } else { &self.key };
+        key.as_ref().map(|key| &*key.0).ok_or_else(|| AgentError::State("a key is missing".into()))
+    }
+
+    pub(super) fn registration(&self) -> Result<&Registration, AgentError> {
+        self.registration.as_ref().ok_or(AgentError::NotRegistered)
+    }
+
+    pub(super) fn product(&self) -> Result<&Product, AgentError> {
+        self.product.as_ref().ok_or(AgentError::Incomplete { what: "the product's identity (UDI)" })
+    }
+
+    /// Opens a request with the next number, unless the same one is open.
+    pub(super) fn open(&mut self, wanted: Wanted) {
+        if self.pending.as_ref().is_none_or(|pending| pending.wanted != wanted) {
+            self.number = self.number.saturating_add(1);
+            self.pending = Some(Pending { number: self.number, wanted });
+        }
     }
 
     pub(super) fn merge(&mut self, settings: Settings, product: Option<Product>) -> Result<(), AgentError> {
+        if let Some(url) = settings.urls.iter().find(|url| !url.starts_with("https://")) {
+            return Err(AgentError::invalid(format!("the URL {url}"), "expected https://HOST:PORT/SmartTransport"));
+        }
         if !settings.urls.is_empty() {
             self.urls = settings.urls;
         }
@@ -215,15 +241,20 @@ impl Record {
         }
         if let Some(pin) = settings.root {
             self.trust.pin(pin)?;
+            if self.trust.signer().is_none() {
+                // What another vendor has granted does not count.
+                (self.authorization, self.in_doubt) = (None, self.wanted.is_some());
+            }
         }
         if settings.proxy.is_some() {
-            self.proxy = settings.proxy;
+            self.proxy = settings.proxy.filter(|proxy| !proxy.is_empty());
         }
         let (user, label) = (settings.user.unwrap_or(self.user.clone()), settings.label.unwrap_or(self.label.clone()));
         // The next request can give back what the product has received for the old ones.
         if (&user, &label) != (&self.user, &self.label) {
             self.keep_seats(&[]);
             self.pending.take_if(|pending| !pending.wanted.must_be_settled());
+            self.in_doubt = self.wanted.is_some();
         }
         (self.user, self.label) = (user, label);
         self.device = settings.device.or(self.device.take());
@@ -253,18 +284,18 @@ impl Record {
         self.licenses().iter().filter(|license| license.borrowed_until.is_some()).map(LicenseAnswer::counted).collect()
     }
 
-    pub(super) fn next_contact(&self) -> u64 {
-        self.authorization.as_ref().map_or(u64::MAX, |authorization| authorization.next_contact)
-    }
-
     pub(super) fn wanted(&self) -> Vec<LicenseCount> {
         self.wanted.clone().unwrap_or_else(|| self.licenses().iter().map(LicenseAnswer::counted).collect())
     }
 
-    /// Whether the product wants more than it has.
-    pub(super) fn lacks(&self) -> bool {
+    /// Whether the product wants other counts than it is known to have.
+    pub(super) fn differs(&self) -> bool {
         let has = |wanted: &LicenseCount| self.licenses().iter().any(|license| license.counted() == *wanted);
-        self.wanted.iter().flatten().any(|wanted| wanted.count > 0 && !has(wanted))
+        let wants =
+            |tag: &str| self.wanted.as_ref().is_none_or(|all| all.iter().any(|one| one.tag == tag && one.count > 0));
+        self.in_doubt
+            || !self.licenses().iter().all(|license| wants(&license.tag))
+            || self.wanted.iter().flatten().any(|wanted| wanted.count > 0 && !has(wanted))
     }
 
     pub(super) fn contacted(&mut self, at: u64) {
@@ -273,103 +304,20 @@ impl Record {
         self.silent_since = None;
     }
 
+    pub(super) fn deregistered(&mut self) {
+        self.forget_registration();
+        self.wanted = None;
+    }
+
+    /// After the next registration, the product asks again for what it wants.
     pub(super) fn forget_registration(&mut self) {
         self.registration = None;
         self.authorization = None;
         self.pending = None;
-        self.wanted = None;
+
+        self.in_doubt = false;
         self.written.retain(Written::is_report);
         self.number = 0;
-    }
-}
-
-/// The folder, locked by this process.
-#[derive(Debug)]
-pub(super) struct StateDir {
-    path: PathBuf,
-    _lock: File,
-}
-
-impl StateDir {
-    pub(super) fn open(path: &Path, now: Millis) -> Result<(Self, Record), AgentError> {
-        let at = |e: std::io::Error| AgentError::State { path: path.to_owned(), why: e.to_string() };
-        fs::create_dir_all(path).map_err(at)?;
-        let lock = File::options().create(true).truncate(false).write(true).open(path.join(LOCK)).map_err(at)?;
-        FileExt::try_lock(&lock).map_err(|e| match e {
-            TryLockError::WouldBlock => AgentError::Locked { path: path.to_owned() },
-            TryLockError::Error(e) => at(e),
-        })?;
-        let dir = Self { path: path.to_owned(), _lock: lock };
-        let record = match fs::read(dir.path.join(RECORD)) {
-            Ok(json) => dir.parse(&json)?,
-            Err(e) if e.kind() == std::io::ErrorKind::NotFound => Record::new(now),
-            Err(e) => return Err(at(e)),
-        };
-        dir.ensure_key(KEY)?;
-        Ok((dir, record))
-    }
-
-    fn parse(&self, json: &[u8]) -> Result<Record, AgentError> {
-        let record: Record = serde_json::from_slice(json).map_err(|e| self.broken(RECORD, &e.to_string()))?;
-        if record.format != FORMAT {
-            return Err(self.broken(RECORD, &format!("it has format {}, this program reads {FORMAT}", record.format)));
-        }
-        Ok(record)
-    }
-
-    /// Replaces the record safely: it writes a new file, syncs it to disk, and then renames it.
-    pub(super) fn save(&self, record: &Record) -> Result<(), AgentError> {
-        let write = || -> std::io::Result<()> {
-            let mut file = tempfile::NamedTempFile::new_in(&self.path)?;
-            serde_json::to_writer_pretty(&mut file, record)?;
-            file.flush()?;
-            file.as_file().sync_all()?;
-            file.persist(self.path.join(RECORD)).map_err(|e| e.error)?;
-            self.sync()
-        };
-        write().map_err(|e| self.broken(RECORD, &e.to_string()))
-    }
-
-    /// The current key.
-    pub(super) fn key(&self) -> Result<SigningKey, AgentError> {
-        self.load_key(KEY)
-    }
-
-    /// The key of the renewal that has started. The first call creates it.
-    pub(super) fn next_key(&self) -> Result<SigningKey, AgentError> {
-        self.ensure_key(NEXT_KEY)?;
-        self.load_key(NEXT_KEY)
-    }
-
-    /// The same key, if a renewal has started. The server may already know this product by it.
-    pub(super) fn begun_key(&self) -> Result<Option<SigningKey>, AgentError> {
-        self.path.join(NEXT_KEY).exists().then(|| self.load_key(NEXT_KEY)).transpose()
-    }
-
-    pub(super) fn promote_next_key(&self) -> Result<(), AgentError> {
-        let (from, to) = (self.path.join(NEXT_KEY), self.path.join(KEY));
-        fs::rename(from, to).and_then(|()| self.sync()).map_err(|e| self.broken(NEXT_KEY, &e.to_string()))
-    }
-
-    fn ensure_key(&self, name: &str) -> Result<(), AgentError> {
-        let path = self.path.join(name);
-        if !path.exists() {
-            write_secret(&path, &SigningKey::generate(Algorithm::EdDsa)?.to_pkcs8_der()?)?;
-        }
-        Ok(())
-    }
-
-    fn load_key(&self, name: &str) -> Result<SigningKey, AgentError> {
-        let der = fs::read(self.path.join(name)).map_err(|e| self.broken(name, &e.to_string()))?;
-        Ok(SigningKey::from_pkcs8_der(&zeroize::Zeroizing::new(der))?)
-    }
-
-    fn sync(&self) -> std::io::Result<()> {
-        File::open(&self.path)?.sync_all()
-    }
-
-    fn broken(&self, name: &str, why: &str) -> AgentError {
-        AgentError::State { path: self.path.join(name), why: why.to_owned() }
     }
 }
 
@@ -377,25 +325,6 @@ impl StateDir {
 mod tests {
     use super::*;
     use crate::json_files::readable;
-
-    #[test]
-    fn a_record_is_kept_and_only_one_agent_uses_the_folder() {
-        let folder = tempfile::tempdir().unwrap();
-        let (dir, mut record) = StateDir::open(folder.path(), Millis(5)).unwrap();
-        record.number = 7;
-        record.pending = Some(Pending { number: 7, wanted: Wanted::RenewId { csr: "x".into(), new_key: true } });
-        dir.save(&record).unwrap();
-        let key = dir.key().unwrap().public_key();
-        assert!(matches!(StateDir::open(folder.path(), Millis(6)), Err(AgentError::Locked { .. })));
-        drop(dir);
-        let (dir, again) = StateDir::open(folder.path(), Millis(6)).unwrap();
-        assert_eq!(again, record);
-        assert_eq!(dir.key().unwrap().public_key(), key);
-        let next = dir.next_key().unwrap().public_key();
-        assert_eq!(dir.next_key().unwrap().public_key(), next);
-        dir.promote_next_key().unwrap();
-        assert_eq!(dir.key().unwrap().public_key(), next);
-    }
 
     #[test]
     fn the_record_of_the_first_version_can_be_read() {
@@ -411,16 +340,12 @@ mod tests {
             "status":"in-compliance"}],"authorized":5,"next_contact":6,"expires":7,"enforce_from":null},
             "last_contact":5,"last_failure":[6,"why"],"silent_since":6}"#,
         );
-        readable::<Wanted>(r#"{"type":"renew-id","csr":"AQ==","new_key":true}"#);
+        readable::<Wanted>(r#"{"type":"renew-id","new_key":true}"#);
     }
 
     #[test]
     fn another_format_is_refused() {
-        let folder = tempfile::tempdir().unwrap();
-        let (dir, record) = StateDir::open(folder.path(), Millis(5)).unwrap();
-        dir.save(&Record { format: 2, ..record }).unwrap();
-        drop(dir);
-        let error = StateDir::open(folder.path(), Millis(6)).unwrap_err();
-        assert!(error.to_string().contains("format 2"), "{error}");
+        let error = Record::read(br#"{"format":3}"#).unwrap_err();
+        assert!(error.to_string().contains("format 3"), "{error}");
     }
 }

@@ -3,8 +3,8 @@
 use crate::message::PROTOCOL;
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD as B64;
-use pki::jws::Jws;
-use pki::{equal_secrets, hmac_sha256, random, sha256};
+use crypto::jws::Jws;
+use crypto::{equal_secrets, hmac_sha256, random, sha256};
 use serde::Deserialize;
 
 /// `typ` of the protected headers.
@@ -31,13 +31,13 @@ impl SeatKey {
         B64.decode(text).ok()?.try_into().ok().map(Self)
     }
 
-    /// The body of a renewal, and the `request` that its answer must have.
+    /// The body of a renewal, and the SHA-256 of its payload.
     #[must_use]
-    pub fn request(&self, instance: &str, counter: u64) -> (Vec<u8>, String) {
+    pub fn request(&self, instance: &str, counter: u64) -> (Vec<u8>, [u8; 32]) {
         let nonce = hex::encode(random::bytes::<12>());
         let payload =
             format!(r#"{{"type":"renew-seats","protocol":{PROTOCOL},"nonce":"{nonce}","counter":{counter}}}"#);
-        (self.seal(RENEWAL_TYP, instance, &payload), B64.encode(sha256(payload.as_bytes())))
+        (self.seal(RENEWAL_TYP, instance, &payload), sha256(payload.as_bytes()))
     }
 
     /// The body of the answer to the renewal with this `payload`.
@@ -50,14 +50,14 @@ impl SeatKey {
 
     /// Whether `body` is the server's answer to `request`.
     #[must_use]
-    pub fn confirms(&self, body: &[u8], request: &str) -> bool {
+    pub fn confirms(&self, body: &[u8], request: &[u8; 32]) -> bool {
         let read = || {
             let jws: Jws = serde_json::from_slice(body).ok()?;
             let answer: serde_json::Value = serde_json::from_slice(&self.open(&jws)?).ok()?;
             Some(
                 jws.header().ok()?.typ? == RENEWED_TYP
                     && answer["type"] == "seats-renewed"
-                    && answer["request"] == request,
+                    && answer["request"] == B64.encode(request),
             )
         };
         read() == Some(true)

@@ -1,11 +1,11 @@
 //! The licensing status that a product shows to its user.
 
 use super::record::Record;
-use crate::message::{AuthorizationStatus, ComplianceStatus, LicenseAnswer, RefusedLicense};
-use license::{LAPSE_GRACE, Millis};
+use crate::Now;
+use crate::message::{AuthorizationStatus, ComplianceStatus, GRACE, LicenseAnswer, RefusedLicense};
+use crate::time::DAY;
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
 
 /// How many days a product may be used before it is registered.
 const EVALUATION_DAYS: u64 = 90;
@@ -14,6 +14,10 @@ const EVALUATION_DAYS: u64 = 90;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Status {
+    /// `unregistered`, `no-licenses-in-use`, `authorized`, `out-of-compliance` or `expired`.
+    pub state: &'static str,
+    /// The authorization has expired, or the enforcement date has come. Before, a product must restrict nothing.
+    pub may_restrict: bool,
     pub licensing_mode: String,
     pub product_name: String,
     /// `Registered (date)` or `Unregistered`, and what this means.
@@ -65,10 +69,11 @@ pub struct LicenseLine {
 }
 
 impl LicenseLine {
-    fn of(license: &LicenseAnswer<'_>, lease_left: Option<Duration>, now: Millis) -> Self {
+    fn of(license: &LicenseAnswer<'_>, lease_left: Option<u64>, limit: Option<u64>, now: u64) -> Self {
+        let until = license.borrowed_until.or(limit.filter(|_| lease_left.is_none()));
         let (count, status) = match license.status {
-            _ if lease_left == Some(Duration::ZERO) => (0, "Lease Ended"),
-            _ if license.borrowed_until.is_some_and(|until| until <= now.0) => (0, "Expired"),
+            _ if lease_left == Some(0) => (0, "Lease Ended"),
+            _ if until.is_some_and(|until| until <= now) => (0, "Expired"),
             ComplianceStatus::InCompliance => (license.count, "In Compliance"),
             ComplianceStatus::OutOfCompliance => (license.count, "Out of Compliance"),
         };
@@ -77,15 +82,33 @@ impl LicenseLine {
             name: license.name.to_string(),
             count,
             status: status.into(),
-            lease_seconds_left: lease_left.map(|left| left.as_secs()),
-            borrowed_until: license.borrowed_until.map(date),
+            lease_seconds_left: lease_left.map(|left| left / 1_000),
+            borrowed_until: until.map(date),
             attributes: license.attributes.clone(),
         }
     }
 }
 
 impl Status {
-    pub(super) fn of(record: &Record, now: Millis) -> Self {
+    /// How many of a license the product may use.
+    #[must_use]
+    pub fn count(&self, tag: &str) -> u64 {
+        self.license(tag).map_or(0, |license| license.count)
+    }
+
+    /// A value that the vendor has signed for a license.
+    #[must_use]
+    pub fn attribute(&self, tag: &str, name: &str) -> Option<&str> {
+        Some(self.license(tag)?.attributes.get(name)?)
+    }
+
+    fn license(&self, tag: &str) -> Option<&LicenseLine> {
+        self.licenses.iter().find(|license| license.tag == tag && license.count > 0)
+    }
+
+    pub(super) fn of(record: &Record, clocks: Now) -> Self {
+        let now = record.time.at(clocks);
+        let (state, authorization_line) = authorization_line(record, clocks);
         let registration = record.registration.as_ref();
         let authorization = record.authorization.as_ref().filter(|_| registration.is_some());
         let product = record.product.as_ref();
@@ -96,10 +119,13 @@ impl Status {
             |tag: &String| reported.is_some_and(|answer| answer.meters.iter().all(|meter| meter.tag != *tag));
         let held = authorization.map_or(&[][..], |a| &a.licenses);
         Self {
+            state: if registration.is_some() { state } else { "unregistered" },
+            may_restrict: state == "expired"
+                || authorization.and_then(|a| a.enforce_from).is_some_and(|from| from <= now),
             licensing_mode: "Smart Licensing".into(),
             product_name: product.map(|p| p.product_type.clone()).unwrap_or_default(),
             registration: registration_line(record, now),
-            authorization: authorization_line(record, now),
+            authorization: authorization_line,
             smart_account: registration
                 .map(|r| r.account.clone())
                 .or(reported.map(|r| r.account.clone()))
@@ -115,11 +141,21 @@ impl Status {
                 Some(r) if r.export_controlled => "Allowed".into(),
                 _ => "Not allowed".into(),
             },
-            licenses: held.iter().map(|license| LicenseLine::of(license, record.lease_left(license), now)).collect(),
+            licenses: held
+                .iter()
+                .map(|license| {
+                    LicenseLine::of(
+                        license,
+                        record.lease_left(license, clocks),
+                        authorization.and_then(|a| a.limit),
+                        now,
+                    )
+                })
+                .collect(),
             refused: authorization.map(|a| a.refused.clone()).unwrap_or_default(),
             next_contact: authorization.map(|a| date(a.next_contact)),
             expires: authorization.map(|a| date(a.expires)),
-            grace_until: authorization.map(|a| date(a.expires + LAPSE_GRACE)),
+            grace_until: authorization.map(|a| date(a.expires + GRACE)),
             outage: outage_line(record, now),
             enforcement_date: authorization.and_then(|a| a.enforce_from).map(date),
             certificate_expires: registration.map(|r| date(r.certificate.not_after)),
@@ -141,9 +177,9 @@ impl Status {
     }
 }
 
-fn registration_line(record: &Record, now: Millis) -> String {
+fn registration_line(record: &Record, now: u64) -> String {
     if let Some(registration) = &record.registration {
-        return if now.0 >= registration.certificate.not_after {
+        return if now >= registration.certificate.not_after {
             format!("Registration Expired ({}): register again", date(registration.certificate.not_after))
         } else {
             format!("Registered ({})", date(registration.registered))
@@ -152,36 +188,35 @@ fn registration_line(record: &Record, now: Millis) -> String {
     if record.usage.answer.is_some() {
         return "Not needed: the product reports its usage".into();
     }
-    let end = record.started + EVALUATION_DAYS * Millis::DAY;
-    match end.checked_sub(now.0) {
-        Some(left) if left > 0 => format!("Unregistered: evaluation, {} days left", left.div_ceil(Millis::DAY)),
+    let end = record.started + EVALUATION_DAYS * DAY;
+    match end.checked_sub(now) {
+        Some(left) if left > 0 => format!("Unregistered: evaluation, {} days left", left.div_ceil(DAY)),
         _ => format!("Unregistered: the evaluation expired on {}", date(end)),
     }
 }
 
-fn authorization_line(record: &Record, now: Millis) -> String {
-    let Some(authorization) = record.authorization.as_ref().filter(|_| record.registration.is_some()) else {
-        return "No Licenses In Use".into();
+fn authorization_line(record: &Record, clocks: Now) -> (&'static str, String) {
+    let Some(authorization) = record.authorization.as_ref().filter(|last| !last.licenses.is_empty()) else {
+        return ("no-licenses-in-use", "No Licenses In Use".into());
     };
-    let since = date(authorization.authorized);
-    match authorization.status {
-        AuthorizationStatus::NoLicensesInUse => "No Licenses In Use".into(),
-        _ if authorization.licenses.is_empty() => "No Licenses In Use".into(),
-        _ if now.0 >= authorization.expires => format!("Authorization Expired ({})", date(authorization.expires)),
-        _ if record.licenses().iter().any(|license| record.lease_left(license) == Some(Duration::ZERO)) => {
-            "Lease Ended".into()
-        }
-        AuthorizationStatus::Authorized => format!("Authorized ({since})"),
-        AuthorizationStatus::OutOfCompliance => format!("Out of Compliance ({since})"),
+    let now = record.time.at(clocks);
+    if now >= authorization.expires && record.licenses().iter().any(|license| license.borrowed_until <= Some(now)) {
+        return ("expired", format!("Authorization Expired ({})", date(authorization.expires)));
     }
+    let (state, words) = match authorization.status {
+        AuthorizationStatus::OutOfCompliance => ("out-of-compliance", "Out of Compliance"),
+        _ => ("authorized", "Authorized"),
+    };
+    let ended = record.licenses().iter().any(|license| record.lease_left(license, clocks) == Some(0));
+    (state, if ended { "Lease Ended".into() } else { format!("{words} ({})", date(authorization.authorized)) })
 }
 
-fn outage_line(record: &Record, now: Millis) -> Option<String> {
+fn outage_line(record: &Record, now: u64) -> Option<String> {
     let since = date(record.silent_since?);
     let authorization = record.authorization.as_ref().filter(|_| record.registration.is_some());
     let Some(authorization) = authorization else { return Some(format!("No server has answered since {since}")) };
-    let (expires, grace) = (authorization.expires, authorization.expires + LAPSE_GRACE);
-    let means = match now.0 {
+    let (expires, grace) = (authorization.expires, authorization.expires + GRACE);
+    let means = match now {
         now if now < expires => format!("the authorization is valid until {}", date(expires)),
         now if now < grace => {
             format!("the authorization has expired; the server keeps the registration until {}", date(grace))
@@ -192,11 +227,14 @@ fn outage_line(record: &Record, now: Millis) -> Option<String> {
 }
 
 fn transport_line(record: &Record) -> String {
-    let urls: Vec<&str> = record.urls.iter().map(url::Url::as_str).collect();
+    let urls = &record.urls;
     let mut line = if urls.is_empty() { "not set".to_owned() } else { urls.join(", ") };
     if let Some(proxy) = &record.proxy {
         // Do not show a password that is in the proxy's URL.
-        line.push_str(&format!(" through the proxy {}", proxy.host_str().unwrap_or("?")));
+        line.push_str(&format!(
+            " through the proxy {}",
+            proxy.trim_end_matches('/').rsplit(['@', '/']).next().unwrap_or_default()
+        ));
     }
     if record.private {
         line.push_str(", private");
@@ -207,5 +245,6 @@ fn transport_line(record: &Record) -> String {
 /// RFC 3339, seconds, UTC.
 fn date(ms: u64) -> String {
     let seconds = i64::try_from(ms / 1_000).unwrap_or(i64::MAX);
-    jiff::Timestamp::from_second(seconds).map_or_else(|_| "the end of time".to_owned(), |t| t.to_string())
+    let Ok(at) = time::OffsetDateTime::from_unix_timestamp(seconds) else { return "the end of time".into() };
+    format!("{}T{:02}:{:02}:{:02}Z", at.date(), at.hour(), at.minute(), at.second())
 }

@@ -1,61 +1,95 @@
-//! The time of the server, as the agent knows it. The agent never sets the clock of the product.
+//! The time of the server, as the agent knows it. All times are milliseconds.
 
-use license::Millis;
 use serde::{Deserialize, Serialize};
 
+pub(super) const MINUTE: u64 = 60_000;
+pub(super) const HOUR: u64 = 60 * MINUTE;
+pub(super) const DAY: u64 = 24 * HOUR;
+
+/// The clocks of the product.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Now {
+    /// Since the Unix epoch. It can be wrong.
+    pub wall: u64,
+    /// From a clock that nobody can set, and that runs on in sleep.
+    pub uptime: u64,
+    /// Differs after each start of the machine. 0: unknown.
+    pub boot: u64,
+}
+
+impl Now {
+    /// The time since `earlier`. It is unknown after a reboot.
+    pub(super) fn since(self, earlier: Option<Self>) -> Option<u64> {
+        self.uptime.checked_sub(earlier.filter(|earlier| earlier.boot == self.boot)?.uptime)
+    }
+}
+
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
 pub(super) struct ServerTime {
     /// The clock of the server minus that of the product.
     offset: i64,
-    /// The clock of the product when it was read last.
-    pub read: Millis,
+    /// The clocks of the product when they were read last.
+    read: u64,
+    pub ticked: Option<Now>,
+    /// The time that had passed by then. Corrections do not change it.
+    age: u64,
     /// The newest time that a server has signed.
-    pub newest: Millis,
-}
-
-/// The clock of the product. If it is set back while this process runs, this one goes on.
-pub(super) fn steady_clock() -> machine::Clock {
-    let (start, booted) = (machine::now(), machine::since_boot());
-    std::sync::Arc::new(move || machine::now().max(start.plus(machine::since_boot() - booted)))
+    pub newest: u64,
 }
 
 impl ServerTime {
-    /// The clock of the server, when that of the product shows `clock`.
-    pub(super) fn estimate(&self, clock: Millis) -> Millis {
-        let last = Millis(self.read.0.saturating_add_signed(self.offset));
+    const fn last(&self) -> u64 {
+        self.read.saturating_add_signed(self.offset)
+    }
+
+    /// The time since the last tick. If the clock was set back, the time goes on from where it was.
+    pub(super) fn passed(&self, now: Now) -> u64 {
         // A clock that was years behind was corrected. Those years have not passed.
-        let corrected = last > self.read.plus(2 * 365 * Millis::DAY) && clock.plus(30 * Millis::DAY) >= last;
-        if corrected { clock.max(last) } else { last.plus(clock.0.saturating_sub(self.read.0)) }
+        let corrected = self.offset > (2 * 365 * DAY).cast_signed() && now.wall >= self.last().saturating_sub(30 * DAY);
+        let by_wall = now.wall.saturating_sub(if corrected { self.last() } else { self.read });
+        // The uptime shows each correction. Only a jump beyond the offset counts: a virtual machine may have been paused.
+        let beyond_offset = now.wall.saturating_sub(self.last().max(self.read));
+        now.since(self.ticked).map_or(by_wall, |passed| passed.max(beyond_offset))
+    }
+
+    pub(super) fn age(&self, now: Now) -> u64 {
+        self.age.saturating_add(self.passed(now))
+    }
+
+    /// The clock of the server.
+    pub(super) fn estimate(&self, now: Now) -> u64 {
+        self.last().saturating_add(self.passed(now))
     }
 
     /// The time against which dates are checked.
-    pub(super) fn now(&self, clock: Millis) -> Millis {
-        self.estimate(clock).max(self.newest)
+    pub(super) fn at(&self, now: Now) -> u64 {
+        self.estimate(now).max(self.newest)
     }
 
-    /// If the clock was set back, the time goes on from where it was.
-    pub(super) fn tick(&mut self, clock: Millis) {
-        self.set(self.estimate(clock), clock);
+    pub(super) fn tick(&mut self, now: Now) {
+        self.set(self.estimate(now), now);
     }
 
     /// The server has signed `time` just now.
-    pub(super) fn learn(&mut self, time: Millis, clock: Millis) {
-        self.set(time, clock);
+    pub(super) fn learn(&mut self, time: u64, now: Now) {
+        self.set(time, now);
         self.newest = self.newest.max(time);
     }
 
-    /// The server has signed `time` in the answer to a file, which was written when the clock showed `written`. If the
-    /// estimate cannot be right, it takes the latest time that is possible.
-    pub(super) fn learn_late(&mut self, time: Millis, written: Millis, clock: Millis) {
-        let (now, latest) = (self.estimate(clock), time.plus(clock.0.saturating_sub(written.0)));
+    /// The server has signed `time` in the answer to a file, which was written at the age `written`. If the estimate
+    /// cannot be right, it takes the latest time that is possible.
+    pub(super) fn learn_late(&mut self, time: u64, written: u64, now: Now) {
+        let latest = time.saturating_add(self.age(now).saturating_sub(written));
         // An answer that is imported again must not set the time back.
-        if time > self.newest && !(time..=latest).contains(&now) {
-            self.set(latest, clock);
+        if time > self.newest && !(time..=latest).contains(&self.estimate(now)) {
+            self.set(latest, now);
         }
         self.newest = self.newest.max(time);
     }
 
-    const fn set(&mut self, time: Millis, clock: Millis) {
-        (self.offset, self.read) = (time.0.wrapping_sub(clock.0).cast_signed(), clock);
+    fn set(&mut self, time: u64, now: Now) {
+        self.age = self.age(now);
+        (self.offset, self.read, self.ticked) = (time.wrapping_sub(now.wall).cast_signed(), now.wall, Some(now));
     }
 }

@@ -5,12 +5,12 @@ use super::record::CertificateRecord;
 use crate::message::{ANSWER_TYP, Answer, AnswerBody, thumbprint};
 use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD as B64};
-use license::Millis;
-use pki::ca::{ACCOUNT_URI, certificate_key, fingerprint, not_after, not_before, uris};
-use pki::chain::{Use, issuer, verify};
-use pki::jws::{Jws, PublicKey};
-use pki::sha256;
+use crypto::certificate::{ACCOUNT_URI, certificate_key, certificates_from_pem, fingerprint, uris, validity};
+use crypto::chain::{Use, issuer};
+use crypto::jws::{Jws, PublicKey};
+use crypto::sha256;
 use serde::{Deserialize, Serialize};
+use std::sync::Arc;
 
 /// How the agent knows the vendor root.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -22,32 +22,57 @@ pub enum RootPin {
 }
 
 impl RootPin {
+    /// Reads a fingerprint, or PEM whose last certificate is the root.
+    ///
+    /// # Errors
+    /// When it is neither.
+    pub fn read(text: &str) -> Result<Self, AgentError> {
+        if !text.contains("-----BEGIN") {
+            return Self::from_fingerprint(text);
+        }
+        Ok(Self::Certificate(certificates_from_pem(text.as_bytes())?.pop().unwrap_or_default()))
+    }
+
     /// Reads a fingerprint of 64 hexadecimal digits, with or without colons.
     ///
     /// # Errors
     /// When the text is not a fingerprint.
     pub fn from_fingerprint(text: &str) -> Result<Self, AgentError> {
-        let digits: String = text.chars().filter(|c| *c != ':').collect();
+        let digits: String = text.trim().trim_start_matches(crate::SHA256).chars().filter(|c| *c != ':').collect();
         let bytes = hex::decode(digits).ok().and_then(|b| b.try_into().ok());
         bytes.map(Self::Fingerprint).ok_or_else(|| AgentError::Invalid {
             what: "the root fingerprint".into(),
-            why: "expected SHA-256 as 64 hexadecimal digits".into(),
+            why: "expected SHA-256 as 64 hexadecimal digits, not the name of a file".into(),
         })
     }
 }
 
 /// The pinned root and the newest signer.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(super) struct Trust {
     /// base64 of the root's DER. `None` before the first answer if the agent has only a fingerprint or nothing.
-    root: Option<String>,
+    root: Option<Arc<str>>,
     /// The required SHA-256 of the root, in hexadecimal digits.
     fingerprint: Option<String>,
     /// The chain of the signer, base64 of DER, leaf first.
-    chain: Vec<String>,
+    chain: Arc<[String]>,
     /// The account of this product, from the certificate of the account's CA. Other accounts below the
     /// same root are not trusted.
     account: Option<String>,
+    /// The result of the last check of `chain`.
+    #[serde(skip)]
+    checked: Option<Arc<Signer>>,
+    #[cfg(feature = "simulation")]
+    #[serde(skip)]
+    pub skips_signature: bool,
+}
+
+#[derive(Debug)]
+struct Signer {
+    kid: String,
+    key: PublicKey,
+    account: String,
+    valid: std::ops::Range<u64>,
 }
 
 impl Trust {
@@ -56,7 +81,7 @@ impl Trust {
         let (root, fingerprint) = match pin {
             RootPin::Certificate(der) => {
                 certificate_key(&der)?;
-                (Some(STANDARD.encode(&der)), hex::encode(sha256(&der)))
+                (Some(STANDARD.encode(&der).into()), hex::encode(sha256(&der)))
             }
             RootPin::Fingerprint(hash) => (None, hex::encode(hash)),
         };
@@ -68,98 +93,103 @@ impl Trust {
 
     /// The fingerprint of the root in use.
     pub(super) fn root_fingerprint(&self) -> Option<String> {
-        Some(fingerprint(&decode(self.root.as_ref()?).ok()?))
+        Some(fingerprint(&decode(self.root.as_deref()?).ok()?))
     }
 
     /// The thumbprint of the known signer. The request contains it, so that the server can leave out the chain.
     pub(super) fn signer(&self) -> Option<String> {
-        decode(self.chain.first()?).ok().map(|der| thumbprint(&der))
+        self.checked
+            .as_ref()
+            .map(|signer| signer.kid.clone())
+            .or_else(|| decode(self.chain.first()?).ok().map(|der| thumbprint(&der)))
     }
 
-    /// Reads the answer in `body` if a trusted signer signed it and it answers the request whose payload has the
+    /// Reads the answer if a trusted signer signed it and it answers the request whose payload has the
     /// SHA-256 `request`. A `newcomer` sends the token of an account, so it accepts any account as the signer.
     /// Certificates must be valid at the time in the answer, or at `newest` if that is later.
     pub(super) fn verify(
         &mut self,
-        body: &[u8],
+        jws: &Jws,
         request: &[u8; 32],
         newcomer: bool,
-        newest: Millis,
+        newest: u64,
     ) -> Result<Answer<'static>, AgentError> {
-        let untrusted = |why: String| AgentError::Untrusted(why);
-        let jws: Jws = serde_json::from_slice(body).map_err(|e| untrusted(format!("it is not a JWS: {e}")))?;
         let header = jws.header()?;
         if header.typ.as_deref() != Some(ANSWER_TYP) {
             return Err(untrusted(format!("its typ is not {ANSWER_TYP}")));
         }
-        let sent = header.chain()?;
+        let answer: Answer<'static> = serde_json::from_slice(&jws.payload_unverified()?)
+            .map_err(|e| untrusted(format!("its payload is not an answer: {e}")))?;
         let mut accepted = self.clone();
-        let chain = if sent.is_empty() { self.chain()? } else { sent };
-        let signer = chain.first().ok_or_else(|| untrusted("it names a signer but shows no certificates".into()))?;
-        if header.kid.as_deref() != Some(thumbprint(signer).as_str()) {
-            return Err(untrusted("it is signed by another signer than its certificates show".into()));
+        let signer = accepted.accept_chain(header.x5c.as_deref().unwrap_or(&self.chain), newest.max(answer.time))?;
+        if header.kid.as_ref() != Some(&signer.kid) {
+            return Err(untrusted("it is signed by another signer than its certificates show"));
         }
-        let bytes = jws.verify(&certificate_key(signer)?)?;
-        let answer: Answer<'static> =
-            serde_json::from_slice(&bytes).map_err(|e| untrusted(format!("its payload is not an answer: {e}")))?;
-        let account = accepted.accept_chain(&chain, newest.max(Millis(answer.time)))?;
-        if !newcomer && self.account.is_some() && self.account != account {
-            return Err(untrusted("it comes from another account than the one of this product".into()));
+        if !newcomer && self.account.as_ref().is_some_and(|account| *account != signer.account) {
+            return Err(untrusted("it comes from another account than the one of this product"));
         }
+        self.check_signature(jws, &signer.key)?;
         if answer.request != B64.encode(request) {
-            return Err(untrusted("it answers another request".into()));
+            return Err(untrusted("it answers another request"));
         }
         if matches!(answer.body, AnswerBody::Registered(_) | AnswerBody::Reported(_)) {
-            accepted.account = account;
+            accepted.account = Some(signer.account.clone());
         }
-        *self = accepted;
+        // The product keeps the signer of its own account until another one has accepted it.
+        if accepted.account.as_ref().is_none_or(|account| *account == signer.account) {
+            *self = accepted;
+        }
         Ok(answer)
+    }
+
+    fn check_signature(&self, jws: &Jws, key: &PublicKey) -> Result<(), AgentError> {
+        #[cfg(feature = "simulation")]
+        if self.skips_signature {
+            return Ok(());
+        }
+        jws.verify(key).map(drop).map_err(untrusted)
     }
 
     /// Accepts the chain if it ends at the pinned root. Without a pin, it pins the root of the first chain
     /// (trust on first use): a server that is forged at that moment, TLS included, is trusted from then on.
-    /// Returns the account of the signer.
-    fn accept_chain(&mut self, chain: &[Vec<u8>], now: Millis) -> Result<Option<String>, AgentError> {
-        let untrusted = |why: &str| AgentError::Untrusted(why.to_owned());
-        let (signer, above) = chain.split_first().ok_or_else(|| untrusted("its certificate chain is empty"))?;
-        let root = match &self.root {
-            Some(root) => decode(root)?,
-            None => above.last().cloned().ok_or_else(|| untrusted("its chain has no root to compare"))?,
-        };
-        let found = hex::encode(sha256(&root));
-        if self.fingerprint.as_ref().is_some_and(|pinned| *pinned != found) {
-            return Err(untrusted(&format!("its root is {}, not the pinned one", fingerprint(&root))));
+    fn accept_chain(&mut self, texts: &[String], time: u64) -> Result<Arc<Signer>, AgentError> {
+        if let Some(known) = self.checked.as_ref().filter(|known| *self.chain == *texts && known.valid.contains(&time))
+        {
+            return Ok(known.clone());
         }
-        let issuer = issuer(signer, above, std::slice::from_ref(&root), now, Use::DocumentSigner)
-            .map_err(|e| AgentError::Untrusted(e.to_string()))?;
-        self.root = Some(STANDARD.encode(&root));
-        self.fingerprint = Some(found);
-        self.chain = chain.iter().map(|der| STANDARD.encode(der)).collect();
-        let names = issuer.map_or(Ok(Vec::new()), |issuer| uris(&issuer))?;
-        Ok(names.into_iter().find(|name| name.starts_with(ACCOUNT_URI)))
-    }
-
-    /// Checks an ID certificate: it must be for our key, and the authority of the signer must have issued it.
-    pub(super) fn id_certificate(
-        &self,
-        text: &str,
-        key: &PublicKey,
-        now: Millis,
-    ) -> Result<CertificateRecord, AgentError> {
-        let der = decode(text)?;
-        if certificate_key(&der)? != *key {
-            return Err(AgentError::Untrusted("the ID certificate is for another key".into()));
+        let chain = texts.iter().map(decode).collect::<Result<Vec<_>, _>>()?;
+        let [signer, .., last] = &chain[..] else { return Err(untrusted("it names a signer but shows no chain")) };
+        let root = self.root.as_deref().map_or_else(|| Ok(last.clone()), decode)?;
+        let other = self.fingerprint.as_ref().is_some_and(|pinned| *pinned != hex::encode(sha256(last)));
+        let issuer = issuer(signer, &chain[1..], std::slice::from_ref(&root), time, Use::DocumentSigner);
+        if other && (self.root.is_none() || self.chain.is_empty() && issuer.is_err()) {
+            return Err(AgentError::Mismatch(format!("its vendor root is {}, not the trusted one", fingerprint(last))));
         }
-        let root = self.root.as_ref().map(decode).transpose()?;
-        let above: Vec<_> = self.chain()?.into_iter().skip(1).collect();
-        verify(&der, &above, root.as_slice(), now, Use::Client)?;
-        let (not_before, not_after) = (not_before(&der)?.0, not_after(&der)?.0);
-        Ok(CertificateRecord { der: text.to_owned(), not_before, not_after })
+        let names = issuer.map_err(untrusted)?.map_or(Ok(Vec::new()), |issuer| uris(&issuer))?;
+        let account = names
+            .into_iter()
+            .find(|name| name.starts_with(ACCOUNT_URI))
+            .ok_or_else(|| untrusted("its signer belongs to no account"))?;
+        let end = chain.iter().try_fold(u64::MAX, |end, der| validity(der).map(|[_, own]| end.min(own)))?;
+        let signer = Signer { kid: thumbprint(signer), key: certificate_key(signer)?, account, valid: time..end };
+        (self.root, self.fingerprint) = (Some(STANDARD.encode(&root).into()), Some(hex::encode(sha256(&root))));
+        self.chain = texts.into();
+        Ok(self.checked.insert(signer.into()).clone())
     }
+}
 
-    fn chain(&self) -> Result<Vec<Vec<u8>>, AgentError> {
-        self.chain.iter().map(decode).collect()
+/// Reads the ID certificate of a trusted answer. It must be for our key.
+pub(super) fn id_certificate(text: &str, key: &PublicKey) -> Result<CertificateRecord, AgentError> {
+    let der = decode(text)?;
+    if certificate_key(&der)? != *key {
+        return Err(untrusted("the ID certificate is for another key"));
     }
+    let [not_before, not_after] = validity(&der)?;
+    Ok(CertificateRecord { der: text.to_owned(), not_before, not_after })
+}
+
+fn untrusted(why: impl ToString) -> AgentError {
+    AgentError::Untrusted(why.to_string())
 }
 
 fn decode(text: impl AsRef<[u8]>) -> Result<Vec<u8>, AgentError> {
@@ -170,6 +200,7 @@ fn decode(text: impl AsRef<[u8]>) -> Result<Vec<u8>, AgentError> {
 mod tests {
     use super::*;
     use crate::message::RegisteredAnswer;
+    use license::Millis;
     use pki::ca::{Authority, Leaf, Purpose, csr};
     use pki::jws::{Algorithm, Header, SigningKey};
 
@@ -197,11 +228,11 @@ mod tests {
             Self(key, vec![signer, cert, root.cert_der().to_vec()])
         }
 
-        fn answer(&self, body: AnswerBody<'_>) -> Vec<u8> {
+        fn answer(&self, body: AnswerBody<'_>) -> Jws {
             let answer = serde_json::to_vec(&Answer::new(&sha256(b"asked"), NOW.0, body)).unwrap();
             let header = Header::typ(ANSWER_TYP).with_kid(thumbprint(&self.1[0]));
             let header = header.with_chain(self.1.iter().map(Vec::as_slice));
-            serde_json::to_vec(&Jws::sign(&self.0, header, &answer).unwrap()).unwrap()
+            Jws::sign(&self.0, header, &answer).unwrap()
         }
     }
 
@@ -227,11 +258,11 @@ mod tests {
         let text = |name: &str| vectors[name].as_str().unwrap().to_owned();
         for vector in vectors["answers"].as_array().unwrap() {
             let mut trust =
-                Trust { root: Some(text("vendor_root")), account: Some(text("account")), ..Trust::default() };
+                Trust { root: Some(text("vendor_root").into()), account: Some(text("account")), ..Trust::default() };
             let (request, newest) =
-                (sha256(text("request_payload").as_bytes()), Millis(vectors["newest_time"].as_u64().unwrap()));
+                (sha256(text("request_payload").as_bytes()), vectors["newest_time"].as_u64().unwrap());
             let said = trust
-                .verify(vector["jws"].to_string().as_bytes(), &request, false, newest)
+                .verify(&Jws::deserialize(&vector["jws"]).unwrap(), &request, false, newest)
                 .map_or_else(|error| error.to_string(), |_| "accepted".into());
             let expected = match vector["refuse"].as_str() {
                 None => "accepted",
@@ -255,7 +286,7 @@ mod tests {
         let mut trust = Trust::default();
         trust.pin(RootPin::Certificate(root.cert_der().to_vec())).unwrap();
         let mut hears = |signer: &Signer, newcomer| {
-            trust.verify(&signer.answer(registered()), &sha256(b"asked"), newcomer, NOW.plus(1)).map(drop)
+            trust.verify(&signer.answer(registered()), &sha256(b"asked"), newcomer, NOW.0 + 1).map(drop)
         };
         hears(&own, true).unwrap();
         hears(&own, false).unwrap();

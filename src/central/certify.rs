@@ -91,6 +91,7 @@ impl Upstream {
         // Central's clock may be ahead of this one.
         let now = self.now().max(ca::not_before(ca_cert)?);
         let leaf = Leaf {
+            // With a space: Java takes one word for a host name, which the account CA may not certify.
             common_name: format!("{} answers", account.name),
             purpose: Purpose::DocumentSigner,
             hosts: Vec::new(),

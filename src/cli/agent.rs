@@ -3,10 +3,10 @@
 use super::error::CliError;
 use super::output::{Format, Row, cell, print_json, print_list, print_one, put};
 use super::terminal::secret;
+use crate::simulate::{self, Load, Report, Work};
 use agent::message::{LicenseCount, UdiMember};
-use agent::simulate::{Load, Report, Work};
-use agent::{Agent, AgentError, DeviceMember, LicenseLine, Product, RootPin, SHA256, Settings, Status, simulate};
 use anyhow::Context;
+use client::{Agent, AgentError, Client, DeviceMember, LicenseLine, Product, RootPin, SHA256, Settings, Status};
 use pki::ca::certificates_from_pem;
 use serde_json::json;
 use std::path::PathBuf;
@@ -66,6 +66,8 @@ enum Command {
     },
     /// Simulate many products, to measure a server.
     Simulate(SimulateArgs),
+    /// Check an agent in any language against the rules of the protocol.
+    Conformance(super::conformance::Args),
 }
 
 /// The folder of the state, and the options that replace stored values.
@@ -89,7 +91,7 @@ struct Connection {
     #[arg(long, num_args = 0..=1, require_equals = true, default_missing_value = "true", value_name = "BOOL")]
     private: Option<bool>,
     /// If the product is a cluster: the device on which this runs, unless it is the one that registered. Remembered.
-    #[arg(long, value_name = "PID:SN", value_parser = device)]
+    #[arg(long, value_name = "PID:SN")]
     as_device: Option<DeviceMember>,
     /// User of the product: a name or a pseudonym. Remembered.
     #[arg(long, value_name = "NAME")]
@@ -127,7 +129,7 @@ struct RegisterArgs {
     #[command(flatten)]
     identity: Identity,
     /// Another device of this product, if the product itself is a cluster; may be repeated.
-    #[arg(long = "device", value_name = "PID:SN[=HOST]", value_parser = device)]
+    #[arg(long = "device", value_name = "PID:SN[=HOST]")]
     devices: Vec<DeviceMember>,
     /// Register again with a new key, as a new instance that replaces the old one.
     #[arg(long)]
@@ -168,7 +170,7 @@ impl Identity {
 #[derive(clap::Args, Debug)]
 struct MeasureArgs {
     /// Entitlement tag and amount.
-    #[arg(value_name = "TAG=AMOUNT", value_parser = license_count, conflicts_with = "to_file")]
+    #[arg(value_name = "TAG=AMOUNT", conflicts_with = "to_file")]
     used: LicenseCount,
     /// The time until now in which it was used.
     #[arg(long, value_name = "SECONDS", default_value_t = 0)]
@@ -187,7 +189,7 @@ struct RequestArgs {
     #[command(flatten)]
     connection: Connection,
     /// License and count; may be repeated.
-    #[arg(long = "license", value_name = "TAG=COUNT", required = true, value_parser = license_count)]
+    #[arg(long = "license", value_name = "TAG=COUNT", required = true)]
     licenses: Vec<LicenseCount>,
 }
 
@@ -239,7 +241,7 @@ struct SimulateArgs {
     /// Stop after this number of requests; 0: only register.
     #[arg(long)]
     requests: Option<u64>,
-    #[arg(long = "license", value_name = "TAG=COUNT", value_parser = license_count)]
+    #[arg(long = "license", value_name = "TAG=COUNT")]
     licenses: Vec<LicenseCount>,
     /// Share of the answers whose signature is verified, 0 to 1.
     #[arg(long, default_value_t = 1.0, value_parser = share)]
@@ -320,9 +322,9 @@ async fn dispatch(command: Command, format: Format) -> Result<ExitCode, CliError
         Command::Measure(args) => {
             let MeasureArgs { used, during, connection, identity } = *args;
             // Central knows a record by its device, so that must not change.
-            let new = (!Agent::exists(&connection.dir)).then(|| identity.product(Vec::new()));
+            let new = (!Client::exists(&connection.dir)).then(|| identity.product(Vec::new()));
             let mut agent = open(&connection, new.transpose()?)?;
-            agent.measure(&used.tag, used.count, during)?;
+            agent.measure(&used.tag, used.count, during).await?;
             agent
         }
         Command::Report { connection, token } => {
@@ -332,10 +334,13 @@ async fn dispatch(command: Command, format: Format) -> Result<ExitCode, CliError
         }
         Command::Import { connection, file } => {
             let mut agent = open(&connection, None)?;
-            agent.import(read_text(file)?.trim_start_matches('\u{feff}').as_bytes())?;
+            agent.import(read_text(file)?.as_bytes()).await?;
             agent
         }
         Command::Simulate(args) => return simulate(args, format).await,
+        Command::Conformance(args) => {
+            return tokio::task::spawn_blocking(move || args.run(format)).await.context("the run")?;
+        }
     };
     if let Some(file) = to_file.as_ref().filter(|_| format == Format::Table).map(|file| file.display()) {
         put(&format!(
@@ -362,16 +367,18 @@ async fn dispatch(command: Command, format: Format) -> Result<ExitCode, CliError
 }
 
 fn open(connection: &Connection, product: Option<Product>) -> Result<Agent, CliError> {
-    if product.is_none() && !Agent::exists(&connection.dir) {
+    if product.is_none() && !Client::exists(&connection.dir) {
         let what = format!("{} contains no licensing data", connection.dir.display());
         return Err(CliError::failed(what).hint("register first: `licraft agent register --dir …`"));
     }
     let settings = Settings {
-        urls: connection.url.clone(),
+        urls: connection.url.iter().map(Url::to_string).collect(),
         tls_ca_pem: connection.ca.as_deref().map(authority).transpose()?,
         root: root_pin(&connection.root)?,
-        proxy: connection.proxy.clone(),
+        proxy: connection.proxy.as_ref().map(Url::to_string),
+        timeout_ms: Some(connection.timeout.saturating_mul(1_000)),
         private: connection.private,
+        keeps_seats: true,
         user: connection.user.clone(),
         label: connection.label.clone(),
         device: connection.as_device.clone().map(|DeviceMember { pid, sn, .. }| UdiMember { pid, sn }),
@@ -380,7 +387,7 @@ fn open(connection: &Connection, product: Option<Product>) -> Result<Agent, CliE
     if let Some(file) = &connection.to_file {
         agent.by_file(file.clone())?;
     }
-    Ok(agent.with_patience(Duration::from_secs(connection.timeout)))
+    Ok(agent)
 }
 
 async fn register(args: RegisterArgs) -> Result<Agent, CliError> {
@@ -431,7 +438,7 @@ async fn keep_fresh(mut agent: Agent, format: Format) -> Result<Agent, CliError>
         }
         last = line;
     };
-    agent.run(&shutdown, report).await?;
+    agent.run(&shutdown, report).await;
     let mut agent = agent.with_patience(RETURN_PATIENCE);
     agent.return_seats().await.map_err(|error| {
         CliError::failed("the seats were not given back")
@@ -589,21 +596,6 @@ fn this_machine() -> Result<String, CliError> {
     Ok(hex::encode(&hash[..8]))
 }
 
-fn license_count(text: &str) -> Result<LicenseCount, String> {
-    let (tag, count) = text.rsplit_once('=').ok_or("expected TAG=COUNT, e.g. PRIME_BASE=1")?;
-    let count = count.parse().map_err(|_| format!("{count:?} is not a count"))?;
-    Ok(LicenseCount { tag: tag.to_owned(), count })
-}
-
-fn device(text: &str) -> Result<DeviceMember, String> {
-    let (udi, host_name) = match text.split_once('=') {
-        Some((udi, host)) => (udi, Some(host.to_owned())),
-        None => (text, None),
-    };
-    let (pid, sn) = udi.rsplit_once(':').ok_or("expected PID:SN or PID:SN=HOST, e.g. ROUTER:SN2=router-2")?;
-    Ok(DeviceMember { pid: pid.to_owned(), sn: sn.to_owned(), host_name })
-}
-
 fn share(text: &str) -> Result<f64, String> {
     text.parse().ok().filter(|s| (0.0..=1.0).contains(s)).ok_or_else(|| "expected a number from 0 to 1".to_owned())
 }
@@ -614,7 +606,12 @@ impl From<AgentError> for CliError {
             AgentError::Unreachable { .. } => {
                 "the last authorization stays valid; check the server, then repeat the command"
             }
-            AgentError::Untrusted(_) => "check --root or --root-fingerprint ",
+            AgentError::Untrusted(_) => "check --root or --root-fingerprint",
+            AgentError::Mismatch(_) => {
+                "check --url, --ca, --root and --proxy; `licraft token create` prints the first two"
+            }
+            AgentError::Incomplete { .. } => "`licraft token create` prints the values for --url and --ca",
+            AgentError::NotRegistered => "`licraft agent register`",
             AgentError::Refused { code, .. }
             | AgentError::Unsigned(agent::message::RefusedAnswer { code: std::borrow::Cow::Owned(code), .. })
                 if code == "instance-unknown" || code == "wrong-key" || code == "certificate-expired" =>
@@ -640,14 +637,14 @@ mod tests {
 
     #[test]
     fn licenses_are_tag_and_count() {
-        assert_eq!(license_count("a=b=3").unwrap(), LicenseCount { tag: "a=b".into(), count: 3 });
-        license_count("a").unwrap_err();
-        license_count("a=-1").unwrap_err();
+        assert_eq!(str::parse::<LicenseCount>("a=b=3").unwrap(), LicenseCount { tag: "a=b".into(), count: 3 });
+        str::parse::<LicenseCount>("a").unwrap_err();
+        str::parse::<LicenseCount>("a=-1").unwrap_err();
     }
 
     #[test]
     fn devices_have_an_identity_and_an_optional_host_name() {
-        let device = |text| super::device(text).map(|d| (d.pid, d.sn, d.host_name));
+        let device = |text| str::parse::<DeviceMember>(text).map(|d| (d.pid, d.sn, d.host_name));
         assert_eq!(device("A:B").unwrap(), ("A".into(), "B".into(), None));
         assert_eq!(device("A:B:C=h").unwrap(), ("A:B".into(), "C".into(), Some("h".into())));
         device("A").unwrap_err();

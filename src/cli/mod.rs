@@ -16,6 +16,7 @@ mod checks;
 mod client;
 mod clock;
 mod completion;
+mod conformance;
 mod conversion;
 mod demo;
 mod doctor;

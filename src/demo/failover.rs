@@ -56,7 +56,7 @@ pub async fn prove(scene: &mut Scene) -> Result<()> {
 /// Requests the licenses of the first product until they are granted again. Returns the time since `killed`.
 async fn until_granted(scene: &Scene, killed: Instant) -> Result<Duration> {
     use agent::message::LicenseCount;
-    use agent::{Agent, Settings};
+    use client::{Agent, Settings};
     let licenses: Vec<LicenseCount> = PRODUCTS[0]
         .licenses
         .iter()

@@ -3,26 +3,21 @@
 
 use super::PkiError;
 use super::jws::{Algorithm, SigningKey};
+pub use crypto::certificate::{ACCOUNT_URI, certificate_key, certificates_from_pem, csr, fingerprint, uris};
+use crypto::certificate::{cert_error, key_pair, name, validity};
 use license::{CERTIFICATE_BACKDATE, Millis, Revocation, RevocationList, RevocationReason};
 use rcgen::{
     BasicConstraints, CertificateParams, CertificateRevocationListParams, CertificateSigningRequestParams, CidrSubnet,
-    CrlDistributionPoint, DistinguishedName, DnType, ExtendedKeyUsagePurpose, GeneralSubtree, IsCa, Issuer,
-    KeyIdMethod, KeyPair, KeyUsagePurpose, NameConstraints, RevokedCertParams, SanType, SerialNumber,
+    CrlDistributionPoint, ExtendedKeyUsagePurpose, GeneralSubtree, IsCa, Issuer, KeyIdMethod, KeyPair, KeyUsagePurpose,
+    NameConstraints, RevokedCertParams, SanType, SerialNumber,
 };
 use rustls_pki_types::{CertificateDer, CertificateSigningRequestDer, PrivatePkcs8KeyDer, ServerName};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
-use x509_parser::certificate::{Validity, X509Certificate};
-use x509_parser::extensions::GeneralName;
-use x509_parser::time::ASN1Time;
 use zeroize::Zeroizing;
 
-/// id-kp-documentSigning (RFC 9336), as arcs and as DER content. This is the purpose of certificates that
+/// id-kp-documentSigning (RFC 9336). This is the purpose of certificates that
 /// sign answers and documents.
 const DOCUMENT_SIGNING_ARCS: &[u64] = &[1, 3, 6, 1, 5, 5, 7, 3, 36];
-pub(super) const DOCUMENT_SIGNING_DER: &[u8] = &[0x2b, 6, 1, 5, 5, 7, 3, 36];
-
-/// The start of the URI name in the certificate of an account's CA. A number follows, which central assigns only once.
-pub const ACCOUNT_URI: &str = "licraft:account:";
 
 /// The purpose of an end-entity certificate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -231,7 +226,7 @@ impl Authority {
 /// # Errors
 /// When it cannot be parsed.
 pub fn not_before(cert_der: &[u8]) -> Result<Millis, PkiError> {
-    validity(cert_der).map(|validity| millis(validity.not_before))
+    validity(cert_der).map(|[start, _]| Millis(start))
 }
 
 /// The end date of a certificate.
@@ -239,45 +234,7 @@ pub fn not_before(cert_der: &[u8]) -> Result<Millis, PkiError> {
 /// # Errors
 /// When it cannot be parsed.
 pub fn not_after(cert_der: &[u8]) -> Result<Millis, PkiError> {
-    validity(cert_der).map(|validity| millis(validity.not_after))
-}
-
-fn validity(cert_der: &[u8]) -> Result<Validity, PkiError> {
-    Ok(parse(cert_der)?.validity().clone())
-}
-
-pub(super) fn parse(cert_der: &[u8]) -> Result<X509Certificate<'_>, PkiError> {
-    let parsed = x509_parser::parse_x509_certificate(cert_der);
-    parsed.map(|(_, cert)| cert).map_err(|e| PkiError::Certificate(e.to_string()))
-}
-
-/// The URI names of a certificate.
-///
-/// # Errors
-/// When it cannot be parsed.
-pub fn uris(cert_der: &[u8]) -> Result<Vec<String>, PkiError> {
-    let cert = parse(cert_der)?;
-    let names = cert.subject_alternative_name().map_err(|e| PkiError::Certificate(e.to_string()))?;
-    let uri = |name: &GeneralName<'_>| match name {
-        GeneralName::URI(uri) => Some((*uri).to_owned()),
-        _ => None,
-    };
-    Ok(names.iter().flat_map(|names| &names.value.general_names).filter_map(uri).collect())
-}
-
-fn millis(time: ASN1Time) -> Millis {
-    Millis(u64::try_from(time.timestamp()).unwrap_or(0).saturating_mul(1_000))
-}
-
-/// Creates a PKCS#10 request for `key`.
-///
-/// # Errors
-/// When the name is not allowed.
-pub fn csr(key: &SigningKey, common_name: &str) -> Result<Vec<u8>, PkiError> {
-    let key = key_pair(&key.to_pkcs8_der()?)?;
-    let mut params = CertificateParams::default();
-    params.distinguished_name = name(common_name);
-    Ok(params.serialize_request(&key).map_err(cert_error)?.der().to_vec())
+    validity(cert_der).map(|[_, end]| Millis(end))
 }
 
 /// [`csr`] in PEM (RFC 7468, section 7).
@@ -347,29 +304,6 @@ fn push_pem(pem: &mut String, label: &str, der: &[u8]) {
     pem.push_str(&format!("-----END {label}-----\n"));
 }
 
-/// The certificates of a PEM file, as DER.
-///
-/// # Errors
-/// When there is no certificate, or one is damaged.
-pub fn certificates_from_pem(pem: &[u8]) -> Result<Vec<Vec<u8>>, PkiError> {
-    use rustls_pki_types::pem::PemObject;
-    let certs = CertificateDer::pem_slice_iter(pem)
-        .map(|c| c.map(|c| c.to_vec()))
-        .collect::<Result<Vec<_>, _>>()
-        .map_err(|e| PkiError::Certificate(e.to_string()))?;
-    if certs.is_empty() {
-        return Err(PkiError::Certificate("the PEM text contains no certificate".into()));
-    }
-    Ok(certs)
-}
-
-/// SHA-256 fingerprint of a certificate in the format that people compare: `AB:CD:…`.
-#[must_use]
-pub fn fingerprint(cert_der: &[u8]) -> String {
-    let bytes: Vec<String> = super::sha256(cert_der).iter().map(|b| format!("{b:02X}")).collect();
-    bytes.join(":")
-}
-
 /// Whether a TLS certificate is valid for this address.
 #[must_use]
 pub fn is_for(cert_der: &[u8], address: IpAddr) -> bool {
@@ -378,30 +312,8 @@ pub fn is_for(cert_der: &[u8], address: IpAddr) -> bool {
     cert.is_ok_and(|cert| cert.verify_is_valid_for_subject_name(&ServerName::from(address)).is_ok())
 }
 
-/// The public key of a certificate.
-///
-/// # Errors
-/// When it cannot be parsed, or its type of key is not supported.
-pub fn certificate_key(cert_der: &[u8]) -> Result<super::jws::PublicKey, PkiError> {
-    super::jws::PublicKey::from_spki_der(parse(cert_der)?.public_key().raw)
-}
-
-fn cert_error(e: rcgen::Error) -> PkiError {
-    PkiError::Certificate(e.to_string())
-}
-
-fn key_pair(pkcs8: &[u8]) -> Result<KeyPair, PkiError> {
-    KeyPair::try_from(&PrivatePkcs8KeyDer::from(pkcs8)).map_err(|_| PkiError::Key("expected PKCS#8 for a certificate"))
-}
-
 fn parse_csr(der: &[u8]) -> Result<CertificateSigningRequestParams, PkiError> {
     CertificateSigningRequestParams::from_der(&CertificateSigningRequestDer::from(der)).map_err(cert_error)
-}
-
-fn name(common_name: &str) -> DistinguishedName {
-    let mut name = DistinguishedName::new();
-    name.push(DnType::CommonName, common_name);
-    name
 }
 
 fn date(at: Millis) -> Result<time::OffsetDateTime, PkiError> {

@@ -1,74 +1,6 @@
-//! Path validation (RFC 5280, section 6) of certificates that are not used for TLS itself.
+//! Path validation, tested with the authorities of this crate.
 
-use super::PkiError;
-use super::ca::{DOCUMENT_SIGNING_DER, parse};
-use license::Millis;
-use rustls_pki_types::{CertificateDer, UnixTime};
-use std::time::Duration;
-use webpki::{EndEntityCert, KeyUsage};
-
-/// The required purpose of the leaf.
-#[derive(Clone, Copy, Debug)]
-pub enum Use {
-    DocumentSigner,
-    Client,
-    Server,
-}
-
-/// Checks that the chain of `leaf` goes through `intermediates` to one of `roots`, that it is valid at `at`, and
-/// that `leaf` is for `purpose`.
-///
-/// # Errors
-/// When a check fails. The error says which one.
-pub fn verify(
-    leaf: &[u8],
-    intermediates: &[Vec<u8>],
-    roots: &[Vec<u8>],
-    at: Millis,
-    purpose: Use,
-) -> Result<(), PkiError> {
-    issuer(leaf, intermediates, roots, at, purpose).map(drop)
-}
-
-/// As [`verify`], but returns the certificate from `intermediates` that has issued `leaf`.
-/// `None` if a root has issued it.
-///
-/// # Errors
-/// As [`verify`].
-pub fn issuer(
-    leaf: &[u8],
-    intermediates: &[Vec<u8>],
-    roots: &[Vec<u8>],
-    at: Millis,
-    purpose: Use,
-) -> Result<Option<Vec<u8>>, PkiError> {
-    let bad = |e: webpki::Error| PkiError::Untrusted(e.to_string());
-    let root_ders: Vec<_> = roots.iter().map(|r| CertificateDer::from(r.as_slice())).collect();
-    let anchors = root_ders.iter().map(webpki::anchor_from_trusted_cert).collect::<Result<Vec<_>, _>>().map_err(bad)?;
-    let intermediates: Vec<_> = intermediates.iter().map(|c| CertificateDer::from(c.as_slice())).collect();
-    let usage = match purpose {
-        Use::DocumentSigner => KeyUsage::required_if_present(DOCUMENT_SIGNING_DER),
-        Use::Client => KeyUsage::client_auth(),
-        Use::Server => KeyUsage::server_auth(),
-    };
-    require_extended_key_usage(leaf)?;
-    let leaf = CertificateDer::from(leaf);
-    let time = UnixTime::since_unix_epoch(Duration::from_millis(at.0));
-    let leaf = EndEntityCert::try_from(&leaf).map_err(bad)?;
-    let path = leaf
-        .verify_for_usage(webpki::ALL_VERIFICATION_ALGS, &anchors, &intermediates, time, usage, None, None)
-        .map_err(bad)?;
-    Ok(path.intermediate_certificates().next().map(|issuer| issuer.der().to_vec()))
-}
-
-/// The path check accepts a missing extended key usage as "any". Our authorities have none, but all our
-/// leaf certificates have one.
-fn require_extended_key_usage(leaf: &[u8]) -> Result<(), PkiError> {
-    match parse(leaf)?.extended_key_usage() {
-        Ok(Some(_)) => Ok(()),
-        _ => Err(PkiError::Untrusted("the certificate does not say what it is for".into())),
-    }
-}
+pub use crypto::chain::*;
 
 #[cfg(test)]
 mod tests {
@@ -76,6 +8,7 @@ mod tests {
     use crate::ca::{Authority, Leaf, MAX_BRIDGES, Purpose, csr};
     use crate::jws::{Algorithm, SigningKey};
     use crate::random;
+    use license::Millis;
     use zeroize::Zeroizing;
 
     const NOW: Millis = Millis(1_760_000_000_000);

@@ -3,16 +3,25 @@
 use super::Code;
 use agent::message::{
     CHAIN, DeviceMember, FormerKeyMember, LicenseCount, NONCE_LEN, PROTOCOL, REQUEST_TYP, RequestPayload, RequestType,
-    SEATS, not_understood,
+    SEATS, UsageRecord, not_understood,
 };
 use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
-use license::{Device, Digest32, Link, MAX_LICENSES_PER_INSTANCE, Sender, Udi};
+use license::{Device, Digest32, Link, MAX_LICENSES_PER_INSTANCE, Millis, Sender, Udi};
 use net::Problem;
 use pki::ca::csr_public_key;
 use pki::jws::{Header, Jws, PublicKey};
 use pki::sha256;
 use serde::Deserialize;
+
+// The agent does not depend on `license`.
+const _: () = {
+    use agent::message::{GRACE, MAX_AMOUNT, MAX_RECORDS, MAX_TEXT};
+    assert!(
+        GRACE == license::LAPSE_GRACE && MAX_AMOUNT == license::MAX_COUNT && MAX_RECORDS == license::MAX_USAGE_RECORDS
+    );
+    assert!(MAX_TEXT == license::MAX_TAG && MAX_TEXT == license::MAX_NAME);
+};
 
 /// 2^53 - 1 (RFC 8259, section 6). A number near the limit would leave no numbers for later requests.
 const MAX_NUMBER: u64 = (1 << 53) - 1;
@@ -248,7 +257,16 @@ pub(super) fn report(payload: &RequestPayload, bytes: &[u8], key: &PublicKey) ->
         key_hash: key.hash(),
         host_name: payload.host_name.clone(),
         product_type: need(payload.kind, "product_type", payload.product_type.clone())?,
-        records: need(payload.kind, "records", payload.records.clone())?,
+        records: need(payload.kind, "records", payload.records.clone())?
+            .into_iter()
+            .map(|UsageRecord { sequence, tag, amount, from, to }| license::UsageRecord {
+                sequence,
+                tag,
+                amount,
+                from: Millis(from),
+                to: Millis(to),
+            })
+            .collect(),
         request: sha256(bytes),
         by_file: false,
         token_hash: payload.token.as_deref().map(super::token_hash),

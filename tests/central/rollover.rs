@@ -87,7 +87,7 @@ impl Scene {
     async fn product(&self, dir: &Path, port: &Port, sn: &str, token: &str) -> Agent {
         let root = self.central.root();
         let settings = AgentSettings {
-            urls: vec![port.url.clone()],
+            urls: vec![port.url.to_string()],
             tls_ca_pem: Some(certificates_pem(self.ledger.state().server_certificate().issuer())),
             root: Some(RootPin::Certificate(root.der().to_vec())),
             ..AgentSettings::default()

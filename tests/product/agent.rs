@@ -2,7 +2,7 @@
 
 use super::server::{BASE, Fault, LIFECYCLE, Node, Site, TOKEN};
 use licraft::agent::message::LicenseCount;
-use licraft::agent::{Agent, AgentError, Product, RootPin, Settings, Status};
+use licraft::agent::{Agent, AgentError, Client, Product, RootPin, Settings, Status};
 use licraft::license::{Command, Millis, Outcome};
 use licraft::pki::ca::Authority;
 use licraft::product::Serving;
@@ -25,7 +25,7 @@ pub fn product(sn: &str) -> Product {
 
 pub fn settings(site: &Site, nodes: &[&Node]) -> Settings {
     Settings {
-        urls: nodes.iter().map(|n| n.url()).collect(),
+        urls: nodes.iter().map(|n| n.url().into()).collect(),
         tls_ca_pem: Some(site.ca_pem()),
         root: Some(RootPin::Certificate(site.root_der.clone())),
         ..Settings::default()
@@ -37,7 +37,9 @@ pub fn open(dir: &Path, settings: Settings) -> Agent {
 }
 
 pub fn reopen(dir: &Path) -> Agent {
-    Agent::open(dir, Settings::default(), None).unwrap().with_patience(Duration::from_secs(5))
+    Agent::open(dir, Settings { keeps_seats: true, ..Settings::default() }, None)
+        .unwrap()
+        .with_patience(Duration::from_secs(5))
 }
 
 pub async fn registered(site: &Site, nodes: &[&Node]) -> (TempDir, Agent) {
@@ -156,7 +158,7 @@ async fn an_outage_costs_no_licenses_and_the_open_request_is_completed_afterward
     // The product restarts, and the server is at another address. The open request is completed first.
     drop(agent);
     let node = site.serve().await;
-    let moved = Settings { urls: vec![node.url()], ..Settings::default() };
+    let moved = Settings { urls: vec![node.url().into()], ..Settings::default() };
     let mut agent = Agent::open(dir.path(), moved, None).unwrap().with_patience(Duration::from_secs(5));
     agent.request(want(&[(BASE, 2)])).await.unwrap();
     assert_eq!((site.in_use(BASE), agent.status().pending), (2, None));
@@ -320,7 +322,7 @@ async fn only_the_pinned_root_is_trusted() {
         let wrong = Settings { root: Some(pin), ..settings(&site, &[&node]) };
         let mut agent = open(dir.path(), wrong).with_patience(Duration::from_millis(100));
         let error = agent.register(TOKEN).await.unwrap_err();
-        assert!(matches!(&error, AgentError::Unreachable { last, .. } if last.contains("trusted")), "{error}");
+        assert!(matches!(&error, AgentError::Mismatch(why) if why.contains("trusted")), "{error}");
         assert!(agent.status().registration.starts_with("Unregistered"));
     }
     // The server has registered the device each time.
@@ -385,8 +387,15 @@ async fn a_product_works_with_a_clock_that_is_hours_or_years_off() {
         let (dir, clock) = (tempfile::tempdir().unwrap(), super::server::TestClock::default());
         let shift = |ahead| if ahead { clock.forward(hours * Millis::HOUR) } else { clock.back(hours * Millis::HOUR) };
         shift(ahead);
-        let agent = Agent::open(dir.path(), settings(&site, &[&node]), Some(product(&n.to_string()))).unwrap();
-        let mut agent = agent.with_clock(clock.clock());
+        let mut agent = Agent::from(
+            Client::open_with_clock(
+                dir.path(),
+                settings(&site, &[&node]),
+                Some(product(&n.to_string())),
+                clock.product(),
+            )
+            .unwrap(),
+        );
         agent.register(TOKEN).await.unwrap();
         // The clock is corrected. A product that starts again has a new connection.
         shift(!ahead);
@@ -415,7 +424,7 @@ async fn a_registration_with_a_lost_answer_is_finished_after_a_restart() {
     site.ledger.fail_next([Fault::UnknownAfter]);
     open(dir.path(), settings(&site, &[&node])).with_patience(Duration::ZERO).register(TOKEN).await.unwrap_err();
     let mut agent = reopen(dir.path());
-    tokio::time::timeout(Duration::from_secs(20), agent.run(&stop, |_, _| stop.cancel())).await.unwrap().unwrap();
+    tokio::time::timeout(Duration::from_secs(20), agent.run(&stop, |_, _| stop.cancel())).await.unwrap();
     assert!(agent.status().instance.is_some() && site.instances() == 1);
     assert!(!std::fs::read_to_string(dir.path().join("agent.json")).unwrap().contains(TOKEN));
 }
@@ -426,7 +435,7 @@ async fn a_running_agent_renews_when_it_is_due_and_survives_an_outage() {
     let node = site.serve().await;
     let (_dir, mut agent) = registered(&site, &[&node]).await;
     agent.request(want(&[(LIFECYCLE, 1)])).await.unwrap();
-    let mut agent = agent.with_clock(site.clock.clock());
+    let mut agent = agent.with_clock(site.clock.product());
     // Out of compliance, the renewal is due after 12 hours.
     site.clock.forward(13 * Millis::HOUR);
     site.ledger.fail_next([Fault::UnknownAfter]);
@@ -436,7 +445,7 @@ async fn a_running_agent_renews_when_it_is_due_and_survives_an_outage() {
         reports.push((status.authorization.clone(), error.is_some()));
         shutdown.cancel();
     });
-    tokio::time::timeout(Duration::from_secs(20), run).await.expect("it reports").unwrap();
+    tokio::time::timeout(Duration::from_secs(20), run).await.expect("it reports");
     assert_eq!(reports.len(), 1);
     assert!(reports[0].0.starts_with("Out of Compliance") && !reports[0].1);
     let status = agent.status();

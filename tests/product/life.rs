@@ -29,7 +29,7 @@ async fn run_once(agent: &mut Agent) -> (Status, Option<String>) {
         told = Some((status.clone(), error.map(ToString::to_string)));
         shutdown.cancel();
     });
-    tokio::time::timeout(Duration::from_secs(20), run).await.expect("it reports").unwrap();
+    tokio::time::timeout(Duration::from_secs(20), run).await.expect("it reports");
     told.unwrap()
 }
 
@@ -42,7 +42,7 @@ async fn a_running_agent_keeps_a_product_licensed_for_years() {
     let site = Site::new();
     let node = site.serve().await;
     let (_dir, agent) = registered(&site, &[&node]).await;
-    let mut agent = agent.with_clock(site.clock.clock());
+    let mut agent = agent.with_clock(site.clock.product());
     agent.request(want(&[(BASE, 1)])).await.unwrap();
     let started = (site.clock.clock())().0;
     let status = agent.status();
@@ -79,7 +79,7 @@ async fn an_agent_continues_during_an_outage_and_says_until_when() {
     let site = Site::new();
     let node = site.serve().await;
     let (_dir, agent) = registered(&site, &[&node]).await;
-    let mut agent = agent.with_clock(site.clock.clock()).with_patience(Duration::ZERO);
+    let mut agent = agent.with_clock(site.clock.product()).with_patience(Duration::ZERO);
     agent.request(want(&[(BASE, 1)])).await.unwrap();
     let granted = agent.status();
     assert_eq!(granted.outage, None);
@@ -122,7 +122,7 @@ async fn a_product_that_was_released_registers_again() {
     let site = Site::new();
     let node = site.serve().await;
     let (_dir, agent) = registered(&site, &[&node]).await;
-    let mut agent = agent.with_clock(site.clock.clock());
+    let mut agent = agent.with_clock(site.clock.product());
     agent.request(want(&[(BASE, 2)])).await.unwrap();
     let first = instance(&agent.status());
     site.clock.forward(days(182));
@@ -144,7 +144,7 @@ async fn enforcement_has_a_date_that_stays_until_the_licenses_are_sufficient() {
     let site = Site::new();
     let node = site.serve().await;
     let (_dir, agent) = registered(&site, &[&node]).await;
-    let mut agent = agent.with_clock(site.clock.clock());
+    let mut agent = agent.with_clock(site.clock.product());
     agent.request(want(&[(LIFECYCLE, 3)])).await.unwrap();
     let date = agent.status().enforcement_date.unwrap();
     let in_90_days = (site.clock.clock())().0 + days(90);

@@ -3,7 +3,7 @@
 use super::server::{BASE, Fault, LIFECYCLE, Node, Site, TOKEN};
 use licraft::agent::RootPin;
 use licraft::agent::message::LicenseCount;
-use licraft::agent::simulate::{Load, Work, run};
+use licraft::simulate::{Load, Work, run};
 use std::time::Duration;
 
 fn load(site: &Site, node: &Node, requests: u64) -> Load {

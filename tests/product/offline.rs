@@ -1,6 +1,6 @@
 //! Products without a network, and the messages for borrowing, reports and the time.
 
-use super::agent::{open, want};
+use super::agent::{product, want};
 use super::client::{Client, authorize, now, register};
 use super::server::{BASE, Site, TOKEN, TestClock};
 use base64::Engine;
@@ -31,30 +31,38 @@ fn has(agent: &Agent) -> u64 {
 async fn a_product_with_a_wrong_clock_never_uses_by_files_what_the_server_counts_as_free() {
     let (site, dir, clock) = (Site::new(), tempfile::tempdir().unwrap(), TestClock::default());
     clock.back(3_650 * Millis::DAY);
-    let mut agent = open(dir.path(), Settings::default()).with_clock(clock.clock());
+    let read = clock.product();
+    let clocks = Box::new(move || licraft::agent::Now { uptime: read().wall, ..read() });
+    let mut agent = Agent::from(
+        licraft::agent::Client::open_with_clock(dir.path(), Settings::default(), Some(product("SN1")), clocks).unwrap(),
+    );
     let answer = async |file: &[u8]| site.files().answer(file).await.unwrap().document.into_bytes();
     let wait = |days| {
         [&clock, &site.clock].iter().for_each(|clock| clock.forward(days * Millis::DAY));
         site.ledger.apply(Command::PassTime);
     };
     let registration = written(&mut agent, async |agent| agent.register(TOKEN).await).await;
-    agent.import(&answer(&registration).await).unwrap();
+    agent.import(&answer(&registration).await).await.unwrap();
 
     let request = written(&mut agent, async |agent| agent.borrow(want(&[(BASE, 2)]), 10).await).await;
     wait(3);
     let (lost, granted) = (answer(&request).await, answer(&request).await);
-    agent.import(&granted).unwrap();
+    agent.import(&granted).await.unwrap();
     assert_eq!((has(&agent), site.in_use(BASE), granted.len() < QR), (2, 2, true));
 
     let returned = written(&mut agent, async |agent| agent.release(&[]).await).await;
-    assert!(agent.import(&lost).is_err() && agent.import(&granted).is_err() && agent.import(&returned).is_err());
+    assert!(
+        agent.import(&lost).await.is_err()
+            && agent.import(&granted).await.is_err()
+            && agent.import(&returned).await.is_err()
+    );
     assert_eq!((has(&agent), site.in_use(BASE)), (0, 2));
     answer(&returned).await;
     answer(&request).await;
     assert_eq!(site.in_use(BASE), 0, "an old request takes nothing");
 
     let request = written(&mut agent, async |agent| agent.borrow(want(&[(BASE, 1)]), 10).await).await;
-    agent.import(&answer(&request).await).unwrap();
+    agent.import(&answer(&request).await).await.unwrap();
     answer(&returned).await;
     answer(&registration).await;
     wait(9);
@@ -63,14 +71,14 @@ async fn a_product_with_a_wrong_clock_never_uses_by_files_what_the_server_counts
     assert_eq!((has(&agent), site.in_use(BASE)), (0, 0));
 
     let request = written(&mut agent, async |agent| agent.borrow(want(&[(BASE, 1)]), 10).await).await;
-    agent.import(&answer(&request).await).unwrap();
+    agent.import(&answer(&request).await).await.unwrap();
     site.ledger
         .apply(Command::RemoveInstance { instance: InstanceId(agent.status().instance.unwrap().parse().unwrap()) });
     answer(&returned).await;
     assert_eq!(site.in_use(BASE), 1);
     let request = written(&mut agent, async |agent| agent.deregister().await).await;
     answer(&request).await;
-    agent.import(&answer(&request).await).unwrap();
+    agent.import(&answer(&request).await).await.unwrap();
     assert_eq!((agent.status().instance, site.in_use(BASE)), (None, 0));
 }
 

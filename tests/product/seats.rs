@@ -50,7 +50,9 @@ async fn the_seat_of_a_silent_product_goes_to_one_that_waits() {
     let (_a, mut running) = asking(&site, &node, "running").await;
     let (_b, silent) = asking(&site, &node, "silent").await;
     let (_c, waiting) = asking(&site, &node, "waiting").await;
-    let mut waiting = waiting.with_clock(std::sync::Arc::new(|| licraft::machine::now().plus(600_000)));
+    let ahead = super::server::TestClock::default();
+    ahead.forward(600_000);
+    let mut waiting = waiting.with_clock(ahead.product());
     let refused = waiting.status().refused.remove(0);
     assert_eq!((refused.code.as_str(), refused.free, site.in_use(LIFECYCLE)), ("not-enough-licenses", Some(0), 3));
     let stop = CancellationToken::new();
@@ -60,8 +62,8 @@ async fn the_seat_of_a_silent_product_goes_to_one_that_waits() {
             stop.cancel();
         }
     });
-    let both = async { tokio::try_join!(running.run(&stop, |_, _| {}), waits) };
-    tokio::time::timeout(Duration::from_secs(60), both).await.unwrap().unwrap();
+    let both = async { tokio::join!(running.run(&stop, |_, _| {}), waits) };
+    tokio::time::timeout(Duration::from_secs(60), both).await.unwrap();
     let first = site.ledger.state().instances(None).next().unwrap().clone();
     assert_eq!((first.seats.len(), first.number()), (1, 1), "renewals are no requests");
     assert!(site.ledger.state().instances(None).all(|i| i.number() < 20), "a clock that is ahead causes no flood");

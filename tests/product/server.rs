@@ -1,8 +1,9 @@
 //! A license server in memory: one state, faults on request, real TLS on loopback.
 
+use conformance::server::{authority, leaf, restored};
 use licraft::license::{
-    AccountId, AccountKeys, AccountRequest, Changes, Command, Entitlement, Member, Millis, Outcome, Record, RecordKey,
-    Request, Role, Sealed, Stamp, State, User, VirtualAccountId,
+    AccountId, AccountKeys, AccountRequest, Changes, Command, Entitlement, Millis, Outcome, Record, RecordKey, Request,
+    Role, Sealed, Stamp, State, User, VirtualAccountId,
 };
 use licraft::machine::Clock;
 use licraft::net::{Limits, serve_tls};
@@ -10,7 +11,7 @@ use licraft::pki::ca::{Authority, Leaf, Purpose, certificates_pem, csr};
 use licraft::pki::jws::{Algorithm, SigningKey};
 use licraft::pki::seal::Sealer;
 use licraft::pki::tls::{Identity, ServerTls};
-use licraft::pki::{PkiError, random};
+
 use licraft::product::{ProductContext, Routers, Serving, ServingGuard, routers, token_hash};
 use licraft::raft::{Ledger, ProposeError};
 use licraft::telemetry::Metrics;
@@ -57,17 +58,7 @@ impl Memory {
 
     /// Restores the server from `backup`, an earlier state.
     pub fn restore(&self, backup: &State) {
-        let member = Member {
-            node_id: 1,
-            name: "restored".into(),
-            public_address: "127.0.0.1".into(),
-            cluster_address: "127.0.0.1:7441".into(),
-            witness: false,
-            key_hash: [1; 32],
-            joined: Millis(0),
-            retired: None,
-        };
-        let restored = backup.clone().restored((self.clock)(), 1, member);
+        let restored = restored(backup, (self.clock)());
         assert_eq!(restored.check(), Vec::<String>::new());
         self.inner.lock().unwrap().0 = Arc::new(restored);
     }
@@ -127,6 +118,12 @@ impl TestClock {
         self.0.fetch_sub(i64::try_from(ms).unwrap(), Ordering::SeqCst);
     }
 
+    /// The same as the wall clock of a product.
+    pub fn product(&self) -> licraft::agent::Clock {
+        let wall = self.clock();
+        Box::new(move || licraft::agent::Now { wall: wall().0, ..licraft::agent::now() })
+    }
+
     pub fn clock(&self) -> Clock {
         let (offset, real) = (Arc::clone(&self.0), licraft::machine::wall_clock());
         Arc::new(move || Millis(real().0.checked_add_signed(offset.load(Ordering::SeqCst)).unwrap()))
@@ -142,13 +139,6 @@ pub struct Site {
     pub root_der: Vec<u8>,
     sealer: Sealer,
     tls_ca: Authority,
-}
-
-/// An authority with its own key, certified from its request.
-fn authority(algorithm: Algorithm, certify: impl FnOnce(&[u8]) -> Result<Vec<u8>, PkiError>) -> Authority {
-    let key = SigningKey::generate(algorithm).unwrap();
-    let cert = certify(&csr(&key, "CA").unwrap()).unwrap();
-    Authority::from_parts(cert, key.to_pkcs8_der().unwrap()).unwrap()
 }
 
 impl Site {
@@ -174,7 +164,7 @@ impl Site {
 
     pub fn add_account(&self, root: &Authority, name: &str, activate: bool) -> AccountId {
         let now = (self.clock.clock())();
-        let issuing = authority(Algorithm::Es256, |csr| root.issue_ca(csr, "Issuing CA", now, 3_650, 1));
+        let issuing = authority(Algorithm::Es256, |csr| root.issue_ca(csr, "Issuing CA", now, 3_650, 1)).unwrap();
         let signer = SigningKey::generate(Algorithm::EdDsa).unwrap();
         let request = AccountRequest {
             name: name.into(),
@@ -183,7 +173,8 @@ impl Site {
             ..AccountRequest::default()
         };
         let Outcome::Created(account) = self.ledger.apply(Command::RequestAccount(request)) else { panic!("account") };
-        let ca = authority(Algorithm::Es256, |csr| issuing.issue_account_ca(csr, "Account CA", account, now, 3_650));
+        let ca = authority(Algorithm::Es256, |csr| issuing.issue_account_ca(csr, "Account CA", account, now, 3_650))
+            .unwrap();
         let account = AccountId(account);
         let keys = AccountKeys {
             ca_csr: vec![1],
@@ -194,16 +185,7 @@ impl Site {
         };
         assert_eq!(self.ledger.apply(Command::ApproveAccount { account, keys }), Outcome::Done);
         if activate {
-            let leaf = Leaf {
-                common_name: "Answer signer".into(),
-                purpose: Purpose::DocumentSigner,
-                hosts: Vec::new(),
-                uris: Vec::new(),
-                crl: None,
-                serial: random::bytes(),
-                not_before: Millis(now.0 - Millis::HOUR),
-                not_after: now.plus(3_650 * Millis::DAY),
-            };
+            let leaf = Leaf { not_after: now.plus(3_650 * Millis::DAY), ..leaf(Purpose::DocumentSigner, &[], now) };
             let signer_cert =
                 ca.issue_leaf(&csr(&signer.for_answers(Algorithm::Es256).unwrap(), "signer").unwrap(), &leaf).unwrap();
             let chain = [&ca, &issuing, root].map(|a| a.cert_der().to_vec());
@@ -303,16 +285,7 @@ impl Site {
     pub fn identity(&self, host: &str) -> Identity {
         let now = (self.clock.clock())();
         let key = SigningKey::generate(Algorithm::Es256).unwrap();
-        let leaf = Leaf {
-            common_name: "server".into(),
-            purpose: Purpose::Server,
-            hosts: vec![host.into()],
-            uris: Vec::new(),
-            crl: None,
-            serial: random::bytes(),
-            not_before: Millis(now.0 - Millis::DAY),
-            not_after: now.plus(2_000 * Millis::DAY),
-        };
+        let leaf = leaf(Purpose::Server, &[host], now);
         let cert = self.tls_ca.issue_leaf(&csr(&key, "server").unwrap(), &leaf).unwrap();
         Identity { chain: vec![cert], key_pkcs8: key.to_pkcs8_der().unwrap() }
     }

@@ -3,8 +3,7 @@
 use super::{gone, page};
 use crate::service::{Call, Service};
 use crate::view::{View, account_name};
-use agent::SHA256;
-use agent::message::PATHS;
+use agent::message::{PATHS, pins};
 use config::PRODUCT_PORT;
 use license::{
     Access, Account, Action, Command, Place, Reason, State, TOKEN_DAYS, TOKEN_USES, TokenId, VirtualAccount,
@@ -45,8 +44,7 @@ impl tokens_server::Tokens for Service {
         let state = self.state();
         let made = state.token(TokenId(id)).ok_or_else(|| gone("token"))?;
         let (token, expires) = (reveal(&sealer, made)?, time(made.expires));
-        let pin = |der: &Vec<u8>| format!("{SHA256}{}", hex::encode(sha256(der)));
-        let ca = self.authorities(&state).iter().map(pin).collect::<Vec<_>>().join(",");
+        let ca = pins(&self.authorities(&state));
         let url = self.product_url(&state);
         let register = format!("LICRAFT_TOKEN={token} licraft agent register --url {url} --ca {ca}");
         Ok(Response::new(CreateTokenReply { id, token, expires, url, ca, register }))

@@ -1,10 +1,10 @@
 //! The load generator's own HTTP/1 connection over TLS. It does as little as possible for each request.
 
-use crate::message::JOSE_JSON;
-use bytes::Bytes;
+use agent::message::JOSE_JSON;
 use http::header::{CONNECTION, CONTENT_TYPE, HOST};
 use http::{HeaderValue, Request};
 use http_body_util::{BodyExt, Full};
+use hyper::body::Bytes;
 use hyper::client::conn::http1::{self, SendRequest};
 use hyper_util::rt::TokioIo;
 use rustls_pki_types::ServerName;

@@ -2,7 +2,7 @@
 //! and ECDSA P-256 (RFC 7518, `ES256`) keys.
 
 use super::{PkiError, sha256};
-use aws_lc_rs::encoding::AsBigEndian;
+
 use aws_lc_rs::signature::{self, EcdsaKeyPair, Ed25519KeyPair, KeyPair};
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD as B64;
@@ -104,12 +104,22 @@ impl SigningKey {
     }
 
     /// A P-256 key in the form that always makes the same signature (RFC 6979). It is slower.
-    pub(crate) fn deterministic(&self) -> Result<Option<p256::ecdsa::SigningKey>, PkiError> {
+    #[cfg(feature = "deterministic")]
+    pub fn deterministic(&self) -> Result<Option<p256::ecdsa::SigningKey>, PkiError> {
+        use aws_lc_rs::encoding::AsBigEndian;
         const WHY: PkiError = PkiError::Key("it cannot be exported");
         let Self::P256(key) = self else { return Ok(None) };
         p256::ecdsa::SigningKey::from_slice(key.private_key().as_be_bytes().map_err(|_| WHY)?.as_ref())
             .map(Some)
             .map_err(|_| WHY)
+    }
+
+    fn sign_document(&self, message: &[u8]) -> Result<Vec<u8>, PkiError> {
+        #[cfg(feature = "deterministic")]
+        if let Some(key) = self.deterministic()? {
+            return Ok(ecdsa(&key, message).to_bytes().to_vec());
+        }
+        self.sign(message)
     }
 
     /// The raw signature: 64 bytes for both algorithms. Ed25519 is deterministic, P-256 is not.
@@ -127,7 +137,8 @@ impl SigningKey {
     }
 }
 
-pub(crate) fn ecdsa(key: &p256::ecdsa::SigningKey, message: &[u8]) -> p256::ecdsa::Signature {
+#[cfg(feature = "deterministic")]
+pub fn ecdsa(key: &p256::ecdsa::SigningKey, message: &[u8]) -> p256::ecdsa::Signature {
     p256::ecdsa::signature::Signer::sign(key, message)
 }
 
@@ -348,7 +359,7 @@ pub struct Jws {
 }
 
 impl Jws {
-    /// Signs `payload`, and sets `header.alg` from the key. The result always has the same bytes.
+    /// Signs `payload`, and sets `header.alg` from the key. On a server, the result always has the same bytes.
     ///
     /// # Errors
     /// When signing fails.
@@ -362,10 +373,7 @@ impl Jws {
         let split = signed.len();
         signed.push('.');
         B64.encode_string(payload, &mut signed);
-        let signature = match key.deterministic()? {
-            Some(key) => B64.encode(ecdsa(&key, signed.as_bytes()).to_bytes()),
-            None => B64.encode(key.sign(signed.as_bytes())?),
-        };
+        let signature = B64.encode(key.sign_document(signed.as_bytes())?);
         let payload = signed[split + 1..].to_owned();
         signed.truncate(split);
         Ok(Self { protected: signed, payload, signature })

@@ -1,42 +1,52 @@
 //! Checks the server's TLS certificate: its authority, its name, and its dates by the time of the server.
 
-use super::AgentError;
-use pki::sha256;
-use pki::tls::provider;
-use rustls::CertificateError::{ExpiredContext, NotValidYetContext};
+use agent::{AgentError, SHA256};
+use crypto::certificate::{certificates_from_pem, validity};
+use crypto::sha256;
 use rustls::client::WebPkiServerVerifier;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::{DigitallySignedStruct, Error, RootCertStore, SignatureScheme};
 use rustls_pki_types::{CertificateDer, ServerName, UnixTime};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
+
 use std::time::Duration;
 
-/// The prefix of a fingerprint in `--ca`.
-pub const SHA256: &str = "sha256:";
+pub(super) fn provider() -> Arc<rustls::crypto::CryptoProvider> {
+    Arc::new(rustls::crypto::aws_lc_rs::default_provider())
+}
 
 /// Reads a list of fingerprints, separated by commas. Each is `sha256:` and 64 hexadecimal digits.
 ///
 /// # Errors
 /// When a fingerprint is malformed.
-pub(super) fn pins(text: &str) -> Result<Vec<[u8; 32]>, AgentError> {
+fn pins(text: &str) -> Result<Vec<[u8; 32]>, AgentError> {
     let pin = |text: &str| hex::decode(text.trim().strip_prefix(SHA256)?).ok()?.try_into().ok();
     text.split(',').map(pin).collect::<Option<_>>().ok_or_else(|| AgentError::Invalid {
         what: format!("the authority {text}"),
-        why: format!("expected {SHA256} and 64 hexadecimal digits, several with commas between"),
+        why: format!("expected {SHA256} and 64 hexadecimal digits, several with commas between, or PEM text"),
     })
 }
 
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Verifier {
     pub authorities: Vec<Vec<u8>>,
     /// An authority that the server sends is trusted if it has one of these fingerprints.
     pub pins: Vec<[u8; 32]>,
-    pub now: AtomicU64,
+    pub now: u64,
     /// The real time can be later than `now`. Such a connection is only used to ask for the time.
     pub or_later: bool,
-    /// The last certificate was refused for its dates.
-    pub wrong_dates: AtomicBool,
+}
+
+impl Verifier {
+    /// The vendor root is no authority: otherwise, the servers of the vendor's other customers could receive the token.
+    pub(super) fn new(ca: &str) -> Result<Option<Self>, AgentError> {
+        let (pins, authorities) = match ca.trim() {
+            "" => return Ok(None),
+            pem if pem.contains("-----BEGIN") => (Vec::new(), certificates_from_pem(pem.as_bytes())?),
+            text => (pins(text)?, Vec::new()),
+        };
+        Ok(Some(Self { authorities, pins, ..Self::default() }))
+    }
 }
 
 impl ServerCertVerifier for Verifier {
@@ -54,24 +64,15 @@ impl ServerCertVerifier for Verifier {
             roots.add(der.into())?;
         }
         if roots.is_empty() {
-            return Err(Error::General("its certificate comes from another authority than the one of --ca".into()));
+            return Err(rustls::CertificateError::UnknownIssuer.into());
         }
         let verifier = WebPkiServerVerifier::builder_with_provider(Arc::new(roots), provider()).build();
         let verifier = verifier.map_err(|error| Error::General(error.to_string()))?;
-        let starts = intermediates
-            .iter()
-            .chain([end_entity])
-            .filter(|_| self.or_later)
-            .filter_map(|der| pki::ca::not_before(der).ok());
-        let now = UnixTime::since_unix_epoch(Duration::from_millis(
-            starts.map(|start| start.0).fold(self.now.load(Relaxed), u64::max),
-        ));
-        let result = verifier.verify_server_cert(end_entity, intermediates, name, ocsp, now);
-        self.wrong_dates.store(
-            matches!(result, Err(Error::InvalidCertificate(ExpiredContext { .. } | NotValidYetContext { .. }))),
-            Relaxed,
-        );
-        result
+        let starts =
+            intermediates.iter().chain([end_entity]).filter(|_| self.or_later).filter_map(|der| validity(der).ok());
+        let now =
+            UnixTime::since_unix_epoch(Duration::from_millis(starts.map(|[start, _]| start).fold(self.now, u64::max)));
+        verifier.verify_server_cert(end_entity, intermediates, name, ocsp, now)
     }
 
     fn verify_tls12_signature(

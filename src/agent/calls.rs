@@ -1,0 +1,146 @@
+//! The start of each call: what it changes in the record, and which request it needs.
+
+use crate::exchange::{Job, Round};
+use crate::files::Written;
+use crate::message::{LicenseAnswer, LicenseCount};
+use crate::record::{Key, Wanted};
+use crate::time::DAY;
+use crate::{AgentError, Call, Core, Next};
+
+impl Core {
+    pub(super) fn start(&mut self, call: Call) -> Result<Next, AgentError> {
+        let local = matches!(call, Call::Maintain | Call::Measure { .. } | Call::Import(_) | Call::ReturnSeats);
+        if !local && self.record.urls.is_empty() {
+            return Err(AgentError::Incomplete { what: "the URL of the license server" });
+        }
+        match self.blocker(&call) {
+            Some((job, _)) => {
+                // If the round fails, a later one still asks for them.
+                if let Call::Request(licenses) = &call {
+                    self.record.keep_seats(licenses);
+                    (self.record.wanted, self.record.in_doubt, self.unsaved) = (Some(licenses.clone()), true, true);
+                }
+                Ok(Next::Attempt(Round::new(self, job).then(call)))
+            }
+            None => self.prepare(call),
+        }
+    }
+
+    /// The open request whose outcome must be known before `call`, and its name.
+    pub(super) fn blocker(&self, call: &Call) -> Option<(Job, &str)> {
+        match (call, self.record.pending.as_ref().map(|pending| &pending.wanted)) {
+            (Call::Register { .. } | Call::Maintain | Call::Measure { .. } | Call::Import(_), _) => None,
+            _ if self.record.registering.is_some() => Some((Job::Register, "register")),
+            (Call::RenewId { new_key }, Some(Wanted::RenewId { new_key: open })) if new_key == open => None,
+            (Call::Deregister, Some(Wanted::Deregister)) => None,
+            (_, open) => open.filter(|open| open.must_be_settled()).map(|open| (Job::Numbered, open.name())),
+        }
+    }
+
+    pub(super) fn prepare(&mut self, call: Call) -> Result<Next, AgentError> {
+        let job = match call {
+            Call::Maintain => return self.maintain(),
+            Call::Measure { tag, amount, seconds } => return self.measure(tag, amount, seconds),
+            Call::Import(file) => return self.import(&file),
+            Call::Register { token, new_key } => self.register(token.trim(), new_key)?,
+            Call::Request(licenses) => self.authorize(licenses, None)?,
+            Call::Borrow { licenses, days } => self.authorize(licenses, Some(days))?,
+            Call::Release(tags) => self.authorize(self.without(&tags)?, None)?,
+            Call::ReturnSeats if self.record.renew_every().is_none() && self.record.pending.is_none() => {
+                return Ok(Next::OK);
+            }
+            Call::ReturnSeats => {
+                self.record.wanted = Some(self.record.wanted());
+                let others = self.record.licenses().iter().filter(|license| license.lease_seconds.is_none());
+                self.numbered(Wanted::authorize(others.map(LicenseAnswer::counted).collect()))?
+            }
+            Call::RenewSeats if self.renewals.is_some() => Job::RenewSeats,
+            Call::Renew | Call::RenewSeats => self.renew()?,
+            Call::RenewId { new_key } => self.numbered(Wanted::RenewId { new_key })?,
+            Call::Deregister => self.numbered(Wanted::Deregister)?,
+            Call::Report { token } => {
+                self.record.usage.tried = self.record.time.age(self.now);
+                Job::Report(token.filter(|_| self.record.registration.is_none()).map(|token| token.trim().into()))
+            }
+        };
+        Ok(Next::Attempt(Round::new(self, job)))
+    }
+
+    fn register(&mut self, token: &str, new_key: bool) -> Result<Job, AgentError> {
+        self.record.product()?;
+        if new_key {
+            self.begin_key()?;
+        }
+        let record = &mut self.record;
+        if record.registering.replace((token.to_owned(), new_key)) != record.registering {
+            record.written.retain(Written::is_report);
+            if new_key {
+                // A server with a wrong clock may have signed a time in the future.
+                record.time.newest = 0;
+            }
+        }
+        // The registration can replace the instance, which frees its seats.
+        record.keep_seats(&record.borrowed());
+        (self.renewals, self.unsaved, self.schedule.unasked) = (None, true, true);
+        Ok(Job::Register)
+    }
+
+    /// The server may already know the product by a next key that exists.
+    fn begin_key(&mut self) -> Result<(), AgentError> {
+        if self.record.next_key.is_none() {
+            self.record.next_key = Some(Key::generate()?);
+        }
+        Ok(())
+    }
+
+    fn authorize(&mut self, licenses: Vec<LicenseCount>, borrow_days: Option<u64>) -> Result<Job, AgentError> {
+        self.record.registration()?;
+        let time = self.time();
+        if let (Some(held), Some(days @ 1..)) = (&mut self.record.authorization, borrow_days) {
+            // The server may free them on this date, even if its answer gets lost.
+            held.limit = Some(time.saturating_add(days.saturating_mul(DAY)).min(held.limit.unwrap_or(held.expires)));
+        }
+        self.record.wanted = Some(licenses.clone());
+        self.numbered(Wanted::Authorize { licenses, borrow_days })
+    }
+
+    /// What the product wants after it has released `tags`.
+    pub(super) fn without(&self, tags: &[String]) -> Result<Vec<LicenseCount>, AgentError> {
+        let mut wanted = self.record.wanted();
+        if let Some(unknown) = tags.iter().find(|tag| !wanted.iter().any(|l| l.tag == **tag)) {
+            return Err(AgentError::NotHeld { tag: unknown.clone() });
+        }
+        wanted.retain(|l| !tags.is_empty() && !tags.contains(&l.tag));
+        Ok(wanted)
+    }
+
+    pub(super) fn renew(&mut self) -> Result<Job, AgentError> {
+        let record = &self.record;
+        let named = !record.user.is_empty() || !record.label.is_empty();
+        let open = record.pending.as_ref().is_some_and(|pending| pending.wanted != Wanted::RenewAuthorization);
+        match named || open || record.differs() || !record.borrowed().is_empty() || record.renew_every().is_some() {
+            true => self.numbered(Wanted::authorize(record.wanted())),
+            false => self.numbered(Wanted::RenewAuthorization),
+        }
+    }
+
+    fn numbered(&mut self, wanted: Wanted) -> Result<Job, AgentError> {
+        self.record.registration()?;
+        match &wanted {
+            Wanted::Authorize { licenses, .. } => {
+                self.record.keep_seats(licenses);
+                self.schedule.unasked = false;
+            }
+            Wanted::Deregister => self.record.keep_seats(&[]),
+            Wanted::RenewId { new_key: true } => self.begin_key()?,
+            Wanted::RenewAuthorization | Wanted::RenewId { .. } => {}
+        }
+        // The outcome of an open request for licenses gets lost if another kind overtakes it.
+        if wanted.must_be_settled() && self.record.pending.as_ref().is_some_and(|open| !open.wanted.must_be_settled()) {
+            self.record.in_doubt = true;
+        }
+        self.record.open(wanted);
+        (self.renewals, self.unsaved) = (None, true);
+        Ok(Job::Numbered)
+    }
+}

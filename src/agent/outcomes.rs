@@ -1,0 +1,158 @@
+//! What a trusted answer changes in the record, whether it came by network or by file.
+
+use crate::exchange::{Job, Round};
+use crate::message::{Answer, AnswerBody, RefusedAnswer, RegisteredAnswer, not_understood};
+use crate::record::{CertificateRecord, Registration, Wanted};
+use crate::renewal::SeatKey;
+use crate::trust::id_certificate;
+use crate::{AgentError, Core, Next, Now};
+
+/// How often a request may start again. A product that was restored from a backup needs this once. The limit stops two
+/// programs with the same identity from doing it forever.
+const MAX_RESTARTS: u32 = 3;
+
+impl Core {
+    /// Ends the round with this answer, or goes on with the request that the answer asks for.
+    pub(super) fn outcome(&mut self, mut round: Box<Round>, answer: Answer<'static>) -> Result<Next, AgentError> {
+        if let (Job::Numbered, AnswerBody::Refused(refused), Some(pending)) =
+            (&round.job, &answer.body, &mut self.record.pending)
+            && round.restarts < MAX_RESTARTS
+        {
+            round.restarts += 1;
+            match (&*refused.code, refused.number) {
+                ("stale-request" | "request-mismatch", Some(used)) => {
+                    pending.number = used.max(self.record.number).saturating_add(1);
+                    (self.record.number, self.unsaved) = (pending.number, true);
+                    // The server has the counts of a later state of this product.
+                    if !matches!(pending.wanted, Wanted::Authorize { .. }) {
+                        self.record.in_doubt = true;
+                    }
+                    return Ok(round.with(Job::Numbered));
+                }
+                ("instance-unknown", _) if pending.wanted != Wanted::Deregister => return Ok(round.with(Job::ComeBack)),
+                _ => {}
+            }
+        }
+        let records = self.record.usage.records.len();
+        let more = matches!(round.job, Job::Report(_)) && self.record.usage.oldest().len() < records;
+        self.accept(&round.job, answer, Some(round.sent))?;
+        self.succeeded();
+        match round.job {
+            Job::ComeBack => Ok(round.with(Job::Numbered)),
+            // The deleted records have made room for newer ones.
+            Job::Report(_) if more && self.record.usage.records.len() < records => Ok(Next::Attempt(round)),
+            _ => round.then.map_or(Ok(Next::OK), |call| self.start(call)),
+        }
+    }
+
+    /// Leases start at `sent`.
+    pub(super) fn accept(&mut self, job: &Job, answer: Answer<'static>, sent: Option<Now>) -> Result<(), AgentError> {
+        if let Some(name) = not_understood(&answer.must_understand, &answer) {
+            let why = format!("it needs {name:?}, which this agent does not know; update the product");
+            return Err(AgentError::invalid("the answer of the server", why));
+        }
+        self.unsaved = true;
+        let wanted = self.record.pending.as_ref().filter(|_| *job == Job::Numbered).map(|pending| &pending.wanted);
+        match (job, wanted, answer.body) {
+            // The server gives this answer to a repeated deregistration when its first answer was lost.
+            (_, Some(Wanted::Deregister), AnswerBody::Refused(refused)) if refused.code == "instance-unknown" => {
+                self.record.deregistered()
+            }
+            (_, _, AnswerBody::Refused(refused)) => return Err(self.refused(job, refused)),
+            (_, Some(Wanted::Deregister), AnswerBody::Deregistered(_)) => self.record.deregistered(),
+            (
+                _,
+                Some(wanted @ (Wanted::Authorize { .. } | Wanted::RenewAuthorization)),
+                AnswerBody::Authorized(answer),
+            ) => {
+                let only_renews = *wanted == Wanted::RenewAuthorization;
+                if let Some(registration) = &mut self.record.registration {
+                    registration.account = answer.account.to_string();
+                    registration.virtual_account = answer.virtual_account.to_string();
+                    registration.export_controlled = answer.export_controlled;
+                }
+                self.renewals = answer.seat_key.as_deref().and_then(SeatKey::read).map(|key| (key, 0));
+                (self.record.lease_start, self.record.pending) = (sent, None);
+                self.record.authorization = Some(answer.into());
+                // A restored server renews the counts of its backup.
+                self.record.in_doubt = only_renews && self.record.differs();
+            }
+            (_, Some(&Wanted::RenewId { new_key }), AnswerBody::IdRenewed(answer)) => {
+                let certificate = self.certified(&answer.certificate, new_key)?;
+                if let Some(registration) = &mut self.record.registration {
+                    registration.certificate = certificate;
+                }
+                self.schedule.id_renewed = self.record.time.age(self.now);
+                self.record.pending = None;
+            }
+            (Job::Register | Job::ComeBack, _, AnswerBody::Registered(registered)) => {
+                self.registered(job, registered, answer.time)?
+            }
+            (Job::Report(_), _, AnswerBody::Reported(reported)) => {
+                self.record.usage.acknowledge(reported, self.record.time.at(self.now))
+            }
+            _ => return Err(AgentError::Untrusted("it is signed, but it has the wrong type".into())),
+        }
+        self.record.contacted(answer.time);
+        Ok(())
+    }
+
+    fn refused(&mut self, job: &Job, refused: RefusedAnswer<'static>) -> AgentError {
+        let (record, RefusedAnswer { code, title, detail, number, status, .. }) = (&mut self.record, refused);
+        match job {
+            Job::Register => record.registering = None,
+            Job::ComeBack => record.forget_registration(),
+            Job::Numbered => {
+                (record.pending, record.number) = (None, record.number.max(number.unwrap_or_default()));
+                // Counts that can never be granted would spoil all renewals.
+                if matches!(status, 400 | 422) || code == "export-controlled" {
+                    record.wanted = None;
+                }
+                record.in_doubt = true;
+            }
+            Job::RenewSeats | Job::Report(_) => {}
+        }
+        AgentError::Refused { code: code.into(), title: title.into(), detail: detail.into(), number }
+    }
+
+    /// Checks an ID certificate. With `new_key`, the next key becomes the current one.
+    fn certified(&mut self, certificate: &str, new_key: bool) -> Result<CertificateRecord, AgentError> {
+        let certificate = id_certificate(certificate, &self.record.key(new_key)?.public_key())?;
+        if new_key {
+            self.record.key = self.record.next_key.take();
+            self.record.registering.iter_mut().for_each(|(_, new_key)| *new_key = false);
+        }
+        Ok(certificate)
+    }
+
+    fn registered(&mut self, job: &Job, answer: RegisteredAnswer<'static>, time: u64) -> Result<(), AgentError> {
+        let certificate = self.certified(&answer.certificate, self.registers_next_key(job))?;
+        let record = &mut self.record;
+        let (open, number) = (record.pending.take().map(|pending| pending.wanted), answer.number.unwrap_or_default());
+        if answer.repeated && record.registration.as_ref().is_some_and(|old| old.instance == answer.instance) {
+            record.number = record.number.max(number);
+            record.in_doubt |= open.is_some();
+        } else {
+            // A product that comes back to a restored server must still know its seats.
+            if *job == Job::Register {
+                record.forget_registration();
+            }
+            record.number = number;
+        }
+        record.written.clear();
+        record.registration = Some(Registration {
+            instance: answer.instance.into(),
+            account: answer.account.into(),
+            virtual_account: answer.virtual_account.into(),
+            registered: time,
+            export_controlled: answer.export_controlled,
+            certificate,
+        });
+        match (job, open) {
+            (Job::Register, _) => (record.registering, self.schedule.unasked) = (None, true),
+            (_, Some(open @ Wanted::Authorize { .. })) => record.open(open),
+            _ => record.open(Wanted::authorize(record.wanted())),
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,77 @@
+// The driver for the conformance run; see src/sdk/conformance/README.md.
+#include <inttypes.h>
+#include <licraft.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+static licraft_agent *agent;
+static char value[256], answer[1 << 18];
+
+static void shifted(void *path, licraft_now *now) {
+    long long wall, uptime, boot;
+    FILE *file = fopen(path, "r");
+    if (!file || fscanf(file, "%lld %lld %lld", &wall, &uptime, &boot) != 3) abort();
+    fclose(file);
+    *now = (licraft_now){now->wall_ms + wall, now->uptime_ms + uptime, now->boot + boot};
+}
+
+static licraft_result run(char **words, const licraft_license *counts, size_t length, uint32_t flags) {
+#define IS(name) (strcmp(words[0], name) == 0)
+    if (IS("register")) return licraft_register(agent, words[1], flags);
+    if (IS("request")) return licraft_request(agent, counts, length, flags);
+    if (IS("borrow")) return licraft_borrow(agent, counts, length, atoi(words[1]), flags);
+    if (IS("renew-key")) return licraft_renew_id(agent, LICRAFT_NEW_KEY);
+    if (IS("deregister")) return licraft_deregister(agent, flags);
+    if (IS("measure")) return licraft_measure(agent, counts->tag, counts->count, 0);
+    if (IS("report")) return licraft_report(agent, words[1], flags);
+    if (IS("maintain")) return licraft_maintain(agent);
+    if (IS("import")) {
+        FILE *file = fopen(words[1], "r");
+        size_t size = fread(answer, 1, sizeof answer, file);
+        fclose(file);
+        return licraft_import(agent, answer, size);
+    }
+    if (IS("export")) {
+        if (run(words + 2, counts, length, LICRAFT_BY_FILE) != LICRAFT_WRITE) return LICRAFT_ERROR;
+        FILE *file = fopen(words[1], "w");
+        fwrite(licraft_last_action(agent)->data, 1, licraft_last_action(agent)->size, file);
+        fclose(file);
+    }
+    if (IS("due")) sprintf(value, "%" PRIu64, licraft_due_ms(agent));
+    if (IS("count")) sprintf(value, "%" PRIu64, licraft_count(agent, words[1]));
+    if (IS("attribute")) licraft_attribute(agent, words[1], words[2], value, sizeof value);
+    if (IS("state")) licraft_status(agent, "state", value, sizeof value);
+    return LICRAFT_OK;
+}
+
+int main(int argc, char **argv) {
+    const char *settings[argc], **next = settings;
+    char *folder = NULL, *clock = NULL, line[4096];
+    while (*++argv) {
+        if (!strncmp(*argv, "folder=", 7)) folder = *argv + 7;
+        else if (!strncmp(*argv, "clock=", 6)) clock = *argv + 6;
+        else *next++ = *argv;
+    }
+    *next = NULL;
+    if (!(agent = licraft_open(folder, settings, shifted, clock))) {
+        fprintf(stderr, "%s\n", licraft_error_text());
+        return 1;
+    }
+    while (fgets(line, sizeof line, stdin)) {
+        char *words[65] = {NULL};
+        licraft_license counts[64];
+        size_t length = 0;
+        for (int i = 0; i < 64 && (words[i] = strtok(i ? NULL : line, " \n")); i++) {
+            char *sign = strchr(words[i], '=');
+            if (!sign) continue;
+            *sign = 0;
+            counts[length++] = (licraft_license){words[i], strtoull(sign + 1, NULL, 10)};
+        }
+        *value = 0;
+        if (run(words, counts, length, 0) == LICRAFT_OK) printf("ok %s\n", value);
+        else printf("error %s %s\n", licraft_error_code(), licraft_error_text());
+        fflush(stdout);
+    }
+    licraft_close(agent);
+}

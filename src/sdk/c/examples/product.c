@@ -1,0 +1,26 @@
+// A product that registers and gets a license.
+#include <inttypes.h>
+#include <licraft.h>
+#include <stdio.h>
+
+int main(int argc, char **argv) {
+    if (argc != 5) {
+        fputs("usage: product FOLDER URL CA TOKEN\n", stderr);
+        return 2;
+    }
+    char url[1024], ca[1024];
+    snprintf(url, sizeof url, "url=%s", argv[2]);
+    snprintf(ca, sizeof ca, "ca=%s", argv[3]);
+    const char *settings[] = {url, ca, "pid=EXAMPLE-C", "sn=1", "product_type=Example", "software_version=1.0", NULL};
+    licraft_license wanted[] = {{"ESSENTIAL", 1}};
+
+    licraft_agent *agent = licraft_open(argv[1], settings, NULL, NULL);
+    bool ok = agent && (licraft_registered(agent) || licraft_register(agent, argv[4], 0) == LICRAFT_OK) &&
+              licraft_request(agent, wanted, 1, 0) == LICRAFT_OK;
+    if (ok)
+        printf("ESSENTIAL: %" PRIu64 "\n", licraft_count(agent, "ESSENTIAL"));
+    else
+        fprintf(stderr, "%s\n", licraft_error_text());
+    licraft_close(agent);
+    return !ok;
+}

@@ -1,0 +1,197 @@
+//! What is behind a handle, and the conversions between C and Rust.
+
+use crate::licraft_result::{self, *};
+use crate::{LICRAFT_BY_FILE, LICRAFT_NEW_KEY, licraft_action, licraft_clock, licraft_now};
+use agent::{Action, AgentError, Call, Core, Event, Now, Status};
+use std::cell::RefCell;
+use std::ffi::{CStr, CString, c_char, c_void};
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+type Result<T> = std::result::Result<T, AgentError>;
+
+thread_local! {
+    /// The code and the text.
+    pub static ERROR: RefCell<[CString; 2]> = RefCell::default();
+}
+
+pub struct Clock(pub licraft_clock, pub *mut c_void);
+
+// The header says that the clock runs in the thread of each call.
+unsafe impl Send for Clock {}
+unsafe impl Sync for Clock {}
+
+impl Clock {
+    pub fn change(&self, Now { wall, uptime, boot }: Now) -> Now {
+        let mut now = licraft_now { wall_ms: wall, uptime_ms: uptime, boot };
+        if let Some(clock) = self.0 {
+            unsafe { clock(self.1, &raw mut now) };
+        }
+        Now { wall: now.wall_ms, uptime: now.uptime_ms, boot: now.boot }
+    }
+
+    pub fn read(&self) -> Now {
+        self.change(Now::default())
+    }
+}
+
+pub enum Engine {
+    #[cfg(feature = "transport")]
+    Client(client::Client),
+    Core(Mutex<Core>, Clock),
+}
+
+impl Engine {
+    pub fn into_handle(self) -> *mut licraft_agent {
+        Box::into_raw(Box::new(licraft_agent { engine: self, action: Mutex::default() }))
+    }
+}
+
+/// The licensing state of a product.
+pub struct licraft_agent {
+    engine: Engine,
+    /// With the data and the URL to which it points.
+    action: Mutex<(licraft_action, Vec<u8>, CString)>,
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+fn c_string(text: &str) -> CString {
+    CString::new(text.replace('\0', " ")).unwrap_or_default()
+}
+
+impl licraft_agent {
+    pub(crate) fn status(&self) -> Status {
+        match &self.engine {
+            #[cfg(feature = "transport")]
+            Engine::Client(client) => client.status(),
+            Engine::Core(core, clock) => lock(core).status(clock.read()),
+        }
+    }
+
+    pub(crate) fn due_in(&self) -> u64 {
+        match &self.engine {
+            #[cfg(feature = "transport")]
+            Engine::Client(client) => client.due_in().as_millis() as u64,
+            Engine::Core(core, clock) => lock(core).due_in(clock.read()),
+        }
+    }
+
+    pub(crate) fn action(&self) -> *const licraft_action {
+        &lock(&self.action).0
+    }
+
+    fn step(&self, event: Event) -> Result<licraft_result> {
+        let (mut details, mut url) = (licraft_action::default(), String::new());
+        let (result, data) = match &self.engine {
+            #[cfg(feature = "transport")]
+            Engine::Client(client) => match event {
+                Event::Call(call) => return client.call(call).map(|()| LICRAFT_OK),
+                Event::Export(call) => (LICRAFT_WRITE, client.export(call)?),
+                _ => return Err(AgentError::invalid("this function", "it needs an agent from licraft_open_core")),
+            },
+            Engine::Core(core, clock) => {
+                let mut core = lock(core);
+                match core.step(event, clock.read()) {
+                    Action::Done(result) => return result.map(|()| LICRAFT_OK),
+                    Action::Write(file) => (LICRAFT_WRITE, file),
+                    Action::Save => (LICRAFT_SAVE, core.state()?),
+                    Action::Wait(ms) => {
+                        details.ms = ms;
+                        (LICRAFT_WAIT, Vec::new())
+                    }
+                    Action::Send(request) => {
+                        (url, details.ms) = (request.url, request.timeout_ms);
+                        (details.tls_time_ms, details.tls_or_later) = (request.time, request.or_later);
+                        (LICRAFT_SEND, request.body)
+                    }
+                }
+            }
+        };
+        let mut kept = lock(&self.action);
+        (kept.1, kept.2) = (data, c_string(&url));
+        kept.0 = licraft_action { data: kept.1.as_ptr(), size: kept.1.len(), url: kept.2.as_ptr(), ..details };
+        Ok(result)
+    }
+}
+
+/// Keeps the error for this thread, and lets no panic into C.
+pub fn guarded<T>(failed: T, work: impl FnOnce() -> Result<T>) -> T {
+    let error = match catch_unwind(AssertUnwindSafe(work)) {
+        Ok(Ok(value)) => return value,
+        Ok(Err(error)) => [error.code(), &error.to_string()].map(c_string),
+        Err(_) => ["internal", "a bug in the agent; close it and open it again"].map(c_string),
+    };
+    // In a handler of atexit, the variables of the thread can be gone. The result still shows the failure.
+    _ = ERROR.try_with(|last| last.replace(error));
+    failed
+}
+
+fn is_null() -> AgentError {
+    AgentError::invalid("an argument", "it is NULL")
+}
+
+pub unsafe fn look<T>(agent: *const licraft_agent, failed: T, work: impl FnOnce(&licraft_agent) -> Result<T>) -> T {
+    guarded(failed, || work(unsafe { agent.as_ref() }.ok_or_else(is_null)?))
+}
+
+pub unsafe fn step(agent: *const licraft_agent, event: impl FnOnce() -> Result<Event>) -> licraft_result {
+    unsafe { look(agent, LICRAFT_ERROR, |agent| agent.step(event()?)) }
+}
+
+pub unsafe fn call(agent: *const licraft_agent, flags: u32, call: impl FnOnce() -> Result<Call>) -> licraft_result {
+    let event = || match flags & !LICRAFT_NEW_KEY {
+        0 => call().map(Event::Call),
+        LICRAFT_BY_FILE => call().map(Event::Export),
+        _ => Err(AgentError::invalid("the flags", "this version of the library does not know them")),
+    };
+    unsafe { step(agent, event) }
+}
+
+/// Writes a text from the status as snprintf does. After an error, the text is empty.
+pub unsafe fn copy(
+    agent: *const licraft_agent,
+    buffer: *mut c_char,
+    size: usize,
+    pick: impl FnOnce(Status) -> Result<String>,
+) -> usize {
+    let text = unsafe { look(agent, String::new(), |agent| pick(agent.status())) };
+    if !buffer.is_null() && size > 0 {
+        let length = text.floor_char_boundary(size - 1);
+        unsafe {
+            buffer.copy_from(text.as_ptr().cast(), length);
+            buffer.add(length).write(0);
+        }
+    }
+    text.len()
+}
+
+pub unsafe fn text<'a>(pointer: *const c_char) -> Result<&'a str> {
+    if pointer.is_null() {
+        return Err(is_null());
+    }
+    unsafe { CStr::from_ptr(pointer) }.to_str().map_err(|_| AgentError::invalid("a text", "it is not UTF-8"))
+}
+
+/// The text of an error, in any encoding.
+pub unsafe fn reason(pointer: *const c_char) -> String {
+    if pointer.is_null() { String::new() } else { unsafe { CStr::from_ptr(pointer) }.to_string_lossy().into() }
+}
+
+pub unsafe fn list<'a, T>(pointer: *const T, length: usize) -> Result<&'a [T]> {
+    match length {
+        0 => Ok(&[]),
+        _ if pointer.is_null() => Err(is_null()),
+        _ => Ok(unsafe { std::slice::from_raw_parts(pointer, length) }),
+    }
+}
+
+/// Texts up to a NULL.
+pub unsafe fn strings<'a>(list: *const *const c_char) -> Result<Vec<&'a str>> {
+    if list.is_null() {
+        return Ok(Vec::new());
+    }
+    unsafe { (0..).map(|index| *list.add(index)).take_while(|one| !one.is_null()).map(|one| text(one)).collect() }
+}

@@ -1,0 +1,195 @@
+// The licraft agent, interface 1. Later versions only add to it. Made by cbindgen: do not edit.
+//
+// - Texts are UTF-8 and end with a zero byte. The library keeps no pointer of yours, except the clock and its context.
+// - `flags` is normally 0.
+// - The library starts no thread and handles no signal. Threads can share an agent from licraft_open: calls take turns,
+//   and functions that only read never wait for the network. See licraft_last_action for the exception.
+
+#ifndef LICRAFT_H
+#define LICRAFT_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+// A flag: the request travels as a file. The call ends with LICRAFT_WRITE.
+#define LICRAFT_BY_FILE 1
+
+// A flag for licraft_register and licraft_renew_id: use a new key.
+#define LICRAFT_NEW_KEY 2
+
+// For licraft_failed: no connection, or no answer.
+#define LICRAFT_NETWORK 0
+
+// For licraft_failed: the TLS certificate is not valid at `tls_time_ms`.
+#define LICRAFT_TLS_DATES 1
+
+// For licraft_failed: the TLS certificate has a wrong name or an unknown issuer. Waiting does not help.
+#define LICRAFT_TLS_MISMATCH 2
+
+// Only an agent from licraft_open_core returns the last three.
+enum licraft_result
+#if defined(__cplusplus) || __STDC_VERSION__ >= 202311L
+  : int32_t
+#endif // defined(__cplusplus) || __STDC_VERSION__ >= 202311L
+ {
+  LICRAFT_OK = 0,
+  // See licraft_error_code and licraft_error_text.
+  LICRAFT_ERROR = -1,
+  // The `data` of licraft_last_action is the request file.
+  LICRAFT_WRITE = 1,
+  // Replace the stored state with `data`, atomically and durably. It has the private key. Then: licraft_saved.
+  LICRAFT_SAVE = 2,
+  // POST `data` to `url` as application/jose+json, within `ms`. Then: licraft_answered or licraft_failed.
+  LICRAFT_SEND = 3,
+  // Wait for `ms`. Then: licraft_waited.
+  LICRAFT_WAIT = 4,
+};
+#ifndef __cplusplus
+#if __STDC_VERSION__ >= 202311L
+typedef enum licraft_result licraft_result;
+#else
+typedef int32_t licraft_result;
+#endif // __STDC_VERSION__ >= 202311L
+#endif // __cplusplus
+
+// The licensing state of a product.
+typedef struct licraft_agent licraft_agent;
+
+typedef struct licraft_now {
+  // Unix time. It can be wrong.
+  uint64_t wall_ms;
+  // From a clock that nobody can set, and that runs on in sleep, such as CLOCK_BOOTTIME.
+  uint64_t uptime_ms;
+  // Differs after each start of the machine. 0: unknown.
+  uint64_t boot;
+} licraft_now;
+
+// Sets `now`. It runs in the thread of the call, and must not call this library.
+typedef void (*licraft_clock)(void *context, struct licraft_now *now);
+
+typedef struct licraft_license {
+  const char *tag;
+  uint64_t count;
+} licraft_license;
+
+// The details of a result. Later versions can add members at the end.
+typedef struct licraft_action {
+  const uint8_t *data;
+  size_t size;
+  const char *url;
+  uint64_t ms;
+  // The TLS certificate must be valid at this Unix time, whatever the clock of the product says.
+  uint64_t tls_time_ms;
+  // It may also start later. Then use the connection for nothing else.
+  bool tls_or_later;
+} licraft_action;
+
+#ifdef __cplusplus
+extern "C" {
+#endif // __cplusplus
+
+// Opens an agent that keeps its state in `folder`, and speaks HTTPS. Returns NULL after an error.
+// `settings` are texts of the form NAME=VALUE, with NULL after the last one.
+// `clock` is normally NULL. In tests, it can change the real values that it finds in `now`.
+// This function is not in liblicraft_core.
+struct licraft_agent *licraft_open(const char *folder, const char *const *settings, licraft_clock clock, void *context);
+
+// Opens an agent for which you do all input and output. `state` is the data of the last LICRAFT_SAVE, or NULL for a
+// new product. `clock` is needed. Returns NULL after an error.
+struct licraft_agent *licraft_open_core(const void *state,
+                                        size_t size,
+                                        const char *const *settings,
+                                        licraft_clock clock,
+                                        void *context);
+
+// Frees the agent; NULL is allowed. No other call may be running. The licenses stay in use.
+void licraft_close(struct licraft_agent *agent);
+
+// The last error of this thread as a word for programs, such as "unreachable". It is valid until the next error.
+const char *licraft_error_code(void);
+
+// The same as a sentence for people.
+const char *licraft_error_text(void);
+
+// Registers. A repeat with the same token gives the same instance.
+licraft_result licraft_register(const struct licraft_agent *agent, const char *token, uint32_t flags);
+
+// Asks for exactly these licenses, and releases all others. The server can refuse single ones: see licraft_count.
+licraft_result licraft_request(const struct licraft_agent *agent,
+                               const struct licraft_license *licenses,
+                               size_t length,
+                               uint32_t flags);
+
+// The same for use without a network. With 0 days, it only gives back.
+licraft_result licraft_borrow(const struct licraft_agent *agent,
+                              const struct licraft_license *licenses,
+                              size_t length,
+                              uint32_t days,
+                              uint32_t flags);
+
+// Gives back all seats, because the product stops. After its next start, licraft_maintain takes them again.
+licraft_result licraft_return_seats(const struct licraft_agent *agent);
+
+// Renews the ID certificate. licraft_maintain does this in time.
+licraft_result licraft_renew_id(const struct licraft_agent *agent, uint32_t flags);
+
+// Ends the registration. Its licenses are free at once.
+licraft_result licraft_deregister(const struct licraft_agent *agent, uint32_t flags);
+
+// Stores an amount that the product has used in the last `seconds`.
+licraft_result licraft_measure(const struct licraft_agent *agent, const char *tag, uint64_t amount, uint64_t seconds);
+
+// Sends the usage records. `token` is NULL, except in the first report of a product that is not registered.
+licraft_result licraft_report(const struct licraft_agent *agent, const char *token, uint32_t flags);
+
+// Takes the answer to a request file.
+licraft_result licraft_import(const struct licraft_agent *agent, const void *file, size_t size);
+
+// Does the most urgent thing that is due, if there is one. Call it each second, or after licraft_due_ms.
+licraft_result licraft_maintain(const struct licraft_agent *agent);
+
+// The time until licraft_maintain has something to do; at most 15 minutes. Each call can change it.
+uint64_t licraft_due_ms(const struct licraft_agent *agent);
+
+// Whether the product is registered.
+bool licraft_registered(const struct licraft_agent *agent);
+
+// How many of a license the product may use now.
+uint64_t licraft_count(const struct licraft_agent *agent, const char *tag);
+
+// Whether the authorization has expired, or the enforcement date has come.
+bool licraft_may_restrict(const struct licraft_agent *agent);
+
+// A value that the vendor has signed for a license, or an empty text. Writes and returns as snprintf does.
+size_t licraft_attribute(const struct licraft_agent *agent,
+                         const char *tag,
+                         const char *name,
+                         char *buffer,
+                         size_t size);
+
+// A member of the status, such as "state" or "authorization"; with NULL, the whole status as JSON. Writes and returns
+// as snprintf does.
+size_t licraft_status(const struct licraft_agent *agent, const char *member, char *buffer, size_t size);
+
+// The details of the last result that was not LICRAFT_OK or LICRAFT_ERROR. They are valid until the next such result.
+// An agent has only one, so only one thread at a time may use LICRAFT_BY_FILE.
+const struct licraft_action *licraft_last_action(const struct licraft_agent *agent);
+
+// Continues after LICRAFT_SAVE. `error` is NULL, or says why the state was not saved.
+licraft_result licraft_saved(const struct licraft_agent *agent, const char *error);
+
+// Continues after LICRAFT_SEND, with any HTTP answer.
+licraft_result licraft_answered(const struct licraft_agent *agent, uint16_t http_status, const void *body, size_t size);
+
+// Continues after LICRAFT_SEND without an answer.
+licraft_result licraft_failed(const struct licraft_agent *agent, uint32_t cause, const char *why);
+
+// Continues after LICRAFT_WAIT.
+licraft_result licraft_waited(const struct licraft_agent *agent);
+
+#ifdef __cplusplus
+}  // extern "C"
+#endif  // __cplusplus
+
+#endif  /* LICRAFT_H */

@@ -1,0 +1,104 @@
+//! A port that is server and proxy. It hands each request to the scenario, which decides its fate.
+
+use crate::server::Reply;
+use agent::message::JOSE_JSON;
+use anyhow::Result;
+use client::http::Head;
+use pki::tls::ServerTls;
+use std::io::{BufReader, Write};
+use std::net::{SocketAddr, TcpListener, TcpStream};
+use std::sync::Arc;
+use std::sync::mpsc::{Sender, channel};
+
+/// What the agent does.
+pub(crate) enum Heard {
+    Line(String),
+    ErrorLine(String),
+    Ended,
+    Connect(Head),
+    Post(Post),
+}
+
+/// Dropping it closes the connection.
+pub(crate) struct Post {
+    pub head: Head,
+    pub body: Vec<u8>,
+    /// The two ends of the connection.
+    pub from: SocketAddr,
+    pub to: SocketAddr,
+    pub reply: Sender<Vec<u8>>,
+}
+
+/// The current process of the driver reports here.
+pub(crate) type Inbox = Arc<parking_lot::Mutex<Sender<Heard>>>;
+
+pub(crate) struct Port {
+    pub address: SocketAddr,
+    pub tls: ServerTls,
+    open: Option<Arc<()>>,
+}
+
+impl Port {
+    pub fn open(tls: ServerTls, inbox: Inbox) -> Result<Self> {
+        let (listener, open) = (TcpListener::bind("127.0.0.1:0")?, Arc::new(()));
+        let still_open = Arc::downgrade(&open);
+        let port = Self { address: listener.local_addr()?, tls: tls.clone(), open: Some(open) };
+        std::thread::spawn(move || {
+            for stream in listener.incoming().take_while(|_| still_open.strong_count() > 0).flatten() {
+                let (tls, inbox) = (tls.clone(), inbox.lock().clone());
+                // Each connection ends with an error: one side closes it.
+                std::thread::spawn(move || serve(stream, &tls, &inbox));
+            }
+        });
+        Ok(port)
+    }
+
+    pub fn url(&self) -> String {
+        format!("https://{}/SmartTransport", self.address)
+    }
+}
+
+impl Drop for Port {
+    /// The connection wakes the thread that listens.
+    fn drop(&mut self) {
+        drop(self.open.take());
+        drop(TcpStream::connect(self.address));
+    }
+}
+
+fn serve(mut stream: TcpStream, tls: &ServerTls, inbox: &Sender<Heard>) -> Result<()> {
+    let (from, to, mut first) = (stream.peer_addr()?, stream.local_addr()?, [0]);
+    stream.set_nodelay(true)?;
+    if stream.peek(&mut first)? == 1 && first == *b"C" {
+        inbox.send(Heard::Connect(Head::read(&mut BufReader::new(&stream))?))?;
+        stream.write_all(b"HTTP/1.1 200 Connection established\r\n\r\n")?;
+    }
+    let mut stream = BufReader::new(rustls::StreamOwned::new(rustls::ServerConnection::new(tls.current())?, stream));
+    loop {
+        let (head, (reply, replied)) = (Head::read(&mut stream)?, channel());
+        inbox.send(Heard::Post(Post { body: head.body(&mut stream)?, head, from, to, reply }))?;
+        // An empty part ends the answer. Without it, the connection breaks.
+        while let part = replied.recv()?
+            && !part.is_empty()
+        {
+            stream.get_mut().write_all(&part)?;
+            stream.get_mut().flush()?;
+        }
+    }
+}
+
+impl Reply {
+    pub(crate) fn http(&self) -> Vec<u8> {
+        let kind = match serde_json::from_slice::<serde_json::Value>(&self.body) {
+            Ok(json) if json["protected"].is_string() => JOSE_JSON,
+            Ok(_) => "application/problem+json",
+            Err(_) => "text/html",
+        };
+        let (status, length) = (self.status, self.body.len());
+        [
+            format!("HTTP/1.1 {status} Status\r\nContent-Type: {kind}\r\nContent-Length: {length}\r\n\r\n").as_bytes(),
+            &self.body,
+        ]
+        .concat()
+    }
+}

@@ -1,0 +1,400 @@
+//! One driver, one server, and the steps of which scenarios are made.
+
+use crate::network::{Heard, Inbox, Port, Post};
+use crate::server::{Reply, Server, TOKEN, leaf};
+use agent::message::{JOSE_JSON, PATHS, SHA256};
+use anyhow::{Context, Result, bail, ensure};
+use client::http::Head;
+use pki::ca::{Authority, Leaf, Purpose, csr, fingerprint};
+use pki::jws::{Algorithm, Header, Jws, SigningKey};
+use pki::tls::{Identity, ServerTls};
+use rustix::process::{Pid, Signal, kill_process_group};
+use serde_json::Value;
+use std::collections::{BTreeMap, BTreeSet};
+use std::io::{BufRead, BufReader, Write};
+use std::os::unix::process::CommandExt;
+use std::path::PathBuf;
+use std::process::{Child, Command, Stdio};
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::mpsc::{Receiver, channel};
+use std::time::{Duration, Instant};
+
+/// The time for one command. It is more than a round of attempts.
+const PATIENCE: Duration = Duration::from_secs(60);
+/// The second name cannot be resolved (RFC 6761, 6.4). Only the proxy knows it.
+pub(crate) const HOSTS: [&str; 2] = ["127.0.0.1", "licenses.invalid"];
+
+/// A request that has arrived. Dropping it closes the connection.
+pub(crate) struct Sent {
+    pub header: Header,
+    pub payload: Value,
+    pub post: Post,
+}
+
+struct Process(Child);
+
+impl Drop for Process {
+    /// Also kills what a script has started. This fails only if all have ended already.
+    fn drop(&mut self) {
+        _ = kill_process_group(Pid::from_child(&self.0), Signal::KILL);
+        _ = self.0.wait();
+    }
+}
+
+pub(crate) struct Run {
+    process: Option<Process>,
+    driver: Vec<String>,
+    settings: BTreeMap<&'static str, String>,
+    folder: tempfile::TempDir,
+    /// The numbers in the file `clock`.
+    shifts: [i64; 3],
+    pub server: Server,
+    pub tls_ca: Authority,
+    pub ports: [Port; 2],
+    inbox: Inbox,
+    heard: Receiver<Heard>,
+    deadline: Instant,
+    /// The payloads since the start of the last command, or of [`Self::settle`].
+    pub seen: Vec<Value>,
+    pub connects: Vec<Head>,
+    nonces: BTreeSet<String>,
+    /// A restored state uses old numbers.
+    pub restored: bool,
+    log: Vec<String>,
+}
+
+pub(crate) fn identity(ca: &Authority, leaf: &Leaf) -> Result<Identity> {
+    let key = SigningKey::generate(Algorithm::Es256)?;
+    Ok(Identity {
+        chain: vec![ca.issue_leaf(&csr(&key, "server")?, leaf)?, ca.cert_der().into()],
+        key_pkcs8: key.to_pkcs8_der()?,
+    })
+}
+
+impl Run {
+    pub fn new(driver: &[String]) -> Result<Self> {
+        let (server, folder, (sender, heard)) = (Server::new()?, tempfile::tempdir()?, channel());
+        let (inbox, tls_ca) = (Inbox::new(sender.into()), Authority::self_signed("TLS CA", 3_000, machine::now())?);
+        let identity = identity(&tls_ca, &leaf(Purpose::Server, &HOSTS, machine::now()))?;
+        let port = || Port::open(ServerTls::new(&identity, &[])?, inbox.clone());
+        let (ports, path) = ([port()?, port()?], |name| folder.path().join(name).display().to_string());
+        std::fs::create_dir(path("state"))?;
+        let settings = [
+            ("folder", path("state")),
+            ("clock", path("clock")),
+            ("url", ports[0].url()),
+            (
+                "ca",
+                format!("{SHA256}{},{SHA256}{}", "ab".repeat(32), hex::encode_upper(pki::sha256(tls_ca.cert_der()))),
+            ),
+            ("root", fingerprint(server.root.cert_der())),
+            ("pid", "ROUTER".into()),
+            ("sn", "SN1".into()),
+            ("product_type", "Router".into()),
+            ("software_version", "1.0".into()),
+            ("timeout_ms", "20000".into()),
+        ];
+        let mut run = Self {
+            process: None,
+            driver: driver.into(),
+            settings: settings.into(),
+            folder,
+            shifts: [0; 3],
+            server,
+            tls_ca,
+            ports,
+            inbox,
+            heard,
+            deadline: Instant::now(),
+            seen: Vec::new(),
+            connects: Vec::new(),
+            nonces: BTreeSet::new(),
+            restored: false,
+            log: Vec::new(),
+        };
+        run.shift([0; 3])?;
+        run.log.clear();
+        run.says("state", "unregistered")
+            .with_context(|| [&["the driver does not work".into()], &run.log[..]].concat().join("\n"))?;
+        Ok(run)
+    }
+
+    pub fn last_lines(&self) -> Vec<String> {
+        self.log[self.log.len().saturating_sub(24)..].into()
+    }
+
+    pub fn note(&mut self, line: impl ToString) {
+        self.log.push(line.to_string().chars().take(300).collect());
+    }
+
+    pub fn path(&self, name: &str) -> PathBuf {
+        self.folder.path().join(name)
+    }
+
+    /// The files of the agent, with their content.
+    pub fn files(&self) -> Result<Vec<(PathBuf, Vec<u8>)>> {
+        let (mut paths, mut files) = (vec![self.path("state")], Vec::new());
+        while let Some(path) = paths.pop() {
+            if path.is_dir() {
+                for entry in path.read_dir()? {
+                    paths.push(entry?.path());
+                }
+            } else {
+                files.push((path.clone(), std::fs::read(path)?));
+            }
+        }
+        Ok(files)
+    }
+
+    /// The next command starts the driver again.
+    pub fn kill(&mut self) {
+        if self.process.take().is_some() {
+            self.note("kill -9");
+        }
+    }
+
+    /// Starts again with an empty folder.
+    pub fn reinstall(&mut self) -> Result<()> {
+        self.kill();
+        self.files()?.iter().try_for_each(|(path, _)| Ok(std::fs::remove_file(path)?))
+    }
+
+    /// Starts again with this setting. An empty one is left out.
+    pub fn set(&mut self, name: &'static str, value: &str) {
+        self.kill();
+        self.note(format!("{name}={value}"));
+        self.settings.insert(name, value.into());
+    }
+
+    /// Moves the wall clock, the uptime and the boot number of the product.
+    pub fn shift(&mut self, by: [i64; 3]) -> Result<()> {
+        self.note(format!("the clocks of the product move by {by:?}"));
+        self.shifts = [0, 1, 2].map(|index| self.shifts[index] + by[index]);
+        std::fs::write(self.path("clock.new"), self.shifts.map(|shift| shift.to_string()).join(" "))?;
+        Ok(std::fs::rename(self.path("clock.new"), self.path("clock"))?)
+    }
+
+    /// Time passes for product and server.
+    pub fn pass(&mut self, ms: u64) -> Result<()> {
+        self.server.memory.ahead.fetch_add(ms, Relaxed);
+        self.shift([ms.cast_signed(), ms.cast_signed(), 0])
+    }
+
+    fn spawn(&mut self) -> Result<Process> {
+        let (program, args) = self.driver.split_first().context("no driver is named")?;
+        let settings =
+            self.settings.iter().filter(|(_, value)| !value.is_empty()).map(|(name, value)| format!("{name}={value}"));
+        let mut command = Command::new(program);
+        command
+            .args(args)
+            .args(settings)
+            .process_group(0)
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped());
+        let mut process = Process(command.spawn().with_context(|| format!("starting {program}"))?);
+        let (output, errors) = process.0.stdout.take().zip(process.0.stderr.take()).context("no pipes")?;
+        let (sender, heard) = channel();
+        (*self.inbox.lock(), self.heard) = (sender.clone(), heard);
+        let other = sender.clone();
+        std::thread::spawn(move || {
+            BufReader::new(errors).lines().map_while(Result::ok).all(|line| other.send(Heard::ErrorLine(line)).is_ok())
+        });
+        let lines = BufReader::new(output).lines().map_while(Result::ok).map(Heard::Line);
+        std::thread::spawn(move || lines.chain([Heard::Ended]).all(|heard| sender.send(heard).is_ok()));
+        Ok(process)
+    }
+
+    pub fn start(&mut self, command: &str) -> Result<()> {
+        let process = self.process.take().map_or_else(|| self.spawn(), Ok)?;
+        self.note(format!("command: {command}"));
+        (self.deadline, self.seen) = (Instant::now() + PATIENCE, Vec::new());
+        // If the driver has ended, `next` reports that with its last words.
+        _ = writeln!(self.process.insert(process).0.stdin.as_ref().context("no pipe")?, "{command}");
+        Ok(())
+    }
+
+    /// The next request, or the line with which the command ends.
+    pub fn next(&mut self) -> Result<Result<Sent, String>> {
+        loop {
+            let left = self.deadline.checked_duration_since(Instant::now());
+            match left
+                .and_then(|left| self.heard.recv_timeout(left).ok())
+                .context("no line came within 60 s; does the driver flush its output?")?
+            {
+                Heard::Line(line) => {
+                    self.note(format!("  driver: {line}"));
+                    return Ok(Err(line.trim().into()));
+                }
+                Heard::ErrorLine(line) => self.note(format!("  stderr: {line}")),
+                Heard::Ended => {
+                    while let Ok(Heard::ErrorLine(line)) = self.heard.recv_timeout(Duration::from_millis(100)) {
+                        self.note(format!("  stderr: {line}"));
+                    }
+                    bail!("the driver has ended")
+                }
+                Heard::Connect(head) => self.connects.push(head),
+                Heard::Post(post) => return self.read(post).map(Ok),
+            }
+        }
+    }
+
+    /// Checks the rules for all requests.
+    fn read(&mut self, post: Post) -> Result<Sent> {
+        ensure!(post.head.line == format!("POST {} HTTP/1.1", PATHS[0]), "the request starts with {}", post.head.line);
+        ensure!(post.head.header("content-type").starts_with(JOSE_JSON), "the Content-Type is not {JOSE_JSON}");
+        let jws: Jws = serde_json::from_slice(&post.body).context("the body is not a JWS")?;
+        let payload: Value = serde_json::from_slice(&jws.payload_unverified()?)?;
+        let shown = ["type", "number", "counter", "licenses", "seats", "link"]
+            .map(|name| payload.get(name).map(|value| format!(" {name}={value}")).unwrap_or_default());
+        self.note(format!("  request:{}", shown.concat()));
+        ensure!(self.nonces.insert(payload["nonce"].to_string()), "a nonce was used again");
+        ensure!(self.seen.len() < 50, "50 requests for one command");
+        self.seen.push(payload.clone());
+        Ok(Sent { header: jws.header()?, payload, post })
+    }
+
+    /// The next request, which must have this type. Other questions for the time are answered.
+    pub fn expect(&mut self, kind: &str) -> Result<Sent> {
+        loop {
+            match self.next()? {
+                Ok(sent) if sent.payload["type"] == kind => return Ok(sent),
+                Ok(sent) if sent.payload["type"] == "time" => _ = self.serve(sent)?,
+                Ok(sent) => bail!("expected a request of the type {kind:?}, not {}", sent.payload["type"]),
+                Err(line) => bail!("expected a request of the type {kind:?}, but the command ended with {line:?}"),
+            }
+        }
+    }
+
+    pub fn sends(&mut self, command: &str, kind: &str) -> Result<Sent> {
+        self.start(command)?;
+        self.expect(kind)
+    }
+
+    /// The server carries the request out. The agent does not get the answer yet.
+    pub fn execute(&mut self, sent: &Sent) -> Result<Reply> {
+        let reply = self.server.answer(&sent.post.body)?;
+        let answer = reply.json();
+        let code = answer["code"].as_str().or(answer["type"].as_str()).unwrap_or_default();
+        self.note(format!("  server: {code}"));
+        let malformed = [
+            "malformed-request",
+            "unsupported-protocol",
+            "not-understood",
+            "bad-signature",
+            "body-too-large",
+            "invalid",
+        ]
+        .contains(&code);
+        let old_number = ["stale-request", "request-mismatch"].contains(&code) && !self.restored;
+        ensure!(!malformed && !old_number, "the server says {code}: {}", answer["detail"]);
+        ensure!(answer["ignored"].is_null(), "the server does not know the members {}", answer["ignored"]);
+        Ok(reply)
+    }
+
+    pub fn reply(&mut self, sent: Sent, reply: &Reply) {
+        let delivered = [reply.http(), Vec::new()].into_iter().all(|part| sent.post.reply.send(part).is_ok());
+        self.note(format!("  answer: HTTP {}{}", reply.status, if delivered { "" } else { ", too late" }));
+    }
+
+    /// Carries the request out and answers it. Returns the payload of the answer.
+    pub fn serve(&mut self, sent: Sent) -> Result<Value> {
+        let reply = self.execute(&sent)?;
+        self.reply(sent, &reply);
+        Ok(reply.json())
+    }
+
+    /// The same, but the server signs a changed answer.
+    pub fn serve_changed(&mut self, sent: Sent, change: impl FnOnce(&mut Value)) -> Result<()> {
+        let mut answer = self.execute(&sent)?.json();
+        change(&mut answer);
+        self.reply(sent, &self.server.signer.sign(&answer)?);
+        Ok(())
+    }
+
+    /// Carries the request out, and kills the agent before the answer.
+    pub fn crash(&mut self, sent: Sent) -> Result<Value> {
+        self.execute(&sent)?;
+        self.kill();
+        Ok(sent.payload)
+    }
+
+    /// Serves all requests until the command ends. Returns its line.
+    pub fn finish(&mut self) -> Result<String> {
+        loop {
+            match self.next()? {
+                Ok(sent) => _ = self.serve(sent)?,
+                Err(line) => return Ok(line),
+            }
+        }
+    }
+
+    /// The same. The line must start with these words.
+    pub fn ends(&mut self, words: &str) -> Result<()> {
+        let line = self.finish()?;
+        ensure!(
+            format!("{line} ").starts_with(&format!("{words} ")),
+            "expected {words:?}, but the driver said {line:?}"
+        );
+        Ok(())
+    }
+
+    pub fn ok(&mut self, command: &str) -> Result<()> {
+        self.start(command)?;
+        self.ends("ok")
+    }
+
+    pub fn says(&mut self, command: &str, value: &str) -> Result<()> {
+        self.start(command)?;
+        self.ends(&format!("ok {value}")).with_context(|| command.to_owned())
+    }
+
+    pub fn register(&mut self) -> Result<()> {
+        self.ok(&format!("register {TOKEN}"))
+    }
+
+    /// Registers and requests these licenses.
+    pub fn licensed(&mut self, licenses: &str) -> Result<()> {
+        self.register()?;
+        self.ok(&format!("request {licenses}"))
+    }
+
+    /// Product and server must agree on this count.
+    pub fn both_have(&mut self, tag: &str, count: u64) -> Result<()> {
+        ensure!(
+            self.server.in_use(tag) == count,
+            "the server counts {} of {tag}, not {count}",
+            self.server.in_use(tag)
+        );
+        self.says(&format!("count {tag}"), &count.to_string())
+    }
+
+    pub fn due(&mut self) -> Result<u64> {
+        self.start("due")?;
+        self.finish()?.trim_start_matches("ok ").parse().context("`due` must answer with a number")
+    }
+
+    /// Lets the agent do all that is due.
+    pub fn settle(&mut self) -> Result<()> {
+        let mut seen = Vec::new();
+        for _ in 0..8 {
+            if self.due()? > 0 {
+                self.seen = seen;
+                return Ok(());
+            }
+            self.start("maintain")?;
+            self.finish()?;
+            seen.append(&mut self.seen);
+        }
+        bail!("something is still due after 8 times `maintain`")
+    }
+
+    /// The first request of this type in [`Self::seen`].
+    pub fn saw(&self, kind: &str) -> Result<Value> {
+        self.seen
+            .iter()
+            .find(|payload| payload["type"] == kind)
+            .cloned()
+            .with_context(|| format!("no request of the type {kind:?} came"))
+    }
+}

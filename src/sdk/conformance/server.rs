@@ -1,0 +1,277 @@
+//! The real rules and the real product port of a server, in memory, with a clock that can be moved.
+
+use agent::message::{ANSWER_TYP, PATHS, thumbprint};
+use anyhow::{Context, Result, bail};
+use license::{
+    AccountId, AccountKeys, AccountRequest, Billing, Changes, Command, Entitlement, Member, Meter, Millis, Outcome,
+    OverUse, Policy, Request, Role, Sealed, Stamp, State, Term, User,
+};
+use parking_lot::Mutex;
+use pki::PkiError;
+use pki::ca::{Authority, Leaf, Purpose, csr};
+use pki::jws::{Algorithm, Header, Jws, SigningKey};
+use pki::seal::Sealer;
+use product::{ProductContext, Serving};
+use raft::{Ledger, ProposeError};
+use serde_json::Value;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use tower::ServiceExt;
+
+pub const TOKEN: &str = "the-token-of-the-conformance-run";
+/// The lease of the license SEAT, in milliseconds. BASE and EXTRA are plain licenses, and TRAFFIC has a meter.
+pub const LEASE: u64 = 60 * Millis::MINUTE;
+
+#[derive(Default)]
+pub struct Memory {
+    pub state: Mutex<Arc<State>>,
+    pub ahead: AtomicU64,
+}
+
+impl Memory {
+    pub fn now(&self) -> Millis {
+        machine::now().plus(self.ahead.load(Relaxed))
+    }
+
+    pub fn apply(&self, command: Command) -> Outcome {
+        let request = Request { id: None, actor: "conformance".into(), command };
+        Arc::make_mut(&mut self.state.lock()).apply(Stamp::at(self.now()), &request, &mut Changes::new())
+    }
+
+    /// Returns the id or the number that the command has made, or 0.
+    pub fn must(&self, command: Command) -> Result<u64> {
+        match self.apply(command) {
+            Outcome::Refused(refusal) => bail!("the server of the run has refused a command: {}", refusal.message),
+            Outcome::Created(id) | Outcome::SyncBegun { seq: id } => Ok(id),
+            _ => Ok(0),
+        }
+    }
+}
+
+#[async_trait::async_trait]
+impl Ledger for Memory {
+    async fn submit(&self, request: Request) -> Result<Outcome, ProposeError> {
+        Ok(self.apply(request.command))
+    }
+
+    fn state(&self) -> Arc<State> {
+        self.state.lock().clone()
+    }
+}
+
+/// An authority with its own key, certified from its request.
+pub fn authority(algorithm: Algorithm, certify: impl FnOnce(&[u8]) -> Result<Vec<u8>, PkiError>) -> Result<Authority> {
+    let key = SigningKey::generate(algorithm)?;
+    Ok(Authority::from_parts(certify(&csr(&key, "CA")?)?, key.to_pkcs8_der()?)?)
+}
+
+/// A certificate that is valid from a day before `now`, for 2,000 days.
+#[must_use]
+pub fn leaf(purpose: Purpose, hosts: &[&str], now: Millis) -> Leaf {
+    Leaf {
+        common_name: format!("TEST {purpose:?}"),
+        purpose,
+        hosts: hosts.iter().map(ToString::to_string).collect(),
+        uris: Vec::new(),
+        crl: None,
+        serial: pki::random::bytes(),
+        not_before: Millis(now.0 - Millis::DAY),
+        not_after: now.plus(2_000 * Millis::DAY),
+    }
+}
+
+/// What a server has after a restore from `backup`.
+#[must_use]
+pub fn restored(backup: &State, now: Millis) -> State {
+    let member = Member {
+        node_id: 1,
+        name: "restored".into(),
+        public_address: "127.0.0.1".into(),
+        cluster_address: "127.0.0.1:7441".into(),
+        witness: false,
+        key_hash: [1; 32],
+        joined: Millis(0),
+        retired: None,
+    };
+    backup.clone().restored(now, 1, member)
+}
+
+/// A key that signs answers, with its chain up to the root.
+pub(crate) struct Signer {
+    pub key: SigningKey,
+    pub ca: Authority,
+    pub chain: Vec<Vec<u8>>,
+}
+
+impl Signer {
+    pub fn new(root: &Authority, account: u64, algorithm: Algorithm, leaf: &Leaf) -> Result<Self> {
+        let (now, key) = (machine::now(), SigningKey::generate(algorithm)?);
+        let issuing = authority(Algorithm::Es256, |csr| root.issue_ca(csr, "Issuing CA", now, 3_000, 1))?;
+        let ca = authority(algorithm, |csr| issuing.issue_account_ca(csr, "Account CA", account, now, 3_000))?;
+        let own = ca.issue_leaf(&csr(&key, "signer")?, leaf)?;
+        let chain = [&own, ca.cert_der(), issuing.cert_der(), root.cert_der()].map(<[u8]>::to_vec).into();
+        Ok(Self { key, ca, chain })
+    }
+
+    pub fn header(&self) -> Header {
+        Header::typ(ANSWER_TYP).with_kid(thumbprint(&self.chain[0])).with_chain(self.chain.iter().map(Vec::as_slice))
+    }
+
+    pub fn sign(&self, payload: &Value) -> Result<Reply> {
+        self.sign_with(self.header(), payload)
+    }
+
+    pub fn sign_with(&self, header: Header, payload: &Value) -> Result<Reply> {
+        let body = serde_json::to_vec(&Jws::sign(&self.key, header, payload.to_string().as_bytes())?)?;
+        Ok(Reply { status: payload["status"].as_u64().unwrap_or(200).try_into()?, body })
+    }
+}
+
+#[derive(Clone, Debug)]
+pub struct Reply {
+    pub status: u16,
+    pub body: Vec<u8>,
+}
+
+impl Reply {
+    /// An unsigned error.
+    pub(crate) fn problem(status: u16, code: &str) -> Self {
+        let problem = serde_json::json!({"type": format!("urn:licraft:problem:{code}"), "title": code, "status": status, "detail": "a test", "code": code});
+        Self { status, body: problem.to_string().into() }
+    }
+
+    /// The payload, or the unsigned error.
+    pub(crate) fn json(&self) -> Value {
+        let payload = serde_json::from_slice::<Jws>(&self.body).ok().and_then(|jws| jws.payload_unverified().ok());
+        serde_json::from_slice(payload.as_ref().unwrap_or(&self.body)).unwrap_or_default()
+    }
+}
+
+pub struct Server {
+    pub memory: Arc<Memory>,
+    pub(crate) root: Authority,
+    pub(crate) signer: Signer,
+    pub(crate) account: AccountId,
+    context: ProductContext,
+    router: axum::Router,
+    runtime: tokio::runtime::Runtime,
+}
+
+impl Server {
+    /// A server with one account and its [`TOKEN`].
+    pub fn new() -> Result<Self> {
+        let (memory, sealer, now) = (Arc::new(Memory::default()), Sealer::generate(), machine::now());
+        let administrator = User::new("admin".into(), Role::SystemAdministrator, Sealed(vec![1]), false);
+        memory.must(Command::Initialize { server_uid: "00".repeat(16), administrator })?;
+        memory.must(Command::UseDataVersion { version: license::DATA_VERSION })?;
+        let request = AccountRequest {
+            name: "TEST".into(),
+            smart_account: "Customer".into(),
+            virtual_account: "Site".into(),
+            ..AccountRequest::default()
+        };
+        let account = AccountId(memory.must(Command::RequestAccount(request))?);
+
+        let root = Authority::self_signed("Vendor Root", 3_000, now)?;
+        let signer = Signer::new(&root, account.0, Algorithm::Es256, &leaf(Purpose::DocumentSigner, &[], now))?;
+        let keys = AccountKeys {
+            ca_csr: vec![1],
+            ca_key: sealer.seal(AccountKeys::CA_KEY_CONTEXT, signer.ca.key_pkcs8()),
+            signer_key: sealer.seal(AccountKeys::SIGNER_KEY_CONTEXT, &signer.key.to_pkcs8_der()?),
+            ca_chain: Vec::new(),
+            signer_cert: Vec::new(),
+        };
+        memory.must(Command::ApproveAccount { account, keys })?;
+        memory.must(Command::ActivateAccount {
+            account,
+            ca_chain: signer.chain[1..].into(),
+            signer_cert: signer.chain[0].clone(),
+            entitlements: entitlements(),
+            response: [0; 32],
+            signed: None,
+        })?;
+        let va = memory.state().account(account).context("no account")?.default_va;
+        memory.must(Command::CreateToken {
+            va,
+            hash: product::token_hash(TOKEN),
+            sealed: sealer.seal("token", TOKEN.as_bytes()),
+            description: String::new(),
+            expires_days: 365,
+            max_uses: 0,
+            export_controlled: false,
+            replaces: None,
+        })?;
+
+        let clock = memory.clone();
+        let context = ProductContext {
+            ledger: memory.clone(),
+            serving: Arc::new(Serving::Active),
+            sealer,
+            metrics: Arc::default(),
+            clock: Arc::new(move || clock.now()),
+        };
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build()?;
+        Ok(Self { memory, root, signer, account, router: product::router(context.clone()), context, runtime })
+    }
+
+    /// Another node takes over, with this state.
+    pub fn continue_from(&mut self, state: Arc<State>) {
+        *self.memory.state.lock() = state;
+        self.router = product::router(self.context.clone());
+    }
+
+    pub fn answer(&self, body: &[u8]) -> Result<Reply> {
+        self.runtime.block_on(async {
+            let request = axum::http::Request::post(PATHS[0]).body(axum::body::Body::from(body.to_vec()))?;
+            let (head, body) = self.router.clone().oneshot(request).await?.into_parts();
+            Ok(Reply { status: head.status.into(), body: axum::body::to_bytes(body, usize::MAX).await?.into() })
+        })
+    }
+
+    pub(crate) fn answer_file(&self, file: &[u8]) -> Result<Reply> {
+        match self.runtime.block_on(product::Files::new(self.context.clone(), "admin", None).answer(file)) {
+            Ok(answer) => Ok(Reply { status: 200, body: answer.document.into() }),
+            Err(problem) => bail!("the server does not take the file: {}", problem.detail),
+        }
+    }
+
+    #[must_use]
+    pub fn state(&self) -> Arc<State> {
+        self.memory.state()
+    }
+
+    #[must_use]
+    pub fn in_use(&self, tag: &str) -> u64 {
+        let state = self.state();
+        let pool = || state.pool(state.account(self.account)?.default_va, state.license_by_tag(self.account, tag)?.id);
+        pool().map_or(0, |pool| pool.in_use)
+    }
+}
+
+fn entitlements() -> Vec<Entitlement> {
+    let meter = Meter { unit: "GB".into(), period: Default::default(), first_report_days: 30, report_days: 30 };
+    let policies = [
+        ("BASE", Policy { attributes: [("edition".into(), "pro".into())].into(), ..Policy::default() }),
+        ("EXTRA", Policy::default()),
+        (
+            "SEAT",
+            Policy {
+                over_use: OverUse::Refuse,
+                lease_seconds: LEASE / 1_000,
+                borrow_days: Some(7),
+                ..Policy::default()
+            },
+        ),
+        ("TRAFFIC", Policy { meter: Some(meter), ..Policy::default() }),
+    ];
+    policies
+        .map(|(tag, policy)| Entitlement {
+            tag: tag.into(),
+            name: tag.into(),
+            export_controlled: false,
+            terms: vec![Term { quantity: 10, start: Millis(0), end: None, billing: Billing::Prepaid }],
+            covered_by: Vec::new(),
+            policy,
+        })
+        .into()
+}

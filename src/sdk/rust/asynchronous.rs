@@ -1,0 +1,163 @@
+//! The client for programs with tokio.
+
+use crate::folder::write_new;
+use crate::{Client, Clock};
+use agent::{Action, AgentError, Call, Event, Failure, LicenseCount, Product, Settings, Status};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio_util::sync::CancellationToken;
+
+/// Timers stop while the machine sleeps, but leases do not.
+const LONGEST_SLEEP: Duration = Duration::from_secs(1);
+
+/// A [`Client`] whose calls can be awaited. A call that is dropped leaves its request open, and [`Agent::run`] repeats it.
+/// Clones share it: one can run while others call.
+#[derive(Clone)]
+pub struct Agent {
+    client: Arc<Client>,
+    turn: Arc<tokio::sync::Mutex<()>>,
+    /// The next request is written there instead of sent.
+    file: Option<PathBuf>,
+}
+
+impl From<Client> for Agent {
+    fn from(client: Client) -> Self {
+        Self { client: client.into(), turn: Arc::default(), file: None }
+    }
+}
+
+impl Agent {
+    /// # Errors
+    /// As [`Client::open`].
+    pub fn open(folder: &Path, settings: Settings, product: Option<Product>) -> Result<Self, AgentError> {
+        Client::open(folder, settings, product).map(Self::from)
+    }
+
+    /// Sets how long one call keeps trying. The default is 30 s.
+    #[must_use]
+    pub fn with_patience(self, patience: Duration) -> Self {
+        self.client.core.lock().timeout_ms = patience.as_millis().try_into().unwrap_or(u64::MAX);
+        self
+    }
+
+    #[must_use]
+    pub fn with_clock(self, clock: Clock) -> Self {
+        *self.client.clock.lock() = clock;
+        self
+    }
+
+    /// The next call writes its request into this new file, and sends nothing. [`Agent::import`] takes the answer.
+    ///
+    /// # Errors
+    /// When the file exists, or cannot be created.
+    pub fn by_file(&mut self, path: PathBuf) -> Result<&mut Self, AgentError> {
+        // Try it now, because a request that gives licenses back takes effect before it is written.
+        write_new(&path, &[])
+            .and_then(|()| std::fs::remove_file(&path))
+            .map_err(|error| AgentError::invalid(path.display(), error))?;
+        self.file = Some(path);
+        Ok(self)
+    }
+
+    #[must_use]
+    pub fn status(&self) -> Status {
+        self.client.status()
+    }
+
+    /// # Errors
+    /// As [`Client::call`].
+    pub async fn call(&mut self, call: Call) -> Result<(), AgentError> {
+        let _turn = self.turn.lock().await;
+        let mut event = if self.file.is_some() { Event::Export(call) } else { Event::Call(call) };
+        let path = self.file.take().unwrap_or_default();
+        loop {
+            event = match self.client.step(event) {
+                Action::Save => self.client.save()?,
+                Action::Send(request) => {
+                    let transport = self.client.transport.clone();
+                    let sent = tokio::task::spawn_blocking(move || transport.lock().send(&request)).await;
+                    sent.unwrap_or_else(|error| Event::Failed(Failure::Network, error.to_string()))
+                }
+                Action::Wait(ms) => {
+                    tokio::time::sleep(Duration::from_millis(ms)).await;
+                    Event::Waited
+                }
+                Action::Write(file) => {
+                    return write_new(&path, &file).map_err(|error| AgentError::invalid(path.display(), error));
+                }
+                Action::Done(result) => return result,
+            };
+        }
+    }
+
+    /// Does all that is due until `shutdown`, and calls `report` after each round. Without a newer report, a seat ends
+    /// after [`agent::LicenseLine::lease_seconds_left`].
+    /// After an error, it tries again later.
+    pub async fn run(&mut self, shutdown: &CancellationToken, mut report: impl FnMut(&Status, Option<&AgentError>)) {
+        self.client.core.lock().resume();
+        while !shutdown.is_cancelled() {
+            let wait = self.client.due_in();
+            if !wait.is_zero() {
+                shutdown.run_until_cancelled(tokio::time::sleep(wait.min(LONGEST_SLEEP))).await;
+            } else if let Some(result) = shutdown.run_until_cancelled(self.call(Call::Maintain)).await {
+                report(&self.status(), result.as_ref().err());
+            }
+        }
+    }
+}
+
+/// Short forms of [`Agent::call`]. [`Call`] explains them.
+impl Agent {
+    pub async fn register(&mut self, token: &str) -> Result<(), AgentError> {
+        self.call(Call::Register { token: token.into(), new_key: false }).await
+    }
+
+    pub async fn register_anew(&mut self, token: &str) -> Result<(), AgentError> {
+        self.call(Call::Register { token: token.into(), new_key: true }).await
+    }
+
+    pub async fn request(&mut self, licenses: Vec<LicenseCount>) -> Result<(), AgentError> {
+        self.call(Call::Request(licenses)).await
+    }
+
+    pub async fn borrow(&mut self, licenses: Vec<LicenseCount>, days: u64) -> Result<(), AgentError> {
+        self.call(Call::Borrow { licenses, days }).await
+    }
+
+    pub async fn release(&mut self, tags: &[String]) -> Result<(), AgentError> {
+        self.call(Call::Release(tags.into())).await
+    }
+
+    pub async fn return_seats(&mut self) -> Result<(), AgentError> {
+        self.call(Call::ReturnSeats).await
+    }
+
+    pub async fn renew(&mut self) -> Result<(), AgentError> {
+        self.call(Call::Renew).await
+    }
+
+    pub async fn renew_seats(&mut self) -> Result<(), AgentError> {
+        self.call(Call::RenewSeats).await
+    }
+
+    pub async fn renew_id(&mut self, new_key: bool) -> Result<(), AgentError> {
+        self.call(Call::RenewId { new_key }).await
+    }
+
+    pub async fn deregister(&mut self) -> Result<(), AgentError> {
+        self.call(Call::Deregister).await
+    }
+
+    pub async fn measure(&mut self, tag: &str, amount: u64, seconds: u64) -> Result<(), AgentError> {
+        self.call(Call::Measure { tag: tag.into(), amount, seconds }).await
+    }
+
+    pub async fn report(&mut self, token: Option<&str>) -> Result<(), AgentError> {
+        self.call(Call::Report { token: token.map(Into::into) }).await
+    }
+
+    pub async fn import(&mut self, file: &[u8]) -> Result<(), AgentError> {
+        self.call(Call::Import(file.into())).await
+    }
+}

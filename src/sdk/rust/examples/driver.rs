@@ -1,0 +1,57 @@
+//! The driver for the conformance run; see `src/sdk/conformance/README.md`.
+
+use licraft_client::{AgentError, Call, Client, LicenseCount, Now, Settings, now};
+
+type Result<T> = std::result::Result<T, Box<dyn std::error::Error>>;
+
+fn main() -> Result<()> {
+    let mut args: Vec<String> = std::env::args().skip(1).collect();
+    let mut take =
+        |name: &str| Some(args.remove(args.iter().position(|arg| arg.starts_with(name))?).split_off(name.len()));
+    let (folder, file) = take("folder=").zip(take("clock=")).ok_or("folder and clock are needed")?;
+    let clock = move || {
+        let (real, text) = (now(), std::fs::read_to_string(&file).expect("the run writes this file"));
+        let mut shifts = text.split_whitespace().flat_map(str::parse);
+        let [wall, uptime, boot] = [real.wall, real.uptime, real.boot]
+            .map(|value| value.wrapping_add_signed(shifts.next().unwrap_or_default()));
+        Now { wall, uptime, boot }
+    };
+    let (settings, product) = Settings::parse(args.iter().map(String::as_str))?;
+    let client = Client::open_with_clock(folder.as_ref(), settings, product, Box::new(clock))?;
+    for line in std::io::stdin().lines() {
+        match command(&client, &line?.split_whitespace().collect::<Vec<_>>()) {
+            Ok(value) => println!("ok {value}"),
+            Err(error) => println!("error {} {error}", error.downcast_ref().map_or("other", AgentError::code)),
+        }
+    }
+    Ok(())
+}
+
+fn command(client: &Client, words: &[&str]) -> Result<String> {
+    Ok(match words {
+        ["due"] => client.due_in().as_millis().to_string(),
+        ["state"] => client.status().state.into(),
+        ["count", tag] => client.status().count(tag).to_string(),
+        ["attribute", tag, name] => client.status().attribute(tag, name).unwrap_or_default().into(),
+        ["export", file, rest @ ..] => std::fs::write(file, client.export(call(rest)?)?).map(|()| String::new())?,
+        _ => client.call(call(words)?).map(|()| String::new())?,
+    })
+}
+
+fn call(words: &[&str]) -> Result<Call> {
+    let counts = |words: &[&str]| words.iter().map(|word| Ok(word.parse()?)).collect::<Result<_>>();
+    Ok(match *words {
+        ["register", token] => Call::Register { token: token.into(), new_key: false },
+        ["request", ..] => Call::Request(counts(&words[1..])?),
+        ["borrow", days, ..] => Call::Borrow { licenses: counts(&words[2..])?, days: days.parse()? },
+        ["renew-key"] => Call::RenewId { new_key: true },
+        ["deregister"] => Call::Deregister,
+        ["measure", used] => {
+            used.parse().map(|LicenseCount { tag, count }| Call::Measure { tag, amount: count, seconds: 0 })?
+        }
+        ["report", ..] => Call::Report { token: words.get(1).map(ToString::to_string) },
+        ["maintain"] => Call::Maintain,
+        ["import", file] => Call::Import(std::fs::read(file)?),
+        _ => return Err("unknown command".into()),
+    })
+}

@@ -1,0 +1,196 @@
+//! Sends requests over HTTPS, through a proxy if one is set. It blocks, and has no thread of its own.
+
+use crate::authority::{Verifier, provider};
+use crate::http::Head;
+use agent::message::{JOSE_JSON, PATHS};
+use agent::{AgentError, Core, Event, Failure, Request};
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use rustls::CertificateError::{ExpiredContext, NotValidYetContext, UnknownIssuer};
+use rustls::{ClientConfig, ClientConnection, StreamOwned};
+use std::io::{self, BufReader, ErrorKind, Read, Write};
+use std::net::{TcpStream, ToSocketAddrs};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+/// The timeout to connect, and for each read. It is short: after a failover, the agent gives up a dead connection soon,
+/// because the virtual address already answers from the other node.
+const SILENCE: Duration = Duration::from_secs(2);
+
+type Connection = BufReader<StreamOwned<ClientConnection, Socket>>;
+
+pub(super) struct Transport {
+    verifier: Option<Verifier>,
+    proxy: Option<Address>,
+    /// With its URL.
+    kept: Option<(String, Connection)>,
+}
+
+struct Address {
+    host: String,
+    host_and_port: String,
+    path: String,
+    login: Option<Vec<u8>>,
+}
+
+impl Address {
+    fn parse(text: &str, scheme: &str, port: u16) -> Option<Self> {
+        let uri = text.parse::<http::Uri>().ok().filter(|uri| uri.scheme_str() == Some(scheme))?;
+        let (host, authority) = (uri.host().filter(|host| !host.is_empty())?, uri.authority()?.as_str());
+        let port = if authority.ends_with(host) { port } else { uri.port_u16()? };
+        Some(Self {
+            host: host.trim_matches(['[', ']']).into(),
+            host_and_port: format!("{host}:{port}"),
+            path: if uri.path() == "/" { PATHS[0].into() } else { uri.path_and_query()?.to_string() },
+            login: authority.rsplit_once('@').map(|(login, _)| percent_encoding::percent_decode_str(login).collect()),
+        })
+    }
+
+    fn of_server(url: &str) -> Result<Self, AgentError> {
+        Self::parse(url, "https", 443)
+            .ok_or_else(|| AgentError::invalid(format!("the URL {url}"), "expected https://HOST:PORT/SmartTransport"))
+    }
+}
+
+impl Transport {
+    pub(super) fn new(core: &Core) -> Result<Self, AgentError> {
+        let (urls, ca, proxy) = core.transport();
+        urls.iter().try_for_each(|url| Address::of_server(url).map(drop))?;
+        let wrong = || AgentError::invalid("the proxy", "expected http://HOST:PORT or http://NAME:PASSWORD@HOST:PORT");
+        let proxy = proxy.map(|proxy| Address::parse(proxy, "http", 80).ok_or_else(wrong)).transpose()?;
+        Ok(Self { verifier: Verifier::new(ca)?, proxy, kept: None })
+    }
+
+    pub(super) fn send(&mut self, request: &Request) -> Event {
+        self.post(request).unwrap_or_else(|error| {
+            let (failure, why) = match (error.get_ref().and_then(|inner| inner.downcast_ref()), error.kind()) {
+                (Some(rustls::Error::InvalidCertificate(problem)), _) => match problem {
+                    ExpiredContext { .. } | NotValidYetContext { .. } => (Failure::Dates, problem.to_string()),
+                    UnknownIssuer => {
+                        (Failure::Mismatch, "its certificate comes from another authority than the one in `ca`".into())
+                    }
+                    _ => (Failure::Mismatch, error.to_string()),
+                },
+                (_, ErrorKind::Unsupported) => (Failure::Mismatch, error.to_string()),
+                (_, ErrorKind::WouldBlock | ErrorKind::TimedOut) => (Failure::Network, "no answer in time".into()),
+                (_, ErrorKind::UnexpectedEof) => (Failure::Network, "the connection was closed".into()),
+                _ => (Failure::Network, error.to_string()),
+            };
+            let through = self.proxy.as_ref().map(|proxy| format!("through the proxy {}: ", proxy.host_and_port));
+            Event::Failed(failure, through.unwrap_or_default() + &why)
+        })
+    }
+
+    fn post(&mut self, request: &Request) -> io::Result<Event> {
+        let deadline = Instant::now() + Duration::from_millis(request.timeout_ms);
+        let server = Address::of_server(&request.url).map_err(mismatch)?;
+        let mut connection = match self.kept.take() {
+            Some((url, kept)) if url == request.url && !request.or_later && kept.get_ref().sock.is_idle()? => kept,
+            _ => self.connect(&server, request, deadline)?,
+        };
+        let (Address { path, host_and_port: host, .. }, length) = (server, request.body.len());
+        let head = format!(
+            "POST {path} HTTP/1.1\r\nHost: {host}\r\nContent-Type: {JOSE_JSON}\r\nContent-Length: {length}\r\n\r\n"
+        );
+        let stream = connection.get_mut();
+        stream.sock.deadline = deadline;
+        stream.write_all(&[head.as_bytes(), &request.body].concat())?;
+        stream.flush()?;
+        let head = Head::read(&mut connection)?;
+        let (status, body) = (head.status()?, head.body(&mut connection)?);
+        // The address may have moved away from a node that does not serve.
+        if !request.or_later && (200..500).contains(&status) && !head.header("connection").eq_ignore_ascii_case("close")
+        {
+            self.kept = Some((request.url.clone(), connection));
+        }
+        Ok(Event::Answer { status, body })
+    }
+
+    fn connect(&self, server: &Address, request: &Request, deadline: Instant) -> io::Result<Connection> {
+        let verifier =
+            self.verifier.clone().ok_or_else(|| mismatch("the authority of its TLS certificate (`ca`) is missing"))?;
+        // A new configuration resumes no session, so each connection is checked at its own time.
+        let config = ClientConfig::builder_with_provider(provider())
+            .with_safe_default_protocol_versions()
+            .map_err(mismatch)?
+            .dangerous()
+            .with_custom_certificate_verifier(Arc::new(Verifier {
+                now: request.time,
+                or_later: request.or_later,
+                ..verifier
+            }))
+            .with_no_client_auth();
+        let tls = ClientConnection::new(config.into(), server.host.clone().try_into().map_err(mismatch)?)
+            .map_err(mismatch)?;
+        let mut socket = Socket::connect(&self.proxy.as_ref().unwrap_or(server).host_and_port, deadline)?;
+        if let Some(proxy) = &self.proxy {
+            let login =
+                proxy.login.as_ref().map(|login| format!("Proxy-Authorization: Basic {}\r\n", STANDARD.encode(login)));
+            let (host, login) = (&server.host_and_port, login.unwrap_or_default());
+            socket.write_all(format!("CONNECT {host} HTTP/1.1\r\nHost: {host}\r\n{login}\r\n").as_bytes())?;
+            match Head::read(&mut BufReader::new(&mut socket))?.status()? {
+                200..300 => {}
+                407 => return Err(mismatch("it needs a name and a password: http://NAME:PASSWORD@HOST:PORT")),
+                status => {
+                    return Err(io::Error::other(format!(
+                        "it did not open a connection (HTTP {status}); allow CONNECT to {host}"
+                    )));
+                }
+            }
+        }
+        Ok(BufReader::new(StreamOwned::new(tls, socket)))
+    }
+}
+
+/// An error for which waiting does not help.
+fn mismatch(why: impl ToString) -> io::Error {
+    io::Error::new(ErrorKind::Unsupported, why.to_string())
+}
+
+/// A TCP connection with a deadline. It has no vectored writes, which would raise SIGPIPE in a C program.
+struct Socket {
+    stream: TcpStream,
+    deadline: Instant,
+}
+
+fn timeout(deadline: Instant) -> io::Result<Duration> {
+    let left = deadline.saturating_duration_since(Instant::now());
+    if left.is_zero() { Err(ErrorKind::TimedOut.into()) } else { Ok(left.min(SILENCE)) }
+}
+
+impl Socket {
+    fn connect(host_and_port: &str, deadline: Instant) -> io::Result<Self> {
+        let mut stream = Err(io::Error::other("the name has no address"));
+        for address in host_and_port.to_socket_addrs()? {
+            stream = stream.or_else(|_| TcpStream::connect_timeout(&address, timeout(deadline)?));
+        }
+        let stream = stream?;
+        stream.set_nodelay(true)?;
+        Ok(Self { stream, deadline })
+    }
+
+    /// False if the server has closed the connection in the meantime.
+    fn is_idle(&self) -> io::Result<bool> {
+        self.stream.set_nonblocking(true)?;
+        let idle = self.stream.peek(&mut [0]).is_err_and(|error| error.kind() == ErrorKind::WouldBlock);
+        self.stream.set_nonblocking(false).map(|()| idle)
+    }
+}
+
+impl Read for Socket {
+    fn read(&mut self, bytes: &mut [u8]) -> io::Result<usize> {
+        self.stream.set_read_timeout(Some(timeout(self.deadline)?))?;
+        self.stream.read(bytes)
+    }
+}
+
+impl Write for Socket {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.stream.set_write_timeout(Some(timeout(self.deadline)?))?;
+        self.stream.write(bytes)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
