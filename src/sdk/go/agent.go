@@ -1,0 +1,173 @@
+// Package licraft asks a licraft server for licenses. It speaks version 1 of the product protocol.
+package licraft
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"log"
+	"os"
+	"sync"
+	"time"
+)
+
+// Device is the identity of one machine or installation.
+type Device struct {
+	PID      string `json:"pid"`
+	SN       string `json:"sn"`
+	HostName string `json:"host_name,omitempty"`
+}
+
+// Config describes the product and its server. Folder, PID and SN are required.
+type Config struct {
+	Folder string   // Holds the state. Only one agent can use it at a time.
+	URLs   []string // The addresses of the server. Empty if the product only uses files.
+	CA     string   // The TLS authorities: PEM, or "sha256:HEX" with commas between. Required with URLs.
+	Root   string   // The vendor root: PEM or a fingerprint. If empty, the first answer is believed.
+	Proxy  string   // http://HOST:PORT or http://NAME:PASSWORD@HOST:PORT.
+
+	PID, SN                                string   // The product id and the serial number.
+	ProductType, SoftwareVersion, HostName string   // Shown to administrators.
+	User, Label                            string   // For caps and reservations.
+	Devices                                []Device // The other devices, if the product is a cluster.
+	Device                                 *Device  // The device of that cluster that sends.
+
+	Timeout time.Duration // The length of a round of attempts. Default: 30 seconds.
+	Clock   Clock         // Default: SystemClock.
+	Log     *log.Logger   // Gets the problems that no call returns. Default: log.Default().
+}
+
+// Codes of errors that the agent finds itself. All other codes come from the server.
+const (
+	CodeUnreachable  = "unreachable"  // No valid answer came in time.
+	CodeUntrusted    = "untrusted"    // It is not the right server. Waiting does not help.
+	CodeUnregistered = "unregistered" // The call needs a registration.
+	CodeInvalid      = "invalid"      // The Config, an argument, an imported file or the order of calls is wrong.
+	CodeStorage      = "storage"      // The disk, the clock or the source of randomness has failed.
+)
+
+// Error is the type of all errors of an Agent.
+type Error struct {
+	Code   string // Stable, for programs.
+	Signed bool   // The server has signed this refusal. Otherwise a code of the server is only a hint.
+
+	cause  error
+	status int
+	number int64
+}
+
+func (e *Error) Error() string { return e.cause.Error() }
+func (e *Error) Unwrap() error { return e.cause }
+
+func fail(code, format string, args ...any) *Error {
+	return &Error{Code: code, cause: fmt.Errorf(format, args...)}
+}
+
+// details returns the Error in err, or an empty one.
+func details(err error) Error {
+	var e *Error
+	if errors.As(err, &e) {
+		return *e
+	}
+	return Error{}
+}
+
+// Agent holds the licenses of one product. It is safe for concurrent use.
+type Agent struct {
+	config   Config
+	ca, root anchors
+	turn     chan struct{} // Held for a whole call that makes a request.
+
+	mu      sync.Mutex // Guards the rest. It is released while a call waits for the network.
+	lock    *os.File   // Nil after Close.
+	state   state
+	stored  []byte // The state as it is on disk.
+	servers []*server
+	seats   seats
+	tasks   []*task
+
+	uptime     int64 // The last reading of the time since boot. All such times are milliseconds.
+	storeAt    int64 // The uptime at which the time must be stored again.
+	quietUntil int64 // The server has asked for a pause until this uptime.
+}
+
+// Open locks the folder and reads the state. It sends nothing.
+func Open(config Config) (*Agent, error) {
+	if config.Folder == "" || config.PID == "" || config.SN == "" {
+		return nil, fail(CodeInvalid, "the Config is not complete: set Folder, PID and SN")
+	}
+	if config.Timeout <= 0 {
+		config.Timeout = 30 * time.Second
+	}
+	if config.Clock == nil {
+		config.Clock = SystemClock
+	}
+	if config.Log == nil {
+		config.Log = log.Default()
+	}
+	a := &Agent{config: config, turn: make(chan struct{}, 1)}
+	_, uptime, err := config.Clock()
+	if err != nil {
+		return nil, fail(CodeStorage, "cannot read the clock: %w; set Config.Clock", err)
+	}
+	a.uptime, a.tasks = uptime.Milliseconds(), a.newTasks()
+	if a.ca, err = parseAnchors(config.CA); err != nil {
+		return nil, fail(CodeInvalid, "cannot read Config.CA: %w; use the value that came with the token", err)
+	}
+	if a.root, err = parseAnchors(config.Root); err != nil {
+		return nil, fail(CodeInvalid, "cannot read Config.Root: %w; use the root certificate of the vendor", err)
+	}
+	if err := a.addServers(); err != nil {
+		return nil, err
+	}
+	if err := a.lockFolder(); err != nil {
+		return nil, err
+	}
+	if err := a.load(); err != nil {
+		return nil, closeAfter(a.lock, err)
+	}
+	if _, same := a.root[sha256.Sum256(a.state.Root)]; !same && len(a.root) > 0 && a.state.Root != nil {
+		// What another vendor has granted does not count.
+		a.state.Root, a.state.Grant, a.state.AskAgain = nil, grant{}, a.state.Instance != ""
+	}
+	return a, nil
+}
+
+// Close waits for the running call, ends Run and unlocks the folder. It gives no license back.
+func (a *Agent) Close() error {
+	return a.call(context.Background(), func() error {
+		for _, s := range a.servers {
+			s.kept.CloseIdleConnections()
+		}
+		err := closeAfter(a.lock, a.save())
+		a.lock, a.seats = nil, seats{}
+		if err != nil {
+			return fail(CodeStorage, "the agent is closed, but not cleanly: %w", err)
+		}
+		return nil
+	})
+}
+
+var errClosed = fail(CodeInvalid, "the agent is closed; open it again")
+
+// call runs work with both locks.
+func (a *Agent) call(ctx context.Context, work func() error) error {
+	select {
+	case a.turn <- struct{}{}:
+		defer func() { <-a.turn }()
+	case <-ctx.Done():
+		return fail(CodeUnreachable, "the call did not start: %w; try again", ctx.Err())
+	}
+	return a.change(work)
+}
+
+// change runs work that does not have to wait for a running request.
+func (a *Agent) change(work func() error) error {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.lock == nil {
+		return errClosed
+	}
+	return work()
+}

@@ -1,0 +1,81 @@
+package licraft
+
+import (
+	"context"
+	"hash/maphash"
+	"time"
+)
+
+// Durations in milliseconds, as in the protocol.
+const (
+	second int64 = 1000
+	minute       = 60 * second
+	hour         = 60 * minute
+	day          = 24 * hour
+	never        = 36500 * day
+)
+
+// Clock reads the wall clock and the time since boot. Nobody can set the second one, and it runs on in sleep.
+type Clock func() (wall time.Time, uptime time.Duration, err error)
+
+// SystemClock reads the clocks of the operating system.
+func SystemClock() (time.Time, time.Duration, error) {
+	uptime, err := sinceBoot()
+	return time.Now(), uptime, err
+}
+
+// tick reads both clocks. It returns the wall clock plus the offset.
+func (a *Agent) tick() int64 {
+	s := &a.state
+	wall, uptime, err := a.config.Clock()
+	if err != nil {
+		a.config.Log.Printf("licraft: all seats end, because the clock has failed: %v; check Config.Clock", err)
+		a.seats = seats{}
+		return s.Wall + s.Offset
+	}
+	// The two clocks are not read at the same moment, so a small difference means nothing.
+	expected := s.Wall + most(0, uptime.Milliseconds()-a.uptime)
+	if setBack := expected - wall.UnixMilli(); setBack > 100 {
+		s.Offset += setBack
+		a.storeAt = 0
+	}
+	s.Wall, a.uptime = wall.UnixMilli(), uptime.Milliseconds()
+	return s.Wall + s.Offset
+}
+
+// now is the time against which all dates are checked.
+func (a *Agent) now() int64 { return most(a.tick(), a.state.Newest) }
+
+// setTime changes the offset. The age of exported requests stays the same.
+func (a *Agent) setTime(now int64) {
+	step := now - a.tick()
+	a.state.Offset += step
+	for i := range a.state.Files {
+		a.state.Files[i].Written += step
+	}
+}
+
+// ResetTime is for the operator, after the clock of the server was far ahead. The agent forgets the
+// newest time and the offset. Borrowed licenses need a new answer, because this could make them longer.
+func (a *Agent) ResetTime(ctx context.Context) error {
+	return a.call(ctx, func() error {
+		a.setTime(a.state.Wall)
+		a.stopUsing(nil)
+		a.state.Newest, a.state.Files, a.state.AskAgain = 0, nil, len(a.state.Wanted.Licenses) > 0
+		return a.save()
+	})
+}
+
+// upTo returns a random number from 0 to n. It differs between processes, but is not for secrets.
+func upTo(n int64) int64 { return int64(new(maphash.Hash).Sum64() % uint64(most(n, 0)+1)) }
+
+func duration(ms int64) time.Duration { return time.Duration(ms) * time.Millisecond }
+
+func least(a, b int64) int64 {
+	if a < b {
+		return a
+	}
+	return b
+}
+
+func most(a, b int64) int64 { return -least(-a, -b) }

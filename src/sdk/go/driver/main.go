@@ -1,0 +1,161 @@
+// Driver connects the agent to the conformance run. See ../../conformance/README.md.
+package main
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"log"
+	"os"
+	"strconv"
+	"strings"
+	"time"
+
+	licraft "licraft.example/agent"
+)
+
+func main() {
+	agent, err := licraft.Open(configure(os.Args[1:]))
+	check(err)
+	input := bufio.NewScanner(os.Stdin)
+	for input.Scan() {
+		value, err := run(context.Background(), agent, input.Text())
+		var failure *licraft.Error
+		switch {
+		case errors.As(err, &failure):
+			fmt.Println("error", failure.Code, strings.ReplaceAll(err.Error(), "\n", " "))
+		case err != nil:
+			fmt.Println("error driver", err)
+		case value == "":
+			fmt.Println("ok")
+		default:
+			fmt.Println("ok", value)
+		}
+	}
+	check(input.Err())
+	check(agent.Close())
+}
+
+func configure(arguments []string) licraft.Config {
+	args := map[string]string{"timeout_ms": "0"}
+	for _, argument := range arguments {
+		name, value, _ := strings.Cut(argument, "=")
+		args[name] = value
+	}
+	config := licraft.Config{
+		Folder: args["folder"], URLs: list(args["url"]), CA: args["ca"], Root: args["root"], Proxy: args["proxy"],
+		PID: args["pid"], SN: args["sn"], ProductType: args["product_type"], SoftwareVersion: args["software_version"],
+		HostName: args["host_name"], User: args["user"], Label: args["label"], Devices: devices(args["devices"]),
+		Timeout: time.Duration(number(args["timeout_ms"])) * time.Millisecond,
+	}
+	if sender := devices(args["device"]); len(sender) > 0 {
+		config.Device = &sender[0]
+	}
+	if path := args["clock"]; path != "" {
+		config.Clock = func() (time.Time, time.Duration, error) {
+			text, err := os.ReadFile(path)
+			check(err)
+			var wallShift, bootShift time.Duration
+			_, err = fmt.Sscan(string(text), &wallShift, &bootShift)
+			check(err)
+			wall, uptime, err := licraft.SystemClock()
+			return wall.Add(wallShift * time.Millisecond), uptime + bootShift*time.Millisecond, err
+		}
+	}
+	return config
+}
+
+func run(ctx context.Context, agent *licraft.Agent, line string) (any, error) {
+	command, rest, _ := strings.Cut(line, " ")
+	first, others, _ := strings.Cut(rest, " ")
+	switch command {
+	case "register":
+		return "", agent.Register(ctx, rest)
+	case "request":
+		return "", agent.Request(ctx, counts(rest))
+	case "borrow":
+		return "", agent.Borrow(ctx, int(number(first)), counts(others))
+	case "renew-key":
+		return "", agent.RenewKey(ctx)
+	case "deregister":
+		return "", agent.Deregister(ctx)
+	case "measure":
+		tag, amount, _ := strings.Cut(rest, "=")
+		return "", agent.Measure(tag, number(amount))
+	case "report":
+		return "", agent.Report(ctx, rest)
+	case "maintain":
+		return "", agent.Maintain(ctx)
+	case "due":
+		return agent.Due().Milliseconds(), nil
+	case "count":
+		return agent.Count(rest), nil
+	case "attribute":
+		return agent.Status().Licenses[first].Attributes[others], nil
+	case "state":
+		return agent.Status().State, nil
+	case "export":
+		file, err := export(ctx, agent, others)
+		if err != nil {
+			return "", err
+		}
+		return "", os.WriteFile(first, file, 0o600)
+	case "import":
+		file, err := os.ReadFile(rest)
+		if err != nil {
+			return "", err
+		}
+		return "", agent.Import(ctx, file)
+	}
+	return "", fmt.Errorf("the command %q is unknown; see the README of the conformance run", command)
+}
+
+func export(ctx context.Context, agent *licraft.Agent, line string) ([]byte, error) {
+	command, rest, _ := strings.Cut(line, " ")
+	switch command {
+	case "register":
+		return agent.ExportRegister(ctx, rest)
+	case "borrow":
+		days, licenses, _ := strings.Cut(rest, " ")
+		return agent.ExportBorrow(ctx, int(number(days)), counts(licenses))
+	case "deregister":
+		return agent.ExportDeregister(ctx)
+	case "report":
+		return agent.ExportReport(ctx, rest)
+	}
+	return nil, fmt.Errorf("cannot export %q; use register, borrow, deregister or report", command)
+}
+
+func list(text string) []string {
+	return strings.FieldsFunc(text, func(r rune) bool { return r == ',' })
+}
+
+func devices(text string) (found []licraft.Device) {
+	for _, device := range list(text) {
+		pid, sn, _ := strings.Cut(device, ":")
+		found = append(found, licraft.Device{PID: pid, SN: sn})
+	}
+	return found
+}
+
+func counts(text string) map[string]int64 {
+	found := map[string]int64{}
+	for _, pair := range strings.Fields(text) {
+		tag, count, _ := strings.Cut(pair, "=")
+		found[tag] = number(count)
+	}
+	return found
+}
+
+func number(text string) int64 {
+	n, err := strconv.ParseInt(text, 10, 64)
+	check(err)
+	return n
+}
+
+func check(err error) {
+	if err != nil {
+		log.Fatal(err)
+	}
+}

@@ -1,0 +1,3 @@
+module licraft.example/agent
+
+go 1.19

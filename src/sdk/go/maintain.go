@@ -1,0 +1,186 @@
+package licraft
+
+import (
+	"context"
+	"errors"
+	"time"
+)
+
+// task is recurring work. Each has its own pause, so one that fails does not stop the others.
+type task struct {
+	due     func() int64 // Milliseconds from now.
+	run     func(context.Context) error
+	pause   int64
+	retryAt int64 // An uptime.
+}
+
+// newTasks lists the work. The first task repeats open requests.
+func (a *Agent) newTasks() []*task {
+	return []*task{
+		{due: a.online(a.licensesDue), run: a.renewLicenses},
+		{due: a.online(a.idDue), run: func(ctx context.Context) error { return a.send(ctx, &request{Type: "renew-id"}) }},
+		{due: a.online(a.reportDue), run: func(ctx context.Context) error { return a.report(ctx, "") }},
+		{due: a.storeDue, run: func(context.Context) error { return a.save() }},
+	}
+}
+
+func (a *Agent) online(due func() int64) func() int64 {
+	if len(a.config.URLs) == 0 {
+		return func() int64 { return never }
+	}
+	return due
+}
+
+// Run does all recurring work until ctx ends or the agent is closed. Failures go to Config.Log.
+func (a *Agent) Run(ctx context.Context) {
+	for ctx.Err() == nil {
+		err := a.maintain(ctx, a.waitFor)
+		if errors.Is(err, errClosed) || ctx.Err() != nil {
+			return
+		} else if err != nil {
+			a.config.Log.Printf("licraft: %v", err)
+		}
+		// Timers stop in sleep, and other calls change the plan. So look again each second.
+		timer := time.NewTimer(duration(least(a.Due().Milliseconds(), second)))
+		select {
+		case <-timer.C:
+		case <-ctx.Done():
+			timer.Stop()
+		}
+	}
+}
+
+// Maintain does what is due, for products that do not use Run. Call it when Due says so.
+// An earlier call cuts the pause after a failure short.
+func (a *Agent) Maintain(ctx context.Context) error {
+	return a.maintain(ctx, func(t *task) int64 { return t.due() })
+}
+
+// Due tells when to call Maintain. Ask again after each other call. It never waits for the network.
+func (a *Agent) Due() time.Duration {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	wait := never
+	for _, t := range a.tasks {
+		wait = least(wait, a.waitFor(t))
+	}
+	return duration(most(0, wait))
+}
+
+func (a *Agent) waitFor(t *task) int64 {
+	a.tick()
+	return most(t.due(), t.retryAt-a.uptime)
+}
+
+func (a *Agent) maintain(ctx context.Context, wait func(*task) int64) error {
+	return a.call(ctx, func() (first error) {
+		for _, t := range a.tasks {
+			if wait(t) > 0 {
+				continue
+			}
+			limit := never
+			if t != a.tasks[0] {
+				limit = a.shortestLease() / 4 // Other work must not cost the seats.
+			}
+			limited, cancel := context.WithTimeout(ctx, duration(limit))
+			err := t.run(limited)
+			cancel()
+			a.plan(t, t.due() <= 0)
+			if first == nil {
+				first = err
+			} else if err != nil {
+				a.config.Log.Printf("licraft: %v", err)
+			}
+		}
+		return first
+	})
+}
+
+// plan sets the pause before the next round of a task.
+func (a *Agent) plan(t *task, failed bool) {
+	if !failed {
+		t.pause, t.retryAt = 0, 0
+		return
+	}
+	a.tick()
+	t.pause = least(most(2*t.pause, 5*second), 15*minute)
+	t.retryAt = most(a.quietUntil, a.uptime+least(t.pause/2+upTo(t.pause/2), a.longestPause()))
+}
+
+func (a *Agent) licensesDue() int64 {
+	if open := a.state.pending(); open != nil && !open.ByFile {
+		return 0
+	}
+	due := a.contactDue()
+	if lease := a.shortestLease(); lease != never {
+		if len(a.seats.key) == 0 {
+			return 0
+		}
+		due = least(due, a.seats.start+lease/3-a.uptime)
+	}
+	return due
+}
+
+func (a *Agent) contactDue() int64 {
+	s, now := &a.state, a.now()
+	if s.AskAgain {
+		return 0
+	} else if s.ContactAt == 0 {
+		return never
+	}
+	at := s.ContactAt
+	if s.UseUntil != 0 {
+		at = least(at, s.UseUntil)
+	}
+	for _, l := range s.Grant.Licenses {
+		if l.BorrowedUntil != 0 {
+			at = least(at, l.BorrowedUntil)
+		}
+	}
+	return at - now
+}
+
+func (a *Agent) renewLicenses(ctx context.Context) error {
+	if err := a.finish(ctx); err != nil || a.licensesDue() > 0 {
+		return err
+	}
+	switch s := &a.state; {
+	case a.contactDue() > 0:
+		return a.renewSeats(ctx)
+	case s.AskAgain || len(s.Grant.Refused) > 0 || a.shortestLease() != never || a.hasBorrowed() || a.userChanged():
+		return a.askAgain(ctx)
+	}
+	if err := a.send(ctx, &request{Type: "renew-authorization"}); err != nil || !a.state.AskAgain {
+		return err
+	}
+	return a.askAgain(ctx)
+}
+
+func (a *Agent) askAgain(ctx context.Context) error {
+	return a.send(ctx, a.authorize(a.state.Wanted.Licenses, nil))
+}
+
+func (a *Agent) idDue() int64 {
+	if a.state.Instance == "" || a.state.pending() != nil {
+		return never
+	}
+	return a.state.RenewIDAt - a.now()
+}
+
+// storeDue keeps a clock that is set back from making borrowed licenses longer.
+func (a *Agent) storeDue() int64 {
+	if !a.hasBorrowed() {
+		return never
+	}
+	a.tick()
+	return a.storeAt - a.uptime
+}
+
+func (a *Agent) hasBorrowed() bool {
+	for _, l := range a.state.Grant.Licenses {
+		if l.BorrowedUntil != 0 {
+			return true
+		}
+	}
+	return a.state.UseUntil != 0
+}

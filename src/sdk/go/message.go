@@ -1,0 +1,221 @@
+package licraft
+
+import (
+	"crypto/ed25519"
+	"crypto/rand"
+	"crypto/sha256"
+	"crypto/x509"
+	"encoding/base64"
+	"encoding/json"
+	"sort"
+)
+
+var base64url = base64.RawURLEncoding
+
+type object map[string]any
+
+// optional sets a member unless its text is empty.
+func (o object) optional(name, text string) {
+	if text != "" {
+		o[name] = text
+	}
+}
+
+type jws struct {
+	Protected string `json:"protected"`
+	Payload   string `json:"payload"`
+	Signature string `json:"signature"`
+}
+
+func (j jws) signedBytes() []byte { return []byte(j.Protected + "." + j.Payload) }
+
+func digest(data []byte) string {
+	sum := sha256.Sum256(data)
+	return base64url.EncodeToString(sum[:])
+}
+
+func random(length int) ([]byte, error) {
+	data := make([]byte, length)
+	if _, err := rand.Read(data); err != nil {
+		return nil, fail(CodeStorage, "cannot get random bytes: %w; let the product use the system's source", err)
+	}
+	return data, nil
+}
+
+func newKey() (ed25519.PrivateKey, error) {
+	seed, err := random(ed25519.SeedSize)
+	if err != nil {
+		return nil, err
+	}
+	return ed25519.NewKeyFromSeed(seed), nil
+}
+
+func jwk(key ed25519.PrivateKey) object {
+	return object{"kty": "OKP", "crv": "Ed25519", "x": base64url.EncodeToString(key.Public().(ed25519.PublicKey))}
+}
+
+func cannotEncode(err error) error {
+	return fail(CodeStorage, "cannot encode the request: %w; tell the vendor of the product", err)
+}
+
+// seal makes the body of one attempt. The answer must name the hash.
+func seal(header, payload object, sign func([]byte) []byte) (body []byte, hash string, err error) {
+	nonce, err := random(18)
+	if err != nil {
+		return nil, "", err
+	}
+	payload["protocol"], payload["nonce"] = 1, base64url.EncodeToString(nonce)
+	var parts [2][]byte
+	for i, part := range []object{header, payload} {
+		if parts[i], err = json.Marshal(part); err != nil {
+			return nil, "", cannotEncode(err)
+		}
+	}
+	message := jws{Protected: base64url.EncodeToString(parts[0]), Payload: base64url.EncodeToString(parts[1])}
+	message.Signature = base64url.EncodeToString(sign(message.signedBytes()))
+	if body, err = json.Marshal(message); err != nil {
+		return nil, "", cannotEncode(err)
+	}
+	return body, digest(parts[1]), nil
+}
+
+// encode makes one attempt of r.
+func (a *Agent) encode(r *request, key ed25519.PrivateKey) (body []byte, hash string, err error) {
+	s, payload := &a.state, a.payload(r)
+	if r.Type == "register" || r.Type == "renew-id" {
+		csr, err := x509.CreateCertificateRequest(rand.Reader, &x509.CertificateRequest{}, s.keyAfter(r))
+		if err != nil {
+			return nil, "", cannotEncode(err)
+		}
+		payload["csr"] = csr
+		if r.Type == "register" && r.NewKey != nil {
+			key = r.NewKey
+			payload["former_key"] = object{"jwk": jwk(s.Key), "signature": base64url.EncodeToString(ed25519.Sign(s.Key, csr))}
+		}
+	}
+	header := object{"alg": "EdDSA", "typ": "licraft-request+jws", "jwk": jwk(key)}
+	if r.Type != "register" && r.Type != "report" && r.Token == "" {
+		header.optional("kid", s.Instance)
+	}
+	return seal(header, payload, func(data []byte) []byte { return ed25519.Sign(key, data) })
+}
+
+func (a *Agent) payload(r *request) object {
+	s, c := &a.state, &a.config
+	p := object{"type": r.Type, "time": most(0, a.tick()), "can": []string{"borrow", "chain", "reports", "seats"}}
+	if len(s.Chain) > 0 && r.Token == "" {
+		p["signer"] = digest(s.Chain[0])
+	}
+	switch r.Type {
+	case "time":
+		if r.Token != "" {
+			p["token_hash"] = digest([]byte(r.Token))
+		}
+	case "register", "report":
+		p["udi"], p["product_type"] = s.UDI, c.ProductType
+		p.optional("host_name", c.HostName)
+		p.optional("token", r.Token)
+	default:
+		p["number"] = s.Number
+		p.optional("link", s.Link)
+		if c.Device != nil {
+			p["device"] = Device{PID: c.Device.PID, SN: c.Device.SN}
+		}
+	}
+	switch r.Type {
+	case "report":
+		p["records"] = r.Records
+	case "register":
+		p["software_version"] = c.SoftwareVersion
+		if r.Token == "" {
+			p["certificate"] = s.Certificate
+		}
+		if len(c.Devices) > 0 {
+			p["devices"] = c.Devices
+		}
+	case "authorize":
+		p["licenses"] = countList(r.Licenses)
+		p.optional("user", r.User)
+		p.optional("label", r.Label)
+		if valid := a.validSeats(); len(valid) > 0 {
+			p["seats"] = countList(valid)
+		}
+		if r.BorrowDays != nil {
+			p["borrow_days"], p["must_understand"] = *r.BorrowDays, []string{"borrow"}
+		}
+	}
+	return p
+}
+
+func countList(counts map[string]int64) []object {
+	list := []object{}
+	for tag, count := range counts {
+		list = append(list, object{"tag": tag, "count": count})
+	}
+	sort.Slice(list, func(i, j int) bool { return list[i]["tag"].(string) < list[j]["tag"].(string) })
+	return list
+}
+
+// answer has the members of all types of answers.
+type answer struct {
+	Type, Request  string
+	Time, Number   int64
+	Status         any // A text in a grant, a number in a refusal.
+	Code, Detail   string
+	Ignored        []string
+	MustUnderstand []string `json:"must_understand"`
+	Instance, Link string
+	Repeated       bool
+	Certificate    []byte
+	SeatKey        string `json:"seat_key"`
+	Acknowledged   []int64
+	NextReport     int64 `json:"next_report"`
+	Meters         []Meter
+	owner
+	grant
+
+	from      trust // Who has signed it.
+	sent      int64 // The uptime at which the attempt was sent.
+	byFile    bool
+	seatKey   []byte
+	renewIDAt int64
+}
+
+type owner struct {
+	Account          string
+	VirtualAccount   string `json:"virtual_account"`
+	ExportControlled bool   `json:"export_controlled"`
+}
+
+type grant struct {
+	Licenses    []granted
+	Refused     []Refusal
+	Expires     int64
+	NextContact int64 `json:"next_contact"`
+	EnforceFrom int64 `json:"enforce_from"`
+}
+
+type granted struct {
+	Tag, Name, Status string
+	Count             int64
+	Attributes        map[string]string
+	LeaseSeconds      int64 `json:"lease_seconds"`
+	BorrowedUntil     int64 `json:"borrowed_until"`
+}
+
+var answerTypes = map[string]string{
+	"register": "registered", "authorize": "authorized", "renew-authorization": "authorized",
+	"renew-id": "id-renewed", "deregister": "deregistered", "report": "reported", "time": "time",
+}
+
+// understood tells if the agent knows an optional part or a member.
+func understood(name string) bool {
+	switch name {
+	case "borrow", "chain", "reports", "seats", "type", "protocol", "request", "time", "can", "must_understand",
+		"ignored", "instance", "number", "repeated", "account", "virtual_account", "export_controlled", "certificate",
+		"status", "licenses", "authorized", "next_contact", "expires", "enforce_from", "refused", "link", "seat_key",
+		"code", "title", "detail", "acknowledged", "waiting", "next_report", "meters":
+		return true
+	}
+	return false
+}

@@ -1,0 +1,302 @@
+package licraft
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"unicode"
+)
+
+// The limits of the protocol.
+const (
+	maxLicenses = 64
+	maxTag      = 128
+	maxToken    = 256
+	maxCount    = 1 << 40
+)
+
+// Register registers the product with a token from the operator. Give borrowed licenses back first.
+func (a *Agent) Register(ctx context.Context, token string) error {
+	return a.submit(ctx, &request{Type: "register", Token: token})
+}
+
+// Request asks for exactly these counts by tag, and gives all others back.
+// A single license that is refused is no error: see Count and Status.Refused.
+func (a *Agent) Request(ctx context.Context, licenses map[string]int64) error {
+	return a.submit(ctx, a.authorize(licenses, nil))
+}
+
+// Borrow is Request for use without a network. With 0 days, it only gives licenses back.
+func (a *Agent) Borrow(ctx context.Context, days int, licenses map[string]int64) error {
+	return a.submit(ctx, a.authorize(licenses, &days))
+}
+
+// Deregister ends the registration and frees all licenses. Usage records stay.
+func (a *Agent) Deregister(ctx context.Context) error {
+	return a.submit(ctx, &request{Type: "deregister"})
+}
+
+// RenewKey replaces the key of the product and its ID certificate.
+func (a *Agent) RenewKey(ctx context.Context) error {
+	key, err := newKey()
+	if err != nil {
+		return err
+	}
+	return a.submit(ctx, &request{Type: "renew-id", NewKey: key})
+}
+
+func (a *Agent) authorize(licenses map[string]int64, days *int) *request {
+	r := &request{Type: "authorize", BorrowDays: days, wish: wish{map[string]int64{}, a.config.User, a.config.Label}}
+	for tag, count := range licenses {
+		if count != 0 {
+			r.Licenses[tag] = count
+		}
+	}
+	return r
+}
+
+func (r *request) validate() error {
+	switch {
+	case r.Type == "register" && (r.Token == "" || len(r.Token) > maxToken):
+		return fail(CodeInvalid, "the token is empty or too long; copy it again")
+	case len(r.Licenses) > maxLicenses:
+		return fail(CodeInvalid, "the request has too many licenses; ask for at most %d", maxLicenses)
+	case r.BorrowDays != nil && *r.BorrowDays < 0:
+		return fail(CodeInvalid, "the number of days is negative; use 0 or more")
+	}
+	for tag, count := range r.Licenses {
+		if err := validateCount(tag, count); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func validateCount(tag string, count int64) error {
+	if tag == "" || len(tag) > maxTag || strings.IndexFunc(tag, unicode.IsControl) >= 0 || count < 0 || count > maxCount {
+		return fail(CodeInvalid, "%q=%d is out of range; use a printable tag of 1 to %d bytes and a number from 0 to 2^40", tag, count, maxTag)
+	}
+	return nil
+}
+
+func (a *Agent) submit(ctx context.Context, r *request) error {
+	return a.call(ctx, func() error {
+		err := a.send(ctx, r)
+		a.plan(a.tasks[0], err != nil && a.state.pending() != nil)
+		return err
+	})
+}
+
+// blocker returns the open request that r must not overtake, or nil.
+func (a *Agent) blocker(r *request) *request {
+	open := a.state.pending()
+	if open == nil || r.Type == "register" || answerTypes[open.Type] == "authorized" && r.Type != "renew-id" {
+		return nil
+	}
+	return open
+}
+
+func (a *Agent) send(ctx context.Context, r *request) error {
+	if open := a.blocker(r); open != nil {
+		if r.Type == "authorize" && r.BorrowDays == nil && r.validate() == nil {
+			// If the open request fails again, a later round still asks for these counts.
+			a.state.Wanted.Licenses, a.state.AskAgain = r.Licenses, a.state.Instance != ""
+			if err := a.save(); err != nil {
+				return err
+			}
+		}
+		same := open.Type == r.Type && len(open.NewKey) == len(r.NewKey)
+		if err := a.finish(ctx); err != nil || same {
+			return err
+		}
+	}
+	if err := a.begin(r); err != nil {
+		return err
+	}
+	return a.finish(ctx)
+}
+
+// begin stores r as the open request. Before that, the product loses what r gives back.
+func (a *Agent) begin(r *request) error {
+	s := &a.state
+	if err := r.validate(); err != nil {
+		return err
+	}
+	if r.Type == "register" {
+		if s.Open != nil {
+			// The server may have either key. The new one with a proof of the old one fits both cases.
+			r.NewKey = s.Open.NewKey
+		}
+		a.seats = seats{}
+		s.Registering, s.Files = r, nil
+		return a.save()
+	}
+	if s.Instance == "" {
+		return fail(CodeUnregistered, "the product is not registered; register it with a token first")
+	}
+	if r.Type == "deregister" || r.Type == "authorize" && a.userChanged() {
+		a.stopUsing(nil)
+	} else if r.Type == "authorize" {
+		a.stopUsing(r.Licenses)
+	}
+	r.UseUntilBefore = s.UseUntil
+	if r.BorrowDays != nil && *r.BorrowDays > 0 {
+		if end := a.now() + least(int64(*r.BorrowDays), never/day)*day; s.UseUntil == 0 || end < s.UseUntil {
+			s.UseUntil = end
+		}
+	}
+	a.open(r, s.Number+1)
+	return a.save()
+}
+
+func (a *Agent) open(r *request, number int64) {
+	a.state.Open, a.state.Number = r, number
+	a.seats.key = nil
+	a.state.dropFiles()
+}
+
+func (a *Agent) userChanged() bool {
+	return a.state.Wanted.User != a.config.User || a.state.Wanted.Label != a.config.Label
+}
+
+// stopUsing lowers the seats and the borrowed licenses to the counts in keep.
+func (a *Agent) stopUsing(keep map[string]int64) {
+	for i, l := range a.state.Grant.Licenses {
+		if l.LeaseSeconds != 0 || l.BorrowedUntil != 0 {
+			a.state.Grant.Licenses[i].Count = least(l.Count, keep[l.Tag])
+		}
+	}
+}
+
+// finish sends the open requests until each has an outcome.
+func (a *Agent) finish(ctx context.Context) error {
+	s := &a.state
+	renumbered, restored := 0, false
+	for r := s.pending(); r != nil; r = s.pending() {
+		ans, err := a.exchange(ctx, r, s.Key)
+		withNewKey := details(err).Code == "wrong-key" && r.Type == "renew-id" && r.NewKey != nil
+		if withNewKey {
+			ans, err = a.exchange(ctx, r, r.NewKey)
+		}
+		switch e := details(err); {
+		case err == nil:
+			restored = restored || r.Type == "register"
+			err = a.accept(r, ans)
+		case r.Type == "register" && (e.Signed || e.Code == "token-unknown" && r.Token != ""):
+			return a.refuse(r, err)
+		case e.Code == "wrong-key":
+			return fail(e.Code, "%w; register the product again", err)
+		case !e.Signed:
+			return err
+		case (e.Code == "stale-request" || e.Code == "request-mismatch") && renumbered < 3:
+			renumbered++
+			a.open(r, most(s.Number, e.number)+1)
+			err = a.save()
+		case e.Code == "instance-unknown" && r.Type != "deregister" && !restored:
+			s.Registering = &request{Type: "register"}
+			err = a.save()
+		case withNewKey && e.Code != "instance-unknown":
+			return err // It stays open, because the server may have the new key.
+		default:
+			return a.refuse(r, err)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// refuse closes r. It returns what the product is told.
+func (a *Agent) refuse(r *request, refusal error) error {
+	s := &a.state
+	switch e := details(refusal); {
+	case r.Token != "":
+		s.Registering = nil
+	case r.Type == "register" || e.Code == "instance-unknown":
+		a.unregister()
+		if r.Type == "deregister" {
+			refusal = nil
+		}
+	default:
+		s.Open, s.Number, s.UseUntil = nil, most(s.Number, e.number), r.UseUntilBefore
+	}
+	s.dropFiles()
+	if err := a.save(); err != nil {
+		return err
+	}
+	return refusal
+}
+
+func (a *Agent) unregister() {
+	a.state.registration, a.state.Registering, a.seats = registration{}, nil, seats{}
+}
+
+// accept closes r with its expected answer.
+func (a *Agent) accept(r *request, ans *answer) error {
+	s := &a.state
+	switch ans.Type {
+	case "registered":
+		a.registered(r, ans)
+	case "deregistered":
+		a.unregister()
+	case "id-renewed":
+		s.Open, s.Key, s.Certificate, s.RenewIDAt = nil, s.keyAfter(r), ans.Certificate, ans.renewIDAt
+	case "authorized":
+		s.Open, s.UseUntil = nil, 0
+		s.Grant, s.Owner, s.Compliance = ans.grant, ans.owner, State(fmt.Sprint(ans.Status))
+		s.ContactAt = ans.NextContact + upTo(least(15*minute, (ans.NextContact-ans.Time)/10))
+		if r.Type == "authorize" {
+			s.Wanted, s.AskAgain = r.wish, false
+		} else {
+			s.AskAgain = !s.hasWanted() // After a restore, the server can have other counts.
+		}
+		if ans.Link != "" {
+			s.Link = ans.Link
+		}
+	}
+	s.dropFiles()
+	if err := a.save(); err != nil {
+		return err
+	}
+	if ans.Type == "authorized" && !ans.byFile {
+		a.seats = seats{key: ans.seatKey}
+		a.startLeases(ans.sent)
+	}
+	return nil
+}
+
+func (s *state) hasWanted() bool {
+	for _, l := range s.Grant.Licenses {
+		if l.Count != s.Wanted.Licenses[l.Tag] {
+			return false
+		}
+	}
+	return len(s.Grant.Licenses) == len(s.Wanted.Licenses)
+}
+
+func (a *Agent) registered(r *request, ans *answer) {
+	s, open := &a.state, a.state.Open
+	switch {
+	case r.Token == "":
+		// The server was restored. The product keeps its licenses while it asks again.
+		if open.Type == "renew-authorization" {
+			open = &request{Type: "authorize", wish: s.Wanted}
+		}
+		s.Link = ""
+		a.open(open, ans.Number+1)
+	case ans.Repeated && ans.Instance == s.Instance:
+		s.Number = most(s.Number, ans.Number)
+		if open != nil && open.Type != "authorize" {
+			s.Open = nil
+		}
+	default:
+		if open != nil && open.Type == "authorize" {
+			s.Wanted = open.wish
+		}
+		s.registration = registration{Number: ans.Number, Wanted: s.Wanted}
+	}
+	s.Registering, s.AskAgain = nil, len(s.Wanted.Licenses) > 0
+	s.Instance, s.Owner = ans.Instance, ans.owner
+	s.Key, s.Certificate, s.RenewIDAt = s.keyAfter(r), ans.Certificate, ans.renewIDAt
+}

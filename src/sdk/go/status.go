@@ -1,0 +1,127 @@
+package licraft
+
+import "time"
+
+// State sums up a Status.
+type State string
+
+// The states of a product.
+const (
+	Unregistered    State = "unregistered"
+	NoLicensesInUse State = "no-licenses-in-use"
+	Authorized      State = "authorized"
+	OutOfCompliance State = "out-of-compliance" // Restrict nothing before Status.EnforceFrom.
+	Expired         State = "expired"           // Show "Authorization Expired". The product may restrict its functions.
+)
+
+// Status is a copy of what the agent knows. A date that does not apply is zero.
+type Status struct {
+	State                             State
+	Instance, Account, VirtualAccount string
+	ExportControlled                  bool
+	Licenses                          map[string]License // By tag.
+	Refused                           []Refusal
+	Meters                            []Meter
+	Records                           int  // Usage records that are not acknowledged yet.
+	Pending                           bool // A request has no outcome yet.
+
+	Now                               time.Time // Compare dates with this, not with time.Now().
+	NextContact, Expires, EnforceFrom time.Time
+	NextReport, RenewID               time.Time
+}
+
+// MayRestrict tells whether the authorization has expired, or the enforcement date has come.
+func (s Status) MayRestrict() bool {
+	return s.State == Expired || !s.EnforceFrom.IsZero() && !s.Now.Before(s.EnforceFrom)
+}
+
+// License is one license of the last answer.
+type License struct {
+	Name          string
+	Count         int64 // How many the product may use now.
+	InCompliance  bool
+	Seat          bool
+	BorrowedUntil time.Time
+	Attributes    map[string]string
+}
+
+// Refusal is a count that the server has not granted.
+type Refusal struct {
+	Tag, Code, Detail string
+	Count, Free       int64
+}
+
+// Meter tells how the use of a tag is counted.
+type Meter struct{ Tag, Unit, Period string }
+
+// Count tells how many of a license the product may use now. It never waits for the network.
+func (a *Agent) Count(tag string) int64 {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for _, l := range a.state.Grant.Licenses {
+		if l.Tag == tag {
+			return a.usable(l)
+		}
+	}
+	return 0
+}
+
+func (a *Agent) usable(l granted) int64 {
+	switch now := a.now(); {
+	case l.BorrowedUntil != 0:
+		if now >= l.BorrowedUntil {
+			return 0
+		}
+	case l.LeaseSeconds != 0:
+		held := a.seats.leases[l.Tag]
+		if a.uptime >= held.end {
+			return 0
+		}
+		return least(l.Count, held.count)
+	case a.state.UseUntil != 0 && now >= a.state.UseUntil:
+		return 0
+	}
+	return l.Count
+}
+
+// Status tells all that the agent knows. It never waits for the network.
+func (a *Agent) Status() Status {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	s, g, now := &a.state, &a.state.Grant, a.now()
+	status := Status{
+		State: s.Compliance, Instance: s.Instance, Licenses: map[string]License{},
+		Account: s.Owner.Account, VirtualAccount: s.Owner.VirtualAccount, ExportControlled: s.Owner.ExportControlled,
+		Refused: append([]Refusal(nil), g.Refused...), Meters: append([]Meter(nil), s.Usage.Meters...),
+		Records: len(s.Usage.Records), Pending: s.pending() != nil, Now: date(now), NextReport: date(s.Usage.NextReport),
+		NextContact: date(g.NextContact), Expires: date(g.Expires), EnforceFrom: date(g.EnforceFrom), RenewID: date(s.RenewIDAt),
+	}
+	allBorrowed := len(g.Licenses) > 0
+	for _, l := range g.Licenses {
+		attributes := map[string]string{}
+		for name, text := range l.Attributes {
+			attributes[name] = text
+		}
+		status.Licenses[l.Tag] = License{
+			Name: l.Name, Count: a.usable(l), InCompliance: l.Status == "in-compliance",
+			Seat: l.LeaseSeconds != 0, BorrowedUntil: date(l.BorrowedUntil), Attributes: attributes,
+		}
+		allBorrowed = allBorrowed && l.BorrowedUntil > now
+	}
+	switch {
+	case s.Instance == "":
+		status.State = Unregistered
+	case g.Expires == 0:
+		status.State = NoLicensesInUse
+	case now >= g.Expires && !allBorrowed:
+		status.State = Expired
+	}
+	return status
+}
+
+func date(ms int64) time.Time {
+	if ms == 0 {
+		return time.Time{}
+	}
+	return time.UnixMilli(ms)
+}

@@ -1,0 +1,17 @@
+package licraft
+
+import (
+	"syscall"
+	"time"
+	"unsafe"
+)
+
+// sinceBoot reads CLOCK_BOOTTIME. The monotonic clock of Go stops in sleep.
+func sinceBoot() (time.Duration, error) {
+	const clockBoottime = 7
+	var now syscall.Timespec
+	if _, _, errno := syscall.Syscall(syscall.SYS_CLOCK_GETTIME, clockBoottime, uintptr(unsafe.Pointer(&now)), 0); errno != 0 {
+		return 0, errno
+	}
+	return time.Duration(now.Nano()), nil
+}

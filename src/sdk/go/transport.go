@@ -1,0 +1,235 @@
+package licraft
+
+import (
+	"bytes"
+	"context"
+	"crypto/ed25519"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptrace"
+	"net/url"
+	"strings"
+	"time"
+)
+
+const maxAnswer = 4 << 20
+
+// server is one address. The first of Agent.servers is in use.
+type server struct {
+	url     string
+	kept    *http.Transport
+	forTime *http.Transport // Does not depend on the clock, and keeps no connection.
+}
+
+func (a *Agent) addServers() (err error) {
+	var proxy *url.URL
+	if a.config.Proxy != "" {
+		// The error of Parse would show the password.
+		if proxy, err = url.Parse(a.config.Proxy); err != nil || proxy.Scheme != "http" || proxy.Host == "" {
+			return fail(CodeInvalid, "Config.Proxy has a wrong form; write http://HOST:PORT or http://NAME:PASSWORD@HOST:PORT")
+		}
+	}
+	for _, text := range a.config.URLs {
+		address, err := url.Parse(strings.TrimSpace(text))
+		if err != nil || address.Scheme != "https" || address.Hostname() == "" {
+			return fail(CodeInvalid, "the address %q has a wrong form; write https://HOST:PORT/SmartTransport", text)
+		}
+		if len(a.ca) == 0 {
+			return fail(CodeInvalid, "cannot check the server: Config.CA is empty; use the value that came with the token")
+		}
+		if address.Path == "" || address.Path == "/" {
+			address.Path = "/SmartTransport"
+		}
+		host := address.Hostname()
+		a.servers = append(a.servers, &server{address.String(), a.transport(host, proxy, false), a.transport(host, proxy, true)})
+	}
+	return nil
+}
+
+func (a *Agent) transport(host string, proxy *url.URL, forTime bool) *http.Transport {
+	verify := func(connection tls.ConnectionState) error {
+		chain := connection.PeerCertificates
+		a.mu.Lock()
+		at := a.now()
+		if forTime {
+			at = most(latestStart(chain), a.state.Newest)
+		}
+		a.mu.Unlock()
+		err := chain[0].VerifyHostname(host)
+		if err == nil {
+			_, err = a.ca.path(chain, at, x509.ExtKeyUsageServerAuth)
+		}
+		if err == nil || errors.Is(err, errDates) {
+			return err
+		}
+		return fail(CodeUntrusted, "the TLS certificate is wrong: %w; check the address and the CA", err)
+	}
+	return &http.Transport{
+		Proxy: http.ProxyURL(proxy), DisableKeepAlives: forTime, DisableCompression: true,
+		TLSHandshakeTimeout: 2 * time.Second, ResponseHeaderTimeout: 2 * time.Second,
+		// The usual check knows no fingerprints, so verify takes its place.
+		TLSClientConfig: &tls.Config{MinVersion: tls.VersionTLS12, InsecureSkipVerify: true, VerifyConnection: verify},
+	}
+}
+
+// fetch is one HTTP exchange. It follows no redirect.
+func fetch(ctx context.Context, via *http.Transport, address string, body []byte) (*http.Response, []byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+	defer cancel()
+	connecting := time.AfterFunc(2*time.Second, cancel)
+	defer connecting.Stop()
+	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connecting.Stop() }})
+	post, err := http.NewRequestWithContext(ctx, http.MethodPost, address, bytes.NewReader(body))
+	if err != nil {
+		return nil, nil, err
+	}
+	post.Header.Set("Content-Type", "application/jose+json")
+	response, err := via.RoundTrip(post)
+	if err != nil && ctx.Err() != nil {
+		return nil, nil, errors.New("it did not answer in time")
+	} else if err != nil {
+		return nil, nil, err
+	}
+	defer response.Body.Close()
+	data, err := io.ReadAll(io.LimitReader(response.Body, maxAnswer))
+	return response, data, err
+}
+
+// post returns the body of a signed answer. An unsigned problem is an Error.
+func (a *Agent) post(ctx context.Context, body []byte, forTime bool) ([]byte, error) {
+	address, via := a.servers[0].url, a.servers[0].kept
+	if forTime {
+		via = a.servers[0].forTime
+	}
+	a.mu.Unlock()
+	response, data, err := fetch(ctx, via, address, body)
+	a.mu.Lock()
+	if err != nil {
+		return nil, err
+	}
+	kind, _, _ := strings.Cut(strings.ToLower(response.Header.Get("Content-Type")), ";")
+	if kind = strings.TrimSpace(kind); kind == "application/jose+json" {
+		return data, nil
+	}
+	var problem struct {
+		Code, Detail string
+		RetryAfter   int64 `json:"retry_after_ms"`
+	}
+	if kind != "application/problem+json" || json.Unmarshal(data, &problem) != nil || problem.Code == "" {
+		return nil, fmt.Errorf("something that is no license server has answered %q", response.Status)
+	}
+	// Nobody has signed this, so it cannot silence the agent for long.
+	a.tick()
+	a.quietUntil = a.uptime + least(problem.RetryAfter, a.longestPause())
+	hint := fail(problem.Code, "the server has answered %s: %s", problem.Code, problem.Detail)
+	hint.status = response.StatusCode
+	return nil, hint
+}
+
+// attempt sends r once.
+func (a *Agent) attempt(ctx context.Context, r *request, key ed25519.PrivateKey) (*answer, error) {
+	body, hash, err := a.encode(r, key)
+	if err != nil {
+		return nil, err
+	}
+	sent := a.uptime
+	if body, err = a.post(ctx, body, r.Type == "time"); err != nil {
+		return nil, err
+	}
+	ans, err := a.check(body, r, hash, r.Token != "")
+	if errors.Is(err, errAuthority) && a.state.Root == nil {
+		return nil, fail(CodeUntrusted, "the answer is not from this vendor: %w; check the address and the vendor root", err)
+	} else if err != nil {
+		return nil, fmt.Errorf("the answer is not valid: %v", err)
+	}
+	a.setTime(ans.Time)
+	ans.sent = sent
+	return ans, a.learn(ans)
+}
+
+// askTime corrects the offset. A signed refusal tells the time, too. An older server does not know the request.
+func (a *Agent) askTime(ctx context.Context, token string, key ed25519.PrivateKey) error {
+	_, err := a.attempt(ctx, &request{Type: "time", Token: token}, key)
+	if e := details(err); err == nil || e.Signed || e.Code == "malformed-request" {
+		return a.save()
+	}
+	return err
+}
+
+// exchange sends r for one round.
+func (a *Agent) exchange(ctx context.Context, r *request, key ed25519.PrivateKey) (ans *answer, err error) {
+	needTime := r.Token != ""
+	err = a.round(ctx, func(ctx context.Context) (err error) {
+		if needTime {
+			if err := a.askTime(ctx, r.Token, key); err != nil {
+				return err
+			}
+			needTime = false
+		}
+		ans, err = a.attempt(ctx, r, key)
+		if errors.Is(err, errDates) {
+			if err := a.askTime(ctx, r.Token, key); err != nil {
+				return err
+			}
+		} else if !isSkew(err) {
+			return err
+		}
+		ans, err = a.attempt(ctx, r, key)
+		return err
+	})
+	return ans, err
+}
+
+func isSkew(err error) bool { return details(err).Signed && details(err).Code == "clock-skew" }
+
+// round repeats try until it has an outcome. An error without a code counts as no answer.
+func (a *Agent) round(caller context.Context, try func(context.Context) error) error {
+	if len(a.servers) == 0 {
+		return fail(CodeInvalid, "cannot send the request: Config.URLs is empty; set it, or use files")
+	}
+	ctx, cancel := context.WithTimeout(caller, a.config.Timeout)
+	defer cancel()
+	var last error
+	for pause, untrusted := int64(100), 0; ctx.Err() == nil; {
+		err := try(ctx)
+		e := details(err)
+		again := e.Code == "" || e.status == http.StatusTooManyRequests || e.status >= 500 || isSkew(err)
+		if err == nil || !again && e.Code != CodeUntrusted {
+			return err
+		}
+		if last == nil || ctx.Err() == nil {
+			last = fmt.Errorf("%s: %w", a.servers[0].url, err)
+		}
+		a.servers = append(a.servers[1:], a.servers[0])
+		if again {
+			a.pause(ctx, pause/2+upTo(pause/2))
+			pause, untrusted = least(2*pause, 10*second), 0
+		} else if untrusted++; untrusted == len(a.servers) {
+			return fail(CodeUntrusted, "%w", last)
+		}
+	}
+	if last == nil {
+		last = ctx.Err()
+	} else if caller.Err() != nil {
+		last = fmt.Errorf("%w after %v", caller.Err(), last)
+	}
+	return fail(CodeUnreachable, "no answer from the license server: %w; check the network and the server, then try again", last)
+}
+
+// pause waits for ms, or for as long as the server has asked.
+func (a *Agent) pause(ctx context.Context, ms int64) {
+	a.tick()
+	timer := time.NewTimer(duration(least(most(ms, a.quietUntil-a.uptime+1), a.longestPause())))
+	defer timer.Stop()
+	a.mu.Unlock()
+	defer a.mu.Lock()
+	select {
+	case <-timer.C:
+	case <-ctx.Done():
+	}
+}

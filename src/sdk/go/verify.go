@@ -1,0 +1,263 @@
+package licraft
+
+import (
+	"bytes"
+	"crypto/ecdsa"
+	"crypto/ed25519"
+	"crypto/elliptic"
+	"crypto/sha256"
+	"crypto/x509"
+	"encoding/hex"
+	"encoding/json"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"math/big"
+	"strings"
+	"time"
+)
+
+var (
+	errDates     = errors.New("the dates of a certificate are not valid")
+	errAuthority = errors.New("the chain is not trusted")
+)
+
+// anchors are trusted certificates by fingerprint. The value is nil if only the fingerprint is known.
+type anchors map[[sha256.Size]byte]*x509.Certificate
+
+func parseAnchors(text string) (anchors, error) {
+	found := anchors{}
+	for block, rest := pem.Decode([]byte(text)); block != nil; block, rest = pem.Decode(rest) {
+		certificate, err := x509.ParseCertificate(block.Bytes)
+		if err != nil {
+			return nil, err
+		}
+		found[sha256.Sum256(block.Bytes)] = certificate
+	}
+	if len(found) > 0 || text == "" {
+		return found, nil
+	}
+	for _, part := range strings.Split(strings.ToLower(text), ",") {
+		sum, err := hex.DecodeString(strings.NewReplacer("sha256:", "", ":", "").Replace(strings.TrimSpace(part)))
+		if err != nil || len(sum) != sha256.Size {
+			return nil, errors.New("it is neither PEM nor fingerprints of 64 hexadecimal digits")
+		}
+		found[*(*[sha256.Size]byte)(sum)] = nil
+	}
+	return found, nil
+}
+
+// path returns the verified way from the first certificate to an anchor.
+func (trusted anchors) path(chain []*x509.Certificate, at int64, usage x509.ExtKeyUsage) ([]*x509.Certificate, error) {
+	options := x509.VerifyOptions{
+		Roots: x509.NewCertPool(), Intermediates: x509.NewCertPool(),
+		CurrentTime: time.UnixMilli(at), KeyUsages: []x509.ExtKeyUsage{usage},
+	}
+	for _, certificate := range trusted {
+		if certificate != nil {
+			options.Roots.AddCert(certificate)
+		}
+	}
+	for _, certificate := range chain {
+		if _, ok := trusted[sha256.Sum256(certificate.Raw)]; ok {
+			options.Roots.AddCert(certificate)
+		} else {
+			options.Intermediates.AddCert(certificate)
+		}
+	}
+	paths, err := chain[0].Verify(options)
+	if err == nil {
+		return paths[0], nil
+	}
+	// If the chain holds at another time, only its dates are wrong.
+	options.CurrentTime = time.UnixMilli(latestStart(chain))
+	if _, err := chain[0].Verify(options); err != nil {
+		return nil, fmt.Errorf("%w: %v", errAuthority, err)
+	}
+	return nil, fmt.Errorf("%w: %v", errDates, err)
+}
+
+func latestStart(chain []*x509.Certificate) (start int64) {
+	for _, certificate := range chain {
+		start = most(start, certificate.NotBefore.UnixMilli())
+	}
+	return start
+}
+
+// trust is what the agent has learnt from verified answers.
+type trust struct {
+	Root       []byte
+	Chain      [][]byte
+	AccountURI string
+	Newest     int64
+}
+
+// envelope is a decoded JWS. Nothing in it is verified.
+type envelope struct {
+	header struct {
+		Alg, Typ, Kid string
+		X5c           [][]byte
+	}
+	signed, signature []byte
+}
+
+func decode(body []byte, payload any) (_ *envelope, err error) {
+	var message jws
+	if err := decodeStrictly(body, &message); err != nil {
+		return nil, err
+	}
+	var parts [3][]byte
+	for i, text := range []string{message.Protected, message.Payload, message.Signature} {
+		if parts[i], err = base64url.DecodeString(text); err != nil {
+			return nil, err
+		}
+	}
+	e := &envelope{signed: message.signedBytes(), signature: parts[2]}
+	if err := decodeStrictly(parts[0], &e.header); err != nil {
+		return nil, err
+	}
+	return e, json.Unmarshal(parts[1], payload)
+}
+
+func decodeStrictly(data []byte, value any) error {
+	decoder := json.NewDecoder(bytes.NewReader(data))
+	decoder.DisallowUnknownFields()
+	return decoder.Decode(value)
+}
+
+// verify does the six steps of "Verifying an answer". The root of the operator goes before the pinned one.
+func (t trust) verify(body []byte, root anchors, hash string, withToken bool) (*answer, error) {
+	ans := &answer{}
+	e, err := decode(body, ans)
+	if err != nil {
+		return nil, err
+	}
+	if e.header.Typ != "licraft-answer+jws" {
+		return nil, errors.New("its typ is not that of an answer")
+	}
+	chain := e.header.X5c
+	if len(chain) == 0 {
+		chain = t.Chain
+	}
+	if len(chain) == 0 || digest(chain[0]) != e.header.Kid {
+		return nil, errors.New("its kid names an unknown signer")
+	}
+	path, err := t.signerPath(chain, root, most(ans.Time, t.Newest))
+	if err != nil {
+		return nil, err
+	}
+	account := accountOf(path[1])
+	if account == "" || t.AccountURI != "" && account != t.AccountURI && !withToken {
+		return nil, errors.New("it comes from another account")
+	}
+	if !e.signedBy(path[0]) {
+		return nil, errors.New("its signature or its alg does not fit the key of the signer")
+	}
+	if ans.Request != hash {
+		return nil, errors.New("it answers another request")
+	}
+	ans.from = trust{Root: path[len(path)-1].Raw, Chain: chain, AccountURI: account}
+	return ans, nil
+}
+
+func (t trust) signerPath(chain [][]byte, root anchors, at int64) (path []*x509.Certificate, err error) {
+	certificates := make([]*x509.Certificate, len(chain))
+	for i, der := range chain {
+		if certificates[i], err = x509.ParseCertificate(der); err != nil {
+			return nil, err
+		}
+	}
+	if len(root) == 0 {
+		pinned := t.Root
+		if pinned == nil {
+			pinned = chain[len(chain)-1]
+		}
+		root = anchors{sha256.Sum256(pinned): nil}
+	}
+	if path, err = root.path(certificates, at, x509.ExtKeyUsageAny); err != nil {
+		return nil, err
+	}
+	for _, usage := range path[0].UnknownExtKeyUsage {
+		if usage.String() == "1.3.6.1.5.5.7.3.36" && len(path) > 1 {
+			return path, nil
+		}
+	}
+	return nil, errors.New("the key usage of its signer does not allow answers")
+}
+
+func accountOf(issuer *x509.Certificate) string {
+	for _, uri := range issuer.URIs {
+		if strings.HasPrefix(uri.String(), "licraft:account:") {
+			return uri.String()
+		}
+	}
+	return ""
+}
+
+func (e *envelope) signedBy(signer *x509.Certificate) bool {
+	switch key := signer.PublicKey.(type) {
+	case ed25519.PublicKey:
+		return e.header.Alg == "EdDSA" && ed25519.Verify(key, e.signed, e.signature)
+	case *ecdsa.PublicKey:
+		sum := sha256.Sum256(e.signed)
+		return e.header.Alg == "ES256" && key.Curve == elliptic.P256() && len(e.signature) == 64 &&
+			ecdsa.Verify(key, sum[:], new(big.Int).SetBytes(e.signature[:32]), new(big.Int).SetBytes(e.signature[32:]))
+	}
+	return false
+}
+
+// check verifies an answer, and that the agent can use it for r. It changes nothing.
+func (a *Agent) check(body []byte, r *request, hash string, withToken bool) (*answer, error) {
+	ans, err := a.state.verify(body, a.root, hash, withToken)
+	if err != nil {
+		return nil, err
+	}
+	if ans.Type != answerTypes[r.Type] && ans.Type != "refused" {
+		return nil, fmt.Errorf("its type %q does not fit the request", ans.Type)
+	}
+	for _, name := range ans.MustUnderstand {
+		if !understood(name) {
+			return nil, fmt.Errorf("it needs a newer product, which knows %q", name)
+		}
+	}
+	if ans.Type == "registered" || ans.Type == "id-renewed" {
+		id, err := x509.ParseCertificate(ans.Certificate)
+		if err != nil {
+			return nil, err
+		}
+		if !a.state.keyAfter(r).Public().(ed25519.PublicKey).Equal(id.PublicKey) {
+			return nil, errors.New("its ID certificate is for another key")
+		}
+		ans.renewIDAt = id.NotBefore.UnixMilli() + 180*day
+	}
+	ans.seatKey, err = base64url.DecodeString(ans.SeatKey)
+	return ans, err
+}
+
+// learn takes what each verified answer tells. It returns a refusal as an error.
+// For other answers the caller saves, so that the account and the instance change together.
+func (a *Agent) learn(ans *answer) error {
+	s := &a.state
+	s.Root, s.Newest = ans.from.Root, most(s.Newest, ans.Time)
+	if ans.Type == "registered" || ans.Type == "reported" && s.Instance == "" {
+		s.AccountURI = ans.from.AccountURI
+	}
+	if s.AccountURI == "" || s.AccountURI == ans.from.AccountURI {
+		s.Chain = ans.from.Chain
+	}
+	if len(ans.Ignored) > 0 {
+		a.config.Log.Printf("licraft: the server has ignored %q; it may need an update", ans.Ignored)
+	}
+	if ans.Type != "refused" {
+		return nil
+	}
+	if err := a.save(); err != nil {
+		return err
+	}
+	refusal := fail(ans.Code, "the server has refused (%s): %s", ans.Code, ans.Detail)
+	refusal.Signed, refusal.number = true, ans.Number
+	if status, ok := ans.Status.(float64); ok {
+		refusal.status = int(status)
+	}
+	return refusal
+}

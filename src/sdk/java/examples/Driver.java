@@ -1,0 +1,158 @@
+import static java.nio.charset.StandardCharsets.UTF_8;
+
+import java.io.BufferedReader;
+import java.io.IOException;
+import java.io.InputStreamReader;
+import java.io.PrintStream;
+import java.io.UncheckedIOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.time.Instant;
+import java.util.Arrays;
+import java.util.HashMap;
+import java.util.Locale;
+import java.util.Map;
+import licraft.Agent;
+import licraft.Clocks;
+import licraft.Device;
+import licraft.LicenseException;
+
+/** The driver for "licraft agent conformance". See ../../conformance/README.md. */
+public final class Driver {
+    public static void main(String[] args) throws IOException, LicenseException, InterruptedException {
+        var in = new BufferedReader(new InputStreamReader(System.in, UTF_8));
+        var out = new PrintStream(System.out, true, UTF_8);
+        try (Agent agent = open(pairs(args, 0))) {
+            for (String line; (line = in.readLine()) != null; ) {
+                out.println(answer(agent, line.strip().split(" +")).replace('\n', ' ').replace('\r', ' '));
+            }
+        }
+    }
+
+    private static Agent open(Map<String, String> options) throws LicenseException {
+        var identity = new Device(options.remove("pid"), options.remove("sn"), options.remove("host_name"));
+        var builder = Agent.builder(Path.of(options.remove("folder")), identity)
+                .product(options.remove("product_type"), options.remove("software_version"));
+        options.forEach((name, value) -> {
+            switch (name) {
+                case "url" -> builder.url(value);
+                case "ca" -> builder.ca(value);
+                case "root" -> builder.root(value);
+                case "proxy" -> builder.proxy(value);
+                case "user" -> builder.user(value);
+                case "label" -> builder.label(value);
+                case "devices" -> builder.devices(Arrays.stream(value.split(",")).map(Driver::device).toList());
+                case "device" -> builder.sender(device(value));
+                case "timeout_ms" -> builder.timeout(Duration.ofMillis(Long.parseLong(value)));
+                case "clock" -> builder.clocks(new ShiftedClocks(Path.of(value), Clocks.system()));
+                default -> throw unknown(name);
+            }
+        });
+        return builder.open();
+    }
+
+    private static String answer(Agent agent, String[] words) throws InterruptedException {
+        try {
+            return switch (words[0]) {
+                case "due" -> "ok " + agent.due().toMillis();
+                case "count" -> "ok " + agent.count(words[1]);
+                case "state" -> "ok " + agent.status().state().name().toLowerCase(Locale.ROOT).replace('_', '-');
+                case "attribute" -> {
+                    var license = agent.status().licenses().get(words[1]);
+                    String value = license == null ? null : license.attributes().get(words[2]);
+                    yield value == null ? "error missing The product has no such attribute." : "ok " + value;
+                }
+                default -> {
+                    perform(agent, words);
+                    yield "ok";
+                }
+            };
+        } catch (LicenseException e) {
+            return "error " + e.code() + " " + e.getMessage();
+        } catch (IllegalArgumentException e) {
+            return "error usage " + e.getMessage();
+        }
+    }
+
+    private static void perform(Agent agent, String[] words) throws LicenseException, InterruptedException {
+        switch (words[0]) {
+            case "register" -> agent.register(words[1]);
+            case "request" -> agent.request(counts(words, 1));
+            case "borrow" -> agent.borrow(Integer.parseInt(words[1]), counts(words, 2));
+            case "renew-key" -> agent.renewKey();
+            case "deregister" -> agent.deregister();
+            case "measure" -> {
+                for (var use : counts(words, 1).entrySet()) agent.measure(use.getKey(), use.getValue());
+            }
+            case "report" -> {
+                if (words.length > 1) agent.report(words[1]);
+                else agent.report();
+            }
+            case "maintain" -> agent.maintain();
+            case "export" -> export(agent, Path.of(words[1]), Arrays.copyOfRange(words, 2, words.length));
+            case "import" -> agent.importAnswer(Path.of(words[1]));
+            default -> throw unknown(words[0]);
+        }
+    }
+
+    private static void export(Agent agent, Path file, String[] words) throws LicenseException, InterruptedException {
+        switch (words[0]) {
+            case "register" -> agent.exportRegister(file, words[1]);
+            case "borrow" -> agent.exportBorrow(file, Integer.parseInt(words[1]), counts(words, 2));
+            case "renew-key" -> agent.exportRenewKey(file);
+            case "deregister" -> agent.exportDeregister(file);
+            case "report" -> {
+                if (words.length > 1) agent.exportReport(file, words[1]);
+                else agent.exportReport(file);
+            }
+            default -> throw unknown(words[0]);
+        }
+    }
+
+    private static Map<String, String> pairs(String[] words, int from) {
+        var pairs = new HashMap<String, String>();
+        for (int i = from; i < words.length; i++) {
+            String[] pair = words[i].split("=", 2);
+            if (pair.length < 2) throw unknown(words[i]);
+            pairs.put(pair[0], pair[1]);
+        }
+        return pairs;
+    }
+
+    private static Map<String, Long> counts(String[] words, int from) {
+        var counts = new HashMap<String, Long>();
+        pairs(words, from).forEach((tag, count) -> counts.put(tag, Long.valueOf(count)));
+        return counts;
+    }
+
+    private static Device device(String text) {
+        String[] parts = text.split(":", 2);
+        return new Device(parts[0], parts[1]);
+    }
+
+    private static IllegalArgumentException unknown(String word) {
+        return new IllegalArgumentException("The driver does not know " + word + ". See the conformance README.");
+    }
+
+    /** The agent stores no leases, so it does not need the third number of the file. */
+    private record ShiftedClocks(Path file, Clocks real) implements Clocks {
+        @Override
+        public Instant wall() {
+            return real.wall().plusMillis(shift(0));
+        }
+
+        @Override
+        public Duration sinceBoot() {
+            return real.sinceBoot().plusMillis(shift(1));
+        }
+
+        private long shift(int index) {
+            try {
+                return Long.parseLong(Files.readString(file).strip().split(" ")[index]);
+            } catch (IOException e) {
+                throw new UncheckedIOException("Cannot read the clock " + file + ". Check the argument clock.", e);
+            }
+        }
+    }
+}

@@ -1,0 +1,151 @@
+package licraft;
+
+import static licraft.Failure.require;
+
+import java.security.GeneralSecurityException;
+import java.security.MessageDigest;
+import java.security.Signature;
+import java.security.cert.X509Certificate;
+import java.util.Date;
+import java.util.List;
+import java.util.Map;
+import licraft.Crypto.Jws;
+
+/** A verified answer, or an unsigned error. Only the word of an answer signer has a chain and an account. */
+record Answer(Json body, List<String> chain, String account) {
+    static final List<String> CAN = List.of("borrow", "chain", "reports", "seats");
+    private static final Map<String, String> EXPECTED = Map.of("register", "registered", "authorize", "authorized",
+            "renew-authorization", "authorized", "renew-id", "id-renewed", "deregister", "deregistered",
+            "report", "reported", "time", "time");
+    private static final Map<String, String> MEMBERS = Map.of(
+            "registered", "instance number repeated account virtual_account export_controlled certificate",
+            "authorized", "instance number account virtual_account export_controlled status licenses refused "
+                    + "authorized next_contact expires enforce_from link seat_key",
+            "id-renewed", "instance number certificate",
+            "deregistered", "instance number",
+            "reported", "account virtual_account acknowledged waiting next_report meters",
+            "refused", "code title status detail number",
+            "time", "");
+
+    /** What must be known about a request to take its answer. For a file, it is stored. */
+    static Json stub(Jws request) {
+        Json body = request.payload();
+        List<Json> records = body.objects("records");
+        return Json.of("hash", request.payloadHash(), "type", body.text("type"),
+                "with_token", body.has("token") || body.has("token_hash"),
+                "last", records.isEmpty() ? 0 : records.get(records.size() - 1).number("sequence"));
+    }
+
+    static Answer problem(Json problem) {
+        Json body = Json.of("type", "refused", "code", problem.text("code"), "detail", problem.text("detail", null));
+        return new Answer(body, List.of(), null);
+    }
+
+    static Answer verifyRenewal(Jws jws, Json stub, String key) throws Failure {
+        require(jws.header().is("typ", "licraft-renewed+jws") && jws.header().is("alg", "HS256"),
+                "the renewal has a wrong header");
+        require(MessageDigest.isEqual(jws.signature(), Crypto.mac(key, jws.signedBytes())),
+                "the renewal has a wrong MAC");
+        Json body = jws.payload();
+        require(body.is("request", stub.text("hash")) && body.is("type", "seats-renewed"),
+                "the renewal is for another request");
+        return new Answer(body, List.of(), null);
+    }
+
+    /** The six steps of "Verifying an answer". The root is null before the first use. */
+    static Answer verify(Jws jws, Json stub, State s, String root) throws Failure, GeneralSecurityException {
+        Json header = jws.header();
+        require(header.is("typ", "licraft-answer+jws"), "the answer has a wrong typ");
+        require(jws.json().size() == 3 && header.size() == (header.has("x5c") ? 4 : 3),
+                "the envelope of the answer has wrong members");
+        List<String> chain = header.has("x5c") ? header.list("x5c", String.class) : s.chain;
+        require(chain.size() >= 2 && chain.size() <= 5, "the answer has no usable chain of certificates");
+        List<X509Certificate> path = chain.stream().map(Crypto::certificate).toList();
+        require(header.is("kid", Crypto.fingerprint(path.get(0))), "the kid of the answer is not that of its signer");
+        if (root != null && !root.equals(rootOf(chain))) {
+            var kind = root.equals(s.root) ? Failure.Kind.NO_ANSWER : Failure.Kind.UNTRUSTED;
+            throw new Failure(kind, "the answer leads to another vendor root", null);
+        }
+        Json body = jws.payload();
+        Chain.check(path, new Date(Math.max(body.number("time"), s.newest)));
+        String account = Chain.account(path.get(1));
+        require(s.account == null || s.account.equals(account) || stub.is("with_token", true),
+                "the answer comes from another account");
+        checkSignature(jws, header.text("alg"), path.get(0));
+        require(body.is("request", stub.text("hash")), "the answer is for another request");
+        require(body.is("type", "refused") || body.is("type", EXPECTED.get(stub.text("type"))),
+                "the type of the answer does not fit the request");
+        checkContent(body, s);
+        return new Answer(body, chain, account);
+    }
+
+    static String rootOf(List<String> chain) {
+        return Crypto.fingerprint(Crypto.certificate(chain.get(chain.size() - 1)));
+    }
+
+    private static void checkSignature(Jws jws, String alg, X509Certificate signer)
+            throws Failure, GeneralSecurityException {
+        require(alg.equals("ES256") || alg.equals("EdDSA"), "the answer has an unknown alg");
+        var signature = Signature.getInstance(alg.equals("ES256") ? "SHA256withECDSAinP1363Format" : "Ed25519");
+        signature.initVerify(signer);
+        signature.update(jws.signedBytes());
+        require(jws.signature().length == 64 && signature.verify(jws.signature()), "the answer has a wrong signature");
+    }
+
+    /** Reads each member that is used later. So an answer that would throw is never stored. */
+    private static void checkContent(Json body, State s) throws Failure {
+        String type = body.text("type");
+        var known = List.of(("type protocol request time can must_understand ignored " + MEMBERS.get(type)).split(" "));
+        for (String part : body.list("must_understand", String.class)) {
+            require(CAN.contains(part) || known.contains(part), "the answer needs a newer product that knows " + part);
+        }
+        require(body.is("protocol", 1L), "the answer has another version of the protocol");
+        for (String name : known) {
+            switch (name) {
+                case "instance", "account", "virtual_account", "code" -> body.text(name);
+                case "link", "detail" -> body.text(name, null);
+                case "next_contact", "expires", "next_report" -> body.number(name);
+                case "number", "enforce_from" -> body.number(name, 0);
+                case "ignored" -> body.list(name, String.class);
+                case "acknowledged" -> body.list(name, Long.class);
+                case "licenses" -> body.objects(name).forEach(Status.License::of);
+                case "refused" -> body.objects(name).forEach(Status.Refusal::of);
+                case "meters" -> body.objects(name).forEach(Status.Meter::of);
+                case "seat_key" -> require(!body.has(name) || Crypto.decode(body.text(name)).length == 32,
+                        "the seat key has a wrong length");
+                case "certificate" -> require(s.nextKey().is("public",
+                        Crypto.encode(Crypto.certificate(body.text(name)).getPublicKey().getEncoded())),
+                        "the ID certificate is for another key");
+                default -> {}
+            }
+        }
+    }
+
+    boolean signed() {
+        return account != null;
+    }
+
+    boolean refused() {
+        return body.is("type", "refused");
+    }
+
+    boolean refused(String code) {
+        return refused() && body.is("code", code);
+    }
+
+    boolean wrongNumber() {
+        return refused("stale-request") || refused("request-mismatch");
+    }
+
+    LicenseException exception() {
+        String code = body.text("code");
+        String advice = switch (code) {
+            case "wrong-key", "instance-unknown", "certificate-expired" -> " Register again with a token.";
+            case "stale-request", "request-mismatch" -> " Make the request again.";
+            default -> "";
+        };
+        String detail = body.text("detail", code);
+        return new LicenseException(code,
+                "The server has refused the request: " + detail + (detail.endsWith(".") ? "" : ".") + advice);
+    }
+}

@@ -1,0 +1,149 @@
+package licraft;
+
+import static java.nio.charset.StandardCharsets.UTF_8;
+
+import java.net.URI;
+import java.net.URISyntaxException;
+import java.nio.file.Path;
+import java.security.cert.X509Certificate;
+import java.time.Duration;
+import java.util.Arrays;
+import java.util.HexFormat;
+import java.util.List;
+import java.util.Objects;
+
+/** The settings of an agent, from {@link Agent#builder}. A bad value throws IllegalArgumentException. */
+public final class Builder {
+    private final Path folder;
+    private final Device identity;
+    private String productType;
+    private String version = "unknown";
+    private List<URI> urls = List.of();
+    private List<String> caFingerprints = List.of();
+    private List<X509Certificate> caCertificates = List.of();
+    private String root;
+    private URI proxy;
+    private String user;
+    private String label;
+    private List<Device> devices = List.of();
+    private Device sender;
+    private long timeout = 30_000;
+    private Clocks clocks = Clocks.system();
+
+    /** A copy that cannot change. Optional values are null. */
+    record Settings(Device identity, String productType, String version, List<URI> urls, String root, String user,
+            String label, List<Device> devices, Device sender, long timeout) {
+        String linkName() {
+            Device device = sender == null ? identity : sender;
+            return device.pid() + "\n" + device.sn();
+        }
+    }
+
+    Builder(Path folder, Device identity) {
+        this.folder = Objects.requireNonNull(folder, "folder");
+        this.identity = identity;
+        productType = identity.pid();
+    }
+
+    /** The kind of product and its version, for people. The defaults are the product id and "unknown". */
+    public Builder product(String type, String version) {
+        this.productType = Limits.text("product type", type);
+        this.version = Limits.text("version", version);
+        return this;
+    }
+
+    /** The addresses of the server, with commas between them. Without any, the agent works only with files. */
+    public Builder url(String urls) {
+        this.urls = Arrays.stream(urls.split(",")).map(url -> address(url, "https")).toList();
+        return this;
+    }
+
+    /** The TLS authorities: {@code sha256:HEX} with commas between them, or the text of a PEM file. */
+    public Builder ca(String ca) {
+        caCertificates = pem(ca);
+        caFingerprints = caCertificates.isEmpty()
+                ? Arrays.stream(ca.split(",")).map(Builder::fingerprint).toList() : List.of();
+        return this;
+    }
+
+    /** The vendor root: its fingerprint, or the text of a PEM file. Without it, the first answer is trusted. */
+    public Builder root(String root) {
+        var certificates = pem(root);
+        this.root = certificates.isEmpty() ? fingerprint(root) : Crypto.fingerprint(certificates.get(0));
+        return this;
+    }
+
+    /** A proxy: {@code http://HOST:PORT} or {@code http://NAME:PASSWORD@HOST:PORT}, with percent-encoding. */
+    public Builder proxy(String url) {
+        proxy = address(url, "http");
+        return this;
+    }
+
+    /** The user of the product: a name or a pseudonym. */
+    public Builder user(String user) {
+        this.user = Limits.text("user", user);
+        return this;
+    }
+
+    /** The group of products for which an administrator can reserve licenses. */
+    public Builder label(String label) {
+        this.label = Limits.text("label", label);
+        return this;
+    }
+
+    /** For a cluster that registers once for all: its other devices. Register again after a change. */
+    public Builder devices(List<Device> others) {
+        Limits.number("number of devices", others.size(), 0, 32);
+        devices = List.copyOf(others);
+        return this;
+    }
+
+    /** For a cluster: the device on which this agent runs. */
+    public Builder sender(Device device) {
+        sender = Objects.requireNonNull(device, "device");
+        return this;
+    }
+
+    /** The length of a round of attempts. The default is 30 seconds. */
+    public Builder timeout(Duration round) {
+        timeout = Limits.number("timeout in milliseconds", round.toMillis(), 1, State.DAY);
+        return this;
+    }
+
+    /** Other clocks, for tests. */
+    public Builder clocks(Clocks clocks) {
+        this.clocks = Objects.requireNonNull(clocks, "clocks");
+        return this;
+    }
+
+    /** Creates and locks the folder, and reads the state. It sends nothing. */
+    public Agent open() throws LicenseException {
+        if (!urls.isEmpty() && caFingerprints.isEmpty() && caCertificates.isEmpty()) {
+            throw new IllegalArgumentException("The TLS authority is missing. Call ca() with the --ca of the token.");
+        }
+        var settings = new Settings(identity, productType, version, urls, root, user, label, devices, sender, timeout);
+        return new Agent(settings, new Store(folder, clocks), new Http(new Tls(caFingerprints, caCertificates), proxy));
+    }
+
+    private static List<X509Certificate> pem(String text) {
+        return text.contains("-----BEGIN") ? Crypto.certificates(text.getBytes(UTF_8)) : List.of();
+    }
+
+    private static String fingerprint(String text) {
+        String hex = text.strip().replace("sha256:", "").replace(":", "");
+        if (hex.matches("\\p{XDigit}{64}")) return Crypto.encode(HexFormat.of().parseHex(hex));
+        throw new IllegalArgumentException(text + " is no fingerprint. Give sha256: and 64 hexadecimal digits.");
+    }
+
+    /** The message leaves the address out, because it can have a password. */
+    private static URI address(String text, String scheme) {
+        String reason = "Wrong scheme, host or port";
+        try {
+            var url = new URI(new URI(text.strip()).toASCIIString());
+            if (scheme.equalsIgnoreCase(url.getScheme()) && url.getHost() != null && url.getPort() < 65_536) return url;
+        } catch (URISyntaxException e) {
+            reason = e.getReason();
+        }
+        throw new IllegalArgumentException(reason + " in an address. Write it as " + scheme + "://HOST:PORT.");
+    }
+}

@@ -1,0 +1,160 @@
+package licraft;
+
+import java.nio.file.Path;
+import java.util.function.Consumer;
+import licraft.Exchange.Reply;
+import licraft.Schedule.Task;
+
+/** Carries out requests: store, send, store the outcome. One thread uses it at a time. */
+record Engine(Store store, Rules rules, Exchange exchange, Schedule schedule) {
+    private static final int MAX_FILES = 64;
+
+    void send(String type, Consumer<State> request) throws LicenseException, InterruptedException {
+        if (mustWait(type)) settle();
+        begin(type, request);
+        settle();
+    }
+
+    void export(Path file, String type, Consumer<State> request) throws LicenseException {
+        if (mustWait(type)) {
+            throw new LicenseException("open-request", "The request " + store.get().pendingType()
+                    + " has no outcome yet. Import its answer first, or connect the product to the server.");
+        }
+        begin(type, request);
+        State s = store.get();
+        write(file, s.pending().object("body"), type.equals("register") ? s.nextKey() : s.key);
+    }
+
+    private boolean mustWait(String type) {
+        return store.get().blocked() && !type.equals("register") && !repeats(type);
+    }
+
+    /** Whether the open request already asks for this, and must keep its number. */
+    private boolean repeats(String type) {
+        State s = store.get();
+        return s.pendingType().equals(type)
+                && (type.equals("deregister") || type.equals("renew-id") && s.open.has("new_key"));
+    }
+
+    private void begin(String type, Consumer<State> request) throws LicenseException {
+        if (store.get().instance() == null && !type.equals("register")) {
+            throw new LicenseException("unregistered", "The product is not registered. Register it with a token.");
+        }
+        if (!repeats(type)) store.update(request);
+    }
+
+    /** Sends until no request is pending. */
+    private void settle() throws LicenseException, InterruptedException {
+        try {
+            int renumbered = 0;
+            while (!store.get().pending().isEmpty()) {
+                Answer answer = sendPending();
+                if (answer.wrongNumber() && ++renumbered > 3) throw answer.exception();
+            }
+        } catch (LicenseException e) {
+            schedule.failed(Task.OPEN_REQUEST, exchange.retryAfter());
+            throw e;
+        }
+    }
+
+    private Answer sendPending() throws LicenseException, InterruptedException {
+        State s = store.get();
+        Json body = s.pending().object("body");
+        boolean registers = body.is("type", "register");
+        Reply reply = exchange.send(body, registers ? s.nextKey() : s.key);
+        boolean withNewKey = !registers && s.open.has("new_key") && reply.answer().refused("wrong-key");
+        if (withNewKey) reply = exchange.send(body, s.nextKey());
+        Answer answer = reply.answer();
+        boolean goesOn = !registers && (answer.wrongNumber() || answer.refused("instance-unknown"));
+        boolean outcome = answer.signed() || body.has("token") && answer.refused("token-unknown");
+        // The server may have only the new key. So that request stays open, even after a refusal.
+        if (!outcome || withNewKey && answer.refused() && !goesOn) throw answer.exception();
+        if (!take(reply) && (!goesOn || store.get().pending().isEmpty())) throw answer.exception();
+        return answer;
+    }
+
+    /** Stores an outcome, and tells whether the request has succeeded. */
+    private boolean take(Reply reply) throws LicenseException {
+        store.update(s -> rules.take(s, reply));
+        Answer answer = reply.answer();
+        return !answer.refused() || reply.stub().is("type", "deregister") && answer.refused("instance-unknown");
+    }
+
+    void importAnswer(byte[] file) throws LicenseException {
+        Reply reply = exchange.read(file);
+        if (!take(reply)) throw reply.answer().exception();
+    }
+
+    void report(String token) throws LicenseException, InterruptedException {
+        if (store.get().pending().has("new_key")) settle();
+        for (String once = token; ; once = null) {
+            // This is the date after a failure. An answer moves it.
+            store.update(s -> s.reportAt = store.time() + State.HOUR);
+            State before = store.get();
+            Json body = rules.report(before, once);
+            Reply reply = exchange.send(body, key());
+            if (reply.answer().refused() || !take(reply)) throw reply.answer().exception();
+            // If not all records did fit, go on while acknowledgements make room.
+            boolean all = body.objects("records").size() == before.records.size();
+            if (all || store.get().records.size() >= before.records.size()) return;
+        }
+    }
+
+    void exportReport(Path file, String token) throws LicenseException {
+        write(file, rules.report(store.get(), token), key());
+    }
+
+    private Json key() throws LicenseException {
+        if (store.get().key.isEmpty()) store.update(s -> s.key = Crypto.newKey());
+        return store.get().key;
+    }
+
+    private void write(Path file, Json body, Json key) throws LicenseException {
+        var request = exchange.sign(body, key);
+        long written = store.steady();
+        store.update(s -> {
+            if (s.files.size() >= MAX_FILES) s.files.remove(0);
+            s.files.add(Answer.stub(request).with("written", written));
+            if (body.is("type", "register")) s.registering = s.registering.with("exported", written);
+            if (body.has("number")) s.open = s.open.with("exported", written);
+        });
+        Store.write(file, request.json().bytes());
+    }
+
+    /** Does each task that is due. It throws the first failure, with the others as suppressed ones. */
+    void maintain() throws LicenseException, InterruptedException {
+        LicenseException first = null;
+        for (Task task : Task.values()) {
+            if (schedule.due(task) > 0) continue;
+            try {
+                perform(task);
+            } catch (LicenseException e) {
+                if (first == null) first = e;
+                else first.addSuppressed(e);
+            }
+            // A task can also stay due after an answer, if its dates are in the past.
+            if (schedule.due(task) == 0) schedule.failed(task, exchange.retryAfter());
+        }
+        if (first != null) throw first;
+        store.keepTime();
+    }
+
+    private void perform(Task task) throws LicenseException, InterruptedException {
+        switch (task) {
+            case OPEN_REQUEST -> settle();
+            case AUTHORIZATION -> {
+                send("authorize", rules::renewAuthorization);
+                if (store.get().askAgain) send("authorize", rules::renewAuthorization);
+            }
+            case SEATS -> renewSeats();
+            case ID -> send("renew-id", s -> rules.renewId(s, false));
+            case REPORT -> report(null);
+        }
+    }
+
+    private void renewSeats() throws LicenseException, InterruptedException {
+        Reply reply = exchange.send(Json.of("type", "renew-seats"), store.get().key);
+        if (reply.answer().refused()) send("authorize", rules::renewAuthorization);
+        else store.updateSeats(s -> Rules.startLeases(s, reply.sent()));
+    }
+}

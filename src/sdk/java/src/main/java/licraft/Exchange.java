@@ -1,0 +1,242 @@
+package licraft;
+
+import static java.nio.charset.StandardCharsets.UTF_8;
+
+import java.net.URI;
+import java.security.GeneralSecurityException;
+import java.util.HashSet;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.UUID;
+import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.TimeUnit;
+import licraft.Builder.Settings;
+import licraft.Crypto.Jws;
+
+/** Signs a request, and repeats it until it has an answer or the round is over. One thread uses it at a time. */
+final class Exchange {
+    private final Settings settings;
+    private final Store store;
+    private final Http http;
+    private final CountDownLatch closed = new CountDownLatch(1);
+    private int address;
+    private int coldAttempts = 2;
+    private long retryAfter;
+
+    /** An answer, the stub of its request, and when that was sent (since boot; null for a file). */
+    record Reply(Answer answer, Json stub, Long sent) {}
+
+    Exchange(Settings settings, Store store, Http http) {
+        this.settings = settings;
+        this.store = store;
+        this.http = http;
+    }
+
+    Reply send(Json body, Json key) throws LicenseException, InterruptedException {
+        return new Round(body, key).run();
+    }
+
+    /** The pause that the server has asked for in the last attempt. */
+    long retryAfter() {
+        return retryAfter;
+    }
+
+    boolean isClosed() {
+        return closed.getCount() == 0;
+    }
+
+    void close() {
+        closed.countDown();
+        http.close();
+    }
+
+    /** Adds the members that change with each attempt, and signs. */
+    Jws sign(Json body, Json key) {
+        State s = store.get();
+        Json payload = body.with("protocol", 1, "nonce", UUID.randomUUID().toString());
+        if (body.is("type", "renew-seats")) {
+            store.updateSeats(next -> next.seatCounter++);
+            return Jws.sign(Json.of("alg", "HS256", "typ", "licraft-renewal+jws", "kid", s.instance()),
+                    payload.with("counter", store.get().seatCounter), data -> Crypto.mac(s.seatKey, data));
+        }
+        payload = payload.with("time", store.time(), "can", Answer.CAN);
+        boolean withToken = body.has("token") || body.has("token_hash");
+        if (!withToken && !s.chain.isEmpty() && Answer.rootOf(s.chain).equals(root())) {
+            payload = payload.with("signer", Crypto.fingerprint(Crypto.certificate(s.chain.get(0))));
+        }
+        if (body.has("number")) {
+            payload = payload.with("link", s.links.text(settings.linkName(), null),
+                    "device", settings.sender() == null ? null : settings.sender().udi());
+        }
+        if (body.is("type", "authorize")) {
+            List<Json> seats = s.licenses().stream().filter(license -> license.has("lease_seconds"))
+                    .map(seat -> Json.of("tag", seat.text("tag"), "count", s.usable(seat, 0, store.boot())))
+                    .filter(seat -> seat.number("count") > 0).toList();
+            payload = payload.with("seats", seats.isEmpty() ? null : seats);
+        }
+        boolean named = body.has("number") || body.is("type", "time") && !withToken;
+        Json header = Json.of("alg", "EdDSA", "typ", "licraft-request+jws", "kid", named ? s.instance() : null,
+                "jwk", Crypto.jwk(key));
+        return Jws.sign(header, payload, data -> Crypto.sign(key, data));
+    }
+
+    /** Verifies the answer to an exported request. */
+    Reply read(byte[] file) throws LicenseException {
+        try {
+            var jws = new Jws(Json.parse(file));
+            String hash = jws.payload().text("request");
+            Json stub = store.get().files.stream().filter(f -> f.is("hash", hash)).findAny().orElse(null);
+            Failure.require(stub != null, "its request is already answered, overtaken, or from another product");
+            return new Reply(accept(jws, stub), stub, null);
+        } catch (Failure | GeneralSecurityException | IllegalArgumentException e) {
+            throw new LicenseException("invalid", "Cannot import the file: " + e.getMessage()
+                    + ". Import the answer to the newest request, or export a new request.", e);
+        }
+    }
+
+    private String root() {
+        return settings.root() == null ? store.get().root : settings.root();
+    }
+
+    /** Verifies an answer, and stores its time and its chain. */
+    private Answer accept(Jws jws, Json stub) throws Failure, GeneralSecurityException, LicenseException {
+        long steady = store.steady();
+        Answer answer = Answer.verify(jws, stub, store.get(), root());
+        long time = answer.body().number("time");
+        long written = Math.min(steady, stub.number("written", steady));
+        store.update(s -> {
+            // A file was signed between the export and the import. For the network, both are now.
+            if (time < written + s.offset || time > steady + s.offset) s.offset = time - written;
+            s.newest = Math.max(s.newest, time);
+            s.root = Answer.rootOf(answer.chain());
+            if (s.account == null || s.account.equals(answer.account())) s.chain = answer.chain();
+        });
+        List<String> ignored = answer.body().list("ignored", String.class);
+        if (!ignored.isEmpty()) Agent.warn("The server has ignored " + ignored + ". It may need an update.");
+        return answer;
+    }
+
+    private Reply attempt(URI url, Json body, Json key) throws Failure, LicenseException, InterruptedException {
+        boolean forTime = body.is("type", "time");
+        boolean renewal = body.is("type", "renew-seats");
+        Jws request = sign(body, key);
+        Json stub = Answer.stub(request);
+        retryAfter = 0;
+        long sent = store.boot();
+        var response = http.post(url, request.json().bytes(), forTime ? store.get().newest : store.now(), forTime);
+        String seconds = response.header("retry-after");
+        if (seconds.matches("\\d{1,9}")) retryAfter = Long.parseLong(seconds) * 1000;
+        try {
+            Answer answer;
+            if (response.hasType("application/jose+json")) {
+                var jws = new Jws(Json.parse(response.body()));
+                answer = renewal ? Answer.verifyRenewal(jws, stub, store.get().seatKey) : accept(jws, stub);
+            } else {
+                Failure.require(response.hasType("application/problem+json"),
+                        "something that is no license server has answered with status " + response.status());
+                Json problem = Json.parse(response.body());
+                retryAfter = problem.number("retry_after_ms", retryAfter);
+                answer = Answer.problem(problem);
+            }
+            if (answer.refused() && (response.status() >= 500 || response.status() == 429 && !renewal)) {
+                String text = answer.body().text("code") + ": " + answer.body().text("detail", "try later");
+                throw new Failure(Failure.Kind.NO_ANSWER, text, null);
+            }
+            return new Reply(answer, stub, sent);
+        } catch (GeneralSecurityException | IllegalArgumentException e) {
+            throw new Failure(Failure.Kind.NO_ANSWER, "the answer fails a check: " + e.getMessage(), e);
+        }
+    }
+
+    private final class Round {
+        private final Json body;
+        private final Json key;
+        private final List<URI> urls = settings.urls();
+        private final Map<URI, String> reasons = new LinkedHashMap<>();
+        private final Set<URI> untrusted = new HashSet<>();
+        private final long longestPause;
+        private long deadline;
+        private boolean needsTime;
+        private boolean askedTime;
+        private int skews;
+        private int pauses;
+
+        Round(Json body, Json key) {
+            this.body = body;
+            this.key = key;
+            needsTime = body.has("token");
+            longestPause = store.get().shortestLease() / (body.is("type", "renew-seats") ? 12 : 6);
+            // A report must not hold up the renewal of seats.
+            long length = Math.min(settings.timeout(), body.is("type", "report") ? longestPause : State.NEVER);
+            deadline = SystemClocks.awake() + length;
+        }
+
+        Reply run() throws LicenseException, InterruptedException {
+            while (true) {
+                long start = SystemClocks.awake();
+                Failure failure = null;
+                // The first attempts mostly load classes. They do not shorten the round, unless they time out.
+                boolean cold = coldAttempts > 0;
+                if (cold) coldAttempts--;
+                try {
+                    Reply reply = attempt(urls.get(address), needsTime ? timeRequest() : body, key);
+                    if (endsWith(reply.answer())) return reply;
+                } catch (Failure e) {
+                    failure = e;
+                }
+                if (cold && (failure == null || failure.kind != Failure.Kind.TIMEOUT)) {
+                    deadline += SystemClocks.awake() - start;
+                }
+                if (failure != null) recover(failure);
+            }
+        }
+
+        private Json timeRequest() {
+            String hash = body.has("token") ? Crypto.hash(body.text("token").getBytes(UTF_8)) : null;
+            return Json.of("type", "time", "token_hash", hash);
+        }
+
+        private boolean endsWith(Answer answer) throws Failure {
+            if (needsTime) {
+                needsTime = false;
+                askedTime = true;
+                return !answer.signed() && !answer.refused("malformed-request");
+            }
+            if (!answer.signed() || !answer.refused("clock-skew")) return true;
+            Failure.require(++skews <= 2, "the server refuses its own time");
+            return false;
+        }
+
+        /** Prepares the next attempt, or ends the round. */
+        private void recover(Failure failure) throws LicenseException, InterruptedException {
+            if (failure.kind == Failure.Kind.STALE_CONNECTION) return;
+            if (failure.kind == Failure.Kind.TLS_DATES && !needsTime && !askedTime) {
+                needsTime = true;
+                return;
+            }
+            needsTime &= body.has("token");
+            askedTime = false;
+            URI url = urls.get(address);
+            address = (address + 1) % urls.size();
+            reasons.put(url, url + ": " + failure.getMessage());
+            String why = String.join("; ", reasons.values());
+            if (failure.kind == Failure.Kind.UNTRUSTED) {
+                untrusted.add(url);
+                if (!untrusted.containsAll(urls)) return;
+                throw new LicenseException("untrusted", "The server is not the expected one (" + why
+                        + "). Check the address, the TLS authority and the vendor root.", failure);
+            }
+            untrusted.remove(url);
+            long pause = Math.min(longestPause, Math.max(retryAfter, Schedule.pause(100, 10_000, pauses++)));
+            // Even in a short round, each address has one attempt.
+            boolean untried = !reasons.containsKey(urls.get(address)) && pause < settings.timeout();
+            if (SystemClocks.awake() + pause >= deadline && !untried) {
+                throw new LicenseException("unreachable", "The license server gave no usable answer (" + why
+                        + "). Check the server and the network, or try later.", failure);
+            }
+            if (closed.await(pause, TimeUnit.MILLISECONDS)) throw LicenseException.closed();
+        }
+    }
+}

@@ -1,0 +1,26 @@
+package licraft;
+
+/** A call has failed. The message is for the operator, and {@link #code()} is for the program. */
+public final class LicenseException extends Exception {
+    private static final long serialVersionUID = 1;
+
+    private final String code;
+
+    LicenseException(String code, String message) {
+        this(code, message, null);
+    }
+
+    LicenseException(String code, String message, Throwable cause) {
+        super(message, cause);
+        this.code = code;
+    }
+
+    static LicenseException closed() {
+        return new LicenseException("closed", "The agent is closed. Open a new one.");
+    }
+
+    /** A stable name: one of the server, such as {@code token-expired}, or one of the agent (see the README). */
+    public String code() {
+        return code;
+    }
+}

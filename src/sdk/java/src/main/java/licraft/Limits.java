@@ -1,0 +1,25 @@
+package licraft;
+
+import static java.nio.charset.StandardCharsets.UTF_8;
+
+/** Checks values before they are stored. The server would refuse a stored mistake again and again. */
+final class Limits {
+    static final long MAX_COUNT = 1L << 40;
+
+    private Limits() {}
+
+    static String text(String what, String text) {
+        number("length of the " + what + " in bytes", text.getBytes(UTF_8).length, 1, 128);
+        if (text.chars().anyMatch(Character::isISOControl)) {
+            throw new IllegalArgumentException("The " + what + " has a control character. Remove it.");
+        }
+        return text;
+    }
+
+    static long number(String what, long value, long min, long max) {
+        if (value < min || value > max) {
+            throw new IllegalArgumentException("The " + what + " is " + value + ". Use " + min + " to " + max + ".");
+        }
+        return value;
+    }
+}

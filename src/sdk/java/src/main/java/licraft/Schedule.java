@@ -1,0 +1,88 @@
+package licraft;
+
+import static licraft.State.NEVER;
+
+import java.util.Map;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.ThreadLocalRandom;
+
+/** When the regular work is due. Each task has its own pause, so one that fails does not hold up the others. */
+final class Schedule {
+    /** The most urgent is first. */
+    enum Task { OPEN_REQUEST, AUTHORIZATION, SEATS, ID, REPORT }
+
+    private record Pause(int failures, long until) {}
+
+    private final Store store;
+    private final boolean online;
+    private final Map<Task, Pause> pauses = new ConcurrentHashMap<>();
+
+    Schedule(Store store, boolean online) {
+        this.store = store;
+        this.online = online;
+    }
+
+    /** Between half and all of a value that doubles with each failure. */
+    static long pause(long first, long longest, int failures) {
+        long value = Math.min(longest, first << Math.min(failures, 20));
+        return ThreadLocalRandom.current().nextLong(value / 2, value + 1);
+    }
+
+    void failed(Task task, long retryAfter) {
+        int failures = pauses.getOrDefault(task, new Pause(0, 0)).failures;
+        // The wish to wait is not signed, so it must not stop the agent for long.
+        long pause = Math.max(Math.min(retryAfter, State.DAY), pause(5_000, 15 * State.MINUTE, failures));
+        long longest = switch (task) {
+            case OPEN_REQUEST, AUTHORIZATION -> store.get().shortestLease() / 6;
+            case SEATS -> store.get().shortestLease() / 12;
+            case ID, REPORT -> NEVER;
+        };
+        pauses.put(task, new Pause(failures + 1, store.boot() + Math.min(pause, longest)));
+    }
+
+    /** Ends the pauses of the tasks that have nothing to do any more. */
+    void tidy() {
+        if (store.get().pending().isEmpty()) pauses.keySet().removeIf(task -> needed(task) > 0);
+    }
+
+    /** Milliseconds until the task is due. */
+    long due(Task task) {
+        Pause pause = pauses.get(task);
+        return online ? Math.max(needed(task), pause == null ? 0 : Math.max(0, pause.until - store.boot())) : NEVER;
+    }
+
+    private long needed(Task task) {
+        State s = store.get();
+        boolean idle = s.instance() != null && s.pending().isEmpty();
+        return switch (task) {
+            // The answer to a file has a day to arrive. Then the same request goes over the network.
+            case OPEN_REQUEST -> s.pending().isEmpty() ? NEVER
+                    : s.pending().number("exported", -NEVER) + State.DAY - store.steady();
+            case AUTHORIZATION -> idle ? authorization(s) : NEVER;
+            case SEATS -> idle && s.seatKey != null ? leases(s, 3) : NEVER;
+            case ID -> idle ? s.renewIdAt - store.time() : NEVER;
+            case REPORT -> report(s);
+        };
+    }
+
+    private long authorization(State s) {
+        if (s.askAgain || s.shortestLease() != NEVER && s.seatKey == null) return 0;
+        long borrowed = Math.min(s.limit, s.lowest("borrowed_until")) - store.now();
+        return Math.min(s.contactAt - store.time(), Math.min(borrowed, s.seatKey == null ? NEVER : leases(s, 1)));
+    }
+
+    /** How long until this part of the shortest lease has passed. */
+    private long leases(State s, int part) {
+        long boot = store.boot();
+        return s.leases.values().stream()
+                .mapToLong(l -> l.validAt(boot) ? l.start() + l.length() / part - boot : 0).min().orElse(NEVER);
+    }
+
+    private long report(State s) {
+        if (s.instance() == null && s.reported.isEmpty() || s.pending().has("new_key")) return NEVER;
+        long from = s.records.isEmpty() ? s.reported.number("next_report", NEVER) - State.DAY : 0;
+        long time = store.time();
+        // A date further ahead than the usual 12 hours comes from a wrong clock.
+        return Math.max(from, s.reportAt - time > State.DAY ? 0 : s.reportAt) - time;
+    }
+}

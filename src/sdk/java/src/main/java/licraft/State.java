@@ -1,0 +1,178 @@
+package licraft;
+
+import java.time.Instant;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+
+/** All that the agent knows. Only a copy inside {@link Store#update} is changed. Times are milliseconds. */
+final class State {
+    static final long VERSION = 1;
+    static final long MINUTE = 60_000;
+    static final long HOUR = 60 * MINUTE;
+    static final long DAY = 24 * HOUR;
+    static final long NEVER = 1L << 54;
+
+    long wall; // the wall clock at the last write
+    long setBack; // how far the wall clock was set back in all
+    long offset; // the time of the server, minus Store.steady()
+    long newest;
+
+    Json key;
+    String root; // null until it is pinned
+    String account; // the same
+    List<String> chain;
+
+    Json registration; // the "registered" answer, with the newest certificate
+    long renewIdAt;
+    long number;
+    Json links; // by device
+    Json registering; // the open registration: {body, new_key, exported}
+    Json open; // the open numbered request: the same, and {restored, former_limit}
+    List<Json> files; // the exported requests: {hash, type, written, with_token, last}
+
+    Json wanted; // the last "authorize" that was answered
+    Json authorization; // its answer, without what was given back since
+    long contactAt;
+    boolean askAgain; // the server may not know what the product wants
+    long limit; // the end of ordinary licenses, while a request to borrow has no answer
+
+    List<Json> records;
+    Json recordsUdi;
+    long sequence;
+    Json reported; // the last "reported" answer
+    long reportAt;
+
+    // These are not stored. After a restart, seats need a new answer.
+    Map<String, Lease> leases = Map.of();
+    String seatKey;
+    long seatCounter;
+
+    /** The start is a time since boot. */
+    record Lease(long count, long start, long length) {
+        boolean validAt(long boot) {
+            return boot >= start && boot < start + length;
+        }
+    }
+
+    State(Json j) {
+        wall = j.number("wall", -NEVER);
+        setBack = j.number("set_back", 0);
+        offset = j.number("offset", 0);
+        newest = j.number("newest", 0);
+        key = j.object("key");
+        root = j.text("root", null);
+        account = j.text("account", null);
+        chain = j.list("chain", String.class);
+        registration = j.object("registration");
+        renewIdAt = j.number("renew_id_at", NEVER);
+        number = j.number("number", 0);
+        links = j.object("links");
+        registering = j.object("registering");
+        open = j.object("open");
+        files = j.objects("files");
+        wanted = j.object("wanted");
+        authorization = j.object("authorization");
+        contactAt = j.number("contact_at", NEVER);
+        askAgain = j.is("ask_again", true);
+        limit = j.number("limit", NEVER);
+        records = j.objects("records");
+        recordsUdi = j.object("records_udi");
+        sequence = j.number("sequence", 0);
+        reported = j.object("reported");
+        reportAt = j.number("report_at", 0);
+    }
+
+    Json toJson() {
+        return Json.of("version", VERSION, "wall", wall, "set_back", setBack, "offset", offset, "newest", newest,
+                "key", key, "root", root, "account", account, "chain", chain, "registration", registration,
+                "renew_id_at", renewIdAt, "number", number, "links", links, "registering", registering, "open", open,
+                "files", files, "wanted", wanted, "authorization", authorization, "contact_at", contactAt,
+                "ask_again", askAgain, "limit", limit, "records", records, "records_udi", recordsUdi,
+                "sequence", sequence, "reported", reported, "report_at", reportAt);
+    }
+
+    State copy() {
+        var copy = new State(toJson());
+        copy.leases = leases;
+        copy.seatKey = seatKey;
+        copy.seatCounter = seatCounter;
+        return copy;
+    }
+
+    /** The instance id, or null. */
+    String instance() {
+        return registration.text("instance", null);
+    }
+
+    /** The request that must be sent next. It is empty if there is none. */
+    Json pending() {
+        return registering.isEmpty() ? open : registering;
+    }
+
+    String pendingType() {
+        return pending().object("body").text("type", "");
+    }
+
+    /** Whether a request is open that no numbered one may overtake. */
+    boolean blocked() {
+        return List.of("register", "renew-id", "deregister").contains(pendingType());
+    }
+
+    /** The key that counts after the pending request. */
+    Json nextKey() {
+        return pending().has("new_key") ? pending().object("new_key") : key;
+    }
+
+    List<Json> licenses() {
+        return authorization.objects("licenses");
+    }
+
+    long shortestLease() {
+        long seconds = lowest("lease_seconds");
+        return seconds == NEVER ? NEVER : seconds * 1000;
+    }
+
+    /** The lowest value of this member in all licenses, or NEVER. */
+    long lowest(String member) {
+        long lowest = NEVER;
+        for (Json license : licenses()) lowest = Math.min(lowest, license.number(member, NEVER));
+        return lowest;
+    }
+
+    boolean borrows() {
+        return limit != NEVER || lowest("borrowed_until") != NEVER;
+    }
+
+    long usable(Json license, long now, long boot) {
+        long count = license.number("count");
+        if (!license.has("lease_seconds")) return now < license.number("borrowed_until", limit) ? count : 0;
+        Lease lease = leases.get(license.text("tag"));
+        return lease != null && lease.validAt(boot) ? Math.min(count, lease.count) : 0;
+    }
+
+    Status status(long now, long boot) {
+        var usable = new HashMap<String, Status.License>();
+        for (Json license : licenses()) {
+            long count = usable(license, now, boot);
+            if (count > 0) usable.put(license.text("tag"), Status.License.of(license.with("count", count)));
+        }
+        Json names = authorization.isEmpty() ? registration : authorization;
+        var registered = Optional.ofNullable(instance()).map(id -> new Status.Registration(
+                id, names.text("account"), names.text("virtual_account"), names.is("export_controlled", true)));
+        var usage = new Status.Usage(records.size(), reported.instant("next_report"),
+                reported.objects("meters").stream().map(Status.Meter::of).toList());
+        return new Status(summary(now), Instant.ofEpochMilli(now), registered, Map.copyOf(usable),
+                authorization.objects("refused").stream().map(Status.Refusal::of).toList(),
+                authorization.instant("next_contact"), authorization.instant("expires"),
+                authorization.instant("enforce_from"), !pending().isEmpty(), usage);
+    }
+
+    private Status.State summary(long now) {
+        if (instance() == null) return Status.State.UNREGISTERED;
+        if (now >= authorization.number("expires", NEVER)) return Status.State.EXPIRED;
+        if (authorization.is("status", "out-of-compliance")) return Status.State.OUT_OF_COMPLIANCE;
+        return licenses().isEmpty() ? Status.State.NO_LICENSES_IN_USE : Status.State.AUTHORIZED;
+    }
+}

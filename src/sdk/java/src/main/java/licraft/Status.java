@@ -1,0 +1,58 @@
+package licraft;
+
+import java.time.Instant;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+
+/**
+ * What the agent knows at one moment.
+ *
+ * @param time the time of the agent; compare all dates with this, not with the clock of the product
+ * @param licenses what the product may use now, by tag
+ * @param refused the counts of the last request that were not granted
+ * @param expires from then on, the product may restrict its functions
+ * @param enforceFrom out of compliance: the product must restrict nothing before this
+ * @param pending whether a request has no outcome yet
+ */
+public record Status(State state, Instant time, Optional<Registration> registration, Map<String, License> licenses,
+        List<Refusal> refused, Optional<Instant> nextContact, Optional<Instant> expires, Optional<Instant> enforceFrom,
+        boolean pending, Usage usage) {
+
+    /** Whether the authorization has expired, or the enforcement date has come. */
+    public boolean mayRestrict() {
+        return state == State.EXPIRED || enforceFrom.filter(from -> !time.isBefore(from)).isPresent();
+    }
+
+    /** The state of the whole product. */
+    public enum State { UNREGISTERED, NO_LICENSES_IN_USE, AUTHORIZED, OUT_OF_COMPLIANCE, EXPIRED }
+
+    /** Where the product is registered, and whether it may use export-controlled functions. */
+    public record Registration(String instance, String account, String virtualAccount, boolean exportControlled) {}
+
+    /** A license that the product may use. The attributes come from the vendor. */
+    public record License(String tag, String name, long count, boolean inCompliance, boolean seat,
+            Optional<Instant> borrowedUntil, Map<String, String> attributes) {
+        static License of(Json j) {
+            return new License(j.text("tag"), j.text("name"), j.number("count"), j.is("status", "in-compliance"),
+                    j.number("lease_seconds", 0) > 0, j.instant("borrowed_until"), j.object("attributes").texts());
+        }
+    }
+
+    /** A count that was not granted. The product can have {@code free} more than it has. */
+    public record Refusal(String tag, long count, String code, String detail, long free) {
+        static Refusal of(Json j) {
+            return new Refusal(j.text("tag"), j.number("count"), j.text("code"), j.text("detail"), j.number("free", 0));
+        }
+    }
+
+    /** How many records are not acknowledged yet, and what the answer to the last report said. */
+    public record Usage(int records, Optional<Instant> nextReport, List<Meter> meters) {}
+
+    /** How the vendor counts a tag. The period is {@code hour}, {@code day} or {@code month}. */
+    public record Meter(String tag, String unit, String period) {
+        static Meter of(Json j) {
+            return new Meter(j.text("tag"), j.text("unit"), j.text("period"));
+        }
+    }
+}

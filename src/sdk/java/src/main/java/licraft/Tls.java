@@ -1,0 +1,108 @@
+package licraft;
+
+import java.net.Socket;
+import java.security.GeneralSecurityException;
+import java.security.cert.CertificateException;
+import java.security.cert.PKIXBuilderParameters;
+import java.security.cert.TrustAnchor;
+import java.security.cert.X509Certificate;
+import java.util.Date;
+import java.util.HashSet;
+import java.util.List;
+import javax.net.ssl.CertPathTrustManagerParameters;
+import javax.net.ssl.KeyManager;
+import javax.net.ssl.SSLContext;
+import javax.net.ssl.SSLEngine;
+import javax.net.ssl.SSLSocketFactory;
+import javax.net.ssl.TrustManager;
+import javax.net.ssl.TrustManagerFactory;
+import javax.net.ssl.X509ExtendedTrustManager;
+
+/** The TLS authorities. The JDK checks the chain and the name. The dates are checked at the time of the agent. */
+record Tls(List<String> fingerprints, List<X509Certificate> certificates) {
+    /** Each connection needs its own factory. A resumed handshake would skip the check. */
+    SSLSocketFactory factory(long time, boolean forTime) {
+        try {
+            var context = SSLContext.getInstance("TLS");
+            context.init(new KeyManager[0], new TrustManager[] {new Check(time, forTime)}, null);
+            return context.getSocketFactory();
+        } catch (GeneralSecurityException e) {
+            throw new IllegalStateException("Cannot set up TLS: " + e + ". Check the security providers of Java.", e);
+        }
+    }
+
+    private final class Check extends X509ExtendedTrustManager {
+        private final long time;
+        private final boolean forTime;
+
+        Check(long time, boolean forTime) {
+            this.time = time;
+            this.forTime = forTime;
+        }
+
+        @Override
+        public void checkServerTrusted(X509Certificate[] chain, String type, Socket socket)
+                throws CertificateException {
+            var anchors = new HashSet<TrustAnchor>();
+            for (var certificate : certificates) anchors.add(new TrustAnchor(certificate, null));
+            long from = Long.MIN_VALUE;
+            long to = Long.MAX_VALUE;
+            for (var certificate : chain) {
+                from = Math.max(from, certificate.getNotBefore().getTime());
+                to = Math.min(to, certificate.getNotAfter().getTime());
+                if (certificates.contains(certificate) || fingerprints.contains(Crypto.fingerprint(certificate))) {
+                    anchors.add(new TrustAnchor(certificate, null));
+                    break;
+                }
+            }
+            try {
+                if (anchors.isEmpty()) throw new CertificateException("it comes from another authority");
+                // First all but the dates: asking for the time cannot repair a wrong name or issuer.
+                var parameters = new PKIXBuilderParameters(anchors, null);
+                parameters.setRevocationEnabled(false);
+                parameters.setDate(new Date(Math.min(from, to)));
+                var factory = TrustManagerFactory.getInstance("PKIX");
+                factory.init(new CertPathTrustManagerParameters(parameters));
+                ((X509ExtendedTrustManager) factory.getTrustManagers()[0]).checkServerTrusted(chain, type, socket);
+            } catch (GeneralSecurityException e) {
+                throw new CertificateException(
+                        new Failure(Failure.Kind.UNTRUSTED, "the TLS certificate is refused: " + e.getMessage(), e));
+            }
+            long at = forTime ? Math.max(from, time) : time;
+            if (at < from || at > to) {
+                throw new CertificateException(new Failure(Failure.Kind.TLS_DATES, "the TLS certificate is valid from "
+                        + new Date(from) + " to " + new Date(to) + ", but the time is " + new Date(at), null));
+            }
+        }
+
+        @Override
+        public void checkServerTrusted(X509Certificate[] chain, String type) throws CertificateException {
+            throw new CertificateException("this trust manager is only for the socket of a client");
+        }
+
+        @Override
+        public void checkServerTrusted(X509Certificate[] chain, String type, SSLEngine e) throws CertificateException {
+            checkServerTrusted(chain, type);
+        }
+
+        @Override
+        public void checkClientTrusted(X509Certificate[] chain, String type) throws CertificateException {
+            checkServerTrusted(chain, type);
+        }
+
+        @Override
+        public void checkClientTrusted(X509Certificate[] chain, String type, Socket s) throws CertificateException {
+            checkServerTrusted(chain, type);
+        }
+
+        @Override
+        public void checkClientTrusted(X509Certificate[] chain, String type, SSLEngine e) throws CertificateException {
+            checkServerTrusted(chain, type);
+        }
+
+        @Override
+        public X509Certificate[] getAcceptedIssuers() {
+            return new X509Certificate[0];
+        }
+    }
+}

@@ -1,0 +1,68 @@
+"""The driver for the conformance run, with the asynchronous agent; see src/sdk/conformance/README.md."""
+
+import asyncio
+import sys
+from pathlib import Path
+from typing import Any
+
+import licraft
+
+settings: dict[str, Any] = dict(argument.split("=", 1) for argument in sys.argv[1:])
+clock_file, timeout = Path(settings.pop("clock")), int(settings.pop("timeout_ms")) / 1000
+
+
+def shift(now: licraft.Now) -> None:
+    wall, uptime, boot = map(int, clock_file.read_text().split())
+    now.wall_ms, now.uptime_ms, now.boot = now.wall_ms + wall, now.uptime_ms + uptime, now.boot + boot
+
+
+async def command(agent: licraft.AsyncAgent, words: list[str]) -> object:
+    counts = {tag: int(count) for tag, count in (word.split("=") for word in words if "=" in word)}
+    match words:
+        case ["register", token]:
+            await agent.register(token)
+        case ["request", *_]:
+            await agent.request(counts)
+        case ["borrow", days, *_]:
+            await agent.borrow(counts, int(days))
+        case ["renew-key"]:
+            await agent.renew_key()
+        case ["deregister"]:
+            await agent.deregister()
+        case ["measure", _]:
+            await agent.measure(*counts.popitem())
+        case ["report", *rest]:
+            await agent.report(*rest)
+        case ["maintain"]:
+            await agent.maintain()
+        case ["export", file, "register", token]:
+            Path(file).write_bytes(await agent.export_register(token))
+        case ["export", file, "borrow", days, *_]:
+            Path(file).write_bytes(await agent.export_borrow(counts, int(days)))
+        case ["export", file, "deregister"]:
+            Path(file).write_bytes(await agent.export_deregister())
+        case ["export", file, "report", *rest]:
+            Path(file).write_bytes(await agent.export_report(*rest))
+        case ["import", file]:
+            await agent.import_answer(Path(file).read_bytes())
+        case ["due"]:
+            return round(agent.due() * 1000)
+        case ["count", tag]:
+            return agent.count(tag)
+        case ["attribute", tag, name]:
+            return agent.status().licenses[tag].attributes[name]
+        case ["state"]:
+            return agent.status().state
+    return ""
+
+
+async def main() -> None:
+    async with licraft.AsyncAgent(licraft.Agent(**settings, timeout=timeout, clock=shift)) as agent:
+        for line in sys.stdin:
+            try:
+                print("ok", await command(agent, line.split()), flush=True)
+            except licraft.Error as error:
+                print("error", error.code, error, flush=True)
+
+
+asyncio.run(main())

@@ -1,0 +1,8 @@
+"""Gets the licenses of a product from a licraft server."""
+
+from ._agent import Agent
+from ._async import AsyncAgent
+from ._native import Error, Now
+from ._status import License, Refusal, Status
+
+__all__ = ["Agent", "AsyncAgent", "Error", "License", "Now", "Refusal", "Status"]

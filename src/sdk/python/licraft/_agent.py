@@ -1,0 +1,183 @@
+import json
+import logging
+import os
+import threading
+import weakref
+from collections.abc import Callable, Mapping, Sequence
+from ctypes import c_char_p, create_string_buffer, string_at
+from typing import Any, Self
+
+from ._native import BY_FILE, ERROR, NEW_KEY, WRITE, Clock, Error, Now, counts, functions, last_error, number, text
+from ._status import Status, values
+
+log = logging.getLogger("licraft")
+
+
+class Agent:
+    """The licensing state of a product, in a folder. Threads can share it.
+
+    Calls take turns and raise `Error`. `count`, `status` and `due` never wait for the network.
+    """
+
+    def __init__(
+        self,
+        folder: str | os.PathLike[str],
+        *,
+        pid: str,
+        sn: str,
+        product_type: str,
+        software_version: str,
+        url: str | Sequence[str] | None = None,
+        ca: str | None = None,
+        root: str | None = None,
+        proxy: str | None = None,
+        host_name: str | None = None,
+        user: str | None = None,
+        label: str | None = None,
+        devices: Sequence[str] | None = None,
+        device: str | None = None,
+        timeout: float = 30,
+        clock: Callable[[Now], None] | None = None,
+    ) -> None:
+        given: dict[str, Sequence[str] | None] = {
+            "pid": pid, "sn": sn, "product_type": product_type, "software_version": software_version,
+            "url": url, "ca": ca, "root": root, "proxy": proxy, "host_name": host_name, "user": user, "label": label,
+            "devices": devices, "device": device, "timeout_ms": str(int(timeout * 1000)),
+        }
+        settings = [
+            text(f"{name}={value if isinstance(value, str) else ','.join(value)}")
+            for name, value in given.items()
+            if value is not None
+        ]
+        self._clock = Clock(lambda _, now: clock(now.contents)) if clock else Clock(0)
+        # A signal handler can call while its thread has a lock.
+        self._calling, self._reading, self._process = threading.RLock(), threading.RLock(), os.getpid()
+        self._handle = functions["open"](
+            text(os.fspath(folder)), (c_char_p * (len(settings) + 1))(*settings), self._clock, None
+        )
+        if not self._handle:
+            raise last_error()
+        self._free = weakref.finalize(self, functions["close"], self._handle)
+        # A daemon thread can still be in a call when the program ends.
+        self._free.atexit = False  # type: ignore[misc, unused-ignore]
+
+    def close(self) -> None:
+        """Waits for a running call, and unlocks the folder. The licenses stay in use."""
+        if os.getpid() == self._process:
+            with self._calling, self._reading:
+                self._free()
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    def count(self, tag: str) -> int:
+        """How many of a license the product may use now."""
+        return self._read("count", text(tag))
+
+    def status(self) -> Status:
+        buffer = create_string_buffer(4096)
+        while (size := self._read("status", None, buffer, len(buffer))) >= len(buffer):
+            buffer = create_string_buffer(2 * size)
+        return Status(**values(Status, json.loads(buffer.value)))
+
+    def due(self) -> float:
+        """The seconds until `maintain` has something to do."""
+        return self._read("due_ms") / 1000
+
+    def run(self, stop: threading.Event) -> None:
+        """Does all that is due until `stop` is set or the agent is closed. Failures are logged, and tried again."""
+        try:
+            while not stop.wait(min(self.due(), 1)):
+                self._maintain_and_log()
+        except ValueError:
+            if self._free.alive:
+                raise
+
+    def register(self, token: str, *, new_key: bool = False) -> None:
+        """Registers. A repeat with the same token gives the same instance."""
+        self._call("register", text(token), NEW_KEY * new_key)
+
+    def request(self, licenses: Mapping[str, int]) -> None:
+        """Asks for exactly these licenses, and releases all others. See `status().refused`."""
+        self._call("request", *counts(licenses), 0)
+
+    def borrow(self, licenses: Mapping[str, int], days: int) -> None:
+        """As `request`, for use without a network. With 0 days, it only gives back."""
+        self._call("borrow", *counts(licenses), number(days, 32), 0)
+
+    def return_seats(self) -> None:
+        """Gives back all seats. After the next start, `run` takes them again."""
+        self._call("return_seats")
+
+    def renew_key(self) -> None:
+        """Replaces the key of the product."""
+        self._call("renew_id", NEW_KEY)
+
+    def deregister(self) -> None:
+        """Ends the registration. Its licenses are free at once."""
+        self._call("deregister", 0)
+
+    def measure(self, tag: str, amount: int, seconds: int = 0) -> None:
+        """Stores an amount that the product has used in the last `seconds`."""
+        self._call("measure", text(tag), number(amount), number(seconds))
+
+    def report(self, token: str | None = None) -> None:
+        """Sends the usage records. The first report of a product that is not registered needs a token."""
+        self._call("report", text(token) if token else None, 0)
+
+    def maintain(self) -> None:
+        """Does the most urgent thing that is due, if there is one."""
+        self._call("maintain")
+
+    def export_register(self, token: str) -> bytes:
+        """Returns the request of `register` as a file."""
+        return self._call("register", text(token), BY_FILE)
+
+    def export_borrow(self, licenses: Mapping[str, int], days: int) -> bytes:
+        return self._call("borrow", *counts(licenses), number(days, 32), BY_FILE)
+
+    def export_renew_id(self) -> bytes:
+        return self._call("renew_id", BY_FILE)
+
+    def export_deregister(self) -> bytes:
+        return self._call("deregister", BY_FILE)
+
+    def export_report(self, token: str | None = None) -> bytes:
+        return self._call("report", text(token) if token else None, BY_FILE)
+
+    def import_answer(self, file: bytes) -> None:
+        """Takes the answer to an exported request."""
+        self._call("import", file, len(file))
+
+    def _maintain_and_log(self) -> None:
+        try:
+            self.maintain()
+        except Error as error:
+            log.warning("%s", error)
+
+    def _check(self) -> None:
+        if not self._free.alive or os.getpid() != self._process:
+            raise ValueError("the agent is closed, or another process has opened it")
+
+    def _native(self, name: str, *args: object) -> Any:
+        self._check()
+        return functions[name](self._handle, *args)
+
+    def _read(self, name: str, *args: object) -> int:
+        self._check()
+        with self._reading:
+            return int(self._native(name, *args))
+
+    def _call(self, name: str, *args: object) -> bytes:
+        self._check()
+        with self._calling:
+            result = self._native(name, *args)
+            if result == ERROR:
+                raise last_error()
+            if result != WRITE:
+                return b""
+            action = self._native("last_action").contents
+            return string_at(action.data, action.size)

@@ -1,0 +1,88 @@
+"""The C library; see licraft.h."""
+
+from collections.abc import Mapping
+from ctypes import CDLL, CFUNCTYPE, POINTER, Structure, c_char_p, c_int32, c_size_t, c_uint32, c_uint64, c_void_p
+from pathlib import Path
+from typing import Any
+
+ERROR, WRITE = -1, 1
+BY_FILE, NEW_KEY = 1, 2
+
+
+class Error(Exception):
+    """A call has failed. `code` is a word for programs, such as "unreachable"."""
+
+    def __init__(self, code: str, text: str) -> None:
+        super().__init__(code, text)
+        self.code = code
+
+    def __str__(self) -> str:
+        return str(self.args[1])
+
+
+class Now(Structure):
+    """The clocks of the machine, which a test can change."""
+
+    wall_ms: int
+    uptime_ms: int
+    boot: int
+    _fields_ = [("wall_ms", c_uint64), ("uptime_ms", c_uint64), ("boot", c_uint64)]
+
+
+class Count(Structure):
+    _fields_ = [("tag", c_char_p), ("count", c_uint64)]
+
+
+class Action(Structure):
+    _fields_ = [("data", c_void_p), ("size", c_size_t)]
+
+
+Clock = CFUNCTYPE(None, c_void_p, POINTER(Now))
+library = CDLL(str(Path(__file__).with_name("liblicraft.so")))
+
+# The result, and the arguments.
+SIGNATURES: dict[str, list[Any]] = {
+    "open": [c_void_p, c_char_p, POINTER(c_char_p), Clock, c_void_p],
+    "close": [None, c_void_p],
+    "error_code": [c_char_p],
+    "error_text": [c_char_p],
+    "register": [c_int32, c_void_p, c_char_p, c_uint32],
+    "request": [c_int32, c_void_p, POINTER(Count), c_size_t, c_uint32],
+    "borrow": [c_int32, c_void_p, POINTER(Count), c_size_t, c_uint32, c_uint32],
+    "return_seats": [c_int32, c_void_p],
+    "renew_id": [c_int32, c_void_p, c_uint32],
+    "deregister": [c_int32, c_void_p, c_uint32],
+    "measure": [c_int32, c_void_p, c_char_p, c_uint64, c_uint64],
+    "report": [c_int32, c_void_p, c_char_p, c_uint32],
+    "import": [c_int32, c_void_p, c_char_p, c_size_t],
+    "maintain": [c_int32, c_void_p],
+    "due_ms": [c_uint64, c_void_p],
+    "count": [c_uint64, c_void_p, c_char_p],
+    "status": [c_size_t, c_void_p, c_char_p, c_char_p, c_size_t],
+    "last_action": [POINTER(Action), c_void_p],
+}
+functions = {name: library[f"licraft_{name}"] for name in SIGNATURES}
+for name, function in functions.items():
+    function.restype, *function.argtypes = SIGNATURES[name]
+
+
+def last_error() -> Error:
+    return Error(functions["error_code"]().decode(), functions["error_text"]().decode())
+
+
+def text(value: str) -> bytes:
+    if "\0" in value:
+        raise ValueError("a text contains a zero byte")
+    return value.encode()
+
+
+def number(value: int, bits: int = 64) -> int:
+    """ctypes would cut a number that does not fit."""
+    if not 0 <= value < 1 << bits:
+        raise ValueError(f"{value} is negative or too large")
+    return value
+
+
+def counts(licenses: Mapping[str, int]) -> tuple[object, int]:
+    items = [Count(text(tag), number(count)) for tag, count in licenses.items()]
+    return (Count * len(items))(*items), len(items)

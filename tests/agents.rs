@@ -1,0 +1,263 @@
+//! The agents for all languages, built and used as `src/sdk/README.md` says.
+
+#![allow(clippy::unwrap_used)] // A test that panics has failed, as it should.
+
+#[allow(dead_code, reason = "the network tests use more of it")]
+#[path = "network/cluster.rs"]
+mod cluster;
+#[allow(dead_code, reason = "the network tests use more of it")]
+#[path = "network/lab.rs"]
+mod lab;
+#[path = "agents/orders.rs"]
+mod orders;
+#[path = "support/tools.rs"]
+mod tools;
+#[allow(dead_code, reason = "other tests use more of it")]
+#[path = "support/wait.rs"]
+mod wait;
+
+use cluster::{CLIENT, Cluster, LICRAFT, PRIMARY, VIP, text, until};
+use lab::succeeded;
+use serde_json::{Value, json};
+use std::io::{BufRead, BufReader, Write};
+use std::process::{Child, Command, Stdio};
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::{Arc, Once};
+
+const GUIDE: &str = include_str!("../src/sdk/README.md");
+const C: &str = "target/sdk/driver-c";
+const GO: &str = "target/sdk/driver-go";
+const JAVA: &str =
+    "java -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -XX:-UsePerfData -cp target/sdk:target/sdk/licraft-agent.jar Driver";
+const PYTHON: &str = "target/sdk/venv/bin/python src/sdk/python/examples/driver.py";
+const RUST: &str = "target/sdk/driver-rust";
+
+fn sh(script: &str) -> String {
+    let mut command = Command::new("bash");
+    command.args(["-euo", "pipefail", "-c", script]).env("CGO_ENABLED", "0").env("GOFLAGS", "-buildvcs=false");
+    command.env("GOCACHE", concat!(env!("CARGO_TARGET_TMPDIR"), "/go"));
+    succeeded(script, command.output().unwrap())
+}
+
+fn blocks(language: &str) -> impl Iterator<Item = &'static str> {
+    GUIDE.split("```").filter_map(move |block| block.strip_prefix(language)).map(str::trim)
+}
+
+/// In each block of the guide, the last line runs the example, and the others build it.
+fn build() {
+    static ONCE: Once = Once::new();
+    ONCE.call_once(|| {
+sh("rm -rf target/sdk");
+blocks("sh").filter_map(|block| block.rsplit_once('\n')).for_each(|(build, _)| drop(sh(build)));
+sh(r#"cc="cc -Wall -Werror -Itarget/sdk -Ltarget/sdk -Wl,-rpath,$PWD/target/sdk"
+            $cc src/sdk/c/examples/driver.c -llicraft -o target/sdk/driver-c
+            $cc src/sdk/c/examples/own_transport.c -llicraft_core -lcurl -lssl -lcrypto -o target/sdk/own-shared
+            $cc src/sdk/c/examples/own_transport.c -l:liblicraft_core.a -lm -lcurl -lssl -lcrypto -o target/sdk/own-static
+            cargo build --profile small -p licraft-client --examples
+            cp "${CARGO_TARGET_DIR:-target}/small/examples/driver" target/sdk/driver-rust
+            cd src/sdk/go; go build -o ../../../target/sdk/driver-go ./driver"#);
+});
+}
+
+struct Running(Child);
+
+impl Drop for Running {
+    fn drop(&mut self) {
+        _ = self.0.kill();
+        _ = self.0.wait();
+    }
+}
+
+fn conforms(driver: &str) {
+    build();
+    assert!(sh(&format!("'{LICRAFT}' agent conformance -- {driver}")).contains("Skipped: 0."));
+}
+
+#[test]
+fn c_conforms() {
+    conforms(C);
+}
+
+#[test]
+fn go_conforms() {
+    conforms(GO);
+    sh(r#"cd src/sdk/go; test -z "$(gofmt -l .)"; go vet ./...; go test ./...; test "$(go list -m all | wc -l)" = 1"#);
+}
+
+#[test]
+fn java_conforms() {
+    conforms(JAVA);
+}
+
+#[test]
+fn python_conforms_and_is_typed() {
+    conforms(PYTHON);
+    let Some(mypy) = tools::python("mypy==1.18.2") else { return };
+    let mypy = format!("'{}/bin/mypy' --strict --cache-dir target/sdk/mypy", mypy.display());
+    sh(&format!(
+        "{mypy} src/sdk/python/licraft; {mypy} --python-executable target/sdk/venv/bin/python src/sdk/python/examples"
+    ));
+}
+
+#[test]
+fn rust_conforms() {
+    conforms(RUST);
+}
+
+#[test]
+fn each_wrong_agent_breaks_its_rule() {
+    build();
+    let wrong: Vec<Value> = serde_json::from_slice(&std::fs::read("tests/agents/wrong.json").unwrap()).unwrap();
+    assert!(wrong.len() >= 10);
+    for agent in wrong {
+        let [what, file, right, wrong, rule] =
+            ["what", "file", "right", "wrong", "rule"].map(|name| text(&agent, name));
+        let (source, folder) =
+            (std::fs::read_to_string(format!("src/sdk/go/{file}")).unwrap(), tempfile::tempdir().unwrap());
+        assert_eq!(source.matches(&right).count(), 1, "{what}");
+        let [changed, overlay, driver] =
+            ["changed.go", "overlay.json", "driver"].map(|name| cluster::path(&folder.path().join(name)));
+        std::fs::write(&changed, source.replace(&right, &wrong)).unwrap();
+        std::fs::write(&overlay, json!({"Replace": {file: changed}}).to_string()).unwrap();
+        sh(&format!("cd src/sdk/go; go build -overlay {overlay} -o {driver} ./driver"));
+        let run = Command::new(LICRAFT).args(["agent", "conformance", "--only", &rule, &driver]).output().unwrap();
+        assert!(
+            run.status.code() == Some(1) && run.stdout.starts_with(format!("BROKEN {rule}").as_bytes()),
+            "{what}: {run:?}"
+        );
+    }
+}
+
+#[test]
+fn the_header_is_what_cbindgen_makes() {
+    let (config, mut made) = (cbindgen::Config::from_file("src/sdk/c/cbindgen.toml").unwrap(), Vec::new());
+    cbindgen::Builder::new().with_config(config).with_src("src/sdk/c/lib.rs").generate().unwrap().write(&mut made);
+    if std::env::var_os("LICRAFT_WRITE_GOLDEN").is_some() {
+        std::fs::write("src/sdk/c/licraft.h", &made).unwrap();
+    }
+    assert!(
+        std::fs::read("src/sdk/c/licraft.h").unwrap() == made,
+        "if it only adds, run this with LICRAFT_WRITE_GOLDEN=1"
+    );
+    sh(
+        "cc -std=c99 -pedantic -Werror -fsyntax-only src/sdk/c/licraft.h; c++ -Werror -fsyntax-only src/sdk/c/licraft.h",
+    );
+}
+
+#[test]
+fn the_core_is_small_and_needs_nothing() {
+    build();
+    assert!(std::fs::metadata("target/sdk/liblicraft_core.so").unwrap().len() < 2_000_000);
+    assert!(include_str!("../src/sdk/c/examples/product.c").lines().count() <= 30);
+    for library in ["target/sdk/liblicraft.so", "target/sdk/liblicraft_core.so"] {
+        for needed in sh(&format!("readelf -d {library} | grep NEEDED")).lines() {
+            assert!(
+                ["[libc.", "[libm.", "[libgcc_s.", "[ld-linux"].iter().any(|name| needed.contains(name)),
+                "{needed}"
+            );
+        }
+        assert!(sh(&format!("nm -Dj --defined-only {library}")).lines().all(|name| name.starts_with("licraft_")));
+    }
+    let crates = sh(
+        "cargo tree --locked -p licraft-agent -e normal --prefix none | cut -d' ' -f1 | grep -E '^(licraft|tokio|mio|hyper)' | sort -u",
+    );
+    assert_eq!(crates, "licraft-agent\nlicraft-crypto\n");
+}
+
+#[test]
+fn the_guide_works_word_for_word_with_what_the_demo_prints() {
+    build();
+    let folder = tempfile::tempdir().unwrap();
+    let mut command = Command::new(LICRAFT);
+    let mut demo = Running(
+        command
+            .args(["demo", "--port-base", "21200", "--dir"])
+            .arg(folder.path())
+            .stdout(Stdio::piped())
+            .spawn()
+            .unwrap(),
+    );
+    let lines = BufReader::new(demo.0.stdout.as_mut().unwrap()).lines().map(Result::unwrap);
+    let lines: Vec<String> = lines.skip_while(|line| !line.starts_with("  export ")).take(3).collect();
+    assert!(sh(&lines.join("\n")).contains("Essential User"));
+    let pasted = |script: &str| sh(&format!("{}\n{script}", lines[0]));
+    let more = [
+        "target/sdk/own-shared $WORK/own $URL $WORK/ca.pem $TOKEN",
+        "target/sdk/own-static $WORK/own $URL $WORK/ca.pem $TOKEN",
+        "valgrind -q --leak-check=full --errors-for-leak-kinds=definite --error-exitcode=1 target/sdk/product-c $WORK/c $URL $CA $TOKEN",
+        // A new thread or a signal handler would add a line.
+        "strace -qq -e trace=clone,clone3,rt_sigaction target/sdk/product-c $WORK/c $URL $CA $TOKEN 2>&1",
+    ];
+    for line in blocks("sh").filter_map(|block| block.lines().last()).chain(more) {
+        assert_eq!(pasted(line), "ESSENTIAL: 1\n", "{line}");
+    }
+    std::fs::write(folder.path().join("guide.py"), blocks("python").collect::<Vec<_>>().join("\n")).unwrap();
+    pasted(&format!("target/sdk/venv/bin/python tests/agents/guide.py '{LICRAFT}'"));
+    drop(demo);
+    wait::gone(folder.path()).unwrap();
+}
+
+/// Requests ever more licenses, as long as the test has the counter. Returns the last count.
+fn keep_asking(mut driver: Running, token: &str, granted: &Arc<AtomicU64>) -> u64 {
+    let mut lines = BufReader::new(driver.0.stdout.take().unwrap()).lines();
+    let mut ask = |command: &str| {
+        writeln!(driver.0.stdin.as_ref().unwrap(), "{command}").unwrap();
+        lines.next().unwrap().unwrap().trim().to_owned()
+    };
+    assert_eq!(ask(&format!("register {token}")), "ok");
+    while Arc::strong_count(granted) > 1 {
+        let count = granted.load(Relaxed) + 1;
+        if count.is_multiple_of(5) {
+            assert_eq!(ask("renew-key"), "ok");
+        }
+        assert_eq!([ask(&format!("request BASE={count}")), ask("count BASE")], ["ok", &format!("ok {count}")]);
+        granted.store(count, Relaxed);
+    }
+    granted.load(Relaxed)
+}
+
+#[test]
+fn all_agents_go_on_through_twenty_kills_of_the_active_node() {
+    build();
+    let Some(mut cluster) = Cluster::deployed(VIP) else { return };
+    cluster.licensed();
+    let made = cluster.json(PRIMARY, &["token", "create", "--account", "TEST-1"]);
+    let (folder, mut granted, mut threads) = (cluster::path(&cluster.folder("product")), Vec::new(), Vec::new());
+    for (sn, driver) in [C, GO, JAVA, PYTHON, RUST].into_iter().enumerate() {
+        let [url, ca, token] = ["url", "ca", "token"].map(|name| text(&made, name));
+        std::fs::write(format!("{folder}{sn}.clock"), "0 0 0").unwrap();
+        let line = format!(
+            "{driver} folder={folder}{sn} clock={folder}{sn}.clock url={url} ca={ca} pid=P sn={sn} product_type=P software_version=1 timeout_ms=60000"
+        );
+        let child = cluster
+            .host(CLIENT)
+            .command("env")
+            .args(line.split(' '))
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .spawn()
+            .unwrap();
+        let count = Arc::<AtomicU64>::default();
+        granted.push(count.clone());
+        threads.push(
+            std::thread::Builder::new()
+                .name(driver.into())
+                .spawn(move || keep_asking(Running(child), &token, &count))
+                .unwrap(),
+        );
+    }
+    for _ in 0..20 {
+        for count in &granted {
+            let before = count.load(Relaxed);
+            until("an answer for each agent", || count.load(Relaxed) > before);
+        }
+        let active = cluster.active();
+        cluster.crash(&active);
+        cluster.start(&active);
+        cluster.normal();
+    }
+    drop(granted);
+    let sum: u64 = threads.into_iter().map(|thread| thread.join().unwrap()).sum();
+    assert_eq!(cluster.in_use(&cluster.active()), sum);
+    assert!(!cluster.run(PRIMARY, &["alert", "list"]).to_lowercase().contains("duplicate"));
+}

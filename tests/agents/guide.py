@@ -1,0 +1,65 @@
+"""Runs the Python blocks of the guide against the demo, and then both forms of `run`."""
+
+import asyncio
+import os
+import subprocess
+import sys
+import threading
+import time
+from pathlib import Path
+
+import licraft
+
+work, slept = Path(os.environ["WORK"]), 0
+
+
+def carry_to_the_server(request):
+    (work / "request.json").write_bytes(request)
+    socket = next(work.glob("primary-node/**/*.sock"))
+    subprocess.run([sys.argv[1], "--socket", socket, "instance", "answer", work / "request.json"], check=True)
+    return (work / "request.answer.json").read_bytes()
+
+
+def clock(now):
+    now.uptime_ms += slept
+
+
+def lose_the_seat():
+    global slept
+    agent.request({"CONSOLE": 1})
+    slept += 60_000
+    assert agent.count("CONSOLE") == 0
+
+
+def until_seated():
+    deadline = time.monotonic() + 60
+    while agent.count("CONSOLE") == 0:
+        assert time.monotonic() < deadline
+        time.sleep(0.02)
+
+
+agent = licraft.Agent(
+    work / "guide", url=os.environ["URL"], ca=os.environ["CA"], root=(work / "central/vendor-root.pem").read_text(),
+    pid="GUIDE", sn="1", product_type="Guide", software_version="1", clock=clock,
+)
+agent.register(os.environ["TOKEN"])
+exec((work / "guide.py").read_text())
+
+lose_the_seat()
+stop = threading.Event()
+thread = threading.Thread(target=agent.run, args=[stop], daemon=True)
+thread.start()
+until_seated()
+stop.set()
+thread.join()
+
+
+async def main():
+    async with licraft.AsyncAgent(agent) as licenses:
+        renewals = asyncio.create_task(licenses.run())
+        await asyncio.to_thread(until_seated)
+        renewals.cancel()
+
+
+lose_the_seat()
+asyncio.run(main())
