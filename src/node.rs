@@ -79,6 +79,7 @@ async fn serve(config: Config) -> Result<ExitCode> {
     // Set the pages before anything runs.
     let _ = shared.pages.set(pages(&shared, parts.clone()));
     let stop = CancellationToken::new();
+    tokio::spawn(stop.clone().run_until_cancelled_owned(calls::Service::new(parts.clone()).run_jobs()));
     let scraped = Scraped { metrics: shared.metrics.clone(), cluster: control.clone(), host: shared.host.clone() };
     let metrics = tokio::spawn(crate::metrics::serve(config.metrics.listen, scraped, stop.child_token()));
     let (incoming, _socket) = grpc::unix(&config.admin.socket).context("opening the admin socket")?;

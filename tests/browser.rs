@@ -18,8 +18,12 @@ mod wait;
 mod administration;
 #[path = "browser/central.rs"]
 mod central;
+#[path = "browser/company.rs"]
+mod company;
 #[path = "browser/failover.rs"]
 mod failover;
+#[path = "browser/jobs.rs"]
+mod jobs;
 #[path = "browser/models.rs"]
 mod models;
 #[path = "browser/people.rs"]
@@ -30,3 +34,6 @@ mod requests;
 mod script;
 #[path = "browser/soundness.rs"]
 mod soundness;
+#[allow(dead_code, reason = "nothing from PyPI is needed here")]
+#[path = "support/tools.rs"]
+mod tools;

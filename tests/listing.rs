@@ -111,6 +111,7 @@ fn compare(directory: &Directory, seed: usize) -> Result<usize, String> {
             _ => Within::Server,
         };
         let wanted = InstanceSearch {
+            contact: 0..=u64::MAX,
             within,
             search: TEXTS[n / 2 % TEXTS.len()],
             product_type: [None, Some("PI"), None, Some("none")][n / 3 % 4],

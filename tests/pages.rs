@@ -3,6 +3,8 @@
 // Helper functions of tests may also use `unwrap`.
 #![allow(clippy::unwrap_used)]
 
+#[path = "pages/answers.rs"]
+mod answers;
 #[path = "pages/backups.rs"]
 mod backups;
 #[path = "pages/clock.rs"]
@@ -56,7 +58,7 @@ const PASSWORD: &str = "four unrelated words";
 const NOW: Millis = Millis(1_795_400_000_000);
 /// A text that products and users can put into the fields on the pages.
 const HOSTILE: &str = "<script>alert(1)</script>\"'><img src=x onerror=alert(2)>";
-const PAGES: [&str; 29] = [
+const PAGES: [&str; 45] = [
     "/",
     "/high-availability",
     "/high-availability/log",
@@ -86,7 +88,25 @@ const PAGES: [&str; 29] = [
     "/support",
     "/password",
     "/two-factor",
+    "/reports",
+    "/reports/order-list",
+    "/reports/position",
+    "/reports/forecast",
+    "/reports/use-by-day",
+    "/reports/use-by-product",
+    "/reports/ending-soon",
+    "/reports/products",
+    "/reports/refusals",
+    "/reports/changes",
+    "/search?q=",
+    "/notices",
+    "/notices/log",
+    "/setup",
+    "/setup/standby",
+    "/register",
 ];
+/// Acknowledges the alert of `fill("TEST")`.
+const ACKNOWLEDGE: &str = "/alerts?kind=insufficient-licenses&source=TEST/TEST2/regid.base";
 
 /// A ledger without a cluster. It applies every command at once.
 struct Alone {
@@ -509,7 +529,8 @@ impl Gui {
         self.done(Command::PutMember {
             member: Member {
                 node_id: 1,
-                name: named.clone(),
+                // Every user sees this name on every page.
+                name: "primary-node".into(),
                 public_address: text.into(),
                 cluster_address: text.into(),
                 witness: false,
@@ -518,7 +539,7 @@ impl Gui {
                 retired: None,
             },
         });
-        self.done(Command::Resume { node_id: 1, term: 1, cause: text.into(), planned: true });
+        self.done(Command::Resume { node_id: 1, term: 1, cause: text.into(), planned: true, gap_ms: 0 });
     }
 }
 
@@ -531,26 +552,35 @@ impl Answer {
     fn header(&self, name: impl http::header::AsHeaderName) -> &str {
         self.0.headers().get(name).map_or("", |v| v.to_str().unwrap())
     }
-    /// The text without markup. Each run of white space becomes one space.
+    /// The text without markup. Links and code stay part of their sentence. Each run of white space becomes one space.
     fn text(&self) -> String {
         let mut text = String::new();
-        let mut inside = false;
-        for c in self.0.body().chars() {
-            match c {
-                '<' => inside = true,
-                '>' => {
-                    inside = false;
-                    text.push(' ');
-                }
-                _ if !inside => text.push(c),
-                _ => {}
-            }
+        for part in self.0.body().replace("</a><a ", "</a> <a ").split('<') {
+            let (tag, after) = part.split_once('>').unwrap_or(("", part));
+            let inline = matches!(tag.trim_start_matches('/').split(' ').next(), Some("a" | "code"));
+            text.extend([if inline { "" } else { " " }, after]);
         }
         text.split_whitespace().collect::<Vec<_>>().join(" ")
     }
     fn cookie(&self) -> String {
         assert_eq!(self.status(), StatusCode::SEE_OTHER, "{}", self.text());
         self.header(SET_COOKIE).split(';').next().unwrap().to_owned()
+    }
+    #[track_caller]
+    fn has(&self, html: &str) {
+        assert!(self.0.body().contains(html), "{html:?} is not in: {}", self.0.body());
+    }
+    /// Neither in the markup nor in the text.
+    #[track_caller]
+    fn lacks(&self, text: &str) {
+        assert!(!self.0.body().contains(text) && !self.text().contains(text), "{text:?} is in: {}", self.text());
+    }
+    /// The value of a hidden field.
+    #[track_caller]
+    fn field(&self, name: &str) -> String {
+        let start = format!(r#"type="hidden" name="{name}" value=""#);
+        let Some((_, rest)) = self.0.body().split_once(&start) else { panic!("no field {name}: {}", self.text()) };
+        rest.split('"').next().unwrap().to_owned()
     }
     #[track_caller]
     fn says(&self, expected: &str) {
@@ -701,6 +731,27 @@ async fn every_answer_has_the_security_headers_and_nothing_inline() {
 async fn hostile_texts_are_shown_as_texts_on_every_page() {
     let gui = Gui::new();
     gui.fill(HOSTILE);
+    gui.done(Command::UseDataVersion { version: 2 });
+    let named = HOSTILE.replace('/', "|");
+    let [url, from, to, user, report, report_every, id, subject, error] = [HOSTILE; 9].map(str::to_owned);
+    let (name, severity, kinds, reported) = (named.clone(), Severity::Minor, vec![], NOW);
+    let receiver = Receiver {
+        name,
+        url,
+        from,
+        to,
+        user,
+        secret: None,
+        severity,
+        kinds,
+        report,
+        report_every,
+        delivered: 0,
+        reported,
+    };
+    gui.done(Command::SetReceiver { receiver });
+    let delivery = DeliveryAttempt { receiver: named.clone(), id, subject, error, ..DeliveryAttempt::default() };
+    gui.done(Command::NoteDelivery { delivery, sent: Sent::Test });
     {
         let mut status = gui.cluster.0.lock().unwrap();
         status.cluster = ClusterState::Degraded;
@@ -717,17 +768,35 @@ async fn hostile_texts_are_shown_as_texts_on_every_page() {
     let cookie = gui.sign_in("admin", PASSWORD).await;
     let search: String = url::form_urlencoded::byte_serialize(HOSTILE.as_bytes()).collect();
     let mut pages = PAGES.map(str::to_owned).to_vec();
-    pages.extend(["/licenses", "/product-instances", "/alerts", "/event-log"].map(|p| format!("{p}?q={search}")));
+    pages.extend(
+        ["/licenses", "/product-instances", "/alerts", "/event-log", "/search"].map(|p| format!("{p}?q={search}")),
+    );
+    pages.extend(["page", "print"].map(|to| format!("/activity?format={to}&by={search}&show={search}&col={search}")));
+    let state = gui.ledger.state();
+    let (account, instance) = (state.accounts().next().unwrap().id, state.instances(None).next().unwrap());
+    let (id, va, license) = (instance.id, instance.va, instance.usage[0].0);
+    pages.extend([format!("/accounts/{account}"), format!("/inventory/{va}"), format!("/licenses/{license}")]);
+    pages.extend(["transfer", "label"].map(|verb| format!("/licenses/{verb}?pool={va}-{license}")));
+    pages.extend(["", "transfer?id=", "remove?id="].map(|verb| format!("/product-instances/{verb}{id}")));
     pages.push("/accounts?q=%27%3E%3Cimg".into());
     let escaped = "&#60;img src=x onerror=alert(2)&#62;";
+    let mut plain = Vec::new();
     for path in &pages {
         let answer = gui.get(path, &cookie).await;
         assert_eq!(answer.status(), StatusCode::OK, "{path}");
         let html = answer.0.body();
         assert!(!html.contains("<script>") && !html.contains("<img"), "{path}");
-        let plain = ["/password", "/two-factor", "/preferences"];
-        assert_eq!(html.contains(escaped), !plain.contains(&path.as_str()), "{path}");
+        plain.extend((!html.contains(escaped)).then_some(path.as_str()));
         assert!(html.len() < 100_000, "{path}: {} bytes", html.len());
+    }
+    let without = "/accounts/requests /preferences /security/identities /backups /settings /support /password \
+                   /two-factor /reports";
+    assert_eq!(plain.join(" "), without, "all other pages show such a text");
+    // The name of the server is on all pages.
+    gui.done(Command::PutMember { member: Member { name: named, ..state.member(1).unwrap().clone() } });
+    for path in &pages {
+        let html = gui.get(path, &cookie).await.0.into_body();
+        assert!(html.contains(escaped) && !html.contains("<script>") && !html.contains("<img"), "{path}");
     }
     let form = gui.try_sign_in(HOSTILE, "wrong").await;
     assert!(form.0.body().contains("&#60;img") && !form.0.body().contains("<img"));
@@ -742,23 +811,23 @@ async fn licenses_and_instances_show_the_known_columns_and_totals() {
     gui.fill("TEST");
     let cookie = gui.sign_in("admin", PASSWORD).await;
     let licenses = gui.get("/licenses", &cookie).await;
-    licenses.says("Billing Purchased In Use Substitution Balance Usage Alerts");
-    licenses.says(
-        "TEST regid.base TEST / TEST2 Prepaid 0 34 0 -34 TEST2: 34 in use of 0, balance -34 Insufficient Licenses",
-    );
+    licenses.says("Billing Purchased In Use Substitution Balance Coverage Alerts Actions");
+    licenses.says("TEST TEST / TEST2 Prepaid 0 34 0 -34 Insufficient Licenses");
+    licenses.has(r#"aria-label="34 in use of 0""#);
+    gui.get("/licenses?col=Tag", &cookie).await.says("License Tag Actions TEST regid.base");
     licenses.says("Showing Page 1 of 1 (1 Record)");
     gui.get("/licenses?q=nothing", &cookie).await.says("Showing Page 1 of 1 (0 Records)");
 
     let instances = gui.get("/product-instances", &cookie).await;
-    instances.says("Name Product Type Virtual Account Registered Last Contact Alerts");
+    instances.says("Name Serial number Product Type Virtual Account Last Contact Alerts");
     instances.says("UDI_PID:TEST;UDI_SN:TEST0;");
-    instances.says("Out of Compliance");
+    instances.says("UTC Out of Compliance");
     instances.says("Showing Page 1 of 1 (2 Records)");
     gui.get("/product-instances?q=test0", &cookie).await.says("Showing Page 1 of 1 (1 Record)");
-    gui.get("/product-instances?compliant=no&sort=-lastContact", &cookie).await.says("(2 Records)");
-    let covered = gui.get("/product-instances?compliant=yes", &cookie).await;
-    covered.says("Nothing matches.");
-    assert!(covered.0.body().contains(r#"<option value="yes" selected>In Compliance</option>"#));
+    gui.get("/product-instances?show=short&sort=-lastContact", &cookie).await.says("(2 Records)");
+    let silent = gui.get("/product-instances?show=silent", &cookie).await;
+    silent.says("Nothing matches.");
+    silent.has(r#"aria-current="true">Silent for 30 days 0</a>"#);
 
     let accounts = gui.get("/accounts", &cookie).await;
     accounts.says("Account Requested By Smart Account Virtual Account Account Status");
@@ -766,20 +835,17 @@ async fn licenses_and_instances_show_the_known_columns_and_totals() {
     gui.get("/event-log", &cookie).await.says("Account &#34;TEST&#34; is active.");
 
     let overview = gui.get("/", &cookie).await;
-    overview.says("Compliance Out of Compliance 1 license is in use, but too few were purchased.");
+    overview.says("34 licenses are missing, of 1 kind Out of Compliance since 23 November 2026.");
     overview.says("Synchronization Failed");
-    overview.says("TEST/TEST2/regid.base · raised");
+    gui.get("/administration", &cookie).await.says("Major Insufficient Licenses TEST/TEST2/regid.base");
     let time = r#"<time datetime="2026-11-23T02:13:20.000Z">2026-11-23 02:13 UTC</time>"#;
-    assert!(overview.0.body().contains(time), "{}", overview.0.body());
+    gui.get("/alerts", &cookie).await.has(time);
 }
 
 /// The random id of the next change, from the form on the page at `path`.
 impl Gui {
     async fn once(&self, path: &str, cookie: &str) -> String {
-        let page = self.get(path, cookie).await;
-        let html = page.0.body();
-        let at = html.find(r#"name="once" value=""#).unwrap_or_else(|| panic!("{path} has no form: {}", page.text()));
-        html[at + 19..at + 51].to_owned()
+        self.get(path, cookie).await.field("once")
     }
 
     /// Sends the form of a page.
@@ -804,7 +870,7 @@ async fn an_account_is_requested_and_deleted_with_forms() {
     }
     let page = gui.get("/accounts/requests?done=account-requested", &cookie).await;
     page.says("Account requested.");
-    page.says("Account Requests 1 waiting");
+    page.says("Account Requests 1 open");
     let again = [("once", "ab"), ("name", "TEST"), ("smart-account", "Corp"), ("virtual-account", "Other")];
     let again = gui.submit("/accounts/requests", &cookie, &again).await;
     assert_eq!(again.status(), StatusCode::CONFLICT);
@@ -855,7 +921,7 @@ async fn tokens_are_created_shown_and_revoked() {
     assert_eq!(wrong.status(), StatusCode::UNPROCESSABLE_ENTITY);
     wrong.says("the number of days is not a whole number");
     let revoke = format!("{page}/tokens/{}/revoke", kept.id);
-    gui.get(&revoke, &cookie).await.says("Products that have registered with it stay registered.");
+    gui.get(&revoke, &cookie).await.says("Products that have registered with it stay registered: 0.");
     assert_eq!(gui.submit(&revoke, &cookie, &[]).await.header(LOCATION), format!("{page}?done=token-revoked"));
     assert!(gui.ledger.state().token(kept.id).unwrap().revoked);
 }
@@ -943,11 +1009,14 @@ async fn the_overview_shows_the_compliance_of_each_account() {
     }
     let cookie = gui.sign_in("admin", PASSWORD).await;
     let overview = gui.get("/", &cookie).await;
-    overview.says("Compliance by account OTHER 1 license short TEST 1 license short empty 00 No license is purchased");
-    overview.says("2 more accounts");
+    overview.says("OTHER OTHER / OTHER2 0 34 34 OTHER · 17 TEST TEST / TEST2 0 34 34 TEST · 17");
+    overview.says("empty 00");
+    overview.lacks("empty 11");
     let account = gui.ledger.state().account_by_name("TEST").unwrap().id;
-    let href = format!("/licenses?va={account}");
-    assert!(overview.0.body().contains(&format!(r#"<a href="{href}">TEST</a>"#)), "{}", overview.0.body());
+    let (own, href) = (gui.get(&format!("/?va={account}"), &cookie).await, format!("/licenses?va={account}"));
+    own.says("All accounts / TEST 34 licenses are missing, of 1 kind");
+    own.lacks("OTHER");
+    own.has(&format!(r#"<a href="{href}">All licenses</a>"#));
     let narrowed = gui.get(&href, &cookie).await;
     narrowed.says("TEST / TEST2");
     narrowed.says("Showing Page 1 of 1 (1 Record)");
@@ -965,39 +1034,34 @@ async fn licenses_and_instances_have_their_own_pages() {
     let account = state.account_by_name("TEST").unwrap();
     let license = state.licenses(account.id).next().unwrap().id;
     let page = gui.get(&format!("/licenses/{license}"), &cookie).await;
-    page.says("TEST2: 34 in use of 0");
-    page.says("Used by Product Instance Virtual Account Count");
+    page.says("TEST / TEST2 Prepaid 0 34 0 -34");
+    page.says("Used by TEST TEST2 17 UDI_PID:TEST;UDI_SN:TEST0; TEST2 17");
     let sorted = gui.get("/licenses?sort=-balance", &cookie).await;
     assert!(sorted.0.body().contains(r#"aria-sort="descending""#));
-    let csv = gui.get("/licenses.csv", &cookie).await;
+    let csv = gui.get("/licenses?format=csv", &cookie).await;
     assert!(
-        csv.0.body().contains("TEST,regid.base,TEST,TEST2,Prepaid,0,34,0,-34,Insufficient Licenses,\r\n"),
+        csv.0
+            .body()
+            .contains("TEST,regid.base,TEST / TEST2,Prepaid,0,34,0,-34,34 in use of 0,Insufficient Licenses,\r\n"),
         "{}",
         csv.0.body()
     );
 
     let instance = state.instances(None).next().unwrap().clone();
     let page = format!("/product-instances/{}", instance.id);
-    gui.get(&page, &cookie).await.says("ID certificate Valid Serial number");
+    gui.get(&page, &cookie).await.says("ID certificate Status Valid Serial number");
     let placed = gui.submit(&format!("{page}/location"), &cookie, &[("location", "Berlin, rack 7")]).await;
     assert_eq!(placed.header(LOCATION), format!("{page}?done=saved"), "{}", placed.text());
     gui.get(&format!("{page}?done=saved"), &cookie).await.says("Location Berlin, rack 7 Registered");
     gui.get("/product-instances?q=RACK+7", &cookie).await.says("(1 Record)");
-    let moved = gui.submit(&format!("{page}/transfer"), &cookie, &[("to", "Default")]).await;
-    let default = state.virtual_account(account.default_va).unwrap().name.clone();
-    if default != "Default" {
-        assert_eq!(moved.status(), StatusCode::NOT_FOUND);
-        moved.says("there is no virtual account");
-        let moved = gui.submit(&format!("{page}/transfer"), &cookie, &[("to", &default)]).await;
-        assert_eq!(moved.header(LOCATION), format!("{page}?done=instance-transferred"), "{}", moved.text());
-    }
+    let form = format!("id={}&to={}", instance.id, account.default_va);
+    gui.post("/product-instances/transfer", &cookie, &form).await.says("1 of 1 done");
+    assert_eq!(gui.ledger.state().instance(instance.id).unwrap().va, account.default_va);
     let ids: Vec<_> = state.instances(None).map(|i| i.id).collect();
     let selected = ids.iter().map(|id| format!("id={id}")).collect::<Vec<_>>().join("&");
-    gui.get(&format!("/product-instances/remove?{selected}"), &cookie)
-        .await
-        .says("These product instances will be removed");
+    gui.get(&format!("/product-instances/remove?{selected}"), &cookie).await.says("Product instances: 2 now, 0 after.");
     let removed = gui.post("/product-instances/remove", &cookie, &selected).await;
-    assert_eq!(removed.header(LOCATION), "/product-instances?done=instances-removed", "{}", removed.text());
+    removed.says("2 of 2 done");
     assert_eq!(gui.ledger.state().instance_count(), 0);
 }
 
@@ -1009,7 +1073,7 @@ async fn users_programs_and_alerts_are_managed_with_forms() {
     let made = gui
         .submit("/users", &cookie, &[("name", "ann"), ("role", "local-account-administrator"), ("place", "TEST")])
         .await;
-    made.says("ann must change this password at the first sign-in.");
+    made.says("ann must change this password at the next sign-in.");
     let account = gui.ledger.state().account_by_name("TEST").unwrap().id;
     assert_eq!(gui.ledger.state().user("ann").unwrap().accounts, [account]);
     let role = gui.submit("/users/ann", &cookie, &[("role", "read-only")]).await;
@@ -1027,19 +1091,19 @@ async fn users_programs_and_alerts_are_managed_with_forms() {
     assert!(gui.ledger.state().api_client(&client).is_none());
 
     let source = "TEST/TEST2/regid.base";
-    let answer = gui.submit("/alerts", &cookie, &[("kind", "insufficient-licenses"), ("source", source)]).await;
+    let answer = gui.submit(ACKNOWLEDGE, &cookie, &[]).await;
     assert_eq!(answer.header(LOCATION), "/alerts?done=alert-acknowledged");
     assert!(gui.ledger.state().alerts().any(|a| a.key.source == source && a.acknowledged.is_some()));
 
-    let wrong = gui.submit("/settings", &cookie, &[("key", "central-url"), ("value", "http://a")]).await;
+    let wrong = gui.submit("/settings", &cookie, &[("central-url", "http://a")]).await;
     assert_eq!(wrong.status(), StatusCode::UNPROCESSABLE_ENTITY);
     wrong.says("it must be an https URL");
-    let set = gui.submit("/settings", &cookie, &[("key", "central-url"), ("value", "https://central.example")]).await;
+    let set = gui.submit("/settings", &cookie, &[("central-url", "https://central.example")]).await;
     assert_eq!(set.header(LOCATION), "/settings?done=setting-set");
-    let long = gui.submit("/settings", &cookie, &[("key", "message-of-the-day"), ("value", &"x".repeat(501))]).await;
+    let long = gui.submit("/settings", &cookie, &[("message-of-the-day", &"x".repeat(501))]).await;
     assert_eq!(long.status(), StatusCode::UNPROCESSABLE_ENTITY);
     long.says("The message of the day has 501 characters;");
-    let message = [("key", "message-of-the-day"), ("value", "Staff <b>only</b>.\r\nNobody else.")];
+    let message = [("message-of-the-day", "Staff <b>only</b>.\r\nNobody else.")];
     gui.submit("/settings", &cookie, &message).await;
     let escaped = ">Staff &#60;b&#62;only&#60;/b&#62;.\nNobody else.</";
     let wrong = gui.try_sign_in("ann", "wrong").await;
@@ -1047,7 +1111,7 @@ async fn users_programs_and_alerts_are_managed_with_forms() {
     {
         assert!(page.0.body().contains(escaped), "{}", page.0.body());
     }
-    gui.submit("/settings", &cookie, &[("key", "message-of-the-day"), ("value", " ")]).await;
+    gui.submit("/settings", &cookie, &[("message-of-the-day", " ")]).await;
     assert!(!gui.get("/sign-in", "").await.text().contains("Staff"));
     let failed = gui.submit(&format!("/synchronization/{account}/now"), &cookie, &[]).await;
     failed.says("central does not answer. Why: the line is dead.");
@@ -1084,10 +1148,21 @@ async fn each_role_sees_and_changes_only_its_own_part() {
     }
     let reader = gui.sign_in("reader", PASSWORD).await;
     gui.get("/licenses", &reader).await.says("OTHER");
-    for path in ["/users", "/backups", "/settings", "/api-toolkit"] {
+    for path in [
+        "/users",
+        "/backups",
+        "/settings",
+        "/api-toolkit",
+        "/notices",
+        "/notices/log",
+        "/setup",
+        "/setup/standby",
+        "/register",
+    ] {
         assert_eq!(gui.get(path, &reader).await.status(), StatusCode::FORBIDDEN, "{path}");
     }
     assert!(!gui.get("/security", &reader).await.text().contains("Audit log"));
+    gui.get("/activity?kind=audit", &reader).await.says("(0 Records)");
     let before = gui.ledger.state().meta().clone();
     for (path, fields) in [
         ("/accounts/requests".to_owned(), vec![("name", "X"), ("smart-account", "S"), ("virtual-account", "V")]),
@@ -1096,7 +1171,7 @@ async fn each_role_sees_and_changes_only_its_own_part() {
         ("/inventory".into(), vec![("account", "TEST"), ("name", "X")]),
         ("/security".into(), vec![("name", "licenses.example.com")]),
         ("/high-availability/stop".into(), vec![]),
-        ("/alerts".into(), vec![("kind", "insufficient-licenses"), ("source", "TEST/TEST2/regid.base")]),
+        (ACKNOWLEDGE.into(), vec![]),
     ] {
         assert_eq!(gui.submit(&path, &reader, &fields).await.status(), StatusCode::FORBIDDEN, "{path}");
     }
@@ -1118,8 +1193,15 @@ async fn each_role_sees_and_changes_only_its_own_part() {
     assert_eq!(gui.get("/accounts", &bob).await.status(), StatusCode::FORBIDDEN);
     let state = gui.ledger.state();
     let foreign = state.instances_of(other_va, None).next().unwrap().id;
-    let remove = format!("/product-instances/{foreign}/remove");
-    assert_eq!(gui.submit(&remove, &bob, &[]).await.status(), StatusCode::NOT_FOUND);
+    let remove = format!("/product-instances/remove?id={foreign}");
+    assert_eq!(gui.get(&remove, &bob).await.status(), StatusCode::NOT_FOUND);
+    let refused = gui.post(&remove, &bob, &format!("id={foreign}")).await;
+    refused.says("Not done there is no");
+    refused.lacks("OTHER");
+    for path in PAGES {
+        gui.get(path, &ann).await.lacks("OTHER");
+        gui.get(path, &bob).await.lacks("OTHER");
+    }
     assert!(gui.ledger.state().instance(foreign).is_some());
 }
 
@@ -1150,7 +1232,7 @@ async fn the_high_availability_page_has_the_texts_that_operators_search_for() {
     .await;
     peer_off.says("Degraded The cluster is degraded One of the cluster nodes is offline");
     peer_off.says("Connection status: Disconnected");
-    peer_off.says("Planned changes No standby can take over now.");
+    peer_off.says("No standby can take over now.");
     peer_off.says("Standby Server Degraded secondary-node");
 
     let catching_up = page(&|s| {
@@ -1187,7 +1269,11 @@ async fn a_standalone_server_has_no_cluster_page_but_a_hint_how_to_add_a_standby
     let cookie = gui.sign_in("admin", PASSWORD).await;
     let overview = gui.get("/", &cookie).await;
     assert!(!overview.0.body().contains("/high-availability"));
-    overview.says("This server has no standby");
+    overview.says("Add a standby");
+    let administration = gui.get("/administration", &cookie).await;
+    administration.lacks("/high-availability");
+    administration.says("This is a stand-alone server without a standby");
+    administration.has(r#"href="/setup/standby""#);
 }
 
 #[tokio::test]
@@ -1199,8 +1285,17 @@ async fn a_retired_node_shows_its_last_data_and_a_notice_on_each_page() {
     let cookie = gui.sign_in("admin", PASSWORD).await;
     for path in PAGES {
         let page = gui.get(path, &cookie).await;
-        let gone = ["/network", "/backups", "/support", "/preferences"];
-        if path.starts_with("/high-availability") || gone.contains(&path) {
+        let gone = [
+            "/network",
+            "/backups",
+            "/support",
+            "/preferences",
+            "/high-availability",
+            "/notices",
+            "/setup",
+            "/register",
+        ];
+        if gone.iter().any(|first| path.starts_with(first)) {
             assert_eq!((page.status(), page.header(LOCATION)), (StatusCode::SEE_OTHER, "/"), "there is no such page");
             continue;
         }

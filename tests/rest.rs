@@ -731,7 +731,9 @@ fn a_search_finds_the_same_on_pages_by_rest_and_on_the_command_line() {
             });
             assert_eq!(&printed.collect::<Vec<_>>(), found, "{list} {text}");
 
-            let shown = api.send(Request::get(format!("{page}?q={query}")).header(COOKIE, cookie), "");
+            // Some of these columns are shown only on request.
+            let columns = "col=Tag&col=Serial+number&col=Source&col=Name";
+            let shown = api.send(Request::get(format!("{page}?q={query}&{columns}")).header(COOKIE, cookie), "");
             assert_eq!(shown.status, StatusCode::OK, "{page} {text}");
             let rows = shown.text.split("<tbody>").nth(1).and_then(|rest| rest.split("</tbody>").next());
             let rows: Vec<&str> = rows.unwrap_or_default().split("<tr>").skip(1).collect();
@@ -850,7 +852,7 @@ fn the_schema_fuzzer_finds_no_failure_and_no_undescribed_answer() {
             // It would revoke its own client, and then receive only 401.
             .args(["--exclude-name", "DELETE /api/v1/api-clients/{id}"]),
     );
-    assert!(said.contains("Selected: 98/100") && said.contains("Tested: 98"), "{said}");
+    assert!(said.contains("Selected: 103/105") && said.contains("Tested: 103"), "{said}");
     assert!(api.node.ledger.state().check().is_empty());
 }
 

@@ -15,6 +15,8 @@ mod lab;
 mod pages;
 #[path = "../cluster/report.rs"]
 mod report;
+#[path = "../../tests/support/tools.rs"]
+mod tools;
 #[path = "../../tests/support/wait.rs"]
 mod wait;
 
@@ -26,7 +28,7 @@ use serde_json::json;
 
 /// The number of browsers that open each page, one after the other, each with a separate profile.
 const BROWSERS: usize = 10;
-const TARGET: &str = "≤ 300";
+const TARGET: &str = "≤ 100";
 
 /// Milliseconds from the start of the navigation, once the page has loaded.
 const TIMES: &str = "

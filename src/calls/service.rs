@@ -29,6 +29,7 @@ use proto::admin::doctor_server::DoctorServer;
 use proto::admin::events_server::EventsServer;
 use proto::admin::instances_server::InstancesServer;
 use proto::admin::licenses_server::LicensesServer;
+use proto::admin::notices_server::NoticesServer;
 use proto::admin::reports_server::ReportsServer;
 use proto::admin::seat_rules_server::SeatRulesServer;
 use proto::admin::seats_server::SeatsServer;
@@ -118,11 +119,17 @@ impl Service {
             .add_service(UsersServer::new(self.clone()))
             .add_service(ApiClientsServer::new(self.clone()))
             .add_service(AdminIdentitiesServer::new(self.clone()))
+            .add_service(NoticesServer::new(self.clone()))
             .add_service(AuditServer::new(self.clone()))
             .add_service(ClockServer::new(self.clone()))
             .add_service(DoctorServer::new(self.clone()))
             .add_service(HealthServer::new(self.clone()))
             .add_service(reflection())
+    }
+
+    /// Whether this request was made before, so that it would only get its first answer again.
+    pub fn has_answered<T: prost::Message>(&self, request: &Request<T>) -> bool {
+        request_id(request).is_ok_and(|id| id.is_some_and(|id| self.state().answered(&id).is_some()))
     }
 
     /// The sealing key, when the node has one.
@@ -253,6 +260,11 @@ impl Service {
             answer(self.parts.ledger.propose(random::u128(), actor, Command::NoteAccess { access }).await?)?;
         }
         Ok(())
+    }
+
+    /// Commits the node's own work, which has no caller.
+    pub(super) async fn upkeep(&self, command: Command) -> Result<(), AdminError> {
+        answer(self.parts.ledger.propose(0, license::UPKEEP, command).await?).map(drop)
     }
 
     async fn commit(

@@ -21,7 +21,7 @@ impl Service {
         hash: &(dyn Fn(&User) -> Option<String> + Send + Sync),
         wrong: &'static str,
     ) -> Result<User, Failure> {
-        let user = self.state().user(name).cloned();
+        let user = self.state().user(name).filter(|user| user.directory.is_none()).cloned();
         let hash = user.as_ref().and_then(hash);
         let checked = self.sign_in_guard.check(source, name, password, hash, wrong).await;
         let checked = checked.and_then(|()| match &user {

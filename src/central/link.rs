@@ -56,7 +56,7 @@ impl Link {
             .no_proxy()
             .connect_timeout(CONNECT_TIMEOUT)
             .timeout(EXCHANGE_TIMEOUT);
-        let unusable = |e: reqwest::Error| PkiError::Tls(chain_of(&e));
+        let unusable = |e: reqwest::Error| PkiError::Tls(net::causes(&e));
         if !proxy.is_empty() {
             let mut proxy = reqwest::Proxy::https(proxy).map_err(unusable)?;
             if let Some((name, password)) = login.and_then(|login| login.split_once(':')) {
@@ -102,7 +102,7 @@ impl Link {
     /// Why central was not reached. Behind a proxy, it names the proxy and says what a refusal means, because the text
     /// of the library is too short.
     fn explain(&self, error: &reqwest::Error) -> String {
-        let (why, proxy) = (chain_of(error), &self.proxy);
+        let (why, proxy) = (net::causes(error), &self.proxy);
         if proxy.is_empty() {
             return why;
         }
@@ -122,16 +122,4 @@ impl Link {
         }
         if error.is_connect() { format!("through the proxy {proxy}: {why}") } else { why }
     }
-}
-
-/// The error with its causes. The first one says only that sending failed.
-fn chain_of(error: &dyn std::error::Error) -> String {
-    let mut text = error.to_string();
-    let mut source = error.source();
-    while let Some(cause) = source {
-        text.push_str(": ");
-        text.push_str(&cause.to_string());
-        source = cause.source();
-    }
-    text
 }

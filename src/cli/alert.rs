@@ -49,7 +49,7 @@ enum Verb {
     },
 }
 
-fn severity() -> impl TypedValueParser<Value = Severity> {
+pub fn severity() -> impl TypedValueParser<Value = Severity> {
     let words = PossibleValuesParser::new(["informational", "minor", "major"]);
     words.map(|word| Severity::from_str_name(&format!("SEVERITY_{}", word.to_uppercase())).unwrap_or_default())
 }

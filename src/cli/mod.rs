@@ -28,6 +28,7 @@ mod instance;
 mod license;
 mod links;
 mod node;
+mod notice;
 mod output;
 mod password;
 mod place;
@@ -93,6 +94,7 @@ enum Command {
     Event(event::Args),
     Alert(alert::Args),
     Settings(settings::Args),
+    Notice(notice::Args),
     Cert(cert::Args),
     User(user::Args),
     ApiClient(api_client::Args),
@@ -235,6 +237,7 @@ fn dispatch(cli: Cli) -> Result<ExitCode, CliError> {
         Command::Sync(args) => block_on(sync::run(args, &context)),
         Command::Event(args) => block_on(event::run(args, &context)),
         Command::Alert(args) => block_on(alert::run(args, &context)),
+        Command::Notice(args) => block_on(notice::run(args, &context)),
         Command::Settings(args) => block_on(settings::run(args, &context)),
         Command::Doctor(args) => block_on(doctor::run(args, &context)),
         Command::Check(_) => block_on(async { Ok(check::run(&context).await) }),

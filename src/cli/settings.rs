@@ -59,8 +59,8 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
             // which the user should compare.
             let shown = match setting.value.as_str() {
                 "" => "empty".to_owned(),
-                // The server shows only a word instead of the login.
-                set if setting.key == "proxy-login" => set.to_owned(),
+                // The server shows only a word instead of a secret.
+                "set" => "set".to_owned(),
                 value => format!("`{value}`"),
             };
             context.done(&format!("{} is {shown} now.", setting.key), &setting);

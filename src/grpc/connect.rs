@@ -45,18 +45,3 @@ fn endpoint() -> Endpoint {
     // HTTP/2 requires a name. The connectors above decide the real address.
     Endpoint::from_static("http://licraft.invalid").http2_keep_alive_interval(Duration::from_secs(10))
 }
-
-/// An error and its causes on one line.
-pub(crate) fn causes(error: &dyn std::error::Error) -> String {
-    let mut text = error.to_string();
-    let mut below = error.source();
-    while let Some(cause) = below {
-        let cause_text = cause.to_string();
-        // Many errors repeat the text of their cause.
-        if !text.contains(&cause_text) {
-            text = format!("{text}: {cause_text}");
-        }
-        below = cause.source();
-    }
-    text
-}

@@ -1,10 +1,10 @@
 //! Runs before all services. It identifies the caller, and forwards calls to the active node if needed.
 
-use super::connect::causes;
 use calls::{ACTOR_KEY, Called, Caller, Forwarder, Peer, ROLE_KEY, Route};
 use futures::future::BoxFuture;
 use http::HeaderValue;
 use license::State;
+use net::causes;
 use net::{AdminError, Kind};
 use raft::Ledger;
 use std::sync::Arc;

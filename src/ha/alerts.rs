@@ -286,7 +286,7 @@ mod tests {
         let administrator = User::new("admin".into(), Role::SystemAdministrator, license::Sealed(vec![1]), true);
         apply(&mut state, Command::Initialize { server_uid: "00ff".into(), administrator });
         let mut change = |term, planned| {
-            apply(&mut state, Command::Resume { node_id: 1, term, cause: "test".into(), planned });
+            apply(&mut state, Command::Resume { node_id: 1, term, cause: "test".into(), planned, gap_ms: 0 });
             address_lost(&state).map(|alert| alert.message)
         };
         for term in 1..9 {

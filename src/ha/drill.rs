@@ -7,6 +7,7 @@ use super::leave::STEP_ASIDE;
 use super::running::Running;
 use super::{fence, switchover};
 use calls::Progress;
+use license::{Command, DRILL_PASSED, NewEvent, Severity, UPKEEP};
 use net::{AdminError, Kind};
 use proto::admin::cluster_client::ClusterClient;
 use proto::admin::switchover_reply::Reply;
@@ -48,6 +49,13 @@ impl Control {
         wait_serving(running.clone()).await?;
         progress.step(format!("{} is active again; clients waited {} ms.", back.to, back.gap_ms));
         let digests = self.equal_digests().await?;
+        let message = format!(
+            "The drill passed: {} ms without service on the way to {}, {} ms on the way back.",
+            there.gap_ms, there.to, back.gap_ms
+        );
+        let event =
+            NewEvent { severity: Severity::Informational, account: None, kind: DRILL_PASSED.to_owned(), message };
+        running.ledger().propose(0, UPKEEP, Command::NoteEvent { event }).await?;
         Ok(DrillReport { other: there.to, there_ms: there.gap_ms, back_ms: back.gap_ms, digests })
     }
 

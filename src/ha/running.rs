@@ -404,6 +404,7 @@ async fn follow_role(
 ) {
     let guard = replica.guard();
     let mut led_term = None;
+    let mut served = None;
     let mut before = None;
     // Why this node no longer serves.
     let mut lost = None;
@@ -432,9 +433,11 @@ async fn follow_role(
             let Cause { word, text: cause, planned } =
                 cause.unwrap_or_else(|| Cause::seen(&replica, before, term, same));
             metrics.became_active(word);
-            let command = Command::Resume { node_id: replica.options().node_id, term, cause, planned };
+            let gap_ms = gap_ms(&replica, before.and_then(|node| replica.inbound().heard(node)).max(served));
+            let command = Command::Resume { node_id: replica.options().node_id, term, cause, planned, gap_ms };
             tokio::spawn(record(replica.clone(), command, term, stop.clone()));
         }
+        served = serving.then(tokio::time::Instant::now).or(served);
         before = active_node(&replica, serving, role.leader).or(before);
         tokio::select! {
             () = tokio::time::sleep(LOOK) => {}
@@ -444,6 +447,15 @@ async fn follow_role(
     if active.send_replace(false) {
         metrics.lost_address("stop");
     }
+}
+
+/// How long no node has served: since the `last` sign of an active node, or after a start, since the last change.
+fn gap_ms(replica: &Replica, last: Option<tokio::time::Instant>) -> u64 {
+    let state = replica.ledger().state();
+    if state.data_version() < 2 || state.role_changes().next().is_none() {
+        return 0;
+    }
+    last.map_or(state.time(machine::now()).0 - state.now().0, |last| super::facts::whole_ms(last.elapsed()))
 }
 
 /// Records the take-over in `term`. Nothing expires before this is done, so it is repeated until it

@@ -14,6 +14,8 @@ pub enum Role {
     LocalAccountAdministrator,
     /// Administers the virtual accounts in its record, and sees no others.
     VirtualAccountAdministrator,
+    /// Sees the accounts and virtual accounts in its record, and changes nothing.
+    AccountReadOnly,
 }
 
 /// A kind of operation.
@@ -64,9 +66,7 @@ pub struct Rights {
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Scope {
     Server,
-    Accounts(Vec<AccountId>),
-    VirtualAccounts(Vec<VirtualAccountId>),
-    Nowhere,
+    Places(Vec<AccountId>, Vec<VirtualAccountId>),
 }
 
 impl Rights {
@@ -104,12 +104,11 @@ impl Rights {
     pub fn lacking(&self, action: Action, place: Place, state: &State) -> Option<Role> {
         let here = match (&self.scope, place) {
             (Scope::Server, _) => true,
-            (Scope::Accounts(own), Place::Account(account)) => own.contains(&account),
-            (Scope::Accounts(own), Place::VirtualAccount(va)) => {
-                state.virtual_account(va).is_some_and(|va| own.contains(&va.account))
+            (Scope::Places(accounts, _), Place::Account(account)) => accounts.contains(&account),
+            (Scope::Places(accounts, vas), Place::VirtualAccount(va)) => {
+                vas.contains(&va) || state.virtual_account(va).is_some_and(|va| accounts.contains(&va.account))
             }
-            (Scope::VirtualAccounts(own), Place::VirtualAccount(va)) => own.contains(&va),
-            (Scope::VirtualAccounts(_), Place::Account(_)) | (Scope::Nowhere, _) | (_, Place::Server) => false,
+            (Scope::Places(..), Place::Server) => false,
         };
         match here && self.role.may(action) {
             true => self.limit.as_ref()?.lacking(action, place, state),
@@ -128,7 +127,7 @@ impl Rights {
     /// Whether the source of an alert is in one of the caller's virtual accounts: `account/virtual account/license`. An
     /// older alert belongs to a deleted virtual account with the same name.
     fn sees_source(&self, Alert { key: AlertKey { source, .. }, raised, .. }: &Alert, state: &State) -> bool {
-        let Scope::VirtualAccounts(own) = &self.scope else { return false };
+        let Scope::Places(_, own) = &self.scope else { return false };
         let own = own.iter().filter_map(|id| state.virtual_account(*id)).filter(|va| va.created <= *raised);
         own.filter_map(|va| Some(format!("{}/{}", state.account(va.account)?.name, va.name)))
             .any(|place| source.strip_prefix(&place).is_some_and(|rest| rest.is_empty() || rest.starts_with('/')))
@@ -137,7 +136,7 @@ impl Rights {
     /// Whether the caller may see a license: it sees the account, or a virtual account that has or had this license.
     #[must_use]
     pub fn sees_license(&self, license: &License, state: &State) -> bool {
-        let own = if let Scope::VirtualAccounts(own) = &self.scope { own.as_slice() } else { &[] };
+        let own = if let Scope::Places(_, own) = &self.scope { own.as_slice() } else { &[] };
         self.may(Action::Look, Place::Account(license.account), state)
             || own.iter().any(|va| state.has_had(*va, license.id))
     }
@@ -155,12 +154,13 @@ impl Rights {
 }
 
 impl Role {
-    pub const ALL: [Self; 5] = [
+    pub const ALL: [Self; 6] = [
         Self::SystemAdministrator,
         Self::SystemOperator,
         Self::LocalAccountAdministrator,
         Self::VirtualAccountAdministrator,
         Self::ReadOnly,
+        Self::AccountReadOnly,
     ];
 
     /// The actions of the role in its places.
@@ -204,7 +204,7 @@ impl Role {
                 ManageApiClients,
             ],
             Self::VirtualAccountAdministrator => &[Look, ManageTokens, ManageInstances],
-            Self::ReadOnly => &[Look],
+            Self::ReadOnly | Self::AccountReadOnly => &[Look],
         }
     }
 
@@ -218,6 +218,29 @@ impl Role {
     #[must_use]
     pub const fn is_for_server(self) -> bool {
         matches!(self, Self::SystemAdministrator | Self::SystemOperator | Self::ReadOnly)
+    }
+
+    /// Whether a user with this role can have so many places.
+    #[must_use]
+    pub const fn fits(self, accounts: usize, virtual_accounts: usize) -> bool {
+        match self {
+            Self::LocalAccountAdministrator => accounts > 0 && virtual_accounts == 0,
+            Self::VirtualAccountAdministrator => accounts == 0 && virtual_accounts > 0,
+            Self::AccountReadOnly => accounts + virtual_accounts > 0,
+            _ => accounts + virtual_accounts == 0,
+        }
+    }
+
+    /// The rule of [`Self::fits`] in words.
+    #[must_use]
+    pub const fn needs(self) -> &'static str {
+        match self {
+            Self::LocalAccountAdministrator => "needs one or more accounts, and no virtual accounts",
+            Self::VirtualAccountAdministrator => "needs one or more virtual accounts, and no whole accounts",
+            Self::AccountReadOnly => "needs one or more accounts or virtual accounts",
+            Self::ReadOnly => "sees the whole server; use account-read-only to limit it to accounts",
+            _ => "is for the whole server, and cannot be limited to accounts",
+        }
     }
 
     /// Finds a role by its stable name.
@@ -244,6 +267,7 @@ impl User {
             totp: None,
             preferences: Preferences::INITIAL,
             sessions_ended: Millis(0),
+            directory: None,
             #[cfg(feature = "next")]
             note: String::new(),
         }
@@ -253,12 +277,19 @@ impl User {
     #[must_use]
     pub fn rights(&self) -> Rights {
         let scope = match self.role {
-            _ if self.disabled => Scope::Nowhere,
-            Role::LocalAccountAdministrator => Scope::Accounts(self.accounts.clone()),
-            Role::VirtualAccountAdministrator => Scope::VirtualAccounts(self.virtual_accounts.clone()),
+            _ if self.disabled => Scope::Places(Vec::new(), Vec::new()),
+            Role::LocalAccountAdministrator => Scope::Places(self.accounts.clone(), Vec::new()),
+            Role::VirtualAccountAdministrator => Scope::Places(Vec::new(), self.virtual_accounts.clone()),
+            Role::AccountReadOnly => Scope::Places(self.accounts.clone(), self.virtual_accounts.clone()),
             Role::SystemAdministrator | Role::SystemOperator | Role::ReadOnly => Scope::Server,
         };
         Rights { role: self.role, scope, user: Some(self.name.clone()), limit: None }
+    }
+
+    /// Whether both have the same role in the same places.
+    #[must_use]
+    pub fn has_role_of(&self, other: &Self) -> bool {
+        (self.role, &self.accounts, &self.virtual_accounts) == (other.role, &other.accounts, &other.virtual_accounts)
     }
 
     /// The second factor that the sign-in requires after the password.
@@ -286,7 +317,7 @@ impl ApiClient {
     /// The permissions of this API client, and their places.
     #[must_use]
     pub fn rights(&self) -> Rights {
-        let scope = self.account.map_or(Scope::Server, |own| Scope::Accounts(vec![own]));
+        let scope = self.account.map_or(Scope::Server, |own| Scope::Places(vec![own], Vec::new()));
         Rights { role: self.role, scope, user: None, limit: None }
     }
 }

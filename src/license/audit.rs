@@ -58,6 +58,10 @@ impl AuditEntry {
     }
 }
 
+/// Events that the audit log also has, because it keeps them longer.
+pub const BACKUP_SAVED: &str = "backup-saved";
+pub const DRILL_PASSED: &str = "drill-passed";
+
 /// The audit text of a command: a stable name, and what it changes.
 pub type Line = (&'static str, String);
 
@@ -73,7 +77,46 @@ impl State {
             Some(instance) => format!("{} (instance {id}) of {}", instance.name(), va(instance.va)),
             None => format!("instance {id}"),
         };
+        let role = |role: Role, accounts: &[AccountId], vas: &[VirtualAccountId]| {
+            let places: Vec<_> = accounts.iter().copied().map(account).chain(vas.iter().copied().map(va)).collect();
+            if places.is_empty() { role.to_string() } else { format!("{role} for {}", places.join(", ")) }
+        };
+        let role_of = |user: &User| role(user.role, &user.accounts, &user.virtual_accounts);
+        // Version 1 of the data has no old values.
+        let old = self.data_version() >= 2;
         Some(match command {
+            Command::SetSettings { settings } if old => ("settings-set", settings.changes(&self.settings)?),
+            Command::ChangeUser { name, change: UserChange::Role { role: new, accounts, virtual_accounts } } if old => {
+                ("user-role", change(name, &role_of(self.user(name)?), &role(*new, accounts, virtual_accounts)))
+            }
+            Command::SetContact { account: id, contact } if old => {
+                ("account-contact", change(&account(*id), &self.account(*id)?.contact, contact))
+            }
+            Command::SetLocation { instance: id, location } if old => (
+                "instance-location",
+                change(&instance(*id), self.instance(*id)?.location.as_deref().unwrap_or_default(), location),
+            ),
+            Command::SetSyncSchedule { account: id, schedule } if old => (
+                "sync-schedule",
+                change(&account(*id), &self.account(*id)?.sync.schedule.to_string(), &schedule.to_string()),
+            ),
+            Command::CreateUser { user } if old => ("user-create", format!("{}, {}", user.name, role_of(user))),
+            Command::NoteEvent { event } if old => {
+                ([BACKUP_SAVED, DRILL_PASSED].into_iter().find(|kind| *kind == event.kind)?, event.message.clone())
+            }
+            Command::AdmitUser { user } => match self.user(&user.name) {
+                Some(known) if known.has_role_of(user) => return None,
+                known => ("user-role", change(&user.name, &known.map(role_of).unwrap_or_default(), &role_of(user))),
+            },
+            Command::SetReceiver { receiver } => (
+                "receiver-set",
+                change(
+                    &receiver.name,
+                    &self.receiver(&receiver.name).map(Receiver::summary).unwrap_or_default(),
+                    &receiver.summary(),
+                ),
+            ),
+            Command::DeleteReceiver { name } => ("receiver-delete", name.clone()),
             Command::Initialize { administrator, .. } => {
                 ("initialize", format!("administrator {}", administrator.name))
             }
@@ -185,6 +228,7 @@ impl State {
             Command::AcceptClock { time } => ("clock-accept", format!("{} ms", time.0)),
             Command::Resume { .. }
             | Command::PassTime
+            | Command::NoteDelivery { .. }
             | Command::EndLeases { .. }
             | Command::Report(_)
             | Command::UseDataVersion { .. }
@@ -264,23 +308,75 @@ impl UserChange {
     }
 }
 
+/// `what: old → new`. Long values are shown from near their first difference, so that both fit into an entry.
+fn change(what: &str, old: &str, new: &str) -> String {
+    const SHOWN: usize = MAX_MESSAGE / 3;
+    let same = old.chars().zip(new.chars()).take_while(|(a, b)| a == b).count();
+    let skipped = if old.len().max(new.len()) > SHOWN { same.saturating_sub(SHOWN / 8) } else { 0 };
+    let [old, new] = [old, new].map(|text| {
+        let rest = text.chars().skip(skipped).collect::<String>().replace('\n', "; ");
+        let dots = |cut| if cut { "…" } else { "" };
+        if text.is_empty() {
+            "(none)".to_owned()
+        } else {
+            [dots(skipped > 0), &rest[..rest.floor_char_boundary(SHOWN)], dots(rest.len() > SHOWN)].concat()
+        }
+    });
+    format!("{what}: {old} → {new}")
+}
+
+impl Receiver {
+    /// Without the path of the address, which can be a secret.
+    fn summary(&self) -> String {
+        let host = self.url.split(['/', '?']).take(3).collect::<Vec<_>>().join("/");
+        let every = if self.report.is_empty() { "" } else { &self.report_every };
+        let words = [&host, &self.to, self.severity.as_str(), &self.report, every]
+            .into_iter()
+            .chain(self.kinds.iter().map(|kind| -> &str { kind.as_str() }));
+        words.filter(|word| !word.is_empty()).collect::<Vec<_>>().join(" ")
+    }
+}
+
 impl Settings {
-    /// The names and new values of the settings that differ from `old`.
+    /// The values by name. Secrets stay encrypted.
+    #[must_use]
+    pub fn texts(&self) -> Vec<(&str, String)> {
+        let sealed = |sealed: &Sealed| format!("{:?}", sealed.0);
+        let mut texts = vec![
+            ("host-common-name", self.host_common_name.clone()),
+            ("vip", self.vip.join(",")),
+            ("central-url", self.central_url.clone()),
+            ("vendor-root", self.vendor_root.clone()),
+            ("min-password-bytes", self.min_password_bytes.to_string()),
+            ("licenses-expiring-days", self.licenses_expiring_days.to_string()),
+            ("proxy", self.proxy.clone()),
+            ("proxy-login", self.proxy_login.as_ref().map(sealed).unwrap_or_default()),
+            ("message-of-the-day", self.message_of_the_day.clone()),
+        ];
+        texts.extend(self.named.iter().map(|(name, text)| (name.as_str(), text.clone())));
+        texts.extend(self.secrets.iter().map(|(name, secret)| (name.as_str(), sealed(secret))));
+        texts
+    }
+
+    /// One line for each setting that differs from `old`. `None` if there is none.
+    fn changes(&self, old: &Self) -> Option<String> {
+        let mut both = std::collections::BTreeMap::<&str, [String; 2]>::new();
+        for (side, settings) in [old, self].into_iter().enumerate() {
+            settings.texts().into_iter().for_each(|(name, text)| both.entry(name).or_default()[side] = text);
+        }
+        let lines = both.into_iter().filter(|(_, [before, after])| before != after).map(|(name, [before, after])| {
+            let hidden = matches!(name, "vendor-root" | "trusted-ca" | "proxy-login")
+                || [old, self].iter().any(|s| s.secrets.contains_key(name));
+            let shown = |text: String, word: &str| if hidden && !text.is_empty() { word.to_owned() } else { text };
+            change(name, &shown(before, "(old value)"), &shown(after, "(new value)"))
+        });
+        lines.reduce(|all, line| format!("{all}\n{line}"))
+    }
+
+    /// The same for version 1 of the data: only names and new values.
     fn differences(&self, old: &Self) -> String {
-        let texts = |s: &Self| {
-            [
-                ("host-common-name", s.host_common_name.clone()),
-                ("vip", s.vip.join(",")),
-                ("central-url", s.central_url.clone()),
-                ("vendor-root", s.vendor_root.clone()),
-                ("min-password-bytes", s.min_password_bytes.to_string()),
-                ("licenses-expiring-days", s.licenses_expiring_days.to_string()),
-                ("proxy", s.proxy.clone()),
-                ("proxy-login", s.proxy_login.as_ref().map(|sealed| format!("{:?}", sealed.0)).unwrap_or_default()),
-                ("message-of-the-day", s.message_of_the_day.replace('\n', " ")),
-            ]
-        };
-        let changed = texts(self).into_iter().zip(texts(old)).filter(|(new, old)| new != old);
+        let [new, old] = [self, old].map(|s| s.texts().into_iter().map(|(name, text)| (name, text.replace('\n', " "))));
+        let changed = new.zip(old).filter(|(new, old)| new != old);
         let named = changed.map(|((name, value), _)| match name {
             "vendor-root" | "proxy-login" => name.to_owned(),
             _ => format!("{name}={value}"),

@@ -71,6 +71,8 @@ pub enum Command {
         cause: String,
         /// Whether the change was planned.
         planned: bool,
+        /// See [`RoleChange::gap_ms`].
+        gap_ms: u64,
     },
     /// Every replica calculates its digest when it applies this, so all do so at the same index.
     DigestMark {
@@ -438,6 +440,20 @@ pub enum Command {
     ConvertOldLicenses {
         account: AccountId,
         old: Vec<Digest32>,
+    },
+    SetReceiver {
+        receiver: Receiver,
+    },
+    DeleteReceiver {
+        name: String,
+    },
+    NoteDelivery {
+        delivery: DeliveryAttempt,
+        sent: Sent,
+    },
+    /// Creates or updates a user whom the directory has confirmed.
+    AdmitUser {
+        user: User,
     },
     #[cfg(feature = "next")]
     NoteUser {

@@ -290,3 +290,12 @@ pub const MAX_RESTORES_KEPT: usize = 16;
 /// Former keys of the server, for a central that does not know the last changes. Central would refuse the server after
 /// one more change. This is one change each month for five years without a synchronization.
 pub const MAX_SERVER_KEYS_BEFORE: usize = 64;
+
+/// Each receiver of notices has its own connections.
+pub const MAX_RECEIVERS: usize = 32;
+/// So many notices wait for a receiver that is down.
+pub const MAX_NOTICES: u64 = 10_000;
+/// The length of the delivery log.
+pub const MAX_DELIVERIES: u64 = 1_000;
+/// All values of [`crate::Settings::named`] together, in bytes. They fit into one record.
+pub const MAX_NAMED_SETTINGS: usize = 32 * 1024;

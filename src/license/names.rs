@@ -93,6 +93,8 @@ names!(AlertKind {
     Self::NodeMoved => "node-moved",
     Self::DuplicateInstance => "duplicate-product-instance",
     Self::BorrowedUnknown => "borrowed-licenses-unknown",
+    Self::LicensesRunningOut => "licenses-running-out",
+    Self::BackupFailed => "backup-failed",
 });
 
 names!(Role {
@@ -101,6 +103,7 @@ names!(Role {
     Self::LocalAccountAdministrator => "local-account-administrator",
     Self::VirtualAccountAdministrator => "virtual-account-administrator",
     Self::ReadOnly => "read-only",
+    Self::AccountReadOnly => "account-read-only",
 });
 
 names!(StartPage {
@@ -132,7 +135,36 @@ names!(Reason {
     Self::Changed => "changed",
 });
 
+names!(Directory {
+    Self::Ldap => "LDAP",
+    Self::OpenId => "OpenID Connect",
+});
+
 impl AlertKind {
+    pub const ALL: [Self; 21] = [
+        Self::InsufficientLicenses,
+        Self::SynchronizationOverdue,
+        Self::SynchronizationFailed,
+        Self::AccountPending,
+        Self::ClusterDegraded,
+        Self::WitnessLost,
+        Self::CommonNamePending,
+        Self::CertificateExpiring,
+        Self::LicensesExpiring,
+        Self::LicensesExpired,
+        Self::FailedToConnect,
+        Self::FailedToRenew,
+        Self::DiskSpace,
+        Self::ClockSkew,
+        Self::Conflict,
+        Self::DeviceClaimed,
+        Self::NodeMoved,
+        Self::DuplicateInstance,
+        Self::BorrowedUnknown,
+        Self::LicensesRunningOut,
+        Self::BackupFailed,
+    ];
+
     /// The title on pages. Operators and their scripts know it.
     #[must_use]
     pub const fn title(&self) -> &'static str {
@@ -156,6 +188,8 @@ impl AlertKind {
             Self::NodeMoved => "Node Moved",
             Self::DuplicateInstance => "Duplicate Product Instance",
             Self::BorrowedUnknown => "Borrowed Licenses Unknown",
+            Self::LicensesRunningOut => "Licenses Running Out",
+            Self::BackupFailed => "Backup Failed",
         }
     }
 }

@@ -17,9 +17,9 @@ pub struct EntitlementChange {
 }
 
 impl State {
-    /// Tries the commands on a copy, one after the other. Returns `None` for each success, or the refusal.
+    /// Tries the commands on a copy, one after the other. Returns the copy, and the refusal of each command.
     #[must_use]
-    pub fn rehearse(&self, commands: impl IntoIterator<Item = Command>) -> Vec<Option<Refusal>> {
+    pub fn rehearse(&self, commands: impl IntoIterator<Item = Command>) -> (Self, Vec<Option<Refusal>>) {
         let mut copy = self.clone();
         let mut try_out = |command| {
             let request = Request { id: None, actor: String::new(), command };
@@ -29,7 +29,8 @@ impl State {
                 _ => None,
             }
         };
-        commands.into_iter().map(&mut try_out).collect()
+        let refusals = commands.into_iter().map(&mut try_out).collect();
+        (copy, refusals)
     }
 
     /// What would change for an account if `entitlements` were its purchased licenses, by tag. Unchanged licenses are

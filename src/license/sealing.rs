@@ -40,6 +40,10 @@ pub enum SealedPlace {
     Totp(u64),
     /// Name and password for the proxy.
     ProxyLogin,
+    /// The secret of the setting, the receiver or the user with this name.
+    Setting(String),
+    Receiver(String),
+    DirectoryToken(String),
 }
 
 /// A secret that was encrypted again. It is stored only if the place still has `old`.
@@ -74,6 +78,9 @@ impl SealedPlace {
             Self::Password(_) => User::PASSWORD_CONTEXT,
             Self::Totp(_) => Totp::SEED_CONTEXT,
             Self::ProxyLogin => Settings::PROXY_LOGIN_CONTEXT,
+            Self::Setting(_) => Settings::SECRET_CONTEXT,
+            Self::Receiver(_) => Receiver::CONTEXT,
+            Self::DirectoryToken(_) => DirectoryEntry::CONTEXT,
         }
     }
 }
@@ -108,6 +115,13 @@ impl State {
             self.users().filter_map(|user| user.totp.as_ref()).map(|totp| (SealedPlace::Totp(totp.id), &totp.seed));
         let login = self.settings.proxy_login.as_ref().map(|login| (SealedPlace::ProxyLogin, login));
         let server = wanted.into_iter().chain(current).chain(own).chain(authority).chain(browser).chain(login);
+        let settings = self.settings.secrets.iter().map(|(name, secret)| (SealedPlace::Setting(name.clone()), secret));
+        let receivers =
+            self.receivers().filter_map(|r| Some((SealedPlace::Receiver(r.name.clone()), r.secret.as_ref()?)));
+        let users = self
+            .users()
+            .filter_map(|u| Some((SealedPlace::DirectoryToken(u.name.clone()), u.directory.as_ref()?.token.as_ref()?)));
+        let server = server.chain(settings).chain(receivers).chain(users);
         accounts.chain(next).chain(codes).chain(tokens).chain(passwords).chain(seeds).chain(server)
     }
 

@@ -89,6 +89,14 @@ impl State {
         self.virtual_account(*self.index.virtual_accounts.get(&account)?.get(name)?)
     }
 
+    /// Finds `ACCOUNT` or `ACCOUNT/VIRTUAL ACCOUNT`.
+    pub fn place_by_name(&self, name: &str) -> Option<Place> {
+        let Some((account, va)) = name.split_once('/') else {
+            return Some(Place::Account(self.account_by_name(name)?.id));
+        };
+        Some(Place::VirtualAccount(self.virtual_account_by_name(self.account_by_name(account)?.id, va)?.id))
+    }
+
     /// The licenses of an account, sorted by tag.
     pub fn licenses(&self, account: AccountId) -> impl Iterator<Item = &License> + Send + '_ {
         let tags = self.index.licenses.get(&account);

@@ -162,6 +162,9 @@ records! {
     28 SeatRules(va: VirtualAccountId, license: LicenseId) = map SeatRules, seat_rules;
     29 Reporter(account: AccountId, udi: Udi) = map Reporter, reporters;
     30 Conversion(account: AccountId, old: Digest32) = map Conversion, conversions;
+    31 Receiver(name: String) = map Receiver, receivers;
+    32 Notices(block: u64) = ring Notice, notices;
+    33 Deliveries(block: u64) = ring DeliveryAttempt, deliveries;
 }
 
 impl State {
@@ -245,6 +248,24 @@ impl Ring for AuditEntry {
 impl Ring for PastAlert {
     const KEPT: u64 = MAX_PAST_ALERTS;
     const BLOCK: u64 = 1;
+    fn number(&self) -> u64 {
+        self.seq
+    }
+}
+
+impl Ring for Notice {
+    const KEPT: u64 = MAX_NOTICES;
+    const BLOCK: u64 = 10;
+
+    fn number(&self) -> u64 {
+        self.seq
+    }
+}
+
+impl Ring for DeliveryAttempt {
+    const KEPT: u64 = MAX_DELIVERIES;
+    const BLOCK: u64 = 10;
+
     fn number(&self) -> u64 {
         self.seq
     }

@@ -6,7 +6,7 @@
 //! has the older version. The texts of events, alerts, refusals and the audit log are part of the state, too. Code for the
 //! version before the last release can be deleted.
 
-use super::{Command, Reason, Refusal, Sender, State};
+use super::{Command, Reason, Refusal, Role, Sender, State, User, UserChange};
 
 /// The newest version of the data that this program supports.
 pub const DATA_VERSION: u64 = if cfg!(feature = "next") { 3 } else { 2 };
@@ -25,7 +25,17 @@ impl Command {
             }
             Self::Numbered { sender, .. } if *sender != Sender::default() => 2,
             Self::CompleteSync { receipts, .. } if !receipts.is_empty() => 2,
-            Self::SetSeatRule { .. }
+            Self::SetSettings { settings } if !settings.named.is_empty() || !settings.secrets.is_empty() => 2,
+            Self::CreateUser { user: User { role: Role::AccountReadOnly, .. } }
+            | Self::ChangeUser { change: UserChange::Role { role: Role::AccountReadOnly, .. }, .. }
+            | Self::CreateApiClient { role: Role::AccountReadOnly, .. }
+            | Self::CreateAdminIdentity { role: Role::AccountReadOnly, .. }
+            | Self::Resume { gap_ms: 1.., .. }
+            | Self::SetReceiver { .. }
+            | Self::DeleteReceiver { .. }
+            | Self::NoteDelivery { .. }
+            | Self::AdmitUser { .. }
+            | Self::SetSeatRule { .. }
             | Self::Report(_)
             | Self::RemoveReporter { .. }
             | Self::CheckOldLicenses { .. }

@@ -68,6 +68,8 @@ pub struct InstanceSearch<'a> {
     /// The exact product type.
     pub product_type: Option<&'a str>,
     pub in_compliance: Option<bool>,
+    /// The time of the last contact.
+    pub contact: std::ops::RangeInclusive<u64>,
     pub order: Order,
     /// Only instances that were registered after this one.
     pub after: Option<InstanceId>,
@@ -92,12 +94,16 @@ impl Directory {
         let verdicts = self.verdicts(wanted, &search);
         let hits = (!search.is_empty()).then(|| self.hits(&search));
         let first = wanted.after.map_or(0, |after| self.ids.partition_point(|id| *id <= after));
-        let by = wanted.order.by;
+        let (by, timed) = (wanted.order.by, wanted.contact != (0..=u64::MAX));
         let mut found: Vec<(u64, u32)> = Vec::new();
         let mut look = |row: u32, place: u64| {
             let Some(verdict) = verdicts.get(self.group_of[row as usize] as usize) else { return };
             let hit = verdict.found || hits.as_ref().is_none_or(|hits| hits[row as usize]);
-            if !verdict.wanted || !hit || (row as usize) < first {
+            if !verdict.wanted
+                || !hit
+                || (row as usize) < first
+                || timed && !wanted.contact.contains(&self.last_contact[row as usize])
+            {
                 return;
             }
             let key = match by {

@@ -60,3 +60,10 @@ pub fn date(at: Millis) -> String {
     let text = rfc3339(at);
     text.split_once('T').map_or(text.clone(), |(day, _)| day.to_owned())
 }
+
+/// The start (UTC) of a day such as `2026-11-23`.
+#[must_use]
+pub fn parse_date(text: &str) -> Option<Millis> {
+    let start = text.parse::<jiff::civil::Date>().ok()?.to_zoned(jiff::tz::TimeZone::UTC).ok()?;
+    Some(Millis(start.timestamp().as_millisecond().max(0).unsigned_abs()))
+}

@@ -5,7 +5,7 @@ mod host;
 mod urgent;
 mod zones;
 
-pub use clock::{Clock, date, now, rfc3339, seconds, since_boot, wall_clock};
+pub use clock::{Clock, date, now, parse_date, rfc3339, seconds, since_boot, wall_clock};
 pub use host::{Host, Interface, Load, Resources};
 pub use urgent::make_urgent;
 pub use zones::{time_zone, time_zones};

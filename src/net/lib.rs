@@ -8,7 +8,7 @@ mod places;
 mod problem;
 mod source;
 
-pub use error::{AdminError, EXIT_KEY, KIND_KEY, Kind};
+pub use error::{AdminError, EXIT_KEY, KIND_KEY, Kind, causes};
 pub use http::{Limits, Peer, serve_plain, serve_tls};
 pub use limiter::{Limiter, Quota};
 pub use listener::{Listener, raise_file_limit};

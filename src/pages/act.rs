@@ -2,16 +2,18 @@
 //! change, and the error page.
 
 use super::App;
-use super::nav::home;
-use super::view::{Shell, Viewer, frame, page, see_other};
-use askama::Template;
+use super::nav::Entry;
+use super::view::{Shell, Viewer, frame, see_other};
 use axum::Extension;
 use axum::extract::{FromRequest, Request};
 use axum::response::{IntoResponse, Response};
-use http::{StatusCode, Uri};
-use net::{AdminError, Kind};
+use http::Uri;
+use net::AdminError;
 use std::sync::Arc;
+pub use web::fields::{Entered, status};
+use web::fields::{Fields, field, hidden};
 use web::form::{Form, query};
+use web::table::Verb;
 
 /// A form from a signed-in user.
 pub struct Posted {
@@ -46,6 +48,10 @@ macro_rules! done {
 
 done! {
     Saved "saved" "Saved.",
+    Deployed "deployed" "The cluster is formed. Use the virtual address from now on.",
+    TestDelivered "test-delivered" "The test was delivered.",
+    ReceiverDeleted "receiver-deleted" "Receiver deleted.",
+    DirectoryAnswers "directory-answers" "Saved. The directory answers.",
     AccountRequested "account-requested" "Account requested. Approve it to register it with central.",
     AccountApproved "account-approved" "Account approved.",
     AccountRejected "account-rejected" "Account rejected.",
@@ -59,15 +65,11 @@ done! {
     VirtualAccountRenamed "va-renamed" "Virtual account renamed.",
     VirtualAccountDeleted "va-deleted" "Virtual account deleted.",
     TokenRevoked "token-revoked" "Token revoked. Products that have registered with it stay registered.",
-    LicenseTransferred "license-transferred" "Licenses transferred.",
     LicenseLabelled "license-labelled" "Labels saved.",
     SeatFreed "seat-freed" "Seat freed.",
     ReporterRemoved "reporter-removed" "Product removed. Central keeps its sums.",
     CentralAnswered "central-answered" "Central has answered. The list shows the result.",
     CentralAsked "central-asked" "Saved. Central answers with the next synchronization.",
-    InstanceTransferred "instance-transferred" "Product instance transferred.",
-    InstanceRemoved "instance-removed" "Product instance removed. Its licenses are free, except borrowed ones.",
-    InstancesRemoved "instances-removed" "Product instances removed. Their licenses are free, except borrowed ones.",
     AlertAcknowledged "alert-acknowledged" "Alert acknowledged.",
     UserChanged "user-changed" "User saved. All sessions of this user have ended.",
     UserDeleted "user-deleted" "User deleted.",
@@ -108,49 +110,6 @@ impl Done {
     }
 }
 
-/// The values of a form that was refused, and the error. Empty for a new form.
-#[derive(Default)]
-pub struct Entered {
-    pub error: Option<AdminError>,
-    form: Form,
-}
-
-impl Entered {
-    pub const fn refused(form: Form, error: AdminError) -> Self {
-        Self { error: Some(error), form }
-    }
-
-    /// The value of a field.
-    pub fn of(&self, field: &str) -> String {
-        self.form.get(field).to_string()
-    }
-
-    /// The HTTP status of the page that shows the form again.
-    pub fn status(&self) -> StatusCode {
-        self.error.as_ref().map_or(StatusCode::OK, status)
-    }
-}
-
-/// The HTTP status for a failed change.
-pub fn status(error: &AdminError) -> StatusCode {
-    match error.kind {
-        Kind::Invalid | Kind::RequestIdReused => StatusCode::UNPROCESSABLE_ENTITY,
-        Kind::NotFound => StatusCode::NOT_FOUND,
-        Kind::Denied => StatusCode::FORBIDDEN,
-        Kind::Exists | Kind::State | Kind::NotEmpty | Kind::Limit | Kind::ClusterState => StatusCode::CONFLICT,
-        Kind::Internal => StatusCode::INTERNAL_SERVER_ERROR,
-        _ => StatusCode::SERVICE_UNAVAILABLE,
-    }
-}
-
-#[derive(Template)]
-#[template(path = "failed.html")]
-struct FailedPage {
-    shell: Shell,
-    error: AdminError,
-    back: String,
-}
-
 /// Why something was not done. `guard::require_session` makes a page from it.
 #[derive(Clone)]
 pub struct Failed {
@@ -176,10 +135,10 @@ impl IntoResponse for Failed {
 
 impl Failed {
     pub fn page(self, app: &App, viewer: &Viewer) -> Response {
-        let href = home(viewer.uri.path());
+        let href = Entry::at(viewer.uri.path()).map_or("/", |entry| entry.href);
         let shell = frame(&app.state(), viewer, href, "The action failed");
         let back = self.back.unwrap_or_else(|| href.to_owned());
-        page(status(&self.error), &FailedPage { shell, error: self.error, back })
+        shell.entered(Entered::refused(Form::default(), self.error)).verbs([Verb::link("Back", back)]).page()
     }
 }
 
@@ -199,8 +158,6 @@ pub fn called<T>(result: Result<tonic::Response<T>, tonic::Status>) -> Result<T,
 }
 
 /// Asks for confirmation, and explains the consequences.
-#[derive(Template)]
-#[template(path = "confirm.html")]
 pub struct Confirm {
     pub shell: Shell,
     /// The consequences, one sentence each.
@@ -221,7 +178,16 @@ impl Confirm {
     }
 
     pub fn page(self) -> Answer {
-        Ok(page(StatusCode::OK, &self))
+        let reason = self
+            .reason
+            .map(|label| field("reason", label).required().with("maxlength", license::MAX_TEXT).with("autofocus", ""));
+        let form = Fields::new(
+            "",
+            "",
+            self.button,
+            self.fields.into_iter().map(|(name, value)| hidden(name, value)).chain(reason),
+        );
+        Ok(self.shell.form(self.says.iter().fold(form.cancel(&self.back), |form, text| form.says(text))).page())
     }
 }
 

@@ -5,11 +5,11 @@
 //! node shows its last data.
 
 mod act;
-mod aside;
 mod guard;
 mod live;
 mod nav;
 mod one_time_tokens;
+mod openid;
 mod qr;
 mod sessions;
 mod several;
@@ -102,14 +102,15 @@ pub fn router(context: PagesContext) -> Router {
         .route("/sign-out-everywhere", post(sign_in::sign_out_everywhere))
         .fallback(views::not_found)
         .layer(from_fn_with_state(Arc::clone(&app), guard::require_session));
-    Router::new()
+    let pages = Router::new()
+        .route("/sign-in/provider", get(openid::begin))
+        .route(openid::BACK, get(openid::finish))
         .route("/sign-in", get(sign_in::form).post(sign_in::sign_in))
         .merge(signed_in)
         .layer(from_fn(shield::same_origin))
         .layer(from_fn_with_state(Arc::clone(&app), guard::serving))
         .route("/assets/{file}", get(assets::serve))
         .route("/healthz", get(|| async { "alive\n" }))
-        .route("/readyz", get(guard::ready))
-        .layer(from_fn(shield::headers))
-        .with_state(app)
+        .route("/readyz", get(guard::ready));
+    shield::protected(pages).with_state(app)
 }

@@ -1,120 +1,150 @@
-//! The two workspaces and their pages, and who may see them.
+//! The pages in the left column and their tabs, and who may see them.
 
 use super::view::clustered;
 use super::viewer::Viewer;
-use license::{Action, StartPage, State};
-use web::view::Link;
-
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Workspace {
-    Licensing,
-    Administration,
-}
+use license::{AccountStatus, Action, StartPage, State};
+use web::form::query;
+use web::list::href;
+use web::shell::Link;
 
 /// A page in the navigation.
-struct Entry {
-    href: &'static str,
-    text: &'static str,
-    workspace: Workspace,
+pub struct Entry {
+    pub href: &'static str,
+    pub text: &'static str,
+    /// Empty if the page is only a tab, or is reached from other pages.
+    icon: &'static str,
+    group: StartPage,
     /// The page is shown only to users who may do this action somewhere.
     action: Action,
     /// Whether only users of the whole server see it.
     server: bool,
-    /// The page that has this one as a tab.
-    under: Option<&'static str>,
 }
 
-const fn licensing(href: &'static str, text: &'static str, under: Option<&'static str>) -> Entry {
-    Entry { href, text, workspace: Workspace::Licensing, action: Action::Look, server: false, under }
+const fn licensing(href: &'static str, text: &'static str, icon: &'static str) -> Entry {
+    Entry { href, text, icon, group: StartPage::Licensing, action: Action::Look, server: false }
 }
 
-const fn administration(href: &'static str, text: &'static str, action: Action, server: bool) -> Entry {
-    Entry { href, text, workspace: Workspace::Administration, action, server, under: None }
+const fn administration(href: &'static str, text: &'static str, icon: &'static str, action: Action) -> Entry {
+    Entry { href, text, icon, group: StartPage::Administration, action, server: true }
 }
 
-const INVENTORY: Option<&str> = Some("/inventory");
-
-const ENTRIES: [Entry; 24] = [
-    licensing("/", "Overview", None),
-    licensing("/alerts", "Alerts", None),
-    licensing("/inventory", "Inventory", None),
-    licensing("/inventory", "General", INVENTORY),
-    licensing("/licenses", "Licenses", INVENTORY),
-    licensing("/product-instances", "Product Instances", INVENTORY),
-    licensing("/seats", "Seats", INVENTORY),
-    licensing("/usage-reports", "SL Using Policy", INVENTORY),
-    Entry { action: Action::ManageInstances, ..licensing("/offline", "Offline", INVENTORY) },
-    licensing("/event-log", "Event Log", INVENTORY),
-    licensing("/conversions", "Convert to Smart Licensing", None),
-    licensing("/activity", "Activity", None),
-    licensing("/preferences", "Preferences", None),
-    administration("/administration", "Overview", Action::Look, true),
-    administration("/accounts", "Accounts", Action::Look, false),
-    administration("/synchronization", "Synchronization", Action::Look, false),
-    administration("/high-availability", "High Availability", Action::Look, true),
-    administration("/network", "Network", Action::Look, true),
-    administration("/users", "Users", Action::ManageUsers, true),
-    administration("/security", "Security", Action::Look, true),
-    administration("/backups", "Backups", Action::ManageCluster, true),
-    administration("/settings", "Settings", Action::ManageSettings, true),
-    administration("/api-toolkit", "API Toolkit", Action::ManageApiClients, false),
-    administration("/support", "Support Center", Action::Look, true),
+const ENTRIES: &[Entry] = &[
+    licensing("/", "Overview", "home"),
+    licensing("/alerts", "Alerts", "warning"),
+    licensing("/inventory", "Inventory", "box"),
+    licensing("/licenses", "Licenses", "sheet"),
+    licensing("/product-instances", "Product Instances", "servers"),
+    licensing("/seats", "Seats", ""),
+    licensing("/usage-reports", "SL Using Policy", "gauge"),
+    Entry { action: Action::ManageInstances, ..licensing("/offline", "Offline", "") },
+    Entry { action: Action::ManageTokens, ..licensing("/register", "Register a product", "") },
+    licensing("/event-log", "Event Log", ""),
+    licensing("/conversions", "Convert to Smart Licensing", "arrows"),
+    licensing("/reports", "Reports", "chart"),
+    licensing("/activity", "Activity", "pulse"),
+    licensing("/preferences", "Preferences", "sliders"),
+    administration("/administration", "System Health", "gauge", Action::Look),
+    administration("/high-availability", "High Availability", "cluster", Action::Look),
+    Entry { server: false, ..administration("/accounts", "Accounts", "building", Action::Look) },
+    Entry { server: false, ..administration("/synchronization", "Synchronization", "cycle", Action::Look) },
+    administration("/users", "Users", "person", Action::ManageUsers),
+    administration("/security", "Security", "shield", Action::Look),
+    administration("/notices", "Notices", "mail", Action::ManageSettings),
+    administration("/backups", "Backups", "download", Action::ManageCluster),
+    administration("/network", "Network", "globe", Action::Look),
+    administration("/settings", "Settings", "sliders", Action::ManageSettings),
+    administration("/setup", "First steps", "", Action::ManageCluster),
+    Entry { server: false, ..administration("/api-toolkit", "API Toolkit", "code", Action::ManageApiClients) },
+    administration("/support", "Support Center", "help", Action::Look),
 ];
 
-/// The navigation on a page.
-#[derive(Default)]
-pub struct Nav {
-    pub workspaces: Vec<Link>,
-    pub links: Vec<Link>,
-    pub tabs: Vec<Link>,
+/// Pages that are tabs of each other, with the names that operators know.
+const TABS: &[&[(&str, &str)]] = &[
+    &[
+        ("/inventory", "General"),
+        ("/licenses", "Licenses"),
+        ("/product-instances", "Product Instances"),
+        ("/seats", "Seats"),
+        ("/usage-reports", "SL Using Policy"),
+        ("/offline", "Offline"),
+        ("/event-log", "Event Log"),
+    ],
+    &[("/alerts", "Open"), ("/alerts/history", "History")],
+    &[("/accounts", "Accounts"), ("/accounts/requests", "Account Requests"), ("/accounts/log", "Event Log")],
+    &[("/high-availability", "Host"), ("/high-availability/log", "Event Logs")],
+    &[("/notices", "Receivers"), ("/notices/log", "Delivery Log")],
+];
+
+/// The pages that this user can open.
+pub fn entries(state: &State, viewer: &Viewer) -> impl Iterator<Item = &'static Entry> {
+    ENTRIES.iter().filter(|entry| entry.there(state, viewer) && entry.is_for(viewer))
 }
 
-impl Nav {
-    pub fn of(state: &State, viewer: &Viewer, href: &str) -> Self {
-        let alerts = state.alerts().filter(|a| a.acknowledged.is_none() && viewer.sees_alert(a, state)).count();
-        let seen: Vec<&Entry> = ENTRIES.iter().filter(|entry| entry.seen(state, viewer)).collect();
-        let here = seen.iter().rev().find(|entry| entry.href == href);
-        let workspace = here.map_or(Workspace::Licensing, |entry| entry.workspace);
-        let top = here.and_then(|entry| entry.under).unwrap_or(href);
-        let link = |entry: &&Entry, current: &str| Link {
-            href: entry.href,
-            text: entry.text,
-            current: entry.href == current,
-            count: if entry.href == "/alerts" { alerts } else { 0 },
-        };
-        let of = |wanted| seen.iter().find(move |entry| entry.workspace == wanted && entry.under.is_none());
-        let switch = [(Workspace::Licensing, "Licensing"), (Workspace::Administration, "Administration")];
-        let switch = switch.into_iter().filter_map(|(wanted, text)| {
-            of(wanted).map(|first| Link { href: first.href, text, current: wanted == workspace, count: 0 })
-        });
-        let links = seen.iter().filter(|entry| entry.workspace == workspace && entry.under.is_none());
-        let tabs = seen.iter().filter(|entry| entry.under == Some(top));
-        Self {
-            workspaces: switch.collect(),
-            links: links.map(|entry| link(entry, top)).collect(),
-            tabs: tabs.map(|entry| link(entry, href)).collect(),
-        }
-    }
-
-    /// The first page of the user's preferred workspace. If the user does not see it, the first page of Licensing.
-    pub fn start(state: &State, viewer: &Viewer, start: StartPage) -> &'static str {
-        let wanted = match start {
-            StartPage::Licensing => Workspace::Licensing,
-            StartPage::Administration => Workspace::Administration,
-        };
-        let first = ENTRIES.iter().find(|entry| entry.workspace == wanted && entry.seen(state, viewer));
-        first.map_or("/", |entry| entry.href)
+/// The chosen virtual account stays chosen on all pages of Licensing.
+fn link(viewer: &Viewer, path: &str, text: &'static str, current: bool) -> Link {
+    let va = Entry::at(path)
+        .filter(|entry| entry.group == StartPage::Licensing)
+        .and_then(|_| query(&viewer.uri, "va").parse::<u64>().ok());
+    Link {
+        href: href(path, [("va", &*va.map(|id| id.to_string()).unwrap_or_default())]),
+        text,
+        current,
+        ..Link::default()
     }
 }
 
-/// The page in the navigation that has this URL, or to which it belongs.
-pub fn home(path: &str) -> &'static str {
-    Entry::at(path).map_or("/", |entry| entry.href)
+fn siblings(path: &str) -> &'static [(&'static str, &'static str)] {
+    TABS.iter().find(|tabs| tabs.iter().any(|(href, _)| *href == path)).copied().unwrap_or_default()
+}
+
+/// The left column, with the page `here` marked.
+pub fn groups(state: &State, viewer: &Viewer, here: &str) -> Vec<(&'static str, Vec<Link>)> {
+    let is_tab = Entry::at(here).is_some_and(|entry| entry.icon.is_empty());
+    let here = siblings(here).first().filter(|_| is_tab).map_or(here, |first| first.0);
+    let alerts = state.alerts().filter(|alert| alert.acknowledged.is_none() && viewer.sees_alert(alert, state)).count();
+    let links = |group| -> Vec<_> {
+        let shown = entries(state, viewer).filter(|entry| entry.group == group && !entry.icon.is_empty());
+        shown
+            .map(|e| Link {
+                icon: e.icon,
+                count: if e.href == "/alerts" { alerts } else { 0 },
+                ..link(viewer, e.href, e.text, e.href == here)
+            })
+            .collect()
+    };
+    ["Licensing", "Administration"]
+        .into_iter()
+        .zip(StartPage::ALL.map(links))
+        .filter(|(_, links)| !links.is_empty())
+        .collect()
+}
+
+pub fn tabs(state: &State, viewer: &Viewer) -> Vec<Link> {
+    let path = viewer.uri.path();
+    let waiting = || {
+        viewer
+            .accounts(state)
+            .iter()
+            .filter(|a| matches!(a.status, AccountStatus::Requested | AccountStatus::Approved))
+            .count()
+    };
+    let open = siblings(path).iter().filter(|(href, _)| Access::of(state, viewer, href) == Access::Open);
+    open.map(|&(href, text)| Link {
+        count: if href == "/accounts/requests" { waiting() } else { 0 },
+        ..link(viewer, href, text, href == path)
+    })
+    .collect()
+}
+
+/// The first page of the user's preferred group. If the user does not see it, the first page of Licensing.
+pub fn start(state: &State, viewer: &Viewer, start: StartPage) -> &'static str {
+    entries(state, viewer).find(|entry| entry.group == start).map_or("/", |entry| entry.href)
 }
 
 impl Entry {
-    fn at(path: &str) -> Option<&'static Self> {
-        let below = |href: &str| path.strip_prefix(href).is_some_and(|rest| rest.starts_with(['/', '.']));
+    /// The page that has this URL, or to which it belongs.
+    pub fn at(path: &str) -> Option<&'static Self> {
+        let below = |href: &str| path.strip_prefix(href).is_some_and(|rest| rest.starts_with('/'));
         ENTRIES.iter().find(|entry| path == entry.href || entry.href != "/" && below(entry.href))
     }
 
@@ -123,21 +153,18 @@ impl Entry {
         match self.href {
             "/high-availability" => clustered(state) && !viewer.retired,
             // On a retired node, this data is out of date, and nothing can be changed.
-            "/offline" | "/network" | "/backups" | "/support" | "/preferences" => !viewer.retired,
+            "/offline" | "/network" | "/backups" | "/support" | "/preferences" | "/notices" | "/setup"
+            | "/register" => !viewer.retired,
             _ => true,
         }
     }
 
     fn is_for(&self, viewer: &Viewer) -> bool {
         // A virtual account has no accounts, synchronization or API clients.
-        let place = self.workspace == Workspace::Licensing
+        let place = self.group == StartPage::Licensing
             || viewer.whole_server()
             || viewer.user.role.may(Action::Synchronize) && !self.server;
         place && viewer.user.role.may(self.action)
-    }
-
-    fn seen(&self, state: &State, viewer: &Viewer) -> bool {
-        self.there(state, viewer) && self.is_for(viewer)
     }
 }
 
@@ -172,42 +199,47 @@ mod tests {
     }
 
     #[test]
-    fn each_role_has_its_workspaces() {
+    fn each_role_has_its_pages() {
         let state = State::default();
-        let hrefs = |role, href| {
-            let nav = Nav::of(&state, &viewer(role), href);
-            (nav.workspaces.len(), nav.links.iter().map(|link| link.href).collect::<Vec<_>>())
+        let hrefs = |role| {
+            groups(&state, &viewer(role), "/")
+                .into_iter()
+                .skip(1)
+                .flat_map(|(_, links)| links)
+                .map(|link| link.href)
+                .collect::<Vec<_>>()
         };
+        assert!(hrefs(Role::VirtualAccountAdministrator).is_empty() && hrefs(Role::AccountReadOnly).is_empty());
+        assert_eq!(hrefs(Role::LocalAccountAdministrator), ["/accounts", "/synchronization", "/api-toolkit"]);
+        for (role, path, access) in [
+            (Role::SystemOperator, "/backups/save", Access::Denied),
+            (Role::ReadOnly, "/users/ann", Access::Denied),
+            (Role::ReadOnly, "/licenses/7", Access::Open),
+            (Role::ReadOnly, "/high-availability", Access::Missing),
+            (Role::VirtualAccountAdministrator, "/accounts", Access::Denied),
+        ] {
+            assert_eq!(Access::of(&state, &viewer(role), path), access, "{role} {path}");
+        }
+    }
+
+    #[test]
+    fn users_start_in_their_preferred_group_if_they_may_see_it() {
+        let first = |role, group| start(&State::default(), &viewer(role), group);
+        assert_eq!(first(Role::SystemOperator, StartPage::Licensing), "/");
+        assert_eq!(first(Role::SystemOperator, StartPage::Administration), "/administration");
+        assert_eq!(first(Role::LocalAccountAdministrator, StartPage::Administration), "/accounts");
+        assert_eq!(first(Role::VirtualAccountAdministrator, StartPage::Administration), "/");
+    }
+
+    #[test]
+    fn a_tab_marks_its_page_and_keeps_the_virtual_account() {
+        let (state, viewer) =
+            (State::default(), Viewer { uri: "/seats?va=7".parse().unwrap(), ..viewer(Role::ReadOnly) });
+        let links =
+            groups(&state, &viewer, "/seats").into_iter().flat_map(|(_, links)| links).chain(tabs(&state, &viewer));
         assert_eq!(
-            hrefs(Role::VirtualAccountAdministrator, "/"),
-            (1, vec!["/", "/alerts", "/inventory", "/conversions", "/activity", "/preferences"])
+            links.filter(|link| link.current).map(|link| link.href).collect::<Vec<_>>(),
+            ["/inventory?va=7", "/seats?va=7"]
         );
-        let account = hrefs(Role::LocalAccountAdministrator, "/accounts");
-        assert_eq!(account, (2, vec!["/accounts", "/synchronization", "/api-toolkit"]));
-        let (_, reader) = hrefs(Role::ReadOnly, "/administration");
-        assert!(reader.contains(&"/support") && !reader.contains(&"/users") && !reader.contains(&"/settings"));
-        assert_eq!(Access::of(&state, &viewer(Role::SystemOperator), "/backups/save"), Access::Denied);
-        assert_eq!(Access::of(&state, &viewer(Role::ReadOnly), "/users/ann"), Access::Denied);
-        assert_eq!(Access::of(&state, &viewer(Role::ReadOnly), "/licenses/7"), Access::Open);
-        assert_eq!(Access::of(&state, &viewer(Role::ReadOnly), "/high-availability"), Access::Missing);
-        assert_eq!(Access::of(&state, &viewer(Role::VirtualAccountAdministrator), "/accounts"), Access::Denied);
-    }
-
-    #[test]
-    fn users_start_in_their_preferred_workspace_if_they_may_see_it() {
-        let state = State::default();
-        let start = |role, start| Nav::start(&state, &viewer(role), start);
-        assert_eq!(start(Role::SystemOperator, StartPage::Licensing), "/");
-        assert_eq!(start(Role::SystemOperator, StartPage::Administration), "/administration");
-        assert_eq!(start(Role::LocalAccountAdministrator, StartPage::Administration), "/accounts");
-        assert_eq!(start(Role::VirtualAccountAdministrator, StartPage::Administration), "/");
-    }
-
-    #[test]
-    fn a_tab_marks_the_page_that_it_belongs_to() {
-        let nav = Nav::of(&State::default(), &viewer(Role::SystemOperator), "/licenses");
-        assert!(nav.links.iter().any(|link| link.href == "/inventory" && link.current));
-        let current: Vec<_> = nav.tabs.iter().filter(|link| link.current).map(|link| link.text).collect();
-        assert_eq!(current, ["Licenses"]);
     }
 }

@@ -1,158 +1,143 @@
-//! Changes of several selected rows of a list: a page that shows beforehand what will happen to each of them,
-//! and one with the results.
+//! Changes of several selected rows of a list: their target, their effect on the balances, and their results.
 
-use super::act::Answer;
-use super::view::{Shell, Viewer, page};
+use super::view::{Badge, Shell, Tone, Viewer};
 use askama::Template;
 use axum::response::Response;
-use http::{StatusCode, Uri};
-use license::{Action, Place, Refusal, State, VirtualAccount, VirtualAccountId};
+use http::Uri;
+use license::{AccountId, Action, Place, State, VirtualAccount, VirtualAccountId};
 use net::{AdminError, Kind};
+use reports::{Scope, links};
 use std::collections::BTreeSet;
 use url::form_urlencoded;
+use web::cell::{Cell, prose};
+use web::cells;
+use web::form::query;
+use web::table::{Table, Verb, column, numbers, sentences};
+use web::view::number;
 
-/// A selected row, and its change.
-pub struct Item {
-    /// The value in the form.
-    pub key: String,
-    pub name: String,
-    /// The virtual account or account to which it belongs.
-    pub place: String,
-    pub what: String,
-    /// The highest number that can be entered. `None` if the change needs no number.
-    pub most: Option<u64>,
-    /// Why the change is not possible.
-    pub refused: Option<AdminError>,
-}
+/// A page lists at most this many selected rows, which is the longest page of a list.
+pub const LISTED: usize = 250;
 
-impl Item {
-    /// An item that does not exist, or that this user may not see.
-    pub fn missing(key: String, error: AdminError) -> Self {
-        let (name, place, what) = (String::from("?"), String::new(), String::new());
-        Self { key, name, place, what, most: None, refused: Some(error) }
-    }
-
-    fn why(&self) -> Option<String> {
-        self.refused.as_ref().map(sentence)
-    }
-}
-
-/// Asks for confirmation of the changes.
-#[derive(Template)]
-#[template(path = "several.html")]
-pub struct Plan {
-    pub shell: Shell,
-    /// The consequences, one sentence each.
-    pub says: Vec<&'static str>,
-    pub items: Vec<Item>,
-    /// The name of the form field for the items.
-    pub named: &'static str,
-    /// The hidden fields of the form.
-    pub fields: Vec<(&'static str, String)>,
-    pub button: &'static str,
-    pub back: &'static str,
-}
-
-impl Plan {
-    /// Adds the results of a test run to the allowed items, in their order.
-    pub fn rehearsed(items: &mut [Item], refusals: Vec<Option<Refusal>>) {
-        let open = items.iter_mut().filter(|item| item.refused.is_none());
-        for (item, refusal) in open.zip(refusals) {
-            item.refused = refusal.map(AdminError::from);
-        }
-    }
-
-    pub fn page(self) -> Answer {
-        Ok(page(StatusCode::OK, &self))
-    }
-
-    fn possible(&self) -> usize {
-        self.items.iter().filter(|item| item.refused.is_none()).count()
-    }
-
-    fn numbers(&self) -> bool {
-        self.items.iter().any(|item| item.most.is_some())
-    }
-}
-
-/// The result for one item.
-pub struct ItemResult {
-    pub name: String,
-    pub what: String,
-    pub error: Option<AdminError>,
-}
-
-impl ItemResult {
-    fn why(&self) -> Option<String> {
-        self.error.as_ref().map(sentence)
-    }
-}
-
-#[derive(Template)]
-#[template(path = "several_done.html")]
-struct DonePage {
-    shell: Shell,
-    results: Vec<ItemResult>,
-    back: &'static str,
-}
-
-impl DonePage {
-    fn done(&self) -> usize {
-        self.results.iter().filter(|result| result.error.is_none()).count()
-    }
-}
-
-/// Shows the result for each item.
-pub fn report(shell: Shell, results: Vec<ItemResult>, back: &'static str) -> Response {
-    page(StatusCode::OK, &DonePage { shell, results, back })
-}
-
-/// The selected items, without duplicates.
+/// The selected rows, without duplicates. `None` if all rows of the list are selected.
 ///
 /// # Errors
 /// When nothing was selected.
-pub fn selected(uri: &Uri, name: &str) -> Result<Vec<String>, AdminError> {
+pub fn selected(uri: &Uri, name: &str) -> Result<Option<Vec<String>>, AdminError> {
     let mut seen = BTreeSet::new();
-    let pairs = form_urlencoded::parse(uri.query().unwrap_or_default().as_bytes());
-    let selected: Vec<String> = pairs
-        .filter(|(known, value)| known == name && seen.insert(value.to_string()))
-        .map(|(_, value)| value.into_owned())
+    let keys: Vec<_> = parameters(uri)
+        .filter(|(known, key)| known == name && seen.insert(key.clone()))
+        .map(|(_, key)| key)
+        .take(LISTED)
         .collect();
-    if selected.is_empty() {
-        return Err(AdminError::new(Kind::Invalid, "nothing was selected").hint("go back and select at least one"));
+    match keys.is_empty() {
+        _ if !query(uri, "all").is_empty() => Ok(None),
+        true => Err(AdminError::new(Kind::Invalid, "nothing was selected").hint("go back and select at least one")),
+        false => Ok(Some(keys)),
     }
-    Ok(selected)
 }
 
-/// The selected virtual account for a transfer. The user must be allowed to do `action` there.
-pub fn target<'a>(
-    state: &'a State,
-    viewer: &Viewer,
-    id: &str,
-    action: Action,
-) -> Result<&'a VirtualAccount, AdminError> {
-    let va = id.parse().ok().and_then(|id| state.virtual_account(VirtualAccountId(id)));
-    let va = va.filter(|va| viewer.may(Action::Look, Place::VirtualAccount(va.id), state)).ok_or_else(|| {
-        AdminError::new(Kind::Invalid, "no virtual account was selected")
-            .hint("go back and select the new virtual account")
-    })?;
-    viewer.require(action, Place::VirtualAccount(va.id), state).map(|_| va)
+fn parameters(uri: &Uri) -> impl Iterator<Item = (String, String)> {
+    form_urlencoded::parse(uri.query().unwrap_or_default().as_bytes()).into_owned()
 }
 
-/// The text of an error, with its cause and hint.
-fn sentence(error: &AdminError) -> String {
-    let parts = [&error.message, &error.why, &error.hint].map(|part| part.trim_end_matches('.'));
-    parts.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join("; ")
+pub fn too_many(most: usize) -> AdminError {
+    AdminError::new(Kind::Limit, format!("at most {} can be changed at once", number(most)))
+        .hint("narrow the list with the search or a filter")
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
+/// The choice of where a transfer goes. It offers only what is possible.
+#[derive(Template)]
+#[template(path = "targets.html")]
+pub struct Targets<'a> {
+    pub chosen: &'a VirtualAccount,
+    all: Vec<&'a VirtualAccount>,
+    kept: Vec<(String, String)>,
+}
 
-    #[test]
-    fn an_error_is_shown_with_cause_and_hint() {
-        let error = AdminError::new(Kind::Denied, "you may not.").because("your role").hint("ask");
-        assert_eq!(sentence(&error), "you may not; your role; ask");
-        assert_eq!(sentence(&AdminError::new(Kind::Invalid, "no")), "no");
+impl askama::filters::HtmlSafe for Targets<'_> {}
+
+impl<'a> Targets<'a> {
+    /// `to` is the id of the chosen one. Without it, the one with the highest `need` is proposed.
+    ///
+    /// # Errors
+    /// When there is none.
+    pub fn of(
+        state: &'a State,
+        viewer: &Viewer,
+        from: &BTreeSet<VirtualAccountId>,
+        to: &str,
+        need: impl Fn(&VirtualAccount) -> u64,
+    ) -> Result<Self, AdminError> {
+        let impossible = |what, hint| AdminError::new(Kind::Invalid, what).hint(hint);
+        let accounts: BTreeSet<AccountId> =
+            from.iter().filter_map(|id| Some(state.virtual_account(*id)?.account)).collect();
+        if accounts.len() > 1 {
+            return Err(impossible("a transfer stays within one account", "select rows of only one account"));
+        }
+        let all = accounts.into_iter().flat_map(|account| state.virtual_accounts(account));
+        let all: Vec<_> = all
+            .filter(|va| {
+                from.iter().any(|id| *id != va.id)
+                    && viewer.may(Action::ManageInstances, Place::VirtualAccount(va.id), state)
+            })
+            .collect();
+        let chosen = match to {
+            "" => all.iter().rev().max_by_key(|va| need(va)).ok_or_else(|| {
+                impossible(
+                    "there is no other virtual account to transfer to",
+                    "create one with `licraft virtual-account create`",
+                )
+            }),
+            id => all
+                .iter()
+                .find(|va| va.id.to_string() == id)
+                .ok_or_else(|| impossible("a transfer to this virtual account is not possible", "choose another one")),
+        };
+        Ok(Self { chosen: chosen?, kept: parameters(&viewer.uri).filter(|(name, _)| name != "to").collect(), all })
     }
+}
+
+/// The balances that differ in `after`, and by how many more licenses the virtual accounts are short then.
+pub fn balances(scope: &Scope<'_>, after: &State) -> (Table, u64) {
+    let (mut rows, mut harm) = (Vec::new(), 0);
+    for (_, va) in &scope.vas {
+        let licenses: BTreeSet<_> =
+            scope.state.pools(va.id).chain(after.pools(va.id)).map(|pool| pool.license).collect();
+        for license in licenses.into_iter().filter_map(|id| after.license(id)) {
+            let [old, new] =
+                [scope.state, after].map(|state| state.pool(va.id, license.id).map_or(0, |pool| pool.balance()));
+            harm += (old.min(0) - new.min(0)).max(0).unsigned_abs();
+            rows.extend((old != new).then(|| cells![links::license(license), scope.va_link(va), old, new]));
+        }
+    }
+    let columns = [column("License"), column("Virtual Account"), numbers("Balance now"), numbers("Balance after")];
+    (Table::small(&columns, rows.into_iter().take(LISTED)).empty("No balance changes."), harm)
+}
+
+/// The warning for the second result of [`balances`].
+pub fn warning(harm: u64) -> Option<Cell> {
+    (harm > 0).then(|| {
+        Cell::from(format!("A balance goes below zero: {} more will be missing there.", number(harm)))
+            .class("warning line")
+    })
+}
+
+/// An error with its cause and hint.
+pub fn reason(error: &AdminError) -> Cell {
+    Cell::joined([&error.message, &error.why, &error.hint].map(|part| prose(part.trim_end_matches('.'))), "; ")
+}
+
+/// Shows the result for each row, failures first.
+pub fn report(mut shell: Shell, mut results: Vec<(Cell, Result<(), AdminError>)>, back: &str) -> Response {
+    results.sort_by_key(|(_, result)| result.is_ok());
+    let done = results.iter().filter(|(_, result)| result.is_ok()).count();
+    shell.heading = format!("{} of {} done", number(done), number(results.len()));
+    let rows = results.into_iter().take(LISTED).map(|(name, result)| match result {
+        Ok(()) => cells![name, Badge(Tone::Good, "Done")],
+        Err(error) => cells![name, Cell::from(Badge(Tone::Bad, "Not done")).below(reason(&error))],
+    });
+    shell
+        .verbs([Verb::link("Back to the list", back)])
+        .table(Table::small(&[column("Name"), sentences("Result")], rows))
+        .page()
 }

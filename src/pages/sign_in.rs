@@ -3,7 +3,7 @@
 use super::App;
 use super::act::{Done, Posted};
 use super::guard::viewer;
-use super::nav::Nav;
+use super::nav;
 use super::view::{Viewer, frame, page, see_other};
 use super::views;
 use axum::Extension;
@@ -11,7 +11,7 @@ use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use http::header::{LOCATION, SET_COOKIE};
 use http::{HeaderMap, StatusCode, Uri};
-use license::{Command, Outcome, Totp, User, UserChange};
+use license::{Command, Directory, Outcome, Totp, User, UserChange};
 use pki::totp::Seed;
 use pki::{passwords, random};
 use raft::ProposeError;
@@ -31,8 +31,10 @@ pub async fn form(State(app): State<Arc<App>>, headers: HeaderMap, uri: Uri) -> 
     page(StatusCode::OK, &sign_in_page(&app, &next, "", None))
 }
 
-fn sign_in_page(app: &App, next: &str, name: &str, error: Option<&Failure>) -> SignInPage {
-    SignInPage::new(next, name, error).saying(&app.state().settings().message_of_the_day)
+pub(super) fn sign_in_page(app: &App, next: &str, name: &str, error: Option<&Failure>) -> SignInPage {
+    let mut page = SignInPage::new(next, name, error).saying(&app.state().settings().message_of_the_day);
+    page.provider = app.context.service.uses(Directory::OpenId);
+    page
 }
 
 pub async fn sign_in(State(app): State<Arc<App>>, Source(source): Source, headers: HeaderMap, form: Form) -> Response {
@@ -69,11 +71,11 @@ async fn first_step(app: &App, source: IpAddr, form: &Form) -> Response {
 }
 
 /// The page after the sign-in: the requested page, or the user's start page.
-fn way<'a>(app: &App, user: &User, next: &'a str) -> &'a str {
+pub(super) fn way<'a>(app: &App, user: &User, next: &'a str) -> &'a str {
     match local_path(next) {
         "/" => {
             let viewer = Viewer::new(user.clone(), app.context.retired);
-            Nav::start(&app.state(), &viewer, user.preferences.start)
+            nav::start(&app.state(), &viewer, user.preferences.start)
         }
         path => path,
     }
@@ -174,7 +176,10 @@ fn password_page(app: &App, viewer: &Viewer, error: Option<String>) -> PasswordP
     PasswordPage {
         shell: frame(&state, viewer, "/password", "Change password"),
         must_change,
-        second_factor: (!must_change).then(|| viewer.user.second_factor().is_some()),
+        directory: viewer.user.directory.is_some(),
+        second_factor: (!must_change
+            && viewer.user.directory.as_ref().is_none_or(|entry| entry.directory == Directory::Ldap))
+        .then(|| viewer.user.second_factor().is_some()),
         shortest: state.settings().min_password_bytes,
         elsewhere: state.sessions_of(&viewer.user.name, now).count().saturating_sub(1),
         error,
@@ -226,6 +231,11 @@ pub(super) async fn check(
     password: Zeroizing<String>,
     wrong: &'static str,
 ) -> Result<User, Failure> {
+    // The password of a local user is never sent to the directory, which may be down.
+    let local = app.state().users().any(|user| user.directory.is_none() && user.name.eq_ignore_ascii_case(name));
+    if !local && app.context.service.uses(Directory::Ldap) {
+        return app.context.service.sign_in_by_ldap(source, name, &password, wrong).await;
+    }
     app.context.service.check_password(source, name, password, &*app.context.password_hash, wrong).await
 }
 

@@ -10,6 +10,7 @@ use http::StatusCode;
 use net::{AdminError, Kind};
 use std::sync::Arc;
 use std::time::Duration;
+use web::fields::Entered;
 use zeroize::Zeroizing;
 
 /// The timeout for a form with small files.
@@ -56,6 +57,15 @@ async fn fields(mut upload: Multipart) -> Result<Vec<Field>, MultipartError> {
 }
 
 impl Uploaded {
+    /// The fields without the files, to show the form again.
+    pub fn refused(&self, error: AdminError) -> Entered {
+        let texts = self.fields.iter().filter(|(_, file, _)| file.is_empty());
+        Entered::refused(
+            texts.map(|(name, _, content)| (name.clone(), String::from_utf8_lossy(content).into_owned())).collect(),
+            error,
+        )
+    }
+
     /// The content of a field or a file, or nothing if it does not exist.
     pub fn get(&self, name: &str) -> &[u8] {
         self.fields.iter().find(|(known, ..)| known == name).map_or(&[], |(.., content)| content)

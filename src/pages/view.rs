@@ -1,71 +1,93 @@
-//! What all pages of a node share: severities, and the frame of a page.
+//! What all pages of a node share: the frame of a page.
 
-use super::App;
 use super::act::Done;
-use super::aside::Aside;
-use super::nav::Nav;
+use super::nav::{self, Access, Entry};
+use web::cell::link;
+pub use web::shell::Shell;
+
 pub use super::viewer::Viewer;
 use axum::response::Response;
 use http::StatusCode;
 use license::State;
 use pki::random;
 use prost_types::Timestamp;
-use proto::admin::Severity;
+
 use proto::millis;
-use web::assets::Assets;
-use web::list::Choice;
-pub use web::view::{Badge, MaybeTime, Shell, Time, Tone, counted, download, page, portion, problem, see_other, size};
+
+pub use web::view::{Badge, MaybeTime, Time, Tone, counted, download, page, portion, problem, see_other, size};
 
 /// A time from a message, in the user's zone.
 pub fn when(at: &Option<Timestamp>) -> MaybeTime {
     MaybeTime(at.as_ref().and_then(millis))
 }
 
-/// A severity as a badge.
-pub fn severity(severity: impl Into<Severity>) -> Badge {
-    match severity.into() {
-        Severity::Major => Badge(Tone::Bad, "Major"),
-        Severity::Minor => Badge(Tone::Warn, "Minor"),
-        Severity::Informational | Severity::Unspecified => Badge(Tone::Plain, "Informational"),
+/// `3 days 4 hours`: only the two largest units.
+pub fn in_words(seconds: u64) -> String {
+    let units = [
+        counted(seconds / 86_400, "day", "days"),
+        counted(seconds / 3_600 % 24, "hour", "hours"),
+        counted(seconds / 60 % 60, "minute", "minutes"),
+    ];
+    match seconds {
+        0..3_600 => &units[2..],
+        3_600..86_400 => &units[1..],
+        _ => &units[..2],
     }
+    .join(" ")
 }
 
-/// The filter for one of the accounts that the user sees.
-pub fn account_choice(state: &State, viewer: &Viewer) -> Choice {
-    let seen = viewer.seen_accounts(state).into_iter().map(|account| (account.id.to_string(), &account.name));
-    Choice::new("account", "Account", "All accounts", seen)
-}
-
-/// The frame of a page. If the URL names the last change, the frame has its message.
-pub fn frame(state: &State, viewer: &Viewer, href: &'static str, title: &'static str) -> Shell {
-    // A user who must change the password sees no links before that.
-    let nav = if viewer.must_change() { Nav::default() } else { Nav::of(state, viewer, href) };
-    Shell {
-        title,
+/// The frame of a page below `href`. If the URL names the last change, the frame has its message.
+pub fn frame(state: &State, viewer: &Viewer, href: &str, title: &str) -> Shell {
+    let mut shell = Shell {
+        title: title.to_owned(),
+        server: reports::server_name(state).to_owned(),
         user: viewer.user.name.clone(),
-        workspaces: nav.workspaces,
-        links: nav.links,
-        tabs: nav.tabs,
         message: state.settings().message_of_the_day.clone(),
-        notice: Done::read(&viewer.uri),
+        notice: Done::read(&viewer.uri).map(str::to_owned),
         retired: viewer.retired,
-        aside: None,
         still: viewer.posted || !viewer.user.preferences.live,
         once: hex::encode(random::bytes::<16>()),
-        assets: Assets,
+        now: viewer.now,
+        ..Shell::default()
+    };
+    // A user who must change the password sees no links before that.
+    if !viewer.must_change() {
+        (shell.groups, shell.tabs) = (nav::groups(state, viewer, href), nav::tabs(state, viewer));
+        shell.crumb = Entry::at(href)
+            .filter(|entry| entry.text != title && viewer.uri.path() != href)
+            .map(|entry| link(entry.text, entry.href))
+            .into();
+        shell.dots.extend(
+            viewer
+                .cluster
+                .map(|badge| (badge, String::new(), "/administration"))
+                .into_iter()
+                .chain(synchronization(state, viewer)),
+        );
     }
+    shell.kept(viewer.kept.clone())
 }
 
-/// As [`frame`], with the side column of Administration.
-pub async fn frame_with_aside(
-    app: &App,
-    viewer: &Viewer,
-    state: &State,
-    href: &'static str,
-    title: &'static str,
-) -> Shell {
-    let aside = Aside::of(app, viewer, state).await.html();
-    Shell { aside: Some(aside), ..frame(state, viewer, href, title) }
+/// The state of the account that is worst off.
+fn synchronization(state: &State, viewer: &Viewer) -> Option<(Badge, String, &'static str)> {
+    let accounts = viewer.accounts(state);
+    let oldest = accounts.iter().filter_map(|account| account.sync.last_success).min();
+    let badge = match oldest {
+        _ if accounts.iter().any(|account| account.sync.overdue) => Badge(Tone::Bad, "Synchronization overdue"),
+        _ if accounts.iter().any(|account| account.sync.last_failure.is_some()) => {
+            Badge(Tone::Warn, "Synchronization failed")
+        }
+        Some(_) => Badge(Tone::Good, "Synchronized"),
+        None => Badge(Tone::Warn, "Never synchronized"),
+    };
+    let seconds = oldest.filter(|_| badge.0 == Tone::Good).map(|at| viewer.now.0.saturating_sub(at.0) / 1_000);
+    let ago =
+        seconds.map(|seconds| if seconds < 60 { "just now".to_owned() } else { format!("{} ago", in_words(seconds)) });
+    (Access::of(state, viewer, "/synchronization") == Access::Open).then_some((
+        badge,
+        ago.unwrap_or_default(),
+        "/synchronization",
+    ))
 }
 
 /// Whether there is or was a cluster. A stand-alone server has no such page.

@@ -2,13 +2,18 @@
 
 use calls::{Called, Caller, Permit, REQUEST_ID_KEY};
 use http::Uri;
-use license::{Account, Action, Alert, Event, Instance, License, Place, State, User, VirtualAccount};
+use license::{Account, Action, Alert, Instance, License, Millis, Place, State, User, VirtualAccount};
 use net::AdminError;
 use pki::sha256;
 use prost::Message;
+use proto::admin::VirtualAccountRef;
 use proto::folded;
+use reports::Scope;
 use tonic::metadata::MetadataValue;
-use web::form::Form;
+use web::form::{Form, query};
+use web::list::Asked;
+use web::table::Table;
+use web::view::Badge;
 
 /// The accounts for which `sees` is true, sorted by name.
 fn by_name(state: &State, sees: impl Fn(&Account) -> bool) -> Vec<&Account> {
@@ -27,12 +32,26 @@ pub struct Viewer {
     pub uri: Uri,
     /// Whether the user has sent a form. The page that answers cannot be loaded again by its URL, so it is not updated.
     pub posted: bool,
+    /// A form that was sent after the last session had ended.
+    pub kept: Option<Form>,
+    pub now: Millis,
+    /// The state of the cluster, if the user may see it.
+    pub cluster: Option<Badge>,
 }
 
 impl Viewer {
     /// Before the user has a session.
     pub fn new(user: User, retired: bool) -> Self {
-        Self { user, token: String::new(), retired, uri: Uri::default(), posted: false }
+        Self {
+            user,
+            token: String::new(),
+            retired,
+            uri: Uri::default(),
+            posted: false,
+            kept: None,
+            now: Millis(0),
+            cluster: None,
+        }
     }
 
     /// Whether the user must first change the password. On a retired node, this is not possible.
@@ -66,23 +85,50 @@ impl Viewer {
 
     /// The virtual accounts that the user sees, with their accounts, sorted by name.
     pub fn virtual_accounts<'a>(&self, state: &'a State) -> Vec<(&'a Account, &'a VirtualAccount)> {
-        let accounts = by_name(state, |_| true).into_iter();
-        let all = accounts.flat_map(|account| state.virtual_accounts(account.id).map(move |va| (account, va)));
-        all.filter(|(_, va)| self.user.may(Action::Look, Place::VirtualAccount(va.id), state)).collect()
+        self.everything(state).vas
+    }
+
+    pub fn may_somewhere(&self, action: Action) -> bool {
+        !self.retired && self.user.role.may(action)
+    }
+
+    pub fn asked(&self) -> Asked {
+        Asked::read(&self.uri)
+    }
+
+    /// All that the user sees.
+    pub fn everything<'a>(&self, state: &'a State) -> Scope<'a> {
+        Scope::new(state, self.user.rights(), None)
+    }
+
+    /// The part of it that the URL selects.
+    pub fn scope<'a>(&self, state: &'a State) -> Scope<'a> {
+        Scope::new(state, self.user.rights(), query(&self.uri, "va").parse().ok())
+    }
+
+    /// The same for a service.
+    pub fn place(&self, state: &State) -> VirtualAccountRef {
+        let scope = self.scope(state);
+        let account =
+            scope.vas.first().filter(|_| scope.place != Place::Server).map(|(account, _)| format!("id:{}", account.id));
+        let virtual_account =
+            if let Place::VirtualAccount(id) = scope.place { format!("id:{id}") } else { String::new() };
+        VirtualAccountRef { account: account.unwrap_or_default(), virtual_account }
+    }
+
+    /// Adds the choice of an account or a virtual account. No two of them have the same id.
+    pub fn with_places(&self, state: &State, table: Table) -> Table {
+        let vas = self.virtual_accounts(state);
+        let choices = vas.chunk_by(|a, b| a.0.id == b.0.id).flat_map(|own| {
+            let parts = own.iter().map(|(account, va)| (va.id.0, format!("{} / {}", account.name, va.name)));
+            [(own[0].0.id.0, format!("{} (all)", own[0].0.name))].into_iter().chain(parts)
+        });
+        table.choice("va", "All virtual accounts", choices)
     }
 
     /// The accounts that the user sees completely, sorted by name.
     pub fn accounts<'a>(&self, state: &'a State) -> Vec<&'a Account> {
         by_name(state, |account| self.user.may(Action::Look, Place::Account(account.id), state))
-    }
-
-    /// The accounts of which the user sees at least a part, sorted by name.
-    pub fn seen_accounts<'a>(&self, state: &'a State) -> Vec<&'a Account> {
-        let part = |account: &Account| {
-            let mut own = self.user.virtual_accounts.iter().filter_map(|id| state.virtual_account(*id));
-            own.any(|va| va.account == account.id)
-        };
-        by_name(state, |account| self.user.may(Action::Look, Place::Account(account.id), state) || part(account))
     }
 
     /// Whether the user may see an alert.
@@ -92,11 +138,6 @@ impl Viewer {
 
     pub fn sees_license(&self, license: &License, state: &State) -> bool {
         self.user.rights().sees_license(license, state)
-    }
-
-    /// Whether the user may see an event. It must concern nothing else.
-    pub fn sees_event(&self, event: &Event, state: &State) -> bool {
-        self.user.rights().sees_event(event, state)
     }
 
     pub fn sees_instance(&self, instance: &Instance, state: &State) -> bool {

@@ -10,6 +10,7 @@ impl From<license::Role> for Role {
             license::Role::LocalAccountAdministrator => Self::LocalAccountAdministrator,
             license::Role::VirtualAccountAdministrator => Self::VirtualAccountAdministrator,
             license::Role::ReadOnly => Self::ReadOnly,
+            license::Role::AccountReadOnly => Self::AccountReadOnly,
         }
     }
 }

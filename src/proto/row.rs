@@ -133,6 +133,12 @@ impl<'a> From<&'a &str> for Value<'a> {
     }
 }
 
+impl<'a> From<&'a std::borrow::Cow<'_, str>> for Value<'a> {
+    fn from(text: &'a std::borrow::Cow<'_, str>) -> Self {
+        Self::Text(text)
+    }
+}
+
 /// Searches also check the rows inside a row.
 impl<'a, R: Row> From<&'a R> for Value<'a> {
     fn from(row: &'a R) -> Self {

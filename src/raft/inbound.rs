@@ -33,6 +33,8 @@ pub struct Inbound {
     report: Arc<dyn Fn() -> NodeReport + Send + Sync>,
     /// The last leadership that was transferred to this node.
     handed: Mutex<Option<Vote>>,
+    /// When each node last sent something as the leader.
+    heard: Mutex<std::collections::BTreeMap<u64, Instant>>,
 }
 
 pub(super) struct InboundParts {
@@ -50,7 +52,19 @@ impl Inbound {
     pub(super) fn new(parts: InboundParts) -> Self {
         let InboundParts { core, state, identity, hold_until, shorter_log, auth, branch, report } = parts;
         let metrics = core.metrics();
-        Self { core, state, metrics, identity, hold_until, shorter_log, auth, branch, report, handed: Mutex::default() }
+        Self {
+            core,
+            state,
+            metrics,
+            identity,
+            hold_until,
+            shorter_log,
+            auth,
+            branch,
+            report,
+            handed: Mutex::default(),
+            heard: Mutex::default(),
+        }
     }
 
     /// Whether the sender of `header` may call this node.
@@ -102,6 +116,7 @@ impl Inbound {
     /// A refusal, or an error because this node has stopped.
     pub async fn append(&self, from: u64, request: Append) -> Result<Appended, PeerError> {
         self.check_leader(from, &request.vote)?;
+        self.heard.lock().insert(from, Instant::now());
         self.core.append(request).await
     }
 
@@ -117,6 +132,7 @@ impl Inbound {
             let checked = request.and_then(|r| {
                 inbound.check_member(from)?;
                 inbound.check_leader(from, &r.vote)?;
+                inbound.heard.lock().insert(from, Instant::now());
                 Ok(r)
             });
             // The stream ends, so the caller sends a new request and receives the reason.
@@ -174,6 +190,11 @@ impl Inbound {
             *self.handed.lock() = Some(*transfer.from_leader());
         }
         self.core.transfer(transfer).await
+    }
+
+    /// When this node last heard from `leader`.
+    pub fn heard(&self, leader: u64) -> Option<Instant> {
+        self.heard.lock().get(&leader).copied()
     }
 
     /// The node that has transferred its leadership to this node, if this node leads in `term`.

@@ -2,7 +2,7 @@
 
 use super::view::problem;
 use axum::body::Body;
-use axum::extract::{FromRequest, Request};
+use axum::extract::{FromRequest, Multipart, Request};
 use axum::response::Response;
 use http::{StatusCode, Uri};
 use net::{AdminError, Kind};
@@ -18,8 +18,8 @@ pub const PATIENCE: Duration = Duration::from_secs(10);
 /// The longest path to return to after the sign-in.
 const MAX_NEXT: usize = 512;
 
-/// The fields of a posted form. They are cleared when dropped, because some are passwords.
-#[derive(Default)]
+/// The fields and small text files of a posted form. They are cleared when dropped, because some are passwords.
+#[derive(Clone, Default)]
 pub struct Form(Vec<(String, Zeroizing<String>)>);
 
 impl<S: Sync> FromRequest<S> for Form {
@@ -27,14 +27,21 @@ impl<S: Sync> FromRequest<S> for Form {
 
     async fn from_request(request: Request, _: &S) -> Result<Self, Response> {
         let unreadable = |status| problem(status, "The form could not be read", "Go back and send the form again.");
-        Self::read(request.into_body()).await.map_err(unreadable)
+        Self::read(request).await.map_err(unreadable)
+    }
+}
+
+impl FromIterator<(String, String)> for Form {
+    fn from_iter<T: IntoIterator<Item = (String, String)>>(fields: T) -> Self {
+        Self(fields.into_iter().map(|(name, value)| (name, value.into())).collect())
     }
 }
 
 impl Form {
     /// # Errors
     /// 413 when it is too large, 408 when it does not arrive in time, 400 when the connection breaks.
-    async fn read(body: Body) -> Result<Self, StatusCode> {
+    pub(crate) async fn read(request: Request) -> Result<Self, StatusCode> {
+        let (head, body) = request.into_parts();
         let read = tokio::time::timeout(PATIENCE, axum::body::to_bytes(body, MAX_FORM)).await;
         let bytes = match read {
             Err(_) => return Err(StatusCode::REQUEST_TIMEOUT),
@@ -42,8 +49,39 @@ impl Form {
             Ok(Err(_)) => return Err(StatusCode::BAD_REQUEST),
             Ok(Ok(bytes)) => bytes,
         };
-        let fields = form_urlencoded::parse(&bytes);
-        Ok(Self(fields.map(|(k, v)| (k.into_owned(), Zeroizing::new(v.into_owned()))).collect()))
+        let Ok(mut parts) = Multipart::from_request(Request::from_parts(head, Body::from(bytes.clone())), &()).await
+        else {
+            return Ok(Self::parse(&bytes));
+        };
+        let mut fields = Vec::new();
+        while let Some(part) = parts.next_field().await.map_err(|error| error.status())? {
+            fields.push((
+                part.name().unwrap_or_default().to_owned(),
+                part.text().await.map_err(|error| error.status())?.into(),
+            ));
+        }
+        Ok(Self(fields))
+    }
+
+    pub(crate) fn parse(bytes: &[u8]) -> Self {
+        form_urlencoded::parse(bytes).into_owned().collect()
+    }
+
+    /// The reverse of [`Self::parse`], without secrets and files.
+    pub(crate) fn public(&self) -> String {
+        let secret = |name: &str| {
+            ["pass", "secret", "login", "code", "current", "repeated", "once"].iter().any(|word| name.contains(word))
+                && !name.ends_with("-bytes")
+        };
+        let fields = self.0.iter().filter(|(name, value)| !secret(name) && !value.contains("-----BEGIN"));
+        form_urlencoded::Serializer::new(String::new())
+            .extend_pairs(fields.map(|(name, value)| (name, value.as_str())))
+            .finish()
+    }
+
+    /// The value of a field that is not a secret, without spaces around it.
+    pub fn text(&self, name: &str) -> String {
+        self.get(name).trim().to_owned()
     }
 
     /// The value of a field, or an empty text.

@@ -50,8 +50,24 @@ pub fn rows() -> usize {
 
 /// A time in the user's zone, without seconds. `None` if it is out of range.
 pub fn local(at: Millis) -> Option<String> {
+    formatted(at, "%Y-%m-%d %H:%M %Z")
+}
+
+/// A day in the user's zone, as in `17 March 2027`.
+pub fn day(at: Millis) -> String {
+    formatted(at, "%-d %B %Y").unwrap_or_default()
+}
+
+/// The start of a day in the user's zone, `later` days after the date in `text`.
+pub fn start_of_day(text: &str, later: i64) -> Option<Millis> {
+    let date = text.parse::<jiff::civil::Date>().ok()?.checked_add(jiff::Span::new().days(later)).ok()?;
+    Some(Millis(date.to_zoned(PagePreferences::here().zone).ok()?.timestamp().as_millisecond().max(1).unsigned_abs()))
+}
+
+/// A time in the user's zone, in the format of `strftime`.
+pub fn formatted(at: Millis, format: &str) -> Option<String> {
     let moment = Timestamp::from_millisecond(i64::try_from(at.0).ok()?).ok()?;
-    Some(moment.to_zoned(PagePreferences::here().zone).strftime("%Y-%m-%d %H:%M %Z").to_string())
+    Some(moment.to_zoned(PagePreferences::here().zone).strftime(format).to_string())
 }
 
 #[cfg(test)]

@@ -1,24 +1,64 @@
 //! Protects all requests from browsers: security headers, a check of the origin, and the session cookie.
 
+use super::form::{Form, local_path};
+use super::list::href;
 use super::view::{problem, see_other};
+use axum::Router;
 use axum::extract::Request;
 use axum::middleware::Next;
+use axum::middleware::from_fn;
 use axum::response::Response;
 use http::header::{
-    CACHE_CONTROL, CONTENT_SECURITY_POLICY, COOKIE, HOST, ORIGIN, REFERRER_POLICY, STRICT_TRANSPORT_SECURITY,
-    X_CONTENT_TYPE_OPTIONS, X_FRAME_OPTIONS,
+    ACCEPT_ENCODING, CACHE_CONTROL, CONTENT_SECURITY_POLICY, CONTENT_TYPE, COOKIE, HOST, ORIGIN, REFERER,
+    REFERRER_POLICY, SET_COOKIE, STRICT_TRANSPORT_SECURITY, X_CONTENT_TYPE_OPTIONS, X_FRAME_OPTIONS,
 };
 use http::{HeaderMap, HeaderValue, Method, StatusCode, Uri};
-use url::form_urlencoded::byte_serialize;
+use tower_http::compression::predicate::NotForContentType;
+use tower_http::compression::{CompressionLayer, CompressionLevel, DefaultPredicate, Predicate};
 
 /// The prefix limits the cookie to this host, to TLS and to the path `/`. The browser enforces this.
 const COOKIE_NAME: &str = "__Host-licraft";
 /// Allows only our own files, nothing inline, and no frames.
 const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; \
-                      form-action 'self'; base-uri 'none'; frame-ancestors 'none'";
+                      font-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'";
 
-/// Adds the security headers to every answer.
-pub async fn headers(request: Request, next: Next) -> Response {
+/// Keeps a form that was sent without a session, until its page is opened again.
+const FORM_COOKIE: &str = "__Host-licraft-form";
+/// Browsers store 4,096 bytes in a cookie.
+const MAX_KEPT: usize = 3_900;
+
+/// Adds compression and the security headers.
+pub fn protected<S: Clone + Send + Sync + 'static>(router: Router<S>) -> Router<S> {
+    let texts = DefaultPredicate::new().and(NotForContentType::const_new("font/"));
+    router
+        .layer(from_fn(no_blank_page))
+        .layer(CompressionLayer::new().quality(CompressionLevel::Fastest).compress_when(texts))
+        .layer(from_fn(headers))
+}
+
+/// The URL of a form can be in the address bar, in a bookmark or in the history. It leads to the page of the form.
+async fn no_blank_page(request: Request, next: Next) -> Response {
+    let (uri, reads) = (request.uri().clone(), request.method() == Method::GET);
+    let response = next.run(request).await;
+    let is_page = response.headers().get(CONTENT_TYPE).is_some_and(|kind| kind.as_bytes().starts_with(b"text/html"));
+    match response.status() {
+        StatusCode::METHOD_NOT_ALLOWED if reads => see_other(&match uri.path().split('/').collect::<Vec<_>>()[..] {
+            [_, list, id, _, ..] if id.parse::<u64>().is_ok() => format!("/{list}/{id}"),
+            [_, list, _, ..] => format!("/{list}"),
+            _ => "/".to_owned(),
+        }),
+        status @ (StatusCode::METHOD_NOT_ALLOWED | StatusCode::BAD_REQUEST) if !is_page => {
+            problem(status, "This address is not valid", "Nothing was changed. Start from the overview.")
+        }
+        _ => response,
+    }
+}
+
+async fn headers(mut request: Request, next: Next) -> Response {
+    // Only answers to forms show secrets. If they were compressed, their length could reveal them (BREACH).
+    if request.method() != Method::GET {
+        request.headers_mut().remove(ACCEPT_ENCODING);
+    }
     let mut response = next.run(request).await;
     let headers = response.headers_mut();
     let mut set = |name, value| headers.insert(name, HeaderValue::from_static(value));
@@ -48,17 +88,54 @@ pub async fn same_origin(request: Request, next: Next) -> Response {
 
 /// Whether the origin is the host of the request. Browsers send `Origin` with every post.
 fn from_here(headers: &HeaderMap, uri: &Uri) -> bool {
-    let host = headers.get(HOST).and_then(|h| h.to_str().ok()).or_else(|| uri.authority().map(|a| a.as_str()));
+    let host = host(headers, uri);
     let origin = headers.get(ORIGIN).and_then(|o| o.to_str().ok()).and_then(|o| o.strip_prefix("https://"));
     matches!((host, origin), (Some(host), Some(origin)) if host.eq_ignore_ascii_case(origin))
 }
 
-/// Redirects to the sign-in page, which then returns to the requested page.
-pub fn sign_in_first(request: &Request) -> Response {
-    let target = request.uri().path_and_query().map_or("/", |p| p.as_str());
-    let wanted = request.method() == Method::GET && target != "/";
-    let next: String = byte_serialize(target.as_bytes()).collect();
-    see_other(&if wanted { format!("/sign-in?next={next}") } else { "/sign-in".to_owned() })
+/// The host and port in the URL of a request.
+pub fn host<'a>(headers: &'a HeaderMap, uri: &'a Uri) -> Option<&'a str> {
+    headers.get(HOST).and_then(|h| h.to_str().ok()).or_else(|| uri.authority().map(|a| a.as_str()))
+}
+
+/// Redirects to the sign-in page, which then returns to the requested page, or to the page of the form that was sent.
+pub async fn sign_in_first(request: Request) -> Response {
+    let to = |uri: &Uri| {
+        see_other(&href(
+            "/sign-in",
+            uri.path_and_query().map(|next| ("next", local_path(next.as_str()))).filter(|(_, next)| *next != "/"),
+        ))
+    };
+    if request.method() == Method::GET {
+        return to(request.uri());
+    }
+    let page: Uri =
+        request.headers().get(REFERER).and_then(|page| page.to_str().ok()?.parse().ok()).unwrap_or_default();
+    let (mut response, form) = (to(&page), Form::read(request).await.unwrap_or_default());
+    let kept = form.public();
+    if !form.get("once").is_empty() && kept.len() <= MAX_KEPT {
+        keep_form(&mut response, &format!("kept=1&{kept}"), 3_600);
+    }
+    response
+}
+
+fn keep_form(response: &mut Response, fields: &str, seconds: u64) {
+    let cookie = format!("{FORM_COOKIE}={fields}; Path=/; Secure; HttpOnly; SameSite=Strict; Max-Age={seconds}");
+    response.headers_mut().extend(HeaderValue::try_from(cookie).map(|cookie| (SET_COOKIE, cookie)));
+}
+
+/// The form that [`sign_in_first`] has kept. It is for the first page after the sign-in.
+pub fn kept_form(request: &Request) -> Option<Form> {
+    cookie(request.headers(), FORM_COOKIE)
+        .filter(|_| request.method() == Method::GET)
+        .map(|fields| Form::parse(fields.as_bytes()))
+}
+
+/// Deletes the kept form when a page has shown it.
+pub fn forget_form(response: &mut Response) {
+    if response.status() == StatusCode::OK {
+        keep_form(response, "", 0);
+    }
 }
 
 /// The cookie with `token`. Scripts and other sites cannot read it.
@@ -73,9 +150,13 @@ pub fn no_session_cookie() -> String {
 
 /// The token from the browser's cookie.
 pub fn session_token(headers: &HeaderMap) -> Option<&str> {
+    cookie(headers, COOKIE_NAME)
+}
+
+pub fn cookie<'a>(headers: &'a HeaderMap, wanted: &str) -> Option<&'a str> {
     let cookies = headers.get_all(COOKIE).iter().filter_map(|c| c.to_str().ok());
     let mut pairs = cookies.flat_map(|c| c.split(';')).filter_map(|pair| pair.trim().split_once('='));
-    pairs.find(|(name, _)| *name == COOKIE_NAME).map(|(_, value)| value)
+    pairs.find(|(name, _)| *name == wanted).map(|(_, value)| value)
 }
 
 #[cfg(test)]

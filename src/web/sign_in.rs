@@ -2,7 +2,8 @@
 
 use super::assets::Assets;
 use super::attempts::{Attempts, Secret};
-use super::view::{Shell, page};
+use super::shell::Shell;
+use super::view::page;
 use askama::Template;
 use axum::extract::FromRequestParts;
 use axum::response::Response;
@@ -15,6 +16,7 @@ use pki::passwords::{PasswordError, Passwords};
 use std::convert::Infallible;
 use std::net::{IpAddr, Ipv4Addr};
 use std::time::{Duration, Instant};
+use tokio::sync::{Semaphore, SemaphorePermit};
 use zeroize::Zeroizing;
 
 /// The same message for every failed sign-in, so that it does not reveal whether the user exists.
@@ -30,6 +32,9 @@ pub struct SignInPage {
     /// Stands for a user who has entered the right password. Empty in the first step, which asks for the password.
     token: String,
     error: Option<String>,
+    pub central: bool,
+    /// Whether users can sign in at an OpenID provider.
+    pub provider: bool,
 }
 
 impl SignInPage {
@@ -37,7 +42,16 @@ impl SignInPage {
     pub fn new(next: &str, name: &str, error: Option<&Failure>) -> Self {
         let name = if name.len() > MAX_NAME { "" } else { name };
         let (message, token, error) = (String::new(), String::new(), error.map(ToString::to_string));
-        Self { assets: Assets, message, next: next.to_owned(), name: name.to_owned(), token, error }
+        Self {
+            assets: Assets,
+            message,
+            next: next.to_owned(),
+            name: name.to_owned(),
+            token,
+            error,
+            central: false,
+            provider: false,
+        }
     }
 
     /// The second step, which asks for a code.
@@ -57,6 +71,8 @@ impl SignInPage {
 pub struct PasswordPage {
     pub shell: Shell,
     pub must_change: bool,
+    /// Whether the password is in the directory of the company.
+    pub directory: bool,
     /// Whether the user has two-factor authentication. `None`: the page does not mention it.
     pub second_factor: Option<bool>,
     /// The length of the shortest allowed password.
@@ -67,13 +83,52 @@ pub struct PasswordPage {
 }
 
 /// Checks passwords, and slows down attackers who guess them.
-#[derive(Default)]
 pub struct SignInGuard {
+    asking: Semaphore,
+    /// Apart from `attempts`, so that a local administrator gets in whatever happens here.
+    asked: Attempts,
     attempts: Attempts,
     pub passwords: Passwords,
 }
 
+/// How many sign-ins can wait for the directory. Local users do not count.
+const MAX_ASKING: usize = 32;
+
+impl Default for SignInGuard {
+    fn default() -> Self {
+        Self {
+            asking: Semaphore::new(MAX_ASKING),
+            asked: Attempts::default(),
+            attempts: Attempts::default(),
+            passwords: Passwords::default(),
+        }
+    }
+}
+
 impl SignInGuard {
+    /// The right to ask the directory.
+    ///
+    /// # Errors
+    /// The time to wait.
+    pub fn turn(&self) -> Result<SemaphorePermit<'_>, Failure> {
+        self.asking.try_acquire().map_err(|_| PasswordError::Busy.into())
+    }
+
+    /// Lets the directory check a secret. Each answer except `Some` counts as a guess.
+    ///
+    /// # Errors
+    /// Those of `directory`, or the time to wait.
+    pub async fn ask<T>(
+        &self,
+        source: IpAddr,
+        name: &str,
+        directory: impl Future<Output = Result<Option<T>, Failure>>,
+    ) -> Result<Option<T>, Failure> {
+        let (name, _turn) = (format!("{name:.MAX_NAME$}"), self.turn()?);
+        self.asked.begin(source, &name, Secret::Password, Instant::now()).map_err(Failure::Wait)?;
+        Ok(directory.await?.inspect(|_| self.asked.succeeded(source, &name, Secret::Password)))
+    }
+
     /// Checks whether `password` matches `hash`. `hash` is `None` if the user does not exist. Then the check takes the
     /// same time and has the same result as for a wrong password.
     ///
@@ -165,7 +220,7 @@ impl Failure {
 pub fn sentence(clause: &str) -> String {
     let mut letters = clause.chars();
     let first = letters.next().map(|c| c.to_uppercase().collect::<String>()).unwrap_or_default();
-    format!("{first}{}.", letters.as_str())
+    format!("{first}{}.", letters.as_str().trim_end_matches('.'))
 }
 
 /// Seconds, rounded up, so that a user who waits this long is not too early.

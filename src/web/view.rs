@@ -1,4 +1,4 @@
-//! What all pages share: times and badges as HTML, the frame of a page, and error pages.
+//! What all pages share: times and badges as HTML, numbers, and error pages.
 
 use super::assets::Assets;
 use super::preferences;
@@ -10,6 +10,7 @@ use http::StatusCode;
 use http::header::{CONTENT_DISPOSITION, CONTENT_TYPE, LOCATION};
 use license::Millis;
 use machine::rfc3339;
+use proto::admin::Severity;
 use std::fmt;
 
 /// A time in the reader's zone, as a `<time>` element.
@@ -86,42 +87,34 @@ impl Tone {
     }
 }
 
-/// An entry of the navigation.
-pub struct Link {
-    pub href: &'static str,
-    pub text: &'static str,
-    pub current: bool,
-    /// Shown next to the text, unless it is 0.
-    pub count: usize,
+/// A severity as a badge.
+pub fn severity(severity: impl Into<Severity>) -> Badge {
+    match severity.into() {
+        Severity::Major => Badge(Tone::Bad, "Major"),
+        Severity::Minor => Badge(Tone::Warn, "Minor"),
+        Severity::Informational | Severity::Unspecified => Badge(Tone::Plain, "Informational"),
+    }
 }
 
-/// The frame of every page for signed-in users.
-#[derive(Default)]
-pub struct Shell {
-    pub title: &'static str,
-    pub user: String,
-    pub workspaces: Vec<Link>,
-    pub links: Vec<Link>,
-    /// The pages below one of the links.
-    pub tabs: Vec<Link>,
-    /// The message of the day. Empty if there is none.
-    pub message: String,
-    /// The last change, for the notice at the top.
-    pub notice: Option<&'static str>,
-    /// Whether every page must say that this node is retired.
-    pub retired: bool,
-    /// HTML of the side column.
-    pub aside: Option<String>,
-    /// Whether the page is not updated until it is loaded again.
-    pub still: bool,
-    /// The id of the next change, so that a form that is sent twice is carried out once.
-    pub once: String,
-    pub assets: Assets,
+/// The class of a button with this text. Buttons that take something away are red.
+pub fn danger(text: &str) -> &'static str {
+    let verbs =
+        ["Delete", "Remove", "Revoke", "Reject", "Release", "Deactivate", "Disable", "Free", "Stop", "Turn off"];
+    if verbs.iter().any(|verb| text.starts_with(verb)) || text.ends_with("anyway") { "danger" } else { "" }
+}
+
+/// `5,005`.
+pub fn number(n: impl fmt::Display) -> String {
+    let mut text = n.to_string();
+    let first = usize::from(text.starts_with('-')) + 1;
+    (first..text.len().saturating_sub(2)).rev().step_by(3).for_each(|at| text.insert(at, ','));
+    text
 }
 
 /// `1 record`, `2 records`.
-pub fn counted(n: usize, one: &str, many: &str) -> String {
-    format!("{n} {}", if n == 1 { one } else { many })
+pub fn counted(n: impl fmt::Display, one: &str, many: &str) -> String {
+    let n = number(n);
+    format!("{n} {}", if n == "1" { one } else { many })
 }
 
 /// `3.2 GB`: a size for people.
@@ -184,6 +177,7 @@ mod tests {
 
     #[test]
     fn sizes_are_readable() {
+        assert_eq!([999, -999, 5_005, -1_234_567].map(number), ["999", "-999", "5,005", "-1,234,567"]);
         assert_eq!(size(999), "999 B");
         assert_eq!(size(1_500), "1.5 KB");
         assert_eq!(size(24_000_000_000), "24.0 GB");

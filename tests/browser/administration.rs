@@ -91,13 +91,13 @@ fn a_backup_is_saved_and_checked_with_clicks() {
     let to = json!({ "behavior": "allow", "downloadPath": downloads.path() });
     browser.devtools("Page.setDownloadBehavior", to);
     browser.open(&lab.vip("/administration"));
-    browser.says("No backups yet.");
+    browser.says("Last backup None yet");
     browser.click("main a[href='/backups']");
     browser.until_at("/backups");
     browser.fill("#passphrase", PASSPHRASE);
     browser.fill("#repeated", "correct horse battery");
     browser.click("form[action='/backups/save'] button");
-    browser.until_says("the two passphrases differ");
+    browser.until_says("two passphrases differ");
     browser.fill("#passphrase", PASSPHRASE);
     browser.fill("#repeated", PASSPHRASE);
     browser.click("form[action='/backups/save'] button");
@@ -111,7 +111,7 @@ fn a_backup_is_saved_and_checked_with_clicks() {
 
     browser.open(&lab.vip("/backups"));
     browser.says("ann saved a backup on primary-node.");
-    for (passphrase, said) in [("a wrong passphrase", "the passphrase is wrong"), (PASSPHRASE, "The backup is valid")] {
+    for (passphrase, said) in [("a wrong passphrase", "passphrase is wrong"), (PASSPHRASE, "The backup is valid")] {
         browser.fill("#its-passphrase", passphrase);
         browser.fill("#file", &file);
         browser.click("form[action='/backups/verify'] button");
@@ -132,7 +132,7 @@ fn the_message_of_the_day_is_shown_before_and_after_signing_in() {
     let driver = Driver::new(&lab);
     let browser = signed_in(&driver, &lab);
     browser.open(&lab.vip("/settings"));
-    let form = "[aria-label='message-of-the-day'] ";
+    let form = "[aria-label='Sign-in'] ";
     browser.fill(&format!("{form}textarea"), "For staff of <b>Example Corp</b> alone.\nMaintenance on Sunday.");
     browser.click(&format!("{form}button"));
     browser.until_at("/settings?done=setting-set");

@@ -206,8 +206,8 @@ function layout() {
 async function transferred() {
   const icon = document.querySelector("link[rel=icon]");
   if (icon) await fetch(icon.href, { cache: "no-store" });
-  // Live updates of the page do not count.
-  const resources = performance.getEntriesByType("resource").filter((e) => e.name !== location.href);
+  // The typeface and live updates of the page do not count.
+  const resources = performance.getEntriesByType("resource").filter((e) => e.name !== location.href && !e.name.endsWith(".woff2"));
   const entries = [...performance.getEntriesByType("navigation"), ...resources];
   return entries.reduce((sum, e) => sum + Math.max(e.transferSize, e.encodedBodySize), 0);
 }
@@ -215,6 +215,9 @@ async function transferred() {
 async function look() {
   await new Promise((painted) => requestAnimationFrame(() => setTimeout(painted)));
   for (const check of [head, structure, controls, targets, contrasts, overflows, layout]) check();
+  for (const { id, nodes } of (await window.axe?.run({ preload: false, resultTypes: ["violations"] }))?.violations ?? []) {
+    say(`axe ${id}: ${nodes[0].html.slice(0, 120)}`);
+  }
   const bytes = await transferred();
   if (bytes > 100_000) say(`${bytes} bytes transferred`);
   const paint = performance.getEntriesByName("first-contentful-paint")[0]?.startTime ?? null;

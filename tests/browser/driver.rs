@@ -18,7 +18,7 @@ use tokio::runtime::Runtime;
 
 /// No network except for the pages, and no first-run pages. Scroll bars have no width, as on a phone. The pipe ends the
 /// browser together with its driver.
-const ARGUMENTS: [&str; 9] = [
+const ARGUMENTS: [&str; 10] = [
     "--headless",
     "--remote-debugging-pipe",
     "--disable-background-networking",
@@ -28,6 +28,7 @@ const ARGUMENTS: [&str; 9] = [
     "--disable-quic",
     "--disable-gpu",
     "--hide-scrollbars",
+    "--window-size=1440,1000",
 ];
 
 /// The programs that the tests need, with their Debian packages.
@@ -137,6 +138,13 @@ impl Driver {
         Self { process, url: format!("http://127.0.0.1:{}", said.expect("chromedriver names its port")), home, space }
     }
 
+    /// Lets Lighthouse start a browser that trusts the same certificates.
+    pub fn as_home<'a>(&self, lighthouse: &'a mut Command) -> &'a mut Command {
+        lighthouse
+            .env("HOME", self.home.path())
+            .arg(format!("--chrome-flags={}", arguments().join(" ").replace(" --remote-debugging-pipe", "")))
+    }
+
     /// Another browser, as if another user had another machine.
     pub fn browser(&self) -> Browser {
         // Its threads connect to the driver on the loopback of the driver's host.
@@ -145,12 +153,8 @@ impl Driver {
         let runtime = runtime.worker_threads(1).on_thread_start(move || space.iter().for_each(|space| enter(space)));
         let runtime = runtime.enable_all().build().unwrap();
         let profile = tempfile::TempDir::new_in(self.home.path()).unwrap().keep();
-        let mut arguments = ARGUMENTS.map(str::to_owned).to_vec();
+        let mut arguments = arguments();
         arguments.push(format!("--user-data-dir={}", profile.display()));
-        if rustix::process::geteuid().is_root() {
-            // As root, Chromium refuses to run with its sandbox.
-            arguments.push("--no-sandbox".into());
-        }
         let capabilities = json!({
             "browserName": "chrome",
             "goog:loggingPrefs": { "browser": "ALL" },
@@ -160,7 +164,7 @@ impl Driver {
         let mut builder = ClientBuilder::new(HttpConnector::new());
         let connect = builder.capabilities(capabilities).connect(&self.url);
         let client = runtime.block_on(connect).unwrap();
-        Browser { runtime, client }
+        Browser { runtime, client, clicks: Default::default() }
     }
 }
 
@@ -170,6 +174,15 @@ impl Drop for Driver {
         let _ = self.process.wait();
         let _ = gone(self.home.path());
     }
+}
+
+fn arguments() -> Vec<String> {
+    // As root, Chromium refuses to run with its sandbox.
+    ARGUMENTS
+        .into_iter()
+        .chain(rustix::process::geteuid().is_root().then_some("--no-sandbox"))
+        .map(str::to_owned)
+        .collect()
 }
 
 /// Moves this thread to another host.
@@ -200,6 +213,7 @@ impl WebDriverCompatibleCommand for Extended {
 pub struct Browser {
     runtime: Runtime,
     client: Client,
+    pub clicks: std::cell::Cell<u32>,
 }
 
 impl Browser {
@@ -259,13 +273,21 @@ impl Browser {
         until(&format!("{path} (at {})", self.path()), || self.path() == path);
     }
 
+    /// Clicks the link, button or checkbox with this text or name.
+    pub fn press(&self, text: &str) {
+        self.clicks.set(self.clicks.get() + 1);
+        let named = format!("[normalize-space()='{text}' or @aria-label='{text}']");
+        self.with(&format!("(//a | //button | //label | //input){named}"), async |element| element.click().await);
+    }
+
     pub fn click(&self, css: &str) {
+        self.clicks.set(self.clicks.get() + 1);
         self.runtime.block_on(async { self.client.find(Locator::Css(css)).await?.click().await }).unwrap();
     }
 
     /// Types into a field, after its present content.
     pub fn fill(&self, css: &str, text: &str) {
-        let fill = async { self.client.find(Locator::Css(css)).await?.send_keys(text).await };
+        let fill = async { self.client.wait().for_element(Locator::Css(css)).await?.send_keys(text).await };
         self.runtime.block_on(fill).unwrap_or_else(|e| panic!("{css}: {e}"));
     }
 
@@ -379,6 +401,13 @@ impl Browser {
 
 impl Drop for Browser {
     fn drop(&mut self) {
+        if std::thread::panicking()
+            && let Ok(text) = self.runtime.block_on(
+                self.client.execute("return (document.querySelector('main') ?? document.body).innerText", vec![]),
+            )
+        {
+            eprintln!("the page says: {text}");
+        }
         // A driver that does not answer is killed together with its browsers.
         let client = self.client.clone();
         let _ = self.runtime.block_on(async { tokio::time::timeout(Duration::from_secs(5), client.close()).await });

@@ -136,7 +136,7 @@ fn after_the_teardown_one_node_is_stand_alone_and_the_other_retired() {
     });
     browser.sign_in("ann", PASSWORD);
     browser.until_at("/");
-    browser.says("This server has no standby");
+    browser.says("Stand-alone");
     assert!(!browser.text().contains("High Availability Normal"));
     assert_eq!(browser.run("return document.querySelector('a[href=\"/high-availability\"]')"), serde_json::Value::Null);
     browser.open(&format!("{standalone}/product-instances"));

@@ -1,6 +1,6 @@
 //! The system for the browser tests: the real processes of the demo, on separate ports.
 
-use super::driver::{self, Site};
+use super::driver::{self, Browser, Driver, Site};
 pub use super::wait::{gone, until};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
@@ -9,7 +9,7 @@ use std::path::PathBuf;
 use std::process::{Child, Command, Output, Stdio};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-const LICRAFT: &str = env!("CARGO_BIN_EXE_licraft");
+pub const LICRAFT: &str = env!("CARGO_BIN_EXE_licraft");
 pub const PRIMARY: &str = "primary-node";
 pub const SECONDARY: &str = "secondary-node";
 pub const WITNESS: &str = "witness";
@@ -108,7 +108,7 @@ impl Lab {
         format!("https://{VIP}:{}{path}", PORT_BASE + 1)
     }
 
-    fn socket(&self, node: &str) -> PathBuf {
+    pub fn socket(&self, node: &str) -> PathBuf {
         self.folder().join(node).join("admin.sock")
     }
 
@@ -141,6 +141,31 @@ impl Lab {
     pub fn user(&self, name: &str, role: &[&str]) {
         let args = [&["user", "create", name, "--password-file", "-"][..], role].concat();
         self.run_with(PRIMARY, &args, PASSWORD);
+    }
+
+    /// A browser in which the new administrator ann has signed in.
+    pub fn administrator(&self, driver: &Driver) -> Browser {
+        self.user("ann", &["--role", "system-administrator"]);
+        let browser = driver.browser();
+        browser.open(&self.vip("/"));
+        browser.sign_in("ann", PASSWORD);
+        browser.until_at("/");
+        browser
+    }
+
+    /// Starts a program in the folder of this test. It ends with the test, even if the test is killed.
+    pub fn program(&self, args: &[&str]) -> Program {
+        let log = std::fs::File::options().create(true).append(true).open(self.path("programs.log")).unwrap();
+        Program(
+            Command::new("setpriv")
+                .args(["--pdeathsig", "KILL"])
+                .args(args)
+                .current_dir(self.dir.path())
+                .stdout(log.try_clone().unwrap())
+                .stderr(log)
+                .spawn()
+                .unwrap(),
+        )
     }
 
     /// A page of central.
@@ -192,6 +217,15 @@ impl Lab {
     }
 }
 
+pub struct Program(Child);
+
+impl Drop for Program {
+    fn drop(&mut self) {
+        let _ = self.0.kill();
+        let _ = self.0.wait();
+    }
+}
+
 impl Site for Lab {
     fn authority(&self) -> PathBuf {
         self.ca()
@@ -206,6 +240,7 @@ impl Drop for Lab {
     fn drop(&mut self) {
         if std::thread::panicking() {
             eprintln!("the demo said:\n{}", self.said());
+            eprintln!("{}", std::fs::read_to_string(self.path("programs.log")).unwrap_or_default());
         }
         let pid = Pid::from_raw(self.demo.id().try_into().unwrap()).unwrap();
         // As Ctrl-C does: it ends what it has started.

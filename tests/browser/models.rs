@@ -16,7 +16,7 @@ fn an_administrator_handles_files_old_licenses_and_reservations() {
     let path = |name: &str| lab.path(name).to_str().unwrap().to_owned();
     let agent = |dir: &str, args: &[&str]| lab.run(PRIMARY, &[&["agent"], args, &["--dir", dir]].concat());
     let send = |expected| {
-        browser.click(".card.form form button");
+        browser.click("form.form button");
         browser.until_says(expected);
     };
     let check = |name| assert_eq!(faults_here(&browser, name), [""; 0]);
@@ -60,6 +60,6 @@ fn an_administrator_handles_files_old_licenses_and_reservations() {
     }
     send("Reserved for label support");
     check("seats-reserved");
-    browser.click("button[aria-label='Remove the rule for support']");
+    browser.click("button[aria-label='Remove Reserved for label support']");
     browser.until_says("None.");
 }

@@ -62,6 +62,22 @@ pub const PAGES: &[Page] = &[
     page("event-log", "/event-log"),
     page("activity", "/activity"),
     page("activity-of-a-kind", "/activity?kind=license&by=admin"),
+    page("report-order-list", "/reports/order-list"),
+    page("report-position", "/reports/position"),
+    page("report-forecast", "/reports/forecast"),
+    page("report-use-by-day", "/reports/use-by-day"),
+    page("report-use-by-product", "/reports/use-by-product"),
+    page("report-ending-soon", "/reports/ending-soon"),
+    page("report-products", "/reports/products"),
+    page("report-refusals", "/reports/refusals"),
+    page("report-changes", "/reports/changes"),
+    page("reports", "/reports"),
+    page("report-printed", "/reports/position?format=print"),
+    page("search", "/search?q=user"),
+    change("notices", "/notices"),
+    change("new-receiver", "/notices/new?by=smtp"),
+    change("register", "/register"),
+    change("setup", "/setup"),
     page("preferences", "/preferences"),
     page("password", "/password"),
     page("two-factor", "/two-factor"),
@@ -72,6 +88,10 @@ pub const PAGES: &[Page] = &[
 pub const BENEATH: &[(&str, &str, &str)] = &[
     ("license", "/licenses?q=enhanced+user", "th a[href^='/licenses/']"),
     ("product-instance", "/product-instances", "th a[href^='/product-instances/']"),
+    ("licenses-transfer", "/licenses", "a[href*='/transfer']"),
+    ("product-instances-transfer", "/product-instances", "a[href*='/transfer']"),
+    ("account", "/accounts", "tbody th a"),
+    ("account-synchronization", "/synchronization", "tbody th a"),
     ("virtual-account", "/inventory", "th a[href^='/inventory/']"),
 ];
 
@@ -82,16 +102,6 @@ pub fn beneath(browser: &Browser, origin: &str, (name, path, css): (&'static str
     page(name, browser.run(&script).as_str().unwrap().to_owned().leak())
 }
 
-/// The page that asks for confirmation before the first row of a list is moved to a virtual account,
-/// which may be the present one.
-pub fn asked(browser: &Browser, origin: &str, name: &'static str, list: &str) -> Page {
-    browser.open(&format!("{origin}{list}"));
-    let script = "const [tick, to] = ['.tick input', 'select[name=to] option:last-child'].map((css) => \
-                  document.querySelector(css)); return `${tick.name}=${tick.value}&to=${to.value}`";
-    let query = browser.run(script);
-    page(name, format!("{list}/transfer?{}", query.as_str().unwrap()).leak())
-}
-
 pub const SIGN_IN: Page = page("sign-in", "/sign-in");
 pub const STANDBY: Page = Page { status: 503, ..page("standby", "/") };
 
@@ -99,7 +109,11 @@ pub const STANDBY: Page = Page { status: 503, ..page("standby", "/") };
 pub const CENTRAL: &[Page] = &[
     page("central-usage", "/usage"),
     page("central-old-licenses", "/old-licenses"),
-    page("central-accounts", "/"),
+    page("central-overview", "/"),
+    page("central-accounts", "/accounts"),
+    page("central-new-customer", "/accounts/new"),
+    page("central-new-order", "/orders/new"),
+    page("central-registrations", "/registrations"),
     page("central-servers", "/servers"),
     page("central-orders", "/orders"),
     page("central-files", "/files"),
@@ -124,9 +138,18 @@ pub fn faults_here(browser: &Browser, name: &'static str) -> Vec<String> {
 }
 
 fn faults_in_each_view(browser: &Browser, page: &Page) -> Vec<String> {
+    static AXE: std::sync::LazyLock<Option<String>> = std::sync::LazyLock::new(|| {
+        Some(std::fs::read_to_string(super::tools::module("axe-core@4.10.3")?.join("axe.min.js")).unwrap())
+    });
+    browser.devtools("Runtime.evaluate", json!({ "expression": AXE.as_deref().unwrap_or_default() }));
+    assert_eq!(browser.run("return 'axe' in window"), AXE.is_some());
     let mut faults = Vec::new();
     for width in WIDTHS {
-        for dark in [false, true] {
+        // Colors do not depend on the width, so only the full matrix has both schemes at each one.
+        for dark in [false, true]
+            .into_iter()
+            .filter(|dark| *dark == (width == WIDTHS[1]) || std::env::var_os("LICRAFT_TEST_ALL").is_some())
+        {
             let view = View { width, dark };
             browser.view(view);
             let found = look(browser, page, view);

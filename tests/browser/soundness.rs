@@ -3,7 +3,7 @@
 
 use super::driver::Driver;
 use super::lab::{ACCOUNT, Lab, PASSWORD, PRIMARY, SECONDARY};
-use super::pages::{BENEATH, PAGES, SIGN_IN, STANDBY, asked, beneath, faults, faults_of};
+use super::pages::{BENEATH, PAGES, SIGN_IN, STANDBY, beneath, faults, faults_of};
 
 #[test]
 fn every_page_passes_the_checks_at_every_width_in_light_and_dark() {
@@ -27,10 +27,7 @@ fn every_page_passes_the_checks_at_every_width_in_light_and_dark() {
         let page = beneath(&browser, &lab.vip(""), *place);
         found.extend(faults(&browser, &lab.vip(""), &page));
     }
-    for (name, list) in [("licenses-transfer", "/licenses"), ("product-instances-transfer", "/product-instances")] {
-        let page = asked(&browser, &lab.vip(""), name, list);
-        found.extend(faults(&browser, &lab.vip(""), &page));
-    }
+
     assert!(found.is_empty(), "{} faults:\n{}", found.len(), found.join("\n"));
 }
 

@@ -24,7 +24,8 @@ if (!window.licraftStops) {
   document.body.focus();
   document.addEventListener("focusin", note, { signal: end.signal });
   window.licraftStops = { stops, end };
-  return reachable().length;
+  // A date has three more stops inside: two of its parts, and its calendar.
+  return reachable().reduce((sum, e) => sum + (["date", "time"].includes(e.type) ? 4 : 1), 0);
 }
 
 const { stops, end } = window.licraftStops;

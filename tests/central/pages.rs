@@ -17,6 +17,16 @@ struct Page {
     text: String,
 }
 
+impl Page {
+    /// Looks for a text without markup. Each tag and each run of white space becomes one space.
+    #[track_caller]
+    fn says(&self, expected: &str) {
+        let parts = self.text.split('<').filter_map(|part| Some(part.split_once('>')?.1));
+        let text = parts.flat_map(str::split_whitespace).collect::<Vec<_>>().join(" ");
+        assert!(text.contains(expected), "{expected:?} is not in: {text}");
+    }
+}
+
 impl Browser {
     fn new(central: &Central) -> Self {
         Self { http: http(central), url: central.url(), cookie: None }
@@ -93,14 +103,23 @@ async fn signed_in(central: &Central, args: &[&str]) -> Browser {
 async fn only_signed_in_users_see_anything() {
     let scene = Scene::new().await;
     let mut browser = Browser::new(&scene.central);
-    for path in
-        ["/", "/servers", "/servers/confirm?action=Revoke&server=x", "/orders", "/files", "/event-log", "/audit"]
-    {
+    for path in [
+        "/",
+        "/accounts",
+        "/accounts/new",
+        "/orders/new",
+        "/servers",
+        "/servers/confirm?action=Revoke&server=x",
+        "/orders",
+        "/files",
+        "/event-log",
+        "/audit",
+    ] {
         let page = browser.get(path).await;
         assert!(page.status == 303 && page.location.unwrap().starts_with("/sign-in"), "{path}");
     }
     let mut ann = signed_in(&scene.central, &["ann"]).await;
-    let page = ann.get("/").await;
+    let page = ann.get("/accounts").await;
     assert_eq!(page.status, 200);
     assert!(page.text.contains("BASE License") && page.text.contains("10 perpetual"), "{}", page.text);
     let policy = page.headers["content-security-policy"].to_str().unwrap();
@@ -173,7 +192,7 @@ async fn operators_manage_the_servers_and_see_everything() {
         assert!(page.contains(&format!(">{action}</a>")), "{action}: {page}");
     }
     let confirm = ann.get(&format!("/servers/confirm?action=Re-adopt&server={SERVER}&account=TEST")).await.text;
-    assert!(confirm.contains("<form method=\"post\" action=\"/servers\">"), "{confirm}");
+    assert!(confirm.contains(" method=\"post\" action=\"/servers\">"), "{confirm}");
     let form = |action| [("action", action), ("server", SERVER), ("account", "TEST"), ("copy", &refused)];
     let page = ann.post("/servers", &form("Re-adopt")).await;
     assert!(page.status == 200 && page.text.contains("was re-adopted"), "{}", page.text);
@@ -224,7 +243,7 @@ async fn a_user_of_a_smart_account_sees_only_that_one() {
     scene.central.ask(other).await;
     let mut own = signed_in(&scene.central, &["eve", "--smart-account", "Example"]).await;
     let mut other = signed_in(&scene.central, &["zoe", "--smart-account", "Else"]).await;
-    let page = own.get("/").await.text;
+    let page = own.get("/accounts").await.text;
     assert!(page.contains("Example") && !page.contains("Else"), "{page}");
     assert!(!page.contains("/audit") && !page.contains("/event-log"), "no links to pages for operators: {page}");
     let page = own.get("/servers").await.text;
@@ -252,9 +271,9 @@ async fn a_user_of_a_smart_account_sees_only_that_one() {
 async fn a_policy_reaches_a_server_that_can_obey_it() {
     let scene = Scene::new().await;
     let mut ann = signed_in(&scene.central, &["ann"]).await;
-    let accounts = ann.get("/").await.text;
+    let accounts = ann.get("/accounts").await.text;
     let link = accounts.split('"').find(|part| part.starts_with("/policy") && part.ends_with("BASE")).unwrap();
-    let link = link.replace("&amp;", "&");
+    let link = link.replace("&#38;", "&");
     let form = |lease| [("over-use", "10%"), ("lease", lease), ("copies", "warn"), ("attributes", "edition = pro\r\n")];
     let refused = ann.post(&link, &form("1")).await;
     assert!(
@@ -296,4 +315,70 @@ async fn only_an_operator_sets_meters_and_old_licenses() {
         ],
         [403, 403, 200]
     );
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_overview_says_who_is_short_and_who_waits() {
+    let scene = Scene::new().await;
+    let mut ann = signed_in(&scene.central, &["ann"]).await;
+    ann.get("/").await.says("Every license in use is covered");
+    let instance = product(&scene.ledger, scene.account().default_va, 1);
+    let action = InstanceAction::Authorize { usage: vec![("BASE".into(), 14), ("LAB".into(), 3)] };
+    scene.ledger.must(Command::Numbered { instance, number: 1, digest: [1; 32], action, sender: Default::default() });
+    scene.node.synchronize(scene.account, "admin").await.unwrap();
+    scene.node.approve_account(request_account(&scene.ledger, "SECOND", "Lab"), "admin").await.unwrap_err();
+    let page = ann.get("/").await;
+    page.says("1 customer is short of 7 licenses");
+    page.says("Example Default BASE License BASE 10 10 perpetual 14 0 -4");
+    page.says("Every server has synchronized in time.");
+    page.says("SECOND");
+
+    let other = AdminRequest::CreateAccount { smart_account: "Else".into(), virtual_accounts: vec!["X".into()] };
+    scene.central.ask(other).await;
+    let page = signed_in(&scene.central, &["zoe", "--smart-account", "Else"]).await.get("/").await;
+    page.says("Every license in use is covered");
+    assert!(["Example", "SECOND", "/orders/new"].iter().all(|text| !page.text.contains(text)), "{}", page.text);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn only_an_operator_creates_a_customer_and_gets_its_code() {
+    let central = Central::start().await;
+    let mut ann = signed_in(&central, &["ann"]).await;
+    let mut customer = signed_in(&central, &["bob", "--smart-account", "Example"]).await;
+    let form = [("smart", "Newcomer"), ("va", "Berlin")];
+    assert_eq!(customer.get("/accounts/new").await.status, 403);
+    for form in [form, [("smart", "Example"), ("va", "Lab")]] {
+        assert_eq!(customer.post("/accounts/new", &form).await.status, 403, "{form:?}");
+    }
+    assert!(!ann.get("/accounts").await.text.contains("Newcomer"));
+
+    let code = |page: Page| page.text.split_once(r#"id="code">"#).unwrap().1.split('<').next().unwrap().to_owned();
+    let first = code(ann.post("/accounts/new", &form).await);
+    assert_ne!(first, code(ann.post("/accounts/new", &form).await), "a known customer gets a new code");
+    ann.get("/accounts?q=Berlin").await.says("Showing All 1 Record");
+    for path in ["/accounts", "/registrations", "/audit"] {
+        let page = ann.get(path).await.text;
+        assert!(page.contains("Newcomer") && !page.contains(&first), "{path}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_order_of_an_operator_adds_licenses_once() {
+    let scene = Scene::new().await;
+    let bought = async || {
+        scene.node.synchronize(scene.account, "admin").await.unwrap();
+        purchased(&scene.ledger, scene.account, "BASE")
+    };
+    let mut ann = signed_in(&scene.central, &["ann"]).await;
+    let says = "Example/Default has 10 of BASE License now, and 15 after this order.";
+    let form = [("place", "Example/Default"), ("tag", "BASE"), ("quantity", "5"), ("confirmed", says)];
+    ann.post("/orders/new", &form[..3]).await.says(says);
+    let mut customer = signed_in(&scene.central, &["bob", "--smart-account", "Example"]).await;
+    assert_eq!(customer.get("/orders/new").await.status, 403);
+    assert_eq!(customer.post("/orders/new", &form).await.status, 403);
+    assert_eq!(bought().await, 10);
+
+    assert_eq!(ann.post("/orders/new", &form).await.location.as_deref(), Some("/orders"));
+    ann.post("/orders/new", &form).await.says("has 15 of BASE License now");
+    assert_eq!(bought().await, 15);
 }

@@ -349,7 +349,7 @@ fn a_proxy_is_set_without_a_password() {
         ("http://ann:secret@proxy:3128", "it must not contain a name or a password"),
         ("ftp://proxy:21", "it must be an http URL"),
         ("proxy:3128/path", "it must be an http URL"),
-        ("nonsense", "write it as http://proxy.example.com:3128"),
+        ("nonsense", "as in http://proxy.example.com:3128"),
     ] {
         let said = stderr(&node.run(&["settings", "set", "proxy", value]).code(1));
         assert!(said.contains(says), "{value}: {said}");

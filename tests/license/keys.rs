@@ -22,6 +22,8 @@ fn key() -> impl Strategy<Value = RecordKey> {
         AlertKind::Conflict,
         AlertKind::DeviceClaimed,
         AlertKind::NodeMoved,
+        AlertKind::LicensesRunningOut,
+        AlertKind::BackupFailed,
     ]);
     prop_oneof![
         Just(RecordKey::Meta),
@@ -48,6 +50,9 @@ fn key() -> impl Strategy<Value = RecordKey> {
         Just(RecordKey::RevocationList),
         Just(RecordKey::BrowserCertificate),
         Just(RecordKey::Sealing),
+        ".{0,4}".prop_map(RecordKey::Receiver),
+        any::<u64>().prop_map(RecordKey::Notices),
+        any::<u64>().prop_map(RecordKey::Deliveries),
         ".{0,4}".prop_map(RecordKey::AdminIdentity),
         any::<(u64, u64)>().prop_map(|(va, id)| RecordKey::Usage(VirtualAccountId(va), LicenseId(id))),
     ]

@@ -89,7 +89,7 @@ fn a_certificate_expires_unless_renewed_but_not_during_a_server_outage() {
     }
     // Day 360. The server is off until day 370.
     rig.now += days(10);
-    rig.run(Command::Resume { node_id: 1, term: 2, cause: "power returned".into(), planned: true });
+    rig.run(Command::Resume { node_id: 1, term: 2, cause: "power returned".into(), planned: true, gap_ms: 0 });
     assert!(matches!(renew(&mut rig, keen, 14), Outcome::Authorized(_)));
     assert!(matches!(renew(&mut rig, late, 14), Outcome::Authorized(_)), "one day to renew after the outage");
     pass(&mut rig, days(1));
@@ -138,14 +138,14 @@ fn a_long_server_outage_costs_no_product_its_license() {
     }
     // All nodes are off for 200 days.
     rig.now += days(200);
-    rig.run(Command::Resume { node_id: 1, term: 9, cause: "start".into(), planned: true });
+    rig.run(Command::Resume { node_id: 1, term: 9, cause: "start".into(), planned: true, gap_ms: 0 });
     for (hour, instance) in (1..).zip(&instances[..2]) {
         pass(&mut rig, hour * Millis::HOUR);
         assert!(matches!(rig.numbered(*instance, 2, InstanceAction::RenewAuthorization), Outcome::Authorized(_)));
     }
     // Another change of the active node starts the day again.
     pass(&mut rig, 20 * Millis::HOUR);
-    rig.run(Command::Resume { node_id: 2, term: 10, cause: "took over".into(), planned: true });
+    rig.run(Command::Resume { node_id: 2, term: 10, cause: "took over".into(), planned: true, gap_ms: 0 });
     pass(&mut rig, 23 * Millis::HOUR);
     assert_eq!((rig.state.instance_count(), in_use(&rig, va), lapsed(&rig)), (3, 3, 0));
     pass(&mut rig, Millis::HOUR);

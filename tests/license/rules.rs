@@ -11,9 +11,11 @@ mod alerts;
 mod auditor;
 mod conditions;
 mod copies;
+mod directory;
 mod events;
 mod keys;
 mod life;
+mod notices;
 mod policy;
 #[path = "../support/rig.rs"]
 mod rig;
@@ -419,7 +421,7 @@ fn an_instance_expires_after_authorization_and_grace_but_not_because_of_an_outag
     rig.run(Command::DigestMark { nonce: 0 });
     assert_eq!(rig.state.instance_count(), 1);
     rig.now += 10 * Millis::DAY;
-    rig.run(Command::Resume { node_id: 1, term: 2, cause: "power returned".into(), planned: true });
+    rig.run(Command::Resume { node_id: 1, term: 2, cause: "power returned".into(), planned: true, gap_ms: 0 });
     rig.now += 23 * Millis::HOUR;
     rig.run(Command::DigestMark { nonce: 0 });
     assert_eq!(rig.state.instance_count(), 1, "it has a day for a contact after service resumed");

@@ -141,7 +141,7 @@ fn after_an_outage_of_200_days_products_have_a_day_to_keep_their_licenses() {
     for _ in 0..3 {
         rig.run(Command::PassTime);
     }
-    rig.run(Command::Resume { node_id: 1, term: 9, cause: "power returned".into(), planned: true });
+    rig.run(Command::Resume { node_id: 1, term: 9, cause: "power returned".into(), planned: true, gap_ms: 0 });
     rig.restore().unwrap();
     assert_eq!(rig.state.instance_count(), 4);
     for instance in &instances {
@@ -184,7 +184,7 @@ fn outages_in_a_row_count_as_one() {
     rig.now += 100 * DAY;
     for term in 1..4 {
         rig.new_leader();
-        rig.run(Command::Resume { node_id: 1, term, cause: "again".into(), planned: true });
+        rig.run(Command::Resume { node_id: 1, term, cause: "again".into(), planned: true, gap_ms: 0 });
         rig.now += 20 * HOUR;
     }
     let shown = rig.state.authorization(instance).unwrap();
@@ -192,6 +192,6 @@ fn outages_in_a_row_count_as_one() {
     rig.now += 2 * DAY;
     rig.run(Command::PassTime);
     rig.new_leader();
-    rig.run(Command::Resume { node_id: 1, term: 9, cause: "another one".into(), planned: true });
+    rig.run(Command::Resume { node_id: 1, term: 9, cause: "another one".into(), planned: true, gap_ms: 0 });
     assert!(rig.state.authorization(instance).unwrap().expires < Millis(rig.now), "its last day was over");
 }

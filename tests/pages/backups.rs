@@ -56,11 +56,11 @@ async fn a_backup_is_saved_and_checked() {
     gui.fill("TEST");
     let cookie = gui.sign_in("admin", PASSWORD).await;
     gui.get("/backups", &cookie).await.says("No backups yet.");
-    gui.get("/administration", &cookie).await.says("Backups None No backups yet.");
+    gui.get("/administration", &cookie).await.says("Last backup None yet");
     let before = gui.ledger.state().meta().clone();
     for (passphrase, repeated, why) in [
         (PASSPHRASE, "correct horse battery", "the two passphrases differ"),
-        ("short", "short", "it has 5 bytes, and 15 to 1024 are needed; use several words"),
+        ("zebra", "zebra", "it has 5 bytes, and 15 to 1024 are needed; use several words"),
     ] {
         let fields = [("passphrase", passphrase), ("repeated", repeated)];
         let refused = gui.submit("/backups/save", &cookie, &fields).await;
@@ -80,7 +80,7 @@ async fn a_backup_is_saved_and_checked() {
     let manifest = Backup::look_through(PASSPHRASE, file.as_slice()).unwrap();
     assert_eq!((manifest.server_uid.as_str(), manifest.instances), ("5eed", 2));
     gui.get("/backups", &cookie).await.says("admin admin saved a backup on primary-node.");
-    gui.get("/administration", &cookie).await.says("Last backup: 2026-11-23T02:13:20.000Z.");
+    gui.get("/administration", &cookie).await.says("Last backup 2026-11-23 02:13 UTC");
 
     let before = gui.ledger.state().meta().clone();
     let whole = gui.verify(&cookie, PASSPHRASE, &file).await;

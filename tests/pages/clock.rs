@@ -6,7 +6,9 @@ use super::*;
 async fn a_clock_in_doubt_is_shown_and_accepted() {
     let gui = Gui::new();
     let cookie = gui.sign_in("admin", PASSWORD).await;
-    gui.get("/settings", &cookie).await.says("The clock of the active node is correct.");
+    let right = gui.get("/settings", &cookie).await;
+    right.says("The time of the cluster is 2026-11-23 02:13 UTC");
+    right.lacks("This time is not confirmed.");
     let idle = gui.get("/settings/clock", &cookie).await;
     assert_eq!(idle.status(), StatusCode::CONFLICT);
 

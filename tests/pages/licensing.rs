@@ -10,31 +10,30 @@ async fn the_history_shows_when_alerts_were_cleared_and_by_whom() {
     gui.fill("OTHER");
     let cookie = gui.sign_in("admin", PASSWORD).await;
     let source = "TEST/TEST2/regid.base";
-    gui.submit("/alerts", &cookie, &[("kind", "insufficient-licenses"), ("source", source)]).await;
-    gui.get("/alerts", &cookie).await.says("Major acknowledged by admin, 2026-11-23 02:13 UTC TEST/TEST2/regid.base");
+    gui.submit(ACKNOWLEDGE, &cookie, &[]).await;
+    let open = gui.get("/alerts?q=TEST2", &cookie).await;
+    open.says(&format!("{source} Major"));
+    open.says("acknowledged by admin, 2026-11-23 02:13 UTC");
     // The cause of the alert ends with the instances.
     let state = gui.ledger.state();
     let account = state.account_by_name("TEST").unwrap().id;
     let va = state.virtual_account_by_name(account, "TEST2").unwrap().id;
     for instance in state.instances_of(va, None) {
-        let remove = format!("/product-instances/{}/remove", instance.id);
-        gui.submit(&remove, &cookie, &[]).await;
+        gui.post("/product-instances/remove", &cookie, &format!("id={}", instance.id)).await;
     }
     assert!(!gui.get("/alerts", &cookie).await.text().contains(source));
     let history = gui.get("/alerts/history", &cookie).await;
-    history.says("Alert Severity Source Raised Cleared Cleared by Message");
-    history.says(&format!(
-        "Insufficient Licenses Major acknowledged by admin, 2026-11-23 02:13 UTC {source} 2026-11-23 02:13 UTC \
-         2026-11-23 02:13 UTC admin"
-    ));
+    history.says("Alert Severity Message Raised Cleared");
+    history.says(&format!("Insufficient Licenses {source} Major"));
+    history.says("acknowledged by admin, 2026-11-23 02:13 UTC 2026-11-23 02:13 UTC 2026-11-23 02:13 UTC by admin");
     // This includes the alerts that ended when the accounts became active.
     history.says("Showing Page 1 of 1 (3 Records)");
-    gui.get("/alerts/history?severity=major", &cookie).await.says("(1 Record)");
-    let of_account = gui.get(&format!("/alerts/history?account={account}"), &cookie).await;
+    gui.get("/alerts/history?show=major", &cookie).await.says("(1 Record)");
+    let of_account = gui.get(&format!("/alerts/history?va={account}"), &cookie).await;
     of_account.says("(2 Records)");
-    assert!(of_account.0.body().contains(&format!(r#"<option value="{account}" selected>TEST</option>"#)));
+    assert!(of_account.0.body().contains(&format!(r#"<option value="{account}" selected>TEST (all)</option>"#)));
     gui.get("/alerts/history?q=nothing", &cookie).await.says("Nothing matches.");
-    gui.get("/alerts?severity=minor&q=none", &cookie).await.says("Nothing matches.");
+    gui.get("/alerts?show=minor&q=none", &cookie).await.says("Nothing matches.");
 
     let user = User {
         virtual_accounts: vec![va],
@@ -145,7 +144,7 @@ async fn labels_are_added_removed_and_used_to_find_licenses() {
     assert!(shown.0.body().contains(r#"href="/licenses?label=cost%20center%207""#), "{}", shown.0.body());
 
     let all = gui.get("/licenses", cookie).await;
-    all.says("TEST regid.base cost center 7 voice");
+    all.says("TEST cost center 7, voice TEST / Default");
     assert!(all.0.body().contains(r#"<option value="voice">voice</option>"#));
     for (query, rows) in [
         ("label=voice", 2),
@@ -158,7 +157,7 @@ async fn labels_are_added_removed_and_used_to_find_licenses() {
         let found = gui.get(&format!("/licenses?{query}"), cookie).await;
         found.says(&format!("({rows} Records)"));
     }
-    let csv = gui.get("/licenses.csv?label=voice", cookie).await;
+    let csv = gui.get("/licenses?format=csv&label=voice", cookie).await;
     assert!(
         csv.0.body().contains("\"cost center 7, voice\"\r\n") && !csv.0.body().contains("OTHER"),
         "{}",
@@ -178,7 +177,8 @@ async fn labels_are_added_removed_and_used_to_find_licenses() {
     let refused = gui.submit(&format!("{page}/labels"), &reader, &[("add", "mine")]).await;
     assert_eq!(refused.status(), StatusCode::FORBIDDEN);
     assert!(!gui.get(&page, &reader).await.0.body().contains("Remove label"));
-    assert!(!gui.get("/licenses", &reader).await.0.body().contains("checkbox"));
+    all.has(r#"name="pool""#);
+    gui.get("/licenses", &reader).await.lacks(r#"name="pool""#);
 }
 
 #[tokio::test]
@@ -186,42 +186,40 @@ async fn several_licenses_are_transferred_after_a_preview() {
     let scene = Scene::new().await;
     let Scene { gui, cookie, default, lab, license } = &scene;
     let (other_va, other_license) = scene.other();
-    let selected = format!("pool={default}-{license}&pool={lab}-{license}&pool={other_va}-{other_license}&pool=9-9");
-    let plan = gui.get(&format!("/licenses/transfer?{selected}&to={lab}"), cookie).await;
+    let account = gui.ledger.state().license(*license).unwrap().account;
+    let third = VirtualAccountId(gui.done(Command::CreateVirtualAccount { account, name: "Third".into() }));
+    gui.done(Command::TransferLicense { license: *license, from: *default, to: third, quantity: 10 });
+    let path =
+        format!("/licenses/transfer?pool={default}-{license}&pool={lab}-{license}&pool={third}-{license}&to={lab}");
+    let plan = gui.get(&path, cookie).await;
     assert_eq!(plan.status(), StatusCode::OK);
-    plan.says("TEST TEST / Default of 40 Transfer from Default to TEST2.");
-    plan.says("Not possible You can transfer one or more licenses between two virtual accounts of the same account.");
-    plan.says("Not possible this license does not exist.");
-    plan.says("Transfer (1 of 4)");
-    assert_eq!(scene.purchased(*lab), 0, "a preview changes nothing");
+    plan.says("TEST Default 30 of 30 30 → 0 -34 → 0 TEST Third 10 of 10 10 → 6 -34 → 0 Transfer to TEST2");
+    gui.get(&format!("{path}&pool={other_va}-{other_license}"), cookie)
+        .await
+        .says("a transfer stays within one account");
+    gui.get(&format!("{path}&pool=9-9"), cookie).await.says("this license does not exist");
+    let form = format!("once={}&to={lab}&pool={default}-{license}&quantity=5", plan.field("once"));
+    let unknown = gui.post("/licenses/transfer", cookie, &format!("{form}&pool={default}-9&quantity=1")).await;
+    unknown.says("this license does not exist");
+    assert_eq!(scene.purchased(*lab), 0, "a preview and a refused form change nothing");
     let none = gui.get("/licenses/transfer", cookie).await;
     assert_eq!(none.status(), StatusCode::UNPROCESSABLE_ENTITY);
     none.says("nothing was selected");
-    let nowhere = gui.get(&format!("/licenses/transfer?{selected}"), cookie).await;
-    nowhere.says("no virtual account was selected");
 
-    let once = gui.once(&format!("/licenses/transfer?{selected}&to={lab}"), cookie).await;
-    let form = format!("once={once}&to={lab}&pool={default}-{license}&quantity=7&pool={default}-9&quantity=1");
     for _ in 0..2 {
         // A form that is sent twice takes effect only once.
-        let done = gui.post("/licenses/transfer", cookie, &form).await;
-        done.says("1 of 2 done.");
-        done.says("TEST 7 from Default to TEST2 Done");
-        done.says("Not done this license does not exist.");
-        assert_eq!((scene.purchased(*default), scene.purchased(*lab)), (33, 7));
+        let done = gui.post("/licenses/transfer", cookie, &format!("{form}&pool={third}-{license}&quantity=2")).await;
+        done.says("2 of 2 done");
+        done.says("TEST 5 from Default to TEST2 Done TEST 2 from Third to TEST2 Done");
+        assert_eq!([*default, third, *lab].map(|va| scene.purchased(va)), [25, 8, 7]);
     }
-    let form = format!("to={lab}&pool={default}-{license}&quantity=some");
-    gui.post("/licenses/transfer", cookie, &form)
-        .await
-        .says("Not done the quantity is not a whole number; it is `some`.");
-    let form = format!("to={lab}&pool={default}-{license}&quantity=34");
-    gui.post("/licenses/transfer", cookie, &form).await.says("34 cannot be transferred.");
+    let form = |quantity| format!("to={lab}&pool={default}-{license}&quantity={quantity}");
+    gui.post("/licenses/transfer", cookie, &form("some")).await.says("the quantity is not a whole number");
+    gui.post("/licenses/transfer", cookie, &form("26")).await.says("26 cannot be transferred.");
 
-    let reader = scene.reader().await;
-    let refused =
-        gui.post("/licenses/transfer", &reader, &format!("to={lab}&pool={default}-{license}&quantity=1")).await;
-    refused.says("0 of 1 done.");
-    refused.says("does not have permission to do this; it needs the role");
+    let refused = gui.post("/licenses/transfer", &scene.reader().await, &form("1")).await;
+    assert_eq!(refused.status(), StatusCode::FORBIDDEN);
+    refused.says("does not have permission to do this. Why: it needs the role");
     assert_eq!(scene.purchased(*lab), 7);
 }
 
@@ -231,18 +229,19 @@ async fn several_licenses_are_labelled_once_each() {
     let Scene { gui, cookie, default, lab, license } = &scene;
     let (other_va, other_license) = scene.other();
     let selected = format!("pool={default}-{license}&pool={lab}-{license}&pool={other_va}-{other_license}");
-    let plan = gui.get(&format!("/licenses/label?{selected}&label=voice"), cookie).await;
-    plan.says("TEST TEST Add voice. OTHER OTHER Add voice.");
-    gui.get(&format!("/licenses/label?{selected}"), cookie).await.says("no label was given");
+    let plan = gui.get(&format!("/licenses/label?{selected}"), cookie).await;
+    plan.says("Label 2 licenses TEST, OTHER");
+    gui.post("/licenses/label", cookie, &selected).await.says("no label was given");
     let form = format!("label=voice&pool={default}-{license}&pool={other_va}-{other_license}");
     let done = gui.post("/licenses/label", cookie, &form).await;
-    done.says("2 of 2 done.");
+    done.says("2 of 2 done");
     let state = gui.ledger.state();
     assert_eq!(
         (&state.license(*license).unwrap().labels, &state.license(other_license).unwrap().labels),
         (&vec!["voice".to_owned()], &vec!["voice".to_owned()])
     );
-    gui.get(&format!("/licenses/label?{selected}&label=voice"), cookie).await.says("It already has this label.");
+    gui.post("/licenses/label", cookie, &form).await;
+    assert_eq!(gui.ledger.state().license(*license).unwrap().labels, ["voice"]);
 }
 
 #[tokio::test]
@@ -251,21 +250,21 @@ async fn several_product_instances_are_transferred_after_a_preview() {
     let Scene { gui, cookie, default, lab, .. } = &scene;
     let ids: Vec<u64> = gui.ledger.state().instances_of(*lab, None).map(|i| i.id.0).collect();
     let other = gui.ledger.state().instances(None).find(|i| i.va != *lab).unwrap().id;
-    let selected = format!("id={}&id={}&id={other}&id=999999", ids[0], ids[1]);
-    let plan = gui.get(&format!("/product-instances/transfer?{selected}&to={default}"), cookie).await;
-    plan.says("TEST / TEST2 Transfer to Default with its license usage.");
-    plan.says("OTHER / OTHER2 Not possible Virtual account &#34;Default&#34; belongs to another account.");
-    plan.says("Not possible this product instance does not exist");
-    plan.says("Transfer (2 of 4)");
-    let once = gui.once(&format!("/product-instances/transfer?{selected}&to={default}"), cookie).await;
+    let path = format!("/product-instances/transfer?id={}&id={}&to={default}", ids[0], ids[1]);
+    let plan = gui.get(&path, cookie).await;
+    plan.says("Transfer 2 product instances");
+    plan.says("TEST TEST / Default 40 6 TEST TEST / TEST2 -34 0 Their licenses then count in Default.");
+    gui.get(&format!("{path}&id={other}"), cookie).await.says("a transfer stays within one account");
+    gui.get(&format!("{path}&id=999999"), cookie).await.says("this product instance does not exist");
+    let once = plan.field("once");
     let form = format!("once={once}&to={default}&id={}&id={}&id={other}", ids[0], ids[1]);
     let done = gui.post("/product-instances/transfer", cookie, &form).await;
-    done.says("2 of 3 done.");
+    done.says("2 of 3 done");
     done.says("Not done there is no virtual account");
     assert_eq!(gui.ledger.state().instances_of(*default, None).count(), 2);
     gui.get(&format!("/product-instances/transfer?id={}&to={default}", ids[0]), cookie)
         .await
-        .says("It is already in this virtual account.");
+        .says("a transfer to this virtual account is not possible");
 
     let user = User {
         virtual_accounts: vec![*default],
@@ -274,13 +273,16 @@ async fn several_product_instances_are_transferred_after_a_preview() {
     gui.done(Command::CreateUser { user });
     let ann = gui.sign_in("ann", PASSWORD).await;
     let refused = gui.post("/product-instances/transfer", &ann, &format!("to={lab}&id={}", ids[0])).await;
-    refused.says("0 of 1 done.");
+    refused.says("0 of 1 done");
     refused.says("there is no virtual account");
-    let one = format!("/product-instances/{}", ids[0]);
-    assert!(!gui.get(&one, &ann).await.0.body().contains(">TEST2</option>"));
-    for to in ["TEST2", &format!("id:{lab}"), "nowhere"] {
-        let refused = gui.submit(&format!("{one}/transfer"), &ann, &[("to", to)]).await;
-        assert!(refused.status().is_client_error(), "{to}: {}", refused.text());
+    refused.lacks("TEST2");
+    gui.get(&format!("/product-instances/{}", ids[0]), &ann).await.lacks("/product-instances/transfer");
+    for to in ["", &lab.to_string(), "TEST2", &format!("id:{lab}"), "nowhere"] {
+        let form = format!("id={}&to={to}", ids[0]);
+        let plan = gui.get(&format!("/product-instances/transfer?{form}"), &ann).await;
+        assert!(plan.status().is_client_error(), "{to}: {}", plan.text());
+        plan.lacks("TEST2");
+        gui.post("/product-instances/transfer", &ann, &form).await.says("0 of 1 done");
     }
     assert_eq!(gui.ledger.state().instances_of(*default, None).count(), 2, "she has no role there");
 }
@@ -309,8 +311,10 @@ async fn a_product_instance_shows_its_contacts_certificate_members_and_events() 
         gui.get(&format!("/product-instances/{registered}"), &cookie).await
     };
     let plain = page(5, 365, vec![]).await;
-    plain.says("Contacts On time Last Contact 2026-11-23 02:13 UTC Next contact due 2026-12-23 02:13 UTC");
-    plain.says("ID certificate Valid Serial number 05050505050505050505050505050505 Valid from 2026-11-23 02:13 UTC");
+    plain.says("Contacts Status On time Last Contact 2026-11-23 02:13 UTC Next contact due 2026-12-23 02:13 UTC");
+    plain.says(
+        "ID certificate Status Valid Serial number 05050505050505050505050505050505 Valid from 2026-11-23 02:13 UTC",
+    );
     plain.says("No licenses in use.");
     plain.says("calls-5 was registered as instance");
     assert!(!plain.text().contains("Cluster members"));
@@ -319,7 +323,7 @@ async fn a_product_instance_shows_its_contacts_certificate_members_and_events() 
         |host_name: Option<&str>, udi: &Udi| Device { udi: udi.clone().into(), host_name: host_name.map(Into::into) };
     let cluster =
         page(6, 20, vec![member(Some("calls-8"), &udi), member(None, &Udi { sn: "SN9".into(), ..udi.clone() })]).await;
-    cluster.says("ID certificate Expires soon");
+    cluster.says("ID certificate Status Expires soon");
     cluster.says(
         "Cluster members Device Product ID Serial number calls-6 registered for all devices CALLS SN6 calls-8 CALLS \
          SN8",
@@ -390,15 +394,13 @@ async fn a_license_shows_its_history_and_a_substitution_that_adds_up() {
         .await
         .says("Unused licenses of this kind are used instead of: BETTER.");
 
-    page.says("The labels of &#34;REGID.BASE&#34; are voice. license-labelled admin");
-    page.says(
-        "10 of &#34;REGID.BASE&#34; transferred from &#34;Default&#34; to &#34;TEST2&#34;. license-transferred test",
-    );
-    page.says("now uses 17 of &#34;TEST&#34;. usage-changed test");
-    page.says("Insufficient Licenses raised: Virtual account &#34;TEST2&#34; uses 5 more of");
+    page.says("The labels of &#34;REGID.BASE&#34; are voice. TEST admin");
+    page.says("10 of &#34;REGID.BASE&#34; transferred from &#34;Default&#34; to &#34;TEST2&#34;. TEST test");
+    page.says("now uses 17 of &#34;TEST&#34;. TEST test");
+    page.says("Insufficient Licenses raised: TEST/TEST2/regid.base");
     // Without its cause, the alert has two entries: when it was raised and when it was cleared.
     for instance in gui.ledger.state().instances(None) {
-        gui.submit(&format!("/product-instances/{}/remove", instance.id), &cookie, &[]).await;
+        gui.post("/product-instances/remove", &cookie, &format!("id={}", instance.id)).await;
     }
     let page = gui.get(&format!("/licenses/{license}"), &cookie).await;
     page.says("Insufficient Licenses cleared:");
@@ -412,14 +414,16 @@ async fn users_see_the_activity_only_where_they_have_access() {
     let form = format!("to={lab}&pool={default}-{license}&quantity=7");
     gui.post("/licenses/transfer", cookie, &form).await;
     gui.submit(&format!("/inventory/{lab}/tokens"), cookie, &[]).await;
-    let all = gui.get("/activity", cookie).await;
+    // The names of events are shown only on request.
+    let activity = "/activity?col=Kind&col=Event&col=Account&col=By&col=Name";
+    let all = gui.get(activity, cookie).await;
     all.says("Time Kind Event Account By");
     all.says(
-        "Licenses 7 of &#34;TEST&#34; transferred from &#34;Default&#34; to &#34;TEST2&#34;. license-transferred TEST \
-         admin",
+        "Licenses 7 of &#34;TEST&#34; transferred from &#34;Default&#34; to &#34;TEST2&#34;. TEST admin \
+         license-transferred",
     );
-    all.says("Synchronization Synchronization 1 was successful. synchronized OTHER test");
-    assert!(!all.text().contains("account-requested"), "accounts have their own log");
+    all.says("Synchronization Synchronization 1 was successful. OTHER test synchronized");
+    all.says("account-requested");
     let state = gui.ledger.state();
     let account = state.account_by_name("TEST").unwrap().id;
     for (query, has, lacks) in [
@@ -427,19 +431,19 @@ async fn users_see_the_activity_only_where_they_have_access() {
         ("kind=license&by=ADMIN", "license-transferred", "token-created"),
         ("by=nobody", "Nothing matches.", "token-created"),
         ("q=transferred+from", "license-transferred", "usage-changed"),
-        ("q=Virtual+accounts", "virtual-account-created", "usage-changed"),
-        (&format!("account={account}"), "TEST2", "OTHER2"),
+        ("kind=virtual-account", "virtual-account-created", "usage-changed"),
+        (&format!("va={account}"), "TEST2", "OTHER2"),
     ] {
-        let found = gui.get(&format!("/activity?{query}"), cookie).await;
+        let found = gui.get(&format!("{activity}&{query}"), cookie).await;
         found.says(has);
         let rows = found.0.body().split("<tbody>").nth(1).unwrap_or_default();
         assert!(!rows.contains(lacks), "{query}: {lacks}");
     }
-    let csv = gui.get("/activity.csv?kind=license&by=admin", cookie).await;
+    let csv = gui.get("/activity?format=csv&kind=license&by=admin", cookie).await;
     assert_eq!(
         csv.0.body(),
-        "Time,Kind,Event,Account,By,What\r\n2026-11-23T02:13:20.000Z,Licenses,license-transferred,TEST,admin,\"7 of \
-         \"\"TEST\"\" transferred from \"\"Default\"\" to \"\"TEST2\"\".\"\r\n"
+        "Time,Kind,Event,Account,By,Severity,Name\r\n2026-11-23T02:13:20.000Z,Licenses,\"7 of \"\"TEST\"\" transferred \
+         from \"\"Default\"\" to \"\"TEST2\"\".\",TEST,admin,Informational,license-transferred\r\n"
     );
 
     let user = User {
@@ -448,10 +452,10 @@ async fn users_see_the_activity_only_where_they_have_access() {
     };
     gui.done(Command::CreateUser { user });
     let ann = gui.sign_in("ann", PASSWORD).await;
-    let own = gui.get("/activity", &ann).await;
-    own.says("token-created TEST admin");
+    let own = gui.get(activity, &ann).await;
+    own.says("TEST admin token-created");
     assert!(!own.text().contains("license-transferred"), "the other virtual account is not hers");
-    assert!(!own.text().contains("OTHER") && !gui.get("/activity.csv", &ann).await.0.body().contains("OTHER"));
+    assert!(!own.text().contains("OTHER") && !gui.get("/activity?format=csv", &ann).await.0.body().contains("OTHER"));
 }
 
 #[tokio::test]
@@ -467,7 +471,10 @@ async fn the_activity_includes_the_audit_log_only_for_users_who_may_read_it() {
     assert_eq!(events(gui), 0);
     gui.get("/activity?q=license-transfer", cookie).await.says("7 of regid.base from TEST/Default to TEST/TEST2");
     let reader = scene.reader().await;
-    assert!(!gui.get("/activity", &reader).await.text().contains("regid.base from"));
+    for path in ["/activity?q=license-transfer", "/activity?kind=audit", "/reports/changes?q=license-transfer"] {
+        gui.get(path, cookie).await.says("regid.base from");
+        gui.get(path, &reader).await.lacks("regid.base from");
+    }
 }
 
 #[tokio::test]
@@ -481,10 +488,7 @@ async fn preferences_are_set_and_each_has_its_effect() {
     let cookie = gui.sign_in("admin", PASSWORD).await;
     let form = gui.get("/preferences", &cookie).await;
     form.says("Rows per page 25 50 100 250 Start page Licensing Administration");
-    assert!(
-        form.0.body().contains("<option selected>50</option>")
-            && form.0.body().contains("<option>Asia/Kolkata</option>")
-    );
+    assert!(form.0.body().contains(" selected>50</option>") && form.0.body().contains(">Asia/Kolkata</option>"));
     let before = gui.get("/event-log", &cookie).await;
     before.says("Showing Page 1 of 1");
     before.says("2026-11-23 02:13 UTC");
@@ -513,7 +517,7 @@ async fn preferences_are_set_and_each_has_its_effect() {
     assert_eq!(asked.header(LOCATION), "/licenses", "the requested page comes first");
 
     for (field, value, why) in [
-        ("zone", "Europe/Nowhere", "there is no time zone `Europe/Nowhere`"),
+        ("zone", "Europe/Nowhere", "there is no time zone Europe/Nowhere"),
         ("rows", "51", "A page of a list can have 25, 50, 100, 250 rows, not 51."),
     ] {
         let fields: Vec<_> = fields.iter().map(|(f, v)| (*f, if *f == field { value } else { *v })).collect();
@@ -532,7 +536,7 @@ async fn preferences_are_set_and_each_has_its_effect() {
     gui.done(Command::CreateUser { user });
     let ann = gui.sign_in("ann", PASSWORD).await;
     assert!(!gui.get("/preferences", &ann).await.text().contains("Start page"));
-    let set = gui.submit("/preferences", &ann, &[("rows", "250"), ("live", "yes")]).await;
+    let set = gui.submit("/preferences", &ann, &[("rows", "250"), ("updates", "yes")]).await;
     assert_eq!(set.status(), StatusCode::SEE_OTHER);
     let kept = gui.ledger.state().user("ann").unwrap().preferences.clone();
     assert_eq!(kept, Preferences { rows: 250, ..Preferences::INITIAL });
@@ -558,9 +562,13 @@ async fn a_virtual_account_administrator_sees_no_license_of_other_virtual_accoun
     gui.done(Command::CreateUser { user });
     let ann = gui.sign_in("ann", PASSWORD).await;
     let (list, own) = (gui.get("/licenses", &ann).await, gui.get(&format!("/licenses/{best}"), &ann).await);
-    list.says("BEST best voice");
-    own.says("Lab: 0 in use of 5");
-    for page in [list, own, gui.get("/licenses.csv", &ann).await] {
+    list.says("BEST voice TEST / Lab");
+    own.says("TEST / Lab Prepaid 5 0 0 5");
+    let mut pages = vec![list, own, gui.get("/licenses?format=csv", &ann).await];
+    for path in PAGES {
+        pages.push(gui.get(path, &ann).await);
+    }
+    for page in pages {
         for foreign in ["merger", "BETTER", "REGID.BASE", "TEST2"] {
             assert!(!page.0.body().contains(foreign), "{foreign}: {}", page.0.body());
         }
@@ -571,11 +579,12 @@ async fn a_virtual_account_administrator_sees_no_license_of_other_virtual_accoun
     // One that she does not see and one that there is not are the same, whatever she tries.
     let answers = async |id: LicenseId| {
         let path = format!("/licenses/{id}");
-        let moved = [("from", "Lab"), ("to", "Default"), ("quantity", "1")];
+        let moved = format!("pool={lab}-{id}&to={default}&quantity=1");
         let answers = [
             gui.get(&path, &ann).await,
             gui.submit(&format!("{path}/labels"), &ann, &[("add", "mine")]).await,
-            gui.submit(&format!("{path}/transfer"), &ann, &moved).await,
+            gui.get(&format!("/licenses/transfer?{moved}"), &ann).await,
+            gui.post("/licenses/transfer", &ann, &moved).await,
         ];
         answers.map(|answer| (answer.status(), answer.text()))
     };
@@ -622,7 +631,7 @@ async fn a_forged_response_of_central_does_not_reveal_which_accounts_exist() {
         let file = [("file", Some("response.json"), response.as_bytes())];
         let refused = gui.upload("/synchronization/import", &ann, &file).await;
         assert_eq!(refused.status(), StatusCode::NOT_FOUND, "{name}");
-        refused.says(&format!("there is no account `{name}`"));
+        refused.says(&format!("there is no account {name}."));
     }
 }
 
@@ -652,7 +661,7 @@ async fn a_seat_is_listed_with_its_holder_and_can_be_freed() {
     let license = gui.ledger.state().license_by_tag(account, "seat").unwrap().id;
     let (cookie, free) = (gui.sign_in("admin", PASSWORD).await, format!("/seats/{instance}/{license}/free"));
     gui.get(&format!("/licenses/{license}"), &cookie).await.says("Lease of 60 seconds");
-    gui.get("/seats?q=console", &cookie).await.says("TEST Console TEST / TEST2 3 2026-11-23");
+    gui.get("/seats?q=console", &cookie).await.says("TEST Console TEST / TEST2 – – 3 2026-11-23");
     gui.get(&free, &cookie).await.says("TEST holds 3 of Console.");
     gui.submit(&free, &cookie, &[]).await;
     gui.get("/seats", &cookie).await.says("No product holds a floating seat");

@@ -108,7 +108,13 @@ async fn an_agent_continues_during_an_outage_and_says_until_when() {
     site.clock.forward(days(100));
     let (status, _) = run_once(&mut agent).await;
     assert!(status.outage.unwrap().ends_with(&format!("the registration expired on {grace}")));
-    site.ledger.apply(Command::Resume { node_id: 1, term: 2, cause: "power returned".into(), planned: true });
+    site.ledger.apply(Command::Resume {
+        node_id: 1,
+        term: 2,
+        cause: "power returned".into(),
+        planned: true,
+        gap_ms: 0,
+    });
     node.become_(Serving::Active);
     let (status, error) = run_once(&mut agent).await;
     assert_eq!((error, &status.outage), (None, &None));

@@ -89,7 +89,7 @@ impl Person {
         self.until_at("/");
     }
 
-    /// Goes to a page through the navigation: the workspace, then the page, then its tab. Each link must then be
+    /// Goes to a page through the navigation: the page, then its tab. Each link must then be
     /// marked as the current one.
     pub fn goes_to(&self, way: &[&str]) {
         for text in way {
@@ -174,14 +174,14 @@ impl Person {
 
     /// Opens the page for the cluster, and waits until it shows each of these texts.
     pub fn sees_cluster(&self, expected: &[&str]) {
-        self.goes_to(&["Administration", "High Availability"]);
+        self.goes_to(&["High Availability"]);
         expected.iter().for_each(|text| self.until_says(text));
     }
 
     /// Synchronizes an account from its page. Returns its last and its due date.
     pub fn synchronizes(&self, account: &str) -> [String; 2] {
-        self.goes_to(&["Administration", "Synchronization"]);
-        self.press(&format!("Synchronize {account} now"));
+        self.goes_to(&["Synchronization"]);
+        self.press(&format!("Synchronize {account}"));
         self.until_says("Account synchronized.");
         self.synchronization(account)
     }

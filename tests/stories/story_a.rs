@@ -33,12 +33,12 @@ fn accounts_and_synchronization_through_failover_and_fallback() {
     // 3. The active node is stopped while pages are open, and a form is half filled.
     let clerk = Person::new(&scene);
     clerk.signs_in(VIP);
-    clerk.goes_to(&["Administration", "Accounts", "Account Requests"]);
+    clerk.goes_to(&["Accounts", "Account Requests"]);
     clerk.enter("Account", "TEST");
     clerk.enter("Smart account at central", "Corp");
     clerk.watches();
     let (session, place) = (clerk.cookie().unwrap().value().to_owned(), clerk.path());
-    person.goes_to(&["Administration", "High Availability"]);
+    person.goes_to(&["High Availability"]);
     person.follows("Stop the cluster here");
     person.until_says("The active node switches over to the standby and stops.");
     person.station("04-asked-to-confirm");
@@ -90,7 +90,7 @@ fn accounts_and_synchronization_through_failover_and_fallback() {
     clerk.until_says("Account requested.");
     assert_eq!(clerk.table(["Account", "Account Status"])["TEST"]["Account Status"], "Requested");
     clerk.station("11-requested");
-    clerk.follows("Approve");
+
     clerk.press("Approve");
     clerk.until_says("Account approved.");
     clerk.goes_to(&["Accounts"]);

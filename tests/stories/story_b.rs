@@ -88,7 +88,7 @@ fn named(person: &Person) {
     assert!(person.facts("Pending")[0].starts_with(FQDN), "{:?}", person.facts("Pending"));
     assert_eq!(person.facts("Host common name"), [VIP]);
     person.station("01-name-pending");
-    person.goes_to(&["Licensing", "Alerts"]);
+    person.goes_to(&["Alerts"]);
     person.until_says("Common Name Pending");
     person.synchronizes("TEST-1");
     person.goes_to(&["Security"]);
@@ -99,7 +99,7 @@ fn named(person: &Person) {
 
 /// The page warns before it saves a name that products do not use.
 fn renamed_in_vain(person: &Person) {
-    person.goes_to(&["Administration", "Security"]);
+    person.goes_to(&["Security"]);
     person.enter("New host common name", "other.lab.example");
     person.press("Save");
     person.until_says(&format!("The new certificate for other.lab.example will not contain {FQDN}."));
@@ -112,15 +112,15 @@ fn renamed_in_vain(person: &Person) {
 
 /// Creates a registration token on the page of a virtual account, and copies it.
 fn token(person: &Person) -> String {
-    person.goes_to(&["Licensing", "Inventory"]);
+    person.goes_to(&["Inventory"]);
     person.follows("Default");
     person.enter("Description", "the story's products");
     person.press("Create token");
-    person.until_says("Enter this token on the product to register it.");
+    person.until_says("Waiting for the first product…");
     person.station("03-token");
     let permissions = serde_json::json!({ "permissions": ["clipboardReadWrite", "clipboardSanitizedWrite"] });
     person.devtools("Browser.grantPermissions", permissions);
-    person.press("Copy");
+    person.press("Copy Token");
     person.until_says("Copied");
     let copied = "navigator.clipboard.readText().then(arguments[0])";
     let copied = person.run_async(copied, vec![]).as_str().unwrap().to_owned();
@@ -138,7 +138,7 @@ fn bring_in(cluster: &Cluster, product: &str, licenses: &[(&str, u64)]) {
 
 /// Checks that the license page shows exactly these licenses in use, and that none of them is covered by a purchase.
 fn totals(person: &Person, expected: &[(&str, u64)]) {
-    person.goes_to(&["Licensing", "Inventory", "Licenses"]);
+    person.goes_to(&["Inventory", "Licenses"]);
     let wanted: Rows = expected.iter().map(|(name, count)| ((*name).to_owned(), license(*count))).collect();
     until("the licenses in use", || {
         let mut shown = person.table(["License", "Balance"]);
@@ -157,7 +157,7 @@ fn license(in_use: u64) -> BTreeMap<String, String> {
 
 /// Checks that the page lists exactly these product instances.
 fn products(person: &Person, expected: &[&str]) -> Rows {
-    person.goes_to(&["Licensing", "Inventory", "Product Instances"]);
+    person.goes_to(&["Inventory", "Product Instances"]);
     person.until_says(&format!("({} Records)", expected.len()));
     let rows = person.table(["Name", "Last Contact"]);
     assert!(rows.keys().eq(expected), "{rows:#?}");

@@ -35,7 +35,7 @@ fn the_pages_after_teardown_of_the_standby_and_then_of_the_active_node() {
     visitor.signs_in("10.77.0.10");
     visitor.until_says(RETIRED);
     visitor.station("02-retired");
-    visitor.goes_to(&["Administration"]);
+    visitor.goes_to(&["System Health"]);
     visitor.until_says(RETIRED);
     no_cluster(&visitor);
     assert!(!visitor.text().contains("Add a standby"), "{}", visitor.text());
@@ -50,14 +50,14 @@ fn the_pages_after_teardown_of_the_standby_and_then_of_the_active_node() {
     until("an answer at the node's own address", || cluster.ready(OWN) == Some(200));
     person.signs_in(OWN);
     person.station_after_outage("05-stand-alone");
-    person.goes_to(&["Administration"]);
+    person.goes_to(&["System Health"]);
     person.until_says("Add a standby");
     no_cluster(&person);
     person.station("06-stand-alone-administration");
     has_all(&person);
 
     // The host common name becomes the node's own address. After a synchronization, the product changes its URL.
-    person.goes_to(&["Administration", "Security"]);
+    person.goes_to(&["Security"]);
     person.enter("New host common name", OWN);
     person.press("Save");
     person.until_says("The new certificate for 10.77.0.5 will not contain 10.77.0.12.");
@@ -71,7 +71,7 @@ fn the_pages_after_teardown_of_the_standby_and_then_of_the_active_node() {
     person.station("08-own-name");
     let url = format!("https://{OWN}/SmartTransport");
     cluster.agent("router-1", "request", &["--url", &url, "--license", "BASE=2"]);
-    person.goes_to(&["Licensing", "Inventory", "Licenses"]);
+    person.goes_to(&["Inventory", "Licenses"]);
     until("the licenses in use", || person.table(["License", "Balance"])["Base"]["In Use"] == "2");
     person.station("09-product-moved");
 }
@@ -82,7 +82,7 @@ fn no_cluster(person: &Person) {
 }
 
 fn has_all(person: &Person) {
-    person.goes_to(&["Licensing", "Inventory", "Product Instances"]);
+    person.goes_to(&["Inventory", "Product Instances"]);
     person.until_says("(1 Record)");
     assert!(person.table(["Name", "Last Contact"]).contains_key("router-1"));
     person.goes_to(&["Licenses"]);

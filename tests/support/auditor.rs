@@ -398,6 +398,10 @@ impl Auditor {
             | Command::SkipIds { .. }
             | Command::EndLeases { .. }
             | Command::FreeSeat { .. }
+            | Command::SetReceiver { .. }
+            | Command::DeleteReceiver { .. }
+            | Command::NoteDelivery { .. }
+            | Command::AdmitUser { .. }
             | Command::SetSeatRule { .. }
             | Command::Report(_)
             | Command::RemoveReporter { .. }

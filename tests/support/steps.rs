@@ -224,7 +224,7 @@ impl Rig {
         let kind = [AlertKind::WitnessLost, AlertKind::DiskSpace, AlertKind::ClockSkew][step.b % 3];
         let key = AlertKey { kind, source: name.clone() };
         match step.n {
-            0 => Command::Resume { node_id, term: step.b as u64, cause: "test".into(), planned: true },
+            0 => Command::Resume { node_id, term: step.b as u64, cause: "test".into(), planned: true, gap_ms: 0 },
             1 if self.ahead > 0 => {
                 let hours = if step.a.is_multiple_of(4) { 2 } else { 0 };
                 Command::AcceptClock { time: Millis(self.now + self.ahead + hours * Millis::HOUR) }

@@ -20,14 +20,19 @@ pub fn python(package: &str) -> Option<PathBuf> {
 /// The program `name` of `package`, given as `name@version`.
 #[allow(dead_code)] // Not every test that includes this file needs both.
 pub fn node(package: &str, name: &str) -> Option<PathBuf> {
+    Some(module(package)?.ancestors().find(|folder| folder.ends_with("node_modules"))?.join(".bin").join(name))
+}
+
+/// The folder of an npm package, given as `name@version`.
+pub fn module(package: &str) -> Option<PathBuf> {
     let folder = target().join(package.replace(['@', '/'], "-"));
-    let program = folder.join("node_modules/.bin").join(name);
-    if program.exists() {
-        return Some(program);
+    let module = folder.join("node_modules").join(package.rsplit_once('@').unwrap().0);
+    if folder.join("package-lock.json").exists() {
+        return Some(module);
     }
     let install = ["install", "--silent", "--no-audit", "--no-fund", "--prefix"];
     let made = run(Command::new("npm").args(install).arg(&folder).arg(package));
-    had(made, package, "npm and its registry").then_some(program)
+    had(made, package, "npm and its registry").then_some(module)
 }
 
 fn target() -> PathBuf {

@@ -84,7 +84,7 @@ async fn note(service: &Service, call: &Call, permit: &Permit, manifest: &Manife
     let message = format!("{} saved a backup on {}.", call.caller.actor, manifest.node);
     tracing::info!(actor = call.caller.actor, "a backup is saved");
     if manifest.lag.is_none() {
-        let kind = "backup-saved".to_owned();
+        let kind = license::BACKUP_SAVED.to_owned();
         let event = NewEvent { severity: Severity::Informational, account: None, kind, message };
         if let Err(error) = service.step(call, permit, Command::NoteEvent { event }).await {
             tracing::warn!(%error, "the event log does not have it that a backup was saved");

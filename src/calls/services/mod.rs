@@ -18,6 +18,7 @@ mod files;
 mod health;
 mod instances;
 pub(crate) mod licenses;
+mod notices;
 mod reports;
 mod seat_rules;
 mod seats;
@@ -29,7 +30,7 @@ mod users;
 pub use api_clients::api_client_message;
 pub use backup::{backup_data, backup_name, manifest_message};
 pub use events::event_message;
-pub use users::user_message;
+pub use users::{check_name, user_message};
 
 use super::cluster::{Progress, Told};
 use futures::Stream;

@@ -225,6 +225,7 @@ pub fn user_message(state: &State, user: &license::User, now: Millis) -> User {
         accounts: user.accounts.iter().map(|id| account_name(state, Some(*id))).collect(),
         virtual_accounts: user.virtual_accounts.iter().filter_map(place).collect(),
         disabled: user.disabled,
+        directory: user.directory.as_ref().map(|entry| entry.directory.to_string()).unwrap_or_default(),
         must_change_password: user.must_change,
         second_factor: user.second_factor().is_some(),
         sessions: state.sessions_of(&user.name, now).count() as u64,

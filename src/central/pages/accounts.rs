@@ -1,78 +1,148 @@
-//! Smart accounts with their virtual accounts, purchased licenses and usage.
+//! Customers with their licenses and usage, and the first page, which says who needs attention.
 
-use super::{Answer, App, Viewer, unexpected};
+use super::{Answer, App, Viewer, registrations, servers, unexpected};
 use crate::admin::{AccountRow, AdminReply, AdminRequest};
 use crate::document::LicenseTerms;
-use askama::Template;
 use axum::Extension;
 use axum::extract::State;
-use axum::http::{StatusCode, Uri};
+use axum::http::Uri;
+use axum::response::Response;
+use std::collections::BTreeSet;
 use std::sync::Arc;
-use web::list::{Asked, List};
-use web::view::{Shell, page};
+use web::cell::{Cell, link};
+use web::cells;
+use web::list::{Asked, href};
+use web::table::{Column, Row, Table, Verb, column, numbers};
+use web::view::counted;
 
-/// A license of a virtual account. A virtual account without licenses has one row without a license.
-#[derive(Clone)]
-struct Row {
-    smart_account: String,
-    virtual_account: String,
-    account: String,
-    license: Option<LicenseRow>,
+const COLUMNS: &[Column] = &[
+    column("Smart Account"),
+    column("Virtual Account"),
+    column("On-prem Account").optional(),
+    column("License"),
+    numbers("Purchased"),
+    numbers("In Use"),
+    numbers("Substitution"),
+    numbers("Balance"),
+    column("Policy"),
+];
+/// How many rows of each kind the first page shows.
+const SHOWN: usize = 15;
+
+pub async fn accounts(app: &App, viewer: &Viewer) -> Result<Vec<AccountRow>, Response> {
+    match app.ask(viewer, AdminRequest::ListAccounts).await? {
+        AdminReply::Accounts(rows) => Ok(rows),
+        _ => Err(unexpected()),
+    }
 }
 
-#[derive(Clone)]
-struct LicenseRow {
-    name: String,
-    tag: String,
-    purchased: u64,
-    terms: String,
-    policy: String,
-    in_use: u64,
-    substitution: i64,
-    balance: i128,
+/// A link to the licenses of a customer.
+pub fn customer(text: impl Into<Cell>, smart_account: &str) -> Cell {
+    link(text, href("/accounts", [("q", smart_account)]))
 }
 
-proto::row!(Row: smart_account, virtual_account, account, license);
-proto::row!(LicenseRow: name, tag, terms, policy);
+/// One row for each license, with its balance. A virtual account without licenses also has one.
+fn rows(account: &AccountRow, viewer: &Viewer) -> Vec<(i64, Row)> {
+    let (smart, va) = (account.smart_account.as_str(), account.virtual_account.as_deref().unwrap_or_default());
+    let head = || cells![customer(smart, smart), va, account.account.as_ref()];
+    let verb = |text, path, tag: &str| {
+        viewer.is_operator().then(|| Verb::link(text, href(path, [("smart", smart), ("va", va), ("tag", tag)])))
+    };
+    if account.licenses.is_empty() {
+        let cells = head().into_iter().chain(std::iter::repeat(Cell::default())).take(COLUMNS.len());
+        return vec![(0, Row::new(cells.collect(), verb("Order", "/orders/new", "")))];
+    }
+    let row = |license: &LicenseTerms| {
+        let used = account.usage.iter().find(|used| used.tag == license.tag);
+        let (in_use, substitution) = used.map_or((0, 0), |used| (used.in_use, used.substitution));
+        let balance = substitution.saturating_add_unsigned(license.purchased()).saturating_sub_unsigned(in_use);
+        let (name, purchased) = (
+            Cell::from(&license.name).below(&license.tag),
+            Cell::from(license.purchased()).below((license.purchased() > 0).then(|| license.terms_in_words())),
+        );
+        let cells = [
+            head(),
+            cells![
+                name,
+                purchased,
+                in_use,
+                Cell::from(substitution).class("neutral"),
+                balance,
+                Cell::joined(license.policy.in_words(), ", ").class("sub")
+            ],
+        ]
+        .concat();
+        (
+            balance,
+            Row::new(
+                cells,
+                verb("Order", "/orders/new", &license.tag).into_iter().chain(verb("Policy", "/policy", &license.tag)),
+            ),
+        )
+    };
+    account.licenses.iter().map(row).collect()
+}
 
-#[derive(Template)]
-#[template(path = "central_accounts.html")]
-struct AccountsPage {
-    shell: Shell,
-    list: List<Row>,
-    may_change: bool,
+fn verbs(viewer: &Viewer) -> impl Iterator<Item = Verb> {
+    [Verb::link("New order", "/orders/new"), Verb::link("New customer", "/accounts/new")]
+        .into_iter()
+        .filter(|_| viewer.is_operator())
 }
 
 pub async fn show(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>, uri: Uri) -> Answer {
-    let AdminReply::Accounts(rows) = app.ask(&viewer, AdminRequest::ListAccounts).await? else {
-        return Err(unexpected());
-    };
-    let list = Asked::read(&uri).page(rows.into_iter().flat_map(licenses).collect());
-    Ok(page(
-        StatusCode::OK,
-        &AccountsPage { shell: viewer.shell("/", "Accounts"), list, may_change: viewer.is_operator() },
-    ))
+    let (asked, accounts) = (Asked::read(&uri), accounts(&app, &viewer).await?);
+    let all: Vec<_> = accounts.iter().flat_map(|account| rows(account, &viewer)).collect();
+    let quick = [
+        ("", "All", all.len() as u64),
+        ("short", "Insufficient", all.iter().filter(|(balance, _)| *balance < 0).count() as u64),
+    ];
+    let rows =
+        all.into_iter().filter(|(balance, _)| *balance < 0 || asked.filter("show") != "short").map(|(_, row)| row);
+    let table = Table::of(&asked, COLUMNS, rows)
+        .search("Account or license")
+        .empty("No smart accounts yet.")
+        .quick(quick)
+        .counting_all();
+    Ok(viewer.shell("/accounts", "Accounts").verbs(verbs(&viewer)).table(table).page())
 }
 
-fn licenses(row: AccountRow) -> Vec<Row> {
-    let usage = row.usage;
-    let head = Row {
-        smart_account: row.smart_account,
-        virtual_account: row.virtual_account.unwrap_or_default(),
-        account: row.account.unwrap_or_default(),
-        license: None,
+pub async fn overview(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Answer {
+    let accounts = accounts(&app, &viewer).await?;
+    let mut short: Vec<_> =
+        accounts.iter().flat_map(|account| rows(account, &viewer)).filter(|(balance, _)| *balance < 0).collect();
+    short.sort_by_key(|(balance, _)| *balance);
+    let mut silent = servers::servers(&app, &viewer, false).await?;
+    silent.retain(|row| servers::needs_attention(row, viewer.now));
+    let missing = short.iter().fold(0, |sum: u64, (balance, _)| sum.saturating_add(balance.unsigned_abs()));
+    let mut shell = viewer.shell("/", "Overview").verbs(verbs(&viewer));
+    shell.heading = match short.iter().map(|(_, row)| &row.cells[0].text).collect::<BTreeSet<_>>().len() {
+        0 => "Every license in use is covered".to_owned(),
+        customers => format!(
+            "{} short of {}",
+            counted(customers, "customer is", "customers are"),
+            counted(missing, "license", "licenses")
+        ),
     };
-    if row.licenses.is_empty() {
-        return vec![head];
+    let more = [(short.len(), "/accounts?show=short"), (silent.len(), "/servers?show=silent")];
+    let [more_short, more_silent] =
+        more.map(|(all, href)| (all > SHOWN).then(|| link(format!("Show all {all}"), href).class("links")));
+    let short = Table::small(COLUMNS, short.into_iter().take(SHOWN).map(|(_, row)| row)).empty("Nobody.");
+    let silent = Table::small(servers::COLUMNS, silent.into_iter().take(SHOWN).map(|row| servers::row(row, &viewer)))
+        .empty("Every server has synchronized in time.");
+    shell = shell
+        .lead("As of the last synchronization of each server.")
+        .heading("Who is short")
+        .table(short)
+        .part(more_short)
+        .heading("Silent and contested servers")
+        .table(silent)
+        .part(more_silent);
+    if viewer.is_operator() {
+        let waiting =
+            registrations::all(&app, &viewer).await?.into_iter().filter(|row| row.status == "waits").take(SHOWN);
+        shell = shell
+            .heading("Waiting for approval")
+            .table(Table::small(registrations::COLUMNS, waiting.map(registrations::row)).empty("No account waits."));
     }
-    let license = |license: LicenseTerms| {
-        let used = usage.iter().find(|used| used.tag == license.tag);
-        let (in_use, substitution) = used.map_or((0, 0), |used| (used.in_use, used.substitution));
-        let (purchased, terms) = (license.purchased(), license.terms_in_words());
-        let balance = i128::from(purchased) + i128::from(substitution) - i128::from(in_use);
-        let LicenseTerms { name, tag, policy, .. } = license;
-        let policy = policy.in_words().join("\n");
-        LicenseRow { name, tag, purchased, terms, policy, in_use, substitution, balance }
-    };
-    row.licenses.into_iter().map(|l| Row { license: Some(license(l)), ..head.clone() }).collect()
+    Ok(shell.page())
 }

@@ -10,8 +10,9 @@ use axum::extract::{Multipart, State};
 use axum::http::StatusCode;
 use axum::response::Response;
 use std::sync::Arc;
+use web::shell::Shell;
 use web::sign_in::sentence;
-use web::view::{Shell, download, page};
+use web::view::{download, page};
 
 #[derive(Template)]
 #[template(path = "central_files.html")]

@@ -7,22 +7,27 @@ use axum::middleware::Next;
 use axum::response::Response;
 use net::recognise;
 use std::sync::Arc;
-use web::shield::{session_token, sign_in_first};
+use web::shield::{forget_form, host, kept_form, session_token, sign_in_first};
 use web::view::see_other;
 
 /// Accepts only users with a session. Users who must change their password can open only that page.
 pub async fn require_session(State(app): State<Arc<App>>, mut request: Request, next: Next) -> Response {
     let viewer = match viewer(&app, request.headers()).await {
         Ok(Some(viewer)) => viewer,
-        Ok(None) => return sign_in_first(&request),
+        Ok(None) => return sign_in_first(request).await,
         Err(page) => return page,
     };
     recognise(request.extensions());
     if viewer.user.must_change && !matches!(request.uri().path(), "/password" | "/sign-out") {
         return see_other("/password");
     }
-    request.extensions_mut().insert(viewer);
-    next.run(request).await
+    let (kept, server) = (kept_form(&request), host(request.headers(), request.uri()).unwrap_or_default().to_owned());
+    request.extensions_mut().insert(Viewer { kept: kept.clone(), server, ..viewer });
+    let mut response = next.run(request).await;
+    if kept.is_some() {
+        forget_form(&mut response);
+    }
+    response
 }
 
 /// The user of a request, by its session cookie. The user must still exist, and the password must not have changed.
@@ -32,5 +37,11 @@ pub async fn viewer(app: &App, headers: &HeaderMap) -> Result<Option<Viewer>, Re
     let name = session.user.clone();
     let found = app.shared.run(move |service| service.user(&name)).await;
     let user = found.map_err(|problem| super::refused(&problem))?;
-    Ok(user.filter(|user| session.begun >= user.password_changed).map(|user| Viewer { user, token }))
+    Ok(user.filter(|user| session.begun >= user.password_changed).map(|user| Viewer {
+        user,
+        token,
+        now: (app.clock)(),
+        server: String::new(),
+        kept: None,
+    }))
 }

@@ -1,15 +1,18 @@
 //! The history: orders, events and the audit log, newest first.
 
+use super::accounts::customer;
 use super::{Answer, App, Viewer, unexpected};
 use crate::admin::{AdminReply, AdminRequest, AuditRow, CentralEvent, MeterSum, Order};
-use askama::Template;
 use axum::Extension;
 use axum::extract::State;
-use axum::http::{StatusCode, Uri};
+use axum::http::Uri;
 use axum::response::Response;
 use std::sync::Arc;
-use web::list::{Asked, List};
-use web::view::{Shell, Time, page};
+use web::cell::Cell;
+use web::cells;
+use web::list::Asked;
+use web::table::{Table, Verb, column, sentences};
+use web::view::Time;
 
 /// How many entries a page searches. The command line shows older ones.
 const NEWEST: u64 = 1_000;
@@ -17,19 +20,8 @@ const NEWEST: u64 = 1_000;
 struct Row {
     time: Time,
     who: String,
-    what: String,
+    what: Cell,
     about: String,
-}
-
-proto::row!(Row: who, what, about);
-
-#[derive(Template)]
-#[template(path = "central_list.html")]
-struct ListPage {
-    shell: Shell,
-    list: List<Row>,
-    /// The titles of the columns after the time.
-    columns: [&'static str; 3],
 }
 
 fn show(
@@ -39,8 +31,20 @@ fn show(
     columns: [&'static str; 3],
     rows: Vec<Row>,
 ) -> Response {
-    let list = Asked::read(uri).page(rows);
-    page(StatusCode::OK, &ListPage { shell: viewer.shell(frame.0, frame.1), list, columns })
+    let asked = Asked::read(uri);
+    let period = asked.period();
+    let rows = rows
+        .into_iter()
+        .filter(|row| period.contains(&row.time.0))
+        .map(|row| cells![row.time, row.who, row.what, row.about]);
+    let table =
+        Table::of(&asked, &[column("Time"), column(columns[0]), column(columns[1]), sentences(columns[2])], rows);
+    let order = (frame.0 == "/orders" && viewer.is_operator()).then(|| Verb::link("New order", "/orders/new"));
+    viewer
+        .shell(frame.0, frame.1)
+        .verbs(order)
+        .table(table.search("Any column").empty("Nothing yet.").period("From"))
+        .page()
 }
 
 pub async fn orders(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>, uri: Uri) -> Answer {
@@ -56,7 +60,10 @@ fn order(order: Order) -> Row {
     };
     Row {
         time: Time(order.at),
-        what: format!("{} of {}/{}", order.tag, order.smart_account, order.virtual_account),
+        what: customer(
+            format!("{} of {}/{}", order.tag, order.smart_account, order.virtual_account),
+            &order.smart_account,
+        ),
         about: format!("{} → {}", words(order.before.as_ref()), words(order.after.as_ref())),
         who: order.actor,
     }
@@ -70,7 +77,7 @@ pub async fn usage(State(app): State<Arc<App>>, Extension(viewer): Extension<Vie
     let row = |sum: MeterSum| Row {
         time: Time(sum.changed),
         who: format!("{} of {}/{}", sum.tag, sum.smart_account, sum.virtual_account),
-        what: sum.period,
+        what: sum.period.into(),
         about: format!("{} {}", sum.amount, sum.unit),
     };
     Ok(show(
@@ -86,7 +93,7 @@ pub async fn events(State(app): State<Arc<App>>, Extension(viewer): Extension<Vi
     let AdminReply::Events(events) = app.ask(&viewer, AdminRequest::Events).await? else { return Err(unexpected()) };
     let row = |event: CentralEvent| {
         let of = [event.account.as_str(), &event.server].join(" ").trim().to_owned();
-        Row { time: Time(event.at), who: of, what: event.kind, about: event.message }
+        Row { time: Time(event.at), who: of, what: event.kind.into(), about: event.message }
     };
     let columns = ["Account and Server", "Event", "Message"];
     Ok(show(&viewer, &uri, ("/event-log", "Event Log"), columns, events.into_iter().rev().map(row).collect()))
@@ -96,7 +103,12 @@ pub async fn audit(State(app): State<Arc<App>>, Extension(viewer): Extension<Vie
     let last = app.shared.run(|service| service.last_audit()).await.map_err(|problem| super::refused(&problem))?;
     let request = AdminRequest::Audit { after: last.saturating_sub(NEWEST) };
     let AdminReply::Audit(entries) = app.ask(&viewer, request).await? else { return Err(unexpected()) };
-    let row = |entry: AuditRow| Row { time: Time(entry.at), who: entry.actor, what: entry.action, about: entry.detail };
+    let row = |entry: AuditRow| Row {
+        time: Time(entry.at),
+        who: entry.actor,
+        what: entry.action.into(),
+        about: entry.detail,
+    };
     let columns = ["Who", "Action", "Detail"];
     Ok(show(&viewer, &uri, ("/audit", "Audit Log"), columns, entries.into_iter().rev().map(row).collect()))
 }

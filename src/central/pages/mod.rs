@@ -1,6 +1,9 @@
 //! The browser pages of central. Operators can see and change everything. A user of a smart account sees only that one,
 //! and can upload request files for it.
 
+// The error of a handler is a whole page, and is returned once.
+#![allow(clippy::result_large_err)]
+
 mod accounts;
 mod files;
 mod guard;
@@ -8,6 +11,7 @@ mod lists;
 mod old_licenses;
 mod policy;
 mod registrations;
+mod sales;
 mod servers;
 mod sessions;
 mod sign_in;
@@ -24,11 +28,15 @@ use axum::response::Response;
 use axum::routing::{get, post};
 use machine::Clock;
 use net::Problem;
+use net::{AdminError, Kind};
 use sessions::Sessions;
 use std::convert::Infallible;
 use std::sync::Arc;
+use web::fields::Entered;
+use web::form::Form;
+use web::shell::{Link, Shell};
 use web::sign_in::SignInGuard;
-use web::view::{Link, Shell, problem};
+use web::view::problem;
 use web::{assets, shield};
 
 /// The size of a request file and of the browser's data around it.
@@ -39,6 +47,9 @@ struct App {
     shared: Shared,
     sign_in_guard: SignInGuard,
     sessions: Sessions,
+    clock: Clock,
+    /// Locked from reading a quantity until the order has raised it.
+    ordering: tokio::sync::Mutex<()>,
 }
 
 /// The signed-in user of a request.
@@ -46,6 +57,11 @@ struct App {
 struct Viewer {
     user: UserRecord,
     token: String,
+    now: license::Millis,
+    /// The host in the URL.
+    server: String,
+    /// A form that was sent after the last session had ended.
+    kept: Option<Form>,
 }
 
 impl Viewer {
@@ -57,28 +73,50 @@ impl Viewer {
         self.user.smart_account.is_none()
     }
 
+    fn operator(&self) -> Result<&Self, Response> {
+        self.is_operator().then_some(self).ok_or_else(|| {
+            problem(StatusCode::FORBIDDEN, "Request refused", "Only operators of the vendor can do this.")
+        })
+    }
+
     /// The frame of a page.
-    fn shell(&self, href: &'static str, title: &'static str) -> Shell {
-        let mut pages = vec![
-            ("/", "Accounts"),
-            ("/servers", "Servers"),
-            ("/orders", "Orders"),
-            ("/usage", "Usage"),
-            ("/files", "Request Files"),
+    fn shell(&self, here: &str, title: &str) -> Shell {
+        let links = |pages: &[(&str, &'static str, &'static str)]| {
+            pages
+                .iter()
+                .map(|&(href, text, icon)| Link { href: href.to_owned(), text, icon, current: href == here, count: 0 })
+                .collect()
+        };
+        let customers = [
+            ("/", "Overview", "home"),
+            ("/accounts", "Accounts", "building"),
+            ("/servers", "Servers", "servers"),
+            ("/orders", "Orders", "sheet"),
+            ("/usage", "Usage", "chart"),
+            ("/files", "Request Files", "download"),
         ];
-        if self.is_operator() {
-            pages.extend([
-                ("/old-licenses", "Old Licenses"),
-                ("/registrations", "Registrations"),
-                ("/event-log", "Event Log"),
-                ("/audit", "Audit Log"),
-            ]);
-        }
+        let vendor = [
+            ("/old-licenses", "Old Licenses", "arrows"),
+            ("/registrations", "Registrations", "person"),
+            ("/event-log", "Event Log", "pulse"),
+            ("/audit", "Audit Log", "shield"),
+        ];
+        let mut groups = vec![("Customers", links(&customers)), ("Vendor", links(&vendor))];
         // A user who must change the password sees no links before that.
-        let pages = if self.user.must_change { Vec::new() } else { pages };
-        let link = |(link, text)| Link { href: link, text, current: link == href, count: 0 };
-        let links = pages.into_iter().map(link).collect();
-        Shell { title, user: self.user.name.clone(), links, ..Shell::default() }
+        groups.truncate(if self.user.must_change { 0 } else { 1 + usize::from(self.is_operator()) });
+        let (title, user, server) = (title.to_owned(), self.user.name.clone(), self.server.clone());
+        Shell {
+            title,
+            user,
+            server,
+            groups,
+            central: true,
+            still: true,
+            now: self.now,
+            once: pki::random::token(),
+            ..Shell::default()
+        }
+        .kept(self.kept.clone())
     }
 }
 
@@ -94,13 +132,21 @@ impl App {
 
 /// The routes. Requests must have a [`net::Peer`] extension.
 pub fn router(shared: Shared, clock: Clock) -> Router {
-    let app =
-        Arc::new(App { shared: shared.clone(), sign_in_guard: SignInGuard::default(), sessions: Sessions::new(clock) });
+    let app = Arc::new(App {
+        shared: shared.clone(),
+        sign_in_guard: SignInGuard::default(),
+        sessions: Sessions::new(clock.clone()),
+        clock,
+        ordering: Default::default(),
+    });
     // An upload uses an attempt of its source, as a document over the network does.
     let upload = post(files::answer).layer::<_, Infallible>(from_fn_with_state(shared, limit));
     let upload = upload.layer(DefaultBodyLimit::max(MAX_UPLOAD));
     let signed_in = Router::new()
-        .route("/", get(accounts::show))
+        .route("/", get(accounts::overview))
+        .route("/accounts", get(accounts::show))
+        .route("/accounts/new", get(sales::customer_form).post(sales::customer))
+        .route("/orders/new", get(sales::order_form).post(sales::order))
         .route("/servers", get(servers::show).post(servers::act))
         .route("/servers/confirm", get(servers::confirm))
         .route("/registrations", get(registrations::show))
@@ -114,17 +160,20 @@ pub fn router(shared: Shared, clock: Clock) -> Router {
         .route("/password", get(sign_in::password_form).post(sign_in::change_password))
         .route("/sign-out", post(sign_in::sign_out))
         .layer(from_fn_with_state(Arc::clone(&app), guard::require_session));
-    Router::new()
+    let pages = Router::new()
         .route("/sign-in", get(sign_in::form).post(sign_in::sign_in))
         .merge(signed_in)
         .layer(from_fn(shield::same_origin))
-        .route("/assets/{file}", get(assets::serve))
-        .layer(from_fn(shield::headers))
-        .with_state(app)
+        .route("/assets/{file}", get(assets::serve));
+    shield::protected(pages).with_state(app)
 }
 
 pub fn not_found() -> Response {
     problem(StatusCode::NOT_FOUND, "Page not found", "Start from the overview.")
+}
+
+fn entered(form: Form, problem: Problem) -> Entered {
+    Entered::refused(form, AdminError::new(Kind::Invalid, problem.detail))
 }
 
 fn refused(refusal: &Problem) -> Response {

@@ -1,57 +1,56 @@
 //! The catalog of old licenses.
 
-use super::{Answer, App, Viewer, unexpected};
+use super::{Answer, App, Viewer, entered, unexpected};
 use crate::admin::{AdminReply, AdminRequest, OldLicense, SetOldLicense};
 use crate::document::Digest;
-use askama::Template;
 use axum::Extension;
 use axum::extract::State;
-use axum::http::{StatusCode, Uri};
+use axum::http::Uri;
 use net::Problem;
 use std::sync::Arc;
+use web::cells;
+use web::fields::{Entered, Fields, field};
 use web::form::Form;
-use web::list::{Asked, List};
-use web::sign_in::sentence;
-use web::view::{Shell, Time, page, see_other};
+use web::list::Asked;
+use web::table::{Table, column};
+use web::view::{Time, see_other};
 
 const HREF: &str = "/old-licenses";
 
-struct Row {
-    old: String,
-    becomes: String,
-    status: String,
-    changed: Time,
-}
-
-proto::row!(Row: old, becomes, status);
-
-#[derive(Template)]
-#[template(path = "central_old_licenses.html")]
-struct CatalogPage {
-    shell: Shell,
-    list: List<Row>,
-    form: Form,
-    error: Option<String>,
-}
-
-async fn catalog(app: &App, viewer: &Viewer, uri: &Uri, form: Form, error: Option<String>) -> Answer {
+async fn catalog(app: &App, viewer: &Viewer, uri: &Uri, entered: Entered) -> Answer {
     let AdminReply::OldLicenses(mut all) = app.ask(viewer, AdminRequest::OldLicenses).await? else {
         return Err(unexpected());
     };
     all.sort_by_key(|old| std::cmp::Reverse(old.changed));
-    let row = |old: OldLicense| Row {
-        becomes: old.in_words(),
-        status: old.status(),
-        changed: Time(old.changed),
-        old: old.description,
-    };
-    let list = Asked::read(uri).page(all.into_iter().map(row).collect());
-    let status = if error.is_some() { StatusCode::UNPROCESSABLE_ENTITY } else { StatusCode::OK };
-    Ok(page(status, &CatalogPage { shell: viewer.shell(HREF, "Old Licenses"), list, form, error }))
+    let row = |old: OldLicense| cells![&old.description, old.in_words(), old.status(), Time(old.changed)];
+    let table = Table::of(
+        &Asked::read(uri),
+        &["Old License", "Becomes", "Status", "Changed"].map(column),
+        all.into_iter().map(row),
+    );
+    let fields = [
+        field("old", "Serial number").required().hint("For a license file: sha256: and the hash of the file."),
+        field("tag", "License tag").required().hint("If it becomes several licenses, add it once for each."),
+        field("name", "License name").required(),
+        field("quantity", "Quantity")
+            .number(0, license::MAX_COUNT, "")
+            .required()
+            .hint("0 removes this license from the entry."),
+        field("smart", "Smart account")
+            .hint("Only this customer can convert it. Use this if serial numbers are easy to guess."),
+    ];
+    let shell = viewer
+        .shell(HREF, "Old Licenses")
+        .lead("What old licenses become when customers convert them.")
+        .entered(entered);
+    Ok(shell
+        .table(table.search("Old license or status").empty("No old licenses yet."))
+        .form(Fields::new("Add an old license", HREF, "Save", fields))
+        .page())
 }
 
 pub async fn show(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>, uri: Uri) -> Answer {
-    catalog(&app, &viewer, &uri, Form::default(), None).await
+    catalog(&app, &viewer, &uri, Entered::default()).await
 }
 
 fn request(form: &Form) -> Result<AdminRequest, &'static str> {
@@ -71,5 +70,5 @@ fn request(form: &Form) -> Result<AdminRequest, &'static str> {
 pub async fn save(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>, uri: Uri, form: Form) -> Answer {
     let saved = async { app.shared.admin(viewer.caller(), request(&form).map_err(Problem::invalid)?).await };
     let Err(problem) = saved.await else { return Ok(see_other(HREF)) };
-    catalog(&app, &viewer, &uri, form, Some(sentence(&problem.detail))).await
+    catalog(&app, &viewer, &uri, entered(form, problem)).await
 }

@@ -10,8 +10,9 @@ use license::{Copies, CountedBy, Policy};
 use net::Problem;
 use std::sync::Arc;
 use web::form::{Form, query};
+use web::shell::Shell;
 use web::sign_in::sentence;
-use web::view::{Shell, page, see_other};
+use web::view::{page, see_other};
 
 #[derive(Template)]
 #[template(path = "central_policy.html")]
@@ -35,7 +36,7 @@ impl PolicyPage {
     fn new(viewer: &Viewer, uri: &Uri, values: [String; 9]) -> Self {
         let [over_use, lease, copies, attributes, borrow, counted_by, meter, first_report, next_report] = values;
         Self {
-            shell: viewer.shell("/", "Policy"),
+            shell: viewer.shell("/accounts", "Policy"),
             place: place(uri),
             over_use,
             lease,
@@ -109,7 +110,7 @@ pub async fn save(State(app): State<Arc<App>>, Extension(viewer): Extension<View
             .map(|name| form.get(name).to_string()),
     );
     let saved = async { app.shared.admin(viewer.caller(), entered.request().map_err(Problem::invalid)?).await };
-    let Err(problem) = saved.await else { return Ok(see_other("/")) };
+    let Err(problem) = saved.await else { return Ok(see_other("/accounts")) };
     let status = StatusCode::from_u16(problem.status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
     Ok(page(status, &PolicyPage { error: Some(sentence(problem.detail.trim_end_matches('.'))), ..entered }))
 }

@@ -1,43 +1,44 @@
 //! Registration codes, and accounts that wait for approval.
 
+use super::accounts::customer;
 use super::servers::Action;
 use super::{Answer, App, Viewer, unexpected};
 use crate::admin::{AdminReply, AdminRequest, RegistrationRow};
-use askama::Template;
 use axum::Extension;
 use axum::extract::State;
-use axum::http::{StatusCode, Uri};
+use axum::http::Uri;
+use axum::response::Response;
 use std::sync::Arc;
-use web::list::{Asked, List};
-use web::view::{Badge, Shell, Time, Tone, page};
+use web::cell::Cell;
+use web::cells;
+use web::list::Asked;
+use web::table::{Column, Row, Table, Verb, column};
+use web::view::{Badge, Time, Tone};
 
-struct Row {
-    id: String,
-    status: Badge,
-    place: String,
-    account: String,
-    ends: Time,
-    actions: Vec<(String, &'static str)>,
-}
+pub const COLUMNS: &[Column] =
+    &[column("ID"), column("Status"), column("Customer"), column("Account"), column("Expires")];
 
-proto::row!(Row: id, status, place, account);
-
-#[derive(Template)]
-#[template(path = "central_registrations.html")]
-struct RegistrationsPage {
-    shell: Shell,
-    list: List<Row>,
+pub async fn all(app: &App, viewer: &Viewer) -> Result<Vec<RegistrationRow>, Response> {
+    match app.ask(viewer, AdminRequest::ListRegistrations).await? {
+        AdminReply::Registrations(rows) => Ok(rows),
+        _ => Err(unexpected()),
+    }
 }
 
 pub async fn show(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>, uri: Uri) -> Answer {
-    let AdminReply::Registrations(rows) = app.ask(&viewer, AdminRequest::ListRegistrations).await? else {
-        return Err(unexpected());
-    };
-    let list = Asked::read(&uri).page(rows.into_iter().map(shown).collect());
-    Ok(page(StatusCode::OK, &RegistrationsPage { shell: viewer.shell("/registrations", "Registrations"), list }))
+    let rows = all(&app, &viewer).await?.into_iter().map(row);
+    let table = Table::of(&Asked::read(&uri), COLUMNS, rows)
+        .search("ID or account")
+        .empty("No registrations yet.")
+        .counting_all();
+    Ok(viewer
+        .shell("/registrations", "Registrations")
+        .verbs([Verb::link("New code", "/accounts/new")])
+        .table(table)
+        .page())
 }
 
-fn shown(row: RegistrationRow) -> Row {
+pub fn row(row: RegistrationRow) -> Row {
     let account = row.account.unwrap_or_default();
     let (status, actions) = match row.status.as_str() {
         "waits" => (Badge(Tone::Warn, "Waiting"), vec![Action::Approve, Action::Withdraw]),
@@ -45,12 +46,9 @@ fn shown(row: RegistrationRow) -> Row {
         "used" => (Badge(Tone::Plain, "Used"), Vec::new()),
         _ => (Badge(Tone::Plain, "Expired"), Vec::new()),
     };
-    Row {
-        status,
-        place: format!("{}/{}", row.smart_account, row.virtual_account),
-        ends: Time(row.ends),
-        actions: actions.into_iter().map(|action| (action.href(&row.id, &account), action.word())).collect(),
-        id: row.id,
-        account,
-    }
+    let place = customer(format!("{}/{}", row.smart_account, row.virtual_account), &row.smart_account);
+    Row::new(
+        cells![Cell::from(&row.id).class("mono"), status, place, &account, Time(row.ends)],
+        actions.into_iter().map(|action| action.verb(&row.id, &account)),
+    )
 }

@@ -1,41 +1,34 @@
 //! The on-prem servers, and the actions of operators. Each action has its own page to confirm it.
 
+use super::accounts::customer;
 use super::{Answer, App, Viewer, unexpected};
 use crate::admin::{AdminReply, AdminRequest, ServerRow};
-use askama::Template;
 use axum::Extension;
 use axum::extract::State;
 use axum::http::{StatusCode, Uri};
 use axum::response::Response;
+use license::{Millis, SYNC_DUE};
 use std::sync::Arc;
-use url::form_urlencoded;
+use web::cell::Cell;
+use web::cells;
+use web::fields::{Fields, field, hidden};
 use web::form::{Form, query};
-use web::list::{Asked, List};
-use web::view::{Badge, MaybeTime, Shell, Time, Tone, page, problem};
+use web::list::{Asked, href};
+use web::table::{Column, Row, Table, Verb, column, numbers};
+use web::view::{Badge, MaybeTime, Time, Tone, problem};
 
-struct Row {
-    server: String,
-    status: Badge,
-    account: String,
-    place: String,
-    instances: u64,
-    synchronized: MaybeTime,
-    contact: Time,
-    actions: Vec<(String, &'static str)>,
-}
-
-proto::row!(Row: server, status, account, place);
-
-#[derive(Template)]
-#[template(path = "central_servers.html")]
-struct ServersPage {
-    shell: Shell,
-    list: List<Row>,
-    operator: bool,
-}
+pub const COLUMNS: &[Column] = &[
+    column("Server"),
+    column("Status"),
+    column("Account"),
+    column("Customer"),
+    numbers("Instances"),
+    column("Last Synchronization"),
+    column("Last Contact"),
+];
 
 /// The servers, and with `closed` also the accounts that have ended.
-async fn servers(app: &App, viewer: &Viewer, closed: bool) -> Result<Vec<ServerRow>, Response> {
+pub async fn servers(app: &App, viewer: &Viewer, closed: bool) -> Result<Vec<ServerRow>, Response> {
     match app.ask(viewer, AdminRequest::ListServers { closed }).await? {
         AdminReply::Servers(rows) => Ok(rows),
         _ => Err(unexpected()),
@@ -44,14 +37,28 @@ async fn servers(app: &App, viewer: &Viewer, closed: bool) -> Result<Vec<ServerR
 
 pub async fn show(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>, uri: Uri) -> Answer {
     let rows = servers(&app, &viewer, false).await?;
-    let rows = rows.into_iter().map(|row| server_row(row, viewer.is_operator()));
-    let list = Asked::read(&uri).page(rows.collect());
-    let shell = viewer.shell("/servers", "Servers");
-    Ok(page(StatusCode::OK, &ServersPage { shell, list, operator: viewer.is_operator() }))
+    let (asked, silent) = (Asked::read(&uri), |row: &&ServerRow| needs_attention(row, viewer.now));
+    let quick =
+        [("", "All", rows.len() as u64), ("silent", "Silent or contested", rows.iter().filter(silent).count() as u64)];
+    let rows =
+        rows.into_iter().filter(|row| asked.filter("show") != "silent" || silent(&row)).map(|one| row(one, &viewer));
+    let table = Table::of(&asked, COLUMNS, rows)
+        .search("Server or account")
+        .empty("No servers yet.")
+        .quick(quick)
+        .counting_all();
+    Ok(viewer.shell("/servers", "Servers").table(table).page())
 }
 
-fn server_row(row: ServerRow, operator: bool) -> Row {
+/// Whether central refuses the server, or will do so if it stays silent.
+pub fn needs_attention(row: &ServerRow, now: Millis) -> bool {
+    row.status != "revoked" && (row.status != "active" || row.last_contact.plus(SYNC_DUE) < now)
+}
+
+pub fn row(row: ServerRow, viewer: &Viewer) -> Row {
+    let operator = viewer.is_operator();
     let status = match row.status.as_str() {
+        "active" if needs_attention(&row, viewer.now) => Badge(Tone::Warn, "Overdue"),
         "active" => Badge(Tone::Good, "Active"),
         "silent" => Badge(Tone::Bad, "Silent"),
         "contested" => Badge(Tone::Bad, "Contested"),
@@ -68,20 +75,17 @@ fn server_row(row: ServerRow, operator: bool) -> Row {
     if operator && !account.is_empty() {
         actions.push(Action::Release);
     }
-    let place = match (row.smart_account, row.virtual_account) {
-        (Some(smart), Some(va)) => format!("{smart}/{va}"),
-        _ => "–".into(),
-    };
-    Row {
+    let place = row.smart_account.zip(row.virtual_account).map(|(smart, va)| customer(format!("{smart}/{va}"), &smart));
+    let cells = cells![
+        Cell::from(&row.server).class("mono"),
         status,
+        &account,
         place,
-        instances: row.instances,
-        synchronized: MaybeTime(row.synchronized),
-        contact: Time(row.last_contact),
-        actions: actions.into_iter().map(|action| (action.href(&row.server, &account), action.word())).collect(),
-        server: row.server,
-        account,
-    }
+        row.instances,
+        MaybeTime(row.synchronized),
+        Time(row.last_contact)
+    ];
+    Row::new(cells, actions.into_iter().map(|action| action.verb(&row.server, &account)))
 }
 
 /// An action of an operator.
@@ -121,10 +125,11 @@ impl Action {
         Self::ALL.into_iter().find(|action| action.word() == word)
     }
 
-    pub(super) fn href(self, server: &str, account: &str) -> String {
-        let mut pairs = form_urlencoded::Serializer::new(String::new());
-        pairs.append_pair("action", self.word()).append_pair("server", server).append_pair("account", account);
-        format!("/servers/confirm?{}", pairs.finish())
+    pub(super) fn verb(self, server: &str, account: &str) -> Verb {
+        Verb::link(
+            self.word(),
+            href("/servers/confirm", [("action", self.word()), ("server", server), ("account", account)]),
+        )
     }
 
     fn question(self, server: &str, account: &str) -> String {
@@ -160,18 +165,6 @@ impl Action {
     }
 }
 
-#[derive(Template)]
-#[template(path = "central_confirm.html")]
-struct ConfirmPage {
-    shell: Shell,
-    question: String,
-    action: &'static str,
-    server: String,
-    account: String,
-    /// Whether there are refused copies to choose from.
-    contested: bool,
-}
-
 pub async fn confirm(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>, uri: Uri) -> Answer {
     let action = Action::named(&query(&uri, "action")).ok_or_else(unknown_action)?;
     let (server, account) = (query(&uri, "server"), query(&uri, "account"));
@@ -183,14 +176,11 @@ pub async fn confirm(State(app): State<Arc<App>>, Extension(viewer): Extension<V
         question = [question, stakes.unwrap_or_default()].join(" ");
     }
     let shell = viewer.shell(action.page(), action.word());
-    Ok(page(StatusCode::OK, &ConfirmPage { shell, question, action: action.word(), server, account, contested }))
-}
-
-#[derive(Template)]
-#[template(path = "central_done.html")]
-struct DonePage {
-    shell: Shell,
-    sentence: String,
+    let copy = contested
+        .then(|| field("copy", "Copy").required().hint("The correct server shows this name when it synchronizes."));
+    let fields =
+        [hidden("action", action.word()), hidden("server", server), hidden("account", account)].into_iter().chain(copy);
+    Ok(shell.form(Fields::new("", "/servers", action.word(), fields).says(&question).cancel(action.page())).page())
 }
 
 pub async fn act(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>, form: Form) -> Answer {
@@ -198,7 +188,9 @@ pub async fn act(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewe
     let copy = Some(form.get("copy").trim().to_owned()).filter(|copy| !copy.is_empty());
     let request = action.request(form.get("server").to_string(), form.get("account").to_string(), copy);
     let AdminReply::Done(sentence) = app.ask(&viewer, request).await? else { return Err(unexpected()) };
-    Ok(page(StatusCode::OK, &DonePage { shell: viewer.shell(action.page(), action.word()), sentence }))
+    let mut shell = viewer.shell(action.page(), action.word()).verbs([Verb::link("Back to the list", action.page())]);
+    shell.notice = Some(sentence);
+    Ok(shell.page())
 }
 
 fn unknown_action() -> Response {

@@ -18,11 +18,17 @@ use web::sign_in::{Failure, PasswordPage, SignInPage, Source, WRONG, check_new};
 use web::view::{page, see_other};
 use zeroize::Zeroizing;
 
+fn sign_in_page(next: &str, name: &str, error: Option<&Failure>) -> SignInPage {
+    let mut page = SignInPage::new(next, name, error);
+    page.central = true;
+    page
+}
+
 pub async fn form(State(app): State<Arc<App>>, headers: HeaderMap, uri: Uri) -> Response {
     let next = query(&uri, "next");
     match viewer(&app, &headers).await {
         Ok(Some(_)) => see_other(local_path(&next)),
-        Ok(None) => page(StatusCode::OK, &SignInPage::new(&next, "", None)),
+        Ok(None) => page(StatusCode::OK, &sign_in_page(&next, "", None)),
         Err(page) => page,
     }
 }
@@ -30,7 +36,7 @@ pub async fn form(State(app): State<Arc<App>>, headers: HeaderMap, uri: Uri) -> 
 pub async fn sign_in(State(app): State<Arc<App>>, Source(source): Source, form: Form) -> Response {
     let (name, next) = (form.get("name").to_string(), form.get("next").to_string());
     match check(&app, source, &name, form.get("password"), WRONG).await {
-        Err(failure) => failure.answer(&SignInPage::new(&next, &name, Some(&failure))),
+        Err(failure) => failure.answer(&sign_in_page(&next, &name, Some(&failure))),
         Ok(user) => {
             tracing::info!(user = user.name, %source, "signed in");
             let signed_in = user.name.clone();
@@ -38,7 +44,7 @@ pub async fn sign_in(State(app): State<Arc<App>>, Source(source): Source, form: 
                 Ok(()) => with_session(&app, &user, source, local_path(&next)),
                 Err(problem) => {
                     let failure = Failure::Unavailable(format!("The sign-in was not recorded: {}.", problem.detail));
-                    failure.answer(&SignInPage::new(&next, &name, Some(&failure)))
+                    failure.answer(&sign_in_page(&next, &name, Some(&failure)))
                 }
             }
         }
@@ -55,6 +61,7 @@ fn password_page(viewer: &Viewer, error: Option<String>) -> PasswordPage {
     PasswordPage {
         shell: viewer.shell("/password", "Change password"),
         must_change: viewer.user.must_change,
+        directory: false,
         second_factor: None,
         shortest: MIN_PASSWORD_BYTES,
         // Not counted here, because a new password ends all sessions.

@@ -22,6 +22,8 @@ fn kept(key: &AlertKey) -> bool {
         | AlertKind::WitnessLost
         | AlertKind::DiskSpace
         | AlertKind::Conflict
+        | AlertKind::LicensesRunningOut
+        | AlertKind::BackupFailed
         | AlertKind::NodeMoved => false,
         // Other alerts of this kind are about the clock of a node that is not the leader.
         AlertKind::ClockSkew => time::is_about_clock(key),
@@ -92,6 +94,9 @@ impl Apply<'_> {
         alert.raised = standing.map_or(self.now, |a| a.raised);
         alert.acknowledged = standing.filter(|a| a.severity >= alert.severity).and_then(|a| a.acknowledged.clone());
         if standing != Some(&alert) {
+            if standing.is_none_or(|open| open.severity < alert.severity) {
+                self.notify(&alert, false);
+            }
             self.changes.insert(RecordKey::Alert(alert.key.clone()));
             self.state.alerts.insert(alert.key.clone(), Arc::new(alert));
         }
@@ -100,6 +105,7 @@ impl Apply<'_> {
     pub fn drop_alert(&mut self, key: &AlertKey) {
         let Some(alert) = self.state.alerts.remove(key) else { return };
         self.changes.insert(RecordKey::Alert(key.clone()));
+        self.notify(&alert, true);
         // A new alert replaces the oldest one.
         self.state.meta.last_past_alert += 1;
         let seq = self.state.meta.last_past_alert;

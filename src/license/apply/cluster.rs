@@ -25,6 +25,15 @@ impl Apply<'_> {
 
     pub fn set_settings(&mut self, settings: &Settings) -> Done {
         inputs::settings(settings)?;
+        settings.secrets.values().try_for_each(|secret| self.check_sealed("secret", secret))?;
+        let named = || settings.named.values();
+        if named().map(String::len).sum::<usize>() > MAX_NAMED_SETTINGS
+            || named().any(|text| text.contains(|c: char| c.is_control() && c != '\n'))
+        {
+            let message =
+                format!("The settings can have {MAX_NAMED_SETTINGS} bytes together, and no control characters.");
+            return Err(refuse(Reason::Invalid, message));
+        }
         if let Some(login) = &settings.proxy_login {
             self.check_sealed("login of the proxy", login)?;
         }
@@ -40,13 +49,13 @@ impl Apply<'_> {
         Ok(Outcome::Done)
     }
 
-    pub fn resume(&mut self, node_id: u64, term: u64, cause: &str, planned: bool) -> Done {
+    pub fn resume(&mut self, node_id: u64, term: u64, cause: &str, planned: bool, gap_ms: u64) -> Done {
         inputs::text("cause", cause, MAX_TEXT)?;
         if !std::mem::take(&mut self.state.meta.resuming) {
             self.note_absence(self.before);
         }
         self.state.meta.resumed_at = self.now;
-        let change = RoleChange { at: self.now, term, node_id, cause: cause.to_owned(), planned };
+        let change = RoleChange { at: self.now, term, node_id, cause: cause.to_owned(), planned, gap_ms };
         self.state.role_changes.insert((self.now, term), Arc::new(change));
         self.changes.insert(RecordKey::RoleChange(self.now, term));
         if self.state.role_changes.len() > MAX_ROLE_CHANGES

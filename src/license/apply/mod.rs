@@ -13,6 +13,7 @@ mod inputs;
 mod instances;
 mod labels;
 mod marks;
+mod notices;
 mod numbered;
 mod pool_alerts;
 mod pools;
@@ -109,7 +110,9 @@ impl Apply<'_> {
         if let Some((action, detail)) = line
             && !matches!(outcome, Outcome::Refused(_))
         {
-            self.audit(action, &detail);
+            // Each changed setting has its own entry.
+            let entries = if matches!(command, Command::SetSettings { .. }) { usize::MAX } else { 1 };
+            detail.splitn(entries, '\n').for_each(|detail| self.audit(action, detail));
         }
         outcome
     }
@@ -125,7 +128,9 @@ impl Apply<'_> {
         match command {
             Command::Initialize { server_uid, administrator } => self.initialize(server_uid, administrator),
             Command::SetSettings { settings } => self.set_settings(settings),
-            Command::Resume { node_id, term, cause, planned } => self.resume(*node_id, *term, cause, *planned),
+            Command::Resume { node_id, term, cause, planned, gap_ms } => {
+                self.resume(*node_id, *term, cause, *planned, *gap_ms)
+            }
             Command::DigestMark { .. } | Command::PassTime => Ok(Outcome::Done),
             Command::UseDataVersion { version } => self.use_data_version(*version),
             #[cfg(feature = "next")]
@@ -206,6 +211,10 @@ impl Apply<'_> {
             Command::RevokeAdminIdentity { name } => self.revoke_admin_identity(name),
             Command::SetPreferences { name, preferences } => self.set_preferences(name, preferences),
             Command::EndCluster { node_id } => self.end_cluster(*node_id),
+            Command::SetReceiver { receiver } => self.set_receiver(receiver),
+            Command::DeleteReceiver { name } => self.delete_receiver(name),
+            Command::NoteDelivery { delivery, sent } => self.note_delivery(delivery, *sent),
+            Command::AdmitUser { user } => self.admit_user(user),
             Command::SkipIds { ids } => self.skip_ids(*ids),
             Command::IfUnchanged { record, .. } if self.state.record(&record.key()).as_ref() != Some(&**record) => {
                 Err(Refusal::changed())

@@ -6,7 +6,7 @@ impl Apply<'_> {
     /// Raises, updates or clears the alert about too few licenses.
     pub fn alert_shortage(&mut self, pool: &Pool) {
         let about = pool.out_of_compliance_since.map(|since| {
-            let shortage = pool.balance().min(0).unsigned_abs();
+            let shortage = pool.missing();
             let action = "Purchase licenses, transfer some from another virtual account, or release some on products.";
             let words = move |va: &str, license: &str| {
                 format!("Virtual account \"{va}\" uses {shortage} more of \"{license}\" than it has.")

@@ -107,7 +107,7 @@ mod tests {
             Command::PutMember { member: member(2, "b") },
             Command::RaiseAlert { alert },
             Command::BeginSession { id: [1; 32], user: "admin".into(), source: "10.0.0.1".into() },
-            Command::Resume { node_id: 2, term: 3, cause: "start".into(), planned: true },
+            Command::Resume { node_id: 2, term: 3, cause: "start".into(), planned: true, gap_ms: 0 },
         ] {
             let request = Request { id: None, actor: "test".into(), command };
             let outcome = state.apply(Stamp::at(Millis(100)), &request, &mut Changes::new());

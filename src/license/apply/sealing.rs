@@ -133,9 +133,10 @@ impl Apply<'_> {
                     self.changes.insert(RecordKey::BrowserCertificate);
                 }
             }
-            SealedPlace::Password(name) => {
+            SealedPlace::Password(name) | SealedPlace::DirectoryToken(name) => {
                 if let Some(mut user) = self.state.user(name).cloned() {
                     replace(&mut user.password_hash);
+                    user.directory.iter_mut().flat_map(|entry| &mut entry.token).for_each(replace);
                     self.store_user(user);
                 }
             }
@@ -145,6 +146,16 @@ impl Apply<'_> {
                 if let Some(mut user) = user {
                     user.totp.iter_mut().for_each(|totp| replace(&mut totp.seed));
                     self.store_user(user);
+                }
+            }
+            SealedPlace::Setting(name) => {
+                Arc::make_mut(&mut self.state.settings).secrets.get_mut(name).into_iter().for_each(replace);
+                self.changes.insert(RecordKey::Settings);
+            }
+            SealedPlace::Receiver(name) => {
+                if let Some(mut receiver) = self.state.receiver(name).cloned() {
+                    receiver.secret.iter_mut().for_each(replace);
+                    self.store_receiver(receiver);
                 }
             }
             SealedPlace::ProxyLogin => {

@@ -19,6 +19,29 @@ impl Apply<'_> {
         Ok(Outcome::Done)
     }
 
+    /// Never takes over a local user, or the user of another person. A new role ends the sessions.
+    pub fn admit_user(&mut self, user: &User) -> Done {
+        let Some(entry) = &user.directory else { return Err(refuse(Reason::Invalid, "This is a local user.")) };
+        inputs::text("subject", &entry.subject, MAX_MESSAGE)?;
+        entry.token.iter().try_for_each(|token| self.check_sealed("token of the provider", token))?;
+        let similar = || self.state.users().find(|known| known.name.eq_ignore_ascii_case(&user.name));
+        let Some(known) = self.state.user(&user.name).or_else(similar).cloned() else { return self.create_user(user) };
+        if known.directory.as_ref().is_none_or(|own| (own.directory, &own.subject) != (entry.directory, &entry.subject))
+        {
+            return Err(refuse(
+                Reason::Exists,
+                format!("Another user already has the name \"{}\". Ask an administrator.", user.name),
+            ));
+        }
+        self.check_scope(user.role, &user.accounts, &user.virtual_accounts)?;
+        let (same, User { role, accounts, virtual_accounts, directory, .. }) = (known.has_role_of(user), user.clone());
+        self.store_user(User { role, accounts, virtual_accounts, directory, ..known });
+        if !same {
+            self.end_sessions_of(&user.name);
+        }
+        Ok(Outcome::Done)
+    }
+
     pub fn check_user(&self, user: &User) -> Result<(), Refusal> {
         inputs::person("user name", &user.name)?;
         self.check_sealed("password hash", &user.password_hash)
@@ -26,6 +49,12 @@ impl Apply<'_> {
 
     pub fn change_user(&mut self, name: &str, change: &UserChange) -> Done {
         let mut user = self.known_user(name)?.clone();
+        if user.directory.is_some() && !matches!(change, UserChange::Disabled(_)) {
+            return Err(refuse(
+                Reason::State,
+                format!("The password and the role of \"{name}\" come from the directory; change them there."),
+            ));
+        }
         match change {
             UserChange::Password { hash, must_change } => {
                 user.password_hash.clone_from(hash);
@@ -230,11 +259,10 @@ impl Apply<'_> {
         accounts: &[AccountId],
         virtual_accounts: &[VirtualAccountId],
     ) -> Result<(), Refusal> {
-        let fits = match role {
-            Role::LocalAccountAdministrator => !accounts.is_empty() && virtual_accounts.is_empty(),
-            Role::VirtualAccountAdministrator => accounts.is_empty() && !virtual_accounts.is_empty(),
-            _ => accounts.is_empty() && virtual_accounts.is_empty(),
-        };
+        let fits = role.fits(accounts.len(), virtual_accounts.len());
+        if !fits && self.state.data_version() >= 2 {
+            return Err(refuse(Reason::Invalid, format!("The role {role} {}.", role.needs())));
+        }
         if !fits || accounts.len() > MAX_USER_SCOPE || virtual_accounts.len() > MAX_USER_SCOPE {
             let message = format!(
                 "A local account administrator needs 1 to {MAX_USER_SCOPE} accounts, a virtual account administrator \
@@ -277,6 +305,7 @@ impl Apply<'_> {
     }
 }
 
+/// Only a local user counts, who can sign in while the directory is down.
 fn is_administrator(user: &User) -> bool {
-    user.role == Role::SystemAdministrator && !user.disabled
+    user.role == Role::SystemAdministrator && !user.disabled && user.directory.is_none()
 }

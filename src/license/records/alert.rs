@@ -72,6 +72,9 @@ pub enum AlertKind {
     DuplicateInstance,
     /// Data was lost, so licenses that look free may be borrowed.
     BorrowedUnknown,
+    /// The use of a license has reached the threshold in the settings.
+    LicensesRunningOut,
+    BackupFailed,
 }
 
 /// The identity of an alert. There is one for each kind and source.

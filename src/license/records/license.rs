@@ -77,6 +77,17 @@ impl Pool {
         self.purchased as i64 + self.substitution - self.in_use as i64
     }
 
+    #[must_use]
+    pub fn missing(&self) -> u64 {
+        self.balance().min(0).unsigned_abs()
+    }
+
+    /// How many can be transferred without causing a shortage.
+    #[must_use]
+    pub fn spare(&self) -> u64 {
+        self.balance().max(0).unsigned_abs().min(self.purchased)
+    }
+
     /// The sum of the valid terms at `at`. A term is valid from its start, and no longer valid at its end.
     #[must_use]
     pub fn purchased_at(&self, at: Millis) -> u64 {

@@ -23,6 +23,8 @@ pub struct User {
     pub preferences: Preferences,
     /// When all sessions and access tokens of the user ended last. Each time is later than the one before. 0: never.
     pub sessions_ended: Millis,
+    /// `None`: a local user, with a password here.
+    pub directory: Option<DirectoryEntry>,
     #[cfg(feature = "next")]
     pub note: String,
 }
@@ -30,6 +32,27 @@ pub struct User {
 impl User {
     /// The purpose for which the password hash is encrypted (the context of `pki::seal`).
     pub const PASSWORD_CONTEXT: &str = "password hash";
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Directory {
+    Ldap,
+    OpenId,
+}
+
+/// A user in the company's directory.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DirectoryEntry {
+    pub directory: Directory,
+    /// Identifies the person there.
+    pub subject: String,
+    /// With this token, an OpenID provider is asked again.
+    pub token: Option<Sealed>,
+}
+
+impl DirectoryEntry {
+    /// The purpose for which the token is encrypted.
+    pub const CONTEXT: &str = "directory token";
 }
 
 /// The page preferences of a user.

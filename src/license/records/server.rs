@@ -86,6 +86,10 @@ pub struct Settings {
     pub proxy_login: Option<Sealed>,
     /// Shown before and after the sign-in. Can be empty.
     pub message_of_the_day: String,
+    /// Settings that no licensing rule reads, by name. Those with their default are left out.
+    pub named: BTreeMap<String, String>,
+    /// The same for passwords.
+    pub secrets: BTreeMap<String, Sealed>,
 }
 
 impl Default for Settings {
@@ -100,6 +104,8 @@ impl Default for Settings {
             proxy: String::new(),
             proxy_login: None,
             message_of_the_day: String::new(),
+            named: BTreeMap::new(),
+            secrets: BTreeMap::new(),
         }
     }
 }
@@ -107,6 +113,8 @@ impl Default for Settings {
 impl Settings {
     /// The purpose for which [`Settings::proxy_login`] is encrypted.
     pub const PROXY_LOGIN_CONTEXT: &str = "proxy login";
+    /// The same for [`Settings::secrets`].
+    pub const SECRET_CONTEXT: &str = "secret setting";
 
     /// How long before the end of a term an alert is raised.
     pub(crate) const fn licenses_expiring(&self) -> u64 {
@@ -162,6 +170,8 @@ pub struct RoleChange {
     pub cause: String,
     /// Whether it was planned: an operator handed over or started the node.
     pub planned: bool,
+    /// How long no node served before.
+    pub gap_ms: u64,
 }
 
 /// An administrative request that was carried out, so that a repeated one has the same outcome.

@@ -1,15 +1,13 @@
-//! Accounts: the list, the requests, the event log, and the page of each account.
+//! Accounts: the list, the requests, and the page of each account.
 
-use super::events::{EVENTS, EventRow, newest};
+use super::inventory;
 use crate::App;
 use crate::act::{Answer, Confirm, Done, Entered, Posted, called, finish, or_back};
-use crate::view::{Badge, Shell, Tone, Viewer, frame, frame_with_aside, page};
-use askama::Template;
+use crate::view::when;
+use crate::view::{Badge, Tone, Viewer, frame};
 use axum::extract::{Path, State as Of};
-use axum::response::Response;
 use axum::routing::{get, post};
 use axum::{Extension, Router};
-use http::StatusCode;
 use license::{Account, AccountId, Action, Finding, Place, State};
 use net::{AdminError, Kind};
 use proto::admin::accounts_server::Accounts;
@@ -17,28 +15,24 @@ use proto::admin::{
     AccountReasonRequest, AccountRef, AccountStatus, DeleteAccountRequest, ListAccountsRequest, RequestAccountRequest,
     SetContactRequest, SynchronizationStatus,
 };
+use reports::{Scope, activity};
 use std::sync::Arc;
-use web::list::{Asked, List};
+use web::cell::{Cell, link, prose};
+use web::fields::{Fields, field};
+use web::form::Form;
 use web::sign_in::sentence;
+use web::table::{Row, Table, Verb, column};
+use web::{cells, facts};
 
 const HREF: &str = "/accounts";
 
 pub fn routes() -> Router<Arc<App>> {
     Router::new()
         .route(HREF, get(show))
-        .route("/accounts/requests", get(requests).post(request))
-        .route("/accounts/log", get(log))
+        .route("/accounts/requests", get(show).post(request))
         .route("/accounts/{id}", get(account))
         .route("/accounts/{id}/contact", post(set_contact))
         .route("/accounts/{id}/{verb}", get(confirm).post(change))
-}
-
-/// The tabs of the page, with the names that operators know.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Tab {
-    Accounts,
-    Requests,
-    Log,
 }
 
 const fn badge(status: AccountStatus) -> Badge {
@@ -64,7 +58,7 @@ pub const fn sync_badge(status: SynchronizationStatus) -> Option<Badge> {
 
 /// An action for an account.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub enum Verb {
+pub enum Change {
     Approve,
     Reject,
     Deactivate,
@@ -72,7 +66,7 @@ pub enum Verb {
     Delete,
 }
 
-impl Verb {
+impl Change {
     const ALL: [(Self, &'static str, &'static str); 5] = [
         (Self::Approve, "approve", "Approve"),
         (Self::Reject, "reject", "Reject"),
@@ -85,8 +79,12 @@ impl Verb {
         Self::ALL.iter().find(|(_, known, _)| *known == word).map(|(verb, ..)| *verb)
     }
 
-    pub fn word(self) -> &'static str {
-        Self::ALL[self as usize].1
+    /// An approval takes nothing away, so it needs no confirmation.
+    fn verb(self, id: u64) -> Verb {
+        Verb {
+            posts: self == Self::Approve,
+            ..Verb::link(self.text(), format!("{HREF}/{id}/{}", Self::ALL[self as usize].1))
+        }
     }
 
     pub fn text(self) -> &'static str {
@@ -109,6 +107,7 @@ impl Verb {
     /// The consequences.
     fn says(self, account: &Account, state: &State) -> Vec<String> {
         let name = &account.name;
+        let products: u64 = state.virtual_accounts(account.id).map(|va| va.instances).sum();
         match self {
             Self::Approve => vec![format!(
                 "Account {name} gets its keys and is registered with central for {}/{}. If central cannot be reached now, that \
@@ -120,6 +119,7 @@ impl Verb {
             }
             Self::Deactivate => vec![
                 format!("Products of account {name} get no new licenses until it is activated again."),
+                format!("Product instances that are served: {products} now, 0 after."),
                 "They keep their present licenses until the authorization expires.".into(),
             ],
             Self::Activate => vec![format!("Products of account {name} are served again.")],
@@ -158,52 +158,87 @@ fn finding(finding: &Finding) -> String {
     }
 }
 
-#[derive(Template)]
-#[template(path = "accounts.html")]
-struct AccountsPage {
-    shell: Shell,
-    tab: Tab,
-    waiting: usize,
-    list: List<(Vec<Verb>, proto::admin::Account)>,
-    may_request: bool,
-    entered: Entered,
-}
-
 /// The accounts that wait for approval or registration.
 const PENDING: [AccountStatus; 2] = [AccountStatus::Requested, AccountStatus::Approved];
 
-impl AccountsPage {
-    async fn of(app: &App, viewer: &Viewer, tab: Tab, entered: Entered) -> Answer {
-        let (state, asked) = (app.state(), Asked::read(&viewer.uri));
-        let status = if tab == Tab::Accounts { Vec::new() } else { PENDING.map(Into::into).to_vec() };
-        let fetch = |offset, limit| {
-            let (search, status) = (asked.search.clone(), status.clone());
-            let wanted = viewer.look(ListAccountsRequest { search, status, offset, limit, ..Default::default() });
-            async move { called(Accounts::list(&app.context.service, wanted).await).map(|r| (r.accounts, r.total)) }
-        };
-        let list = asked.fetched(fetch, |account| (Verb::of(&account, viewer, &state), account)).await?;
-        let shell = frame_with_aside(app, viewer, &state, HREF, "Accounts").await;
-        let may_request = viewer.may(Action::ManageAccounts, Place::Server, &state);
-        let (waiting, status) = (waiting(viewer, &state), entered.status());
-        Ok(page(status, &Self { shell, tab, waiting, list, may_request, entered }))
-    }
+pub fn request_form(title: &'static str, action: &str) -> Fields {
+    let fields = [
+        field("name", "Account").required().hint("Your own name for it."),
+        field("smart-account", "Smart account at central").required().about(&["smart account"]),
+        field("virtual-account", "Virtual account at central")
+            .required()
+            .about(&["virtual account"])
+            .hint("Only one account can use it."),
+        field("code", "Registration code from the vendor")
+            .about(&["registration code"])
+            .hint("Without a code, the vendor must approve the account."),
+        field("contact", "Contact").hint("Who to ask about the account, for example a name with a telephone number."),
+    ];
+    Fields::new(title, action, "Request account", fields)
 }
 
-fn waiting(viewer: &Viewer, state: &State) -> usize {
-    let pending =
-        |a: &&&Account| matches!(a.status, license::AccountStatus::Requested | license::AccountStatus::Approved);
-    viewer.accounts(state).iter().filter(pending).count()
+async fn list(app: &App, viewer: &Viewer, entered: Entered) -> Answer {
+    let (state, asked, requests) = (app.state(), viewer.asked(), viewer.uri.path() != HREF);
+    let fetch = |offset, limit| {
+        let status = PENDING.into_iter().filter(|_| requests).map(Into::into).collect();
+        let wanted = viewer.look(ListAccountsRequest {
+            search: asked.search.clone(),
+            sort: asked.sort.clone(),
+            status,
+            offset,
+            limit,
+        });
+        async move { called(Accounts::list(&app.context.service, wanted).await).map(|r| (r.accounts, r.total)) }
+    };
+    let row = |a: proto::admin::Account| {
+        let last = if requests {
+            when(&a.requested).into()
+        } else {
+            Cell::from(sync_badge(a.synchronization_status())).below(prose(&a.synchronization_failure))
+        };
+        let cells = cells![
+            link(&a.name, format!("{HREF}/{}", a.id)),
+            &a.requested_by,
+            &a.smart_account,
+            &a.virtual_account,
+            Cell::from(badge(a.status())).below(&a.status_reason),
+            &a.contact,
+            last
+        ];
+        Row::new(cells, Change::of(&a, viewer, &state).into_iter().map(|change| change.verb(a.id)))
+    };
+    let (last, empty) = if requests {
+        ("Requested", "No accounts wait for approval or registration.")
+    } else {
+        ("Alerts", "No accounts yet.")
+    };
+    let columns = [
+        column("Account").by("name"),
+        column("Requested By").by("requestedBy"),
+        column("Smart Account").by("smartAccount"),
+        column("Virtual Account").by("virtualAccount"),
+        column("Account Status").by("status"),
+        column("Contact").optional(),
+        column(last),
+    ];
+    let table = Table::fetched(&asked, &columns, fetch, row)
+        .await?
+        .search("Account, user or virtual account")
+        .empty(empty)
+        .counting_all();
+    let may = viewer.may(Action::ManageAccounts, Place::Server, &state);
+    let shell = frame(&state, viewer, HREF, "Accounts")
+        .entered(entered)
+        .verbs((may && !requests).then(|| Verb::link("New account", "/accounts/requests")));
+    Ok(shell.table(table).form((may && requests).then(|| request_form("New account", "/accounts/requests"))).page())
 }
 
 async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Answer {
-    AccountsPage::of(&app, &viewer, Tab::Accounts, Entered::default()).await
+    list(&app, &viewer, Entered::default()).await
 }
 
-async fn requests(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Answer {
-    AccountsPage::of(&app, &viewer, Tab::Requests, Entered::default()).await
-}
-
-async fn request(Of(app): Of<Arc<App>>, Posted { viewer, form }: Posted) -> Answer {
+/// Requests an account with the values of [`request_form`], and returns its id.
+pub async fn create(app: &App, viewer: &Viewer, form: &Form) -> Result<u64, AdminError> {
     let field = |name| form.get(name).trim().to_owned();
     let asked = RequestAccountRequest {
         name: field("name"),
@@ -213,59 +248,51 @@ async fn request(Of(app): Of<Arc<App>>, Posted { viewer, form }: Posted) -> Answ
         code: field("code"),
         contact: field("contact"),
     };
-    match called(Accounts::request(&app.context.service, viewer.ask(&form, asked)).await) {
+    Ok(called(Accounts::request(&app.context.service, viewer.ask(form, asked)).await)?.id)
+}
+
+async fn request(Of(app): Of<Arc<App>>, Posted { viewer, form }: Posted) -> Answer {
+    match create(&app, &viewer, &form).await {
         Ok(_) => Ok(Done::AccountRequested.at("/accounts/requests")),
-        Err(error) => AccountsPage::of(&app, &viewer, Tab::Requests, Entered::refused(form, error)).await,
+        Err(error) => list(&app, &viewer, Entered::refused(form, error)).await,
     }
-}
-
-#[derive(Template)]
-#[template(path = "account_log.html")]
-struct LogPage {
-    shell: Shell,
-    tab: Tab,
-    waiting: usize,
-    list: List<EventRow>,
-}
-
-/// The event log of accounts.
-async fn log(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Response {
-    let state = app.state();
-    let events = newest(&state, usize::MAX, |e| e.kind.starts_with("account-") && viewer.sees_event(e, &state));
-    let waiting = waiting(&viewer, &state);
-    let shell = frame_with_aside(&app, &viewer, &state, HREF, "Accounts").await;
-    page(StatusCode::OK, &LogPage { shell, tab: Tab::Log, waiting, list: Asked::read(&viewer.uri).page(events) })
-}
-
-#[derive(Template)]
-#[template(path = "account.html")]
-struct AccountPage {
-    shell: Shell,
-    row: proto::admin::Account,
-    verbs: Vec<Verb>,
-    virtual_accounts: Vec<(u64, String, bool, u64)>,
-    schedule: String,
-    seq: u64,
-    events: Vec<EventRow>,
 }
 
 async fn account(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>, Path(id): Path<u64>) -> Answer {
     let state = app.state();
     let account = find(&state, &viewer, id)?;
     let row = called(Accounts::show(&app.context.service, viewer.look(named(id))).await)?;
-    let of_account = state.virtual_accounts(account.id);
-    let template = AccountPage {
-        shell: frame_with_aside(&app, &viewer, &state, HREF, "Account").await,
-        verbs: Verb::of(&row, &viewer, &state),
-        row,
-        virtual_accounts: of_account
-            .map(|va| (va.id.0, va.name.clone(), va.id == account.default_va, va.instances))
-            .collect(),
-        schedule: account.sync.schedule.to_string(),
-        seq: account.sync.seq,
-        events: newest(&state, EVENTS, |e| e.account == Some(account.id)),
-    };
-    Ok(page(StatusCode::OK, &template))
+    let changes = Change::of(&row, &viewer, &state);
+    let contact =
+        field("contact", "Who to ask about this account").value(&row.contact).with("maxlength", license::MAX_TEXT);
+    let contact =
+        (!changes.is_empty()).then(|| Fields::new("Contact", format!("{HREF}/{id}/contact"), "Save", [contact]));
+    let verbs = changes
+        .into_iter()
+        .map(|change| change.verb(id))
+        .chain([Verb::link("Synchronization", format!("/synchronization/{id}"))]);
+    let shell = frame(&state, &viewer, HREF, &row.name)
+        .lead(Cell::from(badge(row.status())).and(&row.status_reason))
+        .verbs(verbs);
+    let shell = shell.facts(facts![
+        ("Requested By", Cell::from(&row.requested_by).below(when(&row.requested))),
+        ("Contact", &row.contact),
+        ("Smart Account", &row.smart_account),
+        ("Virtual Account", &row.virtual_account),
+        ("Product Instances", link(row.product_instances, format!("/product-instances?va={id}"))),
+        ("Last Synchronization", when(&row.last_synchronization)),
+        ("Synchronization Due", when(&row.synchronization_due)),
+        ("Schedule", account.sync.schedule.to_string())
+    ]);
+    let scope = Scope::new(&state, viewer.user.rights(), Some(id));
+    let vas = Table::small(inventory::COLUMNS, state.virtual_accounts(account.id).map(|va| inventory::row(&scope, va)));
+    Ok(shell
+        .heading("Virtual accounts")
+        .table(vas)
+        .heading("Events")
+        .table(activity::recent(&scope, |entry| entry.account == Some(account.id)))
+        .form(contact)
+        .page())
 }
 
 async fn set_contact(Of(app): Of<Arc<App>>, Path(id): Path<u64>, Posted { viewer, form }: Posted) -> Answer {
@@ -283,7 +310,7 @@ pub fn named(id: u64) -> AccountRef {
 fn find<'a>(state: &'a State, viewer: &Viewer, id: u64) -> Result<&'a Account, AdminError> {
     let account = state.account(AccountId(id)).filter(|a| viewer.may(Action::Look, Place::Account(a.id), state));
     account.ok_or_else(|| {
-        AdminError::new(Kind::NotFound, "there is no such account here").hint("the page Accounts has all")
+        AdminError::new(Kind::NotFound, "there is no such account here").hint("see `licraft account list`")
     })
 }
 
@@ -293,9 +320,9 @@ async fn confirm(
     Path((id, word)): Path<(u64, String)>,
 ) -> Answer {
     let state = app.state();
-    let Some(verb) = Verb::named(&word) else { return Ok(super::not_found().await) };
+    let Some(verb) = Change::named(&word) else { return Ok(super::not_found().await) };
     let says = verb.says(find(&state, &viewer, id)?, &state);
-    let shell = frame(&state, &viewer, HREF, verb.text());
+    let shell = frame(&state, &viewer, HREF, &format!("{} {}", verb.text(), find(&state, &viewer, id)?.name));
     let confirm = Confirm::new(shell, verb.text(), &[], &format!("/accounts/{id}"));
     Confirm { says, reason: verb.reason(), ..confirm }.page()
 }
@@ -305,24 +332,24 @@ async fn change(
     Path((id, word)): Path<(u64, String)>,
     Posted { viewer, form }: Posted,
 ) -> Answer {
-    let Some(verb) = Verb::named(&word) else { return Ok(super::not_found().await) };
+    let Some(verb) = Change::named(&word) else { return Ok(super::not_found().await) };
     let own = format!("/accounts/{id}");
     or_back(carry_out(&app, &viewer, &form, id, verb).await, &own)?;
-    Ok(verb.done().at(if verb == Verb::Delete { HREF } else { &own }))
+    Ok(verb.done().at(if verb == Change::Delete { HREF } else { &own }))
 }
 
-async fn carry_out(app: &App, viewer: &Viewer, form: &web::form::Form, id: u64, verb: Verb) -> Result<(), AdminError> {
+async fn carry_out(app: &App, viewer: &Viewer, form: &Form, id: u64, verb: Change) -> Result<(), AdminError> {
     let (service, AccountRef { account }) = (&app.context.service, named(id));
     let because = || {
         let reason = form.get("reason").trim().to_owned();
         viewer.ask(form, AccountReasonRequest { account: account.clone(), reason })
     };
     match verb {
-        Verb::Approve => called(Accounts::approve(service, viewer.ask(form, named(id))).await).map(drop),
-        Verb::Reject => called(Accounts::reject(service, because()).await).map(drop),
-        Verb::Deactivate => called(Accounts::deactivate(service, because()).await).map(drop),
-        Verb::Activate => called(Accounts::activate(service, viewer.ask(form, named(id))).await).map(drop),
-        Verb::Delete => {
+        Change::Approve => called(Accounts::approve(service, viewer.ask(form, named(id))).await).map(drop),
+        Change::Reject => called(Accounts::reject(service, because()).await).map(drop),
+        Change::Deactivate => called(Accounts::deactivate(service, because()).await).map(drop),
+        Change::Activate => called(Accounts::activate(service, viewer.ask(form, named(id))).await).map(drop),
+        Change::Delete => {
             let asked = DeleteAccountRequest { account, ..DeleteAccountRequest::default() };
             called(Accounts::delete(service, viewer.ask(form, asked)).await)
         }

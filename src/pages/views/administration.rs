@@ -1,118 +1,146 @@
-//! The first page of Administration: a card for each of its pages, with the most important fact.
+//! The first page of Administration: the verdict, the nodes, lost service, resources, and who is signed in.
 
-use super::availability::Headline;
+use super::availability::{Headline, NodeView, nodes};
+use super::drawing::Cluster;
 use crate::App;
-use crate::view::{Badge, Shell, Tone, Viewer, clustered, counted, frame_with_aside, page};
+use crate::view::{Badge, Shell, Time, Tone, Viewer, clustered, counted, frame, in_words, portion, size};
 use askama::Template;
 use axum::Extension;
 use axum::extract::State as Of;
 use axum::response::Response;
-use http::StatusCode;
-use license::{AccountStatus, Action, Place, State};
-use machine::rfc3339;
+use calls::{ClusterState, ClusterStatus};
+use license::{Action, BACKUP_SAVED, DRILL_PASSED, Millis, RoleChange, State};
+use std::collections::BTreeMap;
 use std::sync::Arc;
+use web::cell::{Cell, link, linked, prose};
+use web::cells;
+use web::list::href;
+use web::shell::Facts;
+use web::table::Verb;
+use web::view::severity;
 
-struct Widget {
-    href: &'static str,
-    title: &'static str,
-    badge: Option<Badge>,
-    says: String,
-}
+/// How many interfaces, alerts and users are shown.
+const SHOWN: usize = 5;
+const LOST_WITHIN: u64 = 30 * Millis::DAY;
 
 #[derive(Template)]
 #[template(path = "administration.html")]
 struct AdministrationPage {
     shell: Shell,
-    widgets: Vec<Widget>,
-    invitation: bool,
+    drawing: Option<Cluster>,
+    nodes: Vec<NodeView>,
+    facts: [(&'static str, Facts); 3],
+    /// Each with its title, and the sentence for an empty one.
+    lists: [(&'static str, &'static str, Vec<Cell>); 3],
 }
 
 pub async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Response {
-    let state = app.state();
-    let status = app.context.service.cluster_status().await;
-    let mut widgets = vec![accounts(&state), synchronization(&state)];
-    let cluster = clustered(&state) && !viewer.retired;
-    if cluster {
-        let headline = Headline::of(&status);
-        widgets.push(Widget {
-            href: "/high-availability",
-            title: "High Availability",
-            badge: Some(headline.badge),
-            says: status.verdict.clone(),
+    let (status, state, load) = (app.context.service.cluster_status().await, app.state(), app.context.host.load());
+    let (headline, cluster, scope) =
+        (Headline::of(&status), clustered(&state) && !viewer.retired, viewer.everything(&state));
+    let mut shell = frame(&state, &viewer, "/administration", "Administration").lead(prose(&status.verdict));
+    shell.heading = if cluster {
+        format!("Cluster status: {}", headline.badge.1)
+    } else {
+        headline.sentence.trim_end_matches('.').to_owned()
+    };
+    if viewer.may_somewhere(Action::ManageCluster) {
+        let first = if cluster {
+            Verb::link("Run a failover drill", "/high-availability/drill")
+        } else {
+            Verb::link("Add a standby", "/setup/standby")
+        };
+        shell = shell.verbs([first, Verb::link("Create a backup", "/backups")]);
+    }
+    let last = |kind| {
+        super::backups::recorded(&state, kind)
+            .first()
+            .map_or(Badge(Tone::Warn, "None yet").into(), |(at, ..)| Cell::from(Time(*at)))
+    };
+    let health = cells![
+        health(&status),
+        &status.this_node,
+        &status.version,
+        in_words(app.context.host.uptime().as_secs()),
+        last(BACKUP_SAVED),
+        last(DRILL_PASSED)
+    ];
+    let health = ["Status", "Server", "Version", "Uptime", "Last backup", "Last drill"]
+        .into_iter()
+        .zip(health)
+        .take(5 + usize::from(cluster));
+    let own = load.resources;
+    let resources = cells![
+        load.cpu_percent.map(|cpu| format!("{cpu} %")),
+        portion(own.memory_used, own.memory_total),
+        portion(own.disk_used, own.disk_total)
+    ];
+    let facts = [
+        ("System Health", Facts(health.collect())),
+        ("Service lost in 30 days", lost(&state, viewer.now)),
+        ("Resource Monitor", Facts(["CPU", "RAM", "DISK"].into_iter().zip(resources).collect())),
+    ];
+    let mut alerts: Vec<_> = state.alerts().collect();
+    alerts.sort_by_key(|alert| std::cmp::Reverse(alert.raised));
+    let alerts = alerts.iter().map(|a| {
+        Cell::from(severity(a.severity))
+            .and(link(a.key.kind.title(), "/alerts"))
+            .below(linked(&a.key.source, &scope.source(&a.key.source)))
+    });
+    let people =
+        state.users().filter_map(|user| {
+            let since = state.sessions_of(&user.name, viewer.now).map(|session| session.begun).min()?;
+            Some(link(&user.name, href("/activity", [("by", &*user.name)])).and(
+                Cell::from(format!("for {}", in_words(viewer.now.0.saturating_sub(since.0) / 1_000))).class("mute"),
+            ))
         });
+    let rates = load.interfaces.iter().map(|i| {
+        Cell::from(&i.name)
+            .below(i.rates.map(|(received, sent)| format!("{}/s received, {}/s sent", size(received), size(sent))))
+    });
+    let lists = [
+        ("Recent Alerts", "No alerts.", alerts.take(SHOWN).collect()),
+        ("Connected Users", "Nobody.", people.take(4 * SHOWN).collect()),
+        ("Interfaces", "No interface is up.", rates.take(SHOWN).collect()),
+    ];
+    let nodes = if cluster { nodes(&status) } else { Vec::new() };
+    let drawing = cluster.then(|| {
+        Cluster::of(&nodes, &status.vip.addresses.join(", "), status.vip.holder.as_deref().unwrap_or_default())
+    });
+    shell.around(|shell| AdministrationPage { shell, drawing, nodes, facts, lists })
+}
+
+/// Operators search for the word `Good`.
+fn health(status: &ClusterStatus) -> Badge {
+    let headline = Headline::of(status).badge;
+    match status.cluster {
+        ClusterState::Normal | ClusterState::Standalone if headline.0 != Tone::Bad => Badge(Tone::Good, "Good"),
+        _ => headline,
     }
-    widgets.push(certificate(&state));
-    if !viewer.retired && viewer.may(Action::ManageCluster, Place::Server, &state) {
-        widgets.push(backups(&state));
+}
+
+/// The time without an active node, by cause. After a start, it counts from the last change, so it can be too long.
+fn lost(state: &State, now: Millis) -> Facts {
+    let cause = |change: &RoleChange| match (change.planned, change.cause.contains("took over")) {
+        (true, true) => "Switchover",
+        (false, true) => "Failover",
+        (false, false) => "No quorum",
+        (true, false) => "Start or promotion (at most)",
+    };
+    let mut sums = BTreeMap::<_, (u64, u64)>::new();
+    for change in state.role_changes().filter(|change| change.gap_ms > 0 && change.at.plus(LOST_WITHIN) > now) {
+        let (ms, count) = sums.entry(cause(change)).or_default();
+        (*ms, *count) = (*ms + change.gap_ms.min(LOST_WITHIN), *count + 1);
     }
-    for (href, title, says, action) in [
-        ("/network", "Network", "Interfaces, addresses and rates of this node.", Action::Look),
-        ("/users", "Users", "Users, their roles and their sessions.", Action::ManageUsers),
-        ("/settings", "Settings", "The address of central, the clock, password rules.", Action::ManageSettings),
-        ("/api-toolkit", "API Toolkit", "Programs that may call the REST API.", Action::ManageApiClients),
-        ("/support", "Support Center", "Checks of data, replicas and cluster.", Action::Look),
-    ] {
-        if viewer.user.role.may(action) && !(viewer.retired && matches!(href, "/network" | "/support")) {
-            widgets.push(Widget { href, title, badge: None, says: says.into() });
-        }
-    }
-    let shell = frame_with_aside(&app, &viewer, &state, "/administration", "Administration").await;
-    page(StatusCode::OK, &AdministrationPage { shell, widgets, invitation: !cluster && !viewer.retired })
-}
-
-fn accounts(state: &State) -> Widget {
-    let all = state.accounts().count();
-    let waiting = state.accounts().filter(|a| a.status == AccountStatus::Requested).count();
-    let says = match waiting {
-        0 => counted(all, "account", "accounts"),
-        n => format!(
-            "{}, {}",
-            counted(all, "account", "accounts"),
-            counted(n, "waits for approval", "wait for approval")
-        ),
-    };
-    let badge = (waiting > 0).then_some(Badge(Tone::Warn, "Requests"));
-    Widget { href: "/accounts", title: "Accounts", badge, says }
-}
-
-fn synchronization(state: &State) -> Widget {
-    let failed = state.accounts().filter(|a| a.sync.last_failure.is_some()).count();
-    let overdue = state.accounts().filter(|a| a.sync.overdue).count();
-    let (badge, says) = match (overdue, failed) {
-        (0, 0) if state.accounts().all(|a| a.sync.last_success.is_none()) => (None, "No synchronization yet.".into()),
-        (0, 0) => (Some(Badge(Tone::Good, "Up to date")), "The last synchronization of each account succeeded.".into()),
-        (0, n) => (
-            Some(Badge(Tone::Warn, "Failed")),
-            format!("The last attempt failed for {}.", counted(n, "account", "accounts")),
-        ),
-        (n, _) => (Some(Badge(Tone::Bad, "Overdue")), format!("Overdue for {}.", counted(n, "account", "accounts"))),
-    };
-    Widget { href: "/synchronization", title: "Synchronization", badge, says }
-}
-
-fn backups(state: &State) -> Widget {
-    let (badge, says) = match super::backups::saved(state).next() {
-        Some(event) => (None, format!("Last backup: {}.", rfc3339(event.at))),
-        None => (Some(Badge(Tone::Warn, "None")), "No backups yet.".into()),
-    };
-    Widget { href: "/backups", title: "Backups", badge, says }
-}
-
-fn certificate(state: &State) -> Widget {
-    let certificate = state.server_certificate();
-    let (badge, says) = match certificate.pending() {
-        Some(old) => (
-            Some(Badge(Tone::Warn, "Common Name Pending")),
-            format!("The certificate for products still has the name {old}. Synchronize an account to change it."),
-        ),
-        None => match &certificate.current {
-            Some(current) => {
-                (None, format!("Certificate for products: {}, signed by central.", current.names.common_name))
-            }
-            None => {
-                (None, "Certificate for products: signed by the cluster CA until the first synchronization.".into())
-            }
-        },
-    };
-    Widget { href: "/security", title: "Security", badge, says }
+    let time =
+        |ms: u64| if ms < 2 * Millis::MINUTE { format!("{:.2} s", ms as f64 / 1e3) } else { in_words(ms / 1_000) };
+    let total = ("Total", Cell::from(time(sums.values().map(|(ms, _)| ms).sum())).class("strong"));
+    Facts(
+        [total]
+            .into_iter()
+            .chain(sums.into_iter().map(|(cause, (ms, count))| {
+                (cause, format!("{} ({})", time(ms), counted(count, "time", "times")).into())
+            }))
+            .collect(),
+    )
 }

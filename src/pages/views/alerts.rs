@@ -2,77 +2,100 @@
 
 use crate::App;
 use crate::act::{Answer, Done, Posted, called, finish};
-use crate::view::{Shell, Viewer, account_choice, frame, page, severity};
-use askama::Template;
+use crate::view::{Viewer, frame, when};
 use axum::extract::State as Of;
 use axum::routing::get;
 use axum::{Extension, Router};
-use http::StatusCode;
-use license::{Action, Place, Severity, State};
+use license::{Action, Place, Severity};
 use proto::admin::alerts_server::Alerts;
 use proto::admin::{Alert, AlertRef, ListAlertsRequest};
 use std::sync::Arc;
-use web::list::{Asked, Choice, List};
+use web::cell::{Cell, linked, prose};
+use web::cells;
+use web::form::query;
+use web::list::href;
+use web::table::{Row, Table, Verb, column, sentences};
+use web::view::severity;
 
 const HREF: &str = "/alerts";
 
 pub fn routes() -> Router<Arc<App>> {
-    Router::new().route(HREF, get(show).post(acknowledge)).route("/alerts/history", get(history))
-}
-
-#[derive(Template)]
-#[template(path = "alerts.html")]
-struct AlertsPage {
-    shell: Shell,
-    /// Whether the page shows the cleared alerts.
-    cleared: bool,
-    choices: Vec<Choice>,
-    /// Whether this user may acknowledge the alert, and the alert.
-    list: List<(bool, Alert)>,
-}
-
-fn may_acknowledge(alert: &Alert, viewer: &Viewer, state: &State) -> bool {
-    let account = state.account_by_name(alert.account());
-    let place = account.map_or(Place::Server, |account| Place::Account(account.id));
-    !alert.acknowledged && viewer.may(Action::AcknowledgeAlerts, place, state)
-}
-
-async fn page_of(app: &App, viewer: &Viewer, cleared: bool) -> Answer {
-    let state = app.state();
-    let asked = Asked::read(&viewer.uri).filtered(&viewer.uri, &["severity", "account"]);
-    let account = asked.filter("account").parse::<u64>().map(|id| format!("id:{id}")).unwrap_or_default();
-    let severities = [Severity::Major, Severity::Minor, Severity::Informational];
-    let chosen = severities.into_iter().filter(|known| known.as_str() == asked.filter("severity"));
-    let chosen: Vec<i32> = chosen.map(|known| proto::admin::Severity::from(known).into()).collect();
-    let fetch = |offset, limit| {
-        let (account, search, severity) = (account.clone(), asked.search.clone(), chosen.clone());
-        let wanted = viewer.look(ListAlertsRequest { account, search, severity, offset, limit, ..Default::default() });
-        async move {
-            let service = &app.context.service;
-            let reply = match cleared {
-                true => Alerts::history(service, wanted).await,
-                false => Alerts::list(service, wanted).await,
-            };
-            called(reply).map(|reply| (reply.alerts, reply.total))
-        }
-    };
-    let list = asked.fetched(fetch, |alert| (may_acknowledge(&alert, viewer, &state), alert)).await?;
-    let named = severities.map(|known| (known.as_str(), severity(known).1));
-    let choices = vec![Choice::new("severity", "Severity", "All severities", named), account_choice(&state, viewer)];
-    let shell = frame(&state, viewer, HREF, "Alerts");
-    Ok(page(StatusCode::OK, &AlertsPage { shell, cleared, choices, list }))
+    Router::new().route(HREF, get(show).post(acknowledge)).route("/alerts/history", get(show))
 }
 
 async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Answer {
-    page_of(&app, &viewer, false).await
-}
-
-async fn history(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Answer {
-    page_of(&app, &viewer, true).await
+    let (state, asked, service, cleared) =
+        (app.state(), viewer.asked(), &app.context.service, viewer.uri.path() != HREF);
+    let wanted = viewer.look(ListAlertsRequest { sort: asked.sort.clone(), ..Default::default() });
+    let mut alerts =
+        called(if cleared { Alerts::history(service, wanted).await } else { Alerts::list(service, wanted).await })?
+            .alerts;
+    let (scope, account) =
+        (viewer.scope(&state), |alert: &Alert| state.account_by_name(alert.account()).map(|account| account.id));
+    alerts.retain(|alert| scope.has_source(account(alert), &alert.source));
+    let is = |alert: &Alert, show: &str| show.is_empty() || severity(alert.severity()).1.eq_ignore_ascii_case(show);
+    let levels = [("", "All")].into_iter().chain(
+        [Severity::Major, Severity::Minor, Severity::Informational].map(|level| (level.as_str(), severity(level).1)),
+    );
+    let quick: Vec<_> =
+        levels.map(|(show, text)| (show, text, alerts.iter().filter(|alert| is(alert, show)).count() as u64)).collect();
+    let period = asked.period();
+    alerts.retain(|alert| {
+        is(alert, asked.filter("show")) && when(&alert.raised).0.is_some_and(|at| period.contains(&at))
+    });
+    let row = |alert: Alert| {
+        let names = scope.source(&alert.source);
+        let may = !cleared
+            && !alert.acknowledged
+            && viewer.may(Action::AcknowledgeAlerts, account(&alert).map_or(Place::Server, Place::Account), &state);
+        let seen = alert.acknowledged.then(|| {
+            Cell::from(format!("acknowledged by {},", alert.acknowledged_by())).and(when(&alert.acknowledged_at))
+        });
+        let last = if cleared {
+            Cell::from(when(&alert.cleared)).below(format!("by {}", alert.cleared_by()))
+        } else {
+            when(&alert.action_due).into()
+        };
+        let message = linked(&alert.message, &names).below((!cleared).then(|| prose(&alert.action))).below(seen);
+        let cells = cells![
+            Cell::from(&alert.message_type).below(linked(&alert.source, &names)),
+            severity(alert.severity()),
+            &alert.source,
+            message,
+            when(&alert.raised),
+            last
+        ];
+        Row::new(
+            cells,
+            may.then(|| Verb::post("Acknowledge", href(HREF, [("kind", &*alert.kind), ("source", &alert.source)]))),
+        )
+    };
+    let (last, empty) = if cleared {
+        (column("Cleared").by("cleared"), "No cleared alerts yet.")
+    } else {
+        (column("Due").by("actionDue"), "No open alerts.")
+    };
+    let columns = [
+        column("Alert").by("messageType"),
+        column("Severity").by("severity"),
+        column("Source").by("source").optional(),
+        sentences("Message"),
+        column("Raised").by("raised"),
+        last,
+    ];
+    let table = Table::found(&asked, &columns, asked.found(alerts), row)
+        .search("Alert or source")
+        .empty(empty)
+        .quick(quick)
+        .period("Raised from");
+    Ok(frame(&state, &viewer, HREF, "Alerts").table(viewer.with_places(&state, table)).page())
 }
 
 async fn acknowledge(Of(app): Of<Arc<App>>, Posted { viewer, form }: Posted) -> Answer {
-    let asked = AlertRef { kind: form.get("kind").to_string(), source: form.get("source").to_string() };
-    let result = called(Alerts::acknowledge(&app.context.service, viewer.ask(&form, asked)).await);
-    finish(result, Done::AlertAcknowledged, HREF)
+    let asked = AlertRef { kind: query(&viewer.uri, "kind"), source: query(&viewer.uri, "source") };
+    finish(
+        called(Alerts::acknowledge(&app.context.service, viewer.ask(&form, asked)).await),
+        Done::AlertAcknowledged,
+        HREF,
+    )
 }

@@ -2,37 +2,28 @@
 
 use crate::App;
 use crate::act::{Answer, Confirm, Done, Entered, Posted, called, finish};
-use crate::view::{Shell, Viewer, frame, frame_with_aside, page};
-use askama::Template;
+use crate::view::Time;
+use crate::view::{Viewer, frame};
 use axum::extract::{Path, State as Of};
 use axum::response::Response;
 use axum::routing::get;
 use axum::{Extension, Router};
-use calls::api_client_message;
 use license::{AccountId, Action, ApiClient, Place, Role, State};
 use net::{AdminError, Kind};
 use proto::admin::api_clients_server::ApiClients;
 use proto::admin::{ApiClientRef, CreateApiClientReply, CreateApiClientRequest};
 use std::sync::Arc;
+use web::cell::{Cell, link};
+use web::cells;
+use web::fields::{Fields, field};
 use web::form::Form;
+use web::shell::Copies;
+use web::table::{Row, Table, Verb, column};
 
 const HREF: &str = "/api-toolkit";
 
 pub fn routes() -> Router<Arc<App>> {
     Router::new().route(HREF, get(show).post(create)).route("/api-toolkit/{id}/revoke", get(confirm).post(revoke))
-}
-
-#[derive(Template)]
-#[template(path = "api_toolkit.html")]
-struct ToolkitPage {
-    shell: Shell,
-    rows: Vec<proto::admin::ApiClient>,
-    accounts: Vec<String>,
-    /// The roles for clients of the whole server. Empty if the user may not create such clients.
-    roles: Vec<&'static str>,
-    base: String,
-    made: Option<CreateApiClientReply>,
-    entered: Entered,
 }
 
 /// The clients that this user may see: those of the user's accounts, and those of the server.
@@ -48,16 +39,42 @@ async fn page_of(app: &App, viewer: &Viewer, made: Option<CreateApiClientReply>,
     let may = |id| viewer.may(Action::ManageApiClients, Place::Account(id), &state);
     let server = viewer.may(Action::ManageApiClients, Place::Server, &state);
     let roles = Role::ALL.into_iter().filter(|role| server && role.is_for_server()).map(|role| role.as_str());
-    let template = ToolkitPage {
-        shell: frame_with_aside(app, viewer, &state, HREF, "API Toolkit").await,
-        rows: clients(&state, viewer).into_iter().map(|client| api_client_message(&state, client)).collect(),
-        accounts: viewer.accounts(&state).into_iter().filter(|a| may(a.id)).map(|a| a.name.clone()).collect(),
-        roles: roles.collect(),
-        base: (app.context.vip_url)().unwrap_or_default(),
-        made,
-        entered,
-    };
-    page(template.entered.status(), &template)
+    let scope = viewer.everything(&state);
+    let rows = clients(&state, viewer).into_iter().map(|client| {
+        let name = if client.description.is_empty() {
+            (&client.id).into()
+        } else {
+            Cell::from(&client.description).below(&client.id)
+        };
+        let place = client.account.map_or("the whole server".into(), |id| scope.account_link(Some(id)));
+        Row::new(
+            cells![name, place, client.role.as_str(), Cell::from(Time(client.created)).below(&client.created_by)],
+            [Verb::link("Revoke", format!("{HREF}/{}/revoke", client.id))],
+        )
+    });
+    let table = Table::small(&["Client", "Access to", "Role", "Created"].map(column), rows).empty("No API clients.");
+    let accounts =
+        viewer.accounts(&state).into_iter().filter(|a| may(a.id)).map(|a| (a.name.as_str(), a.name.as_str()));
+    let mut fields = vec![
+        field("account", "Access to").select(server.then_some(("", "The whole server")).into_iter().chain(accounts)),
+    ];
+    fields.extend(server.then(|| {
+        field("role", "Role (only for the whole server)").select(roles.map(|role| (role, role))).value(Role::ReadOnly)
+    }));
+    fields.push(field("description", "Description"));
+    let made = made.map(|made| Copies {
+        title: "Client created",
+        says: "Copy the secret now. It is not shown again.".to_owned(),
+        values: vec![("client-id", "Client ID", made.id), ("client-secret", "Secret", made.secret)],
+    });
+    let base = (app.context.vip_url)().unwrap_or_else(|| "https://SERVER:PORT".to_owned());
+    let help = Fields::new("How to call the API", "", "", []).says("A client gets an access token with its ID and secret. The token is valid for one hour:")
+.says(&format!("`curl --cacert ca.pem -d grant_type=client_credentials -d client_id=ID -d client_secret=SECRET {base}/oauth/token`"))
+.says(&format!("`curl --cacert ca.pem -H \"Authorization: Bearer TOKEN\" {base}/api/v1/accounts`"));
+    let shell = frame(&state, viewer, HREF, "API Toolkit")
+        .lead(link("API description (OpenAPI 3.1)", "/api/v1/openapi.json"))
+        .entered(entered);
+    shell.part(made).table(table).form(Fields::new("New API client", HREF, "Create client", fields)).form(help).page()
 }
 
 async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Response {

@@ -1,10 +1,9 @@
 //! The High Availability page: the status of the cluster in the words that operators know, and its planned changes.
 
 use super::drawing::{Cluster, Timeline};
-use super::events::{self, EventRow};
 use crate::App;
 use crate::act::{Answer, Confirm, Done, Posted};
-use crate::view::{Badge, Shell, Time, Tone, Viewer, counted, frame, frame_with_aside, page, portion, see_other};
+use crate::view::{Badge, Shell, Time, Tone, Viewer, counted, frame, page, portion, see_other};
 use askama::Template;
 use axum::extract::{Path, State as Of};
 use axum::response::Response;
@@ -21,15 +20,12 @@ use net::{AdminError, Kind};
 use proto::admin::SwitchoverRequest;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
-use web::list::{Asked, List};
+use web::table::Verb;
 
 const HREF: &str = "/high-availability";
 
 pub fn routes() -> Router<Arc<App>> {
-    Router::new()
-        .route(HREF, get(show))
-        .route("/high-availability/log", get(log))
-        .route("/high-availability/{verb}", get(confirm).post(begin))
+    Router::new().route(HREF, get(show)).route("/high-availability/{verb}", get(confirm).post(begin))
 }
 
 /// How many changes of the active node are shown, newest first.
@@ -236,9 +232,6 @@ struct AvailabilityPage {
     failed: Vec<(Time, FailedAction)>,
     /// The result of the last action that was started here.
     work: Option<String>,
-    verbs: Vec<(&'static str, &'static str)>,
-    /// Whether a node can take over.
-    successor: bool,
 }
 
 async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Response {
@@ -257,8 +250,16 @@ async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Re
     };
     let (nodes, vip) = (nodes(&status), status.vip.addresses.join(", "));
     let holder = status.vip.holder.clone().unwrap_or_else(|| "nobody".into());
+    let successor =
+        status.nodes.iter().any(|n| n.role == NodeRole::Standby && n.state == NodeState::Online && n.trouble.is_none());
+    let verbs = VERBS
+        .iter()
+        .filter(|_| successor && may(&viewer, &state))
+        .map(|(word, text, _)| Verb::link(text, format!("{HREF}/{word}")));
     let template = AvailabilityPage {
-        shell: frame_with_aside(&app, &viewer, &state, HREF, "High Availability").await,
+        shell: frame(&state, &viewer, HREF, "High Availability")
+            .verbs(verbs)
+            .lead((!successor).then_some("No standby can take over now.")),
         headline: Headline::of(&status),
         verdict: status.verdict.clone(),
         standalone: status.cluster == ClusterState::Standalone,
@@ -271,32 +272,12 @@ async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Re
         history: history.into_iter().map(change).collect(),
         failed: status.failed_actions.iter().rev().take(FAILED).map(|f| (Time(f.at), f.clone())).collect(),
         work: app.work.lock().as_ref().filter(|(at, _)| at.elapsed() < TOLD).map(|(_, said)| said.clone()),
-        verbs: if may(&viewer, &state) { VERBS.map(|(word, text, _)| (word, text)).to_vec() } else { Vec::new() },
-        successor: status
-            .nodes
-            .iter()
-            .any(|n| n.role == NodeRole::Standby && n.state == NodeState::Online && n.trouble.is_none()),
     };
     page(StatusCode::OK, &template)
 }
 
 fn may(viewer: &Viewer, state: &State) -> bool {
     viewer.may(Action::ManageCluster, Place::Server, state)
-}
-
-#[derive(Template)]
-#[template(path = "availability_log.html")]
-struct LogPage {
-    shell: Shell,
-    list: List<EventRow>,
-}
-
-/// The event log of the cluster.
-async fn log(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Response {
-    let state = app.state();
-    let list = Asked::read(&viewer.uri).page(events::newest(&state, usize::MAX, |event| event.account.is_none()));
-    let shell = frame_with_aside(&app, &viewer, &state, HREF, "High Availability").await;
-    page(StatusCode::OK, &LogPage { shell, list })
 }
 
 /// The planned changes: name, button, and consequences.

@@ -3,7 +3,7 @@
 
 use crate::App;
 use crate::act::{Answer, Posted, called, status};
-use crate::view::{Shell, Time, Viewer, download, frame_with_aside, page};
+use crate::view::{Shell, Time, Viewer, download, frame, page};
 use askama::Template;
 use axum::body::{Body, Bytes};
 use axum::extract::multipart::Field;
@@ -14,7 +14,7 @@ use axum::{Extension, Router};
 use backup::MAX_PASSPHRASE_BYTES;
 use calls::{backup_data, backup_name};
 use http::StatusCode;
-use license::{Action, Event, Millis, Place, State};
+use license::{Action, Millis, Place, State};
 use net::{AdminError, Kind};
 use proto::admin::cluster_server::Cluster;
 use proto::admin::{BackupLag, BackupManifest, SaveBackupRequest};
@@ -46,11 +46,13 @@ pub fn routes() -> Router<Arc<App>> {
         .route("/backups/verify", post(verify).layer(DefaultBodyLimit::max(largest)))
 }
 
-/// The events about backups, newest first.
-pub fn saved(state: &State) -> impl Iterator<Item = &Event> {
-    let mut events: Vec<_> = state.events(0).filter(|event| event.kind == "backup-saved").collect();
-    events.reverse();
-    events.into_iter()
+/// The time, the actor and the text of events that the audit log keeps longer, newest first.
+pub fn recorded<'a>(state: &'a State, kind: &str) -> Vec<(Millis, &'a String, &'a String)> {
+    let events =
+        state.events(0).filter(|event| event.kind == kind).map(|event| (event.at, &event.actor, &event.message));
+    let entries =
+        state.audit(0).filter(|entry| entry.action == kind).map(|entry| (entry.at, &entry.actor, &entry.detail));
+    events.chain(entries).collect::<std::collections::BTreeSet<_>>().into_iter().rev().collect()
 }
 
 /// The result of checking a backup.
@@ -101,15 +103,17 @@ enum Outcome {
 struct BackupsPage {
     shell: Shell,
     saved: Vec<(Time, String, String)>,
+    folder: String,
     outcome: Outcome,
 }
 
 async fn page_of(app: &App, viewer: &Viewer, outcome: Outcome) -> Response {
     let state = app.state();
-    let saved = saved(&state).take(SHOWN);
+    let saved = recorded(&state, license::BACKUP_SAVED).into_iter().take(SHOWN);
     let template = BackupsPage {
-        shell: frame_with_aside(app, viewer, &state, HREF, "Backups").await,
-        saved: saved.map(|event| (Time(event.at), event.actor.clone(), event.message.clone())).collect(),
+        shell: frame(&state, viewer, HREF, "Backups"),
+        saved: saved.map(|(at, actor, text)| (Time(at), actor.clone(), text.clone())).collect(),
+        folder: calls::settings::value(state.settings(), "backup-folder").to_owned(),
         outcome,
     };
     let code = match &template.outcome {

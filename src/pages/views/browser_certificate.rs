@@ -4,7 +4,7 @@ use super::security::HREF;
 use crate::App;
 use crate::act::{Answer, Confirm, Done, Posted, called, finish, status};
 use crate::upload::Uploaded;
-use crate::view::{Shell, Viewer, frame, frame_with_aside, page};
+use crate::view::{Shell, Viewer, frame, page};
 use askama::Template;
 use axum::extract::{DefaultBodyLimit, State as Of};
 use axum::response::Response;
@@ -46,7 +46,7 @@ async fn page_of(app: &App, viewer: &Viewer, error: Option<AdminError>) -> Respo
     let state = app.state();
     let shown = called(Certificates::show(&app.context.service, viewer.look(ShowCertificatesRequest::default())).await);
     let template = ImportPage {
-        shell: frame_with_aside(app, viewer, &state, HREF, "Certificate for browsers").await,
+        shell: frame(&state, viewer, HREF, "Certificate for browsers"),
         brought: shown.unwrap_or_default().browsers,
         error,
     };

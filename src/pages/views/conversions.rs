@@ -1,15 +1,15 @@
 //! Convert to Smart Licensing: old licenses, and what they become.
 
 use crate::App;
-use crate::act::{Answer, Confirm, Done, Posted, called, status};
+use crate::act::Entered;
+use crate::act::{Answer, Confirm, Done, Posted, called};
 use crate::upload::Uploaded;
-use crate::view::{Badge, Shell, Tone, Viewer, frame, page};
-use askama::Template;
+use crate::view::when;
+use crate::view::{Badge, Tone, Viewer, frame};
 use axum::extract::State as Of;
 use axum::response::Response;
 use axum::routing::get;
 use axum::{Extension, Router};
-use http::StatusCode;
 use license::{AccountStatus, Action, CONVERSIONS_AT_ONCE, Place};
 use net::{AdminError, Kind};
 use proto::admin::conversions_server::Conversions;
@@ -18,24 +18,16 @@ use proto::admin::{
     StartConversionsRequest,
 };
 use std::sync::Arc;
+use web::cells;
+use web::fields::{Fields, field};
 use web::form::query;
-use web::list::{Asked, List};
+use web::list::href;
+use web::table::{Row, Table, Verb, column};
 
 const HREF: &str = "/conversions";
 
 pub fn routes() -> Router<Arc<App>> {
     Router::new().route(HREF, get(show).post(add)).route("/conversions/start", get(confirm).post(start))
-}
-
-#[derive(Template)]
-#[template(path = "conversions.html")]
-struct ConversionsPage {
-    shell: Shell,
-    list: List<Conversion>,
-    /// The accounts for which the user can convert.
-    accounts: Vec<String>,
-    serials: String,
-    error: Option<AdminError>,
 }
 
 const fn badge(status: ConversionStatus) -> Badge {
@@ -49,8 +41,8 @@ const fn badge(status: ConversionStatus) -> Badge {
     }
 }
 
-async fn page_of(app: &App, viewer: &Viewer, serials: &str, error: Option<AdminError>) -> Answer {
-    let (state, asked) = (app.state(), Asked::read(&viewer.uri));
+async fn page_of(app: &App, viewer: &Viewer, entered: Entered) -> Answer {
+    let (state, asked) = (app.state(), viewer.asked());
     let fetch = |offset, limit| {
         let wanted = viewer.look(ListConversionsRequest {
             search: asked.search.clone(),
@@ -63,20 +55,44 @@ async fn page_of(app: &App, viewer: &Viewer, serials: &str, error: Option<AdminE
             called(Conversions::list(&app.context.service, wanted).await).map(|reply| (reply.conversions, reply.total))
         }
     };
-    let list = asked.fetched(fetch, |row| row).await?;
+    let row = |one: Conversion| {
+        let start =
+            |text, old: &str| Verb::link(text, href("/conversions/start", [("account", &*one.account), ("old", old)]));
+        let may = one.status() == ConversionStatus::Ready && viewer.may_somewhere(Action::Synchronize);
+        Row::new(
+            cells![&one.name, &one.account, badge(one.status()), &one.detail, when(&one.changed)],
+            [start("Convert", &one.sha256), start("Convert all", "")].into_iter().filter(|_| may),
+        )
+    };
+    let columns = [
+        column("Old License").by("name"),
+        column("Account").by("account"),
+        column("Status").by("status"),
+        column("Becomes"),
+        column("Changed").by("changed"),
+    ];
+    let table = Table::fetched(&asked, &columns, fetch, row)
+        .await?
+        .search("Old license or status")
+        .empty("No old licenses were added yet.");
     let own = viewer.accounts(&state).into_iter().filter(|account| {
         account.status == AccountStatus::Active && viewer.may(Action::Synchronize, Place::Account(account.id), &state)
     });
-    let (shell, accounts) =
-        (frame(&state, viewer, HREF, "Convert to Smart Licensing"), own.map(|account| account.name.clone()).collect());
-    Ok(page(
-        error.as_ref().map_or(StatusCode::OK, status),
-        &ConversionsPage { shell, list, accounts, serials: serials.to_owned(), error },
-    ))
+    let accounts: Vec<_> = own.map(|account| (&account.name, &account.name)).collect();
+    let form = (!accounts.is_empty()).then(|| {
+        let fields = [
+            field("account", "Account").select(accounts),
+            field("serials", "Serial numbers, one in each line").kind("textarea"),
+            field("files", "License files").kind("file").with("multiple", ""),
+        ];
+        Fields::new("Add old licenses", HREF, "Preview", fields)
+            .says("Central first shows what each one becomes. Nothing is converted until you confirm it.")
+    });
+    Ok(frame(&state, viewer, HREF, "Convert to Smart Licensing").entered(entered).table(table).form(form).page())
 }
 
 async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Answer {
-    page_of(&app, &viewer, "", None).await
+    page_of(&app, &viewer, Entered::default()).await
 }
 
 fn done(reply: &ConversionsReply) -> Response {
@@ -91,7 +107,7 @@ async fn add(Of(app): Of<Arc<App>>, upload: Uploaded) -> Answer {
     let asked = AddConversionsRequest { account: upload.text("account", "the account")?.to_owned(), old_licenses };
     match called(Conversions::add(&app.context.service, upload.viewer.look(asked)).await) {
         Ok(reply) => Ok(done(&reply)),
-        Err(error) => page_of(&app, &upload.viewer, serials, Some(error)).await,
+        Err(error) => page_of(&app, &upload.viewer, upload.refused(error)).await,
     }
 }
 

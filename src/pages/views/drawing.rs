@@ -1,46 +1,8 @@
-//! The data for SVG drawings: bars for used and purchased licenses, the cluster, and the history of the active node.
+//! The data for SVG drawings:  the cluster, and the history of the active node.
 
 use super::availability::NodeView;
 use license::Millis;
-use proto::admin::License;
 use web::view::minute;
-
-/// The length of a full bar, in units of the drawing.
-const LENGTH: u64 = 300;
-
-/// The use of a license in a virtual account.
-pub struct Bar {
-    pub label: String,
-    pub has: i64,
-    pub in_use: u64,
-    /// The lengths, as parts of [`LENGTH`].
-    pub has_length: u64,
-    pub use_length: u64,
-    pub short: bool,
-}
-
-impl Bar {
-    /// The same data as text.
-    pub fn sentence(&self) -> String {
-        let balance = self.has - i64::try_from(self.in_use).unwrap_or(i64::MAX);
-        format!("{}: {} in use of {}, balance {balance}", self.label, self.in_use, self.has)
-    }
-
-    pub fn of(license: &License) -> Self {
-        // Counts are at most 2^40, so this cast is exact.
-        let has = license.purchased as i64 + license.substitution;
-        let most = has.unsigned_abs().max(license.in_use).max(1);
-        let length = |n: u64| n.saturating_mul(LENGTH) / most;
-        Self {
-            label: license.virtual_account.clone(),
-            has,
-            in_use: license.in_use,
-            has_length: length(u64::try_from(has).unwrap_or(0)),
-            use_length: length(license.in_use),
-            short: license.balance < 0,
-        }
-    }
-}
 
 /// A node in the drawing of the cluster.
 pub struct Box {

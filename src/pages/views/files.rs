@@ -1,20 +1,21 @@
 //! The request files of products without a network, and their answers.
 
 use crate::App;
-use crate::act::{Answer, called, status};
+use crate::act::Entered;
+use crate::act::{Answer, called};
 use crate::qr::Qr;
 use crate::upload::Uploaded;
-use crate::view::{Shell, Viewer, frame, page};
+use crate::view::{Shell, Viewer, frame};
 use askama::Template;
 use axum::extract::State as Of;
 use axum::routing::get;
 use axum::{Extension, Router};
-use http::StatusCode;
 use license::{Action, Place, State, VirtualAccountId};
 use net::{AdminError, Kind};
 use proto::admin::instances_server::Instances;
 use proto::admin::{AnswerFile, AnswerFileRequest};
 use std::sync::Arc;
+use web::fields::{Fields, field};
 
 const HREF: &str = "/offline";
 
@@ -26,10 +27,9 @@ pub fn routes() -> Router<Arc<App>> {
 #[template(path = "offline.html")]
 struct OfflinePage {
     shell: Shell,
-    places: Vec<(u64, String)>,
+
     answer: Option<AnswerFile>,
     qr: Option<Qr>,
-    error: Option<AdminError>,
 }
 
 /// The virtual accounts in which the user manages products.
@@ -47,14 +47,34 @@ pub fn chosen(state: &State, choice: &str) -> (String, String) {
     va.map_or((String::new(), choice.to_owned()), |va| (format!("id:{}", va.account), format!("id:{}", va.id)))
 }
 
-fn page_of(app: &App, viewer: &Viewer, answer: Option<AnswerFile>, error: Option<AdminError>) -> Answer {
+/// The form for a file from a product.
+pub fn form(title: &'static str, state: &State, viewer: &Viewer) -> Fields {
+    let places = [(String::new(), "As the file says".to_owned())]
+        .into_iter()
+        .chain(places(state, viewer).into_iter().map(|(id, name)| (id.to_string(), name)));
+    let fields = [
+        field("file", "File from the product").kind("file"),
+        field("text", "Or paste its text").kind("textarea"),
+        field("place", "Virtual account of a new product")
+            .select(places)
+            .hint("Only needed for a first usage report that has no registration token."),
+    ];
+    Fields::new(title, HREF, "Upload", fields)
+}
+
+fn page_of(app: &App, viewer: &Viewer, answer: Option<AnswerFile>, entered: Entered) -> Answer {
     let (state, qr) = (app.state(), answer.as_ref().and_then(|answer| Qr::of(&answer.document)));
-    let (shell, places) = (frame(&state, viewer, HREF, "Offline"), places(&state, viewer));
-    Ok(page(error.as_ref().map_or(StatusCode::OK, status), &OfflinePage { shell, places, answer, qr, error }))
+    let form = form("Answer a request", &state, viewer)
+        .says("A product without a network writes a file to register, to borrow licenses, or to give them back.");
+    Ok(frame(&state, viewer, HREF, "Offline").entered(entered).form(form).around(|shell| OfflinePage {
+        shell,
+        answer,
+        qr,
+    }))
 }
 
 async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Answer {
-    page_of(&app, &viewer, None, None)
+    page_of(&app, &viewer, None, Entered::default())
 }
 
 async fn answer(Of(app): Of<Arc<App>>, upload: Uploaded) -> Answer {
@@ -73,7 +93,7 @@ async fn answer(Of(app): Of<Arc<App>>, upload: Uploaded) -> Answer {
         )
     };
     match answered.await {
-        Ok(answer) => page_of(&app, &upload.viewer, Some(answer), None),
-        Err(error) => page_of(&app, &upload.viewer, None, Some(error)),
+        Ok(answer) => page_of(&app, &upload.viewer, Some(answer), Entered::default()),
+        Err(error) => page_of(&app, &upload.viewer, None, upload.refused(error)),
     }
 }

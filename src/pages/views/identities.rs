@@ -2,8 +2,8 @@
 
 use crate::App;
 use crate::act::{Answer, Confirm, Done, Entered, Posted, called, finish, or_back};
-use crate::view::{Shell, Viewer, download, frame, frame_with_aside, page};
-use askama::Template;
+use crate::view::when;
+use crate::view::{Badge, Shell, Tone, Viewer, download, frame};
 use axum::extract::{Path, State as Of};
 use axum::response::Response;
 use axum::routing::get;
@@ -14,9 +14,14 @@ use pki::PkiError;
 use pki::ca::{certificates_pem, csr_pem, key_pem};
 use pki::jws::{Algorithm, SigningKey};
 use proto::admin::admin_identities_server::AdminIdentities;
-use proto::admin::{AdminIdentity, AdminIdentityRef, CreateAdminIdentityRequest, ListAdminIdentitiesRequest};
+use proto::admin::{AdminIdentityRef, CreateAdminIdentityRequest, ListAdminIdentitiesRequest};
 use std::sync::Arc;
+use web::cell::Cell;
+use web::cells;
+use web::fields::{Fields, field};
 use web::form::Form;
+use web::list::segment;
+use web::table::{Row, Table, Verb, column};
 use zeroize::Zeroizing;
 
 const HREF: &str = "/security/identities";
@@ -30,28 +35,51 @@ pub fn routes() -> Router<Arc<App>> {
         .route("/security/identities/{name}/revoke", get(confirm).post(revoke))
 }
 
-#[derive(Template)]
-#[template(path = "identities.html")]
-struct IdentitiesPage {
-    shell: Shell,
-    rows: Vec<AdminIdentity>,
-    roles: Vec<&'static str>,
-    may: bool,
-    entered: Entered,
-}
-
 async fn page_of(app: &App, viewer: &Viewer, entered: Entered) -> Response {
     let state = app.state();
     let asked = viewer.look(ListAdminIdentitiesRequest::default());
     let listed = called(AdminIdentities::list(&app.context.service, asked).await);
-    let template = IdentitiesPage {
-        shell: frame_with_aside(app, viewer, &state, UNDER, "Admin identities").await,
-        rows: listed.unwrap_or_default().admin_identities,
-        roles: Role::ALL.iter().filter(|role| role.is_for_server()).map(Role::as_str).collect(),
-        may: viewer.may(Action::ManageUsers, Place::Server, &state),
-        entered,
-    };
-    page(template.entered.status(), &template)
+    let may = viewer.may(Action::ManageUsers, Place::Server, &state);
+    let rows = listed.unwrap_or_default().admin_identities.into_iter().map(|one| {
+        let status = if one.expired { Badge(Tone::Plain, "Expired") } else { Badge(Tone::Good, "Valid") };
+        Row::new(
+            cells![
+                &one.name,
+                one.role().word(),
+                status,
+                when(&one.expires),
+                Cell::from(when(&one.created)).below(&one.created_by)
+            ],
+            may.then(|| Verb::link("Revoke", format!("{HREF}/{}/revoke", segment(&one.name)))),
+        )
+    });
+    let table = Table::small(&["Identity", "Role", "Status", "Expires", "Created"].map(column), rows)
+        .empty("No admin identities.");
+    let fields = [
+        field("name", "Name").required().hint("Letters, digits, -, _ and ."),
+        field("role", "Role")
+            .select(Role::ALL.iter().filter(|role| role.is_for_server()).map(|role| (role, role)))
+            .value(Role::ReadOnly),
+        field("days", "Valid for")
+            .number(1, license::MAX_ADMIN_IDENTITY_DAYS, "days")
+            .value(license::ADMIN_IDENTITY_DAYS)
+            .required(),
+    ];
+    let form = Fields::new("New admin identity", HREF, "Create and download", fields)
+        .says("You download one file with a private key and its certificate. The server keeps no copy.");
+    let help = Fields::new("How to use an admin identity", "", "", [])
+        .says("Copy its file and `cluster-ca.pem` to the other machine, and run there:")
+        .says(&format!(
+            "`licraft --endpoint https://NODE:{} --identity NAME.pem --cluster-ca cluster-ca.pem ha status`",
+            config::ADMIN_PORT
+        ));
+    let shell = frame(&state, viewer, UNDER, "Admin identities")
+        .entered(entered)
+        .verbs((!viewer.retired).then(|| Verb::link("Download cluster-ca.pem", "/security/cluster-ca.pem")));
+    Shell { still: !viewer.user.preferences.live, ..shell.live(HREF, table) }
+        .form(may.then_some(form))
+        .form(help)
+        .page()
 }
 
 async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Response {

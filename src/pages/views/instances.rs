@@ -1,46 +1,49 @@
 //! Product instances: the list of all registered devices and programs, and the page of each one.
 
-use super::events::{EVENTS, EventRow, newest};
-use super::inventory;
+use super::instance_changes::{REMOVE, TRANSFER};
 use crate::App;
-use crate::act::{Answer, Confirm, Done, Posted, called, finish, or_back};
-use crate::view::{Badge, Shell, Time, Tone, Viewer, frame, page};
-use askama::Template;
+use crate::act::{Answer, Done, Posted, called, finish};
+use crate::view::when;
+use crate::view::{Badge, Time, Tone, Viewer, frame};
 use axum::extract::{Path, State as Of};
 use axum::routing::{get, post};
 use axum::{Extension, Router};
-use http::StatusCode;
 use license::{
     Action, AlertKind, ID_CERTIFICATE_EXPIRING, IdCertificate, Instance, InstanceId, Millis, Place, State, Subject,
 };
 use net::{AdminError, Kind};
 use proto::admin::instances_server::Instances;
-use proto::admin::{
-    InstanceRef, LicenseInUse, ListInstancesRequest, SetLocationRequest, TransferInstanceRequest, VirtualAccountRef,
-};
-use proto::millis;
+use proto::admin::{InstanceRef, ListInstancesRequest, SetLocationRequest, VirtualAccountRef};
+use reports::{Scope, activity, links};
 use std::sync::Arc;
-use web::form::{Form, query};
-use web::list::{Asked, Choice, List};
+use web::cell::{Cell, link};
+use web::fields::{Fields, field};
+use web::list::href;
+use web::shell::Facts;
+use web::table::{Column, Row, Table, Verb, column, numbers};
+use web::{cells, facts};
 
 pub const HREF: &str = "/product-instances";
-/// The name of the list's filter.
-const COMPLIANCE: &str = "compliant";
+
+/// The quick filters.
+const QUICK: [(&str, &str); 3] = [("", "All"), ("short", "Out of Compliance"), ("silent", "Silent for 30 days")];
+const COLUMNS: &[Column] = &[
+    column("Name").by("name"),
+    column("Serial number"),
+    column("Product Type").by("productType"),
+    column("Version").optional(),
+    column("Location").optional(),
+    column("Virtual Account").by("virtualAccount"),
+    column("Registered").by("registered").optional(),
+    column("Last Contact").by("lastContact"),
+    column("Alerts").by("alerts"),
+];
 
 pub fn routes() -> Router<Arc<App>> {
     Router::new()
         .route(HREF, get(show))
-        .route("/product-instances/remove", get(confirm_several).post(remove_several))
         .route("/product-instances/{id}", get(instance))
-        .route("/product-instances/{id}/transfer", post(transfer))
         .route("/product-instances/{id}/location", post(set_location))
-        .route("/product-instances/{id}/remove", get(confirm).post(remove))
-}
-
-/// The device identity, if the name is the host name.
-fn udi(instance: &proto::admin::Instance) -> Option<String> {
-    let udi = format!("UDI_PID:{};UDI_SN:{};", instance.pid, instance.serial_number);
-    (instance.name != udi).then_some(udi)
 }
 
 fn badges(instance: &proto::admin::Instance) -> Vec<Badge> {
@@ -53,43 +56,99 @@ fn badges(instance: &proto::admin::Instance) -> Vec<Badge> {
     short.into_iter().chain(instance.alerts.iter().map(failure)).collect()
 }
 
-#[derive(Template)]
-#[template(path = "instances.html")]
-struct InstancesPage {
-    shell: Shell,
-    vas: Vec<(u64, String)>,
-    choices: Vec<Choice>,
-    may_remove: bool,
-    list: List<proto::admin::Instance>,
+/// Asks for the instances of the chosen place and a quick filter.
+fn showing(state: &State, viewer: &Viewer, show: &str) -> ListInstancesRequest {
+    let VirtualAccountRef { account, virtual_account } = viewer.place(state);
+    let contact_before_ms = if show == "silent" { viewer.now.0.saturating_sub(30 * Millis::DAY) } else { u64::MAX };
+    ListInstancesRequest {
+        account,
+        virtual_account,
+        in_compliance: (show == "short").then_some(false),
+        contact_before_ms,
+        ..Default::default()
+    }
+}
+
+/// Asks for the instances that match the URL.
+pub fn wanted(state: &State, viewer: &Viewer) -> ListInstancesRequest {
+    let asked = viewer.asked();
+    let (period, shown) = (asked.period(), showing(state, viewer, asked.filter("show")));
+    ListInstancesRequest {
+        search: asked.search,
+        sort: asked.sort,
+        contact_from_ms: period.start.0,
+        contact_before_ms: period.end.0.min(shown.contact_before_ms),
+        ..shown
+    }
+}
+
+pub async fn fetch(
+    app: &App,
+    viewer: &Viewer,
+    wanted: ListInstancesRequest,
+) -> Result<(Vec<proto::admin::Instance>, u64), AdminError> {
+    called(Instances::list(&app.context.service, viewer.look(wanted)).await).map(|reply| (reply.instances, reply.total))
+}
+
+/// What the user can do with the instances in `query`, which are in this account or in any.
+fn verbs(all: &Scope<'_>, viewer: &Viewer, account: Option<&str>, query: &str) -> impl Iterator<Item = Verb> + use<> {
+    let may = viewer.may_somewhere(Action::ManageInstances);
+    let transfer = (may && all.has_several(account)).then(|| Verb::link("Transfer", format!("{TRANSFER}{query}")));
+    transfer.into_iter().chain(may.then(|| Verb::link("Remove", format!("{REMOVE}{query}"))))
 }
 
 async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Answer {
-    let (asked, state) = (Asked::read(&viewer.uri).filtered(&viewer.uri, &[COMPLIANCE]), app.state());
-    let (vas, VirtualAccountRef { account, virtual_account }) = inventory::filter(&state, &viewer);
-    let wanted = ListInstancesRequest {
-        account,
-        virtual_account,
-        search: asked.search.clone(),
-        in_compliance: match asked.filter(COMPLIANCE) {
-            "yes" => Some(true),
-            "no" => Some(false),
-            _ => None,
-        },
-        sort: asked.sort.clone(),
-        ..Default::default()
+    let state = app.state();
+    let (wanted, all, mut quick) = (wanted(&state, &viewer), viewer.everything(&state), Vec::new());
+    for (show, text) in QUICK {
+        let count = match show {
+            "" => viewer.scope(&state).vas.iter().map(|(_, va)| va.instances).sum(),
+            _ => fetch(&app, &viewer, ListInstancesRequest { limit: 1, ..showing(&state, &viewer, show) }).await?.1,
+        };
+        quick.push((show, text, count));
+    }
+    let row = |one: proto::admin::Instance| {
+        let path = format!("{HREF}/{}", one.id);
+        let cells = cells![
+            link(&one.name, &path),
+            &one.serial_number,
+            &one.product_type,
+            &one.software_version,
+            &one.location,
+            all.place_link(&one.account, &one.virtual_account),
+            when(&one.registered),
+            when(&one.last_contact),
+            Cell::joined(badges(&one), " ")
+        ];
+        let looks = [Verb::link("Open", path), Verb::link("Activity", href("/activity", [("q", &*one.name)]))];
+        Row {
+            key: one.id.to_string(),
+            ..Row::new(
+                cells,
+                looks.into_iter().chain(verbs(&all, &viewer, Some(&one.account), &format!("?id={}", one.id))),
+            )
+        }
     };
-    let service = &app.context.service;
-    let fetch = |offset, limit| {
-        let wanted = viewer.look(ListInstancesRequest { offset, limit, ..wanted.clone() });
-        async move { called(Instances::list(service, wanted).await).map(|reply| (reply.instances, reply.total)) }
-    };
-    let list = asked.fetched(fetch, |instance| instance).await?;
-    let may = |va| viewer.may(Action::ManageInstances, Place::VirtualAccount(va), &state);
-    let may_remove = viewer.virtual_accounts(&state).iter().any(|(_, va)| may(va.id));
-    let shell = frame(&state, &viewer, HREF, "Product Instances");
-    let status = [("no", "Out of Compliance"), ("yes", "In Compliance")];
-    let choices = vec![Choice::new(COMPLIANCE, "Compliance", "Any status", status)];
-    Ok(page(StatusCode::OK, &InstancesPage { shell, vas, choices, may_remove, list }))
+    let table = Table::fetched(
+        &viewer.asked(),
+        COLUMNS,
+        |offset, limit| fetch(&app, &viewer, ListInstancesRequest { offset, limit, ..wanted.clone() }),
+        row,
+    )
+    .await?;
+    let table = table
+        .search("Name, serial number or account")
+        .empty("No product instance is registered.")
+        .quick(quick)
+        .period("Last contact")
+        .select("id", verbs(&all, &viewer, None, ""));
+    let register = viewer
+        .may_somewhere(Action::ManageTokens)
+        .then(|| Verb::link("Register a product", href("/register", [("va", viewer.asked().filter("va"))])));
+    Ok(frame(&state, &viewer, HREF, "Product Instances")
+        .verbs(register)
+        .table(viewer.with_places(&state, table))
+        .page())
 }
 
 /// Whether an ID certificate is valid at `now`.
@@ -101,59 +160,83 @@ fn certificate_state(certificate: &IdCertificate, now: Millis) -> Badge {
     }
 }
 
-#[derive(Template)]
-#[template(path = "instance.html")]
-struct InstancePage {
-    shell: Shell,
-    row: proto::admin::Instance,
-    /// With the ids of the licenses.
-    licenses: Vec<(u64, LicenseInUse)>,
-    contact: Badge,
-    released: Time,
-    serial: String,
-    certificate: Badge,
-    certificate_from: Time,
-    events: Vec<EventRow>,
-    may: bool,
-    /// The other virtual accounts, by id and name.
-    elsewhere: Vec<(u64, String)>,
-}
-
 async fn instance(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>, Path(id): Path<u64>) -> Answer {
     let state = app.state();
     let instance = find(&state, &viewer, id, Action::Look)?;
     let row = called(Instances::show(&app.context.service, viewer.look(named(id))).await)?;
     let account = state.virtual_account(instance.va).map(|va| va.account);
-    let number = |used: &LicenseInUse| Some(state.license_by_tag(account?, &used.tag)?.id.0);
-    let licenses = row.licenses.iter().filter_map(|used| Some((number(used)?, used.clone())));
-    let may = |va| viewer.may(Action::ManageInstances, Place::VirtualAccount(va), &state);
-    let others = account.into_iter().flat_map(|account| state.virtual_accounts(account));
-    let others = others.filter(|va| va.id != instance.va && may(va.id));
-    let certificate = &instance.certificate;
-    let template = InstancePage {
-        shell: frame(&state, &viewer, HREF, "Product Instance"),
-        licenses: licenses.collect(),
-        contact: match row.next_contact.as_ref().and_then(millis) {
-            Some(next) if next < state.now() => Badge(Tone::Warn, "Late"),
-            _ => Badge(Tone::Good, "On time"),
-        },
-        released: Time(instance.lapses_at()),
-        serial: hex::encode(certificate.serial),
-        certificate: certificate_state(certificate, state.now()),
-        certificate_from: Time(certificate.not_before),
-        events: newest(&state, EVENTS, |e| e.is_about(Subject::Instance(instance.id)) && viewer.sees_event(e, &state)),
-        may: may(instance.va),
-        elsewhere: others.map(|va| (va.id.0, va.name.clone())).collect(),
-        row,
+    let (all, certificate) = (viewer.everything(&state), &instance.certificate);
+    let licenses = row.licenses.iter().filter_map(|used| {
+        let status =
+            if used.in_compliance { Badge(Tone::Good, "In Compliance") } else { Badge(Tone::Bad, "Out of Compliance") };
+        Some(cells![links::license(state.license_by_tag(account?, &used.tag)?), &used.tag, used.count, status])
+    });
+    let licenses = Table::small(&[column("License"), column("Tag"), numbers("Count"), column("Status")], licenses)
+        .empty("No licenses in use.");
+    let contact = match when(&row.next_contact).0 {
+        Some(next) if next < state.now() => Badge(Tone::Warn, "Late"),
+        _ => Badge(Tone::Good, "On time"),
     };
-    Ok(page(StatusCode::OK, &template))
+    let product = facts![
+        ("Product ID", &row.pid),
+        ("Serial number", &row.serial_number),
+        ("Product Type", Cell::from(&row.product_type).and(&row.software_version)),
+        ("Virtual Account", all.place_link(&row.account, &row.virtual_account)),
+        ("Location", &row.location),
+        ("Registered", when(&row.registered)),
+        ("Export-controlled functionality", if row.export_controlled { "Allowed" } else { "Not allowed" })
+    ];
+    let contacts = facts![
+        ("Status", contact),
+        ("Last Contact", when(&row.last_contact)),
+        ("Next contact due", when(&row.next_contact)),
+        ("Authorized until", when(&row.authorized_until)),
+        ("Enforcement date", when(&row.enforce_from)),
+        ("Removed if no contact by", Time(instance.lapses_at()))
+    ];
+    let identity = facts![
+        ("Status", certificate_state(certificate, state.now())),
+        ("Serial number", Cell::from(hex::encode(certificate.serial)).class("mono")),
+        ("Valid from", Time(certificate.not_before)),
+        ("Expires", Time(certificate.not_after))
+    ];
+    let shell = frame(&state, &viewer, HREF, &row.name).lead(Cell::joined(badges(&row), " ")).verbs(verbs(
+        &all,
+        &viewer,
+        Some(&row.account),
+        &format!("?id={id}"),
+    ));
+    let mut shell = shell.table(licenses).columns([
+        ("Product", Facts(product.into())),
+        ("Contacts", Facts(contacts.into())),
+        ("ID certificate", Facts(identity.into())),
+    ]);
+    if !row.devices.is_empty() {
+        let first = cells![Cell::from(&row.name).below("registered for all devices"), &row.pid, &row.serial_number];
+        let others = row.devices.iter().map(|device| {
+            cells![device.host_name.as_deref().unwrap_or("Name not shared"), &device.pid, &device.serial_number]
+        });
+        shell = shell.heading("Cluster members").table(Table::small(
+            &["Device", "Product ID", "Serial number"].map(column),
+            [first].into_iter().chain(others),
+        ));
+    }
+    let location = field("location", "Where the device is").value(&row.location).with("maxlength", license::MAX_TEXT);
+    let location = viewer
+        .may_somewhere(Action::ManageInstances)
+        .then(|| Fields::new("Location", format!("{HREF}/{id}/location"), "Save", [location]));
+    Ok(shell
+        .heading("Events")
+        .table(activity::recent(&all, |entry| entry.concerns.contains(&Subject::Instance(instance.id))))
+        .form(location)
+        .page())
 }
 
 pub fn find<'a>(state: &'a State, viewer: &Viewer, id: u64, action: Action) -> Result<&'a Instance, AdminError> {
     let instance = state.instance(InstanceId(id)).filter(|i| viewer.sees_instance(i, state));
     let instance = instance.ok_or_else(|| {
         AdminError::new(Kind::NotFound, "this product instance does not exist")
-            .hint("it may have been removed; see the page Product Instances")
+            .hint("it may have been removed; see `licraft instance list`")
     })?;
     viewer.require(action, Place::VirtualAccount(instance.va), state)?;
     Ok(instance)
@@ -163,73 +246,9 @@ pub fn named(id: u64) -> InstanceRef {
     InstanceRef { account: String::new(), instance: format!("id:{id}") }
 }
 
-async fn transfer(Of(app): Of<Arc<App>>, Path(id): Path<u64>, Posted { viewer, form }: Posted) -> Answer {
-    let InstanceRef { account, instance } = named(id);
-    let asked = TransferInstanceRequest { account, instance, virtual_account: form.get("to").to_string() };
-    let result = called(Instances::transfer(&app.context.service, viewer.ask(&form, asked)).await);
-    finish(result, Done::InstanceTransferred, &format!("/product-instances/{id}"))
-}
-
 async fn set_location(Of(app): Of<Arc<App>>, Path(id): Path<u64>, Posted { viewer, form }: Posted) -> Answer {
     let InstanceRef { account, instance } = named(id);
     let asked = SetLocationRequest { account, instance, location: Some(form.get("location").trim().to_owned()) };
     let result = called(Instances::set_location(&app.context.service, viewer.ask(&form, asked)).await);
     finish(result, Done::Saved, &format!("/product-instances/{id}"))
-}
-
-async fn confirm(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>, Path(id): Path<u64>) -> Answer {
-    let state = app.state();
-    let instance = find(&state, &viewer, id, Action::ManageInstances)?;
-    let shell = frame(&state, &viewer, HREF, "Remove product instance");
-    let removed = format!("{} will be removed. Its licenses are free immediately.", instance.name());
-    let next = "The product learns this at its next contact. It must register again with a token.";
-    Confirm::new(shell, "Remove", &[&removed, next], &format!("/product-instances/{id}")).page()
-}
-
-async fn remove(Of(app): Of<Arc<App>>, Path(id): Path<u64>, Posted { viewer, form }: Posted) -> Answer {
-    or_back(remove_one(&app, &viewer, &form, id).await, &format!("/product-instances/{id}"))?;
-    Ok(Done::InstanceRemoved.at(HREF))
-}
-
-async fn remove_one(app: &App, viewer: &Viewer, form: &Form, id: u64) -> Result<(), AdminError> {
-    called(Instances::remove(&app.context.service, viewer.ask(form, named(id))).await)
-}
-
-/// Several instances that were selected in the list.
-async fn confirm_several(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Answer {
-    let state = app.state();
-    let selected: Vec<u64> = url::form_urlencoded::parse(viewer.uri.query().unwrap_or_default().as_bytes())
-        .filter(|(name, _)| name == "id")
-        .filter_map(|(_, id)| id.parse().ok())
-        .collect();
-    let may = |id: &&u64| find(&state, &viewer, **id, Action::ManageInstances).is_ok();
-    let ids: Vec<u64> = selected.iter().filter(may).copied().collect();
-    if ids.is_empty() {
-        let error = AdminError::new(Kind::Invalid, "no product instance was selected")
-            .hint("go back and select the product instances to remove");
-        return Err(error.into());
-    }
-    let names = ids.iter().filter_map(|id| state.instance(InstanceId(*id))).map(|i| i.name()).collect::<Vec<_>>();
-    let names = names.join(", ");
-    let removed = format!("These product instances will be removed: {names}. Their licenses are free immediately.");
-    let next = "The products learn this at their next contact. They must register again with a token.";
-    let back = query(&viewer.uri, "va").parse::<u64>().map(|va| format!("{HREF}?va={va}"));
-    let back = back.unwrap_or_else(|_| HREF.to_owned());
-    let shell = frame(&state, &viewer, HREF, "Remove product instances");
-    let fields = ids.iter().map(|id| ("id", id.to_string())).collect();
-    Confirm { fields, ..Confirm::new(shell, "Remove", &[&removed, next], &back) }.page()
-}
-
-async fn remove_several(Of(app): Of<Arc<App>>, Posted { viewer, form }: Posted) -> Answer {
-    for id in form.all("id") {
-        let Ok(id) = id.parse() else { continue };
-        // Each removal needs its own request id. With the same id, only the first one would be carried out.
-        if let Err(error) = remove_one(&app, &viewer, &Form::default(), id).await {
-            // If it was already removed, this is the wanted result.
-            if error.kind != Kind::NotFound {
-                return Err(error.into());
-            }
-        }
-    }
-    Ok(Done::InstancesRemoved.at(HREF))
 }

@@ -2,8 +2,8 @@
 
 use crate::App;
 use crate::act::{Answer, Confirm, Done, Entered, Posted, called, finish, or_back};
-use crate::view::{Badge, Shell, Time, Tone, Viewer, frame, page};
-use askama::Template;
+use crate::view::{Badge, Time, Tone, Viewer, frame};
+use crate::view::{counted, when};
 use axum::extract::{Path, State as Of};
 use axum::response::Response;
 use axum::routing::{get, post};
@@ -13,11 +13,17 @@ use net::{AdminError, Kind};
 use proto::admin::tokens_server::Tokens;
 use proto::admin::virtual_accounts_server::VirtualAccounts;
 use proto::admin::{
-    CreateTokenRequest, CreateVirtualAccountRequest, ListTokensRequest, RenameVirtualAccountRequest, Token, TokenRef,
-    TokenStatus, VirtualAccountRef,
+    CreateTokenReply, CreateTokenRequest, CreateVirtualAccountRequest, ListTokensRequest, RenameVirtualAccountRequest,
+    TokenRef, TokenStatus, VirtualAccountRef,
 };
+use reports::Scope;
 use std::sync::Arc;
-use web::form::{Form, query};
+use web::cell::{Cell, link};
+use web::fields::{Fields, field};
+use web::form::Form;
+use web::shell::Copies;
+use web::table::{Column, Row, Table, Verb, column, numbers};
+use web::{cells, facts};
 
 const HREF: &str = "/inventory";
 
@@ -32,53 +38,56 @@ pub fn routes() -> Router<Arc<App>> {
         .route("/inventory/{va}/tokens/{token}/show", post(reveal))
 }
 
-struct Row {
-    id: u64,
-    account: String,
-    name: String,
-    default: bool,
-    instances: u64,
-    licenses: usize,
-    short: usize,
-    /// The number of valid tokens.
-    tokens: usize,
-}
+pub const KEEP_SECRET: &str = "Enter this on the product. Keep the token secret: any client that has it can register.";
+pub const COLUMNS: &[Column] = &[
+    column("Virtual Account"),
+    column("Account"),
+    numbers("Licenses"),
+    numbers("Product Instances"),
+    numbers("Usable Tokens"),
+    column("Alerts"),
+];
 
-impl Row {
-    fn of(state: &State, account: &Account, va: &VirtualAccount) -> Self {
-        Self {
-            id: va.id.0,
-            account: account.name.clone(),
-            name: va.name.clone(),
-            default: va.id == account.default_va,
-            instances: va.instances,
-            licenses: state.pools(va.id).count(),
-            short: state.pools(va.id).filter(|pool| pool.balance() < 0).count(),
-            tokens: state.tokens(va.id).filter(|token| token.refusal(state.now()).is_none()).count(),
-        }
-    }
-}
-
-#[derive(Template)]
-#[template(path = "inventory.html")]
-struct InventoryPage {
-    shell: Shell,
-    rows: Vec<Row>,
-    /// The accounts in which this user may create a virtual account.
-    accounts: Vec<String>,
-    entered: Entered,
+pub fn row(scope: &Scope<'_>, va: &VirtualAccount) -> Vec<Cell> {
+    let (state, id) = (scope.state, va.id);
+    let missing: u64 = state.pools(id).map(|pool| pool.missing()).sum();
+    let alert = (missing > 0).then(|| {
+        Cell::from(Badge(Tone::Bad, "Insufficient Licenses"))
+            .and(link(format!("{missing} missing"), format!("/?va={id}")))
+    });
+    let tokens = state.tokens(id).filter(|token| token.refusal(state.now()).is_none()).count();
+    cells![
+        link(&va.name, format!("{HREF}/{id}")),
+        scope.account_link(Some(va.account)),
+        link(state.pools(id).count(), format!("/licenses?va={id}")),
+        link(va.instances, format!("/product-instances?va={id}")),
+        tokens,
+        alert
+    ]
 }
 
 async fn inventory(app: &App, viewer: &Viewer, entered: Entered) -> Response {
     let state = app.state();
     let may = |a: &&Account| viewer.may(Action::ManageVirtualAccounts, Place::Account(a.id), &state);
-    let template = InventoryPage {
-        shell: frame(&state, viewer, HREF, "Inventory"),
-        rows: viewer.virtual_accounts(&state).into_iter().map(|(account, va)| Row::of(&state, account, va)).collect(),
-        accounts: viewer.accounts(&state).into_iter().filter(may).map(|a| a.name.clone()).collect(),
-        entered,
-    };
-    page(template.entered.status(), &template)
+    let (scope, accounts) = (
+        viewer.scope(&state),
+        viewer.accounts(&state).into_iter().filter(may).map(|a| (&a.name, &a.name)).collect::<Vec<_>>(),
+    );
+    let table = Table::of(&viewer.asked(), COLUMNS, scope.vas.iter().map(|(_, va)| row(&scope, va)))
+        .search("Virtual account")
+        .empty("No virtual accounts yet. Request an account first.");
+    let form = (!accounts.is_empty()).then(|| {
+        Fields::new(
+            "New virtual account",
+            HREF,
+            "Create virtual account",
+            [field("account", "In account").select(accounts), field("name", "Name").required().about(&["already"])],
+        )
+    });
+    let shell = frame(&state, viewer, HREF, "Inventory")
+        .entered(entered)
+        .verbs(form.as_ref().map(|_| Verb::link("New virtual account", "#name")));
+    shell.table(viewer.with_places(&state, table)).form(form).page()
 }
 
 async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Response {
@@ -106,40 +115,88 @@ const fn badge(status: TokenStatus) -> Badge {
     }
 }
 
-#[derive(Template)]
-#[template(path = "virtual_account.html")]
-struct VirtualAccountPage {
-    shell: Shell,
-    row: Row,
-    upstream: String,
-    created: Time,
-    /// The newest first.
-    tokens: Vec<Token>,
-    /// A token in plain text, which was just created or which the user wants to see.
-    shown: Option<String>,
-    may_tokens: bool,
-    may_manage: bool,
-    entered: Entered,
-}
-
 async fn page_of(app: &App, viewer: &Viewer, id: u64, shown: Option<String>, entered: Entered) -> Answer {
     let state = app.state();
     let (account, va) = find(&state, viewer, id, Action::Look)?;
     let VirtualAccountRef { account: of, virtual_account } = named(account, va);
     let asked = ListTokensRequest { account: of, virtual_account, sort: "-id".into(), ..Default::default() };
     let tokens = called(Tokens::list(&app.context.service, viewer.look(asked)).await)?.tokens;
-    let template = VirtualAccountPage {
-        shell: frame(&state, viewer, HREF, "Virtual Account"),
-        row: Row::of(&state, account, va),
-        upstream: format!("{} / {}", account.smart_account, account.virtual_account),
-        created: Time(va.created),
-        tokens,
-        shown,
-        may_tokens: viewer.may(Action::ManageTokens, Place::VirtualAccount(va.id), &state),
-        may_manage: viewer.may(Action::ManageVirtualAccounts, Place::VirtualAccount(va.id), &state),
-        entered,
-    };
-    Ok(page(template.entered.status(), &template))
+    let [may_tokens, may_manage] = [Action::ManageTokens, Action::ManageVirtualAccounts]
+        .map(|action| viewer.may(action, Place::VirtualAccount(va.id), &state));
+    let rows = tokens.iter().map(|token| {
+        let (path, active) =
+            (format!("{HREF}/{id}/tokens/{}", token.id), may_tokens && token.status() == TokenStatus::Active);
+        let name = if token.description.is_empty() { format!("Token {}", token.id) } else { token.description.clone() };
+        let uses = Cell::from(token.uses).and((token.max_uses > 0).then(|| Cell::from("of").and(token.max_uses)));
+        let cells = cells![
+            name,
+            badge(token.status()),
+            when(&token.expires),
+            uses,
+            if token.export_controlled { "Allowed" } else { "Not allowed" },
+            Cell::from(when(&token.created)).below(&token.created_by)
+        ];
+        Row::new(
+            cells,
+            [Verb::post("Show", format!("{path}/show")), Verb::link("Revoke", format!("{path}/revoke"))]
+                .into_iter()
+                .filter(|_| active),
+        )
+    });
+    let table = Table::small(
+        &[
+            column("Description"),
+            column("Status"),
+            column("Expires"),
+            numbers("Uses"),
+            column("Export-controlled"),
+            column("Created"),
+        ],
+        rows,
+    );
+    let fields = [
+        field("description", "Description"),
+        field("days", "Valid for")
+            .number(1, license::MAX_TOKEN_DAYS, "days")
+            .with("placeholder", license::TOKEN_DAYS)
+            .about(&["days"]),
+        field("uses", "Maximum uses")
+            .number(0, license::MAX_TOKEN_USES, "")
+            .with("placeholder", license::TOKEN_USES)
+            .about(&["uses"])
+            .hint("0: no limit."),
+        field("replaces", "Serial number of the device to replace")
+            .hint("Only for a device that was reset or exchanged. The token can then be used once."),
+        field("export", "Allow export-controlled functionality").kind("checkbox"),
+    ];
+    let counts = ["Account", "Licenses", "Product Instances"]
+        .into_iter()
+        .zip(row(&viewer.everything(&state), va).into_iter().skip(1));
+    let shell = frame(&state, viewer, HREF, &va.name)
+        .entered(entered)
+        .lead((va.id == account.default_va).then_some("The default virtual account."))
+        .verbs((may_manage && va.id != account.default_va).then(|| Verb::link("Delete", format!("{HREF}/{id}/delete"))))
+        .part(shown.map(|token| Copies {
+            title: "Registration token",
+            says: KEEP_SECRET.to_owned(),
+            values: vec![("token", "Token", token)],
+        }))
+        .facts(counts.chain(facts![
+            ("At central", format!("{} / {}", account.smart_account, account.virtual_account)),
+            ("Created", Time(va.created))
+        ]))
+        .heading("Registration tokens")
+        .table(table.empty("No registration tokens. Create one to register products."))
+        .form(may_tokens.then(|| Fields::new("New token", format!("{HREF}/{id}/tokens"), "Create token", fields)))
+        .form(may_manage.then(|| {
+            Fields::new(
+                "Rename",
+                format!("{HREF}/{id}/rename"),
+                "Rename",
+                [field("name", "New name").value(&va.name).required().about(&["name"])],
+            )
+        }));
+    Ok(shell.page())
 }
 
 async fn virtual_account(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>, Path(id): Path<u64>) -> Answer {
@@ -167,13 +224,12 @@ fn named(account: &Account, va: &VirtualAccount) -> VirtualAccountRef {
 
 async fn create_token(Of(app): Of<Arc<App>>, Path(id): Path<u64>, Posted { viewer, form }: Posted) -> Answer {
     match make_token(&app, &viewer, id, &form).await {
-        // Show the token at once, without another URL, so that it is in no log and no browser history.
-        Ok(token) => page_of(&app, &viewer, id, Some(token), Entered::default()).await,
+        Ok(made) => Ok(super::register::created(&app.state(), &viewer, made)),
         Err(error) => page_of(&app, &viewer, id, None, Entered::refused(form, error)).await,
     }
 }
 
-async fn make_token(app: &App, viewer: &Viewer, id: u64, form: &Form) -> Result<String, AdminError> {
+pub async fn make_token(app: &App, viewer: &Viewer, id: u64, form: &Form) -> Result<CreateTokenReply, AdminError> {
     let state = app.state();
     let (account, va) = find(&state, viewer, id, Action::Look)?;
     let VirtualAccountRef { account, virtual_account } = named(account, va);
@@ -186,7 +242,7 @@ async fn make_token(app: &App, viewer: &Viewer, id: u64, form: &Form) -> Result<
         export_controlled: form.get("export").as_str() == "yes",
         replaces: form.get("replaces").trim().to_owned(),
     };
-    called(Tokens::create(&app.context.service, viewer.ask(form, asked)).await).map(|made| made.token)
+    called(Tokens::create(&app.context.service, viewer.ask(form, asked)).await)
 }
 
 async fn reveal(Of(app): Of<Arc<App>>, Path((id, token)): Path<(u64, u64)>, Posted { viewer, form }: Posted) -> Answer {
@@ -210,8 +266,11 @@ async fn confirm_revoke(
     let state = app.state();
     let back = format!("/inventory/{id}");
     or_back(check_token(&state, &viewer, id, token), &back)?;
-    let says =
-        ["Products can no longer register with this token.", "Products that have registered with it stay registered."];
+    let uses = state.token(TokenId(token)).map_or(0, |token| token.uses);
+    let says = [
+        "Products can no longer register with this token.",
+        &format!("Products that have registered with it stay registered: {uses}."),
+    ];
     Confirm::new(frame(&state, &viewer, HREF, "Revoke token"), "Revoke", &says, &back).page()
 }
 
@@ -251,10 +310,15 @@ async fn rename(Of(app): Of<Arc<App>>, Path(id): Path<u64>, Posted { viewer, for
 async fn confirm_delete(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>, Path(id): Path<u64>) -> Answer {
     let state = app.state();
     let (account, va) = find(&state, &viewer, id, Action::ManageVirtualAccounts)?;
-    let deleted = format!("Virtual account {} of {} will be deleted with its tokens.", va.name, account.name);
+    let deleted = format!(
+        "Virtual account {} of {} will be deleted with {}.",
+        va.name,
+        account.name,
+        counted(state.tokens(va.id).count(), "token", "tokens")
+    );
     let only = "This is only possible if it has no product instances and no purchased licenses. The default virtual \
                 account cannot be deleted.";
-    let shell = frame(&state, &viewer, HREF, "Delete virtual account");
+    let shell = frame(&state, &viewer, HREF, &format!("Delete {}", va.name));
     Confirm::new(shell, "Delete", &[&deleted, only], &format!("/inventory/{id}")).page()
 }
 
@@ -266,25 +330,4 @@ async fn delete(Of(app): Of<Arc<App>>, Path(id): Path<u64>, Posted { viewer, for
     };
     or_back(result.await, &format!("/inventory/{id}"))?;
     Ok(Done::VirtualAccountDeleted.at(HREF))
-}
-
-/// The filter values of a list (accounts and virtual accounts with their ids), and the account or virtual account that
-/// the URL selects. Without a virtual account, it is the whole account. Without both, everything is selected.
-pub fn filter(state: &State, viewer: &Viewer) -> (Vec<(u64, String)>, VirtualAccountRef) {
-    let wanted: Option<u64> = query(&viewer.uri, "va").parse().ok();
-    let (mut choices, mut selected) = (Vec::new(), VirtualAccountRef::default());
-    let mut last = None;
-    for (account, va) in viewer.virtual_accounts(state) {
-        if last.replace(account.id) != Some(account.id) {
-            choices.push((account.id.0, format!("{} (all)", account.name)));
-        }
-        choices.push((va.id.0, format!("{} / {}", account.name, va.name)));
-        // No virtual account has the same id as an account.
-        if wanted == Some(va.id.0) {
-            selected = named(account, va);
-        } else if wanted == Some(account.id.0) {
-            selected.account = named(account, va).account;
-        }
-    }
-    (choices, selected)
 }

@@ -1,24 +1,27 @@
-//! Changes several selected licenses: transfers them to a virtual account, or adds a label.
+//! Changes selected licenses: transfers them to a virtual account, or adds a label.
 
-use super::licenses::{HREF, labels, name, set_labels};
+use super::licenses::{HREF, key, labels, matching, set_labels};
 use crate::App;
 use crate::act::{Answer, Posted, called};
-use crate::several::{Item, ItemResult, Plan, report, selected, target};
-use crate::view::{Viewer, frame};
+use crate::several::{LISTED, Targets, balances, report, selected, too_many};
+use crate::view::{Shell, Viewer, counted, frame};
+use askama::Template;
 use axum::extract::State as Of;
-use axum::response::Response;
 use axum::routing::get;
 use axum::{Extension, Router};
-use license::{Account, Action, Command, License, LicenseId, Place, Pool, State, VirtualAccount, VirtualAccountId};
+use license::{Action, Command, LicenseId, Place, Pool, State, VirtualAccount, VirtualAccountId};
 use net::{AdminError, Kind};
 use proto::admin::TransferLicenseRequest;
 use proto::admin::licenses_server::Licenses;
-use std::collections::BTreeSet;
+use reports::{Holding, links};
+use std::collections::BTreeMap;
 use std::sync::Arc;
+use web::cell::Cell;
+use web::fields::{Fields, field, hidden};
 use web::form::{Form, query};
 
 /// The form field for a license in a virtual account.
-const POOL: &str = "pool";
+pub const POOL: &str = "pool";
 
 pub fn routes() -> Router<Arc<App>> {
     Router::new()
@@ -26,160 +29,168 @@ pub fn routes() -> Router<Arc<App>> {
         .route("/licenses/label", get(plan_label).post(label))
 }
 
-/// A license in a virtual account.
-struct Found<'a> {
-    account: &'a Account,
-    va: &'a VirtualAccount,
-    license: &'a License,
-    pool: &'a Pool,
+async fn keys(app: &App, viewer: &Viewer) -> Result<Vec<String>, AdminError> {
+    let keys = match selected(&viewer.uri, POOL)? {
+        Some(keys) => keys,
+        None => matching(app, viewer).await?.iter().map(key).collect(),
+    };
+    if keys.len() > LISTED { Err(too_many(LISTED)) } else { Ok(keys) }
 }
 
-/// The license in a virtual account for this `key`: `VIRTUAL ACCOUNT-LICENSE`, as ids.
-fn find<'a>(state: &'a State, viewer: &Viewer, key: &str) -> Result<Found<'a>, AdminError> {
-    let missing = || AdminError::new(Kind::NotFound, "this license does not exist");
-    let (va, license) = key.split_once('-').ok_or_else(missing)?;
-    let numbers = va.parse().ok().zip(license.parse().ok());
-    let (va, license) = numbers.map(|(va, license)| (VirtualAccountId(va), LicenseId(license))).ok_or_else(missing)?;
+/// The license in a virtual account for a [`key`], if the user may change it.
+fn find<'a>(state: &'a State, viewer: &Viewer, key: &str) -> Result<Holding<'a>, AdminError> {
     let found = || {
-        let pool = state.pool(va, license)?;
-        let (va, license) = (state.virtual_account(va)?, state.license(license)?);
-        let account = state.account(va.account)?;
-        Some(Found { account, va, license, pool })
+        let (va, license) = key.split_once('-')?;
+        let (va, license) = (VirtualAccountId(va.parse().ok()?), LicenseId(license.parse().ok()?));
+        let pool = state.pool(va, license).filter(|_| viewer.may(Action::Look, Place::VirtualAccount(va), state))?;
+        Some(Holding { va: state.virtual_account(va)?, license: state.license(license)?, pool })
     };
-    let found = found().filter(|f| viewer.may(Action::Look, Place::VirtualAccount(f.va.id), state));
-    let found = found.ok_or_else(missing)?;
-    viewer.require(Action::ManageLicenses, Place::Account(found.account.id), state)?;
-    Ok(found)
+    let found = found().ok_or_else(|| {
+        AdminError::new(Kind::NotFound, "this license does not exist in this virtual account")
+            .hint("see `licraft license list`")
+    })?;
+    viewer.require(Action::ManageLicenses, Place::Account(found.va.account), state).map(|_| found)
+}
+
+struct Line<'a> {
+    key: &'a str,
+    from: Holding<'a>,
+    quantity: u64,
+    /// Now and after, of the source and of the target.
+    balances: [(i64, i64); 2],
+    refused: Option<AdminError>,
+}
+
+#[derive(Template)]
+#[template(path = "transfer.html")]
+struct Transfer<'a> {
+    shell: Shell,
+    targets: Targets<'a>,
+    lines: Vec<Line<'a>>,
+    /// How many more licenses would be missing.
+    harm: u64,
+}
+
+impl<'a> Transfer<'a> {
+    /// Tries the transfer on a copy of the state. Without a form, it proposes what is spare, up to what the target needs.
+    fn plan(state: &'a State, viewer: &Viewer, keys: &'a [String], form: Option<&Form>) -> Result<Self, AdminError> {
+        let found = keys.iter().map(|key| find(state, viewer, key)).collect::<Result<Vec<_>, _>>()?;
+        let missing = |state: &State, va: &VirtualAccount, one: &Holding<'_>| {
+            state.pool(va.id, one.license.id).map_or(0, Pool::missing)
+        };
+        let (sources, to) = (
+            found.iter().map(|one| one.va.id).collect(),
+            form.map_or(query(&viewer.uri, "to"), |form| form.text("to")),
+        );
+        let targets =
+            Targets::of(state, viewer, &sources, &to, |va| found.iter().map(|one| missing(state, va, one)).sum())?;
+        let (to, entered, mut after, mut lines) =
+            (targets.chosen, form.map(|form| form.all("quantity")), state.clone(), Vec::new());
+        for (n, (key, from)) in keys.iter().zip(found).enumerate().filter(|(_, (_, from))| from.va.id != to.id) {
+            let quantity = match &entered {
+                Some(all) => all
+                    .get(n)
+                    .and_then(|text| text.trim().parse().ok())
+                    .ok_or_else(|| AdminError::new(Kind::Invalid, "the quantity is not a whole number"))?,
+                None if missing(state, to, &from) > 0 => from.pool.spare().min(missing(&after, to, &from)),
+                None => from.pool.spare(),
+            };
+            let (next, mut refusals) = after.rehearse((quantity > 0).then_some(Command::TransferLicense {
+                license: from.license.id,
+                from: from.va.id,
+                to: to.id,
+                quantity,
+            }));
+            after = next;
+            lines.push(Line {
+                key,
+                from,
+                quantity,
+                balances: Default::default(),
+                refused: refusals.pop().flatten().map(Into::into),
+            });
+        }
+        for line in &mut lines {
+            let balance = |state: &State, va| state.pool(va, line.from.license.id).map_or(0, Pool::balance);
+            line.balances = [line.from.va.id, to.id].map(|va| (balance(state, va), balance(&after, va)));
+        }
+        let shell = frame(state, viewer, HREF, "Transfer licenses")
+            .lead("Purchased licenses move. Product instances and their use stay where they are.");
+        Ok(Self { shell, targets, lines, harm: balances(&viewer.everything(state), &after).1 })
+    }
+
+    fn page(self) -> Answer {
+        Ok(self.shell.around(|shell| Self { shell, ..self }))
+    }
 }
 
 async fn plan_transfer(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Answer {
-    let state = app.state();
-    let selected = selected(&viewer.uri, POOL)?;
-    let to = target(&state, &viewer, &query(&viewer.uri, "to"), Action::ManageLicenses)?;
-    let mut commands = Vec::new();
-    let mut items: Vec<Item> = selected
-        .into_iter()
-        .map(|key| match find(&state, &viewer, &key) {
-            Err(error) => Item::missing(key, error),
-            Ok(Found { account, va, license, pool }) => {
-                let (quantity, from, to_id) = (pool.purchased, va.id, to.id);
-                commands.push(Command::TransferLicense { license: license.id, from, to: to_id, quantity });
-                let what = format!("Transfer from {} to {}.", va.name, to.name);
-                Item {
-                    key,
-                    name: name(license),
-                    place: format!("{} / {}", account.name, va.name),
-                    what,
-                    most: Some(quantity),
-                    refused: None,
-                }
-            }
-        })
-        .collect();
-    Plan::rehearsed(&mut items, state.rehearse(commands));
-    Plan {
-        shell: frame(&state, &viewer, HREF, "Transfer licenses"),
-        says: vec!["The usage of product instances is not transferred. Check the balances."],
-        items,
-        named: POOL,
-        fields: vec![("to", to.id.to_string())],
-        button: "Transfer",
-        back: HREF,
-    }
-    .page()
+    let kept = viewer.kept.as_ref().filter(|form| !form.all(POOL).is_empty());
+    let keys = match kept {
+        Some(form) => form.all(POOL),
+        None => keys(&app, &viewer).await?,
+    };
+    Transfer::plan(&app.state(), &viewer, &keys, kept)?.page()
 }
 
-async fn transfer(Of(app): Of<Arc<App>>, Posted { viewer, form }: Posted) -> Response {
-    let quantities = form.all("quantity");
+/// Asks again if more licenses would be missing than the user has seen.
+async fn transfer(Of(app): Of<Arc<App>>, Posted { viewer, form }: Posted) -> Answer {
+    let (state, keys) = (app.state(), form.all(POOL));
+    let mut plan = Transfer::plan(&state, &viewer, &keys, Some(&form))?;
+    let request = |Line { from, quantity, .. }: &Line<'_>| {
+        let [account, license, from, to] =
+            [from.va.account.0, from.license.id.0, from.va.id.0, plan.targets.chosen.id.0].map(|id| format!("id:{id}"));
+        viewer.ask(&form, TransferLicenseRequest { account, license, from, to, quantity: *quantity })
+    };
+    let repeated = plan.lines.iter().any(|line| app.context.service.has_answered(&request(line)));
+    let doubtful =
+        plan.harm > form.text("harm").parse().unwrap_or(0) || plan.lines.iter().any(|line| line.refused.is_some());
+    if plan.lines.iter().all(|line| line.quantity == 0) {
+        plan.shell.body.entered.error =
+            Some(AdminError::new(Kind::Invalid, "nothing was transferred").hint("enter a quantity above 0"));
+        return plan.page();
+    } else if !repeated && (doubtful || !form.text("preview").is_empty()) {
+        return plan.page();
+    }
     let mut results = Vec::new();
-    for (n, key) in form.all(POOL).into_iter().enumerate() {
-        let quantity = quantities.get(n).map_or("", String::as_str);
-        results.push(transfer_one(&app, &viewer, &form, &key, quantity).await);
+    for line in plan.lines.iter().filter(|line| line.quantity > 0) {
+        let what = links::license(line.from.license)
+            .below(format!("{} from {} to {}", line.quantity, line.from.va.name, plan.targets.chosen.name));
+        results.push((what, called(Licenses::transfer(&app.context.service, request(line)).await).map(drop)));
     }
-    report(frame(&app.state(), &viewer, HREF, "Transfer licenses"), results, HREF)
-}
-
-async fn transfer_one(app: &App, viewer: &Viewer, form: &Form, key: &str, quantity: &str) -> ItemResult {
-    let state = app.state();
-    let (found, to) = (find(&state, viewer, key), target(&state, viewer, &form.get("to"), Action::ManageLicenses));
-    let (found, to) = match (found, to) {
-        (Ok(found), Ok(to)) => (found, to),
-        (Err(error), _) | (_, Err(error)) => {
-            return ItemResult { name: key.to_owned(), what: String::new(), error: Some(error) };
-        }
-    };
-    let what = format!("{quantity} from {} to {}", found.va.name, to.name);
-    let result = async {
-        let quantity = quantity.trim().parse().map_err(|_| {
-            AdminError::new(Kind::Invalid, "the quantity is not a whole number").because(format!("it is `{quantity}`"))
-        })?;
-        let asked = TransferLicenseRequest {
-            account: format!("id:{}", found.account.id),
-            license: format!("id:{}", found.license.id),
-            from: format!("id:{}", found.va.id),
-            to: format!("id:{}", to.id),
-            quantity,
-        };
-        called(Licenses::transfer(&app.context.service, viewer.ask(form, asked)).await).map(drop)
-    };
-    ItemResult { name: name(found.license), what, error: result.await.err() }
+    Ok(report(frame(&app.state(), &viewer, HREF, "Transfer licenses"), results, HREF))
 }
 
 async fn plan_label(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Answer {
-    let state = app.state();
-    let selected = selected(&viewer.uri, POOL)?;
-    let add = labels(&query(&viewer.uri, "label"));
-    if add.is_empty() {
-        let error = AdminError::new(Kind::Invalid, "no label was given").hint("go back and enter a label");
-        return Err(error.into());
-    }
-    let (mut commands, mut items, mut seen) = (Vec::new(), Vec::new(), BTreeSet::new());
-    for key in selected {
-        let Found { account, license, .. } = match find(&state, &viewer, &key) {
-            Ok(found) => found,
-            Err(error) => {
-                items.push(Item::missing(key, error));
-                continue;
-            }
-        };
-        // A label applies to the license in all virtual accounts.
-        if !seen.insert(license.id) {
-            continue;
-        }
-        let new: Vec<&str> = add.iter().filter(|label| !license.labels.contains(label)).map(String::as_str).collect();
-        let what = match new.is_empty() {
-            true => "It already has this label.".to_owned(),
-            false => format!("Add {}.", new.join(", ")),
-        };
-        commands.push(Command::LabelLicense { license: license.id, add: add.clone(), remove: vec![] });
-        items.push(Item { key, name: name(license), place: account.name.clone(), what, most: None, refused: None });
-    }
-    Plan::rehearsed(&mut items, state.rehearse(commands));
-    Plan {
-        shell: frame(&state, &viewer, HREF, "Label licenses"),
-        says: vec!["A label applies to the license in all virtual accounts of the account. It is not sent to central."],
-        items,
-        named: POOL,
-        fields: vec![("label", add.join(", "))],
-        button: "Add label",
-        back: HREF,
-    }
-    .page()
+    let (keys, state) = (keys(&app, &viewer).await?, app.state());
+    let found = keys.iter().map(|key| find(&state, &viewer, key).map(|one| (one.license.id, (key, one.license))));
+    let found = found.collect::<Result<BTreeMap<_, _>, _>>()?;
+    let label = field("label", "Label")
+        .required()
+        .with("maxlength", license::MAX_TEXT)
+        .hint("Separate several labels with commas.");
+    let form =
+        Fields::new("", "", "Add label", found.values().map(|(key, _)| hidden(POOL, key)).chain([label])).cancel(HREF);
+    let shell = frame(&state, &viewer, HREF, &format!("Label {}", counted(found.len(), "license", "licenses")));
+    let shell = shell.lead(Cell::joined(found.values().map(|(_, license)| links::license(license)), ", "));
+    Ok(shell
+        .form(
+            form.says(
+                "A label applies to the license in all virtual accounts of the account. It is not sent to central.",
+            ),
+        )
+        .page())
 }
 
-async fn label(Of(app): Of<Arc<App>>, Posted { viewer, form }: Posted) -> Response {
-    let add = labels(&form.get("label"));
-    let mut results = Vec::new();
+async fn label(Of(app): Of<Arc<App>>, Posted { viewer, form }: Posted) -> Answer {
+    let (state, add, mut results) = (app.state(), labels(&form.get("label")), Vec::new());
     for key in form.all(POOL) {
-        let state = app.state();
-        let what = add.join(", ");
         results.push(match find(&state, &viewer, &key) {
-            Err(error) => ItemResult { name: key, what, error: Some(error) },
-            Ok(found) => {
-                let result = set_labels(&app, &viewer, &form, found.license.id.0, (add.clone(), vec![])).await;
-                ItemResult { name: name(found.license), what, error: result.err() }
+            Err(error) => (key.into(), Err(error)),
+            Ok(Holding { license, .. }) => {
+                (links::license(license), set_labels(&app, &viewer, &form, license.id.0, (add.clone(), vec![])).await)
             }
         });
     }
-    report(frame(&app.state(), &viewer, HREF, "Label licenses"), results, HREF)
+    Ok(report(frame(&app.state(), &viewer, HREF, "Label licenses"), results, HREF))
 }

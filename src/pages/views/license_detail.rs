@@ -1,15 +1,9 @@
-//! Details about one license: the calculation of its substitution, and its history.
+//! Details about one license: the calculation of its substitution.
 
-use super::events::EventRow;
 use super::licenses::name;
-use crate::view::{Time, Viewer, severity};
-use license::{Account, Alert, License, LicenseId, Millis, State, Subject, VirtualAccount};
+use crate::view::Viewer;
+use license::{License, LicenseId, State, VirtualAccount};
 use proto::admin::Loan;
-use std::cmp::Reverse;
-use std::collections::BTreeSet;
-
-/// How many entries of the history the page shows, newest first.
-const HISTORY: usize = 50;
 
 /// The vendor's rules: which licenses may cover this one, and which it may cover. Only licenses that the user sees.
 pub struct Rules {
@@ -68,43 +62,5 @@ impl Calculation {
         };
         let lines = state.connected(license.id).iter().filter_map(line).collect();
         Some(Self { va: va.name.clone(), lines, loans })
-    }
-}
-
-/// The history of a license in these virtual accounts, newest first: events, and raised and cleared alerts.
-pub fn history(
-    state: &State,
-    viewer: &Viewer,
-    vas: &[(&Account, &VirtualAccount)],
-    license: &License,
-) -> Vec<EventRow> {
-    let sources: BTreeSet<String> =
-        vas.iter().filter_map(|(_, va)| state.pool_alert_source(va.id, license.id)).collect();
-    let about = |alert: &Alert| sources.contains(&alert.key.source) && viewer.sees_alert(alert, state);
-    let events = state.events(0).filter(|e| e.is_about(Subject::License(license.id)) && viewer.sees_event(e, state));
-    let mut rows: Vec<(Millis, EventRow)> = events.map(|event| (event.at, EventRow::of(state, event))).collect();
-    for past in state.past_alerts(0).filter(|past| about(&past.alert)) {
-        rows.push((past.alert.raised, row(&past.alert, past.alert.raised, "raised", String::new())));
-        rows.push((past.cleared, row(&past.alert, past.cleared, "cleared", past.cleared_by.clone())));
-    }
-    for alert in state.alerts().filter(|alert| about(alert)) {
-        rows.push((alert.raised, row(alert, alert.raised, "raised", String::new())));
-    }
-    // The sort is stable, so entries with the same time keep their order.
-    rows.reverse();
-    rows.sort_by_key(|(at, _)| Reverse(*at));
-    rows.truncate(HISTORY);
-    rows.into_iter().map(|(_, row)| row).collect()
-}
-
-/// A raised or cleared alert as an event.
-fn row(alert: &Alert, at: Millis, what: &str, by: String) -> EventRow {
-    EventRow {
-        at: Time(at),
-        severity: severity(alert.severity),
-        account: String::new(),
-        kind: format!("alert-{what}"),
-        message: format!("{} {what}: {}", alert.key.kind.title(), alert.message),
-        actor: if by.is_empty() { "\u{2013}".to_owned() } else { by },
     }
 }

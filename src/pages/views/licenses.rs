@@ -1,43 +1,42 @@
 //! Licenses: the list with the quantity and use in each virtual account, and the page of each license.
 
-use super::drawing::Bar;
-use super::events::EventRow;
-use super::inventory;
-use super::license_detail::{Calculation, Rules, history};
+use super::license_changes::POOL;
+use super::license_detail::{Calculation, Rules};
 use super::usage::{self, UsageChart};
 use crate::App;
 use crate::act::{Answer, Done, Entered, Posted, called};
-use crate::view::{Badge, Shell, Tone, Viewer, download, frame, page, server_failed};
+use crate::view::when;
+use crate::view::{Badge, Shell, Tone, Viewer, frame, server_failed};
 use askama::Template;
 use axum::extract::{Path, State as Of};
 use axum::routing::{get, post};
 use axum::{Extension, Router};
-use http::StatusCode;
 use license::{Account, Action, AlertKind, Copies, License, LicenseId, OverUse, Place, State, VirtualAccount};
+use license::{Pool, Subject, VirtualAccountId};
 use net::{AdminError, Kind};
 use proto::admin::licenses_server::Licenses;
 use proto::admin::{
-    Billing, LabelLicenseRequest, LicenseRef, ListLicensesRequest, Loan, Term, TermStatus, TransferLicenseRequest,
-    UsageRequest, VirtualAccountRef,
+    Billing, LabelLicenseRequest, LicenseRef, ListLicensesRequest, Loan, TermStatus, UsageRequest, VirtualAccountRef,
 };
+use reports::{Scope, activity, links};
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use web::cell::{Cell, coverage, link};
+use web::fields::{Fields, field};
 use web::form::Form;
-use web::list::{Asked, Choice, List};
+use web::list::href;
 use web::preferences::blocking;
+use web::table::{Column, Row, Table, Verb, column, numbers};
+use web::{cells, facts};
 
 pub const HREF: &str = "/licenses";
-/// The other filters of the list.
-const FILTERS: &[&str] = &["label"];
 /// How many product instances the page of a license shows, those with the highest use first.
-const USERS: usize = 20;
+const USERS: usize = 10;
 
 pub fn routes() -> Router<Arc<App>> {
     Router::new()
         .route(HREF, get(show))
-        .route("/licenses.csv", get(csv))
         .route("/licenses/{id}", get(license))
-        .route("/licenses/{id}/transfer", post(transfer))
         .route("/licenses/{id}/labels", post(label))
 }
 
@@ -55,81 +54,130 @@ fn alert(license: &proto::admin::License) -> Option<Badge> {
 }
 
 pub fn name(license: &License) -> String {
-    if license.name.is_empty() { license.tag.clone() } else { license.name.clone() }
+    links::license_name(license).to_owned()
 }
 
-/// Asks for the licenses that match the URL.
-fn wanted(asked: &Asked, place: VirtualAccountRef) -> ListLicensesRequest {
-    ListLicensesRequest {
-        account: place.account,
-        virtual_account: place.virtual_account,
-        search: asked.search.clone(),
+/// A quick filter: its name, its text, and its rule.
+type Quick = (&'static str, &'static str, fn(&Pool, &State) -> bool);
+
+const QUICK: [Quick; 4] = [
+    ("", "All", |_, _| true),
+    ("short", "Insufficient", |pool, _| pool.balance() < 0),
+    ("expiring", "Expiring", |pool, state| {
+        pool.expiring(state.settings().licenses_expiring_days * license::Millis::DAY).is_some()
+    }),
+    ("unused", "Unused", |pool, _| pool.in_use == 0 && pool.substitution == 0),
+];
+
+const COLUMNS: &[Column] = &[
+    column("License").by("license"),
+    column("Tag").by("tag").optional(),
+    column("Virtual Account").by("virtualAccount"),
+    column("Billing").by("billing"),
+    numbers("Purchased").by("purchased"),
+    numbers("In Use").by("inUse"),
+    numbers("Substitution").by("substitution"),
+    numbers("Balance").by("balance"),
+    column("Coverage"),
+    column("Alerts"),
+    column("Labels").optional(),
+];
+
+/// Names a license in a virtual account, in forms.
+pub fn key(license: &proto::admin::License) -> String {
+    format!("{}-{}", license.virtual_account_id, license.id)
+}
+
+fn row(all: &Scope<'_>, viewer: &Viewer, one: &proto::admin::License) -> Row {
+    let (path, key, may) = (format!("{HREF}/{}", one.id), key(one), viewer.may_somewhere(Action::ManageLicenses));
+    let labels =
+        Cell::joined(one.labels.iter().map(|label| link(label, href(HREF, [("label", label.as_str())]))), ", ");
+    let cells = cells![
+        link(title(one), &path).below(labels.clone()),
+        &one.tag,
+        all.place_link(&one.account, &one.virtual_account),
+        paid(one.billing()),
+        one.purchased,
+        one.in_use,
+        Cell::from(one.substitution).class("neutral"),
+        one.balance,
+        coverage(one.in_use, one.balance, 0),
+        alert(one),
+        labels
+    ];
+    let mut verbs = vec![
+        Verb::link("Open", path),
+        Verb::link(
+            "Use by day",
+            href("/reports/use-by-day", [("q", &*one.tag), ("va", &one.virtual_account_id.to_string())]),
+        ),
+    ];
+    verbs.extend(
+        (may && one.purchased > 0 && all.has_several(Some(&one.account)))
+            .then(|| Verb::link("Transfer", format!("{HREF}/transfer?{POOL}={key}"))),
+    );
+    verbs.extend(may.then(|| Verb::link("Label", format!("{HREF}/label?{POOL}={key}"))));
+    Row { cells, key, verbs }
+}
+
+/// Licenses that match the URL, without its quick filter.
+async fn fetch(
+    app: &App,
+    viewer: &Viewer,
+    offset: u64,
+    limit: u64,
+) -> Result<(Vec<proto::admin::License>, u64), AdminError> {
+    let (asked, VirtualAccountRef { account, virtual_account }) = (viewer.asked(), viewer.place(&app.state()));
+    let wanted = ListLicensesRequest {
+        account,
+        virtual_account,
         labels: asked.filter("label").to_owned(),
-        sort: asked.sort.clone(),
-        ..Default::default()
+        search: asked.search,
+        sort: asked.sort,
+        offset,
+        limit,
+        status: Vec::new(),
+    };
+    called(Licenses::list(&app.context.service, viewer.look(wanted)).await).map(|reply| (reply.licenses, reply.total))
+}
+
+/// All licenses that match the URL.
+pub async fn matching(app: &App, viewer: &Viewer) -> Result<Vec<proto::admin::License>, AdminError> {
+    let ((mut all, _), state) = (fetch(app, viewer, 0, u64::MAX).await?, app.state());
+    if let Some((.., holds)) = QUICK.iter().find(|(name, ..)| *name == viewer.asked().filter("show")) {
+        all.retain(|one| {
+            state
+                .pool(VirtualAccountId(one.virtual_account_id), LicenseId(one.id))
+                .is_some_and(|pool| holds(pool, &state))
+        });
     }
-}
-
-#[derive(Template)]
-#[template(path = "licenses.html")]
-struct LicensesPage {
-    shell: Shell,
-    vas: Vec<(u64, String)>,
-    choices: Vec<Choice>,
-    /// Whether this user may change licenses somewhere.
-    may_change: bool,
-    list: List<proto::admin::License>,
-}
-
-/// The filter for labels that the user's licenses have.
-fn label_choice(state: &State, viewer: &Viewer) -> Choice {
-    let licenses = viewer.seen_accounts(state).into_iter().flat_map(|account| state.licenses(account.id));
-    let labelled = licenses.filter(|license| !license.labels.is_empty() && viewer.sees_license(license, state));
-    let labels: BTreeSet<&String> = labelled.flat_map(|license| &license.labels).collect();
-    Choice::new("label", "Label", "All labels", labels.into_iter().map(|label| (label, label)))
+    Ok(all)
 }
 
 async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Answer {
-    let state = app.state();
-    let asked = Asked::read(&viewer.uri).filtered(&viewer.uri, FILTERS);
-    let (vas, place) = inventory::filter(&state, &viewer);
-    let (service, wanted) = (&app.context.service, wanted(&asked, place));
-    let fetch = |offset, limit| {
-        let wanted = viewer.look(ListLicensesRequest { offset, limit, ..wanted.clone() });
-        async move { called(Licenses::list(service, wanted).await).map(|reply| (reply.licenses, reply.total)) }
+    let (state, asked) = (app.state(), viewer.asked());
+    let (all, holdings) = (viewer.everything(&state), viewer.scope(&state).holdings().collect::<Vec<_>>());
+    let row = |one| row(&all, &viewer, &one);
+    let table = match asked.filter("show") {
+        "" => Table::fetched(&asked, COLUMNS, |offset, limit| fetch(&app, &viewer, offset, limit), row).await?,
+        _ => Table::found(&asked, COLUMNS, matching(&app, &viewer).await?, row),
     };
-    let list = asked.fetched(fetch, |license| license).await?;
-    let choices = vec![label_choice(&state, &viewer)];
-    let may_change = !viewer.retired && viewer.user.role.may(Action::ManageLicenses);
-    let shell = frame(&state, &viewer, HREF, "Licenses");
-    Ok(page(StatusCode::OK, &LicensesPage { shell, vas, choices, may_change, list }))
-}
-
-/// The whole filtered list as a table for a spreadsheet (RFC 4180).
-async fn csv(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Answer {
-    let asked = Asked::read(&viewer.uri).filtered(&viewer.uri, FILTERS);
-    let (_, place) = inventory::filter(&app.state(), &viewer);
-    let wanted = ListLicensesRequest { limit: u64::MAX, ..wanted(&asked, place) };
-    let rows = called(Licenses::list(&app.context.service, viewer.look(wanted)).await)?.licenses;
-    let mut text = String::from(
-        "License,Tag,Account,Virtual Account,Billing,Purchased,In Use,Substitution,Balance,Alerts,Labels\r\n",
-    );
-    for row in rows {
-        let alert = field(&row.alerts.join(", "));
-        let billing = paid(row.billing());
-        let texts = [title(&row), &row.tag, &row.account, &row.virtual_account].map(field);
-        let numbers = format!("{},{},{},{}", row.purchased, row.in_use, row.substitution, row.balance);
-        let labels = field(&row.labels.join(", "));
-        text.push_str(&format!("{},{},{numbers},{alert},{labels}\r\n", texts.join(","), field(billing)));
-    }
-    Ok(download("text/csv; charset=utf-8", "licenses.csv", text))
-}
-
-/// A text as a CSV field. If a spreadsheet could read it as a formula, it starts with an apostrophe.
-pub fn field(text: &str) -> String {
-    let formula = text.starts_with(['=', '+', '-', '@', '\t', '\r']);
-    let text = if formula { format!("'{text}") } else { text.to_owned() };
-    if text.contains(['"', ',', '\r', '\n']) { format!("\"{}\"", text.replace('"', "\"\"")) } else { text }
+    let quick = QUICK
+        .map(|(name, text, holds)| (name, text, holdings.iter().filter(|one| holds(one.pool, &state)).count() as u64));
+    let labels: BTreeSet<_> = holdings.iter().flat_map(|one| &one.license.labels).map(|label| (label, label)).collect();
+    let verbs = all
+        .has_several(None)
+        .then(|| Verb::link("Transfer", "/licenses/transfer"))
+        .into_iter()
+        .chain([Verb::link("Label", "/licenses/label")]);
+    let table = viewer
+        .with_places(&state, table)
+        .search("License, label, account or alert")
+        .empty("No licenses are purchased or in use.")
+        .quick(quick)
+        .choice("label", "All labels", labels)
+        .select(POOL, verbs.filter(|_| viewer.may_somewhere(Action::ManageLicenses)));
+    Ok(frame(&state, &viewer, HREF, "Licenses").table(table).page())
 }
 
 /// The status of a term.
@@ -147,19 +195,18 @@ struct LicensePage {
     shell: Shell,
     id: u64,
     license: License,
-    account: String,
-    pools: Vec<proto::admin::License>,
+    figures: [(&'static str, Cell); 3],
+    several: bool,
+    pools: Table,
     chart: Option<UsageChart>,
-    /// The terms with their virtual accounts.
-    terms: Vec<(String, Term)>,
-    users: Vec<(u64, String, String, u64)>,
+    terms: Table,
+    /// Each with its bar and its count.
+    users: Vec<(Cell, Cell, u64)>,
     more_users: usize,
     may_transfer: bool,
     rules: Rules,
     calculations: Vec<Calculation>,
-    history: Vec<EventRow>,
-    vas: Vec<String>,
-    entered: Entered,
+    history: Table,
 }
 
 async fn license(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>, Path(id): Path<u64>) -> Answer {
@@ -171,7 +218,7 @@ async fn page_of(app: Arc<App>, viewer: Viewer, id: u64, entered: Entered) -> An
     // This reads all instances of the virtual accounts, so do not run it on a thread that serves.
     let rendered = blocking(move || -> Answer {
         let template = LicensePage::of(&app.state(), &viewer, id, entered, known)?;
-        Ok(page(template.entered.status(), &template))
+        Ok(template.shell.around(|shell| LicensePage { shell, ..template }))
     });
     rendered.await.unwrap_or_else(|error| Ok(server_failed(&error)))
 }
@@ -180,7 +227,7 @@ async fn page_of(app: Arc<App>, viewer: Viewer, id: u64, entered: Entered) -> An
 type Seen<'a> = (&'a License, &'a Account, Vec<(&'a Account, &'a VirtualAccount)>);
 
 fn seen<'a>(state: &'a State, viewer: &Viewer, id: u64) -> Result<Seen<'a>, AdminError> {
-    let missing = || AdminError::new(Kind::NotFound, "this license does not exist").hint("see the page Licenses");
+    let missing = || AdminError::new(Kind::NotFound, "this license does not exist").hint("see `licraft license list`");
     let license = state.license(LicenseId(id)).filter(|license| viewer.sees_license(license, state));
     let license = license.ok_or_else(missing)?;
     let vas: Vec<_> =
@@ -224,33 +271,71 @@ impl LicensePage {
         Known { pools, loans, chart }: Known,
     ) -> Result<Self, AdminError> {
         let (license, account, vas) = seen(state, viewer, id)?;
-        let terms = pools.iter().flat_map(|l| l.terms.iter().map(move |term| (l.virtual_account.clone(), *term)));
-        let mut users = users(state, &vas, license.id);
-        let more_users = users.len().saturating_sub(USERS);
-        users.truncate(USERS);
+        let all = viewer.everything(state);
+        let terms = pools.iter().flat_map(|one| {
+            one.terms.iter().map(|t| {
+                cells![
+                    &one.virtual_account,
+                    t.quantity,
+                    when(&t.start),
+                    t.end.map_or(Cell::from("perpetual"), |_| when(&t.end).into()),
+                    paid(t.billing()),
+                    badge(t.status())
+                ]
+            })
+        });
+        let columns = [
+            column("Virtual Account"),
+            numbers("Quantity"),
+            column("Start"),
+            column("End"),
+            column("Billing"),
+            column("Status"),
+        ];
+        let rows = pools.iter().map(|one| row(&all, viewer, one)).map(|mut row| {
+            Row::new(row.cells.split_off(2), row.verbs.into_iter().filter(|verb| verb.text == "Transfer"))
+        });
+        let (users, more_users) = users(state, &vas, license.id);
         let may_transfer = viewer.may(Action::ManageLicenses, Place::Account(account.id), state);
+        let label = field("add", "New label").required().about(&["label"]).hint("Separate several labels with commas.");
+        let lead = Cell::from(&license.tag)
+            .and("·")
+            .and(all.account_link(Some(account.id)))
+            .and(license.export_controlled.then_some(Badge(Tone::Plain, "Export-controlled")));
+        let sources: BTreeSet<_> =
+            vas.iter().filter_map(|(_, va)| state.pool_alert_source(va.id, license.id)).collect();
+        let sum = |value: fn(&proto::admin::License) -> u64| pools.iter().map(value).sum::<u64>();
+        let missing = sum(|one| one.balance.min(0).unsigned_abs());
         Ok(Self {
-            shell: frame(state, viewer, HREF, "License"),
+            shell: frame(state, viewer, HREF, &name(license))
+                .lead(lead)
+                .entered(entered)
+                .form(may_transfer.then(|| Fields::new("", format!("{HREF}/{id}/labels"), "Add label", [label]))),
             id,
             license: license.clone(),
-            account: account.name.clone(),
+            figures: facts![
+                ("In Use", sum(|one| one.in_use)),
+                ("Purchased", sum(|one| one.purchased)),
+                ("Missing", Cell::from(missing).class(if missing > 0 { "short" } else { "" }))
+            ],
+            several: pools.len() > 1,
+            pools: Table::small(&COLUMNS[2..], rows).empty("No licenses are purchased or in use."),
+            terms: Table::small(&columns, terms).empty("No licenses were purchased."),
             chart,
-            terms: terms.collect(),
             users,
             more_users,
             may_transfer,
             rules: Rules::of(state, viewer, license),
             calculations: vas.iter().filter_map(|(_, va)| Calculation::of(state, va, license, &loans)).collect(),
-            history: history(state, viewer, &vas, license),
-            vas: vas.iter().map(|(_, va)| va.name.clone()).collect(),
-            pools,
-            entered,
+            history: activity::recent(&all, |entry| {
+                entry.concerns.contains(&Subject::License(license.id)) || sources.contains(entry.source)
+            }),
         })
     }
 }
 
-/// The instances that use it, those with the highest use first: id, name, virtual account and count.
-fn users(state: &State, vas: &[(&Account, &VirtualAccount)], license: LicenseId) -> Vec<(u64, String, String, u64)> {
+/// The instances that use the most of it, and the number of the others.
+fn users(state: &State, vas: &[(&Account, &VirtualAccount)], license: LicenseId) -> (Vec<(Cell, Cell, u64)>, usize) {
     let mut users = Vec::new();
     for (_, va) in vas {
         if state.pool(va.id, license).is_none_or(|pool| pool.in_use == 0) {
@@ -264,14 +349,15 @@ fn users(state: &State, vas: &[(&Account, &VirtualAccount)], license: LicenseId)
         }
     }
     users.sort_by_key(|(instance, _, count)| (std::cmp::Reverse(*count), instance.id));
-    users.into_iter().map(|(i, va, count)| (i.id.0, i.name(), va.name.clone(), count)).collect()
-}
-
-async fn transfer(Of(app): Of<Arc<App>>, Path(id): Path<u64>, Posted { viewer, form }: Posted) -> Answer {
-    match carry_out(&app, &viewer, &form, id).await {
-        Ok(()) => Ok(Done::LicenseTransferred.at(&format!("/licenses/{id}"))),
-        Err(error) => page_of(app, viewer, id, Entered::refused(form, error)).await,
-    }
+    let most = users.first().map_or(0, |(.., count)| *count);
+    let shown = users.iter().take(USERS).map(|(i, va, count)| {
+        (
+            link(i.name(), format!("/product-instances/{}", i.id)).below((vas.len() > 1).then_some(&va.name)),
+            coverage(*count, 0, most),
+            *count,
+        )
+    });
+    (shown.collect(), users.len().saturating_sub(USERS))
 }
 
 /// Adds a label to a license, or removes one.
@@ -304,28 +390,9 @@ pub async fn set_labels(
     called(Licenses::label(&app.context.service, viewer.ask(form, asked)).await).map(drop)
 }
 
-async fn carry_out(app: &App, viewer: &Viewer, form: &Form, id: u64) -> Result<(), AdminError> {
-    let LicenseRef { account, license } = named(&app.state(), viewer, id)?;
-    let asked = TransferLicenseRequest {
-        account,
-        license,
-        from: form.get("from").to_string(),
-        to: form.get("to").to_string(),
-        quantity: form.number("quantity", "the quantity")?.unwrap_or_default(),
-    };
-    called(Licenses::transfer(&app.context.service, viewer.ask(form, asked)).await).map(drop)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn a_csv_field_is_never_a_formula() {
-        assert_eq!(field("Base"), "Base");
-        assert_eq!(field("a,\"b\""), "\"a,\"\"b\"\"\"");
-        assert_eq!(field("=1+1"), "'=1+1");
-    }
 
     #[test]
     fn labels_are_separated_by_commas() {

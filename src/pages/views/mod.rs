@@ -10,7 +10,6 @@ mod backups;
 mod browser_certificate;
 mod conversions;
 mod drawing;
-mod events;
 mod files;
 mod identities;
 mod instance_changes;
@@ -21,12 +20,17 @@ mod license_changes;
 mod license_detail;
 mod licenses;
 mod network;
+mod notices;
 mod overview;
 mod preferences;
-mod reports;
+mod register;
+mod report_pages;
+mod reporters;
+mod search;
 mod seats;
 mod security;
 mod settings;
+mod setup;
 mod standby;
 mod support;
 mod synchronization;
@@ -50,6 +54,7 @@ pub fn routes() -> Router<Arc<App>> {
     Router::new()
         .route("/", get(overview::show))
         .route("/administration", get(administration::show))
+        .route("/search", get(search::show))
         .route("/network", get(network::show))
         .route("/support", get(support::show).post(support::check))
         .route("/support/bundle", post(support::bundle))
@@ -60,7 +65,10 @@ pub fn routes() -> Router<Arc<App>> {
         .merge(availability::routes())
         .merge(backups::routes())
         .merge(browser_certificate::routes())
-        .merge(events::routes())
+        .merge(notices::routes())
+        .merge(register::routes())
+        .merge(report_pages::routes())
+        .merge(setup::routes())
         .merge(identities::routes())
         .merge(instance_changes::routes())
         .merge(instances::routes())
@@ -70,7 +78,7 @@ pub fn routes() -> Router<Arc<App>> {
         .merge(seats::routes())
         .merge(conversions::routes())
         .merge(files::routes())
-        .merge(reports::routes())
+        .merge(reporters::routes())
         .merge(keys::routes())
         .merge(preferences::routes())
         .merge(security::routes())

@@ -1,7 +1,7 @@
 //! The network of this node. Only the operating system can change it.
 
 use crate::App;
-use crate::view::{Shell, Viewer, frame_with_aside, page, size};
+use crate::view::{Shell, Viewer, frame, page, size};
 use askama::Template;
 use axum::Extension;
 use axum::extract::State;
@@ -42,7 +42,7 @@ pub async fn show(State(app): State<Arc<App>>, Extension(viewer): Extension<View
         sent: rate(i.rates.map(|rates| rates.1)),
     });
     let template = NetworkPage {
-        shell: frame_with_aside(&app, &viewer, &state, "/network", "Network").await,
+        shell: frame(&state, &viewer, "/network", "Network"),
         node: status.this_node,
         interfaces: interfaces.collect(),
         vip: status.vip.addresses,

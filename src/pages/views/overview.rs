@@ -1,237 +1,297 @@
-//! The first page: compliance, the last synchronization, and open tasks.
+//! The first page. Its title is the answer: how many licenses are missing. Then what to buy or move, and what comes next.
 
-use super::availability::Headline;
+use super::license_changes::POOL;
+use super::setup;
 use crate::App;
-use crate::act::called;
-use crate::view::{Badge, MaybeTime, Shell, Time, Tone, Viewer, clustered, counted, frame, page, severity};
+use crate::act::Entered;
+use crate::view::{Shell, Viewer, counted, frame, server_failed};
 use askama::Template;
 use axum::Extension;
 use axum::extract::State as Of;
 use axum::response::Response;
-use http::StatusCode;
-use license::{Account, AccountStatus, Action, Place, State};
-use proto::admin::alerts_server::Alerts;
-use proto::admin::{Alert, ListAlertsRequest};
+use license::{Action, AlertKind, ENFORCE_AFTER, Instance, LicenseId, Millis, Place, State};
+use reports::{Holding, Need, Scope, Trend, links};
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use web::cell::{Cell, coverage, link, linked, prose};
+use web::cells;
+use web::list::href;
+use web::preferences::{blocking, day, formatted};
+use web::table::{Row, Table, Verb, column, numbers};
+use web::view::severity;
 
-/// How many kinds of alerts are shown, and how many alerts of each kind. The others are on their own page.
-const SHOWN: usize = 5;
-const KINDS: usize = 10;
-/// How many accounts are shown, and the length of each bar.
-const SHARES: usize = 12;
-const SHARE: usize = 300;
-
-/// Alerts with the same solution.
-struct Todo {
-    severity: Badge,
-    title: String,
-    action: String,
-    alerts: Vec<Alert>,
-    /// The number of further alerts.
-    more: usize,
-}
-
-impl Todo {
-    /// Groups alerts, in the order of the first alert of each group.
-    fn all(alerts: Vec<Alert>) -> Vec<Self> {
-        let mut todos: Vec<Self> = Vec::new();
-        for alert in alerts {
-            match todos.iter_mut().find(|todo| todo.title == alert.message_type && todo.action == alert.action) {
-                Some(todo) if todo.alerts.len() < SHOWN => todo.alerts.push(alert),
-                Some(todo) => todo.more += 1,
-                None => todos.push(Self {
-                    severity: severity(alert.severity()),
-                    title: alert.message_type.clone(),
-                    action: alert.action.clone(),
-                    alerts: vec![alert],
-                    more: 0,
-                }),
-            }
-        }
-        todos
-    }
-}
-
-struct Compliance {
-    badge: Badge,
-    sentence: String,
-}
-
-impl Compliance {
-    /// Calculates it from the virtual accounts of this user.
-    fn of(state: &State, viewer: &Viewer, instances: u64) -> Self {
-        let pools = viewer.virtual_accounts(state).into_iter().flat_map(|(_, va)| state.pools(va.id));
-        match pools.filter(|pool| pool.balance() < 0).count() {
-            0 if instances == 0 => {
-                Self { badge: Badge(Tone::Plain, "No use yet"), sentence: "No product instance is registered.".into() }
-            }
-            0 => {
-                Self { badge: Badge(Tone::Good, "In Compliance"), sentence: "Every license in use is covered.".into() }
-            }
-            n => Self {
-                badge: Badge(Tone::Bad, "Out of Compliance"),
-                sentence: format!("{} in use, but too few were purchased.", counted(n, "license is", "licenses are")),
-            },
-        }
-    }
-}
-
-/// How many licenses of an account are covered, in the virtual accounts that this user sees.
-struct Share {
-    id: u64,
-    account: String,
-    covered: usize,
-    short: usize,
-    /// The lengths of the two parts of the bar, as parts of [`SHARE`].
-    covered_length: usize,
-    short_length: usize,
-}
-
-impl Share {
-    /// For each account. Those with the most missing licenses come first.
-    fn all(state: &State, viewer: &Viewer) -> Vec<Self> {
-        let mut all: Vec<Self> = Vec::new();
-        for (account, va) in viewer.virtual_accounts(state) {
-            if all.last().is_none_or(|last| last.id != account.id.0) {
-                all.push(Self::none(account));
-            }
-            let Some(share) = all.last_mut() else { continue };
-            for pool in state.pools(va.id) {
-                *(if pool.balance() < 0 { &mut share.short } else { &mut share.covered }) += 1;
-            }
-        }
-        for share in &mut all {
-            let total = (share.covered + share.short).max(1);
-            // Even the smallest shortage is visible.
-            share.short_length = (share.short * SHARE).div_ceil(total);
-            share.covered_length = if share.covered > 0 { SHARE - share.short_length } else { 0 };
-        }
-        all.sort_by_key(|share| std::cmp::Reverse(share.short));
-        all
-    }
-
-    fn none(account: &Account) -> Self {
-        let (covered, short, covered_length, short_length) = Default::default();
-        Self { id: account.id.0, account: account.name.clone(), covered, short, covered_length, short_length }
-    }
-
-    fn sentence(&self) -> String {
-        match (self.covered, self.short) {
-            (0, 0) => "No license is purchased or in use".to_owned(),
-            (covered, 0) => format!("{} in compliance", counted(covered, "license", "licenses")),
-            (0, short) => format!("{} short", counted(short, "license", "licenses")),
-            (covered, short) => format!("{} in compliance, {short} short", counted(covered, "license", "licenses")),
-        }
-    }
-}
-
-/// The next term that ends.
-struct Expiry {
-    at: Time,
-    quantity: u64,
-    license: String,
-    place: String,
-}
-
-impl Expiry {
-    fn next(state: &State, viewer: &Viewer) -> Option<Self> {
-        let mut next: Option<Self> = None;
-        for (account, va) in viewer.virtual_accounts(state) {
-            for pool in state.pools(va.id) {
-                for term in pool.terms.iter().filter(|term| term.in_force(state.now())) {
-                    let Some(end) = term.end.filter(|end| next.as_ref().is_none_or(|next| *end < next.at.0)) else {
-                        continue;
-                    };
-                    let license = state.license(pool.license).map(|l| l.name.clone()).unwrap_or_default();
-                    let place = format!("{} / {}", account.name, va.name);
-                    next = Some(Self { at: Time(end), quantity: term.quantity, license, place });
-                }
-            }
-        }
-        next
-    }
-}
-
-struct Synchronization {
-    badge: Badge,
-    /// The newest success of all accounts.
-    last: MaybeTime,
-    /// The earliest due date of all accounts, with the name of its account.
-    due: MaybeTime,
-    due_account: String,
-    failures: Vec<String>,
-}
-
-impl Synchronization {
-    fn of(accounts: &[&Account]) -> Self {
-        let bound = |a: &&&Account| matches!(a.status, AccountStatus::Active | AccountStatus::Inactive);
-        let last = accounts.iter().filter_map(|a| a.sync.last_success).max();
-        let due = accounts.iter().filter(bound).filter_map(|a| Some((a.sync.due?, &a.name))).min();
-        let failed = |a: &&Account| a.sync.last_failure.as_ref().map(|(_, why)| format!("{}: {why}", a.name));
-        let failures: Vec<_> = accounts.iter().filter_map(failed).take(3).collect();
-        let overdue = accounts.iter().any(|a| a.sync.overdue);
-        let badge = match last {
-            _ if overdue => Badge(Tone::Bad, "Overdue"),
-            _ if !failures.is_empty() => Badge(Tone::Warn, "Failed"),
-            Some(_) => Badge(Tone::Good, "Up to date"),
-            None => Badge(Tone::Plain, "Never"),
-        };
-        let due_account = due.map(|(_, name)| name.clone()).unwrap_or_default();
-        Self { badge, last: MaybeTime(last), due: MaybeTime(due.map(|(at, _)| at)), due_account, failures }
-    }
-}
+/// How many licenses, charts, dates and alerts are shown. The others are on their own pages.
+const SHOWN: usize = 8;
+/// How many days a chart looks ahead.
+const AHEAD: u64 = 30;
 
 #[derive(Template)]
 #[template(path = "overview.html")]
 struct OverviewPage {
     shell: Shell,
-    compliance: Compliance,
-    expiry: Option<Expiry>,
-    shares: Vec<Share>,
-    more_shares: usize,
-    /// `None` if the user does not administer a whole account.
-    synchronization: Option<Synchronization>,
-    cluster: Headline,
-    clustered: bool,
-    may_administer: bool,
-    verdict: String,
-    accounts: usize,
-    instances: u64,
-    server: String,
-    version: String,
-    todos: Vec<Todo>,
-    /// The number of further kinds of alerts.
-    more: usize,
+    /// The number of licenses of which some are missing.
+    kinds: usize,
+    table: Table,
+    dates: Vec<(String, Cell)>,
+    charts: Vec<Chart>,
+    alerts: Vec<Cell>,
+    /// The query that keeps the chosen virtual account.
+    place: String,
 }
 
 pub async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Response {
-    let status = app.context.service.cluster_status().await;
     let state = app.state();
-    let alerts = called(Alerts::list(&app.context.service, viewer.look(ListAlertsRequest::default())).await);
-    let mut todos = Todo::all(alerts.map(|reply| reply.alerts).unwrap_or_default());
-    let further = todos.split_off(todos.len().min(KINDS));
-    let accounts = viewer.accounts(&state);
-    let instances = viewer.virtual_accounts(&state).iter().map(|(_, va)| va.instances).sum();
-    let mut shares = Share::all(&state, &viewer);
-    let more_shares = shares.len().saturating_sub(SHARES);
-    shares.truncate(SHARES);
-    let template = OverviewPage {
-        shell: frame(&state, &viewer, "/", "Overview"),
-        compliance: Compliance::of(&state, &viewer, instances),
-        expiry: Expiry::next(&state, &viewer),
-        shares,
-        more_shares,
-        synchronization: (viewer.whole_server() || !accounts.is_empty()).then(|| Synchronization::of(&accounts)),
-        cluster: Headline::of(&status),
-        clustered: clustered(&state),
-        may_administer: viewer.may(Action::Look, Place::Server, &state),
-        verdict: status.verdict,
-        accounts: accounts.len(),
-        instances,
-        server: status.this_node,
-        version: status.version,
-        more: further.iter().map(|todo| todo.alerts.len() + todo.more).sum(),
-        todos,
+    if setup::is_fresh(&state) && viewer.may(Action::ManageCluster, Place::Server, &state) {
+        return setup::steps(&state, &viewer, Entered::default());
+    }
+    blocking(move || page(&state, &viewer)).await.unwrap_or_else(|error| server_failed(&error))
+}
+
+fn page(state: &State, viewer: &Viewer) -> Response {
+    let (scope, place) = (viewer.scope(state), href("", [("va", viewer.asked().filter("va"))]));
+    let needs = Need::all(&scope);
+    let mut used: Vec<_> = scope.holdings().filter(|one| one.pool.in_use > 0).collect();
+    used.sort_by_key(|Holding { pool, .. }| (Reverse(pool.missing()), pool.spare().saturating_mul(100) / pool.in_use));
+    used.truncate(SHOWN);
+    let since = needs.iter().flat_map(|need| &need.short).filter_map(|one| one.pool.out_of_compliance_since).min();
+    let mut shell = answer(frame(state, viewer, "/", "Overview"), &scope, &needs, since);
+    shell.verbs.extend((!needs.is_empty()).then(|| Verb::link("Order list", format!("/reports/order-list{place}"))));
+    shell.verbs.extend(
+        viewer
+            .may_somewhere(Action::ManageTokens)
+            .then(|| Verb::link("Register a product", format!("/register{place}"))),
+    );
+    let table = if needs.is_empty() {
+        fullest(&scope, &used)
+    } else {
+        to_buy(&scope, viewer, &needs[..needs.len().min(SHOWN)])
     };
-    page(StatusCode::OK, &template)
+    let mut alerts: Vec<_> = state
+        .alerts()
+        .filter(|a| a.key.kind != AlertKind::InsufficientLicenses && a.acknowledged.is_none() && scope.has_alert(a))
+        .collect();
+    alerts.sort_by_key(|alert| Reverse(alert.severity));
+    let alerts = alerts.into_iter().take(SHOWN).map(|alert| {
+        let title = Cell::from(severity(alert.severity)).and(Cell::from(alert.key.kind.title()).class("strong"));
+        title.and(linked(&alert.message, &scope.source(&alert.key.source))).below(prose(&alert.action))
+    });
+    let (dates, charts) = (dates(&scope, since, &used), used.iter().map(|one| Chart::of(&scope, one)).collect());
+    shell.around(|shell| OverviewPage {
+        shell,
+        kinds: needs.len(),
+        table,
+        dates,
+        charts,
+        alerts: alerts.collect(),
+        place,
+    })
+}
+
+/// The title and the lines around it.
+fn answer(mut shell: Shell, scope: &Scope<'_>, needs: &[Need<'_>], since: Option<Millis>) -> Shell {
+    shell.crumb = match scope.place {
+        Place::Server => "All accounts".into(),
+        Place::Account(id) => link("All accounts", "/").and("/").and(scope.account_link(Some(id))),
+        Place::VirtualAccount(_) => {
+            link("All accounts", "/").and("/").and(scope.vas.first().map(|(_, va)| scope.va_link(va)))
+        }
+    };
+    let instances: u64 = scope.vas.iter().map(|(_, va)| va.instances).sum();
+    (shell.heading, shell.lead) = match since {
+        None if instances == 0 => ("No license is in use yet".into(), "No product instance is registered.".into()),
+        None => (
+            "Every license in use is covered".into(),
+            Cell::from(format!("In Compliance, with {}.", counted(instances, "product instance", "product instances")))
+                .class("dot good"),
+        ),
+        Some(since) => {
+            let missing = counted(needs.iter().map(Need::missing).sum::<u64>(), "license is", "licenses are");
+            let (enforce, first) = (
+                since.plus(ENFORCE_AFTER),
+                format!("Out of Compliance since {}. Products may enforce from", day(since)),
+            );
+            let days = enforce.0.saturating_sub(shell.now.0).div_ceil(Millis::DAY);
+            let left = if days == 0 { ".".to_owned() } else { format!(", in {}.", counted(days, "day", "days")) };
+            let lead = Cell::joined(
+                [Cell::from(first).class("dot bad").and(Cell::from(day(enforce)).class("strong")), left.into()],
+                "",
+            );
+            (format!("{missing} missing, of {}", counted(needs.len(), "kind", "kinds")), lead)
+        }
+    };
+    shell
+}
+
+/// The name of a license, with its places if the user sees several.
+fn named(scope: &Scope<'_>, places: &[Holding<'_>]) -> Cell {
+    let more = (places.len() > 1).then(|| format!("and {} more", places.len() - 1));
+    places
+        .first()
+        .map(|first| {
+            links::license(first.license).below((scope.vas.len() > 1).then(|| scope.va_link(first.va).and(more)))
+        })
+        .into()
+}
+
+fn to_buy(scope: &Scope<'_>, viewer: &Viewer, needs: &[Need<'_>]) -> Table {
+    let short: BTreeSet<_> = needs.iter().flat_map(|need| &need.short).map(|one| (one.va.id, one.license.id)).collect();
+    let mut most = BTreeMap::<LicenseId, (u64, &Instance)>::new();
+    for instance in scope.state.instances(None) {
+        for &(license, count) in instance.usage.iter() {
+            if most.get(&license).is_none_or(|(known, _)| count > *known) && short.contains(&(instance.va, license)) {
+                most.insert(license, (count, instance));
+            }
+        }
+    }
+    let in_use = |need: &Need<'_>| need.short.iter().map(|one| one.pool.in_use).sum::<u64>();
+    let longest = needs.iter().map(in_use).max().unwrap_or(0);
+    let rows = needs.iter().map(|need| {
+        let (id, purchased) = (need.license.id, need.short.iter().map(|one| one.pool.purchased).sum::<u64>());
+        let user = most.get(&id).map(|(count, instance)| {
+            link(instance.name(), format!("/product-instances/{}", instance.id)).and("·").and(*count).class("mute")
+        });
+        let missing = Cell::from(need.missing())
+            .class("short")
+            .below((need.movable() > 0).then(|| format!("{} spare elsewhere", need.movable())));
+        let sources: String = need.spare.iter().take(SHOWN).map(|one| format!("&{POOL}={}-{id}", one.va.id)).collect();
+        let may = !sources.is_empty()
+            && viewer.may(Action::ManageLicenses, Place::Account(need.license.account), scope.state);
+        let cells = cells![
+            named(scope, &need.short),
+            purchased,
+            in_use(need),
+            coverage(in_use(need), -need.missing().cast_signed(), longest),
+            missing,
+            user
+        ];
+        Row::new(
+            cells,
+            may.then(|| Verb::link("Transfer", format!("/licenses/transfer?to={}{sources}", need.short[0].va.id))),
+        )
+    });
+    Table::small(
+        &[
+            column("License"),
+            numbers("Purchased"),
+            numbers("In Use"),
+            column("Coverage"),
+            numbers("Missing"),
+            column("Used most by"),
+        ],
+        rows,
+    )
+}
+
+fn fullest(scope: &Scope<'_>, used: &[Holding<'_>]) -> Table {
+    let rows = used.iter().map(|one @ Holding { pool, .. }| {
+        cells![
+            named(scope, &[*one]),
+            pool.purchased,
+            pool.in_use,
+            coverage(pool.in_use, pool.balance(), 0),
+            pool.balance()
+        ]
+    });
+    Table::small(
+        &[column("License"), numbers("Purchased"), numbers("In Use"), column("Coverage"), numbers("Balance")],
+        rows,
+    )
+    .empty("No licenses are in use.")
+}
+
+/// The next date of each kind, in their order.
+fn dates(scope: &Scope<'_>, since: Option<Millis>, used: &[Holding<'_>]) -> Vec<(String, Cell)> {
+    let state = scope.state;
+    let accounts = || {
+        scope
+            .vas
+            .iter()
+            .map(|(account, _)| *account)
+            .filter(|account| scope.may(Action::Look, Place::Account(account.id)))
+    };
+    let of_account = |next: Option<(Millis, _)>, text: &str| {
+        next.map(|(at, id)| (at, Cell::from(text).below(scope.account_link(Some(id)))))
+    };
+    let ends = scope.holdings().flat_map(|one| {
+        one.pool
+            .terms
+            .iter()
+            .filter(|term| term.in_force(state.now()))
+            .filter_map(move |term| Some((term.end?, term.quantity, one)))
+    });
+    let runs_out =
+        used.iter().filter_map(|one| Some((Trend::of(state, one.pool).runs_out()?, one))).min_by_key(|(at, _)| *at);
+    let all = [
+        of_account(
+            accounts().filter_map(|a| Some((central::schedule::next(state, a)?, a.id))).min(),
+            "Automatic synchronization",
+        ),
+        of_account(accounts().filter_map(|a| Some((a.sync.due?, a.id))).min(), "Synchronization due"),
+        since.map(|since| (since.plus(ENFORCE_AFTER), Cell::from("Products may enforce").class("short"))),
+        ends.min_by_key(|(end, ..)| *end).map(|(end, n, one)| {
+            (
+                end,
+                link("A term ends", "/reports/ending-soon")
+                    .below(Cell::from(n).and("of").and(links::license(one.license))),
+            )
+        }),
+        runs_out
+            .map(|(at, one)| (at, link("Expected to run out", "/reports/forecast").below(links::license(one.license)))),
+    ];
+    let mut dates: Vec<_> = all.into_iter().flatten().collect();
+    dates.sort_by_key(|(at, _)| *at);
+    dates.into_iter().map(|(at, what)| (formatted(at, "%-d %b %Y").unwrap_or_default(), what)).collect()
+}
+
+/// Use and purchase as SVG paths, 120 wide and 40 high. The past fills three quarters.
+struct Chart {
+    name: Cell,
+    now: String,
+    used: String,
+    ahead: String,
+    bought: String,
+    says: String,
+}
+
+impl Chart {
+    fn of(scope: &Scope<'_>, one: &Holding<'_>) -> Self {
+        let (trend, pool) = (Trend::of(scope.state, one.pool), one.pool);
+        let future = (0..=AHEAD).map(|day| trend.use_in(day).max(trend.purchased_in(day)));
+        let top = trend.days.iter().map(|day| day.peak.max(day.purchased)).chain(future).fold(1, u64::max);
+        let (y, x) =
+            (|n: u64| 40.0 - n as f64 * 40.0 / top as f64, |n: usize| n as f64 * 90.0 / trend.days.len() as f64);
+        let steps = |mut points: Vec<(f64, u64)>| -> String {
+            points.dedup_by_key(|(_, value)| *value);
+            let step = |(n, (x, value)): (usize, (f64, u64))| {
+                if n == 0 { format!("M0 {:.1}", y(value)) } else { format!("H{x:.1}V{:.1}", y(value)) }
+            };
+            points.into_iter().enumerate().map(step).collect()
+        };
+        let past = |value: fn(&license::UsageTotal) -> u64| {
+            trend.days.iter().enumerate().map(move |(n, day)| (x(n), value(day)))
+        };
+        let says = match (trend.runs_out(), trend.per_day) {
+            (Some(at), _) => format!("Runs out on {}", day(at)),
+            (None, Some(_)) => format!("At this pace {} in {AHEAD} days", trend.use_in(AHEAD)),
+            (None, None) => format!("{} of history; no forecast yet", counted(trend.days.len(), "day", "days")),
+        };
+        Self {
+            name: named(scope, &[*one]).class("strong"),
+            now: format!("{} of {}", pool.in_use, pool.purchased),
+            used: steps(
+                past(|day| day.peak).chain([(90.0, trend.days.last().map_or(pool.in_use, |day| day.peak))]).collect(),
+            ) + "H90",
+            ahead: trend
+                .per_day
+                .map(|_| format!("M90 {:.1}L120 {:.1}", y(trend.use_in(0)), y(trend.use_in(AHEAD))))
+                .unwrap_or_default(),
+            bought: steps(
+                past(|day| day.purchased)
+                    .chain((0..AHEAD).map(|day| ((90 + day) as f64, trend.purchased_in(day))))
+                    .collect(),
+            ) + "H120",
+            says,
+        }
+    }
 }

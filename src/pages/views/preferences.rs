@@ -2,9 +2,8 @@
 
 use crate::App;
 use crate::act::{Done, Entered, Posted, called};
-use crate::nav::Nav;
-use crate::view::{Shell, Viewer, frame, page};
-use askama::Template;
+use crate::nav;
+use crate::view::{Viewer, frame};
 use axum::extract::State as Of;
 use axum::response::Response;
 use axum::routing::get;
@@ -15,6 +14,8 @@ use net::AdminError;
 use proto::admin::users_server::Users;
 use proto::admin::{SetPreferencesRequest, Workspace};
 use std::sync::Arc;
+use web::cell::link;
+use web::fields::{Fields, field};
 use web::form::Form;
 
 const HREF: &str = "/preferences";
@@ -23,40 +24,39 @@ pub fn routes() -> Router<Arc<App>> {
     Router::new().route(HREF, get(show).post(set))
 }
 
-#[derive(Template)]
-#[template(path = "preferences.html")]
-struct PreferencesPage {
-    shell: Shell,
-    rows: Vec<(u64, bool)>,
-    /// The workspaces to start in. Empty if there is no choice.
-    starts: Vec<(&'static str, &'static str, bool)>,
-    zones: Vec<String>,
-    zone: String,
-    live: bool,
-    entered: Entered,
-}
-
 fn rendered(app: &App, viewer: &Viewer, entered: Entered) -> Response {
     let state = app.state();
     let own = &viewer.user.preferences;
-    let start = |page: StartPage| {
-        let text = match page {
-            StartPage::Licensing => "Licensing",
-            StartPage::Administration => "Administration",
-        };
-        (page.as_str(), text, own.start == page)
-    };
-    let choice = Nav::start(&state, viewer, StartPage::Administration) != "/";
-    let template = PreferencesPage {
-        shell: frame(&state, viewer, HREF, "Preferences"),
-        rows: LIST_ROWS.map(|rows| (rows, own.rows == rows)).to_vec(),
-        starts: if choice { StartPage::ALL.map(start).to_vec() } else { Vec::new() },
-        zones: time_zones(),
-        zone: own.time_zone.clone(),
-        live: own.live,
-        entered,
-    };
-    page(template.entered.status(), &template)
+    let mut fields = vec![
+        field("rows", "Rows per page").select(LIST_ROWS.map(|rows| (rows, rows))).value(own.rows).about(&["rows"]),
+    ];
+    if nav::start(&state, viewer, StartPage::Administration) != "/" {
+        fields.push(
+            field("start", "Start page")
+                .select(StartPage::ALL.into_iter().zip(["Licensing", "Administration"]))
+                .value(own.start),
+        );
+    }
+    let zones = [(String::new(), "UTC".to_owned())]
+        .into_iter()
+        .chain(time_zones().into_iter().map(|zone| (zone.clone(), zone)));
+    fields.push(
+        field("zone", "Time zone")
+            .select(zones)
+            .value(&own.time_zone)
+            .hint("Daylight saving time is included. Downloaded files use UTC."),
+    );
+    fields.push(
+        field("updates", "Update open pages automatically")
+            .kind("checkbox")
+            .value(if own.live { "yes" } else { "" })
+            .hint("If this is off, reload a page to see changes."),
+    );
+    frame(&state, viewer, HREF, "Preferences")
+        .lead(link("Password and sessions", "/password"))
+        .entered(entered)
+        .form(Fields::new("", HREF, "Save", fields))
+        .page()
 }
 
 async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Response {
@@ -81,7 +81,7 @@ async fn carry_out(app: &App, viewer: &Viewer, form: &Form) -> Result<(), AdminE
             _ => None,
         },
         time_zone: Some(form.get("zone").to_string()),
-        live: Some(form.get("live").as_str() == "yes"),
+        live: Some(form.get("updates").as_str() == "yes"),
     };
     called(Users::set_preferences(&app.context.service, viewer.ask(form, asked)).await).map(drop)
 }

@@ -1,10 +1,10 @@
 //! Floating seats: who holds which, and since when.
 
-use super::{files, instances, inventory};
+use super::{files, instances};
 use crate::App;
 use crate::act::{Answer, Confirm, Done, Entered, Posted, called, finish};
-use crate::view::{Shell, Viewer, frame, page};
-use askama::Template;
+use crate::view::when;
+use crate::view::{Viewer, frame};
 use axum::extract::{Path, State as Of};
 use axum::routing::get;
 use axum::{Extension, Router};
@@ -16,8 +16,14 @@ use proto::admin::{
     FreeSeatRequest, ListSeatRulesRequest, ListSeatsRequest, Seat, SeatRule, SeatRuleKind, SetSeatRuleRequest,
     VirtualAccountRef,
 };
+use reports::Scope;
 use std::sync::Arc;
-use web::list::{Asked, List};
+use web::cell::{Cell, link};
+use web::cells;
+use web::fields::{Fields, field};
+use web::form::query;
+use web::list::href;
+use web::table::{Row, Table, Verb, column, numbers};
 
 const HREF: &str = "/seats";
 
@@ -27,27 +33,17 @@ pub fn routes() -> Router<Arc<App>> {
         .route("/seats/{instance}/{license}/free", get(confirm).post(free))
 }
 
-#[derive(Template)]
-#[template(path = "seats.html")]
-struct SeatsPage {
-    shell: Shell,
-    vas: Vec<(u64, String)>,
-    may_free: bool,
-    list: List<Seat>,
-    rules: Vec<SeatRule>,
-    places: Vec<(u64, String)>,
-    entered: Entered,
-}
-
 async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Answer {
     page_of(&app, viewer, Entered::default()).await
 }
 
 async fn set_rule(Of(app): Of<Arc<App>>, Posted { viewer, form }: Posted) -> Answer {
-    let [account, va, license, name] = ["account", "va", "license", "name"].map(|field| form.get(field).to_string());
+    // A rule that is removed is named in the URL.
+    let [account, va, license, name, kind] =
+        ["account", "in", "license", "name", "kind"].map(|name| form.text(name) + &query(&viewer.uri, name));
     let (account, virtual_account) =
         if va.is_empty() { files::chosen(&app.state(), &form.get("place")) } else { (account, va) };
-    let kind = if *form.get("kind") == "cap" { SeatRuleKind::Cap } else { SeatRuleKind::Reservation };
+    let kind = if kind == "cap" { SeatRuleKind::Cap } else { SeatRuleKind::Reservation };
     let asked = SetSeatRuleRequest {
         account,
         virtual_account,
@@ -63,23 +59,99 @@ async fn set_rule(Of(app): Of<Arc<App>>, Posted { viewer, form }: Posted) -> Ans
 }
 
 async fn page_of(app: &App, viewer: Viewer, entered: Entered) -> Answer {
-    let (state, asked, service) = (app.state(), Asked::read(&viewer.uri), &app.context.service);
-    let (vas, VirtualAccountRef { account, virtual_account }) = inventory::filter(&state, &viewer);
+    let (state, asked, service) = (app.state(), viewer.asked(), &app.context.service);
+    let (scope, VirtualAccountRef { account, virtual_account }) = (viewer.scope(&state), viewer.place(&state));
     let (search, sort) = (asked.search.clone(), asked.sort.clone());
     let wanted = ListSeatsRequest { account, virtual_account, search, sort, ..Default::default() };
     let fetch = |offset, limit| {
         let wanted = viewer.look(ListSeatsRequest { offset, limit, ..wanted.clone() });
         async move { called(Seats::list(service, wanted).await).map(|reply| (reply.seats, reply.total)) }
     };
-    let list = asked.fetched(fetch, |seat| seat).await?;
+    let may = viewer.may_somewhere(Action::ManageInstances);
+    let row = |seat: Seat| {
+        let holder = if seat.removed {
+            format!("{} (removed)", seat.instance).into()
+        } else {
+            link(&seat.instance, format!("{}/{}", instances::HREF, seat.instance_id))
+        };
+        let since = Cell::from(when(&seat.since))
+            .below(seat.borrowed_until.map(|_| Cell::from("borrowed until").and(when(&seat.borrowed_until))));
+        let cells = cells![
+            holder,
+            link(&seat.license, format!("/licenses/{}", seat.license_id)),
+            scope.place_link(&seat.account, &seat.virtual_account),
+            &seat.user,
+            &seat.label,
+            seat.count,
+            since
+        ];
+        Row::new(
+            cells,
+            (may && seat.borrowed_until.is_none())
+                .then(|| Verb::link("Free", format!("{HREF}/{}/{}/free", seat.instance_id, seat.license_id))),
+        )
+    };
+    let columns = [
+        column("Product Instance").by("instance"),
+        column("License").by("license"),
+        column("Virtual Account").by("virtualAccount"),
+        column("User").by("user"),
+        column("Label").by("label"),
+        numbers("Count").by("count"),
+        column("Since").by("since"),
+    ];
+    let table = Table::fetched(&asked, &columns, fetch, row)
+        .await?
+        .search("License, product or user")
+        .empty("No product holds a floating seat or a borrowed license.");
     let ListSeatsRequest { account, virtual_account, search, .. } = wanted;
     let wanted = viewer.look(ListSeatRulesRequest { account, virtual_account, search, ..Default::default() });
-    let (rules, places) = (called(SeatRules::list(service, wanted).await)?.rules, files::places(&state, &viewer));
-    let may_free = !viewer.retired && viewer.user.role.may(Action::ManageInstances);
-    Ok(page(
-        entered.status(),
-        &SeatsPage { shell: frame(&state, &viewer, HREF, "Seats"), vas, may_free, list, rules, places, entered },
-    ))
+    let rules = called(SeatRules::list(service, wanted).await)?.rules.into_iter().map(|one| rule(&scope, &one, may));
+    let rules = Table::small(
+        &[column("Rule"), column("License"), column("Virtual Account"), numbers("Count"), numbers("In Use")],
+        rules,
+    )
+    .empty("None.");
+    let fields = [
+        field("kind", "Rule")
+            .select([("reservation", "Reserve for a label"), ("cap", "Cap a user")])
+            .hint("To reserve licenses for a virtual account, transfer them there."),
+        field("place", "In virtual account").select(files::places(&state, &viewer)).value(asked.filter("va")),
+        field("license", "License name or tag").required(),
+        field("name", "Label or user")
+            .required()
+            .hint("As products name it. The user * is each user without another cap."),
+        field("count", "Count").number(0, license::MAX_COUNT, "").required(),
+    ];
+    let shell = frame(&state, &viewer, HREF, "Seats").entered(entered).table(viewer.with_places(&state, table));
+    Ok(shell
+        .heading("Reservations and caps")
+        .table(rules)
+        .form(may.then(|| Fields::new("Set a rule", HREF, "Save", fields)))
+        .page())
+}
+
+fn rule(scope: &Scope<'_>, rule: &SeatRule, may: bool) -> Row {
+    let (kind, words) =
+        if rule.kind() == SeatRuleKind::Cap { ("cap", "Cap for user") } else { ("", "Reserved for label") };
+    let cells = cells![
+        format!("{words} {}", rule.name),
+        link(&rule.license, format!("/licenses/{}", rule.license_id)),
+        scope.place_link(&rule.account, &rule.virtual_account),
+        rule.count,
+        (rule.name != "*").then_some(rule.in_use)
+    ];
+    let named = href(
+        HREF,
+        [
+            ("kind", kind),
+            ("account", &rule.account),
+            ("in", &rule.virtual_account),
+            ("license", &format!("id:{}", rule.license_id)),
+            ("name", &rule.name),
+        ],
+    );
+    Row::new(cells, may.then(|| Verb::post("Remove", named)))
 }
 
 async fn confirm(

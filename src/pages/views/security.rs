@@ -3,14 +3,13 @@
 use super::keys::Rotation;
 use crate::App;
 use crate::act::{Answer, Done, Entered, Posted, called};
-use crate::view::{Shell, Time, Viewer, download, frame_with_aside, page};
+use crate::view::{Shell, Time, Viewer, download, frame};
 use askama::Template;
 use axum::extract::State;
 use axum::response::Response;
 use axum::routing::get;
 use axum::{Extension, Router};
 use license::{Action, Place};
-use net::AdminError;
 use proto::admin::audit_server::Audit;
 use proto::admin::certificates_server::Certificates;
 use proto::admin::settings_server::Settings;
@@ -20,7 +19,7 @@ use proto::admin::{
 };
 use proto::to_json;
 use std::sync::Arc;
-use web::list::{Asked, List};
+use web::fields::{Fields, field};
 
 pub const HREF: &str = "/security";
 
@@ -39,15 +38,14 @@ struct SecurityPage {
     warning: Option<(String, ServerCertificates)>,
     may_set: bool,
     /// `None` if the user may not read it.
-    audit: Option<List<AuditEntry>>,
-    fault: Option<String>,
+    audit: Option<proto::admin::VerifyAuditReply>,
     may_rotate: bool,
     /// When the last replacement of the keys started or ended, and whether it is still in progress.
     sealed: Option<(Time, bool)>,
     rotation: Option<Rotation>,
     identities: usize,
     shortest: u64,
-    entered: Entered,
+    form: Option<Fields>,
 }
 
 /// The next host common name: the one in the request to central, or before that request, the one in the settings.
@@ -55,19 +53,6 @@ fn pending(certificate: &ServerCertificates) -> Option<String> {
     let asked = certificate.pending.as_ref().map(|pending| &pending.common_name);
     let set = Some(&certificate.host_common_name).filter(|set| !set.is_empty() && **set != certificate.common_name);
     asked.or(set).cloned()
-}
-
-/// The audit log, newest first, and its first invalid entry.
-async fn audit(app: &App, viewer: &Viewer, asked: &Asked) -> Result<(List<AuditEntry>, Option<String>), AdminError> {
-    let service = &app.context.service;
-    let fetch = |offset, limit| {
-        let (search, sort) = (asked.search.clone(), "-number".to_owned());
-        let wanted = viewer.look(ListAuditRequest { search, sort, offset, limit, ..Default::default() });
-        async move { called(Audit::list(service, wanted).await).map(|reply| (reply.entries, reply.total)) }
-    };
-    let entries = asked.fetched(fetch, |entry| entry).await?;
-    let verified = called(Audit::verify(service, viewer.look(VerifyAuditRequest {})).await)?;
-    Ok((entries, (verified.fault > 0).then(|| format!("Entry {}: {}.", verified.fault, verified.why))))
 }
 
 async fn page_of(
@@ -79,9 +64,17 @@ async fn page_of(
     let state = app.state();
     let shown = called(Certificates::show(&app.context.service, viewer.look(ShowCertificatesRequest::default())).await);
     let certificate = shown.unwrap_or_default();
-    let (audit, fault) = audit(app, viewer, &Asked::read(&viewer.uri)).await.ok().unzip();
-    let template = SecurityPage {
-        shell: frame_with_aside(app, viewer, &state, HREF, "Security").await,
+    let audit = called(Audit::verify(&app.context.service, viewer.look(VerifyAuditRequest {})).await).ok();
+    let mut shell = frame(&state, viewer, HREF, "Security").entered(entered);
+    let name = field("name", "New host common name")
+        .required()
+        .about(&["name"])
+        .hint("The name or address in the products’ URL. It takes effect with the next synchronization of an account.");
+    let form = viewer
+        .may(Action::ManageSettings, Place::Server, &state)
+        .then(|| shell.filled(Fields::new("", HREF, "Save", [name])));
+    shell.around(|shell| SecurityPage {
+        shell,
         pending: pending(&certificate),
         certificate,
         warning,
@@ -91,11 +84,10 @@ async fn page_of(
         identities: state.admin_identities().count(),
         may_set: viewer.may(Action::ManageSettings, Place::Server, &state),
         audit,
-        fault: fault.flatten(),
+
         shortest: state.settings().min_password_bytes,
-        entered,
-    };
-    page(template.entered.status(), &template)
+        form,
+    })
 }
 
 async fn show(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Response {

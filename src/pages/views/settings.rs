@@ -1,73 +1,37 @@
 //! The replicated settings, and the time of the cluster.
 
 use crate::App;
-use crate::act::{Answer, Confirm, Done, Posted, called, finish, status};
-use crate::view::{Shell, Time, Viewer, frame, frame_with_aside, page};
-use askama::Template;
+use crate::act::Entered;
+use crate::act::{Answer, Confirm, Done, Posted, called, finish};
+use crate::view::{Time, Viewer, frame};
 use axum::extract::State;
 use axum::response::Response;
-use axum::routing::get;
+use axum::routing::{get, post};
 use axum::{Extension, Router};
-use http::StatusCode;
+use calls::settings::{self, GROUPS, Input, Setting};
+use license::Directory;
 use license::{Action, Millis, Place, State as Records};
 use machine::rfc3339;
 use net::{AdminError, Kind};
 use proto::admin::clock_server::Clock as ClockService;
 use proto::admin::settings_server::Settings;
-use proto::admin::{AcceptClockRequest, ListSettingsRequest, SetSettingRequest, Setting};
+use proto::admin::{AcceptClockRequest, SetSettingRequest, SetSettingsRequest};
 use proto::time;
 use std::sync::Arc;
+use web::cell::{Cell, link, prose};
+use web::fields::Field;
+use web::fields::{Fields, field};
+use web::list::href;
+use web::sign_in::sentence;
+use web::table::Verb;
 
 const HREF: &str = "/settings";
 
 pub fn routes() -> Router<Arc<App>> {
-    Router::new().route(HREF, get(show).post(set)).route("/settings/clock", get(confirm_clock).post(accept_clock))
-}
-
-/// The groups of settings, in the order of the page. Settings without a group are in the last one.
-const GROUPS: [(&str, &[&str]); 3] = [
-    ("Central", &["central-url", "proxy", "proxy-login", "vendor-root"]),
-    ("Names and addresses", &["host-common-name", "vip"]),
-    ("Users and licenses", &[]),
-];
-
-struct Row {
-    setting: Setting,
-    /// A text with several lines, such as a certificate.
-    long: bool,
-    /// A password, which is not shown.
-    secret: bool,
-    /// A text for people.
-    text: bool,
-    /// It cannot be changed on this page.
-    fixed: bool,
-    /// The refused value, and the error.
-    refused: Option<(String, AdminError)>,
-}
-
-#[derive(Template)]
-#[template(path = "settings.html")]
-struct SettingsPage {
-    shell: Shell,
-    clock: Clock,
-    groups: Vec<(&'static str, Vec<Row>)>,
-}
-
-/// The state time, and the time of the active node's clock while it is in doubt.
-struct Clock {
-    now: Time,
-    doubted: Option<Time>,
-    may_accept: bool,
-}
-
-impl Clock {
-    fn of(state: &Records, viewer: &Viewer, now: Millis) -> Self {
-        Self {
-            now: Time(state.time(now)),
-            doubted: doubted(state).map(Time),
-            may_accept: viewer.may(Action::ManageCluster, Place::Server, state),
-        }
-    }
+    Router::new()
+        .route(HREF, get(show).post(set))
+        .route("/settings/test", post(set))
+        .route("/settings/clock", get(confirm_clock).post(accept_clock))
 }
 
 /// The time of the clock at the last change, if it is not confirmed.
@@ -76,47 +40,106 @@ fn doubted(state: &Records) -> Option<Millis> {
     (ahead > 0).then(|| state.now().plus(ahead))
 }
 
-async fn page_of(app: &App, viewer: &Viewer, refused: Option<(String, String, AdminError)>) -> Response {
+/// The field of a setting. `changed` is its newest entry in the audit log.
+fn field_of(setting: &Setting, state: &Records, changed: Option<&license::AuditEntry>) -> Field {
+    let (value, about) = (setting.shown(state.settings()), sentence(setting.description));
+    let plain = field(setting.key, setting.title).hint(prose(&about));
+    let field = match setting.input {
+        Input::Text => plain.value(value),
+        Input::Lines => plain.kind("textarea").value(value),
+        Input::Number(unit, least, most) => plain.number(least, most, unit).value(value).required(),
+        Input::Secret(_) => plain
+            .kind("password")
+            .with("placeholder", if value.is_empty() { "Not set" } else { "Set. Leave it empty to keep it." }),
+        Input::Certificates => plain.kind("file").hint(
+            (!value.is_empty()).then(|| Cell::from("In use:").and(Cell::from(value).class("mono")).class("line")),
+        ),
+        Input::Elsewhere(path) => {
+            field(setting.key, setting.title).kind("fixed").value(value).hint(link("Change it", path))
+        }
+    };
+    let history = href("/activity", [("kind", "settings"), ("q", &format!("{}:", setting.key))]);
+    field.hint(
+        changed.map(|entry| link(format!("Changed by {}", entry.actor), history).and(Time(entry.at)).class("line")),
+    )
+}
+
+/// An empty field means that such a value stays.
+const fn is_hidden(setting: &Setting) -> bool {
+    matches!(setting.input, Input::Secret(_) | Input::Certificates)
+}
+
+fn page_of(app: &App, viewer: &Viewer, entered: Entered) -> Response {
     let state = app.state();
-    let all = called(Settings::list(&app.context.service, viewer.look(ListSettingsRequest::default())).await);
-    let code = refused.as_ref().map_or(StatusCode::OK, |(.., error)| status(error));
-    let row = |setting: Setting| Row {
-        long: setting.key == "vendor-root",
-        secret: setting.key == "proxy-login",
-        text: setting.key == "message-of-the-day",
-        // `ha deploy` sets the virtual address. The page Security changes the host common name, and
-        // warns about the consequences.
-        fixed: matches!(setting.key.as_str(), "vip" | "host-common-name"),
-        refused: refused
-            .as_ref()
-            .filter(|(key, ..)| *key == setting.key)
-            .map(|(_, value, e)| (value.clone(), e.clone())),
-        setting,
-    };
-    let mut rows: Vec<Row> = all.map(|reply| reply.settings.into_iter().map(row).collect()).unwrap_or_default();
-    let groups = GROUPS.map(|(title, keys)| {
-        let mine = |row: &mut Row| keys.is_empty() || keys.contains(&row.setting.key.as_str());
-        (title, rows.extract_if(.., mine).collect())
-    });
-    let template = SettingsPage {
-        clock: Clock::of(&state, viewer, (app.context.clock)()),
-        shell: frame_with_aside(app, viewer, &state, HREF, "Settings").await,
-        groups: groups.into(),
-    };
-    page(code, &template)
+    let changes = state
+        .audit(0)
+        .filter(|entry| entry.action == "settings-set")
+        .filter_map(|entry| Some((entry.detail.split_once(':')?.0, entry)));
+    let changes: std::collections::BTreeMap<_, _> = changes.collect();
+    let mut shell = frame(&state, viewer, HREF, "Settings")
+        .entered(entered)
+        .lead(Cell::from("The time of the cluster is").and(Time(viewer.now)));
+    if let Some(clock) = doubted(&state) {
+        let says = format!(
+            "The clock of the active node shows {}. This time is not confirmed. Until it is, no license or certificate expires.",
+            web::view::minute(clock)
+        );
+        shell = shell
+            .part(Some(Cell::from(says).class("warning line")))
+            .verbs([Verb::link("Accept the clock", "/settings/clock")]);
+    }
+    for (title, group) in GROUPS {
+        let mut fields: Vec<_> = group.iter().map(|one| field_of(one, &state, changes.get(one.key).copied())).collect();
+        let stored = group
+            .iter()
+            .find(|one| is_hidden(one) && one.key != "vendor-root" && !one.shown(state.settings()).is_empty());
+        fields.extend(
+            stored.map(|one| field(format!("remove-{}", one.key), format!("Remove: {}", one.title)).kind("checkbox")),
+        );
+        let (directory, fixed) =
+            (matches!(title, "LDAP" | "OpenID Connect"), matches!(group[0].input, Input::Elsewhere(_)));
+        let form = Fields::new(title, HREF, if fixed { "" } else { "Save" }, fields)
+            .or(directory.then_some(("Save and test", "/settings/test")));
+        let form = if title == "Directory groups" {
+            form.says(&format!("Roles: {}.", license::Role::ALL.map(|role| role.as_str()).join(", ")))
+        } else {
+            form
+        };
+        shell =
+            shell.form(form.folded(title == "Advanced" || directory && group[0].shown(state.settings()).is_empty()));
+    }
+    shell.page()
 }
 
 async fn show(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Response {
-    page_of(&app, &viewer, None).await
+    page_of(&app, &viewer, Entered::default())
 }
 
+/// Saves one group: all of its settings, or none.
 async fn set(State(app): State<Arc<App>>, Posted { viewer, form }: Posted) -> Response {
-    let (key, value) = (form.get("key").to_string(), form.get("value").to_string());
-    let asked = SetSettingRequest { key: key.clone(), value: value.clone() };
-    match called(Settings::set(&app.context.service, viewer.ask(&form, asked)).await) {
-        Ok(_) => Done::SettingSet.at(HREF),
-        Err(error) => page_of(&app, &viewer, Some((key, value, error))).await,
-    }
+    let settings = settings::all().filter(|one| !matches!(one.input, Input::Elsewhere(_))).filter_map(|one| {
+        let kept = is_hidden(one) && form.text(&format!("remove-{}", one.key)).is_empty();
+        Some(SetSettingRequest {
+            key: one.key.to_owned(),
+            value: form.all(one.key).pop().filter(|value| !(kept && value.is_empty()))?,
+        })
+    });
+    let (service, asked) =
+        (&app.context.service, viewer.ask(&form, SetSettingsRequest { settings: settings.collect() }));
+    let saved = async {
+        called(Settings::set_several(service, asked).await)?;
+        if viewer.uri.path() == HREF {
+            return Ok(Done::SettingSet);
+        }
+        let permit = viewer.require(Action::ManageSettings, Place::Server, &app.state())?;
+        let tested = service
+            .test_directory(&permit, if form.all("ldap-url").is_empty() { Directory::OpenId } else { Directory::Ldap })
+            .await;
+        tested
+            .map(|()| Done::DirectoryAnswers)
+            .map_err(|why| AdminError::new(Kind::State, "saved, but the test failed").because(why))
+    };
+    saved.await.map_or_else(|error| page_of(&app, &viewer, Entered::refused(form, error)), |done| done.at(HREF))
 }
 
 async fn confirm_clock(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Answer {

@@ -2,7 +2,7 @@
 
 use crate::App;
 use crate::act::{Posted, called, status};
-use crate::view::{Badge, Shell, Tone, Viewer, download, frame_with_aside, page};
+use crate::view::{Badge, Shell, Tone, Viewer, download, frame, page};
 use askama::Template;
 use axum::Extension;
 use axum::extract::State;
@@ -42,7 +42,7 @@ impl SupportPage {
             Err(error) => (None, Some(error)),
         };
         let template = Self {
-            shell: frame_with_aside(app, viewer, &state, "/support", "Support Center").await,
+            shell: frame(&state, viewer, "/support", "Support Center"),
             server_uid: state.meta().server_uid.clone(),
             version: env!("CARGO_PKG_VERSION").into(),
             may_bundle: viewer.may(Action::ManageCluster, Place::Server, &state),

@@ -2,8 +2,9 @@
 
 use super::accounts::{named, sync_badge};
 use crate::App;
-use crate::act::{Answer, Done, Entered, Posted, called, status};
-use crate::view::{Shell, Viewer, download, frame, frame_with_aside, page};
+use crate::act::{Answer, Done, Entered, Posted, called};
+use crate::view::when;
+use crate::view::{Shell, Viewer, download, frame, page};
 use askama::Template;
 use axum::extract::{DefaultBodyLimit, Multipart, Path, State as Of};
 use axum::routing::{get, post};
@@ -19,7 +20,11 @@ use proto::admin::{
     Synchronization,
 };
 use std::sync::Arc;
+use web::cell::{Cell, link, prose};
+use web::fields::{Fields, field};
 use web::form::Form;
+use web::table::{Row, Table, Verb, column};
+use web::{cells, facts};
 
 const HREF: &str = "/synchronization";
 /// A response from central, and the additional data in the form.
@@ -40,30 +45,52 @@ fn may_synchronize(account: u64, viewer: &Viewer, state: &State) -> bool {
     viewer.may(Action::Synchronize, Place::Account(AccountId(account)), state)
 }
 
-#[derive(Template)]
-#[template(path = "synchronization.html")]
-struct SynchronizationPage {
-    shell: Shell,
-    /// Whether this user may synchronize the account, and its status.
-    rows: Vec<(bool, Synchronization)>,
-    central: String,
-    may_import: bool,
-    error: Option<AdminError>,
+fn import_form() -> Fields {
+    let file = field("file", "File").kind("file").with("accept", ".json,application/json").required();
+    Fields::new("Import response file", "/synchronization/import", "Preview", [file])
+        .says("Choose the response file from central. You see all changes before they are made.")
+}
+
+const COLUMNS: [&str; 6] =
+    ["Name", "Satellite Name", "Last Synchronization", "Synchronization Due", "Schedule", "Alerts"];
+
+fn values(row: &Synchronization) -> Vec<Cell> {
+    let last = Cell::from(when(&row.last_success))
+        .below(row.outstanding.then(|| format!("number {} waits for the response from central", row.number)));
+    let schedule = Cell::from(&row.schedule).below(row.next.map(|_| Cell::from("next").and(when(&row.next))));
+    cells![
+        link(&row.account, format!("{HREF}/{}", row.account_id)),
+        format!("{} / {}", row.smart_account, row.virtual_account),
+        last,
+        when(&row.due),
+        schedule,
+        Cell::from(sync_badge(row.status())).below(prose(&row.last_failure_reason))
+    ]
 }
 
 async fn page_of(app: &App, viewer: &Viewer, error: Option<AdminError>) -> Answer {
     let state = app.state();
     let asked = viewer.look(ListSynchronizationsRequest::default());
     let accounts = called(Sync::list(&app.context.service, asked).await)?.accounts.into_iter();
-    let rows: Vec<_> = accounts.map(|row| (may_synchronize(row.account_id, viewer, &state), row)).collect();
-    let template = SynchronizationPage {
-        shell: frame_with_aside(app, viewer, &state, HREF, "Synchronization").await,
-        may_import: rows.iter().any(|(may, _)| *may),
-        rows,
-        central: state.settings().central_url.clone(),
-        error,
+    let central = &state.settings().central_url;
+    let rows = accounts.map(|row| {
+        let may = may_synchronize(row.account_id, viewer, &state) && !central.is_empty();
+        Row::new(values(&row), may.then(|| Verb::post("Synchronize", format!("{HREF}/{}/now", row.account_id))))
+    });
+    let mut asked = viewer.asked();
+    asked.path = HREF.to_owned();
+    let table = Table::of(&asked, &COLUMNS.map(column), rows)
+        .search("Account")
+        .empty("No accounts to synchronize yet.")
+        .counting_all();
+    let lead = if central.is_empty() {
+        prose("The address of central is not set. Set it with `licraft settings`, or exchange files.")
+    } else {
+        format!("Central: {central}").into()
     };
-    Ok(page(template.error.as_ref().map_or(StatusCode::OK, status), &template))
+    let shell =
+        frame(&state, viewer, HREF, "Synchronization").lead(lead).entered(Entered { error, ..Entered::default() });
+    Ok(shell.table(table).form(viewer.may_somewhere(Action::Synchronize).then(import_form)).page())
 }
 
 async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Answer {
@@ -71,19 +98,6 @@ async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> An
 }
 
 const EVERY: [(&str, &str); 4] = [("off", "Off"), ("daily", "Daily"), ("weekly", "Weekly"), ("monthly", "Monthly")];
-
-#[derive(Template)]
-#[template(path = "synchronize_account.html")]
-struct AccountPage {
-    shell: Shell,
-    row: Synchronization,
-    may: bool,
-    /// The choices for the schedule: name, text, and whether it is selected.
-    every: [(&'static str, &'static str, bool); 4],
-    at: String,
-    day: u8,
-    entered: Entered,
-}
 
 async fn account_page(app: &App, viewer: &Viewer, id: u64, entered: Entered) -> Answer {
     let state = app.state();
@@ -95,16 +109,30 @@ async fn account_page(app: &App, viewer: &Viewer, id: u64, entered: Entered) -> 
         Schedule::Weekly { weekday, minute } => ("weekly", minute, weekday + 1),
         Schedule::Monthly { day, minute } => ("monthly", minute, day),
     };
-    let template = AccountPage {
-        shell: frame_with_aside(app, viewer, &state, HREF, "Synchronize account").await,
-        row,
-        may: may_synchronize(id, viewer, &state),
-        every: EVERY.map(|(word, text)| (word, text, word == every)),
-        at: format!("{:02}:{:02}", minute / 60, minute % 60),
-        day,
-        entered,
-    };
-    Ok(page(template.entered.status(), &template))
+    let shell = frame(&state, viewer, HREF, &row.account)
+        .entered(entered)
+        .facts(COLUMNS.into_iter().zip(values(&row)).skip(1).chain(facts![("Sequence number", row.number)]));
+    if !may_synchronize(id, viewer, &state) {
+        return Ok(shell.page());
+    }
+    let fields = [
+        field("every", "How often").select(EVERY).value(every),
+        field("at", "Time (UTC)")
+            .kind("time")
+            .value(format!("{:02}:{:02}", minute / 60, minute % 60))
+            .required()
+            .about(&["time"])
+            .hint("The server starts up to 30 minutes later, so that not all servers contact central at once."),
+        field("day", "Day").number(1, 28, "").value(day).hint("Weekly: 1 is Monday, 7 is Sunday. Monthly: 1 to 28."),
+    ];
+    let shell = shell.verbs([
+        Verb::post("Synchronize now", format!("{HREF}/{id}/now")),
+        Verb::post("Download request file", format!("{HREF}/{id}/request.json")),
+    ]);
+    Ok(shell
+        .form(Fields::new("Schedule", format!("{HREF}/{id}/schedule"), "Save schedule", fields))
+        .form(import_form())
+        .page())
 }
 
 async fn account(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>, Path(id): Path<u64>) -> Answer {

@@ -2,8 +2,8 @@
 
 use crate::App;
 use crate::act::{Answer, Confirm, Done, Entered, Posted, called};
-use crate::view::{Badge, Shell, Time, Tone, Viewer, frame, frame_with_aside, page};
-use askama::Template;
+use crate::view::when;
+use crate::view::{Badge, Time, Tone, Viewer, frame};
 use axum::extract::{Path, State as Of};
 use axum::response::Response;
 use axum::routing::get;
@@ -17,7 +17,14 @@ use proto::admin::{
     CreateUserRequest, SetDisabledRequest, SetPasswordRequest, SetRoleRequest, UserRef, VirtualAccountRef,
 };
 use std::sync::Arc;
+use web::cell::{Cell, link};
+use web::cells;
+use web::fields::Field;
+use web::fields::{Fields, field};
 use web::form::Form;
+use web::list::{href, segment};
+use web::shell::Copies;
+use web::table::{Table, Verb, column};
 
 const HREF: &str = "/users";
 
@@ -42,21 +49,47 @@ fn status(user: &proto::admin::User) -> Badge {
     }
 }
 
-#[derive(Template)]
-#[template(path = "users.html")]
-struct UsersPage {
-    shell: Shell,
-    rows: Vec<proto::admin::User>,
-    /// Each role, and whether it is selected.
-    roles: Vec<(&'static str, bool)>,
-    places: Vec<String>,
-    /// The name and the generated password of a new user.
-    made: Option<(String, String)>,
-    entered: Entered,
+/// The fields for a role and its places.
+fn role_fields(state: &State, role: Role, own: Vec<String>) -> [Field; 2] {
+    let roles = [
+        (Role::AccountReadOnly, "Read-only, in selected places"),
+        (Role::LocalAccountAdministrator, "Administrator of selected accounts"),
+        (Role::VirtualAccountAdministrator, "Administrator of selected virtual accounts"),
+        (Role::ReadOnly, "Read-only, on the whole server"),
+        (Role::SystemOperator, "System operator, on the whole server"),
+        (Role::SystemAdministrator, "System administrator, on the whole server"),
+    ];
+    let places =
+        field("place", "Where").checkboxes(places(state).into_iter().map(|place| (place.clone(), place))).values(own);
+    [
+        field("role", "Role").select(roles).value(role),
+        places.about(&["accounts"]).hint("Select nothing for a role on the whole server."),
+    ]
 }
 
-fn roles(chosen: Role) -> Vec<(&'static str, bool)> {
-    Role::ALL.iter().map(|role| (role.as_str(), *role == chosen)).collect()
+const COLUMNS: [&str; 7] =
+    ["User", "Role", "Status", "Sessions", "Two-factor authentication", "Password changed", "Created"];
+
+fn values(user: &proto::admin::User) -> Vec<Cell> {
+    let password = if user.directory.is_empty() {
+        Cell::from(when(&user.password_changed))
+    } else {
+        format!("signs in with {}", user.directory).into()
+    };
+    cells![
+        link(&user.name, format!("{HREF}/{}", segment(&user.name))),
+        Cell::from(user.role().word()).below(own_places(user).join(", ")),
+        status(user),
+        user.sessions,
+        if user.second_factor { "on" } else { "off" },
+        password,
+        when(&user.created)
+    ]
+}
+
+fn new_password(name: &str, password: String) -> Copies {
+    let says = format!("{name} must change this password at the next sign-in. Copy it now. It is not shown again.");
+    Copies { title: "New password", says, values: vec![("password", "Password", password)] }
 }
 
 /// The places for a role: accounts by name, and virtual accounts as `account/name`.
@@ -73,15 +106,25 @@ fn places(state: &State) -> Vec<String> {
 async fn page_of(app: &App, viewer: &Viewer, made: Option<(String, String)>, entered: Entered) -> Response {
     let state = app.state();
     let now = (app.context.clock)().max(state.now());
-    let template = UsersPage {
-        shell: frame_with_aside(app, viewer, &state, HREF, "Users").await,
-        rows: state.users().map(|user| user_message(&state, user, now)).collect(),
-        roles: roles(Role::ReadOnly),
-        places: places(&state),
-        made,
-        entered,
-    };
-    page(template.entered.status(), &template)
+    let table = Table::of(
+        &viewer.asked(),
+        &COLUMNS.map(column),
+        state.users().map(|user| values(&user_message(&state, user, now))),
+    )
+    .search("User, role or account");
+    let fields = [field("name", "User name").required().about(&["name"])].into_iter().chain(role_fields(
+        &state,
+        Role::AccountReadOnly,
+        Vec::new(),
+    ));
+    let shell = frame(&state, viewer, HREF, "Users")
+        .entered(entered)
+        .verbs([Verb::link("New user", "#name"), Verb::link("Directory sign-in", "/settings#directory-roles")]);
+    shell
+        .part(made.map(|(name, password)| new_password(&name, password)))
+        .table(table)
+        .form(Fields::new("New user", HREF, "Create user", fields))
+        .page()
 }
 
 async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Response {
@@ -93,14 +136,13 @@ fn role(name: &str, form: &Form) -> SetRoleRequest {
     let role = proto::admin::Role::named(&form.get("role"));
     let mut asked = SetRoleRequest { name: name.to_owned(), role: role.into(), ..SetRoleRequest::default() };
     for place in form.all("place") {
-        match (role, place.split_once('/')) {
-            (proto::admin::Role::VirtualAccountAdministrator, Some((account, va))) => {
+        // A place is never dropped. If it does not fit the role, the change is refused.
+        match place.split_once('/') {
+            Some((account, va)) => {
                 let va = VirtualAccountRef { account: account.to_owned(), virtual_account: va.to_owned() };
                 asked.virtual_accounts.push(va);
             }
-            (proto::admin::Role::LocalAccountAdministrator, None) => asked.accounts.push(place),
-            // They were selected for another role.
-            _ => {}
+            None => asked.accounts.push(place),
         }
     }
     asked
@@ -123,39 +165,40 @@ async fn create(Of(app): Of<Arc<App>>, Posted { viewer, form }: Posted) -> Respo
     }
 }
 
-#[derive(Template)]
-#[template(path = "user.html")]
-struct UserPage {
-    shell: Shell,
-    row: proto::admin::User,
-    own: bool,
-    /// Each role, and whether it is selected.
-    roles: Vec<(&'static str, bool)>,
-    /// Each place, and whether the user has it.
-    places: Vec<(String, bool)>,
-    sessions: Vec<(String, Time, Time)>,
-    /// A new generated password.
-    made: Option<String>,
-    entered: Entered,
-}
-
 async fn user_page(app: &App, viewer: &Viewer, name: &str, made: Option<String>, entered: Entered) -> Answer {
     let state = app.state();
     let user = find(&state, viewer, name)?;
     let now = (app.context.clock)().max(state.now());
     let row = user_message(&state, user, now);
-    let own = own_places(&row);
-    let template = UserPage {
-        shell: frame_with_aside(app, viewer, &state, HREF, "User").await,
-        places: places(&state).into_iter().map(|place| (place.clone(), own.contains(&place))).collect(),
-        row,
-        own: user.name == viewer.user.name,
-        roles: roles(user.role),
-        sessions: state.sessions_of(&user.name, now).map(|s| (s.source.clone(), Time(s.begun), Time(s.used))).collect(),
-        made,
-        entered,
-    };
-    Ok(page(template.entered.status(), &template))
+    let (path, other, local) =
+        (format!("{HREF}/{}", segment(name)), name != viewer.user.name, user.directory.is_none());
+    let verbs = [
+        ("Reset password", "password", local),
+        ("Turn off two-factor authentication", "second-factor", other && row.second_factor),
+        ("Enable", "enable", row.disabled),
+        ("Disable", "disable", other && !row.disabled),
+        ("Delete", "delete", other),
+    ];
+    let verbs = verbs
+        .into_iter()
+        .filter(|(.., possible)| *possible)
+        .map(|(text, word, _)| Verb::link(text, format!("{path}/{word}")));
+    let sessions =
+        state.sessions_of(name, now).map(|session| cells![&session.source, Time(session.begun), Time(session.used)]);
+    let shell = frame(&state, viewer, HREF, name)
+        .entered(entered)
+        .verbs([Verb::link("Activity", href("/activity", [("by", name)]))])
+        .verbs(verbs)
+        .part(made.map(|password| new_password(name, password)))
+        .facts(COLUMNS.into_iter().zip(values(&row)).skip(1))
+        .heading("Active sessions")
+        .table(Table::small(&["From", "Since", "Last used"].map(column), sessions).empty("None."));
+    Ok(shell
+        .form(
+            (other && local)
+                .then(|| Fields::new("Role", path, "Save role", role_fields(&state, user.role, own_places(&row)))),
+        )
+        .page())
 }
 
 fn find<'a>(state: &'a State, viewer: &Viewer, name: &str) -> Result<&'a User, AdminError> {
@@ -221,8 +264,11 @@ async fn confirm(
     Path((name, word)): Path<(String, String)>,
 ) -> Answer {
     let state = app.state();
-    let Some((title, button, says)) = verb(&word, &name) else { return Ok(super::not_found().await) };
+    let Some((title, button, mut says)) = verb(&word, &name) else { return Ok(super::not_found().await) };
     find(&state, &viewer, &name)?;
+    says.extend(
+        (word != "enable").then(|| format!("Sessions: {} now, 0 after.", state.sessions_of(&name, viewer.now).count())),
+    );
     Confirm { says, ..Confirm::new(frame(&state, &viewer, HREF, title), button, &[], HREF) }.page()
 }
 

@@ -1,38 +1,96 @@
-// Updates the live part of an open page, and shows a notice while the server cannot be reached.
+// Adds comfort to pages that also work without it, and updates their live parts.
 "use strict";
 
-// Copies a secret that is shown only once, if the browser allows it.
-for (const button of document.querySelectorAll("[data-copy]")) {
-  if (!navigator.clipboard) break;
-  button.hidden = false;
-  button.addEventListener("click", async () => {
-    await navigator.clipboard.writeText(document.getElementById(button.dataset.copy).textContent);
-    button.textContent = "Copied";
-  });
+const byId = (id) => document.getElementById(id);
+const all = (css, root = document) => [...root.querySelectorAll(css)];
+const closeMenus = (except) => all(".menu[open]").forEach((menu) => (menu.open = menu.contains(except)));
+// Whether the user has typed into a form, and whether the last input came from a pointer.
+let edited = false;
+let pointing = false;
+
+const countSelected = () => {
+  if (!byId("selected")) return;
+  const count = byId("select-all").checked ? byId("select-all").value : all("tbody .tick :checked").length;
+  byId("selected").textContent = `${count} selected`;
+};
+
+addEventListener("pageshow", countSelected);
+addEventListener("pointerdown", () => (pointing = true));
+
+addEventListener("click", async ({ target }) => {
+  closeMenus(target);
+  if ("print" in target.dataset) print();
+  if (target.dataset.copy) {
+    await navigator.clipboard.writeText(byId(target.dataset.copy).textContent);
+    target.textContent = "Copied";
+  }
+});
+
+addEventListener("keydown", (event) => {
+  pointing = false;
+  if (event.key === "Escape") closeMenus(null);
+  if (event.key === "/" && byId("find") && !event.target.matches("input, textarea, select")) {
+    event.preventDefault();
+    byId("find").focus();
+  }
+});
+
+addEventListener("input", ({ target }) => {
+  edited ||= target.form?.method === "post";
+  if (pointing && target.matches("form[method=get] select")) target.form.submit();
+  if (target.matches("#select-page, #select-all:checked")) all(".tick input").forEach((box) => (box.checked = target.checked));
+  if (target.matches(".tick :not(:checked)")) byId("select-all").checked = byId("select-page").checked = false;
+  countSelected();
+  // The balances of a transfer follow its quantity.
+  for (const cell of target.name === "quantity" ? all("[data-after]", target.closest("tr") ?? target) : []) {
+    const after = Number(cell.dataset.after) + cell.dataset.sign * (target.value - target.defaultValue);
+    cell.textContent = after.toLocaleString("en");
+    cell.classList.toggle("short", after < 0);
+  }
+});
+
+// A long list of choices gets a field that narrows it.
+for (const list of all("select, fieldset > div").filter((list) => list.children.length > 20)) {
+  const choices = [...list.children];
+  const field = Object.assign(document.createElement("input"), { type: "search", className: "narrow", placeholder: "Find…" });
+  field.ariaLabel = "Find in the following list";
+  field.oninput = () => {
+    for (const choice of choices) choice.hidden = !choice.textContent.toLowerCase().includes(field.value.toLowerCase());
+    if (list.selectedOptions?.[0].hidden) list.value = choices.find((choice) => !choice.hidden)?.value ?? list.value;
+  };
+  field.onkeydown = (event) => event.key !== "Enter" || field.form.method === "get";
+  list.before(field);
 }
 
 (() => {
-  const region = () => document.getElementById("live");
+  const region = () => byId("live");
   if (!region() || "still" in document.body.dataset) return;
-  const notice = document.getElementById("reconnecting");
+  const notice = byId("reconnecting");
   const period = Number(region().dataset.every) * 1000;
   // On the page of a node that does not serve, 503 is the normal answer. Any other answer means that it serves now.
   const waiting = "waiting" in region().dataset;
 
   // Do not replace the part of the page that the user is working with.
-  const busy = () => {
-    const selection = document.getSelection();
-    const selected = region().querySelector("input:checked");
-    return selected || region().contains(document.activeElement) || (selection && !selection.isCollapsed);
+  const busy = (part) => {
+    const [selection, focus] = [getSelection(), document.activeElement];
+    const marked = !selection.isCollapsed && part.contains(selection.anchorNode);
+    return marked || part.querySelector(".menu[open]") || (part.contains(focus) && focus.type !== "checkbox");
   };
+  const pause = (why) => byId("paused") && Object.assign(byId("paused"), { hidden: !why, textContent: why });
 
+  // Selected rows stay selected.
   const replace = (id, page) => {
-    const [now, then] = [page.getElementById(id), document.getElementById(id)];
-    if (now && then && now.innerHTML !== then.innerHTML && !then.contains(document.activeElement)) then.replaceWith(now);
+    const [now, then] = [page.getElementById(id), byId(id)];
+    if (!now || !then || "final" in then.dataset || now.innerHTML === then.innerHTML || busy(then)) return;
+    const [selected, focus] = [all("input[id]:checked", then), document.activeElement];
+    then.replaceWith(now);
+    selected.forEach((box) => byId(box.id) && (byId(box.id).checked = true));
+    if (then.contains(focus)) byId(focus.id)?.focus({ preventScroll: true });
+    countSelected();
   };
 
   const refresh = async () => {
-    const answer = await fetch(location.href, {
+    const answer = await fetch(region().dataset.from ?? location.href, {
       headers: { "X-Live": "1" },
       redirect: "manual",
       cache: "no-store",
@@ -40,13 +98,13 @@ for (const button of document.querySelectorAll("[data-copy]")) {
     });
     if (answer.status === 503 && !waiting) throw new Error("not serving");
     if (answer.type === "opaqueredirect" || (waiting && answer.status !== 503)) {
-      location.reload();
+      if (edited || region().dataset.from) pause("Your session has ended. A form is kept when you send it.");
+      else location.reload();
       return;
     }
     const page = new DOMParser().parseFromString(await answer.text(), "text/html");
-    if (!busy()) replace("live", page);
-    replace("pages", page);
-    replace("aside", page);
+    pause(busy(region()) && !("final" in region().dataset) ? "Updates are paused while you work in this part of the page." : "");
+    for (const id of ["live", "head", "pages", "state"]) replace(id, page);
   };
 
   // Updates the page, and returns whether it succeeded. Shows the notice if the server does not answer soon.

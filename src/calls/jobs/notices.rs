@@ -1,0 +1,149 @@
+//! Sends notices. Each receiver has its own tasks, so one that is down holds up nothing else. A delivery is recorded
+//! after it has succeeded, so a failover can repeat a notice, but not lose it.
+
+use crate::service::Service;
+use crate::settings::{number, trust};
+use connectors::notice::{Message, Target};
+use license::{Command, DeliveryAttempt, Millis, Notice, Receiver, Rights, Role, Sent, Severity, State};
+use net::AdminError;
+use reports::{Report, Scope};
+use std::collections::BTreeMap;
+use std::time::Duration;
+use tokio::task::JoinHandle;
+
+/// How often a report can be sent.
+pub const REPORT_PERIODS: [&str; 3] = ["daily", "weekly", "monthly"];
+
+/// The first day (UTC) of the period that contains `at`. A week begins on Monday.
+fn period(every: &str, at: Millis) -> String {
+    match every {
+        "daily" => machine::date(at),
+        "weekly" => machine::date(Millis(at.0.saturating_sub((at.0 / Millis::DAY + 3) % 7 * Millis::DAY))),
+        _ => format!("{:.8}01", machine::date(at)),
+    }
+}
+
+/// Alerts do not wait for a report, which a receiver may refuse for its size.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Queue {
+    Alerts,
+    Reports,
+}
+
+/// A message without content. `id` is unique on this server.
+pub(crate) fn message(state: &State, r#type: &'static str, id: &str, at: Millis) -> Message {
+    let (id, server) = (format!("{:.8}-{id}", state.meta().server_uid), reports::server_name(state).replace(' ', "-"));
+    Message {
+        id,
+        r#type,
+        server,
+        timestamp: machine::rfc3339(at),
+        severity: Severity::Informational.as_str(),
+        ..Message::default()
+    }
+}
+
+fn of_alert(state: &State, Notice { seq, at, alert, cleared }: &Notice) -> Message {
+    let about = format!("{}: {}", alert.key.kind.title(), alert.key.source);
+    let (r#type, subject, text) = match cleared {
+        true => ("alert.cleared", format!("Cleared: {about}"), format!("This alert is over: {about}.")),
+        false => ("alert.raised", about, format!("{} {}", alert.message, alert.action)),
+    };
+    // With the time, because a restored server uses numbers again.
+    let empty = message(state, r#type, &format!("{}-{seq}", at.0), *at);
+    Message {
+        severity: alert.severity.as_str(),
+        kind: alert.key.kind.to_string(),
+        source: alert.key.source.clone(),
+        subject,
+        text,
+        ..empty
+    }
+}
+
+fn next(state: &State, receiver: &Receiver, queue: Queue) -> Option<(Message, Sent)> {
+    if queue == Queue::Alerts {
+        return state.waiting(receiver).next().map(|notice| (of_alert(state, notice), Sent::Notice(notice.seq)));
+    }
+    let [now, last] = [state.now(), receiver.reported].map(|at| period(&receiver.report_every, at));
+    let report = Report::named(&receiver.report).filter(|_| now != last)?;
+    let scope = Scope::new(state, Rights::on_server(Role::SystemAdministrator), None);
+    let empty = message(state, "report", &format!("{}-{}-{now}", report.name, receiver.report_every), state.now());
+    let (kind, subject, text) = (report.name.to_owned(), report.title.to_owned(), report.about.to_owned());
+    Some((Message { kind, subject, text, csv: Some(report.csv(&scope)), ..empty }, Sent::Report))
+}
+
+impl Service {
+    pub(super) async fn send_notices(&self) {
+        let mut tasks: BTreeMap<(String, Queue), JoinHandle<()>> = BTreeMap::new();
+        loop {
+            self.next_turn().await;
+            tasks.retain(|_, task| !task.is_finished());
+            for Receiver { name, .. } in self.state().receivers() {
+                for queue in [Queue::Alerts, Queue::Reports] {
+                    tasks
+                        .entry((name.clone(), queue))
+                        .or_insert_with(|| tokio::spawn(self.clone().send_waiting(name.clone(), queue)));
+                }
+            }
+        }
+    }
+
+    /// Sends in order, until nothing waits.
+    async fn send_waiting(self, name: String, queue: Queue) {
+        let mut wait = 1;
+        while self.is_active() {
+            let state = self.state();
+            let Some(receiver) = state.receiver(&name).cloned() else { return };
+            let found = tokio::task::spawn_blocking(move || Some((next(&state, &receiver, queue)?, receiver))).await;
+            // A panic has been logged.
+            let Ok(Some(((message, sent), receiver))) = found else { return };
+            match self.deliver(&receiver, &message, sent).await {
+                Ok(delivery) if delivery.error.is_empty() => wait = 1,
+                Ok(DeliveryAttempt { error, .. }) | Err(AdminError { message: error, .. }) => {
+                    tracing::warn!(receiver = name, error, "a notice was not delivered; it is tried again");
+                    tokio::time::sleep(Duration::from_secs(wait)).await;
+                    wait = number(self.state().settings(), "notice-retry-seconds").min(wait * 2);
+                }
+            }
+        }
+    }
+
+    /// Sends a message and logs the result. Only the first failure of a message is logged.
+    pub(crate) async fn deliver(
+        &self,
+        receiver: &Receiver,
+        message: &Message,
+        sent: Sent,
+    ) -> Result<DeliveryAttempt, AdminError> {
+        let (secret, settings) =
+            (self.unseal(Receiver::CONTEXT, receiver.secret.as_ref())?, self.state().settings().clone());
+        let result = async { Target::new(receiver, &secret)?.send(message, trust(&settings)).await }.await;
+        let error = result.err().map(|error| net::causes(&*error)).unwrap_or_default();
+        let delivery = DeliveryAttempt {
+            seq: 0,
+            at: self.now(),
+            receiver: receiver.name.clone(),
+            id: message.id.clone(),
+            subject: message.subject.clone(),
+            error,
+        };
+        if delivery.error.is_empty()
+            || !self.state().deliveries().any(|old| old.receiver == receiver.name && old.id == message.id)
+        {
+            self.upkeep(Command::NoteDelivery { delivery: delivery.clone(), sent }).await?;
+        }
+        Ok(delivery)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn periods_begin_at_midnight_on_monday_and_on_the_first() {
+        let friday = Millis(20_000 * Millis::DAY + 5);
+        assert_eq!(REPORT_PERIODS.map(|every| period(every, friday)), ["2024-10-04", "2024-09-30", "2024-10-01"]);
+    }
+}

@@ -1,0 +1,137 @@
+//! The receivers of notices, and the delivery log.
+
+use super::{gone, page};
+use crate::jobs::notices::{REPORT_PERIODS, message};
+use crate::service::{Call, Service};
+use crate::view::missing;
+use connectors::notice::{Message, Target};
+use license::{Action, AlertKind, Command, Sent, State};
+use net::{AdminError, Kind};
+use proto::admin::*;
+use tonic::{Request, Response, Status};
+
+#[tonic::async_trait]
+impl notices_server::Notices for Service {
+    async fn list(&self, request: Request<ListNoticesRequest>) -> Result<Response<ListReceiversReply>, Status> {
+        let ((call, asked), state) = (Call::split(request)?, self.state());
+        call.permit(Action::ManageSettings, &state)?;
+        let (receivers, total) = page(state.receivers().map(|one| receiver(&state, one)), &asked)?;
+        Ok(Response::new(ListReceiversReply { receivers, total }))
+    }
+
+    async fn set(&self, request: Request<SetReceiverRequest>) -> Result<Response<Receiver>, Status> {
+        let (call, asked) = Call::split(request)?;
+        let name = asked.name.clone();
+        self.change_server(&call, Action::ManageSettings, |state| self.set_receiver(state, asked)).await?;
+        let state = self.state();
+        Ok(Response::new(receiver(&state, state.receiver(&name).ok_or_else(|| gone("receiver"))?)))
+    }
+
+    async fn delete(&self, request: Request<ReceiverRef>) -> Result<Response<()>, Status> {
+        let (call, ReceiverRef { name }) = Call::split(request)?;
+        Ok(Response::new(
+            self.change_server(&call, Action::ManageSettings, |_| Ok(Command::DeleteReceiver { name })).await?,
+        ))
+    }
+
+    async fn test(&self, request: Request<ReceiverRef>) -> Result<Response<Delivery>, Status> {
+        let ((call, ReceiverRef { name }), state) = (Call::split(request)?, self.state());
+        call.permit(Action::ManageSettings, &state)?;
+        let receiver =
+            state.receiver(&name).ok_or_else(|| missing("receiver", &name, "`licraft notice list` shows them"))?;
+        let empty = message(&state, "test", &format!("test-{}", self.now().0), self.now());
+        let test =
+            Message { subject: "Test".to_owned(), text: format!("{} sent this test.", call.caller.actor), ..empty };
+        Ok(Response::new(delivery(&self.deliver(receiver, &test, Sent::Test).await?)))
+    }
+
+    async fn history(&self, request: Request<ListNoticesRequest>) -> Result<Response<ListDeliveriesReply>, Status> {
+        let ((call, asked), state) = (Call::split(request)?, self.state());
+        call.permit(Action::ManageSettings, &state)?;
+        let (deliveries, total) = page(state.deliveries().map(delivery), &asked)?;
+        Ok(Response::new(ListDeliveriesReply { deliveries, total }))
+    }
+}
+
+impl Service {
+    fn set_receiver(&self, state: &State, asked: SetReceiverRequest) -> Result<Command, AdminError> {
+        let severity = match asked.severity() {
+            Severity::Major => license::Severity::Major,
+            Severity::Minor => license::Severity::Minor,
+            Severity::Informational | Severity::Unspecified => license::Severity::Informational,
+        };
+        let SetReceiverRequest {
+            name,
+            url,
+            sender: from,
+            recipients: to,
+            user,
+            secret,
+            kinds,
+            report,
+            report_every,
+            ..
+        } = asked;
+        let report_every = if report_every.is_empty() { "weekly".to_owned() } else { report_every };
+        one_of("schedule", &report_every, &REPORT_PERIODS)?;
+        kinds.iter().try_for_each(|kind| one_of("kind of alert", kind, &AlertKind::ALL.map(|kind| kind.as_str())))?;
+        if !report.is_empty() {
+            one_of("report", &report, &reports::Report::ALL.map(|report| report.name))?;
+        }
+        // A stored secret is never sent to another address.
+        let kept = state.receiver(&name).filter(|old| old.url == url).and_then(|old| old.secret.clone());
+        let secret = self.seal(license::Receiver::CONTEXT, &secret)?.or(kept);
+        let kinds = AlertKind::ALL.into_iter().filter(|kind| kinds.iter().any(|name| name == kind.as_str())).collect();
+        let (delivered, reported) = Default::default();
+        let receiver = license::Receiver {
+            name,
+            url,
+            from,
+            to,
+            user,
+            secret,
+            severity,
+            kinds,
+            report,
+            report_every,
+            delivered,
+            reported,
+        };
+        let secret = self.unseal(license::Receiver::CONTEXT, receiver.secret.as_ref())?;
+        Target::new(&receiver, &secret).map_err(|error| AdminError::new(Kind::Invalid, error.to_string()))?;
+        Ok(Command::SetReceiver { receiver })
+    }
+}
+
+fn one_of(what: &str, name: &str, known: &[&str]) -> Result<(), AdminError> {
+    let unknown = || {
+        AdminError::new(Kind::Invalid, format!("there is no {what} `{name}`")).hint(format!("use {}", known.join(", ")))
+    };
+    known.contains(&name).then_some(()).ok_or_else(unknown)
+}
+
+fn receiver(state: &State, receiver: &license::Receiver) -> Receiver {
+    let license::Receiver { name, url, from, to, user, report, report_every, .. } = receiver.clone();
+    Receiver {
+        last_error: state
+            .deliveries()
+            .find(|last| last.receiver == name)
+            .map(|last| last.error.clone())
+            .unwrap_or_default(),
+        waiting: state.waiting(receiver).count() as u64,
+        severity: Severity::from(receiver.severity).into(),
+        kinds: receiver.kinds.iter().map(ToString::to_string).collect(),
+        name,
+        url,
+        sender: from,
+        recipients: to,
+        user,
+        report,
+        report_every,
+    }
+}
+
+fn delivery(delivery: &license::DeliveryAttempt) -> Delivery {
+    let license::DeliveryAttempt { at, receiver, id, subject, error, .. } = delivery.clone();
+    Delivery { time: proto::time(at), receiver, id, subject, error }
+}

@@ -1,0 +1,122 @@
+//! `licraft notice`.
+
+use super::Context;
+use super::error::CliError;
+use clap::Subcommand;
+use proto::admin::notices_client::NoticesClient as Notices;
+use proto::admin::{ListNoticesRequest, ReceiverRef, SetReceiverRequest, Severity};
+use std::path::PathBuf;
+use std::process::ExitCode;
+
+/// Send alerts and reports by mail, as webhooks, or to syslog.
+#[derive(clap::Args, Debug)]
+#[command(after_help = "Examples:\n  licraft notice set siem syslog://logs.example.com\n  licraft notice test siem")]
+pub struct Args {
+    #[command(subcommand)]
+    verb: Verb,
+}
+
+#[derive(Subcommand, Debug)]
+enum Verb {
+    /// List the receivers.
+    #[command(after_help = "Examples:\n  licraft notice list")]
+    List,
+    /// Create a receiver, or replace the one with this name.
+    #[command(after_help = "Examples:
+  licraft notice set team smtp://mail.example.com --from licraft@example.com --to ops@example.com
+  licraft notice set tickets https://tickets.example.com/hook --secret-file key --severity major")]
+    Set(Box<Set>),
+    /// Send a test notice now.
+    #[command(after_help = "Examples:\n  licraft notice test team")]
+    Test {
+        /// Name of the receiver.
+        name: String,
+    },
+    /// Delete a receiver. Notices that wait for it are not sent.
+    #[command(after_help = "Examples:\n  licraft notice delete team")]
+    Delete {
+        /// Name of the receiver.
+        name: String,
+    },
+    /// Show the delivery log, the newest first.
+    #[command(after_help = "Examples:\n  licraft notice log")]
+    Log,
+}
+
+#[derive(clap::Args, Debug)]
+struct Set {
+    /// Name of the receiver.
+    name: String,
+    /// smtp://HOST (STARTTLS), smtps://HOST, https://HOST/PATH, or syslog://HOST (TLS).
+    url: String,
+    /// Sender of mails.
+    #[arg(long, value_name = "ADDRESS")]
+    from: Option<String>,
+    /// Recipient of mails. Can be repeated.
+    #[arg(long, value_name = "ADDRESS")]
+    to: Vec<String>,
+    /// User name at the mail server.
+    #[arg(long)]
+    user: Option<String>,
+    /// File with the password of the mail server, or the signing key of the webhook.
+    #[arg(long, value_name = "FILE")]
+    secret_file: Option<PathBuf>,
+    /// Only alerts with at least this severity.
+    #[arg(long, value_parser = super::alert::severity())]
+    severity: Option<Severity>,
+    /// Only alerts of this kind. Can be repeated.
+    #[arg(long)]
+    kind: Vec<String>,
+    /// Also send this report regularly, as in order-list.
+    #[arg(long)]
+    report: Option<String>,
+    /// How often the report is sent.
+    #[arg(long, default_value = "weekly", value_parser = calls::REPORT_PERIODS)]
+    every: String,
+}
+
+pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
+    let all = ListNoticesRequest::default();
+    match args.verb {
+        Verb::List => {
+            let reply = context.call(all, |c, r| async move { Notices::new(c).list(r).await }).await?;
+            context.list("receivers", &reply.receivers, &["name", "url", "severity", "report", "waiting", "lastError"]);
+        }
+        Verb::Log => {
+            let reply = context.call(all, |c, r| async move { Notices::new(c).history(r).await }).await?;
+            context.list("deliveries", &reply.deliveries, &["time", "receiver", "id", "subject", "error"]);
+        }
+        Verb::Set(set) => {
+            let secret = set.secret_file.map(std::fs::read_to_string).transpose();
+            let secret = secret.map_err(|error| {
+                CliError::failed("the file with the secret cannot be read").because(error.to_string())
+            })?;
+            let done = format!("Receiver {} is saved. Try it with `licraft notice test`.", set.name);
+            let asked = SetReceiverRequest {
+                name: set.name,
+                url: set.url,
+                sender: set.from.unwrap_or_default(),
+                recipients: set.to.join(", "),
+                user: set.user.unwrap_or_default(),
+                secret: secret.unwrap_or_default().trim_end_matches(['\r', '\n']).to_owned(),
+                severity: set.severity.unwrap_or_default().into(),
+                kinds: set.kind,
+                report: set.report.unwrap_or_default(),
+                report_every: set.every,
+            };
+            context.change(&done, asked, |c, r| async move { Notices::new(c).set(r).await }).await?;
+        }
+        Verb::Test { name } => {
+            let sent = context.call(ReceiverRef { name }, |c, r| async move { Notices::new(c).test(r).await }).await?;
+            if !sent.error.is_empty() {
+                return Err(CliError::failed("the test was not delivered").because(sent.error));
+            }
+            context.done("The test was delivered.", &sent);
+        }
+        Verb::Delete { name } => {
+            let done = format!("Receiver {name} is deleted.");
+            context.change(&done, ReceiverRef { name }, |c, r| async move { Notices::new(c).delete(r).await }).await?;
+        }
+    }
+    Ok(ExitCode::SUCCESS)
+}

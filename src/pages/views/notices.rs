@@ -1,0 +1,240 @@
+//! The receivers of notices, and the delivery log.
+
+use crate::App;
+use crate::act::{Answer, Confirm, Done, Entered, Posted, called, finish};
+use crate::view::{Badge, Tone, Viewer, counted, frame, when};
+use axum::extract::{Path, State as Of};
+use axum::routing::{get, post};
+use axum::{Extension, Router};
+use license::AlertKind;
+use net::{AdminError, Kind};
+use proto::admin::notices_server::Notices;
+use proto::admin::{ListNoticesRequest, Receiver, ReceiverRef, SetReceiverRequest, Severity};
+use reports::Report;
+use std::sync::Arc;
+use web::cell::{Cell, link};
+use web::cells;
+use web::fields::{Fields, field};
+use web::form::query;
+use web::list::segment;
+use web::table::{Row, Table, Verb, column, numbers, sentences};
+
+const HREF: &str = "/notices";
+const SEVERITIES: [(Severity, &str); 3] =
+    [(Severity::Informational, "All"), (Severity::Minor, "Minor and major"), (Severity::Major, "Only major")];
+
+pub fn routes() -> Router<Arc<App>> {
+    Router::new()
+        .route(HREF, get(show))
+        .route("/notices/log", get(log))
+        .route("/notices/new", get(edit).post(save))
+        .route("/notices/receivers/{name}", get(edit).post(save))
+        .route("/notices/receivers/{name}/test", post(test))
+        .route("/notices/receivers/{name}/delete", get(confirm).post(delete))
+}
+
+fn own(name: &str) -> String {
+    format!("{HREF}/receivers/{}", segment(name))
+}
+
+async fn receivers(app: &App, viewer: &Viewer) -> Result<Vec<Receiver>, AdminError> {
+    Ok(called(Notices::list(&app.context.service, viewer.look(ListNoticesRequest::default())).await)?.receivers)
+}
+
+async fn find(app: &App, viewer: &Viewer, name: &str) -> Result<Receiver, AdminError> {
+    receivers(app, viewer)
+        .await?
+        .into_iter()
+        .find(|one| one.name == name)
+        .ok_or_else(|| AdminError::new(Kind::NotFound, "there is no such receiver"))
+}
+
+fn failure(error: &str) -> Option<Cell> {
+    (!error.is_empty()).then(|| Cell::from(Badge(Tone::Bad, "Failed")).below(error))
+}
+
+async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Answer {
+    let rows = receivers(&app, &viewer).await?.into_iter().map(|one| {
+        let (path, level) =
+            (own(&one.name), SEVERITIES.iter().find(|(level, _)| *level == one.severity()).map(|(_, text)| *text));
+        let alerts =
+            Cell::from(level).below((!one.kinds.is_empty()).then(|| counted(one.kinds.len(), "kind", "kinds")));
+        let report = Report::named(&one.report)
+            .map(|report| link(report.title, format!("/reports/{}", report.name)).below(&one.report_every));
+        let host = one.url.split(['/', '?']).take(3).collect::<Vec<_>>().join("/");
+        let cells = cells![
+            link(&one.name, &path),
+            Cell::from(host).below(&one.recipients),
+            alerts,
+            report,
+            one.waiting,
+            failure(&one.last_error)
+        ];
+        Row::new(cells, [Verb::post("Test", format!("{path}/test")), Verb::link("Delete", format!("{path}/delete"))])
+    });
+    let columns = [
+        column("Receiver"),
+        column("Address"),
+        column("Alerts"),
+        column("Report"),
+        numbers("Waiting"),
+        sentences("Problem"),
+    ];
+    let verbs = [("Add mail", "smtp"), ("Add webhook", "https"), ("Add syslog", "syslog")]
+        .map(|(text, by)| Verb::link(text, format!("{HREF}/new?by={by}")));
+    let lead = Cell::from("Alerts and reports for people and programs.")
+        .and(link("Set thresholds", "/settings#licenses-expiring-days"));
+    let shell = frame(&app.state(), &viewer, HREF, "Notices").lead(lead).verbs(verbs);
+    Ok(shell
+        .table(Table::small(&columns, rows).empty("No receivers yet. Alerts are shown only on these pages."))
+        .page())
+}
+
+async fn log(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Answer {
+    let all =
+        called(Notices::history(&app.context.service, viewer.look(ListNoticesRequest::default())).await)?.deliveries;
+    let rows = all.into_iter().map(|one| {
+        let result = failure(&one.error).unwrap_or_else(|| Badge(Tone::Good, "Delivered").into());
+        cells![
+            when(&one.time),
+            link(&one.receiver, own(&one.receiver)),
+            one.subject,
+            Cell::from(one.id).class("mono"),
+            result
+        ]
+    });
+    let table = Table::of(
+        &viewer.asked(),
+        &[column("Time"), column("Receiver"), sentences("Notice"), column("ID"), sentences("Result")],
+        rows,
+    );
+    Ok(frame(&app.state(), &viewer, HREF, "Notices")
+        .table(table.search("Receiver, notice or ID").empty("Nothing was sent yet."))
+        .page())
+}
+
+async fn form_page(app: &App, viewer: &Viewer, name: Option<&str>, entered: Entered) -> Answer {
+    let one = match name {
+        Some(name) => find(app, viewer, name).await?,
+        None => Receiver {
+            url: format!("{}://", query(&viewer.uri, "by")),
+            report_every: "weekly".to_owned(),
+            ..Receiver::default()
+        },
+    };
+    let url = field("url", "Address").value(&one.url).required();
+    let secret = |label, hint| {
+        field("secret", label)
+            .kind("password")
+            .hint(hint)
+            .hint(name.map(|_| "Leave it empty to keep it, unless you change the address."))
+    };
+    let mut fields: Vec<_> = name.is_none().then(|| field("name", "Name").required()).into_iter().collect();
+    fields.extend(match one.url.split(':').next() {
+        Some("syslog") => vec![url.hint("syslog://HOST:PORT. RFC 5424 over TLS; the usual port is 6514.")],
+        Some("https") => vec![
+            url.hint("It gets a POST with JSON."),
+            secret("Signing key", "At least 24 characters, or whsec_… of Standard Webhooks. It is not shown again."),
+        ],
+        _ => vec![
+            url.hint("smtp://HOST:PORT for STARTTLS (port 587), or smtps://HOST:PORT (port 465)."),
+            field("sender", "Sender").value(&one.sender).required(),
+            field("recipients", "Recipients").value(&one.recipients).required().hint("Separated by commas."),
+            field("user", "User name").value(&one.user).hint("Only if the mail server needs a login."),
+            secret("Password", "It is not shown again."),
+        ],
+    });
+    fields.push(
+        field("severity", "Severity")
+            .select(SEVERITIES.map(|(level, text)| (i32::from(level), text)))
+            .value(one.severity),
+    );
+    fields.push(
+        field("kind", "Kinds of alerts")
+            .checkboxes(AlertKind::ALL.map(|kind| (kind, kind.title())))
+            .values(one.kinds)
+            .hint("Select none to get all."),
+    );
+    if !one.url.starts_with("syslog") {
+        let reports = [("", "None")].into_iter().chain(Report::ALL.map(|report| (report.name, report.title)));
+        fields.push(
+            field("report", "Report")
+                .select(reports)
+                .value(&one.report)
+                .hint("Sent as CSV now, and then by the schedule."),
+        );
+        fields.push(
+            field("every", "Schedule")
+                .select(calls::REPORT_PERIODS.map(|every| (every, every)))
+                .value(&one.report_every),
+        );
+    }
+    Ok(frame(&app.state(), viewer, HREF, name.unwrap_or("New receiver"))
+        .entered(entered)
+        .form(Fields::new("", "", "Save", fields).cancel(HREF))
+        .page())
+}
+
+async fn edit(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>, name: Option<Path<String>>) -> Answer {
+    form_page(&app, &viewer, name.as_ref().map(|name| name.as_str()), Entered::default()).await
+}
+
+async fn save(Of(app): Of<Arc<App>>, known: Option<Path<String>>, Posted { viewer, form }: Posted) -> Answer {
+    let [name, url, sender, recipients, user, report, report_every] =
+        ["name", "url", "sender", "recipients", "user", "report", "every"].map(|name| form.text(name));
+    let (known, taken) = (known.map(|name| name.0), app.state().receiver(&name).is_some());
+    let (name, secret, severity) = (
+        known.clone().unwrap_or(name),
+        form.get("secret").to_string(),
+        form.text("severity").parse().unwrap_or_default(),
+    );
+    let asked = viewer.ask(
+        &form,
+        SetReceiverRequest {
+            name,
+            url,
+            sender,
+            recipients,
+            user,
+            secret,
+            severity,
+            kinds: form.all("kind"),
+            report,
+            report_every,
+        },
+    );
+    let saved = match taken && !app.context.service.has_answered(&asked) {
+        true => Err(AdminError::new(Kind::Exists, "another receiver has this name")),
+        false => called(Notices::set(&app.context.service, asked).await),
+    };
+    match saved {
+        Ok(_) => Ok(Done::Saved.at(HREF)),
+        Err(error) => form_page(&app, &viewer, known.as_deref(), Entered::refused(form, error)).await,
+    }
+}
+
+async fn test(Of(app): Of<Arc<App>>, Path(name): Path<String>, Posted { viewer, .. }: Posted) -> Answer {
+    let error =
+        called(Notices::test(&app.context.service, viewer.look(ReceiverRef { name: name.clone() })).await)?.error;
+    if error.is_empty() {
+        return Ok(Done::TestDelivered.at(HREF));
+    }
+    let hint = "check the address and the login; add your company's certificate authority with `licraft settings`";
+    Err(AdminError::new(Kind::State, format!("the test was not delivered to {name}")).because(error).hint(hint).into())
+}
+
+async fn confirm(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>, Path(name): Path<String>) -> Answer {
+    let says = format!(
+        "It gets no more notices. {} will not be sent.",
+        counted(find(&app, &viewer, &name).await?.waiting, "waiting notice", "waiting notices")
+    );
+    Confirm::new(frame(&app.state(), &viewer, HREF, &format!("Delete {name}")), "Delete", &[&says], HREF).page()
+}
+
+async fn delete(Of(app): Of<Arc<App>>, Path(name): Path<String>, Posted { viewer, form }: Posted) -> Answer {
+    finish(
+        called(Notices::delete(&app.context.service, viewer.ask(&form, ReceiverRef { name })).await),
+        Done::ReceiverDeleted,
+        HREF,
+    )
+}

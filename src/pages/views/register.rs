@@ -1,0 +1,88 @@
+//! Register a product: a token with everything that the product needs, and the wait for its first contact.
+
+use super::{files, inventory};
+use crate::App;
+use crate::act::{Answer, Posted};
+use crate::view::{Viewer, frame};
+use axum::extract::State as Of;
+use axum::response::Response;
+use axum::routing::get;
+use axum::{Extension, Router};
+use license::{InstanceId, State, TokenId};
+use proto::admin::CreateTokenReply;
+use std::sync::Arc;
+use web::cell::{Cell, link};
+use web::fields::{Fields, field};
+use web::form::query;
+use web::shell::Copies;
+
+const HREF: &str = "/register";
+const TITLE: &str = "Register a product";
+/// How many registered products are named.
+const NAMED: usize = 10;
+
+pub fn routes() -> Router<Arc<App>> {
+    Router::new().route(HREF, get(show).post(create))
+}
+
+pub fn form(state: &State, viewer: &Viewer) -> Fields {
+    Fields::new(
+        "",
+        HREF,
+        "Create token",
+        [field("place", "Virtual account")
+            .select(files::places(state, viewer))
+            .value(query(&viewer.uri, "va"))
+            .required()],
+    )
+}
+
+async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Response {
+    let state = app.state();
+    match query(&viewer.uri, "token").parse() {
+        Ok(id) => waiting(&state, &viewer, TokenId(id), None),
+        Err(_) => frame(&state, &viewer, HREF, TITLE)
+            .form(form(&state, &viewer).says(
+                "You get the address, a token, and a line to copy. The page of a virtual account has more options.",
+            ))
+            .page(),
+    }
+}
+
+async fn create(Of(app): Of<Arc<App>>, Posted { viewer, form }: Posted) -> Answer {
+    let made = inventory::make_token(&app, &viewer, form.text("place").parse().unwrap_or_default(), &form).await?;
+    Ok(created(&app.state(), &viewer, made))
+}
+
+/// Shows the token at once, without another URL, so that it is in no log and no browser history.
+pub fn created(state: &State, viewer: &Viewer, made: CreateTokenReply) -> Response {
+    let values = vec![
+        ("url", "Address for products", made.url),
+        ("token", "Token", made.token),
+        ("ca", "Authority to trust", made.ca),
+        ("line", "All in one line", made.register),
+    ];
+    waiting(
+        state,
+        viewer,
+        TokenId(made.id),
+        Some(Copies { title: "Registration token", says: inventory::KEEP_SECRET.to_owned(), values }),
+    )
+}
+
+fn waiting(state: &State, viewer: &Viewer, token: TokenId, values: Option<Copies>) -> Response {
+    // All kinds of ids share one counter, so the instances of a token come after it.
+    let newer =
+        state.token(token).into_iter().flat_map(|known| state.instances_of(known.va, Some(InstanceId(token.0))));
+    let own = newer.filter(|instance| instance.token == token && viewer.sees_instance(instance, state)).take(NAMED);
+    let names =
+        Cell::joined(own.map(|instance| link(instance.name(), format!("/product-instances/{}", instance.id))), ", ");
+    let from = format!("{HREF}?token={token}");
+    let status = match names.is_empty() {
+        true => Cell::from("Waiting for the first product…").class("dot warn"),
+        false => Cell::from("Registered:").class("dot good").and(names),
+    };
+    let next = (!crate::view::clustered(state) && viewer.may_somewhere(license::Action::ManageCluster))
+        .then(|| link("Next: a standby and backups", "/setup").class("links"));
+    frame(state, viewer, HREF, TITLE).part(values).live(&from, status.class("big")).part(next).page()
+}

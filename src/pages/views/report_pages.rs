@@ -1,0 +1,49 @@
+//! The list of reports, and the page of each.
+
+use crate::App;
+use crate::view::{Viewer, frame, server_failed};
+use axum::extract::{Path, State as Of};
+use axum::response::Response;
+use axum::routing::get;
+use axum::{Extension, Router};
+use license::{Action, Place};
+use reports::Report;
+use std::sync::Arc;
+use web::cell::link;
+use web::cells;
+use web::list::href;
+use web::preferences::blocking;
+use web::table::{Row, Table, Verb, column, sentences};
+
+const HREF: &str = "/reports";
+
+pub fn routes() -> Router<Arc<App>> {
+    Router::new().route(HREF, get(list)).route("/reports/{name}", get(show))
+}
+
+async fn list(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Response {
+    let (state, asked) = (app.state(), viewer.asked());
+    let rows = Report::ALL.map(|report| {
+        let at = |format| href(&format!("{HREF}/{}", report.name), [("va", asked.filter("va")), ("format", format)]);
+        Row::new(
+            cells![link(report.title, at("")), report.about],
+            [Verb::link("CSV", at("csv")), Verb::link("Print", at("print"))],
+        )
+    });
+    let schedule =
+        viewer.may(Action::ManageSettings, Place::Server, &state).then(|| Verb::link("Send by schedule", "/notices"));
+    frame(&state, &viewer, HREF, "Reports")
+        .verbs(schedule)
+        .table(Table::small(&[column("Report"), sentences("Contents")], rows))
+        .page()
+}
+
+async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>, Path(name): Path<String>) -> Response {
+    let Some(report) = Report::named(&name) else { return super::not_found().await };
+    let page = blocking(move || {
+        let state = app.state();
+        let table = (report.table)(&viewer.scope(&state), &viewer.asked()).still();
+        frame(&state, &viewer, HREF, report.title).lead(report.about).table(viewer.with_places(&state, table)).page()
+    });
+    page.await.unwrap_or_else(|error| server_failed(&error))
+}

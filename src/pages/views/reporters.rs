@@ -1,0 +1,114 @@
+//! SL Using Policy: the products that report their usage.
+
+use super::files;
+use crate::App;
+use crate::act::{Answer, Confirm, Done, Posted, called, finish};
+use crate::view::when;
+use crate::view::{Badge, Tone, Viewer, download, frame};
+use axum::extract::{Path, State as Of};
+use axum::routing::get;
+use axum::{Extension, Router};
+use license::Action;
+use proto::admin::reports_server::Reports;
+use proto::admin::{ListReportersRequest, Reporter, ReporterRef, ReporterStatus, VirtualAccountRef};
+use std::sync::Arc;
+use web::cell::Cell;
+use web::cells;
+use web::table::{Row, Table, Verb, column};
+
+const HREF: &str = "/usage-reports";
+
+pub fn routes() -> Router<Arc<App>> {
+    Router::new()
+        .route(HREF, get(show))
+        .route("/usage-reports/{id}/acknowledgement.json", get(acknowledgement))
+        .route("/usage-reports/{id}/remove", get(confirm).post(remove))
+}
+
+const fn badge(status: ReporterStatus) -> Badge {
+    match status {
+        ReporterStatus::Overdue => Badge(Tone::Bad, "Overdue"),
+        ReporterStatus::Waiting => Badge(Tone::Plain, "Waiting for central"),
+        ReporterStatus::Acknowledged | ReporterStatus::Unspecified => Badge(Tone::Good, "Acknowledged"),
+    }
+}
+
+async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Answer {
+    let (state, asked, service) = (app.state(), viewer.asked(), &app.context.service);
+    let (scope, VirtualAccountRef { account, virtual_account }) = (viewer.scope(&state), viewer.place(&state));
+    let wanted = ListReportersRequest {
+        account,
+        virtual_account,
+        search: asked.search.clone(),
+        sort: asked.sort.clone(),
+        ..Default::default()
+    };
+    let fetch = |offset, limit| {
+        let wanted = viewer.look(ListReportersRequest { offset, limit, ..wanted.clone() });
+        async move { called(Reports::list(service, wanted).await).map(|reply| (reply.products, reply.total)) }
+    };
+    let may = viewer.may_somewhere(Action::ManageInstances);
+    let row = |one: Reporter| {
+        let amounts = one.amounts.iter().map(|a| {
+            let sum = format!(
+                "{}: {} {}",
+                a.tag,
+                a.acknowledged.saturating_add(a.waiting),
+                if a.unit.is_empty() { "(no meter)" } else { &a.unit }
+            );
+            Cell::from(sum).below((a.waiting > 0).then(|| format!("{} not acknowledged yet", a.waiting))).class("line")
+        });
+        let cells = cells![
+            Cell::from(&one.name).below(&one.product_type),
+            scope.place_link(&one.account, &one.virtual_account),
+            Cell::joined(amounts, " "),
+            badge(one.status()),
+            when(&one.last_report),
+            when(&one.due)
+        ];
+        let file = one
+            .has_acknowledgement
+            .then(|| Verb::link("Acknowledgement", format!("{HREF}/{}/acknowledgement.json", one.id)));
+        Row::new(cells, file.into_iter().chain(may.then(|| Verb::link("Remove", format!("{HREF}/{}/remove", one.id)))))
+    };
+    let columns = [
+        column("Product").by("name"),
+        column("Virtual Account").by("virtualAccount"),
+        column("Reported"),
+        column("Status").by("status"),
+        column("Last Report").by("lastReport"),
+        column("Next Report Due").by("due"),
+    ];
+    let table = Table::fetched(&asked, &columns, fetch, row)
+        .await?
+        .search("Product or status")
+        .empty("No product has reported its usage yet.");
+    let says = "Central counts it with the next synchronization. Then import the acknowledgement on the product.";
+    let form = may.then(|| files::form("Upload a usage report", &state, &viewer).says(says));
+    Ok(frame(&state, &viewer, HREF, "SL Using Policy").table(viewer.with_places(&state, table)).form(form).page())
+}
+
+fn named(id: u64) -> ReporterRef {
+    ReporterRef { account: String::new(), product: id.to_string() }
+}
+
+async fn acknowledgement(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>, Path(id): Path<u64>) -> Answer {
+    let file = called(Reports::export(&app.context.service, viewer.look(named(id))).await)?;
+    Ok(download("application/json", &format!("acknowledgement-{id}.json"), file.document))
+}
+
+async fn confirm(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Answer {
+    let says = [
+        "Central keeps the sums of this product.",
+        "Unless it is registered, its next report needs a registration token.",
+    ];
+    Confirm::new(frame(&app.state(), &viewer, HREF, "Remove product"), "Remove", &says, HREF).page()
+}
+
+async fn remove(Of(app): Of<Arc<App>>, Path(id): Path<u64>, Posted { viewer, form }: Posted) -> Answer {
+    finish(
+        called(Reports::remove(&app.context.service, viewer.ask(&form, named(id))).await),
+        Done::ReporterRemoved,
+        HREF,
+    )
+}

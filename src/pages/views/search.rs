@@ -1,0 +1,144 @@
+//! The search over everything that the user sees.
+
+use super::instances;
+use crate::App;
+use crate::act::Answer;
+use crate::nav::{self, Access};
+use crate::view::{Viewer, counted, frame};
+use axum::Extension;
+use axum::extract::State as Of;
+use license::Action;
+use proto::admin::ListInstancesRequest;
+use proto::folded;
+use reports::{Report, links};
+use std::sync::Arc;
+use web::cell::{Cell, link, prose};
+use web::cells;
+use web::list::{href, segment};
+use web::table::{Table, column, sentences};
+
+/// How many results of each kind are shown.
+const SHOWN: usize = 10;
+
+/// Things to do: the title, other words for it, its page, and who may.
+const COMMANDS: &[(&str, &str, &str, Action)] = &[
+    ("Create a token", "new registration", "/register", Action::ManageTokens),
+    ("Transfer licenses", "move", "/licenses", Action::ManageLicenses),
+    ("Create a virtual account", "new", "/inventory#name", Action::ManageVirtualAccounts),
+    ("Request an account", "new create approve", "/accounts/requests", Action::ManageAccounts),
+    ("Synchronize now", "central", "/synchronization", Action::Synchronize),
+    ("Create a user", "new person role", "/users#name", Action::ManageUsers),
+    ("Change password", "sessions sign out", "/password", Action::Look),
+    ("Set up two-factor authentication", "totp 2fa", "/two-factor", Action::Look),
+    ("Switch over", "switchover failover", "/high-availability/switchover", Action::ManageCluster),
+    ("Run a failover drill", "rehearsal test", "/high-availability/drill", Action::ManageCluster),
+    ("Add a standby", "pairing deploy witness", "/setup/standby", Action::ManageCluster),
+    ("Create a backup", "save verify", "/backups", Action::ManageCluster),
+    ("Replace server keys", "rotate", "/security/keys", Action::ManageCluster),
+    ("Import a certificate", "tls browser", "/security/browser-certificate", Action::ManageSettings),
+    ("Add a receiver", "mail smtp webhook syslog notification", "/notices", Action::ManageSettings),
+    ("Read the audit log", "who changed", "/activity?kind=audit", Action::ReadAudit),
+];
+
+pub async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Answer {
+    let (state, text) = (app.state(), viewer.asked().search);
+    let wanted = ListInstancesRequest { search: text.clone(), limit: SHOWN as u64, ..Default::default() };
+    let (products, all_products) = instances::fetch(&app, &viewer, wanted).await?;
+    let (scope, words) = (viewer.everything(&state), folded(&text));
+    let has = |texts: &[&str]| {
+        Some(folded(&texts.join(" "))).is_some_and(|all| words.split_whitespace().all(|word| all.contains(word)))
+    };
+    let (mut rows, mut total) = (Vec::new(), 0);
+    let mut add = |kind: &str, list: &str, more: usize, found: Vec<(Cell, Cell)>| {
+        let count = found.len() + more;
+        total += count;
+        rows.extend(found.into_iter().take(SHOWN).map(|(name, detail)| cells![name, kind, detail]));
+        rows.extend(
+            (count > SHOWN && !list.is_empty())
+                .then(|| cells![link(format!("{} more…", count - SHOWN), href(list, [("q", &*text)])), kind, ""]),
+        );
+    };
+    let licenses =
+        scope.holdings().filter(|one| has(&[&one.license.name, &one.license.tag, &one.license.labels.join(" ")]));
+    add(
+        "License",
+        "/licenses",
+        0,
+        licenses
+            .map(|one| {
+                (
+                    links::license(one.license),
+                    scope.va_link(one.va).and(format!("· {} in use of {}", one.pool.in_use, one.pool.purchased)),
+                )
+            })
+            .collect(),
+    );
+    let found = products.iter().map(|one| {
+        (
+            link(&one.name, format!("{}/{}", instances::HREF, one.id)),
+            format!("{} · serial number {}", one.product_type, one.serial_number).into(),
+        )
+    });
+    add("Product instance", instances::HREF, (all_products as usize).saturating_sub(products.len()), found.collect());
+    let accounts = viewer
+        .accounts(&state)
+        .into_iter()
+        .filter(|account| has(&[&account.name, &account.smart_account, &account.contact]));
+    add(
+        "Account",
+        "/inventory",
+        0,
+        accounts.map(|account| (scope.account_link(Some(account.id)), (&account.smart_account).into())).collect(),
+    );
+    let vas = scope.vas.iter().filter(|(_, va)| has(&[&va.name]));
+    add(
+        "Virtual account",
+        "/inventory",
+        0,
+        vas.map(|(_, va)| (scope.va_link(va), counted(va.instances, "product instance", "product instances").into()))
+            .collect(),
+    );
+    let users = state.users().filter(|user| viewer.may_somewhere(Action::ManageUsers) && has(&[&user.name]));
+    add(
+        "User",
+        "/users",
+        0,
+        users
+            .map(|user| (link(&user.name, format!("/users/{}", segment(&user.name))), user.role.as_str().into()))
+            .collect(),
+    );
+    let settings = calls::settings::all()
+        .filter(|one| viewer.may_somewhere(Action::ManageSettings) && has(&[one.key, one.title, one.description]));
+    add(
+        "Setting",
+        "/settings",
+        0,
+        settings.map(|one| (link(one.title, format!("/settings#{}", one.key)), prose(one.description))).collect(),
+    );
+    let commands = COMMANDS.iter().filter(|(title, more, path, action)| {
+        has(&[title, more]) && viewer.may_somewhere(*action) && Access::of(&state, &viewer, path) == Access::Open
+    });
+    add("Command", "", 0, commands.map(|(title, _, path, _)| (link(*title, path), Cell::default())).collect());
+    let reports = Report::ALL.into_iter().filter(|report| has(&[report.title, report.about]));
+    add(
+        "Report",
+        "",
+        0,
+        reports.map(|report| (link(report.title, format!("/reports/{}", report.name)), report.about.into())).collect(),
+    );
+    add(
+        "Page",
+        "",
+        0,
+        nav::entries(&state, &viewer)
+            .filter(|page| has(&[page.text]))
+            .map(|page| (link(page.text, page.href), Cell::default()))
+            .collect(),
+    );
+    let table = Table::small(&[column("Name"), column("Kind"), sentences("Detail")], rows)
+        .empty("Nothing matches. Try a part of a name or of a serial number.");
+    Ok(frame(&state, &viewer, "/search", "Search")
+        .lead(format!("{} for “{text}”", counted(total, "result", "results")))
+        .table(table)
+        .page())
+}

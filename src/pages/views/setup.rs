@@ -1,0 +1,217 @@
+//! The first steps on a new server, and adding a standby.
+
+use super::availability::nodes;
+use super::{accounts, register};
+use crate::App;
+use crate::act::{Answer, Done, Entered, Posted, called};
+use crate::view::{Shell, Viewer, clustered, frame, see_other};
+use askama::Template;
+use axum::extract::State as Of;
+use axum::response::Response;
+use axum::routing::{get, post};
+use axum::{Extension, Router};
+use calls::Progress;
+use central::VendorRoot;
+use futures::StreamExt;
+use license::{AccountStatus, Action, Place, State};
+use net::{AdminError, Kind};
+use proto::admin::accounts_server::Accounts;
+use proto::admin::cluster_server::Cluster;
+use proto::admin::settings_server::Settings;
+use proto::admin::{CheckResult, DeployRequest, SetSettingRequest, SetSettingsRequest, deploy_reply};
+use std::sync::Arc;
+use web::cell::{Cell, link, prose};
+use web::cells;
+use web::fields::{Fields, field, hidden};
+use web::shell::Copies;
+use web::table::{Table, column};
+
+const HREF: &str = "/setup";
+const STANDBY: &str = "/setup/standby";
+
+pub fn routes() -> Router<Arc<App>> {
+    Router::new()
+        .route(HREF, get(show))
+        .route("/setup/vendor", post(trust))
+        .route("/setup/account", post(request))
+        .route(STANDBY, get(standby).post(deploy))
+        .route("/setup/code", post(pair))
+}
+
+/// Whether no product has used this server yet.
+pub fn is_fresh(state: &State) -> bool {
+    state.instance_count() == 0 && state.accounts().all(|account| state.reporters(account.id).next().is_none())
+}
+
+#[derive(Template)]
+#[template(path = "setup.html")]
+struct StepsPage {
+    shell: Shell,
+    steps: [(&'static str, Cell); 3],
+    /// The first step that is not done, and its form.
+    current: usize,
+    form: Option<Fields>,
+    standby: bool,
+    backups: bool,
+}
+
+pub fn steps(state: &State, viewer: &Viewer, entered: Entered) -> Response {
+    let root = VendorRoot::from_pem(state.settings().vendor_root.as_bytes()).ok();
+    let with = |wanted: &[AccountStatus]| state.accounts().find(|account| wanted.contains(&account.status));
+    let (active, waiting) =
+        (with(&[AccountStatus::Active]), with(&[AccountStatus::Requested, AccountStatus::Approved]));
+    let vendor = [
+        field("vendor-root", "Vendor root certificate").kind("file").required(),
+        field("central-url", "Address of central")
+            .value(&state.settings().central_url)
+            .hint("As in https://central.example.com:9444. Empty if you exchange files."),
+    ];
+    let (current, form) = match active {
+        None if root.is_none() => (0, Some(Fields::new("", "/setup/vendor", "Continue", vendor))),
+        None => (1, waiting.is_none().then(|| accounts::request_form("", "/setup/account"))),
+        Some(_) if is_fresh(state) => (2, Some(register::form(state, viewer))),
+        Some(_) => (3, None),
+    };
+    let account =
+        match active.or(waiting).map(|account| (account, link(&account.name, format!("/accounts/{}", account.id)))) {
+            None => "It gets its licenses from central, over the network or with files.".into(),
+            Some((_, name)) if active.is_some() => name.and("is active."),
+            Some((account, name)) if account.status == AccountStatus::Requested => name.and("waits for your approval."),
+            Some((account, name)) => name
+                .and("waits for central.")
+                .and(link("Try again, or exchange files", format!("/synchronization/{}", account.id)))
+                .below(account.sync.last_failure.as_ref().map(|(_, why)| prose(why))),
+        };
+    let trusted = root.map_or("Choose the root certificate that your vendor gave you.".into(), |root| {
+        Cell::from(root.fingerprint()).class("mono").and(link("Change", "/settings"))
+    });
+    let steps = [
+        ("Trust your vendor", trusted),
+        ("Request an account", account),
+        ("Register a product", "You get the address, a token, and a line to copy.".into()),
+    ];
+    let mut shell = frame(state, viewer, "/", "Three steps to the first license").entered(entered);
+    let (form, backups) = (form.map(|form| shell.filled(form)), state.settings().named.contains_key("backup-folder"));
+    shell.around(|shell| StepsPage { shell, steps, current, form, standby: clustered(state), backups })
+}
+
+async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Response {
+    steps(&app.state(), &viewer, Entered::default())
+}
+
+/// Shows the fingerprint first, and saves the root when the user has confirmed it.
+async fn trust(Of(app): Of<Arc<App>>, Posted { viewer, form }: Posted) -> Response {
+    let done = async {
+        let invalid = |error: pki::PkiError| {
+            AdminError::new(Kind::Invalid, "this is not a vendor root certificate").because(error.to_string())
+        };
+        let root = VendorRoot::from_pem(form.get("vendor-root").as_bytes()).map_err(invalid)?;
+        if form.text("confirmed") != root.fingerprint() {
+            let fields = [
+                hidden("vendor-root", root.pem()),
+                hidden("central-url", form.text("central-url")),
+                hidden("confirmed", root.fingerprint()),
+            ];
+            let confirm = Fields::new("", "", "Trust this certificate", fields)
+                .says("Continue only if your vendor has published the same SHA-256 fingerprint:")
+                .says(&format!("`{}`", root.fingerprint()));
+            return Ok(frame(&app.state(), &viewer, HREF, "Compare the fingerprint").form(confirm.cancel(HREF)).page());
+        }
+        let settings = ["vendor-root", "central-url"]
+            .map(|key| SetSettingRequest { key: key.to_owned(), value: form.text(key) })
+            .into();
+        called(Settings::set_several(&app.context.service, viewer.ask(&form, SetSettingsRequest { settings })).await)
+            .map(|()| Done::Saved.at(HREF))
+    };
+    done.await.unwrap_or_else(|error| steps(&app.state(), &viewer, Entered::refused(form, error)))
+}
+
+/// The administrator who requests the first account also approves it.
+async fn request(Of(app): Of<Arc<App>>, Posted { viewer, form }: Posted) -> Response {
+    let done = async {
+        let id = accounts::create(&app, &viewer, &form).await?;
+        called(Accounts::approve(&app.context.service, viewer.ask(&form, accounts::named(id))).await)
+    };
+    done.await.map_or_else(|error| steps(&app.state(), &viewer, Entered::refused(form, error)), |_| see_other(HREF))
+}
+
+async fn standby_page(app: &App, viewer: &Viewer, code: Option<Copies>, entered: Entered) -> Answer {
+    let (status, state) = (app.context.service.cluster_status().await, app.state());
+    let joined = Table::small(
+        &["Node", "Address", "Status"].map(column),
+        nodes(&status).into_iter().map(|node| cells![node.name, node.public_address, node.state]),
+    );
+    let pair = code.is_none().then(|| {
+        Fields::new("", "/setup/code", "Create pairing code", [])
+            .says("Install licraft on a second machine, and on a small third one as the witness.")
+    });
+    let mut fields = vec![
+        field("vip", "Virtual address")
+            .value(state.settings().vip.join(","))
+            .required()
+            .hint("A free address in the network of both nodes. Products use it in their URL."),
+        field("interface", "Interface").hint("Empty: the one that has this network."),
+    ];
+    fields.extend((!state.settings().vip.is_empty()).then(|| {
+        field("change", "Change the address. Products that use the old one lose their connection.")
+            .kind("checkbox")
+            .about(&["confirm"])
+    }));
+    let shell = frame(&state, viewer, "/administration", "Add a standby")
+        .lead("A second machine takes over in about a second.")
+        .entered(entered);
+    let shell = shell.heading("1. Let the other nodes join").form(pair).part(code).live(STANDBY, joined);
+    Ok(shell.heading("2. Form the cluster").form(Fields::new("", STANDBY, "Check and deploy", fields)).page())
+}
+
+async fn standby(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Answer {
+    standby_page(&app, &viewer, None, Entered::default()).await
+}
+
+async fn pair(Of(app): Of<Arc<App>>, Posted { viewer, .. }: Posted) -> Answer {
+    let cluster = app.context.service.cluster(&viewer.require(Action::ManageCluster, Place::Server, &app.state())?);
+    let made = cluster.generate_keys(None, &viewer.user.name, Progress::channel().0).await?;
+    let line = |(role, label)| {
+        (
+            role,
+            label,
+            format!("LICRAFT_PAIRING_CODE={} licraft ha provision-{role} --join {}", made.code, made.join_address),
+        )
+    };
+    let says =
+        format!("Run one line on each new machine, before {}.", web::view::minute(license::Millis(made.expires_ms)));
+    let code = Copies {
+        title: "Pairing code",
+        says,
+        values: [("standby", "On the standby"), ("witness", "On the witness")].map(line).into(),
+    };
+    standby_page(&app, &viewer, Some(code), Entered::default()).await
+}
+
+async fn deploy(Of(app): Of<Arc<App>>, Posted { viewer, form }: Posted) -> Answer {
+    let done = async {
+        let (old, vip) = (
+            app.state().settings().vip.clone(),
+            form.text("vip").split(',').map(|one| one.trim().to_owned()).collect(),
+        );
+        if !old.is_empty() && old != vip && form.text("change").is_empty() {
+            return Err(AdminError::new(Kind::Invalid, "confirm the change of the address"));
+        }
+        let asked = viewer.look(DeployRequest { vip, interface: form.text("interface"), dry_run: false });
+        let (mut replies, mut failed) = (called(Cluster::deploy(&app.context.service, asked).await)?, Vec::new());
+        while let Some(reply) = replies.next().await {
+            match reply.map(|reply| reply.reply).map_err(AdminError::from) {
+                Ok(Some(deploy_reply::Reply::Check(check))) if check.result() == CheckResult::Failed => {
+                    failed.push(format!("{}: {}", check.name, check.detail))
+                }
+                Ok(_) => {}
+                Err(error) => return Err(if failed.is_empty() { error } else { error.because(failed.join("; ")) }),
+            }
+        }
+        Ok(())
+    };
+    match done.await {
+        Ok(()) => Ok(Done::Deployed.at("/high-availability")),
+        Err(error) => standby_page(&app, &viewer, None, Entered::refused(form, error)).await,
+    }
+}

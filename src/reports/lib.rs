@@ -1,0 +1,172 @@
+//! What the state says over time: reports, forecasts and the activity log. Pages show them, and notices send them.
+
+pub mod activity;
+mod forecast;
+mod licenses;
+pub mod links;
+mod products;
+
+pub use forecast::Trend;
+pub use licenses::Need;
+
+use license::{
+    Account, AccountId, Action, Alert, License, Place, Pool, Rights, State, VirtualAccount, VirtualAccountId,
+};
+use web::list::{Asked, Format};
+use web::table::Table;
+
+/// The name by which people know this server.
+#[must_use]
+pub fn server_name(state: &State) -> &str {
+    let node = || state.members().find(|member| !member.is_retired()).map_or("licraft", |member| &member.name);
+    Some(state.settings().host_common_name.as_str()).filter(|name| !name.is_empty()).unwrap_or_else(node)
+}
+
+/// The part of the state that somebody may see and has chosen.
+pub struct Scope<'a> {
+    pub state: &'a State,
+    pub rights: Rights,
+    pub place: Place,
+    /// Sorted by name.
+    pub vas: Vec<(&'a Account, &'a VirtualAccount)>,
+}
+
+/// A license in a virtual account.
+#[derive(Clone, Copy)]
+pub struct Holding<'a> {
+    pub va: &'a VirtualAccount,
+    pub license: &'a License,
+    pub pool: &'a Pool,
+}
+
+impl<'a> Scope<'a> {
+    /// `chosen` is the id of an account or a virtual account. An unknown one is ignored.
+    #[must_use]
+    pub fn new(state: &'a State, rights: Rights, chosen: Option<u64>) -> Self {
+        let mut accounts: Vec<_> = state.accounts().collect();
+        accounts.sort_by_cached_key(|account| proto::folded(&account.name));
+        let all =
+            accounts.into_iter().flat_map(|account| state.virtual_accounts(account.id).map(move |va| (account, va)));
+        let mut vas: Vec<_> =
+            all.filter(|(_, va)| rights.may(Action::Look, Place::VirtualAccount(va.id), state)).collect();
+        let place = match chosen {
+            Some(id) if vas.iter().any(|(_, va)| va.id.0 == id) => Place::VirtualAccount(VirtualAccountId(id)),
+            Some(id) if vas.iter().any(|(account, _)| account.id.0 == id) => Place::Account(AccountId(id)),
+            _ => Place::Server,
+        };
+        vas.retain(|(account, va)| {
+            [Place::Server, Place::Account(account.id), Place::VirtualAccount(va.id)].contains(&place)
+        });
+        Self { state, rights, place, vas }
+    }
+
+    #[must_use]
+    pub fn may(&self, action: Action, place: Place) -> bool {
+        self.rights.may(action, place, self.state)
+    }
+
+    /// Whether this account, or any, has several virtual accounts here, so that a transfer is possible.
+    #[must_use]
+    pub fn has_several(&self, account: Option<&str>) -> bool {
+        self.vas.windows(2).any(|two| two[0].0.id == two[1].0.id && account.is_none_or(|name| name == two[0].0.name))
+    }
+
+    pub fn holdings(&self) -> impl Iterator<Item = Holding<'a>> {
+        let state = self.state;
+        self.vas.iter().flat_map(move |&(_, va)| {
+            state.pools(va.id).filter_map(move |pool| Some(Holding { va, license: state.license(pool.license)?, pool }))
+        })
+    }
+
+    /// Whether an alert with this account and source concerns the chosen place. Those of a whole account do.
+    #[must_use]
+    pub fn has_source(&self, account: Option<AccountId>, source: &str) -> bool {
+        let own = |(of, va): &(&Account, &VirtualAccount)| {
+            account == Some(of.id) && source.split('/').nth(1).is_none_or(|name| name == va.name)
+        };
+        self.place == Place::Server || self.vas.iter().any(own)
+    }
+
+    #[must_use]
+    pub fn has_alert(&self, alert: &Alert) -> bool {
+        self.has_source(alert.account, &alert.key.source) && self.rights.sees_alert(alert, self.state)
+    }
+}
+
+#[derive(Clone, Copy)]
+pub struct Report {
+    pub name: &'static str,
+    pub title: &'static str,
+    pub about: &'static str,
+    pub table: fn(&Scope<'_>, &Asked) -> Table,
+}
+
+impl Report {
+    pub const ALL: [Self; 9] = [
+        Self {
+            name: "order-list",
+            title: "Order list",
+            about: "What to buy, after spare licenses are moved to where they are missing.",
+            table: licenses::order_list,
+        },
+        Self {
+            name: "position",
+            title: "License position",
+            about: "Purchased and in use at the end of a day (UTC): the evidence for an auditor.",
+            table: licenses::position,
+        },
+        Self {
+            name: "forecast",
+            title: "Forecast",
+            about: "How many to buy if use grows as in the last 90 days. Terms that end are included.",
+            table: licenses::forecast,
+        },
+        Self {
+            name: "use-by-day",
+            title: "Use by day",
+            about: "The peak against what was purchased, for each day (UTC) with a change.",
+            table: licenses::use_by_day,
+        },
+        Self {
+            name: "use-by-product",
+            title: "Use by product",
+            about: "Which product types use each license now.",
+            table: products::use_by_product,
+        },
+        Self {
+            name: "ending-soon",
+            title: "Ending soon",
+            about: "Terms that end in the next 90 days, or in the period that you choose.",
+            table: licenses::ending_soon,
+        },
+        Self {
+            name: "products",
+            title: "Products by state",
+            about: "Product instances by compliance and last contact.",
+            table: products::by_state,
+        },
+        Self {
+            name: "refusals",
+            title: "Refusals",
+            about: "Licenses that products asked for and did not get.",
+            table: |scope, asked| activity::table(scope, asked, "refusal"),
+        },
+        Self {
+            name: "changes",
+            title: "Changes by person",
+            about: "What administrators and their programs have changed.",
+            table: |scope, asked| activity::table(scope, asked, activity::BY_PEOPLE),
+        },
+    ];
+
+    #[must_use]
+    pub fn named(name: &str) -> Option<Self> {
+        Self::ALL.into_iter().find(|report| report.name == name)
+    }
+
+    /// The whole report as a file.
+    #[must_use]
+    pub fn csv(&self, scope: &Scope<'_>) -> String {
+        (self.table)(scope, &Asked::all(Format::Csv)).csv
+    }
+}

@@ -1,0 +1,91 @@
+//! The names of things, with the paths of their pages.
+
+use super::Scope;
+use license::{AccountId, Action, License, Place, Subject, VirtualAccount};
+use web::cell::{Cell, link};
+use web::list::segment;
+
+/// A name and a path.
+pub type Named = (String, String);
+
+#[must_use]
+pub fn license_name(license: &License) -> &str {
+    if license.name.is_empty() { &license.tag } else { &license.name }
+}
+
+#[must_use]
+pub fn license(license: &License) -> Cell {
+    link(license_name(license), format!("/licenses/{}", license.id))
+}
+
+impl Scope<'_> {
+    /// `ACCOUNT / VIRTUAL ACCOUNT`.
+    #[must_use]
+    pub fn va_link(&self, va: &VirtualAccount) -> Cell {
+        let account = self.state.account(va.account).map_or("", |account| &account.name);
+        link(format!("{account} / {}", va.name), format!("/inventory/{}", va.id))
+    }
+
+    /// The same by the names in a message.
+    #[must_use]
+    pub fn place_link(&self, account: &str, va: &str) -> Cell {
+        self.state
+            .account_by_name(account)
+            .and_then(|of| self.state.virtual_account_by_name(of.id, va))
+            .map(|va| self.va_link(va))
+            .into()
+    }
+
+    #[must_use]
+    pub fn account_link(&self, id: Option<AccountId>) -> Cell {
+        id.and_then(|id| self.account(id)).map(|(name, href)| link(name, href)).into()
+    }
+
+    pub(crate) fn account(&self, id: AccountId) -> Option<Named> {
+        let administers = self.may(Action::Look, Place::Server) || self.may(Action::Synchronize, Place::Account(id));
+        Some((
+            self.state.account(id)?.name.clone(),
+            if administers { format!("/accounts/{id}") } else { format!("/inventory?va={id}") },
+        ))
+    }
+
+    pub(crate) fn user(&self, name: &str) -> Option<Named> {
+        (self.may(Action::ManageUsers, Place::Server) && self.state.user(name).is_some())
+            .then(|| (name.to_owned(), format!("/users/{}", segment(name))))
+    }
+
+    pub(crate) fn subject(&self, subject: Subject) -> Option<Named> {
+        Some(match subject {
+            Subject::VirtualAccount(id) => (self.state.virtual_account(id)?.name.clone(), format!("/inventory/{id}")),
+            Subject::License(id) => (self.state.license(id)?.name.clone(), format!("/licenses/{id}")),
+            Subject::Instance(id) => (self.state.instance(id)?.name(), format!("/product-instances/{id}")),
+            Subject::Token(_) => return None,
+        })
+    }
+
+    pub(crate) fn nodes(&self) -> impl Iterator<Item = Named> {
+        self.state
+            .members()
+            .filter(|member| !member.is_retired())
+            .map(|member| (member.name.clone(), "/administration".to_owned()))
+    }
+
+    /// The things in the source of an alert: `ACCOUNT/VIRTUAL ACCOUNT/TAG`, a part of it, or a node.
+    #[must_use]
+    pub fn source(&self, source: &str) -> Vec<Named> {
+        let mut parts = source.splitn(3, '/');
+        let Some(account) = parts.next().and_then(|name| self.state.account_by_name(name)) else {
+            return self.nodes().collect();
+        };
+        let va = parts.next().and_then(|name| self.state.virtual_account_by_name(account.id, name));
+        let license = parts.next().and_then(|tag| self.state.license_by_tag(account.id, tag));
+        let license = license.into_iter().flat_map(|license| {
+            [&license.name, &license.tag].map(|name| (name.clone(), format!("/licenses/{}", license.id)))
+        });
+        self.account(account.id)
+            .into_iter()
+            .chain(va.and_then(|va| self.subject(Subject::VirtualAccount(va.id))))
+            .chain(license)
+            .collect()
+    }
+}

@@ -1,0 +1,194 @@
+//! A value as HTML for pages, and as plain text for searches and files.
+
+use super::steps;
+use super::view::{Badge, MaybeTime, Time, number};
+use askama::filters::HtmlSafe;
+use std::fmt;
+
+#[derive(Clone, Debug, Default)]
+pub struct Cell {
+    pub text: String,
+    /// Also searched, but not exported.
+    pub(crate) more: String,
+    pub(crate) number: Option<i64>,
+    html: String,
+}
+
+/// A list of cells from values of different types.
+#[macro_export]
+macro_rules! cells {
+    ($($value:expr),* $(,)?) => { vec![$($crate::cell::Cell::from($value)),*] };
+}
+
+/// The same with a name for each value.
+#[macro_export]
+macro_rules! facts {
+    ($(($name:expr, $value:expr $(,)?)),* $(,)?) => { [$(($name, $crate::cell::Cell::from($value))),*] };
+}
+
+fn escaped(text: &str) -> String {
+    let Ok(html) = askama::filters::escape(text, askama::filters::Html);
+    html.to_string()
+}
+
+pub fn link(value: impl Into<Cell>, href: impl AsRef<str>) -> Cell {
+    let cell = value.into();
+    Cell { html: format!(r#"<a href="{}">{}</a>"#, escaped(href.as_ref()), cell.html), ..cell }
+}
+
+/// A message of the server. Commands in it become links to the pages that do the same.
+pub fn prose(text: &str) -> Cell {
+    linked(text, &[])
+}
+
+/// As [`prose`]. The first mention of each name is a link to its page.
+pub fn linked(text: &str, names: &[(String, String)]) -> Cell {
+    let (mut html, mut names) = (String::new(), names.iter().filter(|(name, _)| !name.is_empty()).collect::<Vec<_>>());
+    let mut rest = text;
+    while let Some((before, (code, after))) = rest.split_once('`').and_then(|(a, b)| Some((a, b.split_once('`')?))) {
+        match steps::page_for(code) {
+            Some((title, href)) => {
+                html.extend([with_links(&steps::before_link(before), &mut names), link(title, href).html])
+            }
+            None => html.extend([with_links(before, &mut names), format!("<code>{}</code>", escaped(code))]),
+        }
+        rest = after;
+    }
+    Cell { html: html + &with_links(rest, &mut names), text: text.to_owned(), ..Cell::default() }
+}
+
+fn with_links(mut text: &str, names: &mut Vec<&(String, String)>) -> String {
+    let mut html = String::new();
+    loop {
+        let word = |name: &str| {
+            let alone = |at: &usize| {
+                !text[..*at].ends_with(char::is_alphanumeric)
+                    && !text[at + name.len()..].starts_with(char::is_alphanumeric)
+            };
+            text.match_indices(name).map(|(at, _)| at).find(alone)
+        };
+        let found =
+            names.iter().enumerate().filter_map(|(n, (name, _))| Some((word(name)?, std::cmp::Reverse(name.len()), n)));
+        let Some((at, _, n)) = found.min() else { return html + &escaped(text) };
+        let (name, href) = names.remove(n);
+        html.extend([escaped(&text[..at]), link(name, href).html]);
+        text = &text[at + name.len()..];
+    }
+}
+
+/// How much of a license is in use, and how much is missing or spare. `most` fills the bar.
+pub fn coverage(in_use: u64, balance: i64, most: u64) -> Cell {
+    let has = in_use.saturating_add_signed(balance);
+    let length = |n: u64| n.saturating_mul(100).div_ceil(most.max(has).max(in_use).max(1));
+    let (class, all, covered) =
+        (if balance < 0 { "over" } else { "spare" }, length(has.max(in_use)), length(has.min(in_use)));
+    let text = format!("{in_use} in use of {has}");
+    let bars = format!(r#"<path class="{class}" d="M0 0h{all}v1H0"/><path class="use" d="M0 0h{covered}v1H0"/>"#);
+    let html = format!(
+        r#"<svg class="cover" viewBox="0 0 100 1" preserveAspectRatio="none" role="img" aria-label="{text}">{bars}</svg>"#
+    );
+    Cell { text, html, ..Cell::default() }
+}
+
+impl Cell {
+    #[must_use]
+    pub fn class(self, class: &'static str) -> Self {
+        if self.is_empty() {
+            self
+        } else {
+            Self { html: format!(r#"<span class="{class}">{}</span>"#, self.html), ..self }
+        }
+    }
+
+    /// Adds a second line.
+    #[must_use]
+    pub fn below(self, value: impl Into<Self>) -> Self {
+        let line = value.into().class("sub");
+        Self { html: self.html + &line.html, more: self.more + "\n" + &line.text, ..self }
+    }
+
+    /// Adds a value after a space.
+    #[must_use]
+    pub fn and(self, value: impl Into<Self>) -> Self {
+        Self::joined([self, value.into()], " ")
+    }
+
+    pub fn joined(values: impl IntoIterator<Item = impl Into<Self>>, with: &'static str) -> Self {
+        let join = |a: Self, b: Self| Self {
+            text: a.text + with + &b.text,
+            html: a.html + with + &b.html,
+            more: a.more + &b.more,
+            number: None,
+        };
+        values.into_iter().map(Into::into).filter(|cell| !cell.is_empty()).reduce(join).unwrap_or_default()
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.html.is_empty()
+    }
+
+    /// As a field of a CSV file (RFC 4180). A text that a spreadsheet could read as a formula gets an apostrophe.
+    pub(crate) fn csv(&self) -> String {
+        let formula = self.number.is_none() && self.text.starts_with(['=', '+', '-', '@', '\t', '\r']);
+        let text = format!("{}{}", if formula { "'" } else { "" }, self.text);
+        if text.contains(['"', ',', ';', '\r', '\n']) { format!("\"{}\"", text.replace('"', "\"\"")) } else { text }
+    }
+}
+
+impl fmt::Display for Cell {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(if self.is_empty() { "–" } else { &self.html })
+    }
+}
+
+impl HtmlSafe for Cell {}
+
+macro_rules! from {
+    ($($type:ty: |$value:ident| $cell:expr;)+) => {$(
+        impl From<$type> for Cell {
+            fn from($value: $type) -> Self {
+                $cell
+            }
+        }
+    )+};
+}
+
+from! {
+    String: |text| Self { html: escaped(&text), text, ..Self::default() };
+    &str: |text| text.to_owned().into();
+    &String: |text| text.clone().into();
+    u64: |n| i64::try_from(n).unwrap_or(i64::MAX).into();
+    usize: |n| (n as u64).into();
+    i64: |n| {
+        let cell = Self { text: n.to_string(), html: number(n), number: Some(n), more: String::new() };
+        if n < 0 { cell.class("short") } else { cell }
+    };
+    Badge: |badge| Self { html: badge.to_string(), ..badge.1.into() };
+    Time: |time| Self { html: time.to_string(), ..machine::rfc3339(time.0).into() };
+    MaybeTime: |time| time.0.map(Time).into();
+}
+
+impl<T: Into<Self>> From<Option<T>> for Cell {
+    fn from(value: Option<T>) -> Self {
+        value.map(Into::into).unwrap_or_default()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_csv_field_is_never_a_formula() {
+        let fields: Vec<_> = cells!["Base", "a,\"b\"", "=1+1", -5_000_i64].iter().map(Cell::csv).collect();
+        assert_eq!(fields, ["Base", "\"a,\"\"b\"\"\"", "'=1+1", "-5000"]);
+    }
+
+    #[test]
+    fn whole_names_and_commands_become_links() {
+        let names = [("Base", "/1"), ("Base <2>", "/2")].map(|(name, href)| (name.to_owned(), href.to_owned()));
+        let html = linked("Basement, Base <2>, Base; run `licraft doctor` or `licraft ha start`", &names).html;
+        assert!(html.starts_with(r#"Basement, <a href="/2">Base &#60;2&#62;</a>, <a href="/1">Base</a>;"#), "{html}");
+        assert!(html.ends_with(r#"open <a href="/support">Support Center</a> or <code>licraft ha start</code>"#));
+    }
+}

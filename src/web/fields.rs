@@ -1,0 +1,215 @@
+//! The forms of all pages. A form keeps what was entered, and shows an error next to its field.
+
+use super::cell::{Cell, prose};
+use super::form::Form;
+use askama::Template;
+use http::StatusCode;
+use net::{AdminError, Kind};
+
+/// Values with their texts.
+pub type Options = Vec<(String, String)>;
+
+pub(crate) fn options(values: impl IntoIterator<Item = (impl ToString, impl ToString)>) -> Options {
+    values.into_iter().map(|(value, text)| (value.to_string(), text.to_string())).collect()
+}
+
+/// The values of a form that was not carried out, and the reason. Empty for a new form.
+#[derive(Clone, Default)]
+pub struct Entered {
+    pub error: Option<AdminError>,
+    pub form: Form,
+}
+
+impl Entered {
+    pub const fn refused(form: Form, error: AdminError) -> Self {
+        Self { error: Some(error), form }
+    }
+
+    /// The HTTP status of the page that shows the form again.
+    pub fn status(&self) -> StatusCode {
+        self.error.as_ref().map_or(StatusCode::OK, status)
+    }
+}
+
+/// The HTTP status for a failed change.
+pub fn status(error: &AdminError) -> StatusCode {
+    match error.kind {
+        Kind::Invalid | Kind::RequestIdReused => StatusCode::UNPROCESSABLE_ENTITY,
+        Kind::NotFound => StatusCode::NOT_FOUND,
+        Kind::Denied => StatusCode::FORBIDDEN,
+        Kind::Exists | Kind::State | Kind::NotEmpty | Kind::Limit | Kind::ClusterState | Kind::Changed => {
+            StatusCode::CONFLICT
+        }
+        Kind::Internal => StatusCode::INTERNAL_SERVER_ERROR,
+        _ => StatusCode::SERVICE_UNAVAILABLE,
+    }
+}
+
+#[derive(Default)]
+pub struct Field {
+    name: String,
+    label: String,
+    /// The type of an input, or `select`, `textarea`, `checkboxes`, or `fixed` for a value that is only shown.
+    kind: &'static str,
+    values: Vec<String>,
+    options: Options,
+    hint: Cell,
+    unit: &'static str,
+    attributes: Vec<(&'static str, String)>,
+    /// Words of errors about this field, in addition to its label and its value.
+    about: &'static [&'static str],
+    error: Option<AdminError>,
+}
+
+/// A text field.
+pub fn field(name: impl Into<String>, label: impl Into<String>) -> Field {
+    Field { name: name.into(), label: label.into(), kind: "text", ..Field::default() }
+}
+
+pub fn hidden(name: &'static str, value: impl ToString) -> Field {
+    field(name, "").kind("hidden").value(value)
+}
+
+impl Field {
+    pub fn kind(self, kind: &'static str) -> Self {
+        Self { kind, ..self }
+    }
+
+    pub fn value(self, value: impl ToString) -> Self {
+        self.values(vec![value.to_string()])
+    }
+
+    pub fn values(self, values: Vec<String>) -> Self {
+        Self { values, ..self }
+    }
+
+    pub fn select(self, values: impl IntoIterator<Item = (impl ToString, impl ToString)>) -> Self {
+        Self { kind: "select", options: options(values), ..self }
+    }
+
+    pub fn checkboxes(self, values: impl IntoIterator<Item = (impl ToString, impl ToString)>) -> Self {
+        self.select(values).kind("checkboxes")
+    }
+
+    pub fn number(self, least: u64, most: u64, unit: &'static str) -> Self {
+        Self { kind: "number", unit, ..self }.with("min", least).with("max", most)
+    }
+
+    pub fn hint(self, hint: impl Into<Cell>) -> Self {
+        Self { hint: self.hint.and(hint), ..self }
+    }
+
+    pub fn about(self, about: &'static [&'static str]) -> Self {
+        Self { about, ..self }
+    }
+
+    /// Adds an HTML attribute.
+    pub fn with(mut self, attribute: &'static str, value: impl ToString) -> Self {
+        self.attributes.push((attribute, value.to_string()));
+        self
+    }
+
+    pub fn required(self) -> Self {
+        self.with("required", "")
+    }
+
+    fn text(&self) -> &str {
+        self.values.first().map_or("", String::as_str)
+    }
+
+    fn has(&self, value: &str) -> bool {
+        self.values.iter().any(|own| own == value)
+    }
+
+    fn is_entered(&self) -> bool {
+        !matches!(self.kind, "hidden" | "fixed")
+    }
+
+    /// How clearly a message in lower case is about this field.
+    fn named_in(&self, message: &str) -> usize {
+        let value = self.text().trim().to_lowercase();
+        let words =
+            [format!("`{}`", self.name), self.label.to_lowercase(), format!("\"{value}\""), format!("`{value}`")];
+        let words = words.iter().map(String::as_str).chain(self.about.iter().copied());
+        words.filter(|word| self.is_entered() && word.len() > 2 && message.contains(word)).map(str::len).sum()
+    }
+}
+
+/// A form with a title and one button.
+#[derive(Default, Template)]
+#[template(path = "form.html")]
+pub struct Fields {
+    title: &'static str,
+    action: String,
+    button: &'static str,
+    says: Vec<Cell>,
+    fields: Vec<Field>,
+    /// The page of the button Cancel.
+    back: String,
+    /// A second button, and where it sends the form.
+    other: Option<(&'static str, &'static str)>,
+    folded: bool,
+    error: Option<AdminError>,
+    once: String,
+}
+
+impl askama::filters::HtmlSafe for Fields {}
+
+impl Fields {
+    /// Without an `action`, the form is sent to the URL of its page.
+    pub fn new(
+        title: &'static str,
+        action: impl Into<String>,
+        button: &'static str,
+        fields: impl IntoIterator<Item = Field>,
+    ) -> Self {
+        Self { title, action: action.into(), button, fields: fields.into_iter().collect(), ..Self::default() }
+    }
+
+    /// Adds a paragraph before the fields.
+    pub fn says(mut self, text: &str) -> Self {
+        self.says.push(prose(text));
+        self
+    }
+
+    pub fn cancel(self, back: &str) -> Self {
+        Self { back: back.to_owned(), ..self }
+    }
+
+    pub fn or(self, other: Option<(&'static str, &'static str)>) -> Self {
+        Self { other, ..self }
+    }
+
+    /// Shows only the title until the user opens it.
+    pub fn folded(self, folded: bool) -> Self {
+        Self { folded, ..self }
+    }
+
+    /// Takes the values and the error, if they belong to this form.
+    pub(crate) fn filled(mut self, entered: &mut Entered, once: &str) -> Self {
+        self.once = once.to_owned();
+        if !self.fields.iter().any(|field| field.is_entered() && !entered.form.all(&field.name).is_empty()) {
+            return self;
+        }
+        for field in
+            self.fields.iter_mut().filter(|field| field.is_entered() && !matches!(field.kind, "password" | "file"))
+        {
+            let values = entered.form.all(&field.name);
+            if !values.is_empty() || field.kind.starts_with("checkbox") {
+                field.values = values;
+            }
+        }
+        let message = entered.error.as_ref().map(|error| error.message.to_lowercase()).unwrap_or_default();
+        let named = self
+            .fields
+            .iter_mut()
+            .filter(|field| field.named_in(&message) > 0)
+            .max_by_key(|field| field.named_in(&message));
+        *named.map_or(&mut self.error, |field| &mut field.error) = entered.error.take();
+        self.folded(false)
+    }
+
+    fn has_file(&self) -> bool {
+        self.fields.iter().any(|field| field.kind == "file")
+    }
+}

@@ -1,0 +1,185 @@
+//! A page for signed-in users: the left column, the top bar, the title, and the parts below it.
+
+use super::assets::Assets;
+use super::cell::Cell;
+use super::fields::{Entered, Fields};
+use super::list::Format;
+use super::table::{Table, Verb};
+use super::view::{Badge, download, page};
+use askama::Template;
+use askama::filters::HtmlSafe;
+use axum::response::Response;
+use http::StatusCode;
+
+/// An entry of the navigation.
+#[derive(Default)]
+pub struct Link {
+    pub href: String,
+    pub text: &'static str,
+    /// See [`crate::assets::icon`].
+    pub icon: &'static str,
+    pub current: bool,
+    /// Shown next to the text, unless it is 0.
+    pub count: usize,
+}
+
+#[derive(Default)]
+pub struct Shell {
+    pub title: String,
+    /// Shown instead of the title, if the page begins with an answer.
+    pub heading: String,
+    /// The lines above and below the title.
+    pub crumb: Cell,
+    pub lead: Cell,
+    /// The buttons next to the title.
+    pub verbs: Vec<Verb>,
+    pub server: String,
+    /// Whether this is the vendor's server.
+    pub central: bool,
+    pub user: String,
+    pub groups: Vec<(&'static str, Vec<Link>)>,
+    pub tabs: Vec<Link>,
+    /// The states in the top bar, each with a detail and its page.
+    pub dots: Vec<(Badge, String, &'static str)>,
+    /// The message of the day. Empty if there is none.
+    pub message: String,
+    /// The last change.
+    pub notice: Option<String>,
+    /// Whether every page must say that this node is retired.
+    pub retired: bool,
+    /// Whether the page is not updated until it is loaded again.
+    pub still: bool,
+    /// The id of the next change, so that a form that is sent twice is carried out once. Each page has a new one, so
+    /// compression cannot reveal it.
+    pub once: String,
+    pub now: license::Millis,
+    pub assets: Assets,
+    pub body: Body,
+}
+
+/// What the methods of [`Shell`] collect.
+#[derive(Default)]
+pub struct Body {
+    pub html: String,
+    pub entered: Entered,
+    pub printed: bool,
+    status: StatusCode,
+    csv: Option<String>,
+}
+
+/// Names with values.
+#[derive(Template)]
+#[template(
+    ext = "html",
+    source = r#"<dl>{% for (name, value) in self.0 %}<div><dt>{{ name }}</dt><dd>{{ value }}</dd></div>{% endfor %}</dl>"#
+)]
+pub struct Facts(pub Vec<(&'static str, Cell)>);
+
+/// Values to copy, which may be shown only once. Each has an id and a label.
+#[derive(Template)]
+#[template(path = "copies.html")]
+pub struct Copies {
+    pub title: &'static str,
+    pub says: String,
+    pub values: Vec<(&'static str, &'static str, String)>,
+}
+
+impl HtmlSafe for Facts {}
+impl HtmlSafe for Copies {}
+
+#[derive(Template)]
+#[template(path = "base.html")]
+struct Parts {
+    shell: Shell,
+}
+
+impl Shell {
+    /// Adds a part below the earlier ones.
+    pub fn part(mut self, part: Option<impl HtmlSafe>) -> Self {
+        self.body.html.extend(part.map(|part| part.to_string()));
+        self
+    }
+
+    /// Adds a part that is updated from the page at `from`, also if this page answers a form.
+    pub fn live(mut self, from: &str, part: impl HtmlSafe) -> Self {
+        self.body.html += &format!(r#"<div id="live" data-every="2" data-from="{}">{part}</div>"#, Cell::from(from));
+        Self { still: false, ..self }
+    }
+
+    /// Adds a section of names with values.
+    pub fn facts(self, facts: impl IntoIterator<Item = (&'static str, Cell)>) -> Self {
+        self.part(Some(Facts(facts.into_iter().collect())))
+    }
+
+    /// Adds several of them next to each other, with their titles.
+    pub fn columns(mut self, all: impl IntoIterator<Item = (&'static str, Facts)>) -> Self {
+        let sections: String =
+            all.into_iter().map(|(title, facts)| format!("<section><h2>{title}</h2>{facts}</section>")).collect();
+        self.body.html += &format!(r#"<div class="tiles open">{sections}</div>"#);
+        self
+    }
+
+    pub fn heading(mut self, text: &str) -> Self {
+        self.body.html += &format!("<h2>{}</h2>", Cell::from(text));
+        self
+    }
+
+    pub fn lead(self, lead: impl Into<Cell>) -> Self {
+        Self { lead: lead.into(), ..self }
+    }
+
+    pub fn verbs(mut self, verbs: impl IntoIterator<Item = Verb>) -> Self {
+        self.verbs.extend(verbs);
+        self
+    }
+
+    pub fn table(mut self, mut table: Table) -> Self {
+        if table.asked.format == Format::Csv {
+            self.body.csv = Some(table.csv);
+            return self;
+        }
+        self.body.printed |= table.asked.format == Format::Print;
+        table.once.clone_from(&self.once);
+        self.part(Some(table))
+    }
+
+    /// A refused form. Call this before [`Self::form`]. An error that no form takes is shown below the title.
+    pub fn entered(mut self, entered: Entered) -> Self {
+        if entered.error.is_some() {
+            (self.body.status, self.body.entered) = (entered.status(), entered);
+        }
+        self
+    }
+
+    /// A form that was sent after the end of the session.
+    pub fn kept(mut self, form: Option<super::form::Form>) -> Self {
+        if let Some(form) = form {
+            self.body.entered.form = form;
+            self.notice =
+                Some("Your session had ended, so nothing was changed. Check the form, and send it again.".into());
+        }
+        self
+    }
+
+    /// A form for a template that places it.
+    pub fn filled(&mut self, fields: Fields) -> Fields {
+        fields.filled(&mut self.body.entered, &self.once)
+    }
+
+    pub fn form(mut self, fields: impl Into<Option<Fields>>) -> Self {
+        let fields = fields.into().map(|fields| self.filled(fields));
+        self.part(fields)
+    }
+
+    /// The page with only the parts, or the file of its table.
+    pub fn page(self) -> Response {
+        self.around(|shell| Parts { shell })
+    }
+
+    /// The same for a page with its own template. The parts follow its content.
+    pub fn around<T: Template>(mut self, template: impl FnOnce(Self) -> T) -> Response {
+        let Some(csv) = self.body.csv.take() else { return page(self.body.status, &template(self)) };
+        let name = self.title.to_lowercase().replace(|c: char| !c.is_ascii_alphanumeric(), "-");
+        download("text/csv; charset=utf-8", &format!("{name}.csv"), csv)
+    }
+}

@@ -1,0 +1,271 @@
+//! Notices and the sign-in by a directory, against programs that others wrote: rsyslog, OpenLDAP, and `company.cjs`.
+
+use super::caller::Caller;
+use super::driver::Driver;
+use super::lab::{Lab, PASSWORD, PORT_BASE, PRIMARY, Program, SECONDARY, until};
+use super::pages::faults_here;
+use super::tools;
+use http::StatusCode;
+use rustix::process::Signal;
+use serde_json::{Value, json};
+use std::process::Command;
+
+const MAIL: u16 = PORT_BASE + 20;
+const HOOK: u16 = MAIL + 1;
+const OPENID: u16 = MAIL + 2;
+const SYSLOG: u16 = MAIL + 3;
+const LDAP: u16 = MAIL + 4;
+const HOOK_KEY: &str = "whsec_YSBrZXkgb2YgbW9yZSB0aGFuIDI0IGJ5dGVz";
+
+impl Lab {
+    fn write(&self, name: &str, text: &str) -> String {
+        std::fs::write(self.path("new"), text).unwrap();
+        std::fs::rename(self.path("new"), self.path(name)).unwrap();
+        self.path(name).display().to_string()
+    }
+
+    fn read(&self, name: &str) -> String {
+        std::fs::read_to_string(self.path(name)).unwrap_or_default()
+    }
+
+    fn shell(&self, line: &str) {
+        let output = Command::new("sh").args(["-ec", line]).current_dir(self.path("")).output().unwrap();
+        assert!(output.status.success(), "{line}: {output:?}");
+    }
+
+    fn set(&self, key: &str, value: &str) {
+        self.run(PRIMARY, &["settings", "set", key, value]);
+    }
+
+    fn listening(&self, args: &[&str], port: u16) -> Program {
+        let program = self.program(args);
+        until(args[0], || std::net::TcpStream::connect(("127.0.0.1", port)).is_ok());
+        program
+    }
+
+    fn company(&self) -> Option<Program> {
+        let new = "openssl req -x509 -newkey rsa:2048 -nodes";
+        self.shell(&format!("{new} -subj /CN=company -keyout ca.key -out company.pem"));
+        let leaf = "-addext subjectAltName=IP:127.0.0.1 -addext basicConstraints=CA:FALSE";
+        self.shell(&format!("{new} -subj /CN=host -CA company.pem -CAkey ca.key {leaf} -keyout key.pem -out cert.pem"));
+        self.write("hook-key", HOOK_KEY);
+        let [smtp, hooks, openid] = ["smtp-server@3.13.6", "standardwebhooks@1.0.0", "oidc-provider@8.8.1"]
+            .map(|name| Some(tools::module(name)?.display().to_string()));
+        let script = self.write("company.cjs", include_str!("company.cjs"));
+        Some(self.listening(
+            &["node", &script, &MAIL.to_string(), &self.vip("/sign-in/back"), &smtp?, &hooks?, &openid?],
+            OPENID,
+        ))
+    }
+
+    fn trust_company(&self) {
+        self.set("trusted-ca", &format!("@{}", self.path("company.pem").display()));
+    }
+
+    /// No file of a node has the secret in plain text: not its data, and not its log.
+    fn hides(&self, secret: &str) {
+        self.shell(&format!("grep -rqaF -D skip Lifecycle demo; ! grep -rlaF -D skip '{secret}' demo"));
+    }
+}
+
+#[test]
+fn an_alert_reaches_mail_webhook_and_syslog_with_one_id_across_a_failover() {
+    let Some(lab) = Lab::new() else { return };
+    let Some(_company) = lab.company() else { return };
+    let dir = lab.path("").display().to_string();
+    let config = format!(
+        r#"global(DefaultNetstreamDriverCAFile="{dir}company.pem" DefaultNetstreamDriverCertFile="{dir}cert.pem"
+            DefaultNetstreamDriverKeyFile="{dir}key.pem")
+        module(load="imtcp" StreamDriver.Name="ossl" StreamDriver.Mode="1" StreamDriver.AuthMode="anon")
+        input(type="imtcp" address="127.0.0.1" port="{SYSLOG}")
+        template(name="parsed" type="string" string="%protocol-version% %app-name% %pri-text% %msgid% %msg%\n")
+        action(type="omfile" file="{dir}syslog" template="parsed")"#
+    );
+    let _syslog =
+        lab.listening(&["/usr/sbin/rsyslogd", "-n", "-iNONE", "-f", &lab.write("rsyslog.conf", &config)], SYSLOG);
+    let notice = |args: &[&str]| lab.run(PRIMARY, &[&["notice"], args].concat());
+    notice(&["set", "siem", &format!("syslog://127.0.0.1:{SYSLOG}")]);
+    notice(&[
+        "set",
+        "hook",
+        &format!("https://127.0.0.1:{HOOK}/in"),
+        "--secret-file",
+        &format!("{dir}hook-key"),
+        "--kind",
+        "licenses-running-out",
+    ]);
+
+    let driver = Driver::new(&lab);
+    let browser = lab.administrator(&driver);
+    browser.open(&lab.vip("/notices"));
+    browser.press("Add mail");
+    for (field, text) in [
+        ("#name", "team"),
+        ("#url", &format!("127.0.0.1:{MAIL}")),
+        ("#sender", "licraft@example.com"),
+        ("#recipients", "ops@example.com"),
+        ("#user", "licraft"),
+        ("#secret", "mail secret"),
+        ("#report", "Order list"),
+    ] {
+        browser.fill(field, text);
+    }
+    browser.press("Save");
+    for name in ["team", "hook", "siem"] {
+        browser.press(&format!("Test {name}"));
+        browser.until_says("UnknownIssuer");
+        browser.press("Back");
+    }
+    lab.trust_company();
+    // The secrets must survive new keys.
+    lab.run(PRIMARY, &["cert", "rotate-keys", "--yes"]);
+    for name in ["team", "hook", "siem"] {
+        notice(&["test", name]);
+    }
+    until("the report", || {
+        lab.read("mail").contains("order-list.csv") && lab.read("mail").contains("Lifecycle,LIFECYCLE")
+    });
+
+    // The webhook hangs. The others get the alert, and then the active node dies.
+    lab.write("down", "");
+    lab.set("licenses-in-use-percent", "40");
+    until("the first attempt", || lab.read("unanswered").ends_with('\n'));
+    let first: Value = serde_json::from_str(lab.read("unanswered").lines().next().unwrap()).unwrap();
+    let id = first["id"].as_str().unwrap();
+    until("mail and syslog", || {
+        lab.read("mail").contains(&format!("Message-ID: <{id}@")) && lab.read("syslog").contains(id)
+    });
+    assert!(lab.read("syslog").contains("1 licraft daemon.warning alert.raised"), "{}", lab.read("syslog"));
+    lab.signal(PRIMARY, Signal::KILL);
+    std::fs::remove_file(lab.path("down")).unwrap();
+    until("the same notice from the other node", || lab.read("hooks").contains(id));
+    lab.run(SECONDARY, &["settings", "set", "licenses-in-use-percent", "0"]);
+    until("the end of both alerts", || lab.read("hooks").matches("alert.cleared").count() >= 2);
+    assert!(lab.read("hooks").lines().skip(1).all(|line| line.contains("licenses-running-out")));
+
+    browser.open(&lab.vip("/administration"));
+    browser.says("Failover");
+    browser.log();
+    for (name, path, expected) in
+        [("notices-receivers", "/notices", "ops@example.com"), ("notices-delivered", "/notices/log", id)]
+    {
+        browser.open(&lab.vip(path));
+        browser.says(expected);
+        assert_eq!(faults_here(&browser, name), [""; 0]);
+    }
+    ["mail secret", HOOK_KEY].into_iter().for_each(|secret| lab.hides(secret));
+}
+
+fn openldap(lab: &Lab) -> Program {
+    let config = "include /etc/ldap/schema/core.schema\ninclude /etc/ldap/schema/cosine.schema\n\
+        TLSCertificateFile cert.pem\nTLSCertificateKeyFile key.pem\nallow bind_anon_dn\n\
+        database ldif\nsuffix o=corp\ndirectory ldap\nrootdn cn=root,o=corp\nrootpw service-secret\n";
+    lab.write("slapd.conf", config);
+    let mut entries = "dn: o=corp\nobjectClass: organization\no: corp\n\n".to_owned();
+    for name in ["bea", "carl", "ann"] {
+        entries += &format!("dn: uid={name},o=corp\nobjectClass: account\nobjectClass: simpleSecurityObject\n");
+        entries += &format!("uid: {name}\nuserPassword: {name}-password\n\n");
+    }
+    entries += "dn: cn=buyers,o=corp\nobjectClass: groupOfNames\ncn: buyers\n";
+    lab.write("people.ldif", &(entries + "member: uid=bea,o=corp\nmember: uid=ann,o=corp\n"));
+    lab.shell("mkdir ldap; /usr/sbin/slapadd -f slapd.conf -l people.ldif");
+    lab.listening(&["/usr/sbin/slapd", "-d0", "-f", "slapd.conf", "-h", &format!("ldap://127.0.0.1:{LDAP}")], LDAP)
+}
+
+#[test]
+fn people_sign_in_with_ldap_until_they_leave_and_a_local_administrator_always_can() {
+    let Some(lab) = Lab::new() else { return };
+    let Some(_company) = lab.company() else { return };
+    let (slapd, url) = (openldap(&lab), format!("ldap://127.0.0.1:{LDAP}"));
+    lab.user("ann", &["--role", "system-administrator"]);
+    lab.set("directory-roles", "cn=Buyers,o=corp => account-read-only: TEST");
+    lab.set("directory-check-seconds", "1");
+    let caller = Caller::new(&lab, 1);
+    let admin = caller.sign_in("ann", PASSWORD);
+    let form = [
+        ("ldap-url", &*url),
+        ("ldap-bind-dn", "cn=root,o=corp"),
+        ("ldap-bind-password", "service-secret"),
+        ("ldap-base", "o=corp"),
+    ];
+    assert!(caller.post("/settings/test", admin.cookie(), &form).text.contains("UnknownIssuer"));
+    lab.trust_company();
+    let tested = caller.post("/settings/test", admin.cookie(), &form);
+    assert_eq!(tested.status, StatusCode::SEE_OTHER, "{}", tested.text);
+
+    for (name, password) in [
+        ("bea", "wrong"),
+        ("bea", ""),
+        ("b*", "bea-password"),
+        ("bea ", "bea-password"),
+        ("bea)(uid=bea", "bea-password"),
+        ("carl", "carl-password"),
+        ("ann", "ann-password"),
+        ("ANN", "ann-password"),
+    ] {
+        assert_eq!(caller.sign_in(name, password).status, StatusCode::UNAUTHORIZED, "{name} {password}");
+    }
+    let bea = caller.sign_in("Bea", "bea-password");
+    assert!(caller.get("/", bea.cookie()).text.contains("99 licenses are missing"));
+    assert_eq!(caller.get("/administration", bea.cookie()).status, StatusCode::FORBIDDEN);
+    lab.write("leave.ldif", "dn: cn=buyers,o=corp\nchangetype: modify\ndelete: member\nmember: uid=bea,o=corp\n");
+    lab.shell(&format!("ldapmodify -x -H {url} -D cn=root,o=corp -w service-secret -f leave.ldif"));
+    until("the end of her session", || caller.get("/", bea.cookie()).status == StatusCode::SEE_OTHER);
+    assert!(caller.sign_in("bea", "bea-password").text.contains("None of your groups has a role"));
+
+    drop(slapd);
+    let other = Caller::new(&lab, 2);
+    assert_eq!(other.sign_in("bea", "bea-password").status, StatusCode::SERVICE_UNAVAILABLE);
+    // Many people behind one address try in vain.
+    (0..30).for_each(|n| drop(other.sign_in(&format!("user{n}"), "a password")));
+    other.sign_in("ann", PASSWORD).cookie();
+    ["service-secret", "bea-password"].into_iter().for_each(|secret| lab.hides(secret));
+}
+
+#[test]
+fn people_sign_in_with_openid_connect_until_they_leave() {
+    let Some(lab) = Lab::new() else { return };
+    let Some(_company) = lab.company() else { return };
+    lab.write("people.json", r#"{"dora": ["staff", "operators"], "admin": ["operators"], "eve": ["staff"]}"#);
+    lab.trust_company();
+    for (key, value) in [
+        ("oidc-issuer", &*format!("https://127.0.0.1:{OPENID}")),
+        ("oidc-client-id", "licraft"),
+        ("oidc-client-secret", "client secret&"),
+        ("directory-roles", "operators => local-account-administrator: TEST"),
+        ("directory-check-seconds", "1"),
+    ] {
+        lab.set(key, value);
+    }
+    let driver = Driver::new(&lab);
+    let browser = driver.browser();
+    browser.devtools("Security.setIgnoreCertificateErrors", json!({ "ignore": true }));
+    for (name, expected) in [
+        ("eve", "None of your groups has a role"),
+        ("admin", "Another user already has the name"),
+        ("dora", "(5 Records)"),
+    ] {
+        browser.devtools("Network.clearBrowserCookies", json!({}));
+        browser.open(&lab.vip("/licenses?show=short"));
+        browser.press("Sign in with your company account");
+        browser.fill("[name=login]", name);
+        browser.fill("[name=password]", "any");
+        browser.press("Sign-in");
+        browser.press("Continue");
+        browser.until_says(expected);
+    }
+    // Each check uses the token of the one before.
+    until("three checks", || lab.read("grants").len() >= 6);
+    browser.open(&lab.vip("/accounts"));
+    browser.says("Showing All 1 Record");
+    lab.write("people.json", "{}");
+    browser.until_at("/sign-in?next=%2Faccounts");
+
+    let caller = Caller::new(&lab, 1);
+    let begun = caller.get("/sign-in/provider", "");
+    let state = begun.header(http::header::LOCATION).split('&').find(|pair| pair.starts_with("state=")).unwrap();
+    for (state, cookie) in [(state, ""), ("state=other", begun.cookie()), (state, begun.cookie())] {
+        assert_eq!(caller.get(&format!("/sign-in/back?code=forged&{state}"), cookie).status, StatusCode::UNAUTHORIZED);
+    }
+    lab.hides("client secret&");
+}

@@ -1,0 +1,257 @@
+//! The daily jobs, each with its number of clicks from the first page. Typing does not count.
+
+use super::driver::{Browser, Driver, View, pictures};
+use super::lab::{ACCOUNT, LICRAFT, Lab, PASSWORD, PORT_BASE, PRIMARY, until};
+use super::pages::faults_here;
+use base64::Engine;
+use serde_json::json;
+use std::process::Command;
+
+impl Browser {
+    fn content(&self, id: &str) -> String {
+        self.with(&format!("//*[@id='{id}']"), async |element| element.text().await)
+    }
+
+    /// Runs the line with this id, as it is shown.
+    fn paste(&self, id: &str, more: &str) {
+        let line = format!("{} {more}", self.content(id).replace(" licraft ", &format!(" {LICRAFT} ")));
+        let output = Command::new("sh").args(["-c", &line]).output().unwrap();
+        assert!(output.status.success(), "{line}: {output:?}");
+    }
+
+    #[track_caller]
+    fn is_sound(&self, name: &'static str) {
+        assert_eq!(faults_here(self, name), [""; 0]);
+    }
+
+    /// Fills in the request for a new account with a code from central.
+    fn requests_account(&self, lab: &Lab) {
+        lab.central(&["account", "create", "Branch Corp", "--virtual-account", "North"]);
+        let made = lab.central(&[
+            "registration",
+            "create",
+            "--smart-account",
+            "Branch Corp",
+            "--virtual-account",
+            "North",
+            "-o",
+            "json",
+        ]);
+        let made: serde_json::Value = serde_json::from_str(&made).unwrap();
+        for (field, text) in [
+            ("#name", "NORTH"),
+            ("#smart-account", "Branch Corp"),
+            ("#virtual-account", "North"),
+            ("#code", made["code"].as_str().unwrap()),
+        ] {
+            self.fill(field, text);
+        }
+        self.press("Request account");
+    }
+
+    fn sees_a_product_register(&self, lab: &Lab) {
+        self.press("Create token");
+        self.until_says("Waiting for the first product…");
+        self.paste("line", &format!("--dir {} --sn 1 --host-name router-7", lab.path("router").display()));
+        self.until_says("Registered: router-7");
+    }
+}
+
+#[test]
+fn each_daily_job_takes_few_clicks() {
+    let Some(lab) = Lab::new() else { return };
+    let driver = Driver::new(&lab);
+    let browser = driver.browser();
+    let job = |name: &str, clicks: u32, work: &dyn Fn()| {
+        browser.open(&lab.vip("/"));
+        browser.clicks.set(0);
+        work();
+        assert_eq!(browser.clicks.get(), clicks, "{name}");
+    };
+    let way = |texts: &[&str], expected: &str| {
+        texts.iter().for_each(|text| browser.press(text));
+        browser.until_says(expected);
+    };
+    job("first sign-in", 2, &|| {
+        browser.sign_in("admin", &lab.first_password);
+        browser.until_at("/password");
+        browser.change_password(&lab.first_password, PASSWORD, PASSWORD);
+        browser.until_at("/");
+    });
+    job("are we compliant, and what to buy", 0, &|| {
+        browser.says("99 licenses are missing, of 5 kinds");
+        browser.says("Lifecycle 0 48 48 infra-1 · 34");
+    });
+    job("who uses most of a license", 1, &|| way(&["Enhanced User"], "Used by calls-2 44 calls-1 3"));
+    job("token to registered product", 2, &|| {
+        browser.press("Register a product");
+        browser.sees_a_product_register(&lab);
+    });
+    browser.is_sound("registered");
+    job("evidence for an auditor", 2, &|| way(&["Reports", "Print License position"], "Server: 127.0.0.12 · Date:"));
+    let pdf = browser.devtools("Page.printToPDF", json!({ "preferCSSPageSize": true }));
+    let pdf = base64::engine::general_purpose::STANDARD.decode(pdf["data"].as_str().unwrap()).unwrap();
+    assert_eq!(String::from_utf8_lossy(&pdf).matches("/MediaBox [0 0 59").count(), 1, "one A4 page");
+    std::fs::write(pictures().join("position.pdf"), pdf).unwrap();
+
+    lab.run(PRIMARY, &["va", "create", "Lab"]);
+    lab.run(PRIMARY, &["license", "transfer", "ESSENTIAL", "--from", "Default", "--to", "Lab", "--quantity", "9"]);
+    job("transfer without harm", 2, &|| {
+        way(&["Transfer Essential User"], "9 → 6 -3 → 0");
+        way(&["Transfer to Default"], "1 of 1 done");
+    });
+    job("a user limited to one account", 3, &|| {
+        browser.press("Users");
+        browser.fill("#name", "bea");
+        way(&[ACCOUNT, "Create user"], "bea account-read-only TEST");
+    });
+    job("request to active account", 4, &|| {
+        way(&["Accounts", "New account"], "Registration code");
+        browser.requests_account(&lab);
+        way(&["Approve NORTH"], "NORTH Active");
+    });
+    browser.open(&lab.vip("/settings"));
+    browser.fill("#licenses-expiring-days", "0\n");
+    browser.until_says("Setting saved.");
+    job("who changed that setting", 1, &|| way(&["Settings"], "the end of a term. Changed by admin"));
+    way(&["Changed by admin"], "licenses-expiring-days: 30 → 300");
+    job("a rehearsal", 3, &|| {
+        way(&["System Health", "Run a failover drill", "Run a failover drill"], "The drill passed")
+    });
+    way(&["System Health"], "Last drill 20");
+    browser.says("(2 times)");
+}
+
+#[test]
+fn a_new_server_gets_its_first_product_a_backup_and_a_standby_on_the_pages() {
+    let Some(lab) = Lab::new() else { return };
+    let model = std::fs::read_to_string(lab.folder().join(PRIMARY).join("node.toml")).unwrap();
+    let _nodes = [("first", "127.0.0.31"), ("second", "127.0.0.32")].map(|(name, address)| {
+        std::fs::write(lab.path(name), model.replace(PRIMARY, name).replace("127.0.0.5", address)).unwrap();
+        let node = lab.program(&[LICRAFT, "node", "--config", name]);
+        until(name, || lab.socket(name).exists());
+        node
+    });
+    lab.run_with("first", &["init", "--password-file", "-"], PASSWORD);
+    let driver = Driver::new(&lab);
+    let browser = driver.browser();
+    browser.devtools("Security.setIgnoreCertificateErrors", json!({ "ignore": true }));
+    let home = format!("https://127.0.0.31:{PORT_BASE}/");
+    until("the pages", || {
+        browser.open(&home);
+        browser.text().contains("User name")
+    });
+    browser.sign_in("admin", PASSWORD);
+    browser.until_says("Three steps to the first license");
+    browser.log();
+    browser.is_sound("first-steps");
+    let root = lab.folder().join("central/vendor-root.pem");
+    browser.fill("#vendor-root", root.to_str().unwrap());
+    browser.fill("#central-url", &lab.at_central(""));
+    browser.press("Continue");
+    browser.until_says(&licraft::central::VendorRoot::from_file(&root).unwrap().fingerprint());
+    browser.press("Trust this certificate");
+    browser.requests_account(&lab);
+    browser.until_says("NORTH is active.");
+    browser.sees_a_product_register(&lab);
+
+    browser.press("Next: a standby and backups");
+    browser.press("Back up every night");
+    let folder = lab.path("backups");
+    browser.fill("#backup-folder", folder.to_str().unwrap());
+    browser.fill("#backup-passphrase", &format!("{PASSWORD}\n"));
+    until("the alert about the folder", || {
+        lab.run("first", &["alert", "list", "-o", "plain"]).contains("backup-failed")
+    });
+    std::fs::create_dir(&folder).unwrap();
+    lab.run("first", &["settings", "set", "backup-keep", "1"]);
+    until("the backup", || !lab.run("first", &["alert", "list", "-o", "plain"]).contains("backup-failed"));
+    let file = folder.read_dir().unwrap().next().unwrap().unwrap().path();
+    lab.run_with("first", &["backup", "verify", file.to_str().unwrap(), "--passphrase-file", "-"], PASSWORD);
+
+    browser.open(&format!("{home}setup"));
+    browser.press("Add a standby");
+    browser.press("Create pairing code");
+    browser.paste("standby", &format!("--socket {}", lab.socket("second").display()));
+    browser.until_says("second 127.0.0.32 Joined");
+    browser.is_sound("standby-joined");
+    browser.fill("#vip", "127.0.0.33");
+    browser.press("Check and deploy");
+    browser.until_says("127.0.0.33 held by first");
+}
+
+#[test]
+fn work_is_not_lost_with_or_without_scripts() {
+    let Some(lab) = Lab::new() else { return };
+    let driver = Driver::new(&lab);
+    let browser = lab.administrator(&driver);
+    browser.fill("body", "/");
+    browser.fill("input:focus", "infra\n");
+    browser.until_says("infra-2 Product instance");
+
+    // News arrive while a row is selected, and it stays selected.
+    browser.press("Product Instances");
+    browser.press("Select infra-1");
+    lab.product("newcomer");
+    browser.until_says("newcomer");
+    browser.says("1 selected");
+    browser.press("Select all 5");
+    browser.click("#bulk .danger");
+    browser.until_says("Product instances: 5 now, 0 after.");
+    browser.is_sound("remove-all");
+
+    browser.devtools("Emulation.setScriptExecutionDisabled", json!({ "value": true }));
+    browser.view(View { width: 360, dark: false });
+    browser.open(&lab.vip("/"));
+    browser.press("Menu");
+    browser.press("Users");
+    browser.fill("#name", "admin");
+    browser.fill("#role", "Administrator of selected a");
+    browser.press(ACCOUNT);
+    lab.run(PRIMARY, &["user", "sign-out", "ann"]);
+    browser.press("Create user");
+    browser.until_at("/sign-in?next=%2Fusers");
+    browser.sign_in("ann", PASSWORD);
+    browser.until_says("Your session had ended");
+    browser.press("Create user");
+    browser.until_says("There already is a user");
+    assert!(browser.content("name-hint").contains("There already is a user"));
+    browser.until("the field in sight", "return document.activeElement.id === 'name' && scrollY > 0");
+    assert_eq!(
+        [browser.value("#role"), browser.value("[name=place]:checked")],
+        ["local-account-administrator", ACCOUNT]
+    );
+}
+
+/// The score for performance depends on the machine, so it is only printed.
+#[test]
+fn lighthouse_gives_full_marks_for_accessibility_and_best_practices() {
+    let Some(lab) = Lab::new() else { return };
+    let Some(lighthouse) = super::tools::node("lighthouse@12.2.3", "lighthouse") else { return };
+    let driver = Driver::new(&lab);
+    let cookie = json!({ "Cookie": lab.administrator(&driver).cookie().unwrap().stripped().to_string() });
+    for path in ["/", "/licenses", "/administration"] {
+        let mut command = Command::new(&lighthouse);
+        command.args([
+            &lab.vip(path),
+            "--quiet",
+            "--output=json",
+            "--no-enable-error-reporting",
+            "--only-categories=accessibility,best-practices,performance",
+        ]);
+        let output = driver.as_home(&mut command).arg(format!("--extra-headers={cookie}")).output().unwrap();
+        let report: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{output:?}"));
+        assert_eq!(report["finalDisplayedUrl"], lab.vip(path));
+        let [fast, rest @ ..] =
+            ["performance", "accessibility", "best-practices"].map(|name| report["categories"][name]["score"].as_f64());
+        println!("{path}: performance {fast:?}");
+        let failed: Vec<_> = report["audits"]
+            .as_object()
+            .unwrap()
+            .iter()
+            .filter(|(_, audit)| audit["score"] == 0)
+            .map(|(name, _)| name)
+            .collect();
+        assert_eq!(rest, [Some(1.0); 2], "{path}: {failed:?}");
+    }
+}
