@@ -26,6 +26,8 @@ mod fault;
 mod promise;
 #[path = "faults/report.rs"]
 mod report;
+#[path = "faults/seats.rs"]
+mod seats;
 #[path = "faults/traffic.rs"]
 mod traffic;
 #[path = "faults/verb.rs"]
@@ -38,6 +40,7 @@ use rand::rngs::StdRng;
 use rand::seq::IteratorRandom;
 use rand::{RngExt, SeedableRng};
 use report::Report;
+use seats::Seats;
 use traffic::Traffic;
 use verb::Verb;
 
@@ -49,9 +52,9 @@ fn setting(name: &str, default: u64) -> u64 {
 fn campaign(topology: Topology, count: u64) {
     let (count, seed) = (setting("LICRAFT_FAULTS", count), setting("LICRAFT_FAULTS_SEED", 1));
     let Some(site) = Site::of(topology) else { return };
-    let traffic = Traffic::start(&site.cluster);
+    let (traffic, seats) = (Traffic::start(&site.cluster), Seats::start(&site.cluster));
     let (report, random) = (Report::new(topology, seed), StdRng::seed_from_u64(seed));
-    Campaign { report, watch: None, traffic, site, random }.run(usize::try_from(count).unwrap());
+    Campaign { report, watch: None, traffic, seats, site, random }.run(usize::try_from(count).unwrap());
 }
 
 #[test]
@@ -78,6 +81,7 @@ struct Campaign {
     // Declared before the hosts, because it uses them.
     watch: Option<Watch>,
     traffic: Traffic,
+    seats: Seats,
     site: Site,
     random: StdRng,
 }
@@ -89,13 +93,16 @@ impl Campaign {
             if self.site.faults.is_empty() && self.random.random_bool(0.5) {
                 self.look();
             }
+            self.seats.go_on(&self.site.cluster);
             self.step();
+            self.seats.check();
         }
         while !self.site.faults.is_empty() {
             self.fix();
         }
         self.look();
-        let Self { site, .. } = &self;
+        self.seats.end();
+        let site = &self.site;
         site.sound().into_iter().for_each(|node| site.cluster.equal(node));
     }
 

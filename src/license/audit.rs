@@ -308,21 +308,31 @@ impl UserChange {
     }
 }
 
-/// `what: old → new`. Long values are shown from near their first difference, so that both fit into an entry.
+/// `what: old → new`. Of long values, all that differs is shown, in as many lines as it needs.
 fn change(what: &str, old: &str, new: &str) -> String {
     const SHOWN: usize = MAX_MESSAGE / 3;
-    let same = old.chars().zip(new.chars()).take_while(|(a, b)| a == b).count();
-    let skipped = if old.len().max(new.len()) > SHOWN { same.saturating_sub(SHOWN / 8) } else { 0 };
+    const CONTEXT: usize = SHOWN / 8;
+    let [old, new] = [old, new].map(|text| text.replace('\n', "; "));
+    let (mut head, mut tail) = (0, 0);
+    if old.len().max(new.len()) > SHOWN {
+        head = old.bytes().zip(new.bytes()).take_while(|(a, b)| a == b).count();
+        tail = old.bytes().skip(head).rev().zip(new.bytes().skip(head).rev()).take_while(|(a, b)| a == b).count();
+    }
     let [old, new] = [old, new].map(|text| {
-        let rest = text.chars().skip(skipped).collect::<String>().replace('\n', "; ");
-        let dots = |cut| if cut { "…" } else { "" };
-        if text.is_empty() {
-            "(none)".to_owned()
-        } else {
-            [dots(skipped > 0), &rest[..rest.floor_char_boundary(SHOWN)], dots(rest.len() > SHOWN)].concat()
+        let mut from = text.floor_char_boundary(head.saturating_sub(CONTEXT));
+        let (end, mut parts) = (text.ceil_char_boundary(text.len() - tail.saturating_sub(CONTEXT)), Vec::new());
+        while from < end {
+            let (to, dots) = (text.floor_char_boundary(end.min(from + SHOWN)), |cut| if cut { "…" } else { "" });
+            parts.push([dots(from > 0), &text[from..to], dots(to < text.len())].concat());
+            from = to;
         }
+        parts
     });
-    format!("{what}: {old} → {new}")
+    let line = |n: usize| {
+        let [old, new] = [&old, &new].map(|parts| parts.get(n).map_or("(none)", String::as_str));
+        format!("{what}: {old} → {new}")
+    };
+    (0..old.len().max(new.len()).max(1)).map(line).collect::<Vec<_>>().join("\n")
 }
 
 impl Receiver {
@@ -388,6 +398,15 @@ impl Settings {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_long_change_hides_no_difference() {
+        let same = "ä".repeat(MAX_MESSAGE);
+        let lines = change("roles", &format!("a{same}{same}"), &format!("b{same}mine{same}"));
+        assert!(lines.starts_with("roles: aä") && lines.contains("→ bä") && lines.contains("mine"), "{lines}");
+        assert!(lines.lines().all(|line| line.len() <= MAX_MESSAGE));
+        assert_eq!(change("roles", &format!("{same}a{same}"), &format!("{same}b{same}")).lines().count(), 1);
+    }
 
     fn chain(length: u64) -> Vec<AuditEntry> {
         let mut previous = [0; 32];

@@ -8,8 +8,8 @@ use super::ids::Millis;
 // ---- texts (bytes) ----
 
 /// The actors in events and the audit log that are not users.
-pub const RESERVED_ACTORS: [&str; 8] =
-    ["central", "cluster", "deploy", "doctor", "init", "product", "rotation", "session"];
+pub const RESERVED_ACTORS: [&str; 9] =
+    ["central", "cluster", "deploy", "doctor", "init", "product", "rotation", "session", "time"];
 /// Names of accounts, virtual accounts, users and members. They fit into a table column.
 pub const MAX_NAME: usize = 128;
 /// An entitlement tag. The longest ones of the vendor have about 100 bytes.

@@ -95,6 +95,7 @@ names!(AlertKind {
     Self::BorrowedUnknown => "borrowed-licenses-unknown",
     Self::LicensesRunningOut => "licenses-running-out",
     Self::BackupFailed => "backup-failed",
+    Self::NoticesDelayed => "notices-delayed",
 });
 
 names!(Role {
@@ -141,7 +142,7 @@ names!(Directory {
 });
 
 impl AlertKind {
-    pub const ALL: [Self; 21] = [
+    pub const ALL: [Self; 22] = [
         Self::InsufficientLicenses,
         Self::SynchronizationOverdue,
         Self::SynchronizationFailed,
@@ -163,6 +164,7 @@ impl AlertKind {
         Self::BorrowedUnknown,
         Self::LicensesRunningOut,
         Self::BackupFailed,
+        Self::NoticesDelayed,
     ];
 
     /// The title on pages. Operators and their scripts know it.
@@ -190,6 +192,7 @@ impl AlertKind {
             Self::BorrowedUnknown => "Borrowed Licenses Unknown",
             Self::LicensesRunningOut => "Licenses Running Out",
             Self::BackupFailed => "Backup Failed",
+            Self::NoticesDelayed => "Notices Delayed",
         }
     }
 }

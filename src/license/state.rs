@@ -214,6 +214,9 @@ impl State {
                 && pool.is_short_for(instance.over_used_in(*license))
             {
                 uncovered |= 1 << n;
+                // The time until a product may enforce does not run while only others over-use the license.
+                let own = instance.over_used(pool) > 0;
+                let out = if own { out } else { out.max(pool.others_complied.min(self.now())) };
                 since = Some(since.map_or(out, |s| s.min(out)));
             }
         }

@@ -54,7 +54,7 @@ fn copied(copies: Copies, order: &[usize]) -> (Server, [Folder; 2]) {
 }
 
 #[test]
-fn copies_are_noticed_at_the_second_contact_of_each_in_every_order() {
+fn copies_are_noticed_when_each_has_had_two_contacts_and_the_first_has_come_back() {
     for bits in 0..128usize {
         let order: Vec<usize> = (0..7).map(|n| bits >> n & 1).collect();
         let both_twice = (1..=7).find(|n| [0, 1].iter().all(|c| order[..*n].iter().filter(|o| *o == c).count() >= 2));
@@ -66,6 +66,15 @@ fn copies_are_noticed_at_the_second_contact_of_each_in_every_order() {
             assert_eq!(alerts(&copied(Copies::Warn, if came_back { before } else { &order }).0).len(), 1, "{order:?}");
         }
     }
+}
+
+#[test]
+fn a_fork_with_one_side_that_goes_on_is_only_an_event() {
+    let forks = |order| {
+        let (server, _) = copied(Copies::Warn, order);
+        (server.state.events(0).filter(|event| event.kind == "instance-forked").count(), alerts(&server).len())
+    };
+    assert_eq!([forks(&[0, 0, 0]), forks(&[0, 0, 1, 1, 1])], [(0, 0), (1, 0)]);
 }
 
 #[test]

@@ -24,6 +24,7 @@ fn key() -> impl Strategy<Value = RecordKey> {
         AlertKind::NodeMoved,
         AlertKind::LicensesRunningOut,
         AlertKind::BackupFailed,
+        AlertKind::NoticesDelayed,
     ]);
     prop_oneof![
         Just(RecordKey::Meta),

@@ -179,6 +179,32 @@ fn only_the_product_that_over_uses_is_out_of_compliance_and_its_date_does_not_mo
 }
 
 #[test]
+fn the_over_use_of_another_product_does_not_shorten_the_time_until_enforcement() {
+    let mut server = Server::with(Policy::default());
+    let date =
+        |server: &mut Server, product, count| server.ask_as(product, &[("BASE", count)], holding(0)).enforce_from;
+    server.ask(0, 8);
+    let first = date(&mut server, 1, 5);
+    server.now += 10 * Millis::DAY;
+    server.sell(|base| base.terms = vec![perpetual(7)]);
+    let later = Some(Millis(server.now).plus(ENFORCE_AFTER));
+    assert_eq!([date(&mut server, 0, 8), date(&mut server, 1, 5)], [later, first]);
+    // Licenses that are taken and given back do not move it.
+    server.now += Millis::DAY;
+    server.ask(2, 9);
+    server.ask(2, 0);
+    assert_eq!(date(&mut server, 0, 8), later);
+}
+
+#[test]
+fn seats_also_wait_if_the_lost_data_had_their_policy() {
+    let mut server = Server::with(Policy::default());
+    server.run(Command::SkipIds { ids: 100 });
+    server.sell(|base| base.policy = seats());
+    assert_eq!(server.ask(0, 1), (0, Some(Denial::SeatsRecovering)));
+}
+
+#[test]
 fn a_seat_is_freed_only_after_its_lease_and_by_the_node_that_has_listened() {
     let mut server = Server::with(seats());
     assert_eq!(short(&server.ask_as(0, &[("BASE", 1)], Sender::default())), (0, Some(Denial::SeatsUnsupported)));

@@ -503,7 +503,7 @@ impl Cluster {
         self.processes.push((product.to_owned(), child));
     }
 
-    fn agent_command(&self, product: &str, verb: &str, args: &[&str]) -> Command {
+    pub fn agent_command(&self, product: &str, verb: &str, args: &[&str]) -> Command {
         let mut command = self.lab.host(CLIENT).command(LICRAFT);
         command.args(["agent", verb, "--dir"]).arg(self.dir.path().join(product)).args(args);
         command

@@ -90,6 +90,22 @@ async fn an_outage_of_the_server_frees_no_seat() {
 }
 
 #[tokio::test]
+async fn a_seat_that_is_being_freed_is_not_renewed() {
+    let (site, node) = two_seats(5).await;
+    // The clock of this product stands still, so it renews too late.
+    let (_dir, agent) = asking(&site, &node, "A").await;
+    let then = licraft::agent::now();
+    let mut agent = agent.with_clock(Box::new(move || then));
+    let held = site.ledger.hold.write().await;
+    tokio::time::timeout(Duration::from_secs(60), site.ledger.held.notified()).await.unwrap();
+    let renewal = tokio::time::timeout(Duration::from_secs(3), agent.renew_seats()).await;
+    assert!(!matches!(renewal, Ok(Ok(_))), "renewed without the outcome");
+    assert_eq!(site.in_use(BASE), 1);
+    drop(held);
+    until(|| site.in_use(BASE) == 0).await;
+}
+
+#[tokio::test]
 async fn a_product_stops_using_a_seat_before_it_gives_it_back() {
     let (site, node) = two_seats(600).await;
     let (dir, agent) = asking(&site, &node, "A").await;

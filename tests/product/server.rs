@@ -43,6 +43,9 @@ pub enum Fault {
 pub struct Memory {
     inner: Mutex<(Arc<State>, VecDeque<Option<Fault>>)>,
     clock: Clock,
+    /// While a test writes to it, commands that end leases have no outcome.
+    pub hold: tokio::sync::RwLock<()>,
+    pub held: tokio::sync::Notify,
 }
 
 impl Memory {
@@ -78,6 +81,10 @@ impl Memory {
 impl Ledger for Memory {
     async fn submit(&self, Request { id, command, .. }: Request) -> Result<Outcome, ProposeError> {
         assert_eq!(id, None);
+        if matches!(command, Command::EndLeases { .. }) {
+            self.held.notify_one();
+            drop(self.hold.read().await);
+        }
         let fault = self.inner.lock().unwrap().1.pop_front().flatten();
         match fault {
             None => Ok(self.apply(command)),
@@ -147,7 +154,8 @@ impl Site {
         let clock = TestClock::default();
         let now = (clock.clock())();
         let inner = Mutex::new((Arc::new(State::default()), VecDeque::new()));
-        let ledger = Arc::new(Memory { inner, clock: clock.clock() });
+        let ledger =
+            Arc::new(Memory { inner, clock: clock.clock(), hold: Default::default(), held: Default::default() });
         let administrator = User::new("admin".into(), Role::SystemAdministrator, Sealed(vec![1]), false);
         assert_eq!(ledger.apply(Command::Initialize { server_uid: "00".repeat(16), administrator }), Outcome::Done);
         ledger.apply(Command::UseDataVersion { version: licraft::license::DATA_VERSION });

@@ -24,6 +24,7 @@ fn kept(key: &AlertKey) -> bool {
         | AlertKind::Conflict
         | AlertKind::LicensesRunningOut
         | AlertKind::BackupFailed
+        | AlertKind::NoticesDelayed
         | AlertKind::NodeMoved => false,
         // Other alerts of this kind are about the clock of a node that is not the leader.
         AlertKind::ClockSkew => time::is_about_clock(key),
@@ -50,7 +51,9 @@ impl Apply<'_> {
     /// Raises an alert for a command. An alert that is already open keeps its date and acknowledgement.
     pub fn raise_alert(&mut self, alert: &Alert) -> Done {
         refuse_kept(&alert.key)?;
-        inputs::text("source of the alert", &alert.key.source, MAX_TEXT)?;
+        let of_pool = alert.key.kind == AlertKind::LicensesRunningOut;
+        let longest = if of_pool { 2 * (MAX_NAME + 1) + MAX_TAG } else { MAX_TEXT };
+        inputs::text("source of the alert", &alert.key.source, longest)?;
         inputs::text("message of the alert", &alert.message, MAX_MESSAGE)?;
         inputs::text("action of the alert", &alert.action, MAX_MESSAGE)?;
         let raised = self.state.alerts().filter(|a| !kept(&a.key)).count();

@@ -29,6 +29,9 @@ pub fn name(what: &str, name: &str) -> Result<(), Refusal> {
     if name.is_empty() || name.trim() != name || name.contains('/') {
         return Err(invalid(format!("The {what} must not be empty, begin or end with a space, or contain \"/\".")));
     }
+    if matches!(name, "." | "..") {
+        return Err(invalid(format!("The {what} must not be \"{name}\", because browsers remove it from an address.")));
+    }
     Ok(())
 }
 

@@ -58,6 +58,8 @@ struct Apply<'a> {
     before: Millis,
     /// Pools that have changed and are not settled yet ([`Apply::settle_pools`]).
     unsettled: Vec<(VirtualAccountId, LicenseId)>,
+    /// The changed pools with a shortage; see [`Apply::date_shortages`].
+    short: Vec<(VirtualAccountId, LicenseId)>,
 }
 
 impl State {
@@ -69,7 +71,7 @@ impl State {
     pub fn apply(&mut self, stamp: Stamp, request: &Request, changes: &mut Changes) -> Outcome {
         let before = self.meta.now;
         let now = before.max(stamp.at);
-        let mut apply = Apply { state: self, changes, actor: TIME, now, before, unsettled: Vec::new() };
+        let mut apply = Apply { before, ..Apply::new(self, changes, TIME, now) };
         apply.changes.insert(RecordKey::Meta);
         apply.take_time(stamp);
         apply.actor = &request.actor;
@@ -85,11 +87,16 @@ impl State {
         apply.lapse_instances();
         apply.forget_revoked();
         apply.settle_pools();
+        apply.date_shortages();
         outcome
     }
 }
 
-impl Apply<'_> {
+impl<'a> Apply<'a> {
+    fn new(state: &'a mut State, changes: &'a mut Changes, actor: &'a str, now: Millis) -> Self {
+        Self { state, changes, actor, now, before: now, unsettled: Vec::new(), short: Vec::new() }
+    }
+
     /// Carries out the request if it was not carried out before.
     fn once(&mut self, request: &Request) -> Outcome {
         let Some(id) = request.id else { return self.audited(&request.command) };
@@ -110,8 +117,8 @@ impl Apply<'_> {
         if let Some((action, detail)) = line
             && !matches!(outcome, Outcome::Refused(_))
         {
-            // Each changed setting has its own entry.
-            let entries = if matches!(command, Command::SetSettings { .. }) { usize::MAX } else { 1 };
+            // Each changed setting has its own entry, and a long change has several.
+            let entries = if self.state.data_version() >= 2 { usize::MAX } else { 1 };
             detail.splitn(entries, '\n').for_each(|detail| self.audit(action, detail));
         }
         outcome

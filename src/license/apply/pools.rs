@@ -118,7 +118,7 @@ impl Apply<'_> {
         let pool = Arc::make_mut(held);
         let was_out = pool.out_of_compliance_since.is_some();
         if pool.shortage() == 0 {
-            (pool.out_of_compliance_since, pool.over_used) = (None, 0);
+            (pool.out_of_compliance_since, pool.over_used, pool.others_complied) = (None, 0, Millis(0));
         } else if !was_out {
             pool.out_of_compliance_since = Some(self.now);
             pool.shortages += u64::from(counts_shortages);
@@ -134,6 +134,16 @@ impl Apply<'_> {
         self.changes.insert(RecordKey::Pool(va, license));
         if was_out || pool.out_of_compliance_since.is_some() {
             self.alert_shortage(&pool);
+            self.short.push(key);
+        }
+    }
+
+    /// Updates [`Pool::others_complied`] after a command. During a command, the over-use is not counted yet.
+    pub fn date_shortages(&mut self) {
+        for key in std::mem::take(&mut self.short) {
+            let Some(pool) = self.state.pools.get_mut(&key).filter(|pool| pool.shortage() > 0) else { continue };
+            let until = if pool.is_short_for(None) { pool.others_complied.min(self.now) } else { Millis(u64::MAX) };
+            Arc::make_mut(pool).others_complied = until;
         }
     }
 
@@ -147,7 +157,8 @@ impl Apply<'_> {
 }
 
 impl Pool {
-    fn empty(va: VirtualAccountId, license: LicenseId, now: Millis) -> Self {
+    #[must_use]
+    pub const fn empty(va: VirtualAccountId, license: LicenseId, now: Millis) -> Self {
         Self {
             va,
             license,
@@ -160,6 +171,7 @@ impl Pool {
             last_day: None,
             shortages: 0,
             over_used: 0,
+            others_complied: Millis(0),
         }
     }
 

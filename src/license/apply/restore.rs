@@ -27,19 +27,14 @@ impl State {
         let message = format!("This server was restored from a backup, on {}; later changes are missing.", member.name);
         self.members.clear();
         self.members.insert(member.node_id, Arc::new(Member { joined: now, ..member }));
-        let mut apply = Apply {
-            state: &mut self,
-            changes: &mut Changes::new(),
-            actor: "restore",
-            now,
-            before: now,
-            unsettled: Vec::new(),
-        };
+        let mut changes = Changes::new();
+        let mut apply = Apply::new(&mut self, &mut changes, "restore", now);
         apply.end_sessions();
         apply.forget_seats();
         apply.audit("restore", &message);
         apply.event(Severity::Major, None, "restored", message);
         apply.begin_life();
+        apply.date_shortages();
         self
     }
 }

@@ -67,6 +67,11 @@ impl Apply<'_> {
     /// Data was lost, so the known holders may not be the real ones. These take their seats again within one lease.
     pub fn forget_seats(&mut self) {
         self.alert_borrowed();
+        if !self.state.has_policies() {
+            return;
+        }
+        // Also without seats: the lost data may have had the first license with a lease.
+        self.state.meta.seats_forgotten = self.now;
         if self.state.licenses.values().all(|license| license.policy.lease_seconds == 0) {
             return;
         }
@@ -75,7 +80,6 @@ impl Apply<'_> {
             self.state.license(seat.license).is_some_and(|l| l.policy.lease_seconds < seat.lease_seconds)
         };
         self.state.meta.forgotten_lease = seats.filter(longer).map(|seat| seat.lease_seconds).max().unwrap_or(0);
-        self.state.meta.seats_forgotten = self.now;
         for (id, _) in self.state.seat_holders().collect::<Vec<_>>() {
             self.drop_seats(id, |seat| seat.until.is_none());
         }

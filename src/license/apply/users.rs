@@ -35,9 +35,10 @@ impl Apply<'_> {
         }
         self.check_scope(user.role, &user.accounts, &user.virtual_accounts)?;
         let (same, User { role, accounts, virtual_accounts, directory, .. }) = (known.has_role_of(user), user.clone());
+        let name = known.name.clone();
         self.store_user(User { role, accounts, virtual_accounts, directory, ..known });
         if !same {
-            self.end_sessions_of(&user.name);
+            self.end_sessions_of(&name);
         }
         Ok(Outcome::Done)
     }

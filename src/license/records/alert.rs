@@ -75,6 +75,8 @@ pub enum AlertKind {
     /// The use of a license has reached the threshold in the settings.
     LicensesRunningOut,
     BackupFailed,
+    /// A receiver does not take its notices.
+    NoticesDelayed,
 }
 
 /// The identity of an alert. There is one for each kind and source.

@@ -67,6 +67,9 @@ pub struct Pool {
     pub shortages: u64,
     /// The sum of [`Instance::over_used`] in the present shortage.
     pub over_used: u64,
+    /// In the present shortage, until when the products without over-use were in compliance. The highest time while
+    /// they still are.
+    pub others_complied: Millis,
 }
 
 impl Pool {
