@@ -19,8 +19,8 @@ mod wait;
 use cluster::{CLIENT, Cluster, LICRAFT, PRIMARY, VIP, text, until};
 use lab::succeeded;
 use serde_json::{Value, json};
-use std::io::{BufRead, BufReader, Write};
-use std::process::{Child, Command, Stdio};
+use std::io::{BufRead, BufReader, Lines, Write};
+use std::process::{Child, ChildStdout, Command, Stdio};
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Once};
 
@@ -65,6 +65,22 @@ impl Drop for Running {
     fn drop(&mut self) {
         _ = self.0.kill();
         _ = self.0.wait();
+    }
+}
+
+/// A driver that takes commands.
+struct Driver(Running, Lines<BufReader<ChildStdout>>);
+
+impl Driver {
+    fn start(command: &mut Command) -> Self {
+        let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
+        let lines = BufReader::new(child.stdout.take().unwrap()).lines();
+        Self(Running(child), lines)
+    }
+
+    fn ask(&mut self, command: &str) -> String {
+        writeln!(self.0.0.stdin.as_ref().unwrap(), "{command}").unwrap();
+        self.1.next().unwrap().unwrap().trim().to_owned()
     }
 }
 
@@ -185,11 +201,28 @@ fn the_guide_works_word_for_word_with_what_the_demo_prints() {
         "target/sdk/own-shared $WORK/own $URL $WORK/ca.pem $TOKEN",
         "target/sdk/own-static $WORK/own $URL $WORK/ca.pem $TOKEN",
         "valgrind -q --leak-check=full --errors-for-leak-kinds=definite --error-exitcode=1 target/sdk/product-c $WORK/c $URL $CA $TOKEN",
+        // Nothing listens at the first address.
+        "target/sdk/own-shared $WORK/own https://127.0.0.1:1/SmartTransport,$URL $WORK/ca.pem $TOKEN",
         // A new thread or a signal handler would add a line.
         "strace -qq -e trace=clone,clone3,rt_sigaction target/sdk/product-c $WORK/c $URL $CA $TOKEN 2>&1",
     ];
     for line in blocks("sh").filter_map(|block| block.lines().last()).chain(more) {
         assert_eq!(pasted(line), "ESSENTIAL: 1\n", "{line}");
+    }
+    // The loop that products run in the background takes a lost seat again.
+    for (sn, driver) in [GO, JAVA].into_iter().enumerate() {
+        let clock = folder.path().join(format!("loop{sn}.clock"));
+        std::fs::write(&clock, "0 0 0").unwrap();
+        let line = format!(
+            "{}\nexec {driver} folder=$WORK/loop{sn} clock=$WORK/loop{sn}.clock url=$URL ca=$CA pid=LOOP sn={sn} product_type=P software_version=1",
+            lines[0]
+        );
+        let mut driver = Driver::start(Command::new("bash").args(["-c", &line]));
+        assert_eq!([driver.ask(&pasted("printf \"register $TOKEN\"")), driver.ask("request CONSOLE=1")], ["ok"; 2]);
+        std::fs::write(&clock, "0 60000 0").unwrap();
+        assert_eq!([driver.ask("count CONSOLE"), driver.ask("run")], ["ok 0", "ok"]);
+        until("the seat", || driver.ask("count CONSOLE") == "ok 1");
+        assert_eq!(driver.ask("request"), "ok");
     }
     std::fs::write(folder.path().join("guide.py"), blocks("python").collect::<Vec<_>>().join("\n")).unwrap();
     pasted(&format!("target/sdk/venv/bin/python tests/agents/guide.py '{LICRAFT}'"));
@@ -198,12 +231,8 @@ fn the_guide_works_word_for_word_with_what_the_demo_prints() {
 }
 
 /// Requests ever more licenses, as long as the test has the counter. Returns the last count.
-fn keep_asking(mut driver: Running, token: &str, granted: &Arc<AtomicU64>) -> u64 {
-    let mut lines = BufReader::new(driver.0.stdout.take().unwrap()).lines();
-    let mut ask = |command: &str| {
-        writeln!(driver.0.stdin.as_ref().unwrap(), "{command}").unwrap();
-        lines.next().unwrap().unwrap().trim().to_owned()
-    };
+fn keep_asking(mut driver: Driver, token: &str, granted: &Arc<AtomicU64>) -> u64 {
+    let mut ask = |command: &str| driver.ask(command);
     assert_eq!(ask(&format!("register {token}")), "ok");
     while Arc::strong_count(granted) > 1 {
         let count = granted.load(Relaxed) + 1;
@@ -229,21 +258,11 @@ fn all_agents_go_on_through_twenty_kills_of_the_active_node() {
         let line = format!(
             "{driver} folder={folder}{sn} clock={folder}{sn}.clock url={url} ca={ca} pid=P sn={sn} product_type=P software_version=1 timeout_ms=60000"
         );
-        let child = cluster
-            .host(CLIENT)
-            .command("env")
-            .args(line.split(' '))
-            .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
-            .spawn()
-            .unwrap();
+        let child = Driver::start(cluster.host(CLIENT).command("env").args(line.split(' ')));
         let count = Arc::<AtomicU64>::default();
         granted.push(count.clone());
         threads.push(
-            std::thread::Builder::new()
-                .name(driver.into())
-                .spawn(move || keep_asking(Running(child), &token, &count))
-                .unwrap(),
+            std::thread::Builder::new().name(driver.into()).spawn(move || keep_asking(child, &token, &count)).unwrap(),
         );
     }
     for _ in 0..20 {

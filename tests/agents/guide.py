@@ -52,6 +52,8 @@ thread.start()
 until_seated()
 stop.set()
 thread.join()
+agent.return_seats()
+assert agent.count("CONSOLE") == 0 and not agent.status().may_restrict
 
 
 async def main():

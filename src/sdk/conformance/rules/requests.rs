@@ -22,6 +22,7 @@ pub(super) const RULES: &[Rule] = &[
     rule("register.secrets", register_secrets, "The token is deleted with the outcome. Files have mode 0600."),
     rule("register.repeat", register_repeat, "After a repeated registration, the numbers go on."),
     rule("numbers.lost", numbers_lost, "A request without an answer is repeated under its number."),
+    rule("numbers.renewal", numbers_renewal, "A renewal whose answer is lost is repeated under its number."),
     rule("numbers.crash", numbers_crash, "A request is on disk before it is sent, and repeated after a crash."),
     rule("numbers.overtake", numbers_overtake, "A new request has a higher number, and waits for an open renew-id."),
     rule("numbers.limit", numbers_limit, "A request gets a newer number at most three times."),
@@ -170,6 +171,20 @@ fn numbers_lost(run: &mut Run) -> Result<()> {
         ensure!(run.seen.iter().all(|sent| sent["type"] != kind || sent["number"] == number), "the number has changed");
     }
     run.says("state", "unregistered")
+}
+
+fn numbers_renewal(run: &mut Run) -> Result<()> {
+    run.licensed("BASE=1")?;
+    run.pass(31 * DAY)?;
+    let sent = run.sends("maintain", "renew-authorization")?;
+    let number = sent.payload["number"].clone();
+    run.execute(&sent)?;
+    drop(sent);
+    let sent = run.expect("renew-authorization")?;
+    ensure!(sent.payload["number"] == number, "the number has changed");
+    run.serve(sent)?;
+    run.ends("ok")?;
+    run.both_have("BASE", 1)
 }
 
 fn numbers_crash(run: &mut Run) -> Result<()> {

@@ -87,6 +87,9 @@ func run(ctx context.Context, agent *licraft.Agent, line string) (any, error) {
 		return "", agent.Report(ctx, rest)
 	case "maintain":
 		return "", agent.Maintain(ctx)
+	case "run": // Not part of the conformance run.
+		go agent.Run(ctx)
+		return "", nil
 	case "due":
 		return agent.Due().Milliseconds(), nil
 	case "count":

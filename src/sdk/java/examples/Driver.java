@@ -90,6 +90,14 @@ public final class Driver {
                 else agent.report();
             }
             case "maintain" -> agent.maintain();
+            // Not part of the conformance run.
+            case "run" -> new Thread(() -> {
+                try {
+                    agent.run(System.err::println);
+                } catch (InterruptedException e) {
+                    Thread.currentThread().interrupt();
+                }
+            }).start();
             case "export" -> export(agent, Path.of(words[1]), Arrays.copyOfRange(words, 2, words.length));
             case "import" -> agent.importAnswer(Path.of(words[1]));
             default -> throw unknown(words[0]);
