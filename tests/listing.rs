@@ -12,7 +12,7 @@ mod rig;
 mod steps;
 
 use licraft::license::*;
-use licraft::listing::*;
+use licraft::listing::{Directory, *};
 use proptest::prelude::*;
 use proptest::test_runner::{Config, RngAlgorithm, TestRng, TestRunner};
 use rig::*;

@@ -20,7 +20,7 @@ const PASSWORD: &str = "four unrelated words";
 const SYNC_PAUSE: Duration = Duration::from_millis(500);
 
 /// The lists of the largest account and of the server, by their names in the report. All of them are measured.
-const LISTS: [(&str, &[&str]); 16] = [
+const LISTS: [(&str, &[&str]); 18] = [
     (
         "product instances of the largest account, pages in each order",
         &[
@@ -96,6 +96,17 @@ const LISTS: [(&str, &[&str]); 16] = [
         ],
     ),
     ("page of licenses", &["/licenses", "/licenses?sort=-balance", "/licenses?q=license+1"]),
+    ("pages for activity and search", &["/activity", "/activity?q=none", "/search?q=S00R3-17", "/search?q=license"]),
+    (
+        "reports",
+        &[
+            "/reports/order-list",
+            "/reports/position",
+            "/reports/forecast",
+            "/reports/use-by-product",
+            "/reports/products",
+        ],
+    ),
     ("other pages", &["/", "/accounts", "/alerts", "/inventory", "/event-log", "/administration", "/synchronization"]),
 ];
 

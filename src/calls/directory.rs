@@ -6,13 +6,21 @@ use connectors::Person;
 use connectors::ldap::Ldap;
 use connectors::oidc::{Attempt, Client, Provider};
 use futures::StreamExt;
-use license::{Command, Directory, DirectoryEntry, Place, Role, State, User};
+use license::{AccountId, Command, Directory, DirectoryEntry, Place, Role, Settings, State, User, VirtualAccountId};
 use net::AdminError;
 use std::net::IpAddr;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
 use web::sign_in::{Failure, sentence};
 
 /// How many users are checked at the same time.
 const CHECKED_AT_ONCE: usize = 8;
+
+/// How long the description of the provider is used, or its error. Anybody can begin a sign-in.
+const DISCOVER_AGAIN: Duration = Duration::from_secs(5);
+
+/// The last answer of the provider about itself, with the settings of that time.
+pub(crate) struct Discovered(Instant, Settings, Result<Arc<Provider>, String>);
 
 /// A line of the setting `directory-roles`.
 struct Rule<'a> {
@@ -39,16 +47,37 @@ fn rules(text: &str) -> impl Iterator<Item = Result<Rule<'_>, String>> {
     })
 }
 
-pub(crate) fn check_rules(text: &str, state: &State) -> Result<(), String> {
-    rules(text).try_for_each(|rule| {
-        let Rule { role, places, .. } = rule?;
-        let found = places
-            .iter()
-            .map(|name| state.place_by_name(name).ok_or(format!("there is no account or virtual account `{name}`")));
-        let found = found.collect::<Result<Vec<_>, _>>()?;
-        let accounts = found.iter().filter(|place| matches!(place, Place::Account(_))).count();
-        role.fits(accounts, found.len() - accounts).then_some(()).ok_or(format!("the role {role} {}", role.needs()))
-    })
+/// The name and the id in `NAME (id:N)`.
+fn name_and_id(place: &str) -> (&str, Option<u64>) {
+    let both = || place.strip_suffix(')')?.rsplit_once(" (id:");
+    both().map_or((place, None), |(name, id)| (name, id.parse().ok()))
+}
+
+/// The rules as they are stored: each place has its id, so that a new name gives nobody access to another place.
+pub(crate) fn checked_rules(text: &str, state: &State) -> Result<String, String> {
+    let line = |rule: Result<Rule<'_>, String>| {
+        let Rule { group, role, places } = rule?;
+        let (mut accounts, mut stored) = (0, Vec::new());
+        for (name, known) in places.into_iter().map(name_and_id) {
+            let id = match state.place_by_name(name) {
+                Some(Place::Account(id)) => {
+                    accounts += 1;
+                    id.0
+                }
+                Some(Place::VirtualAccount(id)) => id.0,
+                _ => return Err(format!("there is no account or virtual account `{name}`")),
+            };
+            if known.is_some_and(|known| known != id) {
+                return Err(format!("`{name}` has another id now; check the name, and remove the id after it"));
+            }
+            stored.push(format!("{name} (id:{id})"));
+        }
+        if !role.fits(accounts, stored.len() - accounts) {
+            return Err(format!("the role {role} {}", role.needs()));
+        }
+        Ok(format!("{group} => {role}{}{}", if stored.is_empty() { "" } else { ": " }, stored.join(", ")))
+    };
+    Ok(rules(text).map(line).collect::<Result<Vec<_>, _>>()?.join("\n"))
 }
 
 /// The role of the first matching rule, with the places of all matching rules for that role.
@@ -59,9 +88,13 @@ fn role_of(person: &Person, directory: Directory, state: &State) -> Option<(Role
         .filter(|rule| person.groups.iter().any(|group| same(group, rule.group)));
     let own: Vec<_> = own.collect();
     let role = own.first()?.role;
-    let names: std::collections::BTreeSet<_> =
-        own.iter().filter(|rule| rule.role == role).flat_map(|rule| &rule.places).collect();
-    let places: Vec<_> = names.into_iter().filter_map(|name| state.place_by_name(name)).collect();
+    let places = own.iter().filter(|rule| rule.role == role).flat_map(|rule| &rule.places);
+    let ids: std::collections::BTreeSet<_> = places.filter_map(|place| name_and_id(place).1).collect();
+    let place = |id| {
+        let account = state.account(AccountId(id)).map(|account| Place::Account(account.id));
+        account.or_else(|| state.virtual_account(VirtualAccountId(id)).map(|va| Place::VirtualAccount(va.id)))
+    };
+    let places: Vec<_> = ids.into_iter().filter_map(place).collect();
     (role.is_for_server() || !places.is_empty()).then_some((role, places))
 }
 
@@ -84,7 +117,19 @@ impl Service {
             .await
     }
 
-    async fn provider(&self) -> anyhow::Result<Provider> {
+    async fn provider(&self) -> anyhow::Result<Arc<Provider>> {
+        let (mut last, settings) = (self.discovered.lock().await, self.state().settings().clone());
+        let known = match last.take().filter(|known| known.0.elapsed() < DISCOVER_AGAIN && known.1 == settings) {
+            Some(known) => known,
+            None => {
+                let found = self.discover().await.map(Arc::new).map_err(|error| net::causes(&*error));
+                Discovered(Instant::now(), settings, found)
+            }
+        };
+        last.insert(known).2.clone().map_err(anyhow::Error::msg)
+    }
+
+    async fn discover(&self) -> anyhow::Result<Provider> {
         let state = self.state();
         let settings = state.settings();
         let [issuer, id, scopes, name_claim, groups_claim] =
@@ -106,7 +151,7 @@ impl Service {
     pub async fn test_directory(&self, _: &crate::Permit, directory: Directory) -> Result<(), String> {
         match directory {
             Directory::Ldap => self.in_ldap("nobody", None).await.map(drop),
-            Directory::OpenId => self.provider().await.map(drop),
+            Directory::OpenId => self.discover().await.map(drop),
         }
         .map_err(|error| net::causes(&*error))
     }
@@ -134,7 +179,6 @@ impl Service {
     /// # Errors
     /// When the provider does not answer.
     pub async fn begin_openid(&self, attempt: &Attempt<'_>) -> Result<String, Failure> {
-        let _turn = self.sign_in_guard.turn()?;
         Ok(self.provider().await.map_err(unavailable)?.sign_in_page(attempt))
     }
 

@@ -22,7 +22,10 @@ pub use jobs::notices::REPORT_PERIODS;
 pub use route::{Forwarder, Route};
 pub use service::{Parts, Service};
 pub use services::licenses::policy;
-pub use services::{api_client_message, backup_data, backup_name, event_message, manifest_message, user_message};
+pub use services::{
+    api_client_message, backup_data, backup_name, event_message, manifest_message, user_message,
+    virtual_account_message,
+};
 pub use status::{
     ClusterState, ClusterStatus, Daemon, FailedAction, Heartbeat, NodeRole, NodeState, NodeStatus, Replication,
     VipStatus,

@@ -81,6 +81,7 @@ pub struct Service {
     pub(super) looking: Arc<Semaphore>,
     /// Locked while all totals are checked.
     pub(super) checking: Arc<Semaphore>,
+    pub(super) discovered: Arc<tokio::sync::Mutex<Option<crate::directory::Discovered>>>,
 }
 
 /// The largest response of central, with the same limit as in REST. A larger one is refused with the reason.
@@ -95,6 +96,7 @@ impl Service {
             sign_in_guard: Arc::default(),
             looking: Arc::new(Semaphore::new(1)),
             checking: Arc::new(Semaphore::new(1)),
+            discovered: Arc::default(),
         }
     }
 

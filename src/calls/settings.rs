@@ -49,7 +49,8 @@ pub const GROUPS: [(&str, &[Setting]); 10] = {
             setting("vendor-root", "Vendor root certificate", Certificates, "",
                 "a PEM file from your vendor, shown as its SHA-256 fingerprint"),
             setting("proxy", "Proxy", Text, "", "HTTP proxy to reach central, as in http://proxy.example.com:3128"),
-            setting("proxy-login", "Proxy login", Secret(""), "", "NAME:PASSWORD; stored encrypted and never shown"),
+            setting("proxy-login", "Proxy login", Secret("proxy"), "",
+                "NAME:PASSWORD; stored encrypted and never shown; set it again when the proxy changes"),
         ]),
         ("Addresses", &[
             setting("host-common-name", "Host common name", Elsewhere("/security"), "",
@@ -163,7 +164,10 @@ impl Setting {
             "vip" => return Err("change the virtual address with `licraft ha deploy`".into()),
             "host-common-name" => settings.host_common_name = text,
             "central-url" => settings.central_url = text,
-            "proxy" => settings.proxy = text,
+            "proxy" => {
+                settings.proxy_login.take_if(|_| !settings.proxy.is_empty() && settings.proxy != text);
+                settings.proxy = text;
+            }
             "vendor-root" => settings.vendor_root = text,
             "message-of-the-day" => settings.message_of_the_day = text,
             "min-password-bytes" => settings.min_password_bytes = number,
@@ -225,7 +229,7 @@ impl Setting {
             }
             "ldap-filter" => must(connectors::ldap::is_filter(text), "an LDAP filter, as in (objectClass=person)")?,
             "backup-folder" => must(text.starts_with('/'), "a full path, as in /var/backups/licraft")?,
-            "directory-roles" => crate::directory::check_rules(text, state)?,
+            "directory-roles" => return crate::directory::checked_rules(text, state),
             _ => {}
         }
         Ok(text.replace("\r\n", "\n"))

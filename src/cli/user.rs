@@ -4,6 +4,7 @@ use super::Context;
 use super::error::CliError;
 use super::output::{Format, Row, print_one, put};
 use super::password::{Password, PasswordFile};
+use super::place::Search;
 use super::terminal::Yes;
 use super::totp;
 use clap::Subcommand;
@@ -37,7 +38,7 @@ pub struct Args {
 enum Verb {
     /// List users with their roles.
     #[command(after_help = "Examples:\n  licraft user list -o json")]
-    List,
+    List(Search),
     /// Create a user. A password that is created here must be changed at the first sign-in.
     #[command(after_help = "Examples:
   licraft user create ann --role system-operator
@@ -123,8 +124,8 @@ const COLUMNS: &[&str] =
 
 pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
     match args.verb {
-        Verb::List => {
-            let asked = ListUsersRequest::default();
+        Verb::List(Search { search }) => {
+            let asked = ListUsersRequest { search, ..Default::default() };
             let reply = context.call(asked, |c, r| async move { UsersClient::new(c).list(r).await }).await?;
             context.list("users", &reply.users, COLUMNS);
         }

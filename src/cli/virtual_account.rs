@@ -2,6 +2,7 @@
 
 use super::Context;
 use super::error::CliError;
+use super::place::Search;
 use super::terminal::Yes;
 use clap::Subcommand;
 use proto::admin::virtual_accounts_client::VirtualAccountsClient;
@@ -25,7 +26,12 @@ pub struct Args {
 enum Verb {
     /// List virtual accounts.
     #[command(after_help = "Examples:\n  licraft va list --account TEST")]
-    List(Of),
+    List {
+        #[command(flatten)]
+        of: Of,
+        #[command(flatten)]
+        search: Search,
+    },
     /// Create a virtual account.
     #[command(after_help = "Examples:\n  licraft va create Lab --account TEST")]
     Create {
@@ -68,8 +74,9 @@ const COLUMNS: &[&str] = &["id", "account", "name", "default", "productInstances
 
 pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
     match args.verb {
-        Verb::List(of) => {
-            let asked = ListVirtualAccountsRequest { account: of.account.unwrap_or_default(), ..Default::default() };
+        Verb::List { of, search: Search { search } } => {
+            let asked =
+                ListVirtualAccountsRequest { account: of.account.unwrap_or_default(), search, ..Default::default() };
             let reply = context.call(asked, |c, r| async move { VirtualAccountsClient::new(c).list(r).await }).await?;
             context.list("virtual accounts", &reply.virtual_accounts, COLUMNS);
         }

@@ -4,6 +4,7 @@ use super::{Trust, in_time};
 use anyhow::{Context, Result, bail, ensure};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use lettre::address::Envelope;
 use lettre::message::{Attachment, Mailbox, Mailboxes, MultiPart, SinglePart};
 use lettre::transport::smtp::client::{Certificate, Tls, TlsParameters};
 use lettre::{AsyncSmtpTransport, AsyncTransport, Tokio1Executor};
@@ -82,15 +83,17 @@ impl<'a> Target<'a> {
         Ok(Self { url, way })
     }
 
+    /// Returns the recipients that a mail server has refused permanently, although it has accepted others.
+    ///
     /// # Errors
     /// When it is not certain that the message has arrived.
-    pub async fn send(&self, message: &Message, trust: Trust<'_>) -> Result<()> {
+    pub async fn send(&self, message: &Message, trust: Trust<'_>) -> Result<Vec<String>> {
         match &self.way {
             Way::Mail { from, to, user, password } => {
-                in_time(self.mail(letter(message, from, to)?, (user, password), trust)).await
+                self.mail(letter(message, from, to)?, (user, password), trust).await
             }
-            Way::Webhook { key } => self.webhook(message, key, trust).await,
-            Way::Syslog => in_time(self.syslog(message, trust)).await,
+            Way::Webhook { key } => self.webhook(message, key, trust).await.map(|()| Vec::new()),
+            Way::Syslog => in_time(self.syslog(message, trust)).await.map(|()| Vec::new()),
         }
     }
 
@@ -98,7 +101,7 @@ impl<'a> Target<'a> {
         self.url.host_str().unwrap_or_default().trim_matches(['[', ']'])
     }
 
-    async fn mail(&self, letter: lettre::Message, login: (&str, &str), trust: Trust<'_>) -> Result<()> {
+    async fn mail(&self, letter: lettre::Message, login: (&str, &str), trust: Trust<'_>) -> Result<Vec<String>> {
         let mut tls = TlsParameters::builder(self.host().to_owned());
         for der in trust.own()? {
             tls = tls.add_root_certificate(Certificate::from_der(der)?);
@@ -112,8 +115,22 @@ impl<'a> Target<'a> {
         if !login.0.is_empty() {
             server = server.credentials(login.into());
         }
-        server.build::<Tokio1Executor>().send(letter).await?;
-        Ok(())
+        let (server, all, bytes) = (server.build::<Tokio1Executor>(), letter.envelope(), letter.formatted());
+        let refusal =
+            async |envelope: Envelope| match in_time(async { Ok(server.send_raw(&envelope, &bytes).await) }).await? {
+                Err(error) if !error.is_permanent() => Err(anyhow::Error::from(error)),
+                sent => Ok(sent.err()),
+            };
+        let Some(error) = refusal(all.clone()).await? else { return Ok(Vec::new()) };
+        // One mailbox that no longer exists must not keep the mail from the others.
+        let mut refused = Vec::new();
+        for to in all.to() {
+            let own = Envelope::new(all.from().cloned(), vec![to.clone()])?;
+            if all.to().len() == 1 || refusal(own).await?.is_some() {
+                refused.push(to.to_string());
+            }
+        }
+        if refused.len() == all.to().len() { Err(error.into()) } else { Ok(refused) }
     }
 
     /// Signed as in the Standard Webhooks specification.

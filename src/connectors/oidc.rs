@@ -15,6 +15,10 @@ use zeroize::Zeroizing;
 /// The largest answer of a provider.
 const MAX_ANSWER: usize = 1 << 20;
 
+/// The errors with which providers refuse a person. All others say nothing about the person.
+const REFUSALS: [&str; 5] =
+    ["invalid_grant", "access_denied", "interaction_required", "login_required", "consent_required"];
+
 type Claims = Map<String, Value>;
 
 /// This server as a client of a provider.
@@ -155,7 +159,7 @@ impl Provider {
         let request = self.http.post(self.endpoints.token_endpoint.clone()).basic_auth(id, Some(secret));
         let (status, answer) =
             json(request.header("content-type", "application/x-www-form-urlencoded").body(body)).await?;
-        if answer["error"] == "invalid_grant" {
+        if REFUSALS.iter().any(|refusal| answer["error"] == *refusal) {
             return Ok(None);
         }
         ensure!(status.is_success(), "the provider answered {status}: {}", answer["error"]);

@@ -15,6 +15,11 @@ pub trait Row {
     fn named(&self, name: &str) -> Value<'_> {
         Self::FIELDS.iter().position(|field| *field == name).map_or(Value::None, |field| self.value(field))
     }
+
+    /// Whether a search for this [`folded`] text finds the row.
+    fn matches(&self, search: &str) -> bool {
+        search.is_empty() || (0..Self::FIELDS.len()).any(|field| self.value(field).holds(search))
+    }
 }
 
 /// Makes a struct that is not a message a row of a list, with some of its fields.
@@ -198,10 +203,7 @@ pub fn page_of<T, R: Row>(
         |name| if let Value::Number(n) = asked.named(name) { usize::try_from(n).unwrap_or(usize::MAX) } else { 0 };
     let (search, sort) = (folded(text("search")), sorting(text("sort"), R::FIELDS)?);
     let wanted = wanted::<R>(asked);
-    let found = |row: &R| {
-        (search.is_empty() || (0..R::FIELDS.len()).any(|field| row.value(field).holds(&search)))
-            && wanted.iter().all(|(field, value)| value.takes(&row.value(*field)))
-    };
+    let found = |row: &R| row.matches(&search) && wanted.iter().all(|(field, value)| value.takes(&row.value(*field)));
     let (offset, limit) = (number("offset"), Some(number("limit")).filter(|limit| *limit > 0).unwrap_or(usize::MAX));
     if search.is_empty() && wanted.is_empty() && sort.is_none() {
         let (records, total) = window(records.into_iter(), offset, limit);

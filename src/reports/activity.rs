@@ -1,7 +1,10 @@
 //! Who did what: events, the audit log and alerts in one list, newest first. The other logs are filters of it.
 
 use super::Scope;
-use license::{AccountId, Action, Alert, Event, InstanceId, Millis, Place, RESERVED_ACTORS, Severity, Subject};
+use license::{
+    AccountId, Action, Alert, BACKUP_SAVED, DRILL_PASSED, Event, InstanceId, Millis, Place, RESERVED_ACTORS, Severity,
+    Subject,
+};
 use proto::folded;
 use std::borrow::Cow;
 use std::collections::BTreeSet;
@@ -32,6 +35,26 @@ const KINDS: [(&str, &str, &[&str]); 13] = [
     ("settings", "Settings", &["settings-", "receiver-"]),
     ("alert", "Alerts", &["alert-"]),
     ("cluster", "Cluster", &[""]),
+];
+
+/// The words before the details of audit entries that have no event of their own.
+const ACTIONS: [(&str, &str); 16] = [
+    ("settings-set", ""),
+    (BACKUP_SAVED, ""),
+    (DRILL_PASSED, ""),
+    ("session-begin", "Signed in:"),
+    ("sign-in-failed", "Sign-in failed:"),
+    ("user-sign-out", "Signed out everywhere:"),
+    ("access-token-issue", "Access token for"),
+    ("token-show", "Registration tokens shown:"),
+    ("pairing-open", "Pairing code created for this many nodes:"),
+    ("user-role", "Role of"),
+    ("account-contact", "Contact of"),
+    ("instance-location", "Location of"),
+    ("sync-schedule", "Schedule of"),
+    ("alert-acknowledge", "Alert acknowledged:"),
+    ("receiver-set", "Receiver"),
+    ("receiver-delete", "Receiver deleted:"),
 ];
 
 const COLUMNS: &[Column] = &[
@@ -106,10 +129,10 @@ impl<'a> Scope<'a> {
     fn audited(&self) -> impl Iterator<Item = Entry<'a>> {
         let may = self.place == Place::Server && self.may(Action::ReadAudit, Place::Server);
         self.state.audit(0).take_while(move |_| may).map(|entry| {
-            let text = match entry.action.as_str() {
-                "settings-set" => (&entry.detail).into(),
-                "session-begin" => format!("Signed in: {}", entry.detail).into(),
-                action => format!("{action}: {}", entry.detail).into(),
+            let text = match ACTIONS.iter().find(|(action, _)| *action == entry.action) {
+                Some((_, "")) => (&entry.detail).into(),
+                Some((_, words)) => format!("{words} {}", entry.detail.trim_start_matches("for ")).into(),
+                None => format!("{}: {}", entry.action, entry.detail).into(),
             };
             self.entry(entry.at, &entry.action, text, &entry.actor, None)
         })
@@ -187,7 +210,7 @@ impl<'a> Scope<'a> {
 
 fn is_person(actor: &str) -> bool {
     !RESERVED_ACTORS.contains(&actor)
-        && !["", "time"].contains(&actor)
+        && !actor.is_empty()
         && !["instance ", "node "].iter().any(|first| actor.starts_with(first))
 }
 

@@ -106,7 +106,7 @@ impl Report {
         Self {
             name: "order-list",
             title: "Order list",
-            about: "What to buy, after spare licenses are moved to where they are missing.",
+            about: "What to buy, after spare licenses are moved. Only virtual accounts that you may see are counted.",
             table: licenses::order_list,
         },
         Self {

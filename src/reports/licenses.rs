@@ -131,7 +131,8 @@ pub(crate) fn position(scope: &Scope<'_>, asked: &Asked) -> Table {
         column("Status"),
     ];
     let day = day(scope, asked, "until");
-    let rows = with_history(scope).into_iter().filter_map(|(license, va)| {
+    let future = machine::parse_date(asked.filter("until")) > Some(scope.state.now());
+    let rows = with_history(scope).into_iter().filter(|_| !future).filter_map(|(license, va)| {
         let then = scope
             .state
             .usage_days(va.id, license.id)
@@ -153,37 +154,39 @@ pub(crate) fn position(scope: &Scope<'_>, asked: &Asked) -> Table {
     Table::of(asked, &columns, rows).search(SEARCH).empty(NONE).input("until", "Date", "date")
 }
 
+/// One row for each license, because what is spare in one virtual account can be moved to another.
 pub(crate) fn forecast(scope: &Scope<'_>, asked: &Asked) -> Table {
     let columns = [
         column("License"),
-        column("Virtual Account"),
+        column("Account"),
         numbers("Purchased"),
         numbers("In Use"),
-        numbers("Peak"),
         numbers("Use in 90 days"),
         column("Runs out"),
         numbers("Buy for 90 days"),
         numbers("Buy for a year"),
     ];
-    let rows = scope.holdings().map(|Holding { va, license, pool }| {
-        let trend = Trend::of(scope.state, pool);
-        let out = if pool.balance() < 0 {
+    let mut licenses = BTreeMap::<_, (&License, Vec<_>)>::new();
+    for (license, va) in with_history(scope) {
+        licenses.entry((&license.name, license.id)).or_insert((license, Vec::new())).1.push(va.id);
+    }
+    let trends = licenses.into_values().map(|(license, vas)| (license, Trend::of(scope.state, license.id, &vas)));
+    let rows = trends.filter(|(_, trend)| !trend.pools.is_empty()).map(|(license, trend)| {
+        let out = if trend.is_short() {
             Cell::from("now").class("short")
         } else {
             trend.runs_out().map(|at| date(at.0 / Millis::DAY)).into()
         };
-        let (peak, buy) =
-            (trend.days.iter().map(|day| day.peak).max(), |days| (0..=days).map(|day| trend.missing_in(day)).max());
+        let [soon, later] = [90, 365].map(|days| (0..=days).map(|day| trend.missing_in(day)).max());
         cells![
             links::license(license),
-            scope.va_link(va),
-            pool.purchased,
-            pool.in_use,
-            peak,
+            scope.account_link(Some(license.account)),
+            trend.pools.iter().map(|pool| pool.purchased).sum::<u64>(),
+            trend.pools.iter().map(|pool| pool.in_use).sum::<u64>(),
             trend.per_day.map(|_| trend.use_in(90)),
             out,
-            buy(90),
-            buy(365)
+            soon,
+            later
         ]
     });
     Table::of(asked, &columns, rows).search(SEARCH).empty(NONE)

@@ -58,7 +58,11 @@ impl Scope<'_> {
         Some(match subject {
             Subject::VirtualAccount(id) => (self.state.virtual_account(id)?.name.clone(), format!("/inventory/{id}")),
             Subject::License(id) => (self.state.license(id)?.name.clone(), format!("/licenses/{id}")),
-            Subject::Instance(id) => (self.state.instance(id)?.name(), format!("/product-instances/{id}")),
+            // It may have been transferred to a place that the user does not see.
+            Subject::Instance(id) => {
+                let seen = self.state.instance(id).filter(|one| self.may(Action::Look, Place::VirtualAccount(one.va)));
+                (seen?.name(), format!("/product-instances/{id}"))
+            }
             Subject::Token(_) => return None,
         })
     }

@@ -44,6 +44,9 @@ impl Asked {
         let pairs = pairs.filter(|(name, value)| {
             (FILTERS.contains(&&**name) || name == "sort" || name == "col") && !value.trim().is_empty()
         });
+        // A filter that has no effect must not be shown.
+        let pairs =
+            pairs.filter(|(name, value)| !matches!(&**name, "from" | "until") || machine::parse_date(value).is_some());
         let (format, rows) = match query(uri, "format").as_str() {
             "csv" => (Format::Csv, usize::MAX),
             "print" => (Format::Print, MAX_PRINTED),

@@ -42,15 +42,19 @@ async fn no_blank_page(request: Request, next: Next) -> Response {
     let response = next.run(request).await;
     let is_page = response.headers().get(CONTENT_TYPE).is_some_and(|kind| kind.as_bytes().starts_with(b"text/html"));
     match response.status() {
-        StatusCode::METHOD_NOT_ALLOWED if reads => see_other(&match uri.path().split('/').collect::<Vec<_>>()[..] {
-            [_, list, id, _, ..] if id.parse::<u64>().is_ok() => format!("/{list}/{id}"),
-            [_, list, _, ..] => format!("/{list}"),
-            _ => "/".to_owned(),
-        }),
+        StatusCode::METHOD_NOT_ALLOWED if reads => see_other(&page_of_form(uri.path())),
         status @ (StatusCode::METHOD_NOT_ALLOWED | StatusCode::BAD_REQUEST) if !is_page => {
             problem(status, "This address is not valid", "Nothing was changed. Start from the overview.")
         }
         _ => response,
+    }
+}
+
+fn page_of_form(path: &str) -> String {
+    match path.split('/').collect::<Vec<_>>()[..] {
+        [_, list, id, _, ..] if id.parse::<u64>().is_ok() => format!("/{list}/{id}"),
+        [_, list, _, ..] => format!("/{list}"),
+        _ => "/".to_owned(),
     }
 }
 
@@ -112,9 +116,9 @@ pub async fn sign_in_first(request: Request) -> Response {
     let page: Uri =
         request.headers().get(REFERER).and_then(|page| page.to_str().ok()?.parse().ok()).unwrap_or_default();
     let (mut response, form) = (to(&page), Form::read(request).await.unwrap_or_default());
-    let kept = form.public();
+    let kept = format!("kept={}&{}", hex::encode(page.path()), form.public());
     if !form.get("once").is_empty() && kept.len() <= MAX_KEPT {
-        keep_form(&mut response, &format!("kept=1&{kept}"), 3_600);
+        keep_form(&mut response, &kept, 3_600);
     }
     response
 }
@@ -124,11 +128,11 @@ fn keep_form(response: &mut Response, fields: &str, seconds: u64) {
     response.headers_mut().extend(HeaderValue::try_from(cookie).map(|cookie| (SET_COOKIE, cookie)));
 }
 
-/// The form that [`sign_in_first`] has kept. It is for the first page after the sign-in.
+/// The form that [`sign_in_first`] has kept. It is only for the page from which it was sent.
 pub fn kept_form(request: &Request) -> Option<Form> {
-    cookie(request.headers(), FORM_COOKIE)
-        .filter(|_| request.method() == Method::GET)
-        .map(|fields| Form::parse(fields.as_bytes()))
+    let form = Form::parse(cookie(request.headers(), FORM_COOKIE)?.as_bytes());
+    let (from, here) = (String::from_utf8(hex::decode(form.text("kept")).ok()?).ok()?, request.uri().path());
+    (request.method() == Method::GET && (here == from || here != "/" && here == page_of_form(&from))).then_some(form)
 }
 
 /// Deletes the kept form when a page has shown it.
@@ -180,6 +184,14 @@ mod tests {
         assert!(!check("10.0.0.12:8443", Some("http://10.0.0.12:8443")));
         assert!(!check("10.0.0.12:8443", Some("null")));
         assert!(!check("10.0.0.12:8443", None));
+    }
+
+    #[test]
+    fn a_kept_form_fills_no_other_page() {
+        let cookie = format!("{FORM_COOKIE}=kept={}&role=x", hex::encode("/users/ann"));
+        let kept =
+            |path| kept_form(&http::Request::get(path).header(COOKIE, &cookie).body(().into()).unwrap()).is_some();
+        assert_eq!(["/users/ann", "/users/bob", "/"].map(kept), [true, false, false]);
     }
 
     #[test]

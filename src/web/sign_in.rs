@@ -16,7 +16,7 @@ use pki::passwords::{PasswordError, Passwords};
 use std::convert::Infallible;
 use std::net::{IpAddr, Ipv4Addr};
 use std::time::{Duration, Instant};
-use tokio::sync::{Semaphore, SemaphorePermit};
+use tokio::sync::Semaphore;
 use zeroize::Zeroizing;
 
 /// The same message for every failed sign-in, so that it does not reveal whether the user exists.
@@ -106,14 +106,6 @@ impl Default for SignInGuard {
 }
 
 impl SignInGuard {
-    /// The right to ask the directory.
-    ///
-    /// # Errors
-    /// The time to wait.
-    pub fn turn(&self) -> Result<SemaphorePermit<'_>, Failure> {
-        self.asking.try_acquire().map_err(|_| PasswordError::Busy.into())
-    }
-
     /// Lets the directory check a secret. Each answer except `Some` counts as a guess.
     ///
     /// # Errors
@@ -124,7 +116,7 @@ impl SignInGuard {
         name: &str,
         directory: impl Future<Output = Result<Option<T>, Failure>>,
     ) -> Result<Option<T>, Failure> {
-        let (name, _turn) = (format!("{name:.MAX_NAME$}"), self.turn()?);
+        let (name, _turn) = (format!("{name:.MAX_NAME$}"), self.asking.try_acquire().map_err(|_| PasswordError::Busy)?);
         self.asked.begin(source, &name, Secret::Password, Instant::now()).map_err(Failure::Wait)?;
         Ok(directory.await?.inspect(|_| self.asked.succeeded(source, &name, Secret::Password)))
     }

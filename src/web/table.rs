@@ -181,12 +181,31 @@ impl Table {
 
     /// Searches and sorts the rows by their cells.
     pub fn of(asked: &Asked, columns: &[Column], rows: impl IntoIterator<Item = impl Into<Row>>) -> Self {
+        Self::by_cells(asked, &asked.search, columns, rows)
+    }
+
+    /// As [`Self::of`], but it searches the message of each row, as REST and the command line do.
+    pub fn of_messages(
+        asked: &Asked,
+        columns: &[Column],
+        rows: impl Iterator<Item = (impl proto::Row, Vec<Cell>)>,
+    ) -> Self {
+        let search = proto::folded(&asked.search);
+        Self::by_cells(asked, "", columns, rows.filter(|(message, _)| message.matches(&search)).map(|(_, cells)| cells))
+    }
+
+    fn by_cells(
+        asked: &Asked,
+        search: &str,
+        columns: &[Column],
+        rows: impl IntoIterator<Item = impl Into<Row>>,
+    ) -> Self {
         let columns: Vec<_> = columns.iter().map(|column| column.by(column.title)).collect();
         let by = columns.iter().position(|column| column.key == asked.sort.trim_start_matches('-'));
         let sort = by.map_or("", |_| if asked.sort.starts_with('-') { "-column" } else { "column" });
         let rows: Vec<_> = rows.into_iter().map(|row| Sorted(row.into(), by.unwrap_or(0))).collect();
         // The field to sort by exists.
-        let (rows, _) = proto::page(rows, &Search { search: &asked.search, sort }).unwrap_or_default();
+        let (rows, _) = proto::page(rows, &Search { search, sort }).unwrap_or_default();
         Self::found(asked, &columns, rows, |sorted| sorted.0)
     }
 
@@ -335,7 +354,7 @@ impl Table {
 
     /// The filters in words, for print.
     fn filtered(&self) -> String {
-        let words = self.asked.filters().map(|(name, value)| {
+        let words = self.asked.filters().filter_map(|(name, value)| {
             let chosen = self
                 .tools
                 .choices
@@ -349,7 +368,8 @@ impl Table {
                 .iter()
                 .find(|(known, ..)| known == name)
                 .map_or(if name == "q" { "search" } else { "only" }, |input| input.1);
-            chosen.map_or(format!("{label} {value}"), |(_, text)| text.clone())
+            // An unknown place is ignored.
+            chosen.map(|(_, text)| text.clone()).or((name != "va").then(|| format!("{label} {value}")))
         });
         words.reduce(|all, one| format!("{all}, {one}")).unwrap_or_else(|| "none".to_owned())
     }

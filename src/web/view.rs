@@ -98,8 +98,19 @@ pub fn severity(severity: impl Into<Severity>) -> Badge {
 
 /// The class of a button with this text. Buttons that take something away are red.
 pub fn danger(text: &str) -> &'static str {
-    let verbs =
-        ["Delete", "Remove", "Revoke", "Reject", "Release", "Deactivate", "Disable", "Free", "Stop", "Turn off"];
+    let verbs = [
+        "Delete",
+        "Remove",
+        "Revoke",
+        "Reject",
+        "Release",
+        "Deactivate",
+        "Disable",
+        "Free",
+        "Stop",
+        "Turn off",
+        "Replace keys",
+    ];
     if verbs.iter().any(|verb| text.starts_with(verb)) || text.ends_with("anyway") { "danger" } else { "" }
 }
 

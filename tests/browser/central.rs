@@ -9,6 +9,7 @@ use serde_json::json;
 fn the_pages_of_central_pass_the_checks_and_answer_a_request_file() {
     let Some(lab) = Lab::new() else { return };
     lab.central_user("olga", &[]);
+    lab.run(PRIMARY, &["sync", "now", "--account", ACCOUNT]);
     let driver = Driver::new(&lab);
     let browser = driver.browser();
     let sign_in = Page { name: "central-sign-in", path: "/sign-in", status: 200, changes: false };

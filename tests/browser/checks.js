@@ -96,7 +96,9 @@ function targets() {
   for (const e of targets) {
     const box = e.getBoundingClientRect();
     if (getComputedStyle(e).display === "inline" || Math.min(box.width, box.height) >= 23.9) continue;
-    const near = targets.find((other) => other !== e && distance(box, other.getBoundingClientRect()) < 12);
+    // What is scrolled out of a list is not where its box is.
+    const list = (target) => target.closest("fieldset > div");
+    const near = targets.find((other) => other !== e && list(other) === list(e) && distance(box, other.getBoundingClientRect()) < 12);
     if (near) say(`${Math.round(box.width)} by ${Math.round(box.height)} pixels, and close to ${where(near)}`, e);
   }
 }
@@ -215,7 +217,7 @@ async function transferred() {
 async function look() {
   await new Promise((painted) => requestAnimationFrame(() => setTimeout(painted)));
   for (const check of [head, structure, controls, targets, contrasts, overflows, layout]) check();
-  for (const { id, nodes } of (await window.axe?.run({ preload: false, resultTypes: ["violations"] }))?.violations ?? []) {
+  for (const { id, nodes } of (await window.axe?.run({ preload: false, resultTypes: ["violations"], rules: { "target-size": { enabled: true } } }))?.violations ?? []) {
     say(`axe ${id}: ${nodes[0].html.slice(0, 120)}`);
   }
   const bytes = await transferred();

@@ -9,6 +9,7 @@ const tls = { key: fs.readFileSync("key.pem"), cert: fs.readFileSync("cert.pem")
 new (require(smtp).SMTPServer)({
   ...tls,
   onAuth: ({ username, password }, _, done) => done(password === "mail secret" ? null : new Error("wrong login"), { user: username }),
+  onRcptTo: ({ address }, _, done) => done(address.startsWith("gone") ? new Error("no such mailbox") : null),
   onData: (stream, _, done) => stream.on("data", (part) => fs.appendFileSync("mail", part)).on("end", () => done()),
 }).on("error", console.error).listen(+port, "127.0.0.1");
 
@@ -35,6 +36,7 @@ import(`${openid}/lib/index.js`).then(({ default: Provider }) => {
   });
   // Its pages would wait for a typeface from the internet.
   provider.use(async (context, next) => {
+    if (context.path.startsWith("/.well-known")) fs.appendFileSync("discoveries", ".");
     await next();
     if (typeof context.body === "string") context.body = context.body.replace(/@import url\(.*?\);/g, "");
   });

@@ -103,7 +103,7 @@ fn an_alert_reaches_mail_webhook_and_syslog_with_one_id_across_a_failover() {
         ("#name", "team"),
         ("#url", &format!("127.0.0.1:{MAIL}")),
         ("#sender", "licraft@example.com"),
-        ("#recipients", "ops@example.com"),
+        ("#recipients", "gone@example.com, ops@example.com"),
         ("#user", "licraft"),
         ("#secret", "mail secret"),
         ("#report", "Order list"),
@@ -136,6 +136,9 @@ fn an_alert_reaches_mail_webhook_and_syslog_with_one_id_across_a_failover() {
         lab.read("mail").contains(&format!("Message-ID: <{id}@")) && lab.read("syslog").contains(id)
     });
     assert!(lab.read("syslog").contains("1 licraft daemon.warning alert.raised"), "{}", lab.read("syslog"));
+    assert!(notice(&["log", "-o", "plain"]).contains("(refused for gone@example.com)"));
+    lab.set("notice-retry-seconds", "1");
+    until("the alert about the webhook", || lab.read("syslog").contains("Notices Delayed: receiver hook"));
     lab.signal(PRIMARY, Signal::KILL);
     std::fs::remove_file(lab.path("down")).unwrap();
     until("the same notice from the other node", || lab.read("hooks").contains(id));
@@ -208,6 +211,14 @@ fn people_sign_in_with_ldap_until_they_leave_and_a_local_administrator_always_ca
     let bea = caller.sign_in("Bea", "bea-password");
     assert!(caller.get("/", bea.cookie()).text.contains("99 licenses are missing"));
     assert_eq!(caller.get("/administration", bea.cookie()).status, StatusCode::FORBIDDEN);
+    // A rule stays with its place when the names change.
+    lab.run(PRIMARY, &["va", "create", "Lab"]);
+    lab.set("directory-roles", "cn=Buyers,o=corp => account-read-only: TEST/Lab");
+    lab.run(PRIMARY, &["va", "rename", "Lab", "Old"]);
+    lab.run(PRIMARY, &["va", "create", "Lab"]);
+    let bea = caller.sign_in("bea", "bea-password");
+    let seen = caller.get("/inventory", bea.cookie()).text;
+    assert!(seen.contains(">Old<") && !seen.contains(">Lab<"), "{seen}");
     lab.write("leave.ldif", "dn: cn=buyers,o=corp\nchangetype: modify\ndelete: member\nmember: uid=bea,o=corp\n");
     lab.shell(&format!("ldapmodify -x -H {url} -D cn=root,o=corp -w service-secret -f leave.ldif"));
     until("the end of her session", || caller.get("/", bea.cookie()).status == StatusCode::SEE_OTHER);
@@ -267,5 +278,9 @@ fn people_sign_in_with_openid_connect_until_they_leave() {
     for (state, cookie) in [(state, ""), ("state=other", begun.cookie()), (state, begun.cookie())] {
         assert_eq!(caller.get(&format!("/sign-in/back?code=forged&{state}"), cookie).status, StatusCode::UNAUTHORIZED);
     }
+    // Strangers who begin a sign-in cause no work at the provider.
+    let before = lab.read("discoveries").len();
+    (0..20).for_each(|_| assert_eq!(caller.get("/sign-in/provider", "").status, StatusCode::SEE_OTHER));
+    assert!(lab.read("discoveries").len() - before < 10);
     lab.hides("client secret&");
 }

@@ -111,7 +111,8 @@ fn each_daily_job_takes_few_clicks() {
         way(&["Approve NORTH"], "NORTH Active");
     });
     browser.open(&lab.vip("/settings"));
-    browser.fill("#licenses-expiring-days", "0\n");
+    // The key End, because the cursor of a number starts in front.
+    browser.fill("#licenses-expiring-days", "\u{E010}0\n");
     browser.until_says("Setting saved.");
     job("who changed that setting", 1, &|| way(&["Settings"], "the end of a term. Changed by admin"));
     way(&["Changed by admin"], "licenses-expiring-days: 30 → 300");

@@ -3,6 +3,8 @@
 use super::driver::Driver;
 use super::lab::{Lab, PASSWORD, PRIMARY};
 use super::pages::faults_here;
+use serde_json::{Value, json};
+use std::process::Command;
 
 #[test]
 fn an_administrator_handles_files_old_licenses_and_reservations() {
@@ -49,6 +51,7 @@ fn an_administrator_handles_files_old_licenses_and_reservations() {
     browser.open(&lab.vip("/offline"));
     browser.fill("#file", &path("borrow.json"));
     send("1 of Operator Console until");
+    assert_eq!(browser.run("return document.querySelectorAll('svg.qr').length"), 1);
     check("offline-answer");
     let file = browser.run("return decodeURIComponent(document.querySelector('a[download]').href.split(',')[1])");
     std::fs::write(path("answer.json"), file.as_str().unwrap()).unwrap();
@@ -62,4 +65,34 @@ fn an_administrator_handles_files_old_licenses_and_reservations() {
     check("seats-reserved");
     browser.click("button[aria-label='Remove Reserved for label support']");
     browser.until_says("None.");
+
+    // REST and the command line have the same.
+    let client = lab.json(PRIMARY, &["api-client", "create", "--server", "--role", "system-administrator"]);
+    let curl = |token: &Value, method, path: &str, body: Value| -> Value {
+        let mut curl = Command::new("curl");
+        curl.args(["-sS", "--fail-with-body", "-X", method, &lab.vip(path), "--cacert"]).arg(lab.ca());
+        curl.args(token.as_str().into_iter().flat_map(|token| ["--oauth2-bearer", token]));
+        let output = curl.args(["--json", &body.to_string()].into_iter().filter(|_| !body.is_null())).output().unwrap();
+        assert!(output.status.success(), "{path}: {output:?}");
+        serde_json::from_slice(&output.stdout).unwrap_or_default()
+    };
+    let login =
+        json!({ "grant_type": "client_credentials", "client_id": client["id"], "client_secret": client["secret"] });
+    let token = curl(&Value::Null, "POST", "/oauth/token", login)["access_token"].take();
+    let rest = |method, path: &str, body| curl(&token, method, &format!("/api/v1/accounts/TEST/{path}"), body);
+    lab.run(PRIMARY, &["seat", "reserve", "CONSOLE", "support", "1"]);
+    lab.run(PRIMARY, &["seat", "cap", "CONSOLE", "bob", "1"]);
+    let kind = lab.json(PRIMARY, &["seat", "rules"])[1]["kind"].take();
+    rest("PUT", "licenses/CONSOLE/seat-rule", json!({ "kind": kind, "name": "eve", "count": 2 }));
+    let request = std::fs::read_to_string(path("borrow.json")).unwrap();
+    assert_eq!(rest("POST", "request-files", json!({ "document": request }))["refused"], false);
+    for (path, command, count) in [
+        ("seats", ["seat", "list"], 1),
+        ("seat-rules", ["seat", "rules"], 3),
+        ("usage-reports", ["report", "list"], 1),
+        ("conversions", ["conversion", "list"], 2),
+    ] {
+        let list = rest("GET", path, Value::Null);
+        assert_eq!((list.as_array().unwrap().len(), &list), (count, &lab.json(PRIMARY, &command)), "{path}");
+    }
 }

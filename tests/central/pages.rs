@@ -370,9 +370,17 @@ async fn an_order_of_an_operator_adds_licenses_once() {
         purchased(&scene.ledger, scene.account, "BASE")
     };
     let mut ann = signed_in(&scene.central, &["ann"]).await;
-    let says = "Example/Default has 10 of BASE License now, and 15 after this order.";
+    let says =
+        "Example/Default has 10 of BASE License now, and 15 after this order. Billing: prepaid. End of the term: none.";
     let form = [("place", "Example/Default"), ("tag", "BASE"), ("quantity", "5"), ("confirmed", says)];
     ann.post("/orders/new", &form[..3]).await.says(says);
+    for (wrong, error) in [
+        (("tag", "base"), "other upper and lower case"),
+        (("name", "Other"), "already has another license name"),
+        (("end", "2020-01-01"), "must be in the future"),
+    ] {
+        ann.post("/orders/new", &[wrong, form[0], form[1], form[2]]).await.says(error);
+    }
     let mut customer = signed_in(&scene.central, &["bob", "--smart-account", "Example"]).await;
     assert_eq!(customer.get("/orders/new").await.status, 403);
     assert_eq!(customer.post("/orders/new", &form).await.status, 403);

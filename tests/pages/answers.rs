@@ -318,12 +318,13 @@ async fn reports_have_exact_numbers_over_several_days() {
         scene.ask(&[("regid.base", 17 + 2 * day)]);
         scene.ask(&[("regid.base", 16 + 2 * day)]);
     }
-    let reports: [(&str, &[&str]); 9] = [
+    let reports: [(&str, &[&str]); 10] = [
         ("position?", &["Base,regid.base,TEST / TEST2,2026-12-02,100,51,0,49,In Compliance"]),
         ("position?until=2026-11-26", &["Base,regid.base,TEST / TEST2,2026-11-26,100,39,0,61,In Compliance"]),
         ("position?until=2026-11-22", &[]),
+        ("position?until=2030-01-01", &[]),
         // 52 + 2 × 25 is above 100. After the end of the term, 52 + 2 × 90 − 70 and 52 + 2 × 365 − 70 are missing.
-        ("forecast?", &["Base,TEST / TEST2,100,51,52,232,2026-12-27,162,712"]),
+        ("forecast?", &["Base,TEST,100,51,232,2026-12-27,162,712"]),
         (
             "use-by-day?from=2026-11-25&until=2026-11-26",
             &[
@@ -343,11 +344,20 @@ async fn reports_have_exact_numbers_over_several_days() {
     scene.get("/").await.says("Runs out on 27 December 2026");
     let printed = scene.get("/reports/position?until=2026-11-26&format=print").await;
     printed.says("Server: primary-node · Date: 2026-12-02 02:13 UTC · User: admin Filter: Date 2026-11-26");
+    scene.get("/reports/position?until=2026-02-30&va=999&format=print").await.says("Filter: none");
 
     scene.ask(&[("regid.base", 34), ("unknown", 1)]);
     let refusals = scene.rows("/reports/refusals?").await;
     assert!(matches!(&refusals[..], [one] if one.contains("TEST did not receive a license.")), "{refusals:?}");
     assert_eq!(scene.rows("/reports/refusals?until=2026-12-01").await, [""; 0]);
+}
+
+#[tokio::test]
+async fn the_forecast_counts_a_transferred_product_once_and_uses_what_is_spare() {
+    let scene = Scene::new().await;
+    let instance = scene.gui.ledger.state().instances_of(scene.lab, None).next().unwrap().id;
+    scene.gui.done(Command::TransferInstance { instance, to: scene.default });
+    assert_eq!(scene.rows(&format!("/reports/forecast?va={}", scene.account)).await, ["Base,TEST,40,34,,,0,0"]);
 }
 
 #[tokio::test]
@@ -408,9 +418,12 @@ async fn a_secret_is_dropped_when_the_address_of_its_server_changes() {
     for (path, address, secret, place) in [
         ("/settings", "ldap-url=ldaps", "ldap-bind-password", SealedPlace::Setting("ldap-bind-password".into())),
         ("/settings", "oidc-issuer=https", "oidc-client-secret", SealedPlace::Setting("oidc-client-secret".into())),
+        ("/settings", "proxy=http", "proxy-login", SealedPlace::ProxyLogin),
         ("/notices/receivers/ops", mail, "secret", SealedPlace::Receiver("ops".into())),
     ] {
-        for (host, typed, stored) in [("a", SECRET, true), ("a", "", true), ("b", SECRET, true), ("c", "", false)] {
+        for (host, typed, stored) in
+            [("a", "ann:word", true), ("a", "", true), ("b", "ann:word", true), ("c", "", false)]
+        {
             scene.save(path, &format!("{address}://{host}.example&{secret}={typed}")).await;
             assert_eq!(scene.gui.ledger.state().sealed().any(|(known, _)| known == place), stored, "{secret} {host}");
         }

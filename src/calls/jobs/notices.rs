@@ -4,7 +4,9 @@
 use crate::service::Service;
 use crate::settings::{number, trust};
 use connectors::notice::{Message, Target};
-use license::{Command, DeliveryAttempt, Millis, Notice, Receiver, Rights, Role, Sent, Severity, State};
+use license::{
+    Alert, AlertKey, AlertKind, Command, DeliveryAttempt, Millis, Notice, Receiver, Rights, Role, Sent, Severity, State,
+};
 use net::AdminError;
 use reports::{Report, Scope};
 use std::collections::BTreeMap;
@@ -13,6 +15,9 @@ use tokio::task::JoinHandle;
 
 /// How often a report can be sent.
 pub const REPORT_PERIODS: [&str; 3] = ["daily", "weekly", "monthly"];
+
+/// A notice is delayed when it has waited for so many of the longest pauses.
+const DELAYED_AFTER: u64 = 5;
 
 /// The first day (UTC) of the period that contains `at`. A week begins on Monday.
 fn period(every: &str, at: Millis) -> String {
@@ -73,6 +78,24 @@ fn next(state: &State, receiver: &Receiver, queue: Queue) -> Option<(Message, Se
     Some((Message { kind, subject, text, csv: Some(report.csv(&scope)), ..empty }, Sent::Report))
 }
 
+/// An alert for each receiver that is behind, so that people and other receivers learn of it.
+fn delayed(state: &State, now: Millis) -> Vec<Alert> {
+    let patience = DELAYED_AFTER * 1_000 * number(state.settings(), "notice-retry-seconds");
+    let behind =
+        |receiver: &&Receiver| state.waiting(receiver).next().is_some_and(|first| first.at.plus(patience) < now);
+    let alert = |Receiver { name, .. }: &Receiver| Alert {
+        key: AlertKey { kind: AlertKind::NoticesDelayed, source: format!("receiver {name}") },
+        severity: Severity::Major,
+        account: None,
+        raised: now,
+        due: None,
+        message: format!("Notices cannot be delivered to \"{name}\". They wait, and are tried again."),
+        action: "See the reason with `licraft notice log`.".to_owned(),
+        acknowledged: None,
+    };
+    state.receivers().filter(behind).map(alert).collect()
+}
+
 impl Service {
     pub(super) async fn send_notices(&self) {
         let mut tasks: BTreeMap<(String, Queue), JoinHandle<()>> = BTreeMap::new();
@@ -86,6 +109,8 @@ impl Service {
                         .or_insert_with(|| tokio::spawn(self.clone().send_waiting(name.clone(), queue)));
                 }
             }
+            let alerts = delayed(&self.state(), self.state().time(self.now()));
+            self.keep_alerts(AlertKind::NoticesDelayed, alerts).await;
         }
     }
 
@@ -119,13 +144,17 @@ impl Service {
         let (secret, settings) =
             (self.unseal(Receiver::CONTEXT, receiver.secret.as_ref())?, self.state().settings().clone());
         let result = async { Target::new(receiver, &secret)?.send(message, trust(&settings)).await }.await;
-        let error = result.err().map(|error| net::causes(&*error)).unwrap_or_default();
+        let (subject, error) = match result {
+            Ok(refused) if refused.is_empty() => (message.subject.clone(), String::new()),
+            Ok(refused) => (format!("{} (refused for {})", message.subject, refused.join(", ")), String::new()),
+            Err(error) => (message.subject.clone(), net::causes(&*error)),
+        };
         let delivery = DeliveryAttempt {
             seq: 0,
             at: self.now(),
             receiver: receiver.name.clone(),
             id: message.id.clone(),
-            subject: message.subject.clone(),
+            subject,
             error,
         };
         if delivery.error.is_empty()

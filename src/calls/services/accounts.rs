@@ -170,7 +170,7 @@ impl virtual_accounts_server::VirtualAccounts for Service {
         let state = self.state();
         let place = VirtualAccountRef { account: std::mem::take(&mut asked.account), ..Default::default() };
         let all = call.view(&state).virtual_accounts(Some(&place))?;
-        let rows = all.into_iter().map(|(_, va)| virtual_account(&state, va));
+        let rows = all.into_iter().map(|(_, va)| virtual_account_message(&state, va));
         let (virtual_accounts, total) = page(rows, &asked)?;
         Ok(Response::new(ListVirtualAccountsReply { virtual_accounts, total }))
     }
@@ -178,7 +178,7 @@ impl virtual_accounts_server::VirtualAccounts for Service {
     async fn show(&self, request: Request<VirtualAccountRef>) -> Result<Response<VirtualAccount>, Status> {
         let (call, asked) = Call::split(request)?;
         let state = self.state();
-        Ok(Response::new(virtual_account(&state, call.view(&state).virtual_account(&asked)?)))
+        Ok(Response::new(virtual_account_message(&state, call.view(&state).virtual_account(&asked)?)))
     }
 
     async fn create(&self, request: Request<CreateVirtualAccountRequest>) -> Result<Response<VirtualAccount>, Status> {
@@ -190,7 +190,7 @@ impl virtual_accounts_server::VirtualAccounts for Service {
         let id = self.change(&call, command).await?;
         let state = self.state();
         let made = state.virtual_account(VirtualAccountId(id)).ok_or_else(|| gone("virtual account"))?;
-        Ok(Response::new(virtual_account(&state, made)))
+        Ok(Response::new(virtual_account_message(&state, made)))
     }
 
     async fn rename(&self, request: Request<RenameVirtualAccountRequest>) -> Result<Response<VirtualAccount>, Status> {
@@ -203,7 +203,7 @@ impl virtual_accounts_server::VirtualAccounts for Service {
         self.change(&call, command).await?;
         let state = self.state();
         let renamed = call.view(&state).virtual_account(&new).map_err(|_| gone("virtual account"))?;
-        Ok(Response::new(virtual_account(&state, renamed)))
+        Ok(Response::new(virtual_account_message(&state, renamed)))
     }
 
     async fn delete(&self, request: Request<VirtualAccountRef>) -> Result<Response<()>, Status> {
@@ -222,7 +222,7 @@ fn managed_part(view: View<'_>, named: &VirtualAccountRef) -> Result<(VirtualAcc
     Ok((va, view.permit(Action::ManageVirtualAccounts, Place::VirtualAccount(va))?))
 }
 
-fn virtual_account(state: &State, va: &license::VirtualAccount) -> VirtualAccount {
+pub fn virtual_account_message(state: &State, va: &license::VirtualAccount) -> VirtualAccount {
     VirtualAccount {
         id: va.id.0,
         account: account_name(state, Some(va.account)),

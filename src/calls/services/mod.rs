@@ -27,6 +27,7 @@ mod sync;
 mod tokens;
 mod users;
 
+pub use accounts::virtual_account_message;
 pub use api_clients::api_client_message;
 pub use backup::{backup_data, backup_name, manifest_message};
 pub use events::event_message;

@@ -84,7 +84,7 @@ fn order_page(viewer: &Viewer, accounts: &[AccountRow], uri: &Uri, entered: Ente
             .kind("date")
             .about(&["term"])
             .hint("At the start of this day (UTC). Empty: perpetual."),
-        field("billing", "Billing").select([("prepaid", "Prepaid"), ("usage", "Usage")]),
+        field("billing", "Billing").select([("", "As before, or prepaid"), ("prepaid", "Prepaid"), ("usage", "Usage")]),
     ];
     Ok(viewer
         .operator()?
@@ -109,9 +109,23 @@ fn entitle(form: &Form, accounts: &[AccountRow]) -> Result<(Entitle, String), &'
         .ok_or("the quantity is a whole number above 0")?;
     let term_end =
         if end.is_empty() { None } else { Some(machine::parse_date(&end).ok_or("the end of the term is not a date")?) };
-    let billing = if billing == "usage" { BillingKind::Usage } else { BillingKind::Prepaid };
+    if term_end.is_some_and(|end| end <= machine::now()) {
+        return Err("the end of the term must be in the future");
+    }
     let own = account.licenses.iter().find(|license| license.tag == tag);
-    let known = own.or_else(|| accounts.iter().flat_map(|row| &row.licenses).find(|license| license.tag == tag));
+    let sold = || accounts.iter().flat_map(|row| &row.licenses);
+    let known = own.or_else(|| sold().find(|license| license.tag == tag));
+    if known.is_none() && sold().any(|license| license.tag.eq_ignore_ascii_case(&tag)) {
+        return Err("this license tag exists with other upper and lower case; use that spelling");
+    }
+    if own.is_some_and(|license| !name.is_empty() && license.name != name) {
+        return Err("this tag already has another license name; leave the field empty");
+    }
+    let billing = match billing.as_str() {
+        "usage" => BillingKind::Usage,
+        "prepaid" => BillingKind::Prepaid,
+        _ => known.and_then(|license| license.terms.last()).map_or(BillingKind::Prepaid, |term| term.billing),
+    };
     let name = Some(name)
         .filter(|name| !name.is_empty())
         .or(known.map(|license| license.name.clone()))
@@ -121,7 +135,13 @@ fn entitle(form: &Form, accounts: &[AccountRow]) -> Result<(Entitle, String), &'
         .flat_map(|license| &license.terms)
         .find(|term| (term.billing, term.end) == (billing, term_end.map(|end| end.0)));
     let before = own.map_or(0, |license| license.purchased());
-    let says = format!("{chosen} has {before} of {name} now, and {} after this order.", before + more);
+    let says = format!(
+        "{chosen} has {before} of {name} now, and {} after this order. Billing: {}. End of the term: {}.{}",
+        before + more,
+        if billing == BillingKind::Usage { "usage" } else { "prepaid" },
+        if end.is_empty() { "none" } else { &end },
+        if known.is_none() { " No customer has this tag yet." } else { "" }
+    );
     let entitle = Entitle {
         smart_account: account.smart_account.clone(),
         virtual_account: account.virtual_account.clone().unwrap_or_default(),

@@ -73,7 +73,8 @@ async fn inventory(app: &App, viewer: &Viewer, entered: Entered) -> Response {
         viewer.scope(&state),
         viewer.accounts(&state).into_iter().filter(may).map(|a| (&a.name, &a.name)).collect::<Vec<_>>(),
     );
-    let table = Table::of(&viewer.asked(), COLUMNS, scope.vas.iter().map(|(_, va)| row(&scope, va)))
+    let rows = scope.vas.iter().map(|(_, va)| (calls::virtual_account_message(&state, va), row(&scope, va)));
+    let table = Table::of_messages(&viewer.asked(), COLUMNS, rows)
         .search("Virtual account")
         .empty("No virtual accounts yet. Request an account first.");
     let form = (!accounts.is_empty()).then(|| {

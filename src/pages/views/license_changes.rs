@@ -9,7 +9,7 @@ use askama::Template;
 use axum::extract::State as Of;
 use axum::routing::get;
 use axum::{Extension, Router};
-use license::{Action, Command, LicenseId, Place, Pool, State, VirtualAccount, VirtualAccountId};
+use license::{Action, Command, LicenseId, Millis, Place, Pool, State, VirtualAccount, VirtualAccountId};
 use net::{AdminError, Kind};
 use proto::admin::TransferLicenseRequest;
 use proto::admin::licenses_server::Licenses;
@@ -39,10 +39,13 @@ async fn keys(app: &App, viewer: &Viewer) -> Result<Vec<String>, AdminError> {
 
 /// The license in a virtual account for a [`key`], if the user may change it.
 fn find<'a>(state: &'a State, viewer: &Viewer, key: &str) -> Result<Holding<'a>, AdminError> {
+    // After a transfer of everything, the pool is gone. The same form may come again.
+    static GONE: Pool = Pool::empty(VirtualAccountId(0), LicenseId(0), Millis(0));
     let found = || {
         let (va, license) = key.split_once('-')?;
         let (va, license) = (VirtualAccountId(va.parse().ok()?), LicenseId(license.parse().ok()?));
-        let pool = state.pool(va, license).filter(|_| viewer.may(Action::Look, Place::VirtualAccount(va), state))?;
+        let pool = state.pool(va, license).or(state.has_had(va, license).then_some(&GONE));
+        let pool = pool.filter(|_| viewer.may(Action::Look, Place::VirtualAccount(va), state))?;
         Some(Holding { va: state.virtual_account(va)?, license: state.license(license)?, pool })
     };
     let found = found().ok_or_else(|| {

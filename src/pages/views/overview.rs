@@ -220,8 +220,10 @@ fn dates(scope: &Scope<'_>, since: Option<Millis>, used: &[Holding<'_>]) -> Vec<
             .filter(|term| term.in_force(state.now()))
             .filter_map(move |term| Some((term.end?, term.quantity, one)))
     });
-    let runs_out =
-        used.iter().filter_map(|one| Some((Trend::of(state, one.pool).runs_out()?, one))).min_by_key(|(at, _)| *at);
+    let runs_out = used
+        .iter()
+        .filter_map(|one| Some((Trend::of(state, one.license.id, &[one.va.id]).runs_out()?, one)))
+        .min_by_key(|(at, _)| *at);
     let all = [
         of_account(
             accounts().filter_map(|a| Some((central::schedule::next(state, a)?, a.id))).min(),
@@ -256,7 +258,7 @@ struct Chart {
 
 impl Chart {
     fn of(scope: &Scope<'_>, one: &Holding<'_>) -> Self {
-        let (trend, pool) = (Trend::of(scope.state, one.pool), one.pool);
+        let (trend, pool) = (Trend::of(scope.state, one.license.id, &[one.va.id]), one.pool);
         let future = (0..=AHEAD).map(|day| trend.use_in(day).max(trend.purchased_in(day)));
         let top = trend.days.iter().map(|day| day.peak.max(day.purchased)).chain(future).fold(1, u64::max);
         let (y, x) =

@@ -45,7 +45,9 @@ pub async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -
     let wanted = ListInstancesRequest { search: text.clone(), limit: SHOWN as u64, ..Default::default() };
     let (products, all_products) = instances::fetch(&app, &viewer, wanted).await?;
     let (scope, words) = (viewer.everything(&state), folded(&text));
-    let has = |texts: &[&str]| {
+    // Records are found as in their lists. Descriptions have the words in any order.
+    let has = |texts: &[&str]| texts.iter().any(|text| folded(text).contains(&words));
+    let is_about = |texts: &[&str]| {
         Some(folded(&texts.join(" "))).is_some_and(|all| words.split_whitespace().all(|word| all.contains(word)))
     };
     let (mut rows, mut total) = (Vec::new(), 0);
@@ -90,7 +92,8 @@ pub async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -
         0,
         accounts.map(|account| (scope.account_link(Some(account.id)), (&account.smart_account).into())).collect(),
     );
-    let vas = scope.vas.iter().filter(|(_, va)| has(&[&va.name]));
+    let vas =
+        scope.vas.iter().filter(|(of, va)| ["/", " / "].iter().any(|slash| has(&[&[&*of.name, &va.name].join(slash)])));
     add(
         "Virtual account",
         "/inventory",
@@ -108,7 +111,7 @@ pub async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -
             .collect(),
     );
     let settings = calls::settings::all()
-        .filter(|one| viewer.may_somewhere(Action::ManageSettings) && has(&[one.key, one.title, one.description]));
+        .filter(|one| viewer.may_somewhere(Action::ManageSettings) && is_about(&[one.key, one.title, one.description]));
     add(
         "Setting",
         "/settings",
@@ -116,10 +119,10 @@ pub async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -
         settings.map(|one| (link(one.title, format!("/settings#{}", one.key)), prose(one.description))).collect(),
     );
     let commands = COMMANDS.iter().filter(|(title, more, path, action)| {
-        has(&[title, more]) && viewer.may_somewhere(*action) && Access::of(&state, &viewer, path) == Access::Open
+        is_about(&[title, more]) && viewer.may_somewhere(*action) && Access::of(&state, &viewer, path) == Access::Open
     });
     add("Command", "", 0, commands.map(|(title, _, path, _)| (link(*title, path), Cell::default())).collect());
-    let reports = Report::ALL.into_iter().filter(|report| has(&[report.title, report.about]));
+    let reports = Report::ALL.into_iter().filter(|report| is_about(&[report.title, report.about]));
     add(
         "Report",
         "",
@@ -131,7 +134,7 @@ pub async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -
         "",
         0,
         nav::entries(&state, &viewer)
-            .filter(|page| has(&[page.text]))
+            .filter(|page| is_about(&[page.text]))
             .map(|page| (link(page.text, page.href), Cell::default()))
             .collect(),
     );

@@ -106,12 +106,8 @@ fn places(state: &State) -> Vec<String> {
 async fn page_of(app: &App, viewer: &Viewer, made: Option<(String, String)>, entered: Entered) -> Response {
     let state = app.state();
     let now = (app.context.clock)().max(state.now());
-    let table = Table::of(
-        &viewer.asked(),
-        &COLUMNS.map(column),
-        state.users().map(|user| values(&user_message(&state, user, now))),
-    )
-    .search("User, role or account");
+    let rows = state.users().map(|user| user_message(&state, user, now)).map(|user| (user.clone(), values(&user)));
+    let table = Table::of_messages(&viewer.asked(), &COLUMNS.map(column), rows).search("User, role or account");
     let fields = [field("name", "User name").required().about(&["name"])].into_iter().chain(role_fields(
         &state,
         Role::AccountReadOnly,
