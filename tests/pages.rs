@@ -422,7 +422,7 @@ impl Gui {
         let peer = Peer("192.0.2.7:50000".parse().unwrap());
         let request = request.header(HOST, "10.0.0.12:8443").extension(peer).body(Body::from(body.to_owned())).unwrap();
         let (head, body) = self.router.clone().oneshot(request).await.unwrap().into_parts();
-        let body = String::from_utf8(body.collect().await.unwrap().to_bytes().to_vec()).unwrap();
+        let body = String::from_utf8_lossy(&body.collect().await.unwrap().to_bytes()).into_owned();
         Answer(Response::from_parts(head, body))
     }
 
@@ -718,12 +718,12 @@ async fn every_answer_has_the_security_headers_and_nothing_inline() {
             assets.extend(paths.map(str::to_owned));
         }
     }
-    assert_eq!(assets.len(), 3, "{assets:?}");
+    assert_eq!(assets.len(), 4, "{assets:?}");
     for path in assets {
         let answer = gui.get(&path, "").await;
         assert_eq!(answer.status(), StatusCode::OK);
         assert!(answer.header("cache-control").contains("immutable"));
-        assert!(answer.0.body().len() < 30_000);
+        assert!(answer.0.body().len() < 30_000 || answer.header("content-type") == "font/woff2");
     }
 }
 
