@@ -19,6 +19,7 @@ mod upload;
 mod view;
 mod viewer;
 mod views;
+mod work;
 
 use axum::Router;
 use axum::middleware::{from_fn, from_fn_with_state};
@@ -33,7 +34,6 @@ use pki::seal::Sealer;
 use raft::Ledger;
 use sessions::Sessions;
 use std::sync::Arc;
-use std::time::Instant;
 use web::{assets, shield};
 
 /// What the pages need from the node.
@@ -73,8 +73,7 @@ struct App {
     sessions: Sessions,
     one_time_tokens: OneTimeTokens,
     streams: live::Streams,
-    /// The result of the last cluster action that was started from the pages, and when it was known.
-    work: Mutex<Option<(Instant, String)>>,
+    work: Arc<work::Work>,
     rotation: Mutex<Option<views::Rotation>>,
 }
 

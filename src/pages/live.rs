@@ -54,7 +54,7 @@ impl Picture {
             nodes: status.nodes.iter().map(|node| (node.role, node.state)).collect(),
             failed: status.failed_actions.len(),
             changing_since: status.changing_since,
-            work: app.work.lock().as_ref().map(|(at, _)| *at),
+            work: app.work.result.lock().as_ref().map(|(at, _)| *at),
         }
     }
 }
@@ -93,6 +93,7 @@ impl Streams {
 /// The events of one page. The page can request an event after `every` seconds even without changes. The stream ends
 /// with the session, and when this node no longer serves.
 pub async fn events(Of(app): Of<Arc<App>>, viewer: Extension<Viewer>, headers: HeaderMap, uri: Uri) -> Response {
+    app.work.page_loaded(&viewer.user.name);
     // With this status, a browser does not try again (HTML, 9.2.3).
     let Some(place) = app.streams.take(&viewer.user.name) else { return StatusCode::NO_CONTENT.into_response() };
     let every = Duration::from_secs(query(&uri, "every").parse().unwrap_or(MAX_EVERY).clamp(1, MAX_EVERY));

@@ -179,6 +179,25 @@ fn a_new_server_gets_its_first_product_a_backup_and_a_standby_on_the_pages() {
     browser.fill("#vip", "127.0.0.33");
     browser.press("Check and deploy");
     browser.until_says("127.0.0.33 held by first");
+
+    // The address is changed by a browser that uses it.
+    let sign_in_at = |url: &str| {
+        until(url, || {
+            browser.open(url);
+            browser.text().contains("User name")
+        });
+        browser.sign_in("admin", PASSWORD);
+    };
+    sign_in_at(&format!("https://127.0.0.33:{PORT_BASE}/setup/standby"));
+    browser.until_says("Form the cluster");
+    // The key Backspace, and another last digit.
+    browser.fill("#vip", "\u{E003}4");
+    browser.click("#change");
+    browser.press("Check and deploy");
+    let new = format!("https://127.0.0.34:{PORT_BASE}");
+    browser.until_says(&format!("sign in at {new}"));
+    sign_in_at(&format!("{new}/high-availability"));
+    browser.until_says("The virtual address is now 127.0.0.34.");
 }
 
 #[test]

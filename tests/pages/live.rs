@@ -8,10 +8,10 @@ const DEADLINE: Duration = Duration::from_secs(20);
 /// Here a page requests an event without a change only every 60 s, which is longer than [`DEADLINE`].
 const EVERY: &str = "/live?every=60";
 
-struct Stream(Body);
+pub struct Stream(Body);
 
 impl Stream {
-    async fn open(gui: &Gui, cookie: &str, path: &str) -> Self {
+    pub async fn open(gui: &Gui, cookie: &str, path: &str) -> Self {
         let answer = gui.get_head(path, cookie).await;
         assert_eq!(answer.status(), StatusCode::OK);
         assert_eq!(answer.headers()["content-type"], "text/event-stream");

@@ -19,7 +19,7 @@ use machine::rfc3339;
 use net::{AdminError, Kind};
 use proto::admin::SwitchoverRequest;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 use web::table::Verb;
 
 const HREF: &str = "/high-availability";
@@ -271,7 +271,7 @@ async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Re
         nodes,
         history: history.into_iter().map(change).collect(),
         failed: status.failed_actions.iter().rev().take(FAILED).map(|f| (Time(f.at), f.clone())).collect(),
-        work: app.work.lock().as_ref().filter(|(at, _)| at.elapsed() < TOLD).map(|(_, said)| said.clone()),
+        work: app.work.result.lock().as_ref().filter(|(at, _)| at.elapsed() < TOLD).map(|(_, said)| said.clone()),
     };
     page(StatusCode::OK, &template)
 }
@@ -324,7 +324,10 @@ async fn confirm(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>, Pa
 /// The form field with the node that must hand over.
 const NODE: &str = "node";
 
-/// Starts the action and shows the page at once, because another node may be active afterwards.
+/// How long an action waits for the next page of its browser.
+const PAGE_LOADS: Duration = Duration::from_secs(5);
+
+/// Shows the page before the action, because another node may be active afterwards.
 async fn begin(Of(app): Of<Arc<App>>, Path(word): Path<String>, Posted { viewer, form }: Posted) -> Answer {
     let permit = viewer.require(Action::ManageCluster, Place::Server, &app.state())?;
     if !VERBS.iter().any(|(known, ..)| *known == word) {
@@ -337,15 +340,8 @@ async fn begin(Of(app): Of<Arc<App>>, Path(word): Path<String>, Posted { viewer,
         return Ok(see_other(HREF));
     }
     tracing::info!(user = viewer.user.name, word, "started from the pages");
-    *app.work.lock() = None;
-    tokio::spawn(async move {
-        let result = work(&*app.context.service.cluster(&permit), &word).await;
-        let said = match result {
-            Ok(said) => said,
-            Err(error) => format!("The action failed: {error}. {} {}", error.why, error.hint),
-        };
-        *app.work.lock() = Some((Instant::now(), said.trim_end().to_owned()));
-    });
+    let cluster = app.context.service.cluster(&permit);
+    app.work.begin(&viewer.user.name, word.clone(), PAGE_LOADS, async move { work(&*cluster, &word).await })?;
     Ok(Done::WorkBegun.at(HREF))
 }
 

@@ -19,7 +19,9 @@ use proto::admin::accounts_server::Accounts;
 use proto::admin::cluster_server::Cluster;
 use proto::admin::settings_server::Settings;
 use proto::admin::{CheckResult, DeployRequest, SetSettingRequest, SetSettingsRequest, deploy_reply};
+use std::net::SocketAddr;
 use std::sync::Arc;
+use std::time::Duration;
 use web::cell::{Cell, link, prose};
 use web::cells;
 use web::fields::{Fields, field, hidden};
@@ -28,6 +30,8 @@ use web::table::{Table, column};
 
 const HREF: &str = "/setup";
 const STANDBY: &str = "/setup/standby";
+/// How long a change of the address waits for its last page to arrive.
+const PAGE_ARRIVES: Duration = Duration::from_secs(1);
 
 pub fn routes() -> Router<Arc<App>> {
     Router::new()
@@ -190,28 +194,57 @@ async fn pair(Of(app): Of<Arc<App>>, Posted { viewer, .. }: Posted) -> Answer {
 
 async fn deploy(Of(app): Of<Arc<App>>, Posted { viewer, form }: Posted) -> Answer {
     let done = async {
-        let (old, vip) = (
-            app.state().settings().vip.clone(),
-            form.text("vip").split(',').map(|one| one.trim().to_owned()).collect(),
-        );
-        if !old.is_empty() && old != vip && form.text("change").is_empty() {
+        let vip: Vec<_> = form.text("vip").split(',').map(|one| one.trim().to_owned()).collect();
+        let old = app.state().settings().vip.clone();
+        let asked = DeployRequest { vip, interface: form.text("interface"), dry_run: false };
+        if old.is_empty() || old == asked.vip {
+            return run_deploy(&app, viewer.look(asked)).await.map(|()| Done::Deployed.at("/high-availability"));
+        } else if form.text("change").is_empty() {
             return Err(AdminError::new(Kind::Invalid, "confirm the change of the address"));
         }
-        let asked = viewer.look(DeployRequest { vip, interface: form.text("interface"), dry_run: false });
-        let (mut replies, mut failed) = (called(Cluster::deploy(&app.context.service, asked).await)?, Vec::new());
-        while let Some(reply) = replies.next().await {
-            match reply.map(|reply| reply.reply).map_err(AdminError::from) {
-                Ok(Some(deploy_reply::Reply::Check(check))) if check.result() == CheckResult::Failed => {
-                    failed.push(format!("{}: {}", check.name, check.detail))
-                }
-                Ok(_) => {}
-                Err(error) => return Err(if failed.is_empty() { error } else { error.because(failed.join("; ")) }),
-            }
-        }
-        Ok(())
+        change_address(&app, &viewer, asked).await
     };
     match done.await {
-        Ok(()) => Ok(Done::Deployed.at("/high-availability")),
+        Ok(page) => Ok(page),
         Err(error) => standby_page(&app, &viewer, None, Entered::refused(form, error)).await,
     }
+}
+
+/// Answers before the change, because the browser is probably at the old address.
+async fn change_address(app: &Arc<App>, viewer: &Viewer, asked: DeployRequest) -> Result<Response, AdminError> {
+    run_deploy(app, viewer.look(DeployRequest { dry_run: true, ..asked.clone() })).await?;
+    let old = (app.context.vip_url)().unwrap_or_default();
+    let port = old.rsplit_once(':').and_then(|(_, port)| port.parse().ok()).unwrap_or(443);
+    let first = asked.vip.first().and_then(|vip| vip.parse().ok());
+    let new = first.map_or(old.clone(), |vip| format!("https://{}", SocketAddr::new(vip, port)));
+    let (names, request, own) = (asked.vip.join(", "), viewer.look(asked), app.clone());
+    let said = format!("The virtual address is now {names}.");
+    app.work.begin(
+        &viewer.user.name,
+        names,
+        PAGE_ARRIVES,
+        async move { run_deploy(&own, request).await.map(|()| said) },
+    )?;
+    let lead = Cell::from("The checks have passed. In a few seconds, sign in at")
+        .and(link(&new, format!("{new}/high-availability")))
+        .below(
+            Cell::from("If the new address cannot be set, the old one stays, and")
+                .and(link("High Availability", "/high-availability"))
+                .and("says why."),
+        );
+    Ok(frame(&app.state(), viewer, "/administration", "The virtual address is changing").lead(lead).page())
+}
+
+async fn run_deploy(app: &App, asked: tonic::Request<DeployRequest>) -> Result<(), AdminError> {
+    let (mut replies, mut failed) = (called(Cluster::deploy(&app.context.service, asked).await)?, Vec::new());
+    while let Some(reply) = replies.next().await {
+        match reply.map(|reply| reply.reply).map_err(AdminError::from) {
+            Ok(Some(deploy_reply::Reply::Check(check))) if check.result() == CheckResult::Failed => {
+                failed.push(format!("{}: {}", check.name, check.detail))
+            }
+            Ok(_) => {}
+            Err(error) => return Err(if failed.is_empty() { error } else { error.because(failed.join("; ")) }),
+        }
+    }
+    Ok(())
 }

@@ -1,0 +1,85 @@
+//! Cluster actions that take the virtual address away, for a moment or for good.
+//!
+//! An open page waits until the address answers again. But a browser that is loading a page shows an error, and does not
+//! try again. So such an action starts only when the browser has its next page.
+
+use net::{AdminError, Kind};
+use parking_lot::Mutex;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+use tokio::sync::oneshot;
+
+#[derive(Default)]
+pub struct Work {
+    /// The user and the name of the action that waits. It starts when the sender is dropped.
+    waiting: Mutex<Option<(String, String, oneshot::Sender<()>)>>,
+    /// The result of the last action, and when it was known.
+    pub result: Mutex<Option<(Instant, String)>>,
+}
+
+impl Work {
+    /// Runs `action` when a page of `user` has loaded, or after `patience`, because a page without scripts does not say
+    /// so. The same action is not started twice while it waits, and another one is refused.
+    pub fn begin(
+        self: &Arc<Self>,
+        user: &str,
+        name: String,
+        patience: Duration,
+        action: impl Future<Output = Result<String, AdminError>> + Send + 'static,
+    ) -> Result<(), AdminError> {
+        let mut waiting = self.waiting.lock();
+        if let Some((_, other, _)) = waiting.as_ref().filter(|(.., sender)| !sender.is_closed()) {
+            let busy =
+                || AdminError::new(Kind::State, "another action is starting").hint("try again when it has ended");
+            return if *other == name { Ok(()) } else { Err(busy()) };
+        }
+        let (work, (sender, loaded)) = (self.clone(), oneshot::channel());
+        *waiting = Some((user.to_owned(), name, sender));
+        *self.result.lock() = None;
+        tokio::spawn(async move {
+            // Both ends of the wait start the action.
+            let _ = tokio::time::timeout(patience, loaded).await;
+            let failed = |error: AdminError| format!("The action failed: {error}. {} {}", error.why, error.hint);
+            let said = action.await.unwrap_or_else(failed);
+            *work.result.lock() = Some((Instant::now(), said.trim_end().to_owned()));
+        });
+        Ok(())
+    }
+
+    /// A page of this user has loaded, and its script runs.
+    pub fn page_loaded(&self, user: &str) {
+        self.waiting.lock().take_if(|(waiting, ..)| waiting == user);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The result after all tasks that are ready have run.
+    async fn result(work: &Work) -> Option<String> {
+        tokio::time::sleep(Duration::from_millis(5)).await;
+        work.result.lock().clone().map(|(_, said)| said)
+    }
+
+    #[tokio::test]
+    async fn an_action_starts_once_with_the_page_of_its_user_or_without_a_page() {
+        let work = Arc::<Work>::default();
+        let begin = |name: &str, seconds, said: &'static str| {
+            work.begin("ann", name.into(), Duration::from_secs(seconds), async move { Ok(said.to_owned()) })
+        };
+        begin("drill", 3_600, "first").unwrap();
+        begin("drill", 0, "a double click").unwrap();
+        begin("stop", 0, "another").unwrap_err();
+        work.page_loaded("bea");
+        assert_eq!(result(&work).await, None);
+        work.page_loaded("ann");
+        assert_eq!(result(&work).await.unwrap(), "first");
+        for said in ["without scripts", "and again"] {
+            begin("drill", 0, said).unwrap();
+            let ended = async { while result(&work).await.is_none() {} };
+            tokio::time::timeout(Duration::from_secs(60), ended).await.unwrap();
+            assert_eq!(result(&work).await.unwrap(), said);
+        }
+    }
+}
