@@ -232,7 +232,8 @@ impl State {
         enforce_from: Option<Millis>,
         refused: &[RefusedLicense],
     ) -> Authorization {
-        let licenses = instance.usage.iter().enumerate().filter_map(|(n, (id, count))| {
+        let mut licenses = Vec::with_capacity(instance.usage.len());
+        licenses.extend(instance.usage.iter().enumerate().filter_map(|(n, (id, count))| {
             let license = self.license(*id)?;
             Some(LicenseStatus {
                 tag: license.tag.clone(),
@@ -243,7 +244,7 @@ impl State {
                 attributes: license.policy.attributes.clone(),
                 borrowed_until: instance.seat(*id).and_then(|seat| seat.until),
             })
-        });
+        }));
         let content = uncovered == 0 && refused.is_empty();
         let renew = if content { RENEW_IN_COMPLIANCE } else { RENEW_OUT_OF_COMPLIANCE };
         // A seat can be free again after one lease.
@@ -253,7 +254,7 @@ impl State {
         Authorization {
             instance: instance.id,
             at,
-            licenses: licenses.collect(),
+            licenses,
             next_contact: instance
                 .borrowed()
                 .fold(instance.offline_until().filter(|_| content).unwrap_or(at.plus(renew)), Millis::min),

@@ -104,10 +104,12 @@ impl Machine {
             EntryPayload::Normal(envelope) if self.is_outdated(&envelope) => {}
             EntryPayload::Normal(envelope) => {
                 if let Some(batch) = self.batch(&envelope, entry.log_id.leader_id)? {
-                    outcomes.reserve_exact(batch.requests.len());
+                    outcomes.reserve_exact(if self.own { batch.requests.len() } else { 0 });
                     self.commands += batch.requests.len();
                     for request in &batch.requests {
-                        outcomes.push(self.state.apply(batch.stamp, request, &mut self.changes));
+                        let outcome = self.state.apply(batch.stamp, request, &mut self.changes);
+                        // Without a caller it is dropped at once, so that the next one uses the same memory.
+                        outcomes.extend(self.own.then_some(outcome));
                         if let Command::DigestMark { nonce } = request.command {
                             self.digest(entry.log_id.index, nonce);
                         }

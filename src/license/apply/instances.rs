@@ -126,7 +126,10 @@ impl Instance {
 
     /// The subjects for an event about this instance.
     pub(crate) fn subjects(&self) -> Vec<Subject> {
-        vec![Subject::Instance(self.id), Subject::VirtualAccount(self.va)]
+        // With room for the license that most events add.
+        let mut subjects = Vec::with_capacity(3);
+        subjects.extend([Subject::Instance(self.id), Subject::VirtualAccount(self.va)]);
+        subjects
     }
 }
 
