@@ -96,8 +96,26 @@ fn compare_host_names(directory: &Directory) -> Result<(), String> {
     Ok(())
 }
 
+/// The sums for reports, but without a directory.
+fn plain_sums(state: &State) -> Sums {
+    let mut sums = Sums::new();
+    for instance in state.instances(None) {
+        let sum = sums.entry(instance.va).or_default().entry(instance.product_type.clone()).or_default();
+        sum.out_of_compliance += u64::from(!covered(state, instance));
+        let passed = |days: &u64| instance.last_contact.plus(days * Millis::DAY) <= state.now();
+        sum.seen[[1, 30, 90].partition_point(passed)] += 1;
+        for &(license, count) in instance.usage.iter() {
+            let used = UseSum { instances: 1, count, most: (count, std::cmp::Reverse(instance.id)) };
+            sum.licenses.entry(license).or_default().add(used);
+        }
+    }
+    sums
+}
+
 fn compare(directory: &Directory, seed: usize) -> Result<usize, String> {
     compare_host_names(directory)?;
+    let (found, expected) = (directory.sums(), plain_sums(directory.state()));
+    ensure(found == expected, &format!("the sums are {found:?}, but the simple ones are {expected:?}"))?;
     let state = &**directory.state();
     let instances: Vec<InstanceId> = state.instances(None).map(|i| i.id).collect();
     let vas: Vec<_> = state.accounts().flat_map(|a| state.virtual_accounts(a.id)).map(|va| va.id).collect();

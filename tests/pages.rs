@@ -789,6 +789,7 @@ async fn hostile_texts_are_shown_as_texts_on_every_page() {
         plain.extend((!html.contains(escaped)).then_some(path.as_str()));
         assert!(html.len() < 100_000, "{path}: {} bytes", html.len());
     }
+    gui.get("/search?q=onerror", &cookie).await.says("Receiver of notices");
     let without = "/accounts/requests /preferences /security/identities /backups /settings /support /password \
                    /two-factor /reports";
     assert_eq!(plain.join(" "), without, "all other pages show such a text");
@@ -1383,7 +1384,22 @@ async fn a_switchover_form_that_is_sent_again_to_the_next_active_node_changes_no
         assert_eq!(answer.header(LOCATION), "/high-availability", "{word}");
         let answer = gui.submit(&path, &cookie, &[("node", "primary-node")]).await;
         assert_eq!(answer.header(LOCATION), "/high-availability?done=work-begun", "{word}");
+        live::Stream::open(&gui, &cookie, "/live").await;
     }
+}
+
+/// A browser that loads a page while the address moves shows an error, and stays there.
+#[tokio::test]
+async fn a_switchover_begins_only_when_the_browser_has_the_next_page() {
+    let gui = Gui::new();
+    let cookie = gui.sign_in("admin", PASSWORD).await;
+    let answer = gui.submit("/high-availability/switchover", &cookie, &[("node", "primary-node")]).await;
+    // The cluster of this test refuses at once, so an action that has begun has its result.
+    tokio::task::yield_now().await;
+    gui.get(answer.header(LOCATION), &cookie).await.lacks("The action failed");
+    let _stream = live::Stream::open(&gui, &cookie, "/live").await;
+    tokio::task::yield_now().await;
+    gui.get("/high-availability", &cookie).await.says("The action failed");
 }
 
 #[tokio::test]

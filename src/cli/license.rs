@@ -7,7 +7,8 @@ use super::place::{Place, Search};
 use clap::Subcommand;
 use proto::admin::licenses_client::LicensesClient;
 use proto::admin::{
-    LabelLicenseRequest, LicenseRef, ListLicensesRequest, Loan, TransferLicenseRequest, UsageRequest, VirtualAccountRef,
+    LabelLicenseRequest, License, LicenseRef, ListLicensesRequest, Loan, TransferLicenseRequest, UsageRequest,
+    VirtualAccountRef,
 };
 use proto::to_json;
 use std::process::ExitCode;
@@ -162,8 +163,17 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
         Verb::Transfer { named, from, to, quantity } => {
             let LicenseRef { account, license } = named.into();
             let done = format!("{quantity} of {license} transferred from {from} to {to}.");
-            let asked = TransferLicenseRequest { account, license, from, to, quantity };
-            context.change(&done, asked, |c, r| async move { LicensesClient::new(c).transfer(r).await }).await?;
+            let asked = TransferLicenseRequest { account, license, from: from.clone(), to, quantity };
+            let after = context.call(asked, |c, r| async move { LicensesClient::new(c).transfer(r).await }).await?;
+            context.done(&done, &after);
+            let is_source = |one: &&License| {
+                proto::folded(&one.virtual_account) == proto::folded(&from)
+                    || from == format!("id:{}", one.virtual_account_id)
+            };
+            if let Some(short) = after.licenses.iter().find(is_source).filter(|source| source.balance < 0) {
+                let (place, missing) = (&short.virtual_account, -short.balance);
+                eprintln!("WARNING: {place} is Out of Compliance: it needs {missing} more of {}.", short.license);
+            }
         }
         Verb::Tag(TagArgs { named, add, remove }) => {
             let LicenseRef { account, license } = named.into();

@@ -31,7 +31,7 @@ impl Group {
     }
 }
 
-/// The columns of one state. Row n of each column belongs to the same instance, oldest first. About 90 bytes for each
+/// The columns of one state. Row n of each column belongs to the same instance, oldest first. About 110 bytes for each
 /// instance, and its location.
 #[derive(Debug, Default)]
 pub struct Directory {
@@ -40,6 +40,7 @@ pub struct Directory {
     /// Index in `groups`, or [`GONE`].
     pub(super) group_of: Vec<u32>,
     pub(super) last_contact: Vec<u64>,
+    pub(super) usage: Vec<Arc<[(LicenseId, u64)]>>,
     /// Host name and device of each row.
     names: Texts,
     /// The rows, sorted by name.
@@ -109,6 +110,7 @@ impl Directory {
                 let before = (old.va, &old.product_type, &old.software_version);
                 if !same_usage || before != (new.va, &new.product_type, &new.software_version) {
                     self.group_of[row] = self.group(new);
+                    self.usage[row] = new.usage.clone();
                 }
             }
             InstanceChange::Removed(instance) => {
@@ -129,6 +131,7 @@ impl Directory {
         self.ids.push(instance.id);
         self.group_of.push(group);
         self.last_contact.push(instance.last_contact.0);
+        self.usage.push(instance.usage.clone());
         let udi = format!("UDI_PID:{};UDI_SN:{};", instance.udi.pid, instance.udi.sn);
         // A newline sorts before every character of a name. So rows are sorted by name, and then by device.
         let host = instance.host_name.as_deref().unwrap_or_default();

@@ -175,7 +175,7 @@ impl Directory {
 }
 
 /// Whether the instances of the group are in compliance.
-fn covered(state: &State, group: &Group) -> bool {
+pub(super) fn covered(state: &State, group: &Group) -> bool {
     let short =
         |(license, over): &(LicenseId, _)| state.pool(group.va, *license).is_some_and(|pool| pool.is_short_for(*over));
     !group.licenses.iter().any(short)

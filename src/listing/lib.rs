@@ -9,11 +9,13 @@
 mod directory;
 mod instances;
 mod query;
+mod sums;
 mod texts;
 
 pub use directory::Directory;
 pub use instances::{InstanceColumn, InstanceSearch, Order, Within};
 pub use query::{Listed, Window};
+pub use sums::{ProductSum, Sums, UseSum};
 
 use license::{InstanceId, State};
 use parking_lot::{RwLock, RwLockWriteGuard};
@@ -52,6 +54,11 @@ impl Lists {
     /// The product instances whose host may have this name, and the state to which they belong. Also blocks.
     pub fn with_host_name(&self, name: &str) -> (Arc<State>, Vec<InstanceId>) {
         self.look(|directory| directory.with_host_name(name))
+    }
+
+    /// The sums over all product instances. Also blocks.
+    pub fn sums(&self) -> Sums {
+        self.look(Directory::sums).1
     }
 
     fn look<T>(&self, find: impl FnOnce(&Directory) -> T) -> (Arc<State>, T) {

@@ -12,6 +12,7 @@ pub use licenses::Need;
 use license::{
     Account, AccountId, Action, Alert, License, Place, Pool, Rights, State, VirtualAccount, VirtualAccountId,
 };
+use listing::Lists;
 use web::list::{Asked, Format};
 use web::table::Table;
 
@@ -98,7 +99,7 @@ pub struct Report {
     pub name: &'static str,
     pub title: &'static str,
     pub about: &'static str,
-    pub table: fn(&Scope<'_>, &Asked) -> Table,
+    pub table: fn(&Scope<'_>, &Asked, &Lists) -> Table,
 }
 
 impl Report {
@@ -107,37 +108,37 @@ impl Report {
             name: "order-list",
             title: "Order list",
             about: "What to buy, after spare licenses are moved. Only virtual accounts that you may see are counted.",
-            table: licenses::order_list,
+            table: |scope, asked, _| licenses::order_list(scope, asked),
         },
         Self {
             name: "position",
             title: "License position",
             about: "Purchased and in use at the end of a day (UTC): the evidence for an auditor.",
-            table: licenses::position,
+            table: |scope, asked, _| licenses::position(scope, asked),
         },
         Self {
             name: "forecast",
             title: "Forecast",
             about: "How many to buy if use grows as in the last 90 days. Terms that end are included.",
-            table: licenses::forecast,
+            table: |scope, asked, _| licenses::forecast(scope, asked),
         },
         Self {
             name: "use-by-day",
             title: "Use by day",
             about: "The peak against what was purchased, for each day (UTC) with a change.",
-            table: licenses::use_by_day,
+            table: |scope, asked, _| licenses::use_by_day(scope, asked),
         },
         Self {
             name: "use-by-product",
             title: "Use by product",
-            about: "Which product types use each license now.",
+            about: "Which product types use each license now, beside the peak of all types in the last 90 days.",
             table: products::use_by_product,
         },
         Self {
             name: "ending-soon",
             title: "Ending soon",
             about: "Terms that end in the next 90 days, or in the period that you choose.",
-            table: licenses::ending_soon,
+            table: |scope, asked, _| licenses::ending_soon(scope, asked),
         },
         Self {
             name: "products",
@@ -149,13 +150,13 @@ impl Report {
             name: "refusals",
             title: "Refusals",
             about: "Licenses that products asked for and did not get.",
-            table: |scope, asked| activity::table(scope, asked, "refusal"),
+            table: |scope, asked, _| activity::table(scope, asked, "refusal"),
         },
         Self {
             name: "changes",
             title: "Changes by person",
             about: "What administrators and their programs have changed.",
-            table: |scope, asked| activity::table(scope, asked, activity::BY_PEOPLE),
+            table: |scope, asked, _| activity::table(scope, asked, activity::BY_PEOPLE),
         },
     ];
 
@@ -166,7 +167,7 @@ impl Report {
 
     /// The whole report as a file.
     #[must_use]
-    pub fn csv(&self, scope: &Scope<'_>) -> String {
-        (self.table)(scope, &Asked::all(Format::Csv)).csv
+    pub fn csv(&self, scope: &Scope<'_>, lists: &Lists) -> String {
+        (self.table)(scope, &Asked::all(Format::Csv), lists).csv
     }
 }

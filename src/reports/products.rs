@@ -1,7 +1,8 @@
-//! Reports about product instances. They read each instance, so do not run them on a thread that serves requests.
+//! Reports about product instances. They block for some milliseconds, so do not run them on a thread that serves requests.
 
-use super::{Scope, links};
-use license::{Millis, VirtualAccount};
+use super::{Scope, Trend, links};
+use license::VirtualAccount;
+use listing::Lists;
 use std::collections::BTreeMap;
 use web::cell::{Cell, link};
 use web::cells;
@@ -15,7 +16,7 @@ fn product_type(name: &str, va: &VirtualAccount) -> Cell {
     )
 }
 
-pub(crate) fn use_by_product(scope: &Scope<'_>, asked: &Asked) -> Table {
+pub(crate) fn use_by_product(scope: &Scope<'_>, asked: &Asked, lists: &Lists) -> Table {
     let columns = [
         column("License"),
         column("Product Type"),
@@ -23,33 +24,34 @@ pub(crate) fn use_by_product(scope: &Scope<'_>, asked: &Asked) -> Table {
         numbers("Product Instances"),
         numbers("Count"),
         numbers("Most by one"),
+        numbers("Peak of all types"),
         numbers("Purchased"),
     ];
+    let (state, sums) = (scope.state, lists.sums());
     let rows = scope.vas.iter().flat_map(|(_, va)| {
-        let mut sums = BTreeMap::<_, [u64; 3]>::new();
-        for instance in scope.state.instances_of(va.id, None) {
-            for (license, count) in instance.usage.iter() {
-                let sum = sums.entry((*license, &*instance.product_type)).or_default();
-                *sum = [sum[0] + 1, sum[1] + count, sum[2].max(*count)];
-            }
-        }
-        sums.into_iter().map(|((id, name), [instances, count, most])| {
-            let purchased = scope.state.pool(va.id, id).map(|pool| pool.purchased);
+        let types = sums.get(&va.id).into_iter().flatten();
+        let mut uses: Vec<_> =
+            types.flat_map(|(name, sum)| sum.licenses.iter().map(move |(id, used)| (*id, name, used))).collect();
+        uses.sort_by_key(|(id, ..)| *id);
+        let mut peaks = BTreeMap::new();
+        uses.into_iter().map(move |(id, name, used)| {
+            let peak = || Trend::of(state, id, &[va.id]).days.iter().map(|day| day.peak).max();
             cells![
-                scope.state.license(id).map(links::license),
+                state.license(id).map(links::license),
                 product_type(name, va),
                 scope.va_link(va),
-                instances,
-                count,
-                most,
-                purchased
+                used.instances,
+                used.count,
+                used.most.0,
+                *peaks.entry(id).or_insert_with(peak),
+                state.pool(va.id, id).map(|pool| pool.purchased)
             ]
         })
     });
     Table::of(asked, &columns, rows).search("License or product type").empty("No licenses are in use.")
 }
 
-pub(crate) fn by_state(scope: &Scope<'_>, asked: &Asked) -> Table {
+pub(crate) fn by_state(scope: &Scope<'_>, asked: &Asked, lists: &Lists) -> Table {
     let columns = [
         column("Product Type"),
         column("Virtual Account"),
@@ -60,19 +62,10 @@ pub(crate) fn by_state(scope: &Scope<'_>, asked: &Asked) -> Table {
         numbers("30–90 days"),
         numbers("Longer ago"),
     ];
-    let state = scope.state;
+    let sums = lists.sums();
     let rows = scope.vas.iter().flat_map(|(_, va)| {
-        let mut sums = BTreeMap::<_, [u64; 6]>::new();
-        for instance in state.instances_of(va.id, None) {
-            let [all, short, ages @ ..] = sums.entry(&*instance.product_type).or_default();
-            *all += 1;
-            *short += u64::from(instance.usage.iter().any(|(id, _)| {
-                state.pool(va.id, *id).is_some_and(|pool| pool.is_short_for(instance.over_used_in(*id)))
-            }));
-            ages[[1, 30, 90].partition_point(|days| instance.last_contact.plus(days * Millis::DAY) <= state.now())] +=
-                1;
-        }
-        sums.into_iter().map(|(name, counts)| {
+        sums.get(&va.id).into_iter().flatten().map(|(name, sum)| {
+            let counts = [sum.seen.iter().sum(), sum.out_of_compliance].into_iter().chain(sum.seen);
             [product_type(name, va), scope.va_link(va)].into_iter().chain(counts.map(Cell::from)).collect::<Vec<_>>()
         })
     });

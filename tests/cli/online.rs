@@ -491,7 +491,9 @@ fn licenses_and_instances() {
     assert_eq!((&pool["status"], &pool["billing"]), (&"out-of-compliance".into(), &"prepaid".into()));
     assert!(table(&node, &["license", "show", "UC Manager Enhanced"]).contains("out-of-compliance"));
     let default = pool["virtualAccount"].as_str().unwrap();
-    node.run(&["license", "transfer", "ENH", "--from", default, "--to", "Lab", "--quantity", "4"]).success();
+    node.run(&["license", "transfer", "ENH", "--from", default, "--to", "Lab", "--quantity", "4"])
+        .success()
+        .stderr_eq(format!("WARNING: {default} is Out of Compliance: it needs 7 more of UC Manager Enhanced.\n"));
     let show = || json(&node, &["license", "show", "ENH"]);
     let of = |shown: &Value, va: &str| {
         shown["licenses"].as_array().unwrap().iter().find(|l| l["virtualAccount"] == va).unwrap().clone()

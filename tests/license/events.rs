@@ -162,3 +162,15 @@ fn each_end_of_all_sessions_has_a_later_time() {
         last = ended;
     }
 }
+
+#[test]
+fn two_user_names_cannot_differ_only_in_case() {
+    let mut rig = Rig::initialized();
+    let mut apply = |command| {
+        let request = Request { id: None, actor: "admin".into(), command };
+        rig.state.apply(Stamp::at(Millis(rig.now)), &request, &mut Changes::new())
+    };
+    apply(Command::UseDataVersion { version: DATA_VERSION });
+    let outcome = apply(Command::CreateUser { user: user("Admin") });
+    assert!(matches!(outcome, Outcome::Refused(Refusal { reason: Reason::Exists, .. })), "{outcome:?}");
+}

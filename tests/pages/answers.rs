@@ -183,6 +183,10 @@ async fn a_transfer_proposes_what_is_spare_and_asks_again_before_it_does_harm() 
         let [once, harm, to, pool] = ["once", "harm", "to", "pool"].map(|name| page.field(name));
         format!("once={once}&harm={harm}&to={to}&pool={pool}&quantity=10")
     };
+    let typo = scene.post(&path, &form(&plan).replace("quantity=10", "quantity=1e1")).await;
+    typo.says("quantity is not a whole number");
+    typo.has(r#"value="1e1""#);
+    typo.lacks("above 0");
     let asked = scene.post(&path, &form(&plan)).await;
     asked.says("A balance goes below zero: 4 more will be missing there.");
     asked.says("6 → -4 0 → 10 Transfer anyway");
@@ -332,7 +336,7 @@ async fn reports_have_exact_numbers_over_several_days() {
                 "2026-11-25,Base,TEST / TEST2,100,38,37,62,In Compliance",
             ],
         ),
-        ("use-by-product?", &["Base,TEST,TEST / TEST2,2,51,34,100"]),
+        ("use-by-product?", &["Base,TEST,TEST / TEST2,2,51,34,52,100"]),
         ("ending-soon?", &["Base,TEST / TEST2,2027-01-22T02:13:20.000Z,30,70,51,19"]),
         ("ending-soon?until=2027-01-21", &[]),
         ("products?", &["TEST,TEST / TEST2,2,0,1,1,0,0"]),
@@ -465,4 +469,12 @@ async fn lost_service_is_summed_by_cause_for_30_days() {
         "Service lost in 30 days Total 36.05 s Failover 2.00 s (2 times) No quorum 30.00 s (1 time) Start or promotion \
          (at most) 4.00 s (1 time) Switchover 0.05 s (1 time)",
     );
+}
+
+#[tokio::test]
+async fn a_seat_rule_with_a_bad_count_is_shown_again_as_entered() {
+    let scene = Scene::new().await;
+    let refused = scene.post("/seats", &format!("place={}&license=Base&name=support&count=1e1", scene.lab)).await;
+    refused.says("count is not a whole number");
+    refused.has(r#"value="support""#);
 }

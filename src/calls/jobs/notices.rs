@@ -7,6 +7,7 @@ use connectors::notice::{Message, Target};
 use license::{
     Alert, AlertKey, AlertKind, Command, DeliveryAttempt, Millis, Notice, Receiver, Rights, Role, Sent, Severity, State,
 };
+use listing::Lists;
 use net::AdminError;
 use reports::{Report, Scope};
 use std::collections::BTreeMap;
@@ -66,7 +67,7 @@ fn of_alert(state: &State, Notice { seq, at, alert, cleared }: &Notice) -> Messa
     }
 }
 
-fn next(state: &State, receiver: &Receiver, queue: Queue) -> Option<(Message, Sent)> {
+fn next(state: &State, lists: &Lists, receiver: &Receiver, queue: Queue) -> Option<(Message, Sent)> {
     if queue == Queue::Alerts {
         return state.waiting(receiver).next().map(|notice| (of_alert(state, notice), Sent::Notice(notice.seq)));
     }
@@ -75,7 +76,7 @@ fn next(state: &State, receiver: &Receiver, queue: Queue) -> Option<(Message, Se
     let scope = Scope::new(state, Rights::on_server(Role::SystemAdministrator), None);
     let empty = message(state, "report", &format!("{}-{}-{now}", report.name, receiver.report_every), state.now());
     let (kind, subject, text) = (report.name.to_owned(), report.title.to_owned(), report.about.to_owned());
-    Some((Message { kind, subject, text, csv: Some(report.csv(&scope)), ..empty }, Sent::Report))
+    Some((Message { kind, subject, text, csv: Some(report.csv(&scope, lists)), ..empty }, Sent::Report))
 }
 
 /// An alert for each receiver that is behind, so that people and other receivers learn of it.
@@ -118,9 +119,10 @@ impl Service {
     async fn send_waiting(self, name: String, queue: Queue) {
         let mut wait = 1;
         while self.is_active() {
-            let state = self.state();
+            let (state, lists) = (self.state(), self.lists().clone());
             let Some(receiver) = state.receiver(&name).cloned() else { return };
-            let found = tokio::task::spawn_blocking(move || Some((next(&state, &receiver, queue)?, receiver))).await;
+            let found =
+                tokio::task::spawn_blocking(move || Some((next(&state, &lists, &receiver, queue)?, receiver))).await;
             // A panic has been logged.
             let Ok(Some(((message, sent), receiver))) = found else { return };
             match self.deliver(&receiver, &message, sent).await {

@@ -6,8 +6,10 @@ impl Apply<'_> {
     pub fn create_user(&mut self, user: &User) -> Done {
         self.check_user(user)?;
         self.check_scope(user.role, &user.accounts, &user.virtual_accounts)?;
-        if self.state.user(&user.name).is_some() {
-            return Err(refuse(Reason::Exists, format!("There already is a user \"{}\".", user.name)));
+        // People cannot tell "Ann" from "ann" in the audit log.
+        let similar = |known: &&User| self.state.data_version() >= 2 && known.name.eq_ignore_ascii_case(&user.name);
+        if let Some(known) = self.state.user(&user.name).or_else(|| self.state.users().find(similar)) {
+            return Err(refuse(Reason::Exists, format!("There already is a user \"{}\".", known.name)));
         }
         if self.state.users.len() >= MAX_USERS {
             return Err(refuse(Reason::Limit, format!("There are already {MAX_USERS} users, the maximum.")));

@@ -59,6 +59,8 @@ struct Line<'a> {
     key: &'a str,
     from: Holding<'a>,
     quantity: u64,
+    /// What was entered, if it is not a whole number.
+    typo: Option<String>,
     /// Now and after, of the source and of the target.
     balances: [(i64, i64); 2],
     refused: Option<AdminError>,
@@ -91,13 +93,14 @@ impl<'a> Transfer<'a> {
             (targets.chosen, form.map(|form| form.all("quantity")), state.clone(), Vec::new());
         for (n, (key, from)) in keys.iter().zip(found).enumerate().filter(|(_, (_, from))| from.va.id != to.id) {
             let quantity = match &entered {
-                Some(all) => all
-                    .get(n)
-                    .and_then(|text| text.trim().parse().ok())
-                    .ok_or_else(|| AdminError::new(Kind::Invalid, "the quantity is not a whole number"))?,
-                None if missing(state, to, &from) > 0 => from.pool.spare().min(missing(&after, to, &from)),
-                None => from.pool.spare(),
+                Some(all) => all.get(n).and_then(|text| text.trim().parse().ok()),
+                None if missing(state, to, &from) > 0 => Some(from.pool.spare().min(missing(&after, to, &from))),
+                None => Some(from.pool.spare()),
             };
+            let typo =
+                entered.as_ref().filter(|_| quantity.is_none()).map(|all| all.get(n).cloned().unwrap_or_default());
+            let invalid = typo.as_ref().map(|_| AdminError::new(Kind::Invalid, "the quantity is not a whole number"));
+            let quantity = quantity.unwrap_or(0);
             let (next, mut refusals) = after.rehearse((quantity > 0).then_some(Command::TransferLicense {
                 license: from.license.id,
                 from: from.va.id,
@@ -109,8 +112,9 @@ impl<'a> Transfer<'a> {
                 key,
                 from,
                 quantity,
+                typo,
                 balances: Default::default(),
-                refused: refusals.pop().flatten().map(Into::into),
+                refused: refusals.pop().flatten().map(Into::into).or(invalid),
             });
         }
         for line in &mut lines {
@@ -148,7 +152,7 @@ async fn transfer(Of(app): Of<Arc<App>>, Posted { viewer, form }: Posted) -> Ans
     let repeated = plan.lines.iter().any(|line| app.context.service.has_answered(&request(line)));
     let doubtful =
         plan.harm > form.text("harm").parse().unwrap_or(0) || plan.lines.iter().any(|line| line.refused.is_some());
-    if plan.lines.iter().all(|line| line.quantity == 0) {
+    if plan.lines.iter().all(|line| line.quantity == 0 && line.typo.is_none()) {
         plan.shell.body.entered.error =
             Some(AdminError::new(Kind::Invalid, "nothing was transferred").hint("enter a quantity above 0"));
         return plan.page();

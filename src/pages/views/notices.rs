@@ -33,7 +33,7 @@ pub fn routes() -> Router<Arc<App>> {
         .route("/notices/receivers/{name}/delete", get(confirm).post(delete))
 }
 
-fn own(name: &str) -> String {
+pub fn own(name: &str) -> String {
     format!("{HREF}/receivers/{}", segment(name))
 }
 

@@ -9,10 +9,10 @@ use askama::Template;
 use axum::Extension;
 use axum::extract::State as Of;
 use axum::response::Response;
-use license::{Action, AlertKind, ENFORCE_AFTER, Instance, LicenseId, Millis, Place, State};
+use license::{Action, AlertKind, ENFORCE_AFTER, Millis, Place, State};
+use listing::Sums;
 use reports::{Holding, Need, Scope, Trend, links};
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use web::cell::{Cell, coverage, link, linked, prose};
 use web::cells;
@@ -45,10 +45,10 @@ pub async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -
     if setup::is_fresh(&state) && viewer.may(Action::ManageCluster, Place::Server, &state) {
         return setup::steps(&state, &viewer, Entered::default());
     }
-    blocking(move || page(&state, &viewer)).await.unwrap_or_else(|error| server_failed(&error))
+    blocking(move || page(&app, &state, &viewer)).await.unwrap_or_else(|error| server_failed(&error))
 }
 
-fn page(state: &State, viewer: &Viewer) -> Response {
+fn page(app: &App, state: &State, viewer: &Viewer) -> Response {
     let (scope, place) = (viewer.scope(state), href("", [("va", viewer.asked().filter("va"))]));
     let needs = Need::all(&scope);
     let mut used: Vec<_> = scope.holdings().filter(|one| one.pool.in_use > 0).collect();
@@ -65,7 +65,7 @@ fn page(state: &State, viewer: &Viewer) -> Response {
     let table = if needs.is_empty() {
         fullest(&scope, &used)
     } else {
-        to_buy(&scope, viewer, &needs[..needs.len().min(SHOWN)])
+        to_buy(&scope, viewer, &needs[..needs.len().min(SHOWN)], &app.context.service.lists().sums())
     };
     let mut alerts: Vec<_> = state
         .alerts()
@@ -134,22 +134,16 @@ fn named(scope: &Scope<'_>, places: &[Holding<'_>]) -> Cell {
         .into()
 }
 
-fn to_buy(scope: &Scope<'_>, viewer: &Viewer, needs: &[Need<'_>]) -> Table {
-    let short: BTreeSet<_> = needs.iter().flat_map(|need| &need.short).map(|one| (one.va.id, one.license.id)).collect();
-    let mut most = BTreeMap::<LicenseId, (u64, &Instance)>::new();
-    for instance in scope.state.instances(None) {
-        for &(license, count) in instance.usage.iter() {
-            if most.get(&license).is_none_or(|(known, _)| count > *known) && short.contains(&(instance.va, license)) {
-                most.insert(license, (count, instance));
-            }
-        }
-    }
+fn to_buy(scope: &Scope<'_>, viewer: &Viewer, needs: &[Need<'_>], sums: &Sums) -> Table {
     let in_use = |need: &Need<'_>| need.short.iter().map(|one| one.pool.in_use).sum::<u64>();
     let longest = needs.iter().map(in_use).max().unwrap_or(0);
     let rows = needs.iter().map(|need| {
         let (id, purchased) = (need.license.id, need.short.iter().map(|one| one.pool.purchased).sum::<u64>());
-        let user = most.get(&id).map(|(count, instance)| {
-            link(instance.name(), format!("/product-instances/{}", instance.id)).and("·").and(*count).class("mute")
+        let types = need.short.iter().filter_map(|one| sums.get(&one.va.id)).flat_map(|types| types.values());
+        let most = types.filter_map(|sum| Some(sum.licenses.get(&id)?.most)).max();
+        let user = most.and_then(|(count, Reverse(instance))| {
+            let name = scope.state.instance(instance)?.name();
+            Some(link(name, format!("/product-instances/{instance}")).and("·").and(count).class("mute"))
         });
         let missing = Cell::from(need.missing())
             .class("short")

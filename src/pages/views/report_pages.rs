@@ -42,7 +42,7 @@ async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>, Path(
     let Some(report) = Report::named(&name) else { return super::not_found().await };
     let page = blocking(move || {
         let state = app.state();
-        let table = (report.table)(&viewer.scope(&state), &viewer.asked()).still();
+        let table = (report.table)(&viewer.scope(&state), &viewer.asked(), app.context.service.lists()).still();
         frame(&state, &viewer, HREF, report.title).lead(report.about).table(viewer.with_places(&state, table)).page()
     });
     page.await.unwrap_or_else(|error| server_failed(&error))

@@ -110,6 +110,9 @@ pub async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -
             .map(|user| (link(&user.name, format!("/users/{}", segment(&user.name))), user.role.as_str().into()))
             .collect(),
     );
+    let receivers = state.receivers().filter(|one| viewer.may_somewhere(Action::ManageSettings) && has(&[&one.name]));
+    let receivers = receivers.map(|one| (link(&one.name, super::notices::own(&one.name)), Cell::default()));
+    add("Receiver of notices", "/notices", 0, receivers.collect());
     let settings = calls::settings::all()
         .filter(|one| viewer.may_somewhere(Action::ManageSettings) && is_about(&[one.key, one.title, one.description]));
     add(

@@ -44,15 +44,12 @@ async fn set_rule(Of(app): Of<Arc<App>>, Posted { viewer, form }: Posted) -> Ans
     let (account, virtual_account) =
         if va.is_empty() { files::chosen(&app.state(), &form.get("place")) } else { (account, va) };
     let kind = if kind == "cap" { SeatRuleKind::Cap } else { SeatRuleKind::Reservation };
-    let asked = SetSeatRuleRequest {
-        account,
-        virtual_account,
-        license,
-        kind: kind.into(),
-        name,
-        count: form.number("count", "the count")?,
+    let set = async {
+        let count = form.number("count", "the count")?;
+        let asked = SetSeatRuleRequest { account, virtual_account, license, kind: kind.into(), name, count };
+        called(SeatRules::set(&app.context.service, viewer.ask(&form, asked)).await)
     };
-    match called(SeatRules::set(&app.context.service, viewer.ask(&form, asked)).await) {
+    match set.await {
         Ok(()) => Ok(Done::Saved.at(HREF)),
         Err(error) => page_of(&app, viewer, Entered::refused(form, error)).await,
     }
