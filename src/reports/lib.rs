@@ -131,7 +131,7 @@ impl Report {
         Self {
             name: "use-by-product",
             title: "Use by product",
-            about: "Which product types use each license now, beside the peak of all types in the last 90 days.",
+            about: "Which product types use each license now, and the peak of the license in the last 90 days.",
             table: products::use_by_product,
         },
         Self {
