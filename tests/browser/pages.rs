@@ -184,8 +184,15 @@ fn expected(page: &Page, line: &str) -> bool {
 /// The elements that the Tab key does not reach, or on which the focus is not visible.
 fn tab_through(browser: &Browser) -> Vec<String> {
     let script = include_str!("stops.js");
+    // A live update would replace the elements that were counted.
+    browser.run(
+        "window.held = [...document.querySelectorAll(':is(#live, #head, #pages, #state):not([data-final])')];
+         held.forEach((part) => (part.dataset.final = ''))",
+    );
     browser.press_tab(browser.run(script).as_u64().unwrap());
-    serde_json::from_value(browser.run(script)).unwrap()
+    let faults = serde_json::from_value(browser.run(script)).unwrap();
+    browser.run("held.forEach((part) => delete part.dataset.final)");
+    faults
 }
 
 /// The errors that the checks find on a page with deliberate errors.
