@@ -405,6 +405,33 @@ async fn a_caller_that_goes_away_delays_no_other() {
     sim.end().await;
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_command_after_a_burst_does_not_wait_for_callers_that_do_not_return() {
+    let sim = Sim::form(1, 1, &[]).await;
+    let ledger = sim.nodes[&1].replica.ledger();
+    for round in 0..10 {
+        let create = |name: usize| ledger.propose(0, "tester", request_account(&format!("account-{round}-{name}")));
+        futures::future::try_join_all((1..=32).map(create)).await.unwrap();
+        let alone = tokio::time::timeout(Duration::from_secs(30), create(0)).await.expect("it still waits");
+        assert!(matches!(alone, Ok(Outcome::Created(_))), "{alone:?}");
+    }
+    sim.end().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_hand_over_completes_the_commands_that_wait_for_others() {
+    let sim = Sim::form(1, 3, &[3]).await;
+    sim.converge().await;
+    let first = sim.nodes[&1].replica.clone();
+    let ledger = first.ledger();
+    let mut waiting = std::pin::pin!(ledger.propose(0, "tester", request_account("gathered")));
+    assert!(futures::poll!(waiting.as_mut()).is_pending());
+    first.transfer_to(2, async {}).await.unwrap();
+    let outcome = waiting.await;
+    assert!(matches!(outcome, Ok(Outcome::Created(_))), "{outcome:?}");
+    sim.end().await;
+}
+
 /// A hostile witness wins an election and appends a batch that it has created, or an old one. `forge` receives the term
 /// before and the witness as leader. It returns the batch, and the leader that its entry names.
 async fn hostile(forge: impl Fn(u64, LeaderId) -> (Envelope, LeaderId)) {

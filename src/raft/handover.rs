@@ -39,6 +39,7 @@ impl Replica {
         }
         let _turn = self.handing_over.try_lock().map_err(|_| TransferError::UnderWay)?;
         self.fit_to_lead(node_id)?;
+        self.proposer.flush();
         self.guard.drain(true);
         let result = self.hand_over(node_id, remove_address).await;
         self.guard.drain(false);

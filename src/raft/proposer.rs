@@ -1,8 +1,8 @@
 //! Combines commands into batches. It adds the time stamp and the MAC, proposes the batch, and returns the outcomes.
 //!
-//! It has no task. Each caller first lets other ready tasks add their commands. Then it sends the next batch itself,
-//! if the pipeline has space. If the pipeline is full, the commands wait until a batch is complete, and the task
-//! that completes it sends them.
+//! It has no task. A caller first lets others add their commands. Then it sends the next batch itself, if the pipeline
+//! has space. If the pipeline is full, the commands wait until a batch is complete, and the task that completes it
+//! sends them.
 
 use super::clock::Stamper;
 use super::core::{Core, Written};
@@ -17,7 +17,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use store::codec::{Batch, CodecError, Epoch};
 use store::{Callback, Envelope};
-use tokio::sync::oneshot;
+use tokio::sync::{Notify, oneshot};
 use tokio::time::Instant;
 
 /// The highest number of commands that wait or are in progress. More are refused. At full speed, this is the work of a
@@ -29,6 +29,10 @@ pub const MAX_BATCH: usize = 256;
 /// The highest number of batches in progress. Two are enough to keep all steps busy; more would only
 /// make the batches smaller.
 pub const MAX_IN_FLIGHT: usize = 2;
+/// A batch of this size does not wait for more commands.
+const LARGE_BATCH: usize = 64;
+/// A batch waits for more commands at most until this time after the previous batch.
+const GATHER: Duration = Duration::from_millis(8);
 /// How long a caller waits. It is longer than any election. After it, the outcome is unknown.
 pub const PROPOSE_TIMEOUT: Duration = Duration::from_secs(5);
 /// How often a batch is created again because leadership was lost and won again before it was appended.
@@ -53,7 +57,38 @@ struct Queue {
     sealing: bool,
     in_flight: usize,
     in_flight_commands: usize,
+    /// An estimate of the number of callers: the recent peak of [`Queue::pending`].
+    callers: usize,
+    /// When the previous batch was sent.
+    sent: Option<Instant>,
     stopped: Option<String>,
+}
+
+impl Queue {
+    fn pending(&self) -> usize {
+        self.waiting.len() + self.in_flight_commands
+    }
+
+    fn push(&mut self, waiting: Waiting) {
+        self.waiting.push_back(waiting);
+        self.callers = self.callers.max(self.pending());
+    }
+
+    /// Whether the waiting commands should wait for more. A batch costs as much processor time as several requests, so
+    /// it waits for half of the callers. The other half keeps the pipeline busy.
+    fn expects_more(&self) -> bool {
+        (1..(self.callers / 2).min(LARGE_BATCH)).contains(&self.waiting.len())
+    }
+
+    fn take_batch(&mut self) -> Vec<Waiting> {
+        let count = self.waiting.len().min(MAX_BATCH);
+        self.in_flight += 1;
+        self.in_flight_commands += count;
+        // The estimate follows a load that falls slowly.
+        self.callers = self.callers * 15 / 16;
+        self.sent = Some(Instant::now());
+        self.waiting.drain(..count).collect()
+    }
 }
 
 #[derive(Debug, Default)]
@@ -88,6 +123,8 @@ pub trait StateSource: Send + Sync + 'static {
 pub struct Proposer {
     parts: ProposerParts,
     queue: Mutex<Queue>,
+    /// Wakes the caller that gathers commands.
+    enough: Notify,
     /// The number of batches since the start.
     sealed: AtomicU64,
     /// When the last round of [`Ledger::confirm`] began, and its result.
@@ -102,6 +139,7 @@ impl Proposer {
             parts,
             confirmed,
             queue: Mutex::default(),
+            enough: Notify::new(),
             sealed: AtomicU64::new(0),
             stats: ProposerStats::default(),
         })
@@ -110,8 +148,7 @@ impl Proposer {
     /// The number of commands that wait or are in progress.
     #[must_use]
     pub fn pending(&self) -> usize {
-        let queue = self.queue.lock();
-        queue.waiting.len() + queue.in_flight_commands
+        self.queue.lock().pending()
     }
 
     pub(super) fn is_active(&self) -> bool {
@@ -147,39 +184,62 @@ impl Proposer {
         if let Some(why) = &queue.stopped {
             return Err(ProposeError::Stopped { why: why.clone() });
         }
-        if queue.waiting.len() + queue.in_flight_commands >= MAX_WAITING {
+        if queue.pending() >= MAX_WAITING {
             drop(queue);
             self.stats.refused_busy.fetch_add(1, Ordering::Relaxed);
             return Err(ProposeError::Busy { retry_after_ms: 250 });
         }
-        queue.waiting.push_back(Waiting { request, reply, attempts: 0 });
+        let expected = queue.expects_more();
+        queue.push(Waiting { request, reply, attempts: 0 });
+        if expected && !queue.expects_more() {
+            drop(queue);
+            self.enough.notify_waiters();
+        }
         Ok(outcome)
     }
 
-    /// Lets all ready tasks run, then sends the waiting commands. Under load, many of these tasks add commands. Without
-    /// load, this costs a microsecond.
+    /// Lets all ready tasks run, waits for the commands that are expected, and then sends all. Without load, this costs
+    /// a microsecond.
     async fn gather(self: &Arc<Self>) {
         if std::mem::replace(&mut self.queue.lock().gathering, true) {
             return;
         }
         let gathering = Gathering(self);
         tokio::task::yield_now().await;
+        let enough = self.enough.notified();
+        let previous = {
+            let queue = self.queue.lock();
+            queue.sent.filter(|_| queue.expects_more())
+        };
+        if let Some(end) = previous.map(|sent| sent + GATHER)
+            && (end <= Instant::now() || tokio::time::timeout_at(end, enough).await.is_err())
+        {
+            // There are fewer callers than before.
+            let mut queue = self.queue.lock();
+            queue.callers = queue.pending();
+        }
         drop(gathering);
+    }
+
+    fn send_gathered(self: &Arc<Self>) {
+        self.queue.lock().gathering = false;
+        self.pump();
+    }
+
+    /// Sends the commands that wait for others. Call it before this node stops accepting commands.
+    pub(super) fn flush(self: &Arc<Self>) {
+        self.queue.lock().callers = 0;
+        self.send_gathered();
+        self.enough.notify_waiters();
     }
 
     /// Sends batches while the pipeline has space. Only one caller does this at a time, so that batches reach the log
     /// in the order of their time stamps. It also sends the commands that others add in the meantime.
     fn pump(self: &Arc<Self>) {
         let mut queue = self.queue.lock();
-        if queue.gathering || queue.sealing {
-            return;
-        }
-        while queue.in_flight < MAX_IN_FLIGHT && !queue.waiting.is_empty() {
-            let count = queue.waiting.len().min(MAX_BATCH);
-            let batch: Vec<Waiting> = queue.waiting.drain(..count).collect();
+        while !queue.gathering && !queue.sealing && queue.in_flight < MAX_IN_FLIGHT && !queue.waiting.is_empty() {
+            let batch = queue.take_batch();
             queue.sealing = true;
-            queue.in_flight += 1;
-            queue.in_flight_commands += count;
             drop(queue);
             self.send(batch);
             queue = self.queue.lock();
@@ -309,8 +369,7 @@ struct Gathering<'a>(&'a Arc<Proposer>);
 
 impl Drop for Gathering<'_> {
     fn drop(&mut self) {
-        self.0.queue.lock().gathering = false;
-        self.0.pump();
+        self.0.send_gathered();
     }
 }
 
@@ -389,5 +448,36 @@ impl Ledger for Arc<Proposer> {
 
     fn state(&self) -> Arc<State> {
         self.parts.state.state()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Adds commands until no more are expected, and returns the size of the batch. The previous one is complete.
+    fn next_batch(queue: &mut Queue, at_once: usize) -> usize {
+        (queue.in_flight, queue.in_flight_commands) = (0, 0);
+        while queue.waiting.len() < at_once || queue.expects_more() {
+            queue.push(Waiting { request: nothing(), reply: oneshot::channel().0, attempts: 0 });
+        }
+        queue.take_batch().len()
+    }
+
+    #[test]
+    fn a_batch_waits_for_at_most_half_of_the_recent_callers() {
+        for (callers, expected) in [(1, 1), (4, 1), (17, 7), (64, 30), (MAX_BATCH, LARGE_BATCH)] {
+            let mut queue = Queue::default();
+            assert_eq!(next_batch(&mut queue, callers), callers);
+            assert!(!queue.expects_more(), "an empty batch waits");
+            assert_eq!(next_batch(&mut queue, 1), expected, "after {callers} callers");
+        }
+    }
+
+    #[test]
+    fn waiting_does_not_keep_the_batches_large() {
+        let mut queue = Queue::default();
+        next_batch(&mut queue, MAX_BATCH);
+        assert!((0..100).any(|_| next_batch(&mut queue, 1) == 1));
     }
 }
