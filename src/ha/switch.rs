@@ -66,7 +66,7 @@ impl Ledger for SwitchLedger {
     }
 
     fn state(&self) -> Arc<State> {
-        match self.current.load_full() {
+        match &*self.current.load() {
             Some(ledger) => ledger.state(),
             None => self.off.load().1.clone(),
         }

@@ -56,7 +56,9 @@ impl<'a> Attributed<'a> {
         let status = if let AnswerBody::Refused(refused) = &body { refused.status } else { 200 };
         let (can, ignored) = (self.can.iter().map(|name| (*name).into()).collect(), self.ignored.clone());
         let answer = Answer { can, ignored, ..Answer::new(&self.request, self.now.0, body) };
-        let payload = serde_json::to_vec(&answer).map_err(internal)?;
+        // Enough for most answers.
+        let mut payload = Vec::with_capacity(1024);
+        serde_json::to_writer(&mut payload, &answer).map_err(internal)?;
         Ok(Signed { status, body: self.signer.sign(&payload, known_signer).map_err(internal)? })
     }
 

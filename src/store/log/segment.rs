@@ -19,8 +19,9 @@ const LOG_FORMAT: u16 = 1;
 
 const EXTENSION: &str = "wal";
 
-/// The size of the pieces in which zeros are written.
-const FILL: usize = 1 << 20;
+/// The size of the pieces in which zeros are written. Linux can cache each piece as one unit, and then goes through all
+/// its blocks at each sync. So large pieces make each append slower.
+const FILL: usize = 32 << 10;
 
 /// An open segment file.
 #[derive(Debug)]
