@@ -29,6 +29,8 @@ use serde_json::json;
 /// The number of browsers that open each page, one after the other, each with a separate profile.
 const BROWSERS: usize = 10;
 const TARGET: &str = "≤ 100";
+/// An answer with one word. Its time is what the browser alone needs on this machine.
+const ONE_WORD: Page = Page { name: "one-word", path: "/healthz", status: 200, changes: false };
 
 /// Milliseconds from the start of the navigation, once the page has loaded.
 const TIMES: &str = "
@@ -67,7 +69,7 @@ fn main() {
     let Some(lab) = Lab::new() else { std::process::exit(1) };
     lab.user("ann", &["--role", "system-administrator"]);
     let driver = Driver::new(&lab);
-    let pages: Vec<&Page> = [&SIGN_IN].into_iter().chain(PAGES).collect();
+    let pages: Vec<&Page> = [&SIGN_IN].into_iter().chain(PAGES).chain([&ONE_WORD]).collect();
     let mut times: Vec<Times> = pages.iter().map(|_| Times::default()).collect();
     for _ in 0..if quick { 1 } else { BROWSERS } {
         let browser = driver.browser();
@@ -83,7 +85,8 @@ fn main() {
     let (mut painted, mut loaded) = (Vec::new(), Vec::new());
     for (page, times) in pages.iter().zip(times) {
         eprintln!("{}: {} ms", page.path, number(times.painted.median()));
-        let row = |runs| Row { what: page.path.to_owned(), unit: "ms", runs, target: Some(TARGET) };
+        let target = (page.path != ONE_WORD.path).then_some(TARGET);
+        let row = |runs| Row { what: page.path.to_owned(), unit: "ms", runs, target };
         painted.push(row(times.painted));
         loaded.push(row(times.loaded));
     }
