@@ -212,7 +212,8 @@ impl Envelope {
         if format != BATCH_FORMAT {
             return Err(CodecError::UnknownFormat { what: "batch", found: format, known: BATCH_FORMAT });
         }
-        let batch: Batch = decode(batch)?;
+        let no_forgery = |error: CodecError| if error.is_forgery() { serde::de::Error::custom(error) } else { error };
+        let batch: Batch = decode(batch).map_err(no_forgery)?;
         if batch.term != leader.term {
             return Err(CodecError::WrongTerm { sealed: batch.term, entry: leader.term });
         }
@@ -294,6 +295,17 @@ mod tests {
         longer.push(0);
         assert!(matches!(Envelope(longer.into()).open(leader(3, 1), None), Err(CodecError::TrailingBytes(1))));
         assert!(matches!(Envelope(Bytes::from_static(b"x")).open(leader(3, 1), None), Err(CodecError::Short { .. })));
+    }
+
+    #[test]
+    fn a_batch_with_the_right_mac_is_no_forgery_even_if_it_is_cut_short() {
+        let auth = Xor(1);
+        let whole = Envelope::seal(&batch(), &|body| auth.seal(None, body)).unwrap().0;
+        for end in Seal::LEN + 2..whole.len() {
+            let body = &whole[Seal::LEN..end];
+            let cut = Envelope([&auth.seal(None, body).unwrap().to_bytes()[..], body].concat().into());
+            assert!(!cut.open(leader(3, 1), Some(&auth)).unwrap_err().is_forgery(), "cut at {end}");
+        }
     }
 
     #[test]
