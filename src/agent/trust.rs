@@ -7,7 +7,7 @@ use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD as B64};
 use crypto::certificate::{ACCOUNT_URI, certificate_key, certificates_from_pem, fingerprint, uris, validity};
 use crypto::chain::{Use, issuer};
-use crypto::jws::{Jws, PublicKey};
+use crypto::jws::{Header, Jws, PublicKey};
 use crypto::sha256;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -128,7 +128,7 @@ impl Trust {
         if !newcomer && self.account.as_ref().is_some_and(|account| *account != signer.account) {
             return Err(untrusted("it comes from another account than the one of this product"));
         }
-        self.check_signature(jws, &signer.key)?;
+        self.check_signature(jws, &header, &signer.key)?;
         if answer.request != B64.encode(request) {
             return Err(untrusted("it answers another request"));
         }
@@ -142,12 +142,12 @@ impl Trust {
         Ok(answer)
     }
 
-    fn check_signature(&self, jws: &Jws, key: &PublicKey) -> Result<(), AgentError> {
+    fn check_signature(&self, jws: &Jws, header: &Header, key: &PublicKey) -> Result<(), AgentError> {
         #[cfg(feature = "simulation")]
         if self.skips_signature {
             return Ok(());
         }
-        jws.verify(key).map(drop).map_err(untrusted)
+        jws.check(header, key).map_err(untrusted)
     }
 
     /// Accepts the chain if it ends at the pinned root. Without a pin, it pins the root of the first chain
@@ -202,7 +202,7 @@ mod tests {
     use crate::message::RegisteredAnswer;
     use license::Millis;
     use pki::ca::{Authority, Leaf, Purpose, csr};
-    use pki::jws::{Algorithm, Header, SigningKey};
+    use pki::jws::{Algorithm, SigningKey};
 
     const NOW: Millis = Millis(1_760_000_000_000);
 

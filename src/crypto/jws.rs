@@ -287,6 +287,19 @@ impl PublicKey {
     }
 }
 
+impl rcgen::PublicKeyData for PublicKey {
+    fn der_bytes(&self) -> &[u8] {
+        &self.raw
+    }
+
+    fn algorithm(&self) -> &'static rcgen::SignatureAlgorithm {
+        match self.algorithm {
+            Algorithm::EdDsa => &rcgen::PKCS_ED25519,
+            Algorithm::Es256 => &rcgen::PKCS_ECDSA_P256_SHA256,
+        }
+    }
+}
+
 /// The protected header. Readers must understand all its members.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -403,7 +416,15 @@ impl Jws {
     /// # Errors
     /// When a check fails.
     pub fn verify(&self, key: &PublicKey) -> Result<Vec<u8>, PkiError> {
-        let header = self.header()?;
+        self.check(&self.header()?, key)?;
+        self.payload_unverified()
+    }
+
+    /// The checks of [`Self::verify`], for a caller that has already read the `header` and the payload.
+    ///
+    /// # Errors
+    /// When a check fails.
+    pub fn check(&self, header: &Header, key: &PublicKey) -> Result<(), PkiError> {
         let expected = match key.algorithm() {
             Algorithm::EdDsa => "EdDSA",
             Algorithm::Es256 => "ES256",
@@ -421,8 +442,7 @@ impl Jws {
         signed.push_str(&self.protected);
         signed.push('.');
         signed.push_str(&self.payload);
-        key.verify(signed.as_bytes(), &signature)?;
-        self.payload_unverified()
+        key.verify(signed.as_bytes(), &signature)
     }
 }
 

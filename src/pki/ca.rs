@@ -187,9 +187,15 @@ impl Authority {
     /// # Errors
     /// When the request is malformed, its signature is wrong, or a name in `leaf` is not allowed.
     pub fn issue_leaf(&self, csr_der: &[u8], leaf: &Leaf) -> Result<Vec<u8>, PkiError> {
-        let csr = parse_csr(csr_der)?;
-        let params = leaf_params(leaf)?;
-        Ok(params.signed_by(&csr.public_key, &self.issuer).map_err(cert_error)?.der().to_vec())
+        self.issue_for_key(&parse_csr(csr_der)?.public_key, leaf)
+    }
+
+    /// Like [`Self::issue_leaf`], for the key of a request that [`csr_public_key`] has already checked.
+    ///
+    /// # Errors
+    /// When a name in `leaf` is not allowed.
+    pub fn issue_for_key(&self, key: &impl rcgen::PublicKeyData, leaf: &Leaf) -> Result<Vec<u8>, PkiError> {
+        Ok(leaf_params(leaf)?.signed_by(key, &self.issuer).map_err(cert_error)?.der().to_vec())
     }
 
     /// Signs a list of revoked certificates (RFC 5280, section 5), as DER. The result always has the same bytes.

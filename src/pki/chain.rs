@@ -114,6 +114,15 @@ mod tests {
     }
 
     #[test]
+    fn a_request_and_its_key_get_the_same_certificate() {
+        let (root, leaf) = (Authority::self_signed("Root", 7300, NOW).unwrap(), leaf(Purpose::Client));
+        for key in [Algorithm::EdDsa, Algorithm::Es256].map(|algorithm| SigningKey::generate(algorithm).unwrap()) {
+            let requested = root.issue_leaf(&csr(&key, "x").unwrap(), &leaf).unwrap();
+            assert_eq!(root.issue_for_key(&key.public_key(), &leaf).unwrap(), requested);
+        }
+    }
+
+    #[test]
     fn a_request_with_a_wrong_signature_is_refused() {
         let root = Authority::self_signed("Root", 7300, NOW).unwrap();
         let mut request = csr(&SigningKey::generate(Algorithm::EdDsa).unwrap(), "x").unwrap();
