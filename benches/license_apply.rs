@@ -71,7 +71,7 @@ fn register(token_hash: Digest32, n: u64) -> Command {
     let (not_before, not_after) = (Millis(START), Millis(START + CERTIFICATE_LIFE));
     Command::Register {
         token_hash,
-        udi: Udi { pid: "EX-9300-48P".into(), sn: format!("FCW{n:08}") },
+        udi: Udi::new("EX-9300-48P", format!("FCW{n:08}")),
         host_name: Some(format!("switch-{n}.example.net")),
         product_type: "Example Switch 9300".into(),
         software_version: "17.12.4".into(),

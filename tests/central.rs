@@ -442,7 +442,7 @@ fn product(ledger: &Memory, va: VirtualAccountId, n: u8) -> InstanceId {
     let (key_hash, not_after) = ([n; 32], at.plus(CERTIFICATE_LIFE));
     let registered = ledger.must(Command::Register {
         token_hash,
-        udi: Udi { pid: "ROUTER".into(), sn: n.to_string() },
+        udi: Udi::new("ROUTER", n.to_string()),
         host_name: None,
         product_type: "Router".into(),
         software_version: "1".into(),

@@ -503,7 +503,7 @@ impl Gui {
             let number = host.is_some() as u8;
             let instance = self.done(Command::Register {
                 token_hash: [text.len() as u8; 32],
-                udi: Udi { pid: text.into(), sn: format!("{text}{number}") },
+                udi: Udi::new(text, format!("{text}{number}")),
                 host_name: host,
                 product_type: text.into(),
                 software_version: text.into(),

@@ -145,7 +145,7 @@ pub async fn register(ledger: &dyn Ledger, n: u64) -> Result<InstanceId> {
     };
     let register = Command::Register {
         token_hash: [7; 32],
-        udi: Udi { pid: "BENCH".into(), sn: format!("{n}") },
+        udi: Udi::new("BENCH", format!("{n}")),
         host_name: Some(format!("bench-{n}.example.net")),
         product_type: "Bench".into(),
         software_version: "1".into(),

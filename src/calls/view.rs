@@ -168,7 +168,7 @@ pub fn instance_id(name: &str) -> Option<InstanceId> {
 fn device(name: &str) -> Option<Udi> {
     let shown = name.strip_prefix("UDI_PID:").and_then(|rest| rest.trim_end_matches(';').split_once(";UDI_SN:"));
     let (pid, sn) = shown.or_else(|| name.split_once(':'))?;
-    Some(Udi { pid: pid.to_owned(), sn: sn.to_owned() })
+    Some(Udi::new(pid, sn))
 }
 
 /// The account of an instance.

@@ -81,7 +81,9 @@ impl State {
                 }
                 let (counted, over_used) = used.entry((instance.va, *license)).or_default();
                 *counted += count;
-                *over_used += self.pool(instance.va, *license).map_or(0, |pool| instance.over_used(pool));
+                if !instance.over_used.is_empty() {
+                    *over_used += self.pool(instance.va, *license).map_or(0, |pool| instance.over_used(pool));
+                }
             }
         }
         let mut alerts = 0;

@@ -47,8 +47,8 @@ impl Instance {
     pub(super) fn group(&self, license: LicenseId) -> Option<Group<CountedBy>> {
         let holder = self.holder.as_ref()?;
         let (_, by) = holder.shared.iter().find(|(shared, _)| *shared == license)?;
-        let name = if *by == CountedBy::User { &holder.user } else { &self.udi.sn };
-        (!name.is_empty()).then(|| (self.va, license, *by, name.clone()))
+        let name = if *by == CountedBy::User { holder.user.as_str() } else { &self.udi.sn };
+        (!name.is_empty()).then(|| (self.va, license, *by, name.to_owned()))
     }
 
     fn shares(&self) -> impl Iterator<Item = (Group<CountedBy>, u64, InstanceId)> {

@@ -77,9 +77,10 @@ macro_rules! records {
 
             /// All records, sorted by key.
             pub fn records(&self) -> impl Iterator<Item = (RecordKey, Record)> + Send + '_ {
-                std::iter::empty()
-                    $(.chain(records!(@all $form self.$field).map(Record::$name)))+
-                    .map(|record| (record.key(), record))
+                // Not a chain of iterators, which would copy each record once for every later table.
+                let tables: [Box<dyn Iterator<Item = Record> + Send>; _] =
+                    [$(Box::new(records!(@all $form self.$field).map(Record::$name)),)+];
+                tables.into_iter().flatten().map(|record| (record.key(), record))
             }
 
             fn put(&mut self, record: Record) {

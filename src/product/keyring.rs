@@ -7,7 +7,7 @@ use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD as B64;
 use license::{Account, AccountId, AccountKeys, AccountStatus, IdCertificate, Instance, InstanceId, Millis, State};
 use pki::ca::{Authority, Leaf, Purpose, certificate_key, uris};
-use pki::jws::{Algorithm, Header, SigningKey};
+use pki::jws::{Algorithm, Header, PublicKey, SigningKey};
 use pki::seal::Sealer;
 use pki::{PkiError, chain, hmac_sha256};
 use std::collections::HashMap;
@@ -100,7 +100,7 @@ impl AccountSigner {
     pub(super) fn issue(
         &self,
         instance: InstanceId,
-        csr: &[u8],
+        key: &PublicKey,
         record: &IdCertificate,
         crl: Option<String>,
     ) -> Result<Vec<u8>, PkiError> {
@@ -114,7 +114,7 @@ impl AccountSigner {
             not_before: record.not_before,
             not_after: record.not_after,
         };
-        self.ca.issue_leaf(csr, &leaf)
+        self.ca.issue_for_key(key, &leaf)
     }
 
     /// Signs the account's list of revoked ID certificates.

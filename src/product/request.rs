@@ -61,7 +61,7 @@ impl Envelope {
 
     /// Checks the signature and returns the payload.
     pub(super) fn verify(&self) -> Result<Vec<u8>, Problem> {
-        self.jws.verify(&self.key).map_err(|e| {
+        self.jws.check(&self.header, &self.key).and_then(|()| self.jws.payload_unverified()).map_err(|e| {
             let detail = format!("{e}; sign the bytes protected + \".\" + payload with the key in the header's jwk");
             Problem::new(Code::BadSignature, detail)
         })
@@ -71,7 +71,6 @@ impl Envelope {
 /// The content of a registration.
 #[derive(Debug)]
 pub(super) struct Registration {
-    pub csr: Vec<u8>,
     pub udi: Udi,
     pub host_name: Option<String>,
     pub product_type: String,
@@ -94,7 +93,7 @@ pub(super) struct Numbered {
 pub(super) enum Asked {
     Authorize(Vec<(String, u64)>),
     RenewAuthorization,
-    RenewId { csr: Vec<u8>, key_hash: Digest32 },
+    RenewId { key: PublicKey },
     Deregister,
 }
 
@@ -185,8 +184,7 @@ pub(super) fn registration(payload: RequestPayload, key: &PublicKey) -> Result<R
     let udi = need(kind, "udi", payload.udi)?;
     let former_key = payload.former_key.map(|former| proven(&former, &csr)).transpose()?;
     Ok(Registration {
-        csr,
-        udi: Udi { pid: udi.pid, sn: udi.sn },
+        udi: Udi::new(udi.pid, udi.sn),
         host_name: payload.host_name,
         product_type: need(kind, "product_type", payload.product_type)?,
         software_version: need(kind, "software_version", payload.software_version)?,
@@ -206,7 +204,7 @@ fn proven(former: &FormerKeyMember, csr: &[u8]) -> Result<Digest32, Problem> {
 
 fn device(device: DeviceMember) -> Device {
     let DeviceMember { pid, sn, host_name } = device;
-    Device { udi: Udi { pid, sn }.into(), host_name: host_name.map(Into::into) }
+    Device { udi: Udi::new(pid, sn).into(), host_name: host_name.map(Into::into) }
 }
 
 /// Parses a numbered request with a verified signature.
@@ -218,10 +216,7 @@ pub(super) fn numbered(mut payload: RequestPayload) -> Result<Numbered, Problem>
         }
         RequestType::Authorize => Asked::Authorize(usage(need(kind, "licenses", payload.licenses.take())?)?),
         RequestType::RenewAuthorization => Asked::RenewAuthorization,
-        RequestType::RenewId => {
-            let (csr, key) = csr(kind, payload.csr.take())?;
-            Asked::RenewId { csr, key_hash: key.hash() }
-        }
+        RequestType::RenewId => Asked::RenewId { key: csr(kind, payload.csr.take())?.1 },
         RequestType::Deregister => Asked::Deregister,
     };
     let number = need(kind, "number", payload.number)?;
@@ -237,7 +232,7 @@ pub(super) fn numbered(mut payload: RequestPayload) -> Result<Numbered, Problem>
         link: can(CHAIN).then(|| Link::read(payload.link.as_deref().unwrap_or_default())),
         seats: (can(SEATS) || payload.borrow_days.is_some())
             .then(|| seats.map(|seat| (seat.tag, seat.count)).collect()),
-        device: payload.device.map(|device| Box::new(Udi { pid: device.pid, sn: device.sn })),
+        device: payload.device.map(|device| Box::new(Udi::new(device.pid, device.sn))),
         borrow_days: payload.borrow_days,
         user: payload.user.unwrap_or_default(),
         label: payload.label.unwrap_or_default(),
@@ -253,7 +248,7 @@ pub(super) fn numbered(mut payload: RequestPayload) -> Result<Numbered, Problem>
 pub(super) fn report(payload: &RequestPayload, bytes: &[u8], key: &PublicKey) -> Result<license::Report, Problem> {
     let udi = need(payload.kind, "udi", payload.udi.clone())?;
     Ok(license::Report {
-        udi: Udi { pid: udi.pid, sn: udi.sn },
+        udi: Udi::new(udi.pid, udi.sn),
         key_hash: key.hash(),
         host_name: payload.host_name.clone(),
         product_type: need(payload.kind, "product_type", payload.product_type.clone())?,
@@ -298,9 +293,9 @@ impl Asked {
                 }
             }
             Self::RenewAuthorization => form.extend_from_slice(b"renew-authorization"),
-            Self::RenewId { key_hash, .. } => {
+            Self::RenewId { key } => {
                 form.extend_from_slice(b"renew-id");
-                form.extend_from_slice(key_hash);
+                form.extend_from_slice(&key.hash());
             }
             Self::Deregister => form.extend_from_slice(b"deregister"),
         }

@@ -19,7 +19,7 @@ use license::{
 };
 use net::{Limiter, Problem};
 use pki::ca::certificate_key;
-use pki::jws::{Header, Jws};
+use pki::jws::{Header, Jws, PublicKey};
 use pki::{equal_secrets, random};
 use raft::ProposeError;
 use std::net::IpAddr;
@@ -182,7 +182,7 @@ impl Service {
             former_key: registration.former_key,
         };
         let outcome = self.propose("product", command).await?;
-        self.registered(&ask, outcome, &registration.csr)
+        self.registered(&ask, outcome, &envelope.key)
     }
 
     /// The account of the token signs the time. Without a token, the signer that the product knows does.
@@ -195,12 +195,12 @@ impl Service {
         self.attribute(&signer, bytes, payload).answer(AnswerBody::Time)
     }
 
-    fn registered(&self, ask: &Attributed<'_>, outcome: Outcome, csr: &[u8]) -> Result<Signed, Problem> {
+    fn registered(&self, ask: &Attributed<'_>, outcome: Outcome, key: &PublicKey) -> Result<Signed, Problem> {
         let Outcome::Registered(done) = outcome else { return ask.refuse_or_fail(outcome) };
         let state = self.context.ledger.state();
         let names = names(&state, done.va);
         let crl = crl_url(&state, done.va);
-        let certificate = ask.signer.issue(done.instance, csr, &done.certificate, crl).map_err(internal)?;
+        let certificate = ask.signer.issue(done.instance, key, &done.certificate, crl).map_err(internal)?;
         ask.answer_with_chain(AnswerBody::Registered(RegisteredAnswer {
             instance: done.instance.to_string().into(),
             repeated: done.repeated,
@@ -253,7 +253,7 @@ impl Service {
             devices: registration.devices,
         };
         let outcome = self.propose("product", command).await?;
-        self.registered(&ask, outcome, &registration.csr)
+        self.registered(&ask, outcome, &envelope.key)
     }
 
     async fn numbered(&self, envelope: &Envelope, id: InstanceId, source: IpAddr) -> Result<Signed, Problem> {
@@ -299,18 +299,18 @@ impl Service {
             Sender::default()
         };
         self.leases.hear(id).await?;
-        let (action, csr) = match asked {
+        let (action, key) = match asked {
             Asked::Authorize(usage) => (InstanceAction::Authorize { usage }, None),
             Asked::RenewAuthorization => (InstanceAction::RenewAuthorization, None),
-            Asked::RenewId { csr, key_hash } => {
-                let certificate = self.new_certificate(key_hash);
-                (InstanceAction::RenewCertificate { certificate }, Some((csr, key_hash)))
+            Asked::RenewId { key } => {
+                let certificate = self.new_certificate(key.hash());
+                (InstanceAction::RenewCertificate { certificate }, Some(key))
             }
             Asked::Deregister => (InstanceAction::Deregister, None),
         };
         let command = Command::Numbered { instance: id, number, digest, action, sender };
         let instance = id.to_string();
-        match (self.propose(&format!("instance {id}"), command).await?, csr) {
+        match (self.propose(&format!("instance {id}"), command).await?, key) {
             (Outcome::Authorized(authorization), None) => {
                 let state = self.context.ledger.state();
                 let known = state.instance(id);
@@ -326,11 +326,11 @@ impl Service {
                     same.and_then(|same| ask.signer.seat_key(same)),
                 ))
             }
-            (Outcome::CertificateRenewed { .. }, Some((csr, key_hash))) => {
+            (Outcome::CertificateRenewed { .. }, Some(key)) => {
                 let state = self.context.ledger.state();
                 // A later request may have replaced the certificate in the meantime. Then this answer would contain a
                 // certificate that is no longer valid.
-                let known = state.instance(id).filter(|i| i.certificate.key_hash == key_hash);
+                let known = state.instance(id).filter(|i| i.certificate.key_hash == key.hash());
                 let Some(Instance { certificate: record, va, .. }) = known else {
                     return ask.refuse(
                         Code::Refused(Reason::State),
@@ -339,7 +339,7 @@ impl Service {
                     );
                 };
                 let crl = crl_url(&state, *va);
-                let certificate = ask.signer.issue(id, &csr, record, crl).map_err(internal)?;
+                let certificate = ask.signer.issue(id, &key, record, crl).map_err(internal)?;
                 let certificate = STANDARD.encode(certificate).into();
                 ask.answer(AnswerBody::IdRenewed(IdRenewedAnswer { instance: instance.into(), number, certificate }))
             }

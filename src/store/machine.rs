@@ -366,7 +366,7 @@ mod tests {
         let instance = |id: u64| Instance {
             id: InstanceId(id),
             va: VirtualAccountId(2),
-            udi: Udi { pid: "TEST-PID".into(), sn: format!("SN{id:08}") }.into(),
+            udi: Udi::new("TEST-PID", format!("SN{id:08}")).into(),
             host_name: Some(format!("router-{id}").into()),
             product_type: "router".into(),
             software_version: "17.9.4".into(),

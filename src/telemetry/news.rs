@@ -52,6 +52,7 @@ fn events(before: &State, after: &State) {
         let Event { seq, severity, kind, actor, message, .. } = event;
         let account = event.account.and_then(|id| after.account(id).or_else(|| before.account(id)));
         let account = account.map(|account| account.name.as_str());
+        let (kind, actor) = (kind.as_str(), actor.as_str());
         line!(severity, event = seq.0, kind, severity = severity.as_str(), account, actor, "{}", printable(message));
     }
 }

@@ -192,7 +192,7 @@ fn new(outcome: Outcome) -> InstanceId {
 }
 
 fn serials(rig: &Rig, instance: InstanceId) -> Vec<String> {
-    rig.state.instance(instance).unwrap().udis().map(|udi| udi.sn.clone()).collect()
+    rig.state.instance(instance).unwrap().udis().map(|udi| udi.sn.to_string()).collect()
 }
 
 #[test]

@@ -283,7 +283,7 @@ async fn all_instances_that_match_are_removed_unless_the_list_has_changed() {
         let (serial, key_hash) = (n.to_be_bytes(), licraft::pki::sha256(&n.to_be_bytes()));
         scene.gui.done(Command::Register {
             token_hash: [4; 32],
-            udi: Udi { pid: "PHONE".into(), sn: n.to_string() },
+            udi: Udi::new("PHONE", n.to_string()),
             host_name: None,
             product_type: "Phone".into(),
             software_version: "1".into(),

@@ -295,7 +295,7 @@ async fn a_product_instance_shows_its_contacts_certificate_members_and_events() 
     let page = async |serial: u8, days: u64, members: Vec<Device>| {
         let registered = gui.done(Command::Register {
             token_hash: [4; 32],
-            udi: Udi { pid: "CALLS".into(), sn: format!("SN{serial}") },
+            udi: Udi::new("CALLS", format!("SN{serial}")),
             host_name: Some(format!("calls-{serial}")),
             product_type: "Calls".into(),
             software_version: "15".into(),

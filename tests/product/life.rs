@@ -248,7 +248,7 @@ async fn one_device_of_a_product_cluster_registers_for_all_or_each_for_itself() 
     let shown = |site: &Site| {
         let state = site.ledger.state();
         let of = state.instances(None).flat_map(|i| i.devices().to_vec());
-        of.map(|d| (d.udi.sn.clone(), d.host_name.map(|h| h.to_string()))).collect::<Vec<_>>()
+        of.map(|d| (d.udi.sn.to_string(), d.host_name.map(|h| h.to_string()))).collect::<Vec<_>>()
     };
     assert_eq!(shown(&site), [("SN2".to_owned(), Some("router-2".to_owned())), ("SN3".into(), None)]);
 

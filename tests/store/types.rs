@@ -34,10 +34,12 @@ fn has(attributes: &[Attribute], path: &str, word: &str) -> bool {
 fn named(kind: &Type) -> String {
     // Without the spaces that the tokens have.
     let name = kind.to_token_stream().to_string().replace(' ', "");
-    // These two lists are stored in the same way.
-    match name.strip_prefix("Rare<").and_then(|rest| rest.strip_suffix('>')) {
-        Some(item) => format!("Box<[{item}]>"),
-        None => name,
+    // These types are stored in the same way.
+    match (name.strip_prefix("Rare<").and_then(|rest| rest.strip_suffix('>')), name.as_str()) {
+        (Some(item), _) => format!("Box<[{item}]>"),
+        (_, "SmolStr") => "String".into(),
+        (_, "Subjects") => "Vec<Subject>".into(),
+        _ => name,
     }
 }
 

@@ -85,7 +85,7 @@ impl Auditor {
             let Some((id, holder)) = holder.filter(|(id, _)| Some(**id) != except) else { continue };
             let came_with = holder.token == token_id;
             let proven = holder.certificate.key_hash == certificate.key_hash || (came_with && token.max_uses == 1);
-            let made_for = token.replaces.as_ref() == Some(&holder.udi.sn);
+            let made_for = token.replaces.as_deref() == Some(&holder.udi.sn);
             if (used_up && !came_with) || !(proven || made_for || self.failed(holder).0) {
                 self.claimed.insert(*id);
                 return Err(Reason::DeviceRegistered);

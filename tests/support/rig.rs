@@ -289,7 +289,7 @@ pub fn create_token(va: VirtualAccountId, hash: Digest32, expires_days: u64, max
 }
 
 pub fn register(token_hash: Digest32, device: u64, certificate: IdCertificate) -> Command {
-    let udi = Udi { pid: "PI-SOFTWARE".into(), sn: format!("SN{device}") };
+    let udi = Udi::new("PI-SOFTWARE", format!("SN{device}"));
     let host_name = device.is_multiple_of(2).then(|| format!("host-{device}"));
     let (product_type, software_version) = ("PI".to_owned(), "3.10".to_owned());
     Command::Register {
@@ -306,7 +306,7 @@ pub fn register(token_hash: Digest32, device: u64, certificate: IdCertificate) -
 
 /// The device as an additional member of a product.
 pub fn device(n: u64) -> Device {
-    let udi = Udi { pid: "PI-SOFTWARE".into(), sn: format!("SN{n}") };
+    let udi = Udi::new("PI-SOFTWARE", format!("SN{n}"));
     Device { udi: udi.into(), host_name: n.is_multiple_of(3).then(|| format!("member-{n}").into()) }
 }
 

@@ -168,9 +168,9 @@ pub fn event_message(state: &State, event: &license::Event) -> Event {
         number: event.seq.0,
         time: time(event.at),
         severity: Severity::from(event.severity).into(),
-        kind: event.kind.clone(),
+        kind: event.kind.to_string(),
         account: event.account.and_then(|id| state.account(id)).map(|account| account.name.clone()),
-        actor: event.actor.clone(),
+        actor: event.actor.to_string(),
         message: event.message.clone(),
     }
 }

@@ -141,8 +141,8 @@ fn message(state: &State, instance: &license::Instance) -> Instance {
         in_compliance: used.in_compliance,
     };
     let device = |device: &license::Device| Device {
-        pid: device.udi.pid.clone(),
-        serial_number: device.udi.sn.clone(),
+        pid: device.udi.pid.to_string(),
+        serial_number: device.udi.sn.to_string(),
         host_name: device.host_name.as_deref().filter(|name| !name.is_empty()).map(str::to_owned),
     };
     Instance {
@@ -158,8 +158,8 @@ fn message(state: &State, instance: &license::Instance) -> Instance {
             .chain(instance.duplicate.is_some().then_some(AlertKind::DuplicateInstance))
             .map(|kind| kind.title().to_owned())
             .collect(),
-        pid: instance.udi.pid.clone(),
-        serial_number: instance.udi.sn.clone(),
+        pid: instance.udi.pid.to_string(),
+        serial_number: instance.udi.sn.to_string(),
         software_version: instance.software_version.to_string(),
         registered: time(instance.registered),
         authorized_until: time(state.in_force_until(instance)),

@@ -125,11 +125,8 @@ impl Instance {
     }
 
     /// The subjects for an event about this instance.
-    pub(crate) fn subjects(&self) -> Vec<Subject> {
-        // With room for the license that most events add.
-        let mut subjects = Vec::with_capacity(3);
-        subjects.extend([Subject::Instance(self.id), Subject::VirtualAccount(self.va)]);
-        subjects
+    pub(crate) fn subjects(&self) -> Subjects {
+        smallvec![Subject::Instance(self.id), Subject::VirtualAccount(self.va)]
     }
 }
 

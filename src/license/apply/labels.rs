@@ -24,7 +24,7 @@ impl Apply<'_> {
             self.state.licenses.insert(id, Arc::new(License { labels, ..license.clone() }));
             self.changes.insert(RecordKey::License(id));
             let message = inputs::cut(&message, MAX_MESSAGE).to_owned();
-            self.inform_about(account, "license-labelled", message, vec![Subject::License(id)]);
+            self.inform_about(account, "license-labelled", message, smallvec![Subject::License(id)]);
         }
         Ok(Outcome::Done)
     }

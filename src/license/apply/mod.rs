@@ -35,6 +35,7 @@ mod virtual_accounts;
 use super::*;
 use instances::instance_name;
 pub(super) use marks::Faults;
+use smallvec::{SmallVec, smallvec};
 use std::sync::Arc;
 pub(super) use time::is_about_clock;
 
@@ -47,6 +48,9 @@ const TIME: &str = "time";
 /// The actor of changes that the cluster makes for itself. They are not important for users.
 pub const UPKEEP: &str = "cluster";
 
+/// Most products use at most this many licenses. Lists of this length need no allocation.
+const FEW: usize = 4;
+
 /// The command that is being carried out.
 struct Apply<'a> {
     state: &'a mut State,
@@ -57,7 +61,7 @@ struct Apply<'a> {
     now: Millis,
     before: Millis,
     /// Pools that have changed and are not settled yet ([`Apply::settle_pools`]).
-    unsettled: Vec<(VirtualAccountId, LicenseId)>,
+    unsettled: SmallVec<[(VirtualAccountId, LicenseId); FEW]>,
     /// The changed pools with a shortage; see [`Apply::date_shortages`].
     short: Vec<(VirtualAccountId, LicenseId)>,
 }
@@ -94,7 +98,7 @@ impl State {
 
 impl<'a> Apply<'a> {
     fn new(state: &'a mut State, changes: &'a mut Changes, actor: &'a str, now: Millis) -> Self {
-        Self { state, changes, actor, now, before: now, unsettled: Vec::new(), short: Vec::new() }
+        Self { state, changes, actor, now, before: now, unsettled: SmallVec::new(), short: Vec::new() }
     }
 
     /// Carries out the request if it was not carried out before.
@@ -255,7 +259,7 @@ impl<'a> Apply<'a> {
 
     /// Adds an event. It replaces the oldest one if there are too many.
     fn event(&mut self, severity: Severity, account: Option<AccountId>, kind: &str, message: String) {
-        self.event_about(severity, account, kind, message, Vec::new());
+        self.event_about(severity, account, kind, message, Subjects::new());
     }
 
     /// Adds an event with its subjects in the account.
@@ -265,7 +269,7 @@ impl<'a> Apply<'a> {
         account: Option<AccountId>,
         kind: &str,
         message: String,
-        concerns: Vec<Subject>,
+        concerns: Subjects,
     ) {
         debug_assert!(concerns.len() <= MAX_SUBJECTS);
         let meta = &mut self.state.meta;
@@ -276,8 +280,8 @@ impl<'a> Apply<'a> {
             at: self.now,
             severity,
             account,
-            kind: kind.to_owned(),
-            actor: inputs::cut(self.actor, MAX_NAME).to_owned(),
+            kind: kind.into(),
+            actor: inputs::cut(self.actor, MAX_NAME).into(),
             message,
             concerns,
         };
@@ -325,7 +329,7 @@ impl<'a> Apply<'a> {
     }
 
     /// Adds an informational event with its subjects in the account.
-    fn inform_about(&mut self, account: AccountId, kind: &str, message: String, concerns: Vec<Subject>) {
+    fn inform_about(&mut self, account: AccountId, kind: &str, message: String, concerns: Subjects) {
         self.event_about(Severity::Informational, Some(account), kind, message, concerns);
     }
 

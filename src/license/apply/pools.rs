@@ -59,7 +59,7 @@ impl Apply<'_> {
                     "Virtual account \"{}\" now has {after} of \"{}\", not {before}: a term started or ended.",
                     va.name, license.name
                 );
-                let concerns = vec![Subject::License(license.id), Subject::VirtualAccount(va.id)];
+                let concerns = smallvec![Subject::License(license.id), Subject::VirtualAccount(va.id)];
                 self.inform_about(license.account, "terms-changed", message, concerns);
             }
         }

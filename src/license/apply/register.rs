@@ -273,8 +273,8 @@ impl Apply<'_> {
 }
 
 impl Registered {
-    fn subjects(&self) -> Vec<Subject> {
-        vec![Subject::Instance(self.instance), Subject::VirtualAccount(self.va)]
+    fn subjects(&self) -> Subjects {
+        smallvec![Subject::Instance(self.instance), Subject::VirtualAccount(self.va)]
     }
 }
 

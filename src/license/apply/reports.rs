@@ -122,7 +122,7 @@ impl Apply<'_> {
         // As in a registration, a token gives no right to a device that has another key.
         let replaces = |known: &Reporter| {
             known.va == va
-                && token.is_none_or(|token| comes_back(token) || token.replaces.as_ref() == Some(&report.udi.sn))
+                && token.is_none_or(|token| comes_back(token) || token.replaces.as_deref() == Some(&report.udi.sn))
         };
         if self.state.home(report, Some(account)).is_none()
             && (self.state.instance_by_udi(account, &report.udi).is_some() || !known.iter().all(replaces))
@@ -143,7 +143,7 @@ impl Apply<'_> {
                 "{} has sent its first usage report with this key.",
                 instance_name(report.host_name.as_deref(), &report.udi)
             );
-            self.inform_about(account, "first-report", message, vec![Subject::VirtualAccount(va)]);
+            self.inform_about(account, "first-report", message, smallvec![Subject::VirtualAccount(va)]);
         }
         let new = || Reporter {
             account,

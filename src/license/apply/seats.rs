@@ -122,7 +122,8 @@ impl Apply<'_> {
                 continue;
             };
             let message = format!("{} no longer has a seat of \"{}\": {why}.", instance.name(), license.name);
-            let concerns = [instance.subjects(), vec![Subject::License(license.id)]].concat();
+            let mut concerns = instance.subjects();
+            concerns.push(Subject::License(license.id));
             self.inform_about(license.account, "seat-freed", message, concerns);
         }
     }

@@ -52,7 +52,7 @@ impl Apply<'_> {
         self.state.tokens.insert(id, Arc::new(token));
         self.changes.insert(RecordKey::Token(id));
         let message = format!("Token {id} was created, valid for {expires_days} days.");
-        let concerns = vec![Subject::VirtualAccount(*va), Subject::Token(id)];
+        let concerns = smallvec![Subject::VirtualAccount(*va), Subject::Token(id)];
         self.inform_about(account, "token-created", message, concerns);
         Ok(Outcome::Created(id.0))
     }
@@ -65,7 +65,7 @@ impl Apply<'_> {
             return Ok(Outcome::Done);
         }
         let va = self.va(token.va)?;
-        let (account, concerns) = (va.account, vec![Subject::VirtualAccount(va.id), Subject::Token(id)]);
+        let (account, concerns) = (va.account, smallvec![Subject::VirtualAccount(va.id), Subject::Token(id)]);
         self.change_token(id, |t| t.revoked = true);
         self.inform_about(account, "token-revoked", format!("Token {id} was revoked."), concerns);
         Ok(Outcome::Done)

@@ -12,7 +12,7 @@ const USAGE_MESSAGE: usize = 128;
 const NEIGHBORS: usize = 8;
 
 /// Counts, sorted by license.
-type Counts = Vec<(LicenseId, u64)>;
+type Counts = SmallVec<[(LicenseId, u64); FEW]>;
 
 impl Apply<'_> {
     /// Sets the usage of an instance. Licenses that are not named are released. Of a refused license, the instance
@@ -40,7 +40,7 @@ impl Apply<'_> {
             let message = self.usage_message(instance, &wanted);
             self.inform_about(account, "usage-changed", message, concerns);
             let before = self.state.counted(instance);
-            instance.usage = self.known_usage(instance, &wanted).unwrap_or_else(|| wanted.into());
+            instance.usage = self.known_usage(instance, &wanted).unwrap_or_else(|| wanted[..].into());
             self.note_over_use(instance, &before);
         }
         self.refuse_borrowing(instance, sender, &mut refused);
@@ -69,7 +69,7 @@ impl Apply<'_> {
             let message = format!("{} licenses; an instance uses at most {MAX_LICENSES_PER_INSTANCE}.", asked.len());
             return Err(refuse(Reason::Limit, message));
         }
-        let (mut wanted, mut refused) = (Vec::with_capacity(asked.len()), Vec::new());
+        let (mut wanted, mut refused) = (Counts::new(), Vec::new());
         for (tag, count) in asked {
             let (reason, for_all) = match self.state.license_by_tag(account, tag) {
                 None => (Denial::Unknown, Reason::LicenseUnknown),
@@ -101,7 +101,7 @@ impl Apply<'_> {
 
     /// Changes the pools. A count that the policy does not allow stays as it is, and is added to `refused`.
     fn take(&mut self, instance: &Instance, wanted: &mut Counts, refused: &mut Vec<RefusedLicense>, sender: &Sender) {
-        let mut changes: Vec<_> = differences(&instance.usage, wanted).collect();
+        let mut changes: SmallVec<[_; FEW]> = differences(&instance.usage, wanted).collect();
         // What is released can cover the others.
         changes.sort_by_key(|(_, before, after)| after > before);
         for (id, before, asked) in changes {

@@ -13,7 +13,7 @@ impl Apply<'_> {
         let va = VirtualAccountId(self.next_id());
         self.add_virtual_account(va, account, name);
         let message = format!("Virtual account \"{name}\" was created.");
-        self.inform_about(account, "virtual-account-created", message, vec![Subject::VirtualAccount(va)]);
+        self.inform_about(account, "virtual-account-created", message, smallvec![Subject::VirtualAccount(va)]);
         Ok(Outcome::Created(va.0))
     }
 
@@ -37,7 +37,7 @@ impl Apply<'_> {
         }
         self.alert_instances(id);
         let message = format!("Virtual account \"{}\" is now named \"{name}\".", va.name);
-        self.inform_about(va.account, "virtual-account-renamed", message, vec![Subject::VirtualAccount(id)]);
+        self.inform_about(va.account, "virtual-account-renamed", message, smallvec![Subject::VirtualAccount(id)]);
         Ok(Outcome::Done)
     }
 
@@ -75,7 +75,7 @@ impl Apply<'_> {
         }
         self.drop_virtual_account(id);
         let message = format!("Virtual account \"{}\" was deleted.", va.name);
-        self.inform_about(va.account, "virtual-account-deleted", message, vec![Subject::VirtualAccount(id)]);
+        self.inform_about(va.account, "virtual-account-deleted", message, smallvec![Subject::VirtualAccount(id)]);
         Ok(Outcome::Done)
     }
 
@@ -114,7 +114,7 @@ impl Apply<'_> {
         self.set_terms(from, license, sync::normal(left));
         self.set_terms(to, license, sync::normal(moved));
         let message = format!("{quantity} of \"{license_name}\" transferred from \"{source}\" to \"{target}\".");
-        let concerns = vec![Subject::License(license), Subject::VirtualAccount(from), Subject::VirtualAccount(to)];
+        let concerns = smallvec![Subject::License(license), Subject::VirtualAccount(from), Subject::VirtualAccount(to)];
         self.inform_about(account, "license-transferred", message, concerns);
         Ok(Outcome::Done)
     }

@@ -1,8 +1,9 @@
 //! Events and alerts.
 
 use super::*;
+use smallvec::SmallVec;
 
-/// An entry of the event log.
+/// An entry of the event log. Most commands make one, so its short parts need no allocation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Event {
     pub seq: EventSeq,
@@ -11,14 +12,17 @@ pub struct Event {
     /// The account, if the event concerns one.
     pub account: Option<AccountId>,
     /// The stable name of the kind of event, for example `instance-registered`.
-    pub kind: String,
+    pub kind: SmolStr,
     /// The actor: a user, `uid N` on the socket, an instance, or a node.
-    pub actor: String,
+    pub actor: SmolStr,
     /// One sentence for people.
     pub message: String,
     /// The subjects of the event in the account, at most [`crate::MAX_SUBJECTS`].
-    pub concerns: Vec<Subject>,
+    pub concerns: Subjects,
 }
+
+/// Most events are about an instance, its virtual account and one license.
+pub type Subjects = SmallVec<[Subject; 3]>;
 
 impl Event {
     /// Whether this is one of its subjects.

@@ -34,6 +34,7 @@ use super::{
     MIN_PASSWORD_BYTES, Outcome, Refusal, RefusedLicense, Role, SYNC_DROPPED, SYNC_DUE, ServerNames,
 };
 use serde::{Deserialize, Serialize};
+use smol_str::SmolStr;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;

@@ -27,11 +27,17 @@ impl Token {
     pub const CONTEXT: &str = "registration token";
 }
 
-/// The unique identity of a device: product id and serial number.
+/// The unique identity of a device: product id and serial number. Both are usually short, and then need no allocation.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Udi {
-    pub pid: String,
-    pub sn: String,
+    pub pid: SmolStr,
+    pub sn: SmolStr,
+}
+
+impl Udi {
+    pub fn new(pid: impl Into<SmolStr>, sn: impl Into<SmolStr>) -> Self {
+        Self { pid: pid.into(), sn: sn.into() }
+    }
 }
 
 /// An additional device of a product that is a cluster and registers only once.

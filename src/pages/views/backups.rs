@@ -47,11 +47,11 @@ pub fn routes() -> Router<Arc<App>> {
 }
 
 /// The time, the actor and the text of events that the audit log keeps longer, newest first.
-pub fn recorded<'a>(state: &'a State, kind: &str) -> Vec<(Millis, &'a String, &'a String)> {
+pub fn recorded<'a>(state: &'a State, kind: &str) -> Vec<(Millis, &'a str, &'a String)> {
     let events =
-        state.events(0).filter(|event| event.kind == kind).map(|event| (event.at, &event.actor, &event.message));
+        state.events(0).filter(|event| event.kind == kind).map(|event| (event.at, &*event.actor, &event.message));
     let entries =
-        state.audit(0).filter(|entry| entry.action == kind).map(|entry| (entry.at, &entry.actor, &entry.detail));
+        state.audit(0).filter(|entry| entry.action == kind).map(|entry| (entry.at, &*entry.actor, &entry.detail));
     events.chain(entries).collect::<std::collections::BTreeSet<_>>().into_iter().rev().collect()
 }
 
@@ -112,7 +112,7 @@ async fn page_of(app: &App, viewer: &Viewer, outcome: Outcome) -> Response {
     let saved = recorded(&state, license::BACKUP_SAVED).into_iter().take(SHOWN);
     let template = BackupsPage {
         shell: frame(&state, viewer, HREF, "Backups"),
-        saved: saved.map(|(at, actor, text)| (Time(at), actor.clone(), text.clone())).collect(),
+        saved: saved.map(|(at, actor, text)| (Time(at), actor.to_owned(), text.clone())).collect(),
         folder: calls::settings::value(state.settings(), "backup-folder").to_owned(),
         outcome,
     };

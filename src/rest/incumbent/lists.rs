@@ -243,7 +243,7 @@ impl Device {
         let fine = state.authorization(instance.id).is_none_or(|a| a.in_compliance());
         Self {
             host_name: instance.host_name.as_deref().map(str::to_owned),
-            sudi: Sudi { udi_pid: instance.udi.pid.clone(), udi_serial_number: instance.udi.sn.clone() },
+            sudi: Sudi { udi_pid: instance.udi.pid.to_string(), udi_serial_number: instance.udi.sn.to_string() },
             product_name: instance.name(),
             product_type: instance.product_type.to_string(),
             software_version: instance.software_version.to_string(),
