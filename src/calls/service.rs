@@ -39,14 +39,13 @@ use proto::admin::tokens_server::TokensServer;
 use proto::admin::users_server::UsersServer;
 use proto::admin::virtual_accounts_server::VirtualAccountsServer;
 use raft::Ledger;
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 use telemetry::Metrics;
 use tokio::sync::Semaphore;
 use tonic::Request;
 use tonic::service::Routes;
 use tonic_health::pb::health_server::HealthServer;
 use tonic_reflection::server::Builder;
-use tonic_reflection::server::v1::{ServerReflection, ServerReflectionServer};
 use web::sign_in::SignInGuard;
 
 /// The parts that the service needs.
@@ -103,7 +102,9 @@ impl Service {
     /// All services. Each request must have a [`Caller`].
     #[must_use]
     pub fn routes(&self) -> Routes {
-        Routes::new(ClusterServer::new(self.clone()))
+        REFLECTION
+            .clone()
+            .add_service(ClusterServer::new(self.clone()))
             .add_service(AccountsServer::new(self.clone()))
             .add_service(VirtualAccountsServer::new(self.clone()))
             .add_service(TokensServer::new(self.clone()))
@@ -126,7 +127,6 @@ impl Service {
             .add_service(ClockServer::new(self.clone()))
             .add_service(DoctorServer::new(self.clone()))
             .add_service(HealthServer::new(self.clone()))
-            .add_service(reflection())
     }
 
     /// Whether this request was made before, so that it would only get its first answer again.
@@ -285,11 +285,11 @@ impl Service {
     }
 }
 
-/// Informs programs such as `grpcurl` about the available calls.
-fn reflection() -> ServerReflectionServer<impl ServerReflection> {
+/// Informs programs such as `grpcurl` about the available calls. It is large, so all ports share it.
+static REFLECTION: LazyLock<Routes> = LazyLock::new(|| {
     let services = Builder::configure().register_encoded_file_descriptor_set(proto::DESCRIPTORS);
-    services.build_v1().expect("the build has just encoded it")
-}
+    Routes::new(services.build_v1().expect("the build has just encoded it"))
+});
 
 /// The id of the new record, or 0.
 fn answer(outcome: Outcome) -> Result<u64, AdminError> {

@@ -32,6 +32,9 @@ use tokio_util::sync::CancellationToken;
 /// Contains the process id of the supervisor. It tells a node's process that its standard input is
 /// connected to the supervisor.
 const SUPERVISOR: &str = "LICRAFT_SUPERVISOR";
+/// After how many milliseconds the allocator returns free memory to the system. With its default of a second, a node
+/// keeps the memory that sled needs for each write of the image.
+const PURGE_DELAY: (&str, &str) = ("MIMALLOC_PURGE_DELAY", "50");
 /// How often the child checks whether its crash notice has changed. A change of the leader is noticed at once.
 const LOOK: Duration = Duration::from_millis(200);
 /// The timeout for a message to the supervisor, because leadership must not wait for a supervisor that hangs.
@@ -91,6 +94,9 @@ fn start(file: &Path, socket: OwnedFd) -> std::io::Result<Child> {
     command.env(SUPERVISOR, std::process::id().to_string());
     // The node's process resets the watchdog, but systemd has named this process (sd_watchdog_enabled(3)).
     command.env_remove("WATCHDOG_PID");
+    if std::env::var_os(PURGE_DELAY.0).is_none() {
+        command.env(PURGE_DELAY.0, PURGE_DELAY.1);
+    }
     // Use a separate process group, so that a Ctrl-C reaches the child only once, through this process.
     command.stdin(socket).process_group(0);
     Command::from(command).spawn()

@@ -23,12 +23,12 @@ use calls::{Called, REQUEST_ID_KEY, Service};
 use central::document::MAX_DOCUMENT_BYTES;
 use extract::{Client, Named};
 use http::StatusCode;
-use http::header::{CACHE_CONTROL, HeaderValue};
+use http::header::{CACHE_CONTROL, CONTENT_TYPE, HeaderValue};
 use license::State;
 use machine::Clock;
 use net::{AdminError, Limiter, Problem};
 use pki::sha256;
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 use tokio::sync::Mutex;
 use tonic::metadata::MetadataValue;
 
@@ -107,12 +107,11 @@ pub fn router(context: RestContext) -> Router {
     let calls = context.service.routes().into_axum_router();
     let app = Arc::new(App { context, calls, limiter: Limiter::default(), checking: Mutex::default() });
     let operations = gateway::operations();
-    let openapi = Arc::new(openapi::document(&operations));
     let token = post(token::issue).layer(DefaultBodyLimit::max(token::MAX_CREDENTIALS));
     let others = files::routes().merge(incumbent::routes()).route("/oauth/token", token);
     let routes = gateway::routes(&operations)
         .merge(others.route_layer(from_fn(condition::refuse)))
-        .route("/api/v1/openapi.json", get(move || std::future::ready(axum::Json(openapi.clone()))))
+        .route("/api/v1/openapi.json", get(describe))
         .route("/api/{*path}", axum::routing::any(no_such_call))
         .method_not_allowed_fallback(|| async {
             Problem::method_not_allowed("this path takes other methods; /api/v1/openapi.json lists all")
@@ -122,6 +121,12 @@ pub fn router(context: RestContext) -> Router {
     let backend = Router::new().nest("/backend", routes.clone()).layer(map_response(unauthorized_is_forbidden));
     let routes = routes.merge(backend).layer(from_fn_with_state(app.clone(), only_where_active));
     routes.layer(from_fn(body::read_to_end)).with_state(app)
+}
+
+/// The document takes megabytes while it is made, and few ask for it. So it is not made at the start.
+async fn describe(app: Api) -> Result<impl IntoResponse, Problem> {
+    static OPENAPI: LazyLock<String> = LazyLock::new(|| openapi::document(&gateway::operations()).to_string());
+    Ok(([(CONTENT_TYPE, "application/json")], app.apart(|| OPENAPI.as_str()).await?))
 }
 
 async fn unauthorized_is_forbidden(uri: OriginalUri, mut response: Response) -> Response {

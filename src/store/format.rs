@@ -273,7 +273,9 @@ pub(super) struct Reader<'de> {
 impl<'de> Reader<'de> {
     #[inline]
     fn take(&mut self, length: usize) -> Result<&'de [u8]> {
-        let (taken, rest) = self.bytes.split_at_checked(length).ok_or(CodecError::Short { what: "a value" })?;
+        let Some((taken, rest)) = self.bytes.split_at_checked(length) else {
+            return Err(CodecError::Short { what: "a value" });
+        };
         self.bytes = rest;
         Ok(taken)
     }
@@ -285,9 +287,18 @@ impl<'de> Reader<'de> {
         Ok(value)
     }
 
+    /// Like [`Self::get`], but faster for the many numbers that are one byte.
+    #[inline]
+    fn number<T: Decode<()> + From<u8>>(&mut self) -> Result<T> {
+        match self.bytes.first() {
+            Some(&short @ ..=LONGEST_SHORT) => self.take(1).map(|_| short.into()),
+            _ => self.get(),
+        }
+    }
+
     /// The length of a list. There are at most as many elements as bytes.
     fn length(&mut self) -> Result<usize> {
-        let length = self.get()?;
+        let length = self.number()?;
         match length <= self.bytes.len() {
             true => Ok(length),
             false => Err(CodecError::Short { what: "a list" }),
@@ -296,7 +307,7 @@ impl<'de> Reader<'de> {
 
     #[inline]
     fn block(&mut self) -> Result<&'de [u8]> {
-        let length = self.get()?;
+        let length = self.number()?;
         self.take(length)
     }
 
@@ -380,7 +391,7 @@ impl<'de> EnumAccess<'de> for Variant<'_, 'de> {
     type Variant = Self;
 
     fn variant_seed<V: DeserializeSeed<'de>>(self, seed: V) -> Result<(V::Value, Self)> {
-        let index: U32Deserializer<CodecError> = self.reader.get::<u32>()?.into_deserializer();
+        let index: U32Deserializer<CodecError> = self.reader.number::<u32>()?.into_deserializer();
         let variant = seed.deserialize(index).map_err(|_| CodecError::Newer { what: self.name })?;
         Ok((variant, self))
     }
@@ -404,10 +415,10 @@ impl<'de> VariantAccess<'de> for Variant<'_, 'de> {
 }
 
 macro_rules! get {
-    ($($function:ident: $visit:ident,)*) => {
+    ($read:ident; $($function:ident: $visit:ident,)*) => {
         $(#[inline]
         fn $function<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value> {
-            visitor.$visit(self.get()?)
+            visitor.$visit(self.$read()?)
         })*
     };
 }
@@ -416,12 +427,16 @@ impl<'de> Deserializer<'de> for &mut Reader<'de> {
     type Error = CodecError;
 
     get! {
+        get;
         deserialize_bool: visit_bool, deserialize_char: visit_char,
         deserialize_i8: visit_i8, deserialize_i16: visit_i16, deserialize_i32: visit_i32, deserialize_i64: visit_i64,
         deserialize_i128: visit_i128,
+        deserialize_f32: visit_f32, deserialize_f64: visit_f64,
+    }
+    get! {
+        number;
         deserialize_u8: visit_u8, deserialize_u16: visit_u16, deserialize_u32: visit_u32, deserialize_u64: visit_u64,
         deserialize_u128: visit_u128,
-        deserialize_f32: visit_f32, deserialize_f64: visit_f64,
     }
 
     fn deserialize_any<V: Visitor<'de>>(self, _: V) -> Result<V::Value> {
@@ -449,9 +464,10 @@ impl<'de> Deserializer<'de> for &mut Reader<'de> {
     }
     #[inline]
     fn deserialize_option<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value> {
-        match self.get::<bool>()? {
-            true => visitor.visit_some(self),
-            false => visitor.visit_none(),
+        match self.take(1)? {
+            [0] => visitor.visit_none(),
+            [1] => visitor.visit_some(self),
+            _ => Err(serde::de::Error::custom("an optional value starts with 0 or 1")),
         }
     }
     fn deserialize_unit<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value> {

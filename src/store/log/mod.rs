@@ -44,7 +44,7 @@ pub const SEGMENT_BYTES: usize = 16 << 20;
 const MIN_ENTRY_ROOM: usize = 4_096;
 
 /// The size of the newest entries in memory, in bytes. Normally, `apply` and the replication never read the disk.
-pub const CACHE_BYTES: usize = 8 << 20;
+pub const CACHE_BYTES: usize = 4 << 20;
 
 /// The most bytes that one limited read returns. This is far below the limits of one append request.
 const READ_BYTES: usize = 1 << 20;

@@ -22,6 +22,7 @@ const EXTENSION: &str = "wal";
 /// The size of the pieces in which zeros are written. Linux can cache each piece as one unit, and then goes through all
 /// its blocks at each sync. So large pieces make each append slower.
 const FILL: usize = 32 << 10;
+static ZEROS: [u8; FILL] = [0; FILL];
 
 /// An open segment file.
 #[derive(Debug)]
@@ -44,9 +45,8 @@ impl Segment {
         let file = File::options().read(true).write(true).create(true).truncate(true).open(&temporary);
         let file = file.map_err(StoreError::io("create", &temporary))?;
         let fill = || -> io::Result<()> {
-            let zeros = vec![0; FILL.min(size)];
             for offset in (0..size).step_by(FILL) {
-                file.write_all_at(&zeros[..FILL.min(size - offset)], offset as u64)?;
+                file.write_all_at(&ZEROS[..FILL.min(size - offset)], offset as u64)?;
             }
             file.write_all_at(&header(number), 0)?;
             file.sync_all()
@@ -156,7 +156,7 @@ pub(super) fn scan(
         at += frame.size;
     }
     let rest = bytes.get(at..).unwrap_or_default();
-    if rest.iter().all(|byte| *byte == 0) {
+    if rest.chunks(FILL).all(|piece| *piece == ZEROS[..piece.len()]) {
         return Ok((at, Tail::Clean));
     }
     let later = (0..rest.len()).step_by(ALIGN).filter_map(|skip| record::frame(segment.number, &rest[skip..]));
