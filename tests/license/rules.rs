@@ -604,7 +604,7 @@ fn a_damaged_total_is_found() {
 /// and no random hash order.
 #[test]
 fn the_crate_is_pure() {
-    let allowed = ["std", "core", "serde", "imbl", "sha2", "super", "self", "crate"];
+    let allowed = ["std", "core", "serde", "imbl", "sha2", "smallvec", "smol_str", "super", "self", "crate"];
     let forbidden = [
         "std::fs",
         "std::io",
