@@ -64,11 +64,14 @@ fn a_node_is_replaced_in_a_young_cluster_that_the_secondary_leads() {
     let kept = || cluster.json(PRIMARY, &["ha", "set-aside", "list"]).as_array().unwrap().clone();
     let restore = |name: &Value| ["ha", "set-aside", "restore", name.as_str().unwrap(), "--yes"].map(str::to_owned);
     let restore = |name: &Value| cluster.ends(PRIMARY, &restore(name).each_ref().map(String::as_str));
-    let old = kept()[0]["name"].clone();
-    assert_eq!(restore(&old).0, Some(0));
-    told(&cluster, PRIMARY);
-    let present = kept().last().unwrap()["name"].clone();
-    assert_eq!(restore(&present).0, Some(0));
+    // If the node learned of its removal before it joined again, its old data has already lost the keys.
+    let (code, said) = restore(&kept()[0]["name"]);
+    if code == Some(0) {
+        told(&cluster, PRIMARY);
+        assert_eq!(restore(&kept().last().unwrap()["name"]).0, Some(0));
+    } else {
+        assert!(said.contains("has lost the keys of the cluster"), "{said}");
+    }
     cluster.normal();
     let (code, refused) = restore(&kept().last().unwrap()["name"]);
     assert!(code == Some(1) && refused.contains("has lost the keys of the cluster"), "{refused}");
