@@ -141,6 +141,10 @@ fn a_copy_that_replaced_a_stopped_node_receives_no_new_keys() {
     cluster.run(PRIMARY, &["alert", "ack", "node-moved", "secondary-node"]);
     cluster.event(PRIMARY, "The new keys are in use.");
     cluster.start(THIRD);
-    until("that the copy is refused", || !cluster.command(THIRD, &["user", "list"]).output().unwrap().status.success());
+    // It has no quorum, so it still shows its own old data. But the cluster refuses it, and it can change nothing.
+    let log = || std::fs::read_to_string(cluster.folder(PRIMARY).join("log")).unwrap();
+    let refuses = |line: &str| line.contains(".0.25:") && line.contains("has another key than this certificate");
+    until("that the copy is refused", || log().lines().any(refuses));
+    assert!(!cluster.command(THIRD, &["cert", "rotate-keys", "--yes"]).output().unwrap().status.success());
     cluster.found(PRIMARY, SECONDARY, "10.77.0.10", "10.78.0.10");
 }
