@@ -50,9 +50,18 @@ fn a_node_is_replaced_in_a_young_cluster_that_the_secondary_leads() {
     let Some(mut cluster) = Cluster::deployed(VIP) else { return };
     cluster.run(PRIMARY, &["ha", "switchover"]);
     cluster.held_by(SECONDARY, SECONDARY);
+    let (data, unaware) = (cluster.folder(PRIMARY).join("data"), tempfile::tempdir().unwrap());
+    let copy = |from: &std::path::Path, to: &std::path::Path| {
+        for file in std::fs::read_dir(from).unwrap().map(Result::unwrap).filter(|file| file.path().is_file()) {
+            std::fs::copy(file.path(), to.join(file.file_name())).unwrap();
+        }
+    };
     for node in [PRIMARY, WITNESS] {
         cluster.kill(node);
         cluster.status(SECONDARY, "the loss", |s| s["failure_tolerance"] == 0);
+        if node == PRIMARY {
+            copy(&data, unaware.path());
+        }
         cluster.run(SECONDARY, &["ha", "remove", node, "--yes"]);
         cluster.start(node);
         cluster.join_by(SECONDARY, node, &["--replace"]);
@@ -64,14 +73,14 @@ fn a_node_is_replaced_in_a_young_cluster_that_the_secondary_leads() {
     let kept = || cluster.json(PRIMARY, &["ha", "set-aside", "list"]).as_array().unwrap().clone();
     let restore = |name: &Value| ["ha", "set-aside", "restore", name.as_str().unwrap(), "--yes"].map(str::to_owned);
     let restore = |name: &Value| cluster.ends(PRIMARY, &restore(name).each_ref().map(String::as_str));
-    // If the node learned of its removal before it joined again, its old data has already lost the keys.
-    let (code, said) = restore(&kept()[0]["name"]);
-    if code == Some(0) {
-        told(&cluster, PRIMARY);
-        assert_eq!(restore(&kept().last().unwrap()["name"]).0, Some(0));
-    } else {
-        assert!(said.contains("has lost the keys of the cluster"), "{said}");
-    }
+    let old = kept()[0]["name"].clone();
+    // The node may have learned of its removal before it joined again, and then deleted its keys. Undo that.
+    copy(unaware.path(), &data.join("set-aside").join(old.as_str().unwrap()));
+    let (code, said) = restore(&old);
+    assert_eq!(code, Some(0), "{said}");
+    told(&cluster, PRIMARY);
+    let present = kept().last().unwrap()["name"].clone();
+    assert_eq!(restore(&present).0, Some(0));
     cluster.normal();
     let (code, refused) = restore(&kept().last().unwrap()["name"]);
     assert!(code == Some(1) && refused.contains("has lost the keys of the cluster"), "{refused}");
