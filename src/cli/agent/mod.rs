@@ -1,9 +1,10 @@
 //! `licraft agent`: the client of a product, for products without their own agent and for tests of a server.
 
+mod load;
+
 use super::error::CliError;
 use super::output::{Format, Row, cell, print_json, print_list, print_one, put};
 use super::terminal::secret;
-use crate::simulate::{self, Load, Report, Work};
 use agent::message::{LicenseCount, UdiMember};
 use anyhow::Context;
 use client::{Agent, AgentError, Client, DeviceMember, LicenseLine, Product, RootPin, SHA256, Settings, Status};
@@ -65,7 +66,7 @@ enum Command {
         file: PathBuf,
     },
     /// Simulate many products, to measure a server.
-    Simulate(SimulateArgs),
+    Simulate(load::Args),
     /// Check an agent in any language against the rules of the protocol.
     Conformance(super::conformance::Args),
 }
@@ -213,60 +214,6 @@ struct ReleaseArgs {
     tags: Vec<String>,
 }
 
-#[derive(clap::Args, Debug)]
-struct SimulateArgs {
-    #[arg(long, value_name = "URL")]
-    url: Url,
-    /// PEM file of the CA that signed the TLS certificate of the server.
-    #[arg(long, value_name = "FILE")]
-    ca: PathBuf,
-    #[command(flatten)]
-    root: RootArgs,
-    /// Registration token with enough uses left.
-    #[arg(long, env = "LICRAFT_TOKEN", hide_env_values = true)]
-    token: String,
-    #[arg(long, default_value_t = 64)]
-    instances: usize,
-    /// Number of connections. Each one sends the requests for its share of the instances, one at a time.
-    #[arg(long, default_value_t = 64)]
-    connections: usize,
-    /// Duration of the load after registration, in seconds.
-    #[arg(
-        long,
-        value_name = "SECONDS",
-        default_value_if("requests", clap::builder::ArgPredicate::IsPresent, None),
-        default_value = "10"
-    )]
-    duration: Option<f64>,
-    /// Stop after this number of requests; 0: only register.
-    #[arg(long)]
-    requests: Option<u64>,
-    #[arg(long = "license", value_name = "TAG=COUNT")]
-    licenses: Vec<LicenseCount>,
-    /// Share of the answers whose signature is verified, 0 to 1.
-    #[arg(long, default_value_t = 1.0, value_parser = share)]
-    verify: f64,
-    /// Time without an answer, in milliseconds, after which a request is repeated on a new connection.
-    #[arg(long, default_value_t = 2_000, value_name = "MS")]
-    request_timeout: u64,
-    /// Prefix of the serial numbers. Default: random, so that each run simulates new products. With an old prefix, the
-    /// same products register again. Their keys are derived from the prefix and are not secret.
-    #[arg(long)]
-    serial_prefix: Option<String>,
-    /// Take seats once, then renew them at this interval.
-    #[arg(long, value_name = "SECONDS", conflicts_with = "take_turns")]
-    renew_every: Option<u32>,
-    /// Give the licenses back when they are granted, then request them again.
-    #[arg(long)]
-    take_turns: bool,
-    /// Report the count of the first license as usage. Central counts it.
-    #[arg(long, conflicts_with_all = ["take_turns", "renew_every"], requires = "licenses")]
-    report: bool,
-    /// Open a new connection for each request.
-    #[arg(long)]
-    reconnect: bool,
-}
-
 pub fn run(args: Args, format: Format) -> Result<ExitCode, CliError> {
     // Use one thread: an agent waits most of the time, and a load generator should not take a
     // second core from the server.
@@ -337,7 +284,7 @@ async fn dispatch(command: Command, format: Format) -> Result<ExitCode, CliError
             agent.import(read_text(file)?.as_bytes()).await?;
             agent
         }
-        Command::Simulate(args) => return simulate(args, format).await,
+        Command::Simulate(args) => return load::run(args, format).await,
         Command::Conformance(args) => {
             return tokio::task::spawn_blocking(move || args.run(format)).await.context("the run")?;
         }
@@ -508,57 +455,6 @@ fn print_status(status: &Status, format: Format) {
     print_list(format, "licenses in use", &lines);
 }
 
-async fn simulate(args: SimulateArgs, format: Format) -> Result<ExitCode, CliError> {
-    let prefix = args.serial_prefix.unwrap_or_else(|| hex::encode(pki::random::bytes::<4>()) + "-");
-    let load = Load {
-        tls_ca_pem: read_text(&args.ca)?,
-        root: root_pin(&args.root)?,
-        url: args.url,
-        token: args.token,
-        instances: args.instances,
-        connections: args.connections,
-        licenses: args.licenses,
-        duration: args.duration.map(Duration::try_from_secs_f64).transpose().context("reading --duration")?,
-        requests: args.requests,
-        verify: args.verify,
-        timeout: Duration::from_millis(args.request_timeout),
-        prefix,
-        work: match args.renew_every {
-            Some(seconds) => Work::Renew(Duration::from_secs(seconds.into())),
-            None if args.take_turns => Work::TakeTurns,
-            None if args.report => Work::Report,
-            None => Work::Authorize,
-        },
-        reconnect: args.reconnect,
-    };
-    print_report(&simulate::run(load).await?, format);
-    Ok(ExitCode::SUCCESS)
-}
-
-fn print_report(report: &Report, format: Format) {
-    if format == Format::Json {
-        return print_json(report);
-    }
-    let errors: Vec<String> = report.errors.iter().map(|(what, count)| format!("{what}: {count}")).collect();
-    let fixed = |value: f64, digits: usize| cell(format!("{value:.digits$}"));
-    let row = Row::new()
-        .with("instances", cell(report.instances))
-        .with("connections", cell(report.connections))
-        .with("registrationsPerSecond", fixed(report.registrations_per_second, 0))
-        .with("seconds", fixed(report.seconds, 1))
-        .with("requests", cell(report.requests))
-        .with("requestsPerSecond", fixed(report.requests_per_second, 0))
-        .with("p50Ms", fixed(report.p50_ms, 2))
-        .with("p99Ms", fixed(report.p99_ms, 2))
-        .with("p999Ms", fixed(report.p999_ms, 2))
-        .with("maxMs", fixed(report.max_ms, 2))
-        .with("longestGapMs", fixed(report.longest_gap_ms, 2))
-        .with("verified", cell(report.verified))
-        .with("errors", cell(errors.join(", ")))
-        .with("signing", cell(report.signing.as_str()));
-    print_one(format, &row);
-}
-
 fn root_pin(args: &RootArgs) -> Result<Option<RootPin>, CliError> {
     if let Some(text) = &args.root_fingerprint {
         return Ok(Some(RootPin::from_fingerprint(text)?));
@@ -594,10 +490,6 @@ fn this_machine() -> Result<String, CliError> {
     })?;
     let hash = pki::sha256(format!("licraft agent {}", id.trim()).as_bytes());
     Ok(hex::encode(&hash[..8]))
-}
-
-fn share(text: &str) -> Result<f64, String> {
-    text.parse().ok().filter(|s| (0.0..=1.0).contains(s)).ok_or_else(|| "expected a number from 0 to 1".to_owned())
 }
 
 impl From<AgentError> for CliError {
