@@ -34,6 +34,9 @@ impl Apply<'_> {
         let marks = self.state.meta.marks;
         let faulty = |instance: &&Instance| marks.faults(instance).any();
         let (old, new) = (old.filter(faulty), new.filter(faulty));
+        if old.is_none() && new.is_none() {
+            return;
+        }
         old.inspect(|old| self.state.index.forget_faults(old));
         new.inspect(|new| self.state.index.note_faults(new, marks.faults(new)));
         let vas: BTreeSet<_> = old.into_iter().chain(new).map(|instance| instance.va).collect();

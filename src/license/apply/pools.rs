@@ -90,6 +90,9 @@ impl Apply<'_> {
     /// Updates everything that depends on changed pools: loans, compliance, alerts. All changes are made before, so
     /// that a shortage between two changes does not count.
     pub fn settle_pools(&mut self) {
+        if self.unsettled.is_empty() {
+            return;
+        }
         let mut groups: Vec<(VirtualAccountId, Arc<[LicenseId]>)> = Vec::new();
         for (va, license) in &self.unsettled {
             if let Some(group) = self.state.index.groups.get(license)

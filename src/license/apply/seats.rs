@@ -17,6 +17,9 @@ impl Apply<'_> {
 
     /// Gives a date to each license that the instance borrows, and a lease to the others whose policy has one.
     pub fn lease_seats(&self, instance: &mut Instance, sender: &Sender) {
+        if instance.seats.is_empty() && sender.seats.is_none() && sender.borrow_days.is_none() {
+            return;
+        }
         let seats = instance.usage.iter().filter_map(|(license, _)| {
             let license = self.state.license(*license)?;
             if let Some(borrowed) = self.borrowed(instance, license, sender) {
