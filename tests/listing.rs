@@ -53,6 +53,7 @@ fn plainly(state: &State, wanted: &InstanceSearch<'_>) -> (Vec<InstanceId>, usiz
         Within::Account(id) => account(i).id == id,
         Within::VirtualAccounts(vas) => vas.contains(&i.va),
     });
+    found.retain(|i| wanted.contact.contains(&i.last_contact.0));
     found.retain(|i| wanted.after.is_none_or(|after| i.id > after));
     found.retain(|i| wanted.product_type.is_none_or(|wanted| *wanted == *i.product_type));
     found.retain(|i| wanted.in_compliance.is_none_or(|wanted| wanted == covered(state, i)));
@@ -112,14 +113,51 @@ fn plain_sums(state: &State) -> Sums {
     sums
 }
 
+/// Returns the number of rows.
+fn compare_search(directory: &Directory, wanted: &InstanceSearch<'_>) -> Result<usize, String> {
+    let (found, expected) = (directory.find(wanted), plainly(directory.state(), wanted));
+    let same = (&found.rows, found.total) == (&expected.0, expected.1);
+    ensure(same, &format!("{wanted:?}: {found:?}, but the simple search finds {expected:?}"))?;
+    Ok(found.rows.len())
+}
+
+/// The list without a filter, in each order. `seed` chooses the direction and the page.
+fn compare_pages(directory: &Directory, seed: usize) -> Result<(), String> {
+    let total = directory.state().instances(None).count();
+    let offset = [0, total / 3, total / 2, total.saturating_sub(1), usize::MAX][seed % 5];
+    COLUMNS.into_iter().try_for_each(|by| {
+        let wanted = InstanceSearch {
+            contact: 0..u64::MAX,
+            within: Within::Server,
+            search: "",
+            product_type: None,
+            in_compliance: None,
+            order: Order { by, descending: seed.is_multiple_of(2) },
+            after: None,
+            window: Window { offset, limit: 50 },
+        };
+        compare_search(directory, &wanted).map(drop)
+    })
+}
+
 fn compare(directory: &Directory, seed: usize) -> Result<usize, String> {
     compare_host_names(directory)?;
+    compare_pages(directory, seed)?;
     let (found, expected) = (directory.sums(), plain_sums(directory.state()));
     ensure(found == expected, &format!("the sums are {found:?}, but the simple ones are {expected:?}"))?;
+    let mut uses = Uses::new();
+    for (va, sum) in expected.iter().flat_map(|(va, types)| types.values().map(move |sum| (*va, sum))) {
+        sum.licenses.iter().for_each(|(license, used)| uses.entry((va, *license)).or_default().add(*used));
+    }
+    ensure(
+        directory.uses() == uses,
+        &format!("the uses are {:?}, but the simple ones are {uses:?}", directory.uses()),
+    )?;
     let state = &**directory.state();
     let instances: Vec<InstanceId> = state.instances(None).map(|i| i.id).collect();
     let vas: Vec<_> = state.accounts().flat_map(|a| state.virtual_accounts(a.id)).map(|va| va.id).collect();
     let accounts: Vec<_> = state.accounts().map(|a| a.id).collect();
+    let middle = state.instances(None).nth(instances.len() / 2).map_or(START, |i| i.last_contact.0);
     let mut most = 0;
     for (n, by) in COLUMNS.into_iter().cycle().take(24).enumerate() {
         let n = seed + n;
@@ -129,7 +167,7 @@ fn compare(directory: &Directory, seed: usize) -> Result<usize, String> {
             _ => Within::Server,
         };
         let wanted = InstanceSearch {
-            contact: 0..=u64::MAX,
+            contact: [0..u64::MAX, middle..u64::MAX, 0..u64::MAX, 0..middle][n / 11 % 4].clone(),
             within,
             search: TEXTS[n / 2 % TEXTS.len()],
             product_type: [None, Some("PI"), None, Some("none")][n / 3 % 4],
@@ -138,11 +176,7 @@ fn compare(directory: &Directory, seed: usize) -> Result<usize, String> {
             after: if n.is_multiple_of(7) { instances.get(n % 5).copied() } else { None },
             window: Window { offset: n % 3, limit: [1, 3, usize::MAX][n / 7 % 3] },
         };
-        let found = directory.find(&wanted);
-        let expected = plainly(state, &wanted);
-        let same = (&found.rows, found.total) == (&expected.0, expected.1);
-        ensure(same, &format!("{wanted:?}: {found:?}, but the simple search finds {expected:?}"))?;
-        most = most.max(found.rows.len());
+        most = most.max(compare_search(directory, &wanted)?);
     }
     Ok(most)
 }
@@ -185,10 +219,14 @@ fn a_directory_is_right_after_many_removals_and_with_another_history() {
     let mut directory = Directory::of(&Arc::new(state.clone()));
     for device in 0..3_000 {
         let certificate = rig.certificate(1);
-        run(&mut state, register(token, device, certificate));
+        let mut command = register(token, device, certificate);
+        let Command::Register { product_type, .. } = &mut command else { panic!("{command:?}") };
+        *product_type = ["PI", "router", "Camera"][device as usize % 7 % 3].into();
+        run(&mut state, command);
     }
     directory.follow(&Arc::new(state.clone()));
     compare(&directory, 0).unwrap();
+    (1..10).for_each(|seed| compare_pages(&directory, seed).unwrap());
     let ids: Vec<InstanceId> = state.instances(None).map(|i| i.id).collect();
     // The second round changes the location of some instances in rack 7.
     for racks in [8, 9] {

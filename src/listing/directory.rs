@@ -1,9 +1,10 @@
 //! Product instances in columns, for searches that check every instance.
 
+use super::sums::UseSum;
 use super::texts::Texts;
 use license::{Instance, InstanceChange, InstanceId, LicenseId, State, VirtualAccountId};
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 /// The group of a row whose instance was removed.
 pub(super) const GONE: u32 = u32::MAX;
@@ -31,6 +32,14 @@ impl Group {
     }
 }
 
+/// The sums of one group.
+#[derive(Debug, Default)]
+pub(super) struct Tally {
+    pub instances: usize,
+    /// One for each license of the group. They are added up when they are needed, and kept until the group changes.
+    pub uses: OnceLock<Vec<UseSum>>,
+}
+
 /// The columns of one state. Row n of each column belongs to the same instance, oldest first. About 110 bytes for each
 /// instance, and its location.
 #[derive(Debug, Default)]
@@ -51,6 +60,8 @@ pub struct Directory {
     /// For each row, the number of its location, or [`NOWHERE`].
     location_of: Vec<u32>,
     pub(super) groups: Vec<Group>,
+    /// One for each group.
+    pub(super) tallies: Vec<Tally>,
     known: BTreeMap<Group, u32>,
     dead: usize,
 }
@@ -109,13 +120,14 @@ impl Directory {
                 let same_usage = Arc::ptr_eq(&old.usage, &new.usage) && old.over_used == new.over_used;
                 let before = (old.va, &old.product_type, &old.software_version);
                 if !same_usage || before != (new.va, &new.product_type, &new.software_version) {
-                    self.group_of[row] = self.group(new);
+                    let group = self.group(new);
+                    self.move_row(row, group);
                     self.usage[row] = new.usage.clone();
                 }
             }
             InstanceChange::Removed(instance) => {
                 let Some(row) = self.row(instance.id) else { return false };
-                self.group_of[row] = GONE;
+                self.move_row(row, GONE);
                 self.dead += 1;
             }
         }
@@ -129,7 +141,8 @@ impl Directory {
     fn add(&mut self, instance: &Instance) {
         let group = self.group(instance);
         self.ids.push(instance.id);
-        self.group_of.push(group);
+        self.group_of.push(GONE);
+        self.move_row(self.ids.len() - 1, group);
         self.last_contact.push(instance.last_contact.0);
         self.usage.push(instance.usage.clone());
         let udi = format!("UDI_PID:{};UDI_SN:{};", instance.udi.pid, instance.udi.sn);
@@ -138,6 +151,17 @@ impl Directory {
         self.names.push([host, &udi].into_iter().filter(|part| !part.is_empty()));
         self.location_of.push(NOWHERE);
         self.locate(self.ids.len() - 1, instance);
+    }
+
+    /// Puts a row into a group, which may be the same or [`GONE`].
+    fn move_row(&mut self, row: usize, group: u32) {
+        let before = std::mem::replace(&mut self.group_of[row], group);
+        if let Some(tally) = self.tallies.get_mut(before as usize) {
+            *tally = Tally { instances: tally.instances - 1, ..Tally::default() };
+        }
+        if let Some(tally) = self.tallies.get_mut(group as usize) {
+            *tally = Tally { instances: tally.instances + 1, ..Tally::default() };
+        }
     }
 
     /// Adds the location of a row's instance.
@@ -159,6 +183,7 @@ impl Directory {
         // There are fewer groups than rows, and the directory is rebuilt before it has 2^32 rows.
         let place = self.groups.len() as u32;
         self.groups.push(group.clone());
+        self.tallies.push(Tally::default());
         self.known.insert(group, place);
         place
     }
@@ -173,13 +198,12 @@ impl Directory {
     }
 
     /// For each row, whether its own texts contain `text`, which is folded. The texts of its group are not checked.
-    pub(super) fn hits(&self, text: &str) -> Vec<bool> {
+    /// It may be false for rows that do not matter.
+    pub(super) fn hits(&self, text: &str, matters: impl Fn(usize) -> bool) -> Vec<bool> {
         let mut hits = vec![false; self.ids.len()];
-        self.names.search(text, |row| hits[row] = true);
-        self.locations.search(text, |number| {
-            let row = self.located[number] as usize;
-            hits[row] |= self.location_of[row] as usize == number;
-        });
+        self.names.search(text, matters, |row| hits[row] = true);
+        let current = |number: usize| self.location_of[self.located[number] as usize] as usize == number;
+        self.locations.search(text, current, |number| hits[self.located[number] as usize] |= current(number));
         hits
     }
 

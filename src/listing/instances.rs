@@ -4,7 +4,7 @@ use super::directory::{Directory, GONE, Group};
 use super::query::{Listed, Window, cut};
 use license::{AccountId, InstanceId, LicenseId, State, VirtualAccountId};
 use proto::{folded, sorting};
-use std::cmp::Ordering;
+use std::ops::Range;
 
 /// Where to search.
 #[derive(Clone, Copy, Debug)]
@@ -53,10 +53,6 @@ impl Order {
         let sorting = sorting(sort, &COLUMNS.map(|(name, _)| name))?;
         Ok(sorting.map_or_else(Self::default, |(place, descending)| Self { by: COLUMNS[place].1, descending }))
     }
-
-    const fn turn(self, ordering: Ordering) -> Ordering {
-        if self.descending { ordering.reverse() } else { ordering }
-    }
 }
 
 /// The filters and the order of a search.
@@ -69,7 +65,7 @@ pub struct InstanceSearch<'a> {
     pub product_type: Option<&'a str>,
     pub in_compliance: Option<bool>,
     /// The time of the last contact.
-    pub contact: std::ops::RangeInclusive<u64>,
+    pub contact: Range<u64>,
     pub order: Order,
     /// Only instances that were registered after this one.
     pub after: Option<InstanceId>,
@@ -83,7 +79,7 @@ struct Verdict {
     /// The group itself contains the searched text, so all its instances match.
     found: bool,
     /// The rank of the group, if the list is sorted by a property of groups.
-    rank: u64,
+    rank: usize,
 }
 
 impl Directory {
@@ -92,36 +88,84 @@ impl Directory {
     pub fn find(&self, wanted: &InstanceSearch<'_>) -> Listed<InstanceId> {
         let search = folded(wanted.search);
         let verdicts = self.verdicts(wanted, &search);
-        let hits = (!search.is_empty()).then(|| self.hits(&search));
-        let first = wanted.after.map_or(0, |after| self.ids.partition_point(|id| *id <= after));
-        let (by, timed) = (wanted.order.by, wanted.contact != (0..=u64::MAX));
-        let mut found: Vec<(u64, u32)> = Vec::new();
-        let mut look = |row: u32, place: u64| {
-            let Some(verdict) = verdicts.get(self.group_of[row as usize] as usize) else { return };
-            let hit = verdict.found || hits.as_ref().is_none_or(|hits| hits[row as usize]);
-            if !verdict.wanted
-                || !hit
-                || (row as usize) < first
-                || timed && !wanted.contact.contains(&self.last_contact[row as usize])
-            {
-                return;
-            }
-            let key = match by {
-                InstanceColumn::Registered | InstanceColumn::Name => place,
-                InstanceColumn::LastContact => self.last_contact[row as usize],
-                // Sort by the rank of the group, then by name. There are fewer than 2^32 of each.
-                _ => (verdict.rank << 32) | place,
-            };
-            found.push((key, row));
+        let chosen = self.chosen(wanted, &search, &verdicts);
+        let rank = |row: usize| {
+            chosen.as_ref().is_none_or(|chosen| chosen[row]).then_some(())?;
+            verdicts.get(self.group_of[row] as usize).filter(|verdict| verdict.wanted).map(|verdict| verdict.rank)
         };
-        match by {
-            InstanceColumn::Registered | InstanceColumn::LastContact => {
-                (0..self.ids.len() as u32).for_each(|row| look(row, u64::from(row)));
+        // Count the rows of each rank. Compliance has two ranks, even with one group.
+        let mut sizes = vec![0; verdicts.len() + 1];
+        match &chosen {
+            Some(_) => (0..self.ids.len()).filter_map(rank).for_each(|rank| sizes[rank] += 1),
+            None => {
+                let groups = verdicts.iter().zip(&self.tallies).filter(|(verdict, _)| verdict.wanted);
+                groups.for_each(|(verdict, tally)| sizes[verdict.rank] += tally.instances);
             }
-            _ => self.by_name.iter().zip(0..).for_each(|(row, place)| look(*row, place)),
         }
-        let page = cut(found, wanted.window, |a, b| wanted.order.turn(a.cmp(b)));
-        Listed { rows: page.rows.into_iter().map(|(_, row)| self.ids[row as usize]).collect(), total: page.total }
+        let total = sizes.iter().sum();
+        let rows = self.sorted(wanted.order, rank, sizes, wanted.window.of(total));
+        Listed { rows: rows.into_iter().map(|row| self.ids[row]).collect(), total }
+    }
+
+    /// For each row, whether it passes the filters that its group does not decide. `None` if there are none.
+    fn chosen(&self, wanted: &InstanceSearch<'_>, search: &str, verdicts: &[Verdict]) -> Option<Vec<bool>> {
+        let open = |verdict: &Verdict| verdict.wanted && !verdict.found;
+        let matters = |row: usize| verdicts.get(self.group_of[row] as usize).is_some_and(open);
+        let mut chosen = (!search.is_empty() && verdicts.iter().any(open)).then(|| self.hits(search, matters));
+        if let Some(chosen) = &mut chosen
+            && verdicts.iter().any(|verdict| verdict.found)
+        {
+            let found = |group: &u32| verdicts.get(*group as usize).is_some_and(|verdict| verdict.found);
+            chosen.iter_mut().zip(&self.group_of).for_each(|(chosen, group)| *chosen |= found(group));
+        }
+        let all = || vec![true; self.ids.len()];
+        if wanted.contact != (0..u64::MAX) {
+            let rows = chosen.get_or_insert_with(all).iter_mut().zip(&self.last_contact);
+            rows.for_each(|(chosen, at)| *chosen &= wanted.contact.contains(at));
+        }
+        if let Some(earlier @ 1..) = wanted.after.map(|after| self.ids.partition_point(|id| *id <= after)) {
+            chosen.get_or_insert_with(all)[..earlier].fill(false);
+        }
+        chosen
+    }
+
+    /// The rows at these places of the list. Only rows with a rank are in it, and `sizes` has their number for each.
+    fn sorted(
+        &self,
+        Order { by, descending }: Order,
+        rank: impl Fn(usize) -> Option<usize>,
+        mut sizes: Vec<usize>,
+        places: Range<usize>,
+    ) -> Vec<usize> {
+        if places.is_empty() {
+            return Vec::new();
+        }
+        let (count, by_age) = (self.ids.len(), matches!(by, InstanceColumn::Registered | InstanceColumn::LastContact));
+        let rows = (0..count).map(|n| if descending { count - 1 - n } else { n });
+        let rows = rows.map(|n| if by_age { n } else { self.by_name[n] as usize });
+        let rows = rows.filter_map(|row| Some((row, rank(row)?)));
+        if by == InstanceColumn::LastContact {
+            // To invert all bits reverses the order.
+            let turn = if descending { u64::MAX } else { 0 };
+            let keys = rows.map(|(row, _)| (self.last_contact[row] ^ turn, row as u64 ^ turn));
+            return cut(keys, places).into_iter().map(|(_, row)| (row ^ turn) as usize).collect();
+        }
+        // A counting sort. The rows of each rank come in their order, so each one gets the next place of its rank.
+        let mut first = 0;
+        let begin = |size: &mut usize| first += std::mem::replace(size, first);
+        if descending {
+            sizes.iter_mut().rev().for_each(begin)
+        } else {
+            sizes.iter_mut().for_each(begin)
+        }
+        let placed = rows.map(|(row, rank)| {
+            sizes[rank] += 1;
+            (sizes[rank] - 1, row)
+        });
+        let mut page = vec![0; places.len()];
+        let wanted = placed.filter(|(place, _)| places.contains(place)).take(places.len());
+        wanted.for_each(|(place, row)| page[place - places.start] = row);
+        page
     }
 
     fn verdicts(&self, wanted: &InstanceSearch<'_>, search: &str) -> Vec<Verdict> {
@@ -139,7 +183,7 @@ impl Directory {
             if verdict.wanted && sees_compliance {
                 let covered = covered(state, group);
                 verdict.wanted = wanted.in_compliance.is_none_or(|wanted| wanted == covered);
-                verdict.rank = u64::from(covered);
+                verdict.rank = usize::from(covered && wanted.order.by == InstanceColumn::Compliance);
             }
             if verdict.wanted && !search.is_empty() {
                 let account = va.and_then(|va| state.account(va.account)).map_or("", |account| &account.name);
@@ -167,7 +211,7 @@ impl Directory {
         names.sort_unstable();
         let (mut rank, mut last) = (0, None);
         for (name, group) in &names {
-            rank += u64::from(last.is_some_and(|last| last != name));
+            rank += usize::from(last.is_some_and(|last| last != name));
             verdicts[*group].rank = rank;
             last = Some(name);
         }

@@ -15,7 +15,7 @@ mod texts;
 pub use directory::Directory;
 pub use instances::{InstanceColumn, InstanceSearch, Order, Within};
 pub use query::{Listed, Window};
-pub use sums::{ProductSum, Sums, UseSum};
+pub use sums::{ProductSum, Sums, UseSum, Uses};
 
 use license::{InstanceId, State};
 use parking_lot::{RwLock, RwLockWriteGuard};
@@ -59,6 +59,11 @@ impl Lists {
     /// The sums over all product instances. Also blocks.
     pub fn sums(&self) -> Sums {
         self.look(Directory::sums).1
+    }
+
+    /// The use of each license. Also blocks.
+    pub fn uses(&self) -> Uses {
+        self.look(Directory::uses).1
     }
 
     fn look<T>(&self, find: impl FnOnce(&Directory) -> T) -> (Arc<State>, T) {

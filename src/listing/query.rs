@@ -1,6 +1,9 @@
 //! The window of a list.
 
-use std::cmp::Ordering;
+use std::ops::Range;
+
+/// [`cut`] collects at least this many rows before it drops those after the window.
+const SPARE_ROWS: usize = 1_024;
 
 /// The part of a sorted list to return.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -12,6 +15,11 @@ pub struct Window {
 
 impl Window {
     pub const ALL: Self = Self { offset: 0, limit: usize::MAX };
+
+    /// Its places in a list with this many rows.
+    pub(super) fn of(self, total: usize) -> Range<usize> {
+        self.offset.min(total)..self.offset.saturating_add(self.limit).min(total)
+    }
 }
 
 /// One page, and the number of rows on all pages.
@@ -21,21 +29,28 @@ pub struct Listed<T> {
     pub total: usize,
 }
 
-/// The rows of `window`, as if all `rows` were sorted. It sorts only the rows of the window. No two rows may be equal.
-pub(super) fn cut<T>(mut rows: Vec<T>, window: Window, order: impl Fn(&T, &T) -> Ordering) -> Listed<T> {
-    let total = rows.len();
-    let from = window.offset.min(total);
-    let count = window.limit.min(total - from);
-    if from > 0 && from < total {
-        rows.select_nth_unstable_by(from, &order);
+/// The rows at these places, as if all `rows` were sorted. It sorts only these. No two rows may be equal.
+pub(super) fn cut<T: Ord + Copy>(rows: impl Iterator<Item = T>, places: Range<usize>) -> Vec<T> {
+    let most = 2 * places.end + SPARE_ROWS;
+    let (mut first, mut too_late) = (Vec::with_capacity(most), None);
+    for row in rows {
+        if too_late.is_none_or(|too_late| row < too_late) {
+            first.push(row);
+        }
+        if first.len() == most {
+            too_late = Some(*first.select_nth_unstable(places.end).1);
+            first.truncate(places.end);
+        }
     }
-    let mut rows = rows.split_off(from);
-    if count < rows.len() {
-        rows.select_nth_unstable_by(count, &order);
-        rows.truncate(count);
+    for place in [places.end, places.start] {
+        if place < first.len() {
+            first.select_nth_unstable(place);
+        }
+        first.truncate(places.end);
     }
-    rows.sort_unstable_by(order);
-    Listed { rows, total }
+    let mut page = first[places].to_vec();
+    page.sort_unstable();
+    page
 }
 
 #[cfg(test)]
@@ -44,11 +59,15 @@ mod tests {
 
     #[test]
     fn a_window_has_the_same_rows_as_a_fully_sorted_list() {
-        let all: Vec<u32> = (0..100).map(|n| n * 37 % 100).collect();
-        for (offset, limit) in [(0, 0), (0, 10), (3, 1), (90, 20), (99, 1), (100, 5), (1_000, 1), (0, usize::MAX)] {
-            let listed = cut(all.clone(), Window { offset, limit }, Ord::cmp);
-            let expected: Vec<u32> = (0..100).skip(offset).take(limit).collect();
-            assert_eq!((listed.rows, listed.total), (expected, 100), "{offset} {limit}");
+        let windows =
+            [(0, 0), (0, 10), (3, 1), (900, 50), (9_990, 20), (9_999, 1), (10_000, 5), (20_000, 1), (1, usize::MAX)];
+        // Sorted, mixed, and almost reversed.
+        for step in [1, 37, 9_999] {
+            for (offset, limit) in windows {
+                let rows = cut((0..10_000).map(|n| n * step % 10_000), Window { offset, limit }.of(10_000));
+                let expected: Vec<u32> = (0..10_000).skip(offset).take(limit).collect();
+                assert_eq!(rows, expected, "{step} {offset} {limit}");
+            }
         }
     }
 }

@@ -28,8 +28,9 @@ impl Texts {
         &self.bytes[self.starts[number] as usize..end]
     }
 
-    /// Calls `found` with the number of each text that contains `wanted`, which is folded and not empty.
-    pub fn search(&self, wanted: &str, mut found: impl FnMut(usize)) {
+    /// Calls `found` with the number of each text that contains `wanted`, which is folded and not empty. It may
+    /// leave out those for which `matters` is false.
+    pub fn search(&self, wanted: &str, matters: impl Fn(usize) -> bool, mut found: impl FnMut(usize)) {
         let finder = memmem::Finder::new(wanted);
         let (mut number, mut at) = (0, 0);
         // A text with a newline could match across two texts, so it matches nothing.
@@ -42,11 +43,8 @@ impl Texts {
                 None => self.starts.partition_point(|start| *start as usize <= place) - 1,
             };
             found(number);
-            number += 1;
-            match self.starts.get(number) {
-                Some(start) => at = *start as usize,
-                None => break,
-            }
+            let Some(next) = (number + 1..self.starts.len()).find(|next| matters(*next)) else { break };
+            (number, at) = (next, self.starts[next] as usize);
         }
     }
 }

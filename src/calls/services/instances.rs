@@ -122,7 +122,7 @@ fn find(lists: &Lists, view: View<'_>, asked: ListInstancesRequest) -> Result<Li
         search: &asked.search,
         product_type: Some(asked.product_type.as_str()).filter(|wanted| !wanted.is_empty()),
         in_compliance: asked.in_compliance,
-        contact: asked.contact_from_ms..=asked.contact_before_ms.wrapping_sub(1),
+        contact: asked.contact_from_ms..if asked.contact_before_ms == 0 { u64::MAX } else { asked.contact_before_ms },
         order: Order::parse(&asked.sort).map_err(|why| AdminError::new(Kind::Invalid, why))?,
         after: Some(InstanceId(asked.after)),
         window: Window { offset: usize::try_from(asked.offset).unwrap_or(usize::MAX), limit: limit as usize },

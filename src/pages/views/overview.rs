@@ -10,7 +10,7 @@ use axum::Extension;
 use axum::extract::State as Of;
 use axum::response::Response;
 use license::{Action, AlertKind, ENFORCE_AFTER, Millis, Place, State};
-use listing::Sums;
+use listing::Uses;
 use reports::{Holding, Need, Scope, Trend, links};
 use std::cmp::Reverse;
 use std::sync::Arc;
@@ -65,7 +65,7 @@ fn page(app: &App, state: &State, viewer: &Viewer) -> Response {
     let table = if needs.is_empty() {
         fullest(&scope, &used)
     } else {
-        to_buy(&scope, viewer, &needs[..needs.len().min(SHOWN)], &app.context.service.lists().sums())
+        to_buy(&scope, viewer, &needs[..needs.len().min(SHOWN)], &app.context.service.lists().uses())
     };
     let mut alerts: Vec<_> = state
         .alerts()
@@ -134,13 +134,12 @@ fn named(scope: &Scope<'_>, places: &[Holding<'_>]) -> Cell {
         .into()
 }
 
-fn to_buy(scope: &Scope<'_>, viewer: &Viewer, needs: &[Need<'_>], sums: &Sums) -> Table {
+fn to_buy(scope: &Scope<'_>, viewer: &Viewer, needs: &[Need<'_>], uses: &Uses) -> Table {
     let in_use = |need: &Need<'_>| need.short.iter().map(|one| one.pool.in_use).sum::<u64>();
     let longest = needs.iter().map(in_use).max().unwrap_or(0);
     let rows = needs.iter().map(|need| {
         let (id, purchased) = (need.license.id, need.short.iter().map(|one| one.pool.purchased).sum::<u64>());
-        let types = need.short.iter().filter_map(|one| sums.get(&one.va.id)).flat_map(|types| types.values());
-        let most = types.filter_map(|sum| Some(sum.licenses.get(&id)?.most)).max();
+        let most = need.short.iter().filter_map(|one| Some(uses.get(&(one.va.id, id))?.most)).max();
         let user = most.and_then(|(count, Reverse(instance))| {
             let name = scope.state.instance(instance)?.name();
             Some(link(name, format!("/product-instances/{instance}")).and("·").and(count).class("mute"))

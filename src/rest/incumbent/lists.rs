@@ -275,7 +275,7 @@ pub async fn devices(
     let (state, found) = app
         .apart(move || {
             lists.instances(&InstanceSearch {
-                contact: 0..=u64::MAX,
+                contact: 0..u64::MAX,
                 within: Within::VirtualAccounts(&vas),
                 search: "",
                 product_type: None,
