@@ -145,11 +145,15 @@ impl Rights {
     #[must_use]
     pub fn sees_event(&self, event: &Event, state: &State) -> bool {
         let sees = |place| self.may(Action::Look, place, state);
+        // Most callers see the whole server. Then the event need not be read.
+        if sees(Place::Server) {
+            return true;
+        }
         let mut vas = event.concerns.iter().filter_map(|subject| match subject {
             Subject::VirtualAccount(id) => Some(Place::VirtualAccount(*id)),
             _ => None,
         });
-        sees(event.account.map_or(Place::Server, Place::Account)) || vas.next().is_some_and(sees) && vas.all(sees)
+        event.account.is_some_and(|id| sees(Place::Account(id))) || vas.next().is_some_and(sees) && vas.all(sees)
     }
 }
 

@@ -16,6 +16,7 @@ use prost_reflect::{
 use prost_types::Timestamp;
 use serde::ser::{Serialize, SerializeMap, Serializer};
 use serde_json::Value as Json;
+use std::cell::OnceCell;
 use std::sync::LazyLock;
 
 /// All messages and calls, with their comments and options.
@@ -61,13 +62,13 @@ impl Fields {
     /// # Errors
     /// Those of the serializer.
     pub fn part<S: Serializer>(&self, field: &FieldDescriptor, serializer: S) -> Result<S::Ok, S::Error> {
-        Part(field, &split(&self.1).ok_or_else(damaged)?).serialize(serializer)
+        Part(&Field::of(field.clone()), &split(&self.1).ok_or_else(damaged)?).serialize(serializer)
     }
 }
 
 impl Serialize for Fields {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        One(&Kind::Message(self.0.clone()), Raw { bytes: &self.1, ..Raw::default() }).serialize(serializer)
+        One(&Type::of(Kind::Message(self.0.clone())), Raw { bytes: &self.1, ..Raw::default() }).serialize(serializer)
     }
 }
 
@@ -98,45 +99,80 @@ fn damaged<E: serde::ser::Error>() -> E {
     E::custom("the message is damaged, or has a type without JSON")
 }
 
+/// What the descriptor says about a field. It is looked up once for all rows of a list.
+struct Field {
+    descriptor: FieldDescriptor,
+    number: u32,
+    packed: bool,
+    list: bool,
+    optional: bool,
+    of: Type,
+}
+
+impl Field {
+    fn of(descriptor: FieldDescriptor) -> Self {
+        let (packed, list, optional) = (descriptor.is_packed(), descriptor.is_list(), descriptor.supports_presence());
+        Self { number: descriptor.number(), packed, list, optional, of: Type::of(descriptor.kind()), descriptor }
+    }
+}
+
+/// The same for a type. Its fields or words are looked up for its first value.
+struct Type {
+    kind: Kind,
+    fields: OnceCell<Vec<Field>>,
+    words: OnceCell<Vec<(String, i32)>>,
+}
+
+impl Type {
+    const fn of(kind: Kind) -> Self {
+        Self { kind, fields: OnceCell::new(), words: OnceCell::new() }
+    }
+}
+
 /// A field, and all values of its message.
-struct Part<'a>(&'a FieldDescriptor, &'a [Raw<'a>]);
+struct Part<'a>(&'a Field, &'a [Raw<'a>]);
 
 impl Serialize for Part<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let (kind, field) = (self.0.kind(), self.0.number());
-        let mut values = self.1.iter().filter(|value| value.field == field).copied();
-        if self.0.is_packed() {
+        let Self(field @ Field { of, .. }, all) = self;
+        let mut values = all.iter().filter(|value| value.field == field.number).copied();
+        if field.packed {
             let mut rest = values.next().unwrap_or_default().bytes;
             let numbers = std::iter::from_fn(|| decode_varint(&mut rest).ok());
-            serializer.collect_seq(numbers.map(|number| One(&kind, Raw { number, ..Raw::default() })))
-        } else if self.0.is_list() {
-            serializer.collect_seq(values.map(|value| One(&kind, value)))
+            serializer.collect_seq(numbers.map(|number| One(of, Raw { number, ..Raw::default() })))
+        } else if field.list {
+            serializer.collect_seq(values.map(|value| One(of, value)))
         } else {
-            let value = values.next().or_else(|| (!self.0.supports_presence()).then(Raw::default));
-            value.map(|value| One(&kind, value)).serialize(serializer)
+            let value = values.next().or_else(|| (!field.optional).then(Raw::default));
+            value.map(|value| One(of, value)).serialize(serializer)
         }
     }
 }
 
-struct One<'a>(&'a Kind, Raw<'a>);
+struct One<'a>(&'a Type, Raw<'a>);
 
 impl Serialize for One<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let Raw { number, bytes, .. } = self.1;
-        match self.0 {
+        match &self.0.kind {
             Kind::Bool => serializer.serialize_bool(number != 0),
             Kind::Int32 | Kind::Int64 => serializer.serialize_i64(number.cast_signed()),
             Kind::Uint32 | Kind::Uint64 => serializer.serialize_u64(number),
             Kind::Double => serializer.serialize_f64(f64::from_bits(number)),
             Kind::String => serializer.serialize_str(std::str::from_utf8(bytes).map_err(|_| damaged())?),
             Kind::Bytes => serializer.serialize_str(&STANDARD.encode(bytes)),
-            Kind::Enum(of) => of.get_value(number as i32).as_ref().and_then(word).serialize(serializer),
+            kind @ Kind::Enum(_) => {
+                let words = self.0.words.get_or_init(|| words(kind));
+                words.iter().find(|(_, known)| *known == number as i32).map(|(word, _)| word).serialize(serializer)
+            }
             Kind::Message(of) if of.full_name() == TIME => {
                 Timestamp::decode(bytes).ok().as_ref().and_then(millis).map(rfc3339).serialize(serializer)
             }
             Kind::Message(of) => {
                 let (values, mut map) = (split(bytes).ok_or_else(damaged)?, serializer.serialize_map(None)?);
-                of.fields().try_for_each(|field| map.serialize_entry(field.json_name(), &Part(&field, &values)))?;
+                for field in self.0.fields.get_or_init(|| of.fields().map(Field::of).collect()) {
+                    map.serialize_entry(field.descriptor.json_name(), &Part(field, &values))?;
+                }
                 map.end()
             }
             _ => Err(damaged()),

@@ -78,9 +78,9 @@ impl Value<'_> {
             // Only whole words: `active` is not in `inactive`. `SYNCHRONIZATION_STATUS_FAILED` is `synchronization
             // failed`.
             Self::Word(_, name) => {
-                let mut words = name.rsplit('_').filter(|word| *word != "STATUS");
-                text.rsplit([' ', '-', '_'])
-                    .all(|wanted| words.next().is_some_and(|word| word.eq_ignore_ascii_case(wanted)))
+                let mut words = name.as_bytes().rsplit(|byte| *byte == b'_').filter(|word| *word != b"STATUS");
+                let mut wanted = text.as_bytes().rsplit(|byte| matches!(byte, b' ' | b'-' | b'_'));
+                wanted.all(|wanted| words.next().is_some_and(|word| word.eq_ignore_ascii_case(wanted)))
             }
             Self::List(values) => values.iter().any(|value| value.holds(text)),
             _ => false,
@@ -213,7 +213,8 @@ pub fn page_of<T, R: Row>(
     let Some((field, descending)) = sort else { return Ok(window(rows, offset, limit)) };
     // Rows are large, so only their values are sorted.
     let mut rows: Vec<_> = rows.map(Some).collect();
-    let mut order: Vec<_> = rows.iter().flatten().map(|row| row.value(field)).enumerate().collect();
+    let mut order: Vec<_> =
+        rows.iter().map(|row| row.as_ref().map_or(Value::None, |row| row.value(field))).enumerate().collect();
     order.sort_by(|(_, a), (_, b)| if descending { b.order(a) } else { a.order(b) });
     let (places, total) = window(order.into_iter().map(|(place, _)| place), offset, limit);
     Ok((places.into_iter().filter_map(|place| rows[place].take()).collect(), total))

@@ -112,18 +112,25 @@ impl<'a> Scope<'a> {
         }
     }
 
-    fn events(&self) -> impl Iterator<Item = Entry<'a>> {
+    fn seen_events(&self) -> impl Iterator<Item = &'a Event> {
         let chosen = |event: &Event| match self.place {
             Place::Server => true,
             Place::Account(id) => event.account == Some(id),
             Place::VirtualAccount(id) => event.is_about(Subject::VirtualAccount(id)),
         };
-        let seen = self.state.events(0).filter(move |event| chosen(event) && self.rights.sees_event(event, self.state));
-        seen.map(|e| Entry {
+        self.state.events(0).filter(move |event| chosen(event) && self.rights.sees_event(event, self.state))
+    }
+
+    fn event(&self, e: &'a Event) -> Entry<'a> {
+        Entry {
             severity: severity(e.severity),
             concerns: &e.concerns,
             ..self.entry(e.at, &e.kind, (&e.message).into(), &e.actor, e.account)
-        })
+        }
+    }
+
+    fn events(&self) -> impl Iterator<Item = Entry<'a>> {
+        self.seen_events().map(|event| self.event(event))
     }
 
     fn audited(&self) -> impl Iterator<Item = Entry<'a>> {
@@ -214,10 +221,8 @@ fn is_person(actor: &str) -> bool {
         && !["instance ", "node "].iter().any(|first| actor.starts_with(first))
 }
 
-/// `fixed` is the kind or the source of a saved filter. If it is empty, the user chooses.
-#[must_use]
-pub fn table(scope: &Scope<'_>, asked: &Asked, fixed: &str) -> Table {
-    let wanted = if fixed.is_empty() { asked.filter("kind") } else { fixed };
+/// The entries of a kind or a source that match the URL, oldest first.
+fn matching<'a>(scope: &Scope<'a>, asked: &Asked, wanted: &str) -> Vec<Entry<'a>> {
     let mut entries = match wanted {
         EVENTS => scope.events().collect(),
         AUDIT => scope.audited().collect(),
@@ -234,15 +239,33 @@ pub fn table(scope: &Scope<'_>, asked: &Asked, fixed: &str) -> Table {
         chosen && period.contains(&entry.at) && (by.is_empty() || folded(entry.actor).contains(&by))
     });
     entries.sort_by_key(|entry| entry.at);
+    asked.found(entries)
+}
+
+/// Newest first, unless the user wants the oldest first.
+fn turned<T>(asked: &Asked, mut entries: Vec<T>) -> Vec<T> {
     if asked.sort != "time" {
         entries.reverse();
     }
+    entries
+}
+
+/// `fixed` is the kind or the source of a saved filter. If it is empty, the user chooses.
+#[must_use]
+pub fn table(scope: &Scope<'_>, asked: &Asked, fixed: &str) -> Table {
+    let wanted = if fixed.is_empty() { asked.filter("kind") } else { fixed };
+    let table = if wanted == EVENTS && ["q", "by", "from", "until"].iter().all(|name| asked.filter(name).is_empty()) {
+        // The log is already sorted by time, so only the events of the page are read.
+        Table::found(asked, COLUMNS, turned(asked, scope.seen_events().collect()), |event| {
+            scope.row(scope.event(event))
+        })
+    } else {
+        Table::found(asked, COLUMNS, turned(asked, matching(scope, asked, wanted)), |entry| scope.row(entry))
+    };
     let audit = scope.may(Action::ReadAudit, Place::Server).then_some((AUDIT, "Audit log"));
     let kinds =
         [(BY_PEOPLE, "Changes by people")].into_iter().chain(audit).chain(KINDS.map(|(name, title, _)| (name, title)));
-    let table = Table::found(asked, COLUMNS, asked.found(entries), |entry| scope.row(entry))
-        .search("Event, account or user")
-        .empty("No events.");
+    let table = table.search("Event, account or user").empty("No events.");
     table.choice("kind", "All kinds", kinds.filter(|_| fixed.is_empty())).input("by", "By", "text").period("From")
 }
 

@@ -2,7 +2,7 @@
 
 use super::steps;
 use super::view::{Badge, MaybeTime, Time, number};
-use askama::filters::HtmlSafe;
+use askama::filters::{Escaper, Html, HtmlSafe};
 use std::fmt;
 
 #[derive(Clone, Debug, Default)]
@@ -27,13 +27,14 @@ macro_rules! facts {
 }
 
 fn escaped(text: &str) -> String {
-    let Ok(html) = askama::filters::escape(text, askama::filters::Html);
-    html.to_string()
+    let mut html = String::with_capacity(text.len());
+    // Writing to a `String` cannot fail.
+    Html.write_escaped_str(&mut html, text).map(|()| html).unwrap_or_default()
 }
 
 pub fn link(value: impl Into<Cell>, href: impl AsRef<str>) -> Cell {
     let cell = value.into();
-    Cell { html: format!(r#"<a href="{}">{}</a>"#, escaped(href.as_ref()), cell.html), ..cell }
+    Cell { html: [r#"<a href=""#, &escaped(href.as_ref()), r#"">"#, &cell.html, "</a>"].concat(), ..cell }
 }
 
 /// A message of the server. Commands in it become links to the pages that do the same.

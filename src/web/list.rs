@@ -35,8 +35,6 @@ pub struct Asked {
     pub(crate) pairs: Vec<(String, String)>,
 }
 
-proto::row!(Asked: search);
-
 impl Asked {
     pub fn read(uri: &Uri) -> Self {
         let cut = |text: &str| text.trim().chars().take(MAX_SEARCH).collect::<String>();
@@ -80,9 +78,10 @@ impl Asked {
     }
 
     /// The `rows` that contain the search text. Services search in the same way.
-    pub fn found<R: proto::Row>(&self, rows: Vec<R>) -> Vec<R> {
-        // An error is possible only for an unknown order, and these rows have no order.
-        proto::page(rows, self).unwrap_or_default().0
+    pub fn found<R: proto::Row>(&self, mut rows: Vec<R>) -> Vec<R> {
+        let search = proto::folded(&self.search);
+        rows.retain(|row| row.matches(&search));
+        rows
     }
 
     pub(crate) fn filters(&self) -> impl Iterator<Item = &(String, String)> {
