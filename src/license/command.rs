@@ -2,7 +2,7 @@
 
 mod parts;
 
-pub use parts::*;
+pub use self::parts::*;
 
 use super::ids::*;
 use super::records::*;
