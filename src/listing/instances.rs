@@ -90,7 +90,9 @@ impl Directory {
         let verdicts = self.verdicts(wanted, &search);
         let chosen = self.chosen(wanted, &search, &verdicts);
         let rank = |row: usize| {
-            chosen.as_ref().is_none_or(|chosen| chosen[row]).then_some(())?;
+            if chosen.as_ref().is_some_and(|chosen| !chosen[row]) {
+                return None;
+            }
             verdicts.get(self.group_of[row] as usize).filter(|verdict| verdict.wanted).map(|verdict| verdict.rank)
         };
         // Count the rows of each rank. Compliance has two ranks, even with one group.

@@ -14,8 +14,6 @@ pub struct Window {
 }
 
 impl Window {
-    pub const ALL: Self = Self { offset: 0, limit: usize::MAX };
-
     /// Its places in a list with this many rows.
     pub(super) fn of(self, total: usize) -> Range<usize> {
         self.offset.min(total)..self.offset.saturating_add(self.limit).min(total)
@@ -45,8 +43,8 @@ pub(super) fn cut<T: Ord + Copy>(rows: impl Iterator<Item = T>, places: Range<us
     for place in [places.end, places.start] {
         if place < first.len() {
             first.select_nth_unstable(place);
+            first.truncate(places.end);
         }
-        first.truncate(places.end);
     }
     let mut page = first[places].to_vec();
     page.sort_unstable();
