@@ -4,7 +4,8 @@
 //! I/O, reads no clock, uses no random numbers and does not depend on hash order. So replicas that apply the same
 //! commands are equal, byte for byte.
 
-#![deny(clippy::disallowed_types, clippy::disallowed_methods)]
+#![deny(clippy::disallowed_types, clippy::disallowed_methods, clippy::disallowed_macros, clippy::float_arithmetic)]
+#![forbid(unsafe_code)]
 
 mod access;
 mod apply;
