@@ -1,28 +1,20 @@
 //! The agents for all languages, built and used as `src/sdk/README.md` says.
 
-#![allow(clippy::unwrap_used)] // A test that panics has failed, as it should.
-
-#[allow(dead_code, reason = "the network tests use more of it")]
-#[path = "network/cluster.rs"]
-mod cluster;
-#[allow(dead_code, reason = "the network tests use more of it")]
-#[path = "network/lab.rs"]
-mod lab;
-#[path = "agents/orders.rs"]
 mod orders;
-#[path = "support/tools.rs"]
-mod tools;
-#[allow(dead_code, reason = "other tests use more of it")]
-#[path = "support/wait.rs"]
-mod wait;
 
-use cluster::{CLIENT, Cluster, LICRAFT, PRIMARY, VIP, text, until};
-use lab::succeeded;
 use serde_json::{Value, json};
 use std::io::{BufRead, BufReader, Lines, Write};
+use std::path::Path;
 use std::process::{Child, ChildStdout, Command, Stdio};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
-use std::sync::{Arc, Once};
+use testkit::cluster;
+use testkit::cluster::{CLIENT, Cluster, PRIMARY, VIP, text, until};
+use testkit::lab::succeeded;
+use testkit::ports::port;
+use testkit::program;
+use testkit::tools;
+use testkit::wait;
 
 const GUIDE: &str = include_str!("../src/sdk/README.md");
 const C: &str = "target/sdk/driver-c";
@@ -35,7 +27,6 @@ const RUST: &str = "target/sdk/driver-rust";
 fn sh(script: &str) -> String {
     let mut command = Command::new("bash");
     command.args(["-euo", "pipefail", "-c", script]).env("CGO_ENABLED", "0").env("GOFLAGS", "-buildvcs=false");
-    command.env("GOCACHE", concat!(env!("CARGO_TARGET_TMPDIR"), "/go"));
     succeeded(script, command.output().unwrap())
 }
 
@@ -43,20 +34,10 @@ fn blocks(language: &str) -> impl Iterator<Item = &'static str> {
     GUIDE.split("```").filter_map(move |block| block.strip_prefix(language)).map(str::trim)
 }
 
-/// In each block of the guide, the last line runs the example, and the others build it.
-fn build() {
-    static ONCE: Once = Once::new();
-    ONCE.call_once(|| {
-sh("rm -rf target/sdk");
-blocks("sh").filter_map(|block| block.rsplit_once('\n')).for_each(|(build, _)| drop(sh(build)));
-sh(r#"cc="cc -Wall -Werror -Itarget/sdk -Ltarget/sdk -Wl,-rpath,$PWD/target/sdk"
-            $cc src/sdk/c/examples/driver.c -llicraft -o target/sdk/driver-c
-            $cc src/sdk/c/examples/own_transport.c -llicraft_core -lcurl -lssl -lcrypto -o target/sdk/own-shared
-            $cc src/sdk/c/examples/own_transport.c -l:liblicraft_core.a -lm -lcurl -lssl -lcrypto -o target/sdk/own-static
-            cargo build --profile small -p licraft-client --examples
-            cp "${CARGO_TARGET_DIR:-target}/small/examples/driver" target/sdk/driver-rust
-            cd src/sdk/go; go build -o ../../../target/sdk/driver-go ./driver"#);
-});
+fn need_sdks() {
+    if !Path::new("target/sdk/complete").exists() {
+        testkit::cannot_run("the SDKs are not built: tests/build-sdks builds them");
+    }
 }
 
 struct Running(Child);
@@ -85,8 +66,8 @@ impl Driver {
 }
 
 fn conforms(driver: &str) {
-    build();
-    assert!(sh(&format!("'{LICRAFT}' agent conformance -- {driver}")).contains("Skipped: 0."));
+    need_sdks();
+    assert!(sh(&format!("'{}' agent conformance -- {driver}", program())).contains("Skipped: 0."));
 }
 
 #[test]
@@ -108,7 +89,7 @@ fn java_conforms() {
 #[test]
 fn python_conforms_and_is_typed() {
     conforms(PYTHON);
-    let Some(mypy) = tools::python("mypy==1.18.2") else { return };
+    let mypy = tools::python("mypy==1.18.2");
     let mypy = format!("'{}/bin/mypy' --strict --cache-dir target/sdk/mypy", mypy.display());
     sh(&format!(
         "{mypy} src/sdk/python/licraft; {mypy} --python-executable target/sdk/venv/bin/python src/sdk/python/examples"
@@ -122,7 +103,7 @@ fn rust_conforms() {
 
 #[test]
 fn each_wrong_agent_breaks_its_rule() {
-    build();
+    need_sdks();
     let wrong: Vec<Value> = serde_json::from_slice(&std::fs::read("tests/agents/wrong.json").unwrap()).unwrap();
     assert!(wrong.len() >= 10);
     for agent in wrong {
@@ -136,7 +117,7 @@ fn each_wrong_agent_breaks_its_rule() {
         std::fs::write(&changed, source.replace(&right, &wrong)).unwrap();
         std::fs::write(&overlay, json!({"Replace": {file: changed}}).to_string()).unwrap();
         sh(&format!("cd src/sdk/go; go build -overlay {overlay} -o {driver} ./driver"));
-        let run = Command::new(LICRAFT).args(["agent", "conformance", "--only", &rule, &driver]).output().unwrap();
+        let run = Command::new(program()).args(["agent", "conformance", "--only", &rule, &driver]).output().unwrap();
         assert!(
             run.status.code() == Some(1) && run.stdout.starts_with(format!("BROKEN {rule}").as_bytes()),
             "{what}: {run:?}"
@@ -162,7 +143,7 @@ fn the_header_is_what_cbindgen_makes() {
 
 #[test]
 fn the_core_is_small_and_needs_nothing() {
-    build();
+    need_sdks();
     assert!(std::fs::metadata("target/sdk/liblicraft_core.so").unwrap().len() < 2_000_000);
     assert!(include_str!("../src/sdk/c/examples/product.c").lines().count() <= 30);
     for library in ["target/sdk/liblicraft.so", "target/sdk/liblicraft_core.so"] {
@@ -182,12 +163,12 @@ fn the_core_is_small_and_needs_nothing() {
 
 #[test]
 fn the_guide_works_word_for_word_with_what_the_demo_prints() {
-    build();
+    need_sdks();
     let folder = tempfile::tempdir().unwrap();
-    let mut command = Command::new(LICRAFT);
+    let mut command = Command::new(program());
     let mut demo = Running(
         command
-            .args(["demo", "--port-base", "21200", "--dir"])
+            .args(["demo", "--port-base", &port(40).to_string(), "--dir"])
             .arg(folder.path())
             .stdout(Stdio::piped())
             .spawn()
@@ -225,7 +206,7 @@ fn the_guide_works_word_for_word_with_what_the_demo_prints() {
         assert_eq!(driver.ask("request"), "ok");
     }
     std::fs::write(folder.path().join("guide.py"), blocks("python").collect::<Vec<_>>().join("\n")).unwrap();
-    pasted(&format!("target/sdk/venv/bin/python tests/agents/guide.py '{LICRAFT}'"));
+    pasted(&format!("target/sdk/venv/bin/python tests/agents/guide.py '{}'", program()));
     drop(demo);
     wait::gone(folder.path()).unwrap();
 }
@@ -247,8 +228,8 @@ fn keep_asking(mut driver: Driver, token: &str, granted: &Arc<AtomicU64>) -> u64
 
 #[test]
 fn all_agents_go_on_through_twenty_kills_of_the_active_node() {
-    build();
-    let Some(mut cluster) = Cluster::deployed(VIP) else { return };
+    need_sdks();
+    let mut cluster = Cluster::deployed(VIP);
     cluster.licensed();
     let made = cluster.json(PRIMARY, &["token", "create", "--account", "TEST-1"]);
     let (folder, mut granted, mut threads) = (cluster::path(&cluster.folder("product")), Vec::new(), Vec::new());

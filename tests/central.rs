@@ -1,37 +1,19 @@
 //! Tests central and the on-prem client together: a real service with TLS on loopback and its own store, and the real
 //! licensing state with a ledger in memory.
 
-#![allow(clippy::unwrap_used)] // A test that panics has failed, as it should.
-
-#[path = "central/backup.rs"]
 mod backup;
-#[path = "central/closing.rs"]
 mod closing;
-#[path = "support/proxy.rs"]
-mod forward;
-#[path = "central/keys.rs"]
 mod keys;
-#[path = "central/limits.rs"]
 mod limits;
-#[path = "central/models.rs"]
 mod models;
-#[path = "central/once.rs"]
 mod once;
-#[path = "central/operators.rs"]
 mod operators;
-#[path = "central/pages.rs"]
 mod pages;
-#[path = "central/proxy.rs"]
 mod proxy;
-#[path = "central/registration.rs"]
 mod registration;
-#[path = "central/rest.rs"]
 mod rest;
-#[path = "central/rollover.rs"]
 mod rollover;
-#[path = "central/silence.rs"]
 mod silence;
-#[path = "central/substitution.rs"]
 mod substitution;
 
 use licraft::central::admin::{AdminReply, AdminRequest, Caller, Entitle, ServerRow};

@@ -1,15 +1,8 @@
 //! Tests whole clusters in one process on a bad network: there is only one leader, no acknowledged command is lost,
 //! and all states are equal.
 
-#![allow(clippy::unwrap_used)] // A test that panics has failed, as it should.
-
-#[path = "support/auditor.rs"]
-mod auditor;
-#[path = "cluster_sim/clock.rs"]
 mod clock;
-#[path = "support/history.rs"]
 mod history;
-#[path = "support/sim.rs"]
 mod sim;
 
 use history::*;

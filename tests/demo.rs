@@ -1,15 +1,14 @@
 //! Tests the main functions with real processes: `licraft demo --non-interactive` kills the active node, proves the
 //! take-over and checks that nothing was lost. It exits with 0 only if all of this succeeds.
 
-#![allow(clippy::unwrap_used)] // A test that panics has failed, as it should.
-
 use std::process::Command;
+use testkit::ports::port;
 
 #[test]
 fn the_demo_continues_after_its_active_node_was_killed() {
     let dir = tempfile::tempdir().unwrap();
     let output = Command::new(env!("CARGO_BIN_EXE_licraft"))
-        .args(["demo", "--non-interactive", "--port-base", "21000", "--dir"])
+        .args(["demo", "--non-interactive", "--port-base", &port(30).to_string(), "--dir"])
         .arg(dir.path().join("demo"))
         .output()
         .unwrap();
@@ -25,16 +24,17 @@ fn the_demo_continues_after_its_active_node_was_killed() {
 
 #[test]
 fn ports_in_use_are_reported_before_anything_starts() {
-    let _taken = std::net::TcpListener::bind("127.0.0.12:21101").unwrap();
+    let address = format!("127.0.0.12:{}", port(11));
+    let _taken = std::net::TcpListener::bind(&address).unwrap();
     let dir = tempfile::tempdir().unwrap();
     let folder = dir.path().join("demo");
     let output = Command::new(env!("CARGO_BIN_EXE_licraft"))
-        .args(["demo", "--non-interactive", "--port-base", "21100", "--dir"])
+        .args(["demo", "--non-interactive", "--port-base", &port(10).to_string(), "--dir"])
         .arg(&folder)
         .output()
         .unwrap();
     let errors = String::from_utf8_lossy(&output.stderr);
     assert_eq!(output.status.code(), Some(1), "{errors}");
-    assert!(errors.contains("127.0.0.12:21101") && errors.contains("--port-base"), "{errors}");
+    assert!(errors.contains(&address) && errors.contains("--port-base"), "{errors}");
     assert!(!folder.exists(), "something was started");
 }

@@ -2,38 +2,13 @@
 //! checks and a report. Before each fault, it reads from the status which failures are tolerated, and this promise must
 //! hold. The same seed selects the same faults again, but not at exactly the same moments. Needs root.
 
-#![allow(clippy::unwrap_used)] // A test that panics has failed, as it should.
-
-#[allow(dead_code, reason = "the network's tests use more of it")]
-#[path = "network/cluster.rs"]
-mod cluster;
-#[allow(dead_code, reason = "the store's tests use more of it")]
-#[path = "store/disk.rs"]
-mod disk;
-#[allow(dead_code, reason = "the network's tests use more of it")]
-#[path = "network/lab.rs"]
-mod lab;
-#[allow(dead_code, reason = "the store's tests use more of it")]
-#[path = "store/mount.rs"]
-mod mount;
-#[allow(dead_code, reason = "the network's tests use more of it")]
-#[path = "network/observer.rs"]
-mod observer;
-
-#[path = "faults/fault.rs"]
 mod fault;
-#[path = "faults/promise.rs"]
 mod promise;
-#[path = "faults/report.rs"]
 mod report;
-#[path = "faults/seats.rs"]
 mod seats;
-#[path = "faults/traffic.rs"]
 mod traffic;
-#[path = "faults/verb.rs"]
 mod verb;
 
-use cluster::Topology;
 use fault::{Fault, Site};
 use promise::{Promise, Watch};
 use rand::rngs::StdRng;
@@ -41,6 +16,7 @@ use rand::seq::IteratorRandom;
 use rand::{RngExt, SeedableRng};
 use report::Report;
 use seats::Seats;
+use testkit::cluster::Topology;
 use traffic::Traffic;
 use verb::Verb;
 
@@ -51,7 +27,7 @@ fn setting(name: &str, default: u64) -> u64 {
 /// Runs `count` faults, or the requested number.
 fn campaign(topology: Topology, count: u64) {
     let (count, seed) = (setting("LICRAFT_FAULTS", count), setting("LICRAFT_FAULTS_SEED", 1));
-    let Some(site) = Site::of(topology) else { return };
+    let site = Site::of(topology);
     let (traffic, seats) = (Traffic::start(&site.cluster), Seats::start(&site.cluster));
     let (report, random) = (Report::new(topology, seed), StdRng::seed_from_u64(seed));
     Campaign { report, watch: None, traffic, seats, site, random }.run(usize::try_from(count).unwrap());
@@ -59,21 +35,19 @@ fn campaign(topology: Topology, count: u64) {
 
 #[test]
 fn the_promises_of_the_status_hold_with_a_witness() {
-    campaign(Topology::WithWitness, if Topology::wanted().len() > 1 { 100 } else { 25 });
+    campaign(Topology::WithWitness, if testkit::all() { 100 } else { 25 });
 }
 
 #[test]
+#[ignore = "long: a campaign of 100 faults"]
 fn the_promises_of_the_status_hold_with_only_two_nodes() {
-    if Topology::wanted().contains(&Topology::TwoAlone) {
-        campaign(Topology::TwoAlone, 100);
-    }
+    campaign(Topology::TwoAlone, 100);
 }
 
 #[test]
+#[ignore = "long: a campaign of 100 faults"]
 fn the_promises_of_the_status_hold_with_three_data_nodes() {
-    if Topology::wanted().contains(&Topology::Three) {
-        campaign(Topology::Three, 100);
-    }
+    campaign(Topology::Three, 100);
 }
 
 struct Campaign {

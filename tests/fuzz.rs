@@ -3,14 +3,9 @@
 //! `LICRAFT_FUZZ_SECONDS=3600 cargo test --test fuzz` runs each for an hour. Inputs that make the program panic
 //! are stored in `target/fuzz`.
 
-#![allow(clippy::unwrap_used)] // A test that panics has failed, as it should.
-
-#[path = "fuzz/mutate.rs"]
 mod mutate;
-#[allow(dead_code, reason = "the protocol's tests use more of it")]
-#[path = "product/server.rs"]
-mod server;
 
+use crate::product::server::{BASE, Site, TOKEN};
 use axum::body::Body;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -32,7 +27,6 @@ use licraft::store::read_snapshot;
 use mutate::fuzz;
 use prost::Message;
 use serde_json::{Value, json};
-use server::{BASE, Site, TOKEN};
 use sha2::Digest as _;
 use std::net::Ipv4Addr;
 use tower::ServiceExt;

@@ -1,24 +1,14 @@
 //! Tests lists of product instances: a directory that follows the state must find the same as a simple search of all
 //! instances, in the same order.
 
-#![allow(clippy::unwrap_used)] // A test that panics has failed, as it should.
-#![allow(dead_code)] // The rig serves other tests too.
-
-#[path = "support/auditor.rs"]
-mod auditor;
-#[path = "support/rig.rs"]
-mod rig;
-#[path = "support/steps.rs"]
-mod steps;
-
 use licraft::license::*;
 use licraft::listing::{Directory, *};
 use proptest::prelude::*;
 use proptest::test_runner::{Config, RngAlgorithm, TestRng, TestRunner};
-use rig::*;
 use std::cell::Cell;
 use std::sync::Arc;
-use steps::steps;
+use testkit::rig::*;
+use testkit::steps::steps;
 
 /// The searched texts: nothing, names, devices, types, versions, places, page texts, and one that does not occur.
 const TEXTS: [&str; 12] =

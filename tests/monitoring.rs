@@ -2,29 +2,18 @@
 //! files in `deploy/monitoring` with a real Prometheus that scrapes the nodes of the demo, and the log
 //! lines of events and alerts.
 
-#![allow(clippy::unwrap_used)] // A test that panics has failed, as it should.
-
-#[allow(dead_code, reason = "the browser's tests use more of it")]
-#[path = "browser/driver.rs"]
-mod driver;
-#[allow(dead_code, reason = "the browser's tests use more of it")]
-#[path = "browser/lab.rs"]
-mod lab;
-#[path = "monitoring/prometheus.rs"]
 mod prometheus;
-#[path = "support/tools.rs"]
-mod tools;
-#[path = "support/wait.rs"]
-mod wait;
 
-use lab::{ACCOUNT, Lab, PORT_BASE, PRIMARY, SECONDARY, WITNESS, until};
-use prometheus::{Prometheus, there};
+use prometheus::Prometheus;
 use rustix::process::Signal;
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
+use testkit::demo;
+use testkit::demo::{ACCOUNT, Lab, PRIMARY, SECONDARY, WITNESS, port, until};
+use testkit::tools;
 
 const NODES: [(&str, &str); 3] = [(PRIMARY, "127.0.0.5"), (SECONDARY, "127.0.0.10"), (WITNESS, "127.0.0.15")];
 const PARSER: &str = "prometheus_client==0.26.0";
@@ -39,7 +28,7 @@ fn monitoring(file: &str) -> PathBuf {
 }
 
 fn scrape(address: &str, accept: &str) -> String {
-    let url = format!("http://{address}:{}/metrics", PORT_BASE + 4);
+    let url = format!("http://{address}:{}/metrics", port(4));
     let output = Command::new("curl").args(["-sSf", "-H", &format!("Accept: {accept}"), &url]).output().unwrap();
     assert!(output.status.success(), "{url}: {}", String::from_utf8_lossy(&output.stderr));
     String::from_utf8(output.stdout).unwrap()
@@ -57,16 +46,14 @@ fn all_said(output: &Output) -> String {
 
 #[test]
 fn the_alert_rules_fire_at_the_right_time() {
-    if !there() {
-        return;
-    }
+    testkit::need_program("promtool", "prometheus");
     let output = Command::new("promtool").args(["test", "rules"]).arg(monitoring("licraft.test.yml")).output().unwrap();
     assert!(output.status.success(), "{}", all_said(&output));
 }
 
 #[test]
 fn every_field_of_the_dashboard_is_in_the_schema_of_grafana() {
-    let Some(environment) = tools::python(GRAFANA) else { return };
+    let environment = tools::python(GRAFANA);
     let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/monitoring/dashboard.py");
     let mut python = Command::new(environment.join("bin/python"));
     let output = python.arg(script).arg(monitoring("dashboard.json")).output().unwrap();
@@ -75,6 +62,7 @@ fn every_field_of_the_dashboard_is_in_the_schema_of_grafana() {
 
 #[test]
 fn a_cluster_is_monitored() {
+    testkit::need_program("promtool", "prometheus");
     let lab = Lab::start();
     // A new demo has no term that ends and no backup, so add them.
     let to = ["--smart-account", "Example Corp", "--virtual-account", "Headquarters", "--quantity", "5"];
@@ -82,7 +70,7 @@ fn a_cluster_is_monitored() {
     lab.central(&[&what[..], &to].concat());
     lab.run(PRIMARY, &["sync", "now", "--account", ACCOUNT]);
     let (backup, passphrase) = (lab.path("backup"), lab.path("passphrase"));
-    std::fs::write(&passphrase, lab::PASSWORD).unwrap();
+    std::fs::write(&passphrase, demo::PASSWORD).unwrap();
     let passphrase = ["--passphrase-file", passphrase.to_str().unwrap()];
     lab.run(PRIMARY, &[&["backup", "save", backup.to_str().unwrap()][..], &passphrase].concat());
 
@@ -98,15 +86,11 @@ fn the_official_parsers_read_every_node() {
     let parser = tools::python(PARSER);
     for (node, address) in NODES {
         let page = scrape(address, "application/openmetrics-text; version=1.0.0");
-        if let Some(parser) = &parser {
-            let output = given(Command::new(parser.join("bin/python")).args(["-c", PARSE]), &page);
-            assert!(output.status.success(), "{node}: {}\n{page}", all_said(&output));
-        }
-        if there() {
-            let page = scrape(address, "*/*");
-            let output = given(Command::new("promtool").args(["check", "metrics"]), &page);
-            assert!(output.status.success() && all_said(&output).is_empty(), "{node}: {}\n{page}", all_said(&output));
-        }
+        let output = given(Command::new(parser.join("bin/python")).args(["-c", PARSE]), &page);
+        assert!(output.status.success(), "{node}: {}\n{page}", all_said(&output));
+        let page = scrape(address, "*/*");
+        let output = given(Command::new("promtool").args(["check", "metrics"]), &page);
+        assert!(output.status.success() && all_said(&output).is_empty(), "{node}: {}\n{page}", all_said(&output));
     }
 }
 
@@ -124,11 +108,8 @@ fn the_active_node_alone_tells_of_licenses(lab: &Lab) {
 }
 
 fn prometheus_answers_the_dashboard_and_the_rules(lab: &Lab) {
-    if !there() {
-        return;
-    }
-    let targets = NODES.map(|(_, address)| format!("{address}:{}", PORT_BASE + 4));
-    let prometheus = Prometheus::start(&lab.path("prometheus"), &monitoring(""), &targets, PORT_BASE + 6);
+    let targets = NODES.map(|(_, address)| format!("{address}:{}", port(4)));
+    let prometheus = Prometheus::start(&lab.path("prometheus"), &monitoring(""), &targets, port(6));
     until("all nodes are scraped", || prometheus.query("sum(up)").first() == Some(&3.0));
 
     let dashboard: Value = serde_json::from_slice(&std::fs::read(monitoring("dashboard.json")).unwrap()).unwrap();

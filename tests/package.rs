@@ -1,8 +1,6 @@
 //! Tests the Debian package in a root file system in which licraft was never installed, with the
 //! settings of its unit. Needs root.
 
-#![allow(clippy::unwrap_used)] // A test that panics has failed, as it should.
-
 use std::os::unix::fs::PermissionsExt;
 use std::os::unix::net::UnixDatagram;
 use std::path::Path;
@@ -28,12 +26,9 @@ fn listen(socket: UnixDatagram, end: Receiver<()>) -> JoinHandle<Vec<String>> {
 }
 
 #[test]
+#[ignore = "long: builds the package"]
 fn the_package_installs_runs_and_keeps_the_data_when_removed() {
-    if std::env::var_os("LICRAFT_TEST_NO_ROOT").is_some() {
-        assert!(std::env::var_os("CI").is_none(), "a separate root file system needs root, so nothing was tested");
-        eprintln!("NOT TESTED: a separate root file system needs root");
-        return;
-    }
+    testkit::need_root();
     let home = Path::new(env!("CARGO_MANIFEST_DIR"));
     let shared = tempfile::tempdir().unwrap();
     std::fs::set_permissions(shared.path(), std::fs::Permissions::from_mode(0o755)).unwrap();

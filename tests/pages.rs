@@ -1,27 +1,12 @@
 //! Tests the browser pages with their router: who may sign in, the headers of every answer, and the texts of the pages.
 
-// Helper functions of tests may also use `unwrap`.
-#![allow(clippy::unwrap_used)]
-
-#[path = "pages/answers.rs"]
 mod answers;
-#[path = "pages/backups.rs"]
 mod backups;
-#[path = "pages/clock.rs"]
 mod clock;
-#[path = "pages/licensing.rs"]
 mod licensing;
-#[path = "pages/live.rs"]
 mod live;
-#[path = "support/response.rs"]
-mod response;
-#[path = "pages/security.rs"]
 mod security;
-#[path = "support/site.rs"]
-mod site;
-#[path = "pages/support.rs"]
 mod support;
-#[path = "pages/two_factor.rs"]
 mod two_factor;
 
 use argon2::{Algorithm, Argon2, Params, PasswordHasher, Version};

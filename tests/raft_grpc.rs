@@ -1,9 +1,6 @@
 //! Tests replicas with gRPC and mutual TLS on loopback: a cluster forms, new nodes receive snapshots,
 //! and strangers are refused.
 
-#![allow(clippy::unwrap_used)] // A test that panics has failed, as it should.
-
-#[path = "support/grpc.rs"]
 mod grpc;
 
 use self::grpc::*;

@@ -1,27 +1,14 @@
 //! Tests the REST API: tokens, the incumbent's formats, permissions, and the API description with a schema fuzzer.
 
-// Helper functions outside `#[test]` functions may also use `unwrap`.
-#![allow(clippy::unwrap_used)]
-
-#[path = "cli/fake.rs"]
-mod fake;
-#[path = "rest/passwords.rs"]
 mod passwords;
-#[path = "rest/registration_tokens.rs"]
 mod registration_tokens;
-#[path = "support/response.rs"]
-mod response;
-#[path = "support/site.rs"]
-mod site;
-#[path = "rest/standards.rs"]
 mod standards;
-#[path = "support/tools.rs"]
-mod tools;
 
+use crate::cli::fake;
+use crate::cli::fake::Node;
 use axum::body::Body;
 use axum::extract::Request;
 use base64::Engine;
-use fake::Node;
 use http::header::{AUTHORIZATION, CONTENT_TYPE, COOKIE};
 use http::{HeaderMap, Method, StatusCode};
 use http_body_util::BodyExt;
@@ -36,11 +23,13 @@ use licraft::pki::sha256;
 use licraft::pki::totp::Seed;
 use licraft::raft::Ledger;
 use licraft::rest::{RestContext, router};
-use response::forged_response;
 use serde_json::{Value, json};
 use std::process::Command as Process;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use testkit::response::forged_response;
+use testkit::site;
+use testkit::tools;
 use tower::ServiceExt;
 
 /// The tools that read the API description have fixed versions. A newer version may find more, and must
@@ -49,11 +38,6 @@ const SCHEMATHESIS: &str = "schemathesis==4.32.5";
 const VALIDATOR: &str = "openapi-spec-validator==0.9.0";
 const GENERATOR: &str = "openapi-python-client==0.29.1";
 const LINTER: &str = "@redocly/cli@1.34.21";
-
-/// The binary for [`fake::Node`].
-fn licraft() -> snapbox::cmd::Command {
-    snapbox::cmd::Command::new(env!("CARGO_BIN_EXE_licraft"))
-}
 
 struct Api {
     node: Node,
@@ -832,12 +816,12 @@ fn said(program: &mut Process) -> String {
 /// Compares the API with its description: no server error, and no answer that is not described.
 #[test]
 fn the_schema_fuzzer_finds_no_failure_and_no_undescribed_answer() {
-    let Some(environment) = tools::python(SCHEMATHESIS) else { return };
+    let environment = tools::python(SCHEMATHESIS);
     let api = Api::new();
     let token = api.token(&["--server", "--role", "system-administrator"]);
     api.products(&token, 3);
     let base = api.serve();
-    let examples = if std::env::var_os("LICRAFT_TEST_ALL").is_some() { "100" } else { "15" };
+    let examples = if testkit::all() { "100" } else { "15" };
     // With these values, most requests find an object, and none waits longer for an event than the
     // fuzzer waits for an answer.
     let given = "[parameters]\n\"path.account\" = \"TEST\"\n\"path.va\" = \"Default\"\n\"query.wait\" = 0\n";
@@ -881,26 +865,23 @@ fn other_tools_read_the_description_and_generate_a_client() {
     let token = api.token(&["--server", "--role", "system-administrator"]);
     let (file, client) = (api.node.dir.path().join("openapi.json"), api.node.dir.path().join("client"));
     std::fs::write(&file, api.get("/api/v1/openapi.json", &token).text).unwrap();
-    if let Some(environment) = tools::python(VALIDATOR) {
-        said(Process::new(environment.join("bin/openapi-spec-validator")).arg(&file));
-    }
-    if let Some(program) = tools::node(LINTER, "redocly") {
-        let said = said(Process::new(program).env("REDOCLY_TELEMETRY", "off").arg("lint").arg(&file));
-        assert!(said.contains("Your API description is valid") && !said.contains("warning"), "{said}");
-    }
-    if let Some(environment) = tools::python(GENERATOR) {
-        let made = said(
-            Process::new(environment.join("bin/openapi-python-client"))
-                .args(["generate", "--meta", "none", "--path"])
-                .arg(&file)
-                .arg("--output-path")
-                .arg(client.join("licraft_client")),
-        );
-        assert!(!made.contains("Unable to"), "{made}");
-        let mut python = Process::new(environment.join("bin/python"));
-        python.env("PYTHONPATH", &client).args(["-c", CLIENT, &api.serve(), &token]);
-        assert_eq!(said(&mut python), "UC Manager Enhanced 10\n");
-    }
+    let environment = tools::python(VALIDATOR);
+    said(Process::new(environment.join("bin/openapi-spec-validator")).arg(&file));
+    let program = tools::node(LINTER, "redocly");
+    let linted = said(Process::new(program).env("REDOCLY_TELEMETRY", "off").arg("lint").arg(&file));
+    assert!(linted.contains("Your API description is valid") && !linted.contains("warning"), "{linted}");
+    let environment = tools::python(GENERATOR);
+    let made = said(
+        Process::new(environment.join("bin/openapi-python-client"))
+            .args(["generate", "--meta", "none", "--path"])
+            .arg(&file)
+            .arg("--output-path")
+            .arg(client.join("licraft_client")),
+    );
+    assert!(!made.contains("Unable to"), "{made}");
+    let mut python = Process::new(environment.join("bin/python"));
+    python.env("PYTHONPATH", &client).args(["-c", CLIENT, &api.serve(), &token]);
+    assert_eq!(said(&mut python), "UC Manager Enhanced 10\n");
 }
 
 /// Requests exactly as public monitoring plug-ins, playbooks and registration scripts send them.

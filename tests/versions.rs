@@ -1,8 +1,6 @@
 //! A cluster of two versions. The older one is this version. The newer one is the same code with one more field and one
 //! more command (the feature `next`). Each member is a separate process (`versions/member.rs`).
 
-#![allow(clippy::unwrap_used)] // A test that panics has failed, as it should.
-
 use licraft::ha::pairing::{node_certificate, node_life};
 use licraft::license::DATA_VERSION;
 use licraft::pki::ca::{Authority, csr};
@@ -156,6 +154,7 @@ fn lead(wanted: &mut Member, id: u64, other: &mut Member) {
 }
 
 #[test]
+#[ignore = "long: builds a second version"]
 fn two_versions_form_one_cluster_until_all_nodes_have_the_newer_one() {
     let (this, next) = (DATA_VERSION.to_string(), (DATA_VERSION + 1).to_string());
     let lab = Lab::new();

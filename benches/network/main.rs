@@ -15,21 +15,16 @@
 //! frozen node keeps the address, behind which no process answers. `--quick` makes few trials.
 
 #![allow(clippy::unwrap_used)] // The lab of the tests; a failed trial ends the measurement.
-#![allow(dead_code, reason = "the tests use more of their lab")]
 
-#[path = "../../tests/network/cluster.rs"]
-mod cluster;
-#[path = "../../tests/network/lab.rs"]
-mod lab;
 #[path = "../cluster/report.rs"]
 mod report;
 
-use cluster::{Cluster, PRIMARY, SECONDARY, VIP, until};
-use lab::{Net, succeeded};
 use report::{Row, Runs, number};
 use std::collections::BTreeMap;
 use std::process::{Child, Command};
 use std::time::{Duration, Instant};
+use testkit::cluster::{Cluster, PRIMARY, SECONDARY, VIP, until};
+use testkit::lab::{Net, succeeded};
 
 const PARTS: [(&str, &str, &str); 6] = [
     ("crash", "kill -9 of the active node's process", "median ≤ 60, max ≤ 300"),
@@ -58,7 +53,7 @@ fn main() {
         std::process::exit(2);
     }
     let trials = if quick { 3 } else { 50 };
-    let Some(mut cluster) = Cluster::deployed(VIP) else { return };
+    let mut cluster = Cluster::deployed(VIP);
     cluster.licensed();
     let (mut rows, mut left, mut granted) = (Vec::new(), Vec::new(), 0);
     let mut errors = BTreeMap::new();

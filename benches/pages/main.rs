@@ -5,26 +5,15 @@
 //! before the `--`, this uses a debug build, to check that everything works.
 
 #![allow(clippy::unwrap_used)] // The lab of the tests; a failed page ends the measurement.
-#![allow(dead_code, reason = "the tests use more of their lab")]
 
-#[path = "../../tests/browser/driver.rs"]
-mod driver;
-#[path = "../../tests/browser/lab.rs"]
-mod lab;
-#[path = "../../tests/browser/pages.rs"]
-mod pages;
 #[path = "../cluster/report.rs"]
 mod report;
-#[path = "../../tests/support/tools.rs"]
-mod tools;
-#[path = "../../tests/support/wait.rs"]
-mod wait;
 
-use self::pages::{PAGES, Page, SIGN_IN};
-use driver::{Browser, Driver, View};
-use lab::{Lab, PASSWORD};
 use report::{Row, Runs, number};
 use serde_json::json;
+use testkit::demo::{Lab, PASSWORD};
+use testkit::driver::{Browser, Driver, View};
+use testkit::pages::{PAGES, Page, SIGN_IN};
 
 /// The number of browsers that open each page, one after the other, each with a separate profile.
 const BROWSERS: usize = 10;
@@ -66,7 +55,7 @@ fn main() {
         eprintln!("unknown option {unknown}; the only option is --quick");
         std::process::exit(2);
     }
-    let Some(lab) = Lab::new() else { std::process::exit(1) };
+    let lab = Lab::start();
     lab.user("ann", &["--role", "system-administrator"]);
     let driver = Driver::new(&lab);
     let pages: Vec<&Page> = [&SIGN_IN].into_iter().chain(PAGES).chain([&ONE_WORD]).collect();

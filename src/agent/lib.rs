@@ -11,9 +11,6 @@ mod error;
 mod events;
 mod exchange;
 mod files;
-#[cfg(test)]
-#[path = "../../tests/support/json_files.rs"]
-mod json_files;
 pub mod message;
 mod outcomes;
 mod record;

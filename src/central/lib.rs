@@ -11,9 +11,6 @@ mod certify;
 mod change;
 mod client;
 pub mod document;
-#[cfg(test)]
-#[path = "../../tests/support/json_files.rs"]
-mod json_files;
 mod keys;
 mod link;
 mod pages;

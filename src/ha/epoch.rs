@@ -352,12 +352,12 @@ pub(super) async fn conclude(
 
 #[cfg(test)]
 mod tests {
-    use super::super::json_files::readable;
     use super::super::set_aside::list;
     use super::*;
     use license::Retirement;
     use std::fs;
     use store::store_of_voters;
+    use testkit::json_files::readable;
 
     fn node() -> NodeFile {
         NodeFile {

@@ -393,8 +393,8 @@ pub(super) fn remove_leftover(path: &Path) -> Result<(), IdentityError> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::json_files::readable;
     use super::*;
+    use testkit::json_files::readable;
 
     #[test]
     fn the_node_file_of_the_first_version_can_be_read() {

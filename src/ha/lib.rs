@@ -19,9 +19,6 @@ pub mod identity;
 pub mod in_force;
 pub mod join;
 pub mod join_service;
-#[cfg(test)]
-#[path = "../../tests/support/json_files.rs"]
-mod json_files;
 mod judge;
 mod keeper;
 mod leave;

@@ -273,10 +273,10 @@ pub fn node_process(supervisor: u32) -> Option<u32> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::json_files::readable;
     use super::*;
     use std::io::BufRead;
     use std::process::Stdio;
+    use testkit::json_files::readable;
 
     const FILE: &str = "LICRAFT_TEST_LOCKED";
 

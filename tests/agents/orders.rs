@@ -176,7 +176,7 @@ impl<'a> World<'a> {
 
 #[test]
 fn each_call_survives_each_order_of_faults_at_each_step() {
-    let most = if std::env::var_os("LICRAFT_TEST_ALL").is_some() { 3 } else { 2 };
+    let most = if testkit::all() { 3 } else { 2 };
     let (mut server, mut disk, now, mut tried) = (Server::new().unwrap(), None, client::now(), 0);
     for call in calls() {
         let (before, mut clean, mut orders) = (server.state(), None, vec![Vec::new()]);
@@ -211,7 +211,7 @@ fn each_call_survives_each_order_of_faults_at_each_step() {
 fn random_calls_that_overtake_each_other_end_in_agreement() {
     let (mut server, calls) = (Server::new().unwrap(), calls());
     let empty = server.state();
-    for seed in 0..if std::env::var_os("LICRAFT_TEST_ALL").is_some() { 10_000 } else { 500 } {
+    for seed in 0..if testkit::all() { 10_000 } else { 500 } {
         let mut random = rand::rngs::StdRng::seed_from_u64(seed);
         server.continue_from(empty.clone());
         let mut world = World::new(&server, None, client::now());

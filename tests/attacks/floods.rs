@@ -1,11 +1,11 @@
 //! One client without credentials that opens all connections and causes all the work that it can.
 
-use super::lab::{ACCOUNT, Lab, PORT_BASE, PRIMARY};
 use licraft::pki::tls::client_config;
 use socket2::{Domain, Socket, Type};
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
+use testkit::demo::{ACCOUNT, Lab, PRIMARY, port};
 use tokio::net::TcpSocket;
 use tokio_rustls::TlsConnector;
 
@@ -46,7 +46,7 @@ fn a_flood_of_handshakes_changes_no_role() {
     let holder = || lab.json(PRIMARY, &["ha", "status"])["vip"]["holder"].clone();
     let before = holder();
     let runtime = tokio::runtime::Runtime::new().unwrap();
-    let port: SocketAddr = format!("127.0.0.12:{}", PORT_BASE + 1).parse().unwrap();
+    let port: SocketAddr = format!("127.0.0.12:{}", port(1)).parse().unwrap();
     for _ in 0..HANDSHAKES {
         runtime.spawn(shake_hands(port));
     }
@@ -63,13 +63,13 @@ fn a_flood_of_idle_connections_changes_no_role_and_blocks_no_other_client() {
     let lab = Lab::start();
     let holder = || lab.json(PRIMARY, &["ha", "status"])["vip"]["holder"].clone();
     let before = holder();
-    let products = flood(&format!("127.0.0.12:{}", PORT_BASE + 1));
+    let products = flood(&format!("127.0.0.12:{}", port(1)));
     let began = Instant::now();
     lab.product("router-behind-a-flood");
     while began.elapsed() < PROBED {
         assert_eq!(holder(), before);
     }
     drop(products);
-    let _central = flood(&format!("127.0.0.20:{}", PORT_BASE + 5));
+    let _central = flood(&format!("127.0.0.20:{}", port(5)));
     lab.run(PRIMARY, &["sync", "now", "--account", ACCOUNT]);
 }

@@ -1,8 +1,6 @@
 //! An attacker controls the witness. It votes and has its own key, but none of its statements
 //! about the data may be trusted.
 
-use super::caller::Caller;
-use super::lab::{Lab, PORT_BASE, SECONDARY, WITNESS};
 use licraft::ha::identity::{NodeFile, NodeIdentity};
 use licraft::license::BatchAuth;
 use licraft::license::{Changes, Command, Millis, Request, RequestId, Role, Sealed, Stamp, State, User};
@@ -10,6 +8,8 @@ use licraft::pki::seal::Sealer;
 use licraft::pki::tls::NodeTls;
 use licraft::raft::{Connect, GrpcConnect, Header, Lane};
 use licraft::store::{LeaderId, LogId, NodeInfo, SnapshotMeta, Vote, write_snapshot};
+use testkit::caller::Caller;
+use testkit::demo::{Lab, SECONDARY, WITNESS, port};
 
 /// A state in which the attacker is the administrator.
 fn made_up() -> State {
@@ -38,7 +38,7 @@ fn a_witness_cannot_forge_a_state() {
     let place = NodeInfo {
         name: SECONDARY.into(),
         public_address: "127.0.0.10".into(),
-        cluster_address: format!("127.0.0.10:{}", PORT_BASE + 2),
+        cluster_address: format!("127.0.0.10:{}", port(2)),
         witness: false,
     };
     let leader_id = LeaderId { term: 1_000, node_id: file.node_id };

@@ -1,7 +1,5 @@
 //! Clients that claim another identity or another type of content.
 
-use super::caller::Caller;
-use super::lab::{ACCOUNT, Lab, PASSWORD, PRIMARY};
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD as B64;
 use http::StatusCode;
@@ -10,6 +8,8 @@ use licraft::agent::message::{JOSE_JSON, REQUEST_TYP};
 use serde_json::json;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
+use testkit::caller::Caller;
+use testkit::demo::{ACCOUNT, Lab, PASSWORD, PRIMARY};
 
 #[test]
 fn false_identities_have_no_effect() {

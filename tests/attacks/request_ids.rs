@@ -1,7 +1,5 @@
 //! Request ids that are used again for another request, or by another caller.
 
-use super::caller::{Answer, Caller};
-use super::lab::{ACCOUNT, Lab, PASSWORD, PORT_BASE, PRIMARY, SECONDARY, until};
 use http::{Method, StatusCode};
 use licraft::calls::REQUEST_ID_KEY;
 use licraft::grpc::channel;
@@ -14,6 +12,8 @@ use rustix::process::Signal;
 use rustls_pki_types::ServerName;
 use serde_json::{Value, json};
 use std::sync::Arc;
+use testkit::caller::{Answer, Caller};
+use testkit::demo::{ACCOUNT, Lab, PASSWORD, PRIMARY, SECONDARY, port, until};
 use tonic::transport::Channel;
 use tonic::{Request, Status};
 
@@ -128,7 +128,7 @@ impl<'a> Administrator<'a> {
         let mut request = Request::new(message);
         request.metadata_mut().insert(REQUEST_ID_KEY, ID.parse().unwrap());
         self.caller.runtime.block_on(async {
-            let channel = channel(format!("{host}:{}", PORT_BASE + 3), name, Arc::new(tls));
+            let channel = channel(format!("{host}:{}", port(3)), name, Arc::new(tls));
             Ok(call(channel, request).await?.into_inner())
         })
     }

@@ -1,7 +1,5 @@
 //! An attacker has the key of the cluster CA: from a removed data node, a stolen disk, or an old backup.
 
-use super::caller::Caller;
-use super::lab::{Lab, PORT_BASE, PRIMARY, SECONDARY};
 use licraft::calls::on_behalf;
 use licraft::grpc::channel;
 use licraft::ha::identity::NodeIdentity;
@@ -12,6 +10,8 @@ use licraft::proto::admin::UserRef;
 use licraft::proto::admin::users_client::UsersClient;
 use rustls_pki_types::ServerName;
 use std::sync::Arc;
+use testkit::caller::Caller;
+use testkit::demo::{Lab, PRIMARY, SECONDARY, port};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
@@ -44,7 +44,7 @@ fn the_key_of_the_cluster_ca_is_not_enough_to_become_a_member_or_an_administrato
         let tls = admin_client(vec![member.ca.load().certificate.clone()], identity).unwrap();
         let host = ServerName::try_from("127.0.0.5").unwrap();
         let _runtime = caller.runtime.enter();
-        channel(format!("127.0.0.5:{}", PORT_BASE + 3), host, Arc::new(tls))
+        channel(format!("127.0.0.5:{}", port(3)), host, Arc::new(tls))
     };
     // A call as a member sends it when it passes on the request of an administrator.
     let delete_user = |name: &str, channel: Channel| {
@@ -67,7 +67,7 @@ fn the_key_of_the_cluster_ca_is_not_enough_to_become_a_member_or_an_administrato
     let heard = |identity: &Identity| {
         let tls = NodeTls::new(&member.ca.load().certificate, identity).unwrap().client();
         caller.runtime.block_on(async {
-            let stream = TcpStream::connect(("127.0.0.5", PORT_BASE + 2)).await.unwrap();
+            let stream = TcpStream::connect(("127.0.0.5", port(2))).await.unwrap();
             let connector = TlsConnector::from(tls);
             let mut stream = connector.connect(ServerName::try_from("127.0.0.5").unwrap(), stream).await.unwrap();
             // The server sends its settings first (RFC 9113, section 3.4), unless it closes the connection.

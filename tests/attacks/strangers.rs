@@ -1,7 +1,7 @@
 //! Attackers who know only names, serial numbers or a registration token.
 
-use super::lab::{ACCOUNT, Lab, PORT_BASE, PRIMARY, until};
 use std::process::{Child, Command, Stdio};
+use testkit::demo::{ACCOUNT, Lab, PRIMARY, port, until};
 
 const STRANGER: &str = "stranger";
 
@@ -45,7 +45,7 @@ fn purchased_licenses(lab: &Lab) {
     let central = lab.folder().join("central");
     for (key, value) in [
         ("vendor-root", format!("@{}", central.join("vendor-root.pem").display())),
-        ("central-url", format!("https://127.0.0.20:{}", PORT_BASE + 5)),
+        ("central-url", format!("https://127.0.0.20:{}", port(5))),
     ] {
         lab.run(STRANGER, &["settings", "set", key, &value]);
     }

@@ -1,12 +1,12 @@
 //! Administration with clicks: a second factor, a backup, the message of the day.
 
-use super::driver::{Browser, Driver};
-use super::lab::{Lab, PASSWORD, PRIMARY, until};
-use super::pages::faults_here;
 use licraft::license::{Millis, Totp};
 use licraft::pki::seal::Sealer;
 use licraft::pki::totp::Seed;
 use serde_json::json;
+use testkit::demo::{Lab, PASSWORD, PRIMARY, until};
+use testkit::driver::{Browser, Driver};
+use testkit::pages::faults_here;
 
 const PASSPHRASE: &str = "correct horse battery staple";
 /// The code changes every 30 seconds.
@@ -41,7 +41,7 @@ fn step() -> u64 {
 
 #[test]
 fn a_second_factor_is_set_up_used_and_removed_with_clicks() {
-    let Some(lab) = Lab::new() else { return };
+    let lab = Lab::start();
     lab.user("ann", &["--role", "read-only"]);
     let driver = Driver::new(&lab);
     let browser = signed_in(&driver, &lab);
@@ -83,7 +83,7 @@ fn a_second_factor_is_set_up_used_and_removed_with_clicks() {
 
 #[test]
 fn a_backup_is_saved_and_checked_with_clicks() {
-    let Some(lab) = Lab::new() else { return };
+    let lab = Lab::start();
     lab.user("ann", &["--role", "system-administrator"]);
     let driver = Driver::new(&lab);
     let browser = signed_in(&driver, &lab);
@@ -127,7 +127,7 @@ fn a_backup_is_saved_and_checked_with_clicks() {
 
 #[test]
 fn the_message_of_the_day_is_shown_before_and_after_signing_in() {
-    let Some(lab) = Lab::new() else { return };
+    let lab = Lab::start();
     lab.user("ann", &["--role", "system-administrator"]);
     let driver = Driver::new(&lab);
     let browser = signed_in(&driver, &lab);

@@ -1,13 +1,13 @@
 //! The pages of central: the checks for every page, and a request file that is answered with clicks.
 
-use super::driver::Driver;
-use super::lab::{ACCOUNT, Lab, PASSWORD, PRIMARY};
-use super::pages::{CENTRAL, Page, faults};
 use serde_json::json;
+use testkit::demo::{ACCOUNT, Lab, PASSWORD, PRIMARY};
+use testkit::driver::Driver;
+use testkit::pages::{CENTRAL, Page, faults};
 
 #[test]
 fn the_pages_of_central_pass_the_checks_and_answer_a_request_file() {
-    let Some(lab) = Lab::new() else { return };
+    let lab = Lab::start();
     lab.central_user("olga", &[]);
     lab.run(PRIMARY, &["sync", "now", "--account", ACCOUNT]);
     let driver = Driver::new(&lab);

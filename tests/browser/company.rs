@@ -1,23 +1,36 @@
 //! Notices and the sign-in by a directory, against programs that others wrote: rsyslog, OpenLDAP, and `company.cjs`.
 
-use super::caller::Caller;
-use super::driver::Driver;
-use super::lab::{Lab, PASSWORD, PORT_BASE, PRIMARY, Program, SECONDARY, until};
-use super::pages::faults_here;
-use super::tools;
 use http::StatusCode;
 use rustix::process::Signal;
 use serde_json::{Value, json};
 use std::process::Command;
+use testkit::caller::Caller;
+use testkit::demo::{Lab, PASSWORD, PRIMARY, Program, SECONDARY, port, until};
+use testkit::driver::Driver;
+use testkit::pages::faults_here;
+use testkit::tools;
 
-const MAIL: u16 = PORT_BASE + 20;
+// Offsets for `port`.
+const MAIL: u16 = 20;
 const HOOK: u16 = MAIL + 1;
 const OPENID: u16 = MAIL + 2;
 const SYSLOG: u16 = MAIL + 3;
 const LDAP: u16 = MAIL + 4;
 const HOOK_KEY: &str = "whsec_YSBrZXkgb2YgbW9yZSB0aGFuIDI0IGJ5dGVz";
 
-impl Lab {
+trait Company {
+    fn write(&self, name: &str, text: &str) -> String;
+    fn read(&self, name: &str) -> String;
+    fn shell(&self, line: &str);
+    fn set(&self, key: &str, value: &str);
+    fn listening(&self, args: &[&str], offset: u16) -> Program;
+    fn company(&self) -> Program;
+    fn trust_company(&self);
+    /// No file of a node has the secret in plain text: not its data, and not its log.
+    fn hides(&self, secret: &str);
+}
+
+impl Company for Lab {
     fn write(&self, name: &str, text: &str) -> String {
         std::fs::write(self.path("new"), text).unwrap();
         std::fs::rename(self.path("new"), self.path(name)).unwrap();
@@ -37,32 +50,31 @@ impl Lab {
         self.run(PRIMARY, &["settings", "set", key, value]);
     }
 
-    fn listening(&self, args: &[&str], port: u16) -> Program {
+    fn listening(&self, args: &[&str], offset: u16) -> Program {
         let program = self.program(args);
-        until(args[0], || std::net::TcpStream::connect(("127.0.0.1", port)).is_ok());
+        until(args[0], || std::net::TcpStream::connect(("127.0.0.1", port(offset))).is_ok());
         program
     }
 
-    fn company(&self) -> Option<Program> {
+    fn company(&self) -> Program {
         let new = "openssl req -x509 -newkey rsa:2048 -nodes";
         self.shell(&format!("{new} -subj /CN=company -keyout ca.key -out company.pem"));
         let leaf = "-addext subjectAltName=IP:127.0.0.1 -addext basicConstraints=CA:FALSE";
         self.shell(&format!("{new} -subj /CN=host -CA company.pem -CAkey ca.key {leaf} -keyout key.pem -out cert.pem"));
         self.write("hook-key", HOOK_KEY);
         let [smtp, hooks, openid] = ["smtp-server@3.13.6", "standardwebhooks@1.0.0", "oidc-provider@8.8.1"]
-            .map(|name| Some(tools::module(name)?.display().to_string()));
+            .map(|name| tools::module(name).display().to_string());
         let script = self.write("company.cjs", include_str!("company.cjs"));
-        Some(self.listening(
-            &["node", &script, &MAIL.to_string(), &self.vip("/sign-in/back"), &smtp?, &hooks?, &openid?],
+        self.listening(
+            &["node", &script, &port(MAIL).to_string(), &self.vip("/sign-in/back"), &smtp, &hooks, &openid],
             OPENID,
-        ))
+        )
     }
 
     fn trust_company(&self) {
         self.set("trusted-ca", &format!("@{}", self.path("company.pem").display()));
     }
 
-    /// No file of a node has the secret in plain text: not its data, and not its log.
     fn hides(&self, secret: &str) {
         self.shell(&format!("grep -rqaF -D skip Lifecycle demo; ! grep -rlaF -D skip '{secret}' demo"));
     }
@@ -70,25 +82,26 @@ impl Lab {
 
 #[test]
 fn an_alert_reaches_mail_webhook_and_syslog_with_one_id_across_a_failover() {
-    let Some(lab) = Lab::new() else { return };
-    let Some(_company) = lab.company() else { return };
+    let lab = Lab::start();
+    let _company = lab.company();
     let dir = lab.path("").display().to_string();
     let config = format!(
         r#"global(DefaultNetstreamDriverCAFile="{dir}company.pem" DefaultNetstreamDriverCertFile="{dir}cert.pem"
             DefaultNetstreamDriverKeyFile="{dir}key.pem")
         module(load="imtcp" StreamDriver.Name="ossl" StreamDriver.Mode="1" StreamDriver.AuthMode="anon")
-        input(type="imtcp" address="127.0.0.1" port="{SYSLOG}")
+        input(type="imtcp" address="127.0.0.1" port="{}")
         template(name="parsed" type="string" string="%protocol-version% %app-name% %pri-text% %msgid% %msg%\n")
-        action(type="omfile" file="{dir}syslog" template="parsed")"#
+        action(type="omfile" file="{dir}syslog" template="parsed")"#,
+        port(SYSLOG)
     );
     let _syslog =
         lab.listening(&["/usr/sbin/rsyslogd", "-n", "-iNONE", "-f", &lab.write("rsyslog.conf", &config)], SYSLOG);
     let notice = |args: &[&str]| lab.run(PRIMARY, &[&["notice"], args].concat());
-    notice(&["set", "siem", &format!("syslog://127.0.0.1:{SYSLOG}")]);
+    notice(&["set", "siem", &format!("syslog://127.0.0.1:{}", port(SYSLOG))]);
     notice(&[
         "set",
         "hook",
-        &format!("https://127.0.0.1:{HOOK}/in"),
+        &format!("https://127.0.0.1:{}/in", port(HOOK)),
         "--secret-file",
         &format!("{dir}hook-key"),
         "--kind",
@@ -101,7 +114,7 @@ fn an_alert_reaches_mail_webhook_and_syslog_with_one_id_across_a_failover() {
     browser.press("Add mail");
     for (field, text) in [
         ("#name", "team"),
-        ("#url", &format!("127.0.0.1:{MAIL}")),
+        ("#url", &format!("127.0.0.1:{}", port(MAIL))),
         ("#sender", "licraft@example.com"),
         ("#recipients", "gone@example.com, ops@example.com"),
         ("#user", "licraft"),
@@ -172,14 +185,17 @@ fn openldap(lab: &Lab) -> Program {
     entries += "dn: cn=buyers,o=corp\nobjectClass: groupOfNames\ncn: buyers\n";
     lab.write("people.ldif", &(entries + "member: uid=bea,o=corp\nmember: uid=ann,o=corp\n"));
     lab.shell("mkdir ldap; /usr/sbin/slapadd -f slapd.conf -l people.ldif");
-    lab.listening(&["/usr/sbin/slapd", "-d0", "-f", "slapd.conf", "-h", &format!("ldap://127.0.0.1:{LDAP}")], LDAP)
+    lab.listening(
+        &["/usr/sbin/slapd", "-d0", "-f", "slapd.conf", "-h", &format!("ldap://127.0.0.1:{}", port(LDAP))],
+        LDAP,
+    )
 }
 
 #[test]
 fn people_sign_in_with_ldap_until_they_leave_and_a_local_administrator_always_can() {
-    let Some(lab) = Lab::new() else { return };
-    let Some(_company) = lab.company() else { return };
-    let (slapd, url) = (openldap(&lab), format!("ldap://127.0.0.1:{LDAP}"));
+    let lab = Lab::start();
+    let _company = lab.company();
+    let (slapd, url) = (openldap(&lab), format!("ldap://127.0.0.1:{}", port(LDAP)));
     lab.user("ann", &["--role", "system-administrator"]);
     lab.set("directory-roles", "cn=Buyers,o=corp => account-read-only: TEST");
     lab.set("directory-check-seconds", "1");
@@ -235,12 +251,12 @@ fn people_sign_in_with_ldap_until_they_leave_and_a_local_administrator_always_ca
 
 #[test]
 fn people_sign_in_with_openid_connect_until_they_leave() {
-    let Some(lab) = Lab::new() else { return };
-    let Some(_company) = lab.company() else { return };
+    let lab = Lab::start();
+    let _company = lab.company();
     lab.write("people.json", r#"{"dora": ["staff", "operators"], "admin": ["operators"], "eve": ["staff"]}"#);
     lab.trust_company();
     for (key, value) in [
-        ("oidc-issuer", &*format!("https://127.0.0.1:{OPENID}")),
+        ("oidc-issuer", &*format!("https://127.0.0.1:{}", port(OPENID))),
         ("oidc-client-id", "licraft"),
         ("oidc-client-secret", "client secret&"),
         ("directory-roles", "operators => local-account-administrator: TEST"),

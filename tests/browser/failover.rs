@@ -1,10 +1,10 @@
 //! A page stays open while the active node dies, is stopped, or has no quorum. The page reports this, and
 //! later continues where it was.
 
-use super::driver::{Browser, Driver};
-use super::lab::{Lab, PASSWORD, PRIMARY, SECONDARY, WITNESS, until};
-use super::pages::{Page, faults};
 use rustix::process::Signal;
+use testkit::demo::{Lab, PASSWORD, PRIMARY, SECONDARY, WITNESS, until};
+use testkit::driver::{Browser, Driver};
+use testkit::pages::{Page, faults};
 
 /// Records each time that the notice is shown or hidden, so that none is missed, and marks this page.
 const WATCH: &str = "
@@ -29,7 +29,7 @@ fn signed_in(driver: &Driver, lab: &Lab, path: &str) -> Browser {
 
 #[test]
 fn open_pages_continue_after_the_active_node_was_killed() {
-    let Some(lab) = Lab::new() else { return };
+    let lab = Lab::start();
     lab.user("ann", &["--role", "read-only"]);
     let driver = Driver::new(&lab);
     let cluster = signed_in(&driver, &lab, "/high-availability");
@@ -78,7 +78,7 @@ fn open_pages_continue_after_the_active_node_was_killed() {
 
 #[test]
 fn the_high_availability_page_follows_the_cluster() {
-    let Some(lab) = Lab::new() else { return };
+    let lab = Lab::start();
     lab.user("ann", &["--role", "read-only"]);
     let driver = Driver::new(&lab);
     let page = signed_in(&driver, &lab, "/high-availability");
@@ -124,7 +124,7 @@ fn the_high_availability_page_follows_the_cluster() {
 
 #[test]
 fn after_the_teardown_one_node_is_stand_alone_and_the_other_retired() {
-    let Some(lab) = Lab::new() else { return };
+    let lab = Lab::start();
     lab.user("ann", &["--role", "read-only"]);
     let driver = Driver::new(&lab);
     lab.run(PRIMARY, &["ha", "teardown", "--yes"]);

@@ -1,20 +1,30 @@
 //! The daily jobs, each with its number of clicks from the first page. Typing does not count.
 
-use super::driver::{Browser, Driver, View, pictures};
-use super::lab::{ACCOUNT, LICRAFT, Lab, PASSWORD, PORT_BASE, PRIMARY, until};
-use super::pages::faults_here;
 use base64::Engine;
 use serde_json::json;
 use std::process::Command;
+use testkit::demo::{ACCOUNT, Lab, PASSWORD, PRIMARY, port, until};
+use testkit::driver::{Browser, Driver, View, pictures};
+use testkit::pages::faults_here;
+use testkit::program;
 
-impl Browser {
+trait Jobs {
+    fn content(&self, id: &str) -> String;
+    /// Runs the line with this id, as it is shown.
+    fn paste(&self, id: &str, more: &str);
+    fn is_sound(&self, name: &'static str);
+    /// Fills in the request for a new account with a code from central.
+    fn requests_account(&self, lab: &Lab);
+    fn sees_a_product_register(&self, lab: &Lab);
+}
+
+impl Jobs for Browser {
     fn content(&self, id: &str) -> String {
         self.with(&format!("//*[@id='{id}']"), async |element| element.text().await)
     }
 
-    /// Runs the line with this id, as it is shown.
     fn paste(&self, id: &str, more: &str) {
-        let line = format!("{} {more}", self.content(id).replace(" licraft ", &format!(" {LICRAFT} ")));
+        let line = format!("{} {more}", self.content(id).replace(" licraft ", &format!(" {} ", program())));
         let output = Command::new("sh").args(["-c", &line]).output().unwrap();
         assert!(output.status.success(), "{line}: {output:?}");
     }
@@ -24,7 +34,6 @@ impl Browser {
         assert_eq!(faults_here(self, name), [""; 0]);
     }
 
-    /// Fills in the request for a new account with a code from central.
     fn requests_account(&self, lab: &Lab) {
         lab.central(&["account", "create", "Branch Corp", "--virtual-account", "North"]);
         let made = lab.central(&[
@@ -59,7 +68,7 @@ impl Browser {
 
 #[test]
 fn each_daily_job_takes_few_clicks() {
-    let Some(lab) = Lab::new() else { return };
+    let lab = Lab::start();
     let driver = Driver::new(&lab);
     let browser = driver.browser();
     let job = |name: &str, clicks: u32, work: &dyn Fn()| {
@@ -125,11 +134,11 @@ fn each_daily_job_takes_few_clicks() {
 
 #[test]
 fn a_new_server_gets_its_first_product_a_backup_and_a_standby_on_the_pages() {
-    let Some(lab) = Lab::new() else { return };
+    let lab = Lab::start();
     let model = std::fs::read_to_string(lab.folder().join(PRIMARY).join("node.toml")).unwrap();
     let _nodes = [("first", "127.0.0.31"), ("second", "127.0.0.32")].map(|(name, address)| {
         std::fs::write(lab.path(name), model.replace(PRIMARY, name).replace("127.0.0.5", address)).unwrap();
-        let node = lab.program(&[LICRAFT, "node", "--config", name]);
+        let node = lab.program(&[program(), "node", "--config", name]);
         until(name, || lab.socket(name).exists());
         node
     });
@@ -137,7 +146,7 @@ fn a_new_server_gets_its_first_product_a_backup_and_a_standby_on_the_pages() {
     let driver = Driver::new(&lab);
     let browser = driver.browser();
     browser.devtools("Security.setIgnoreCertificateErrors", json!({ "ignore": true }));
-    let home = format!("https://127.0.0.31:{PORT_BASE}/");
+    let home = format!("https://127.0.0.31:{}/", port(0));
     until("the pages", || {
         browser.open(&home);
         browser.text().contains("User name")
@@ -188,13 +197,13 @@ fn a_new_server_gets_its_first_product_a_backup_and_a_standby_on_the_pages() {
         });
         browser.sign_in("admin", PASSWORD);
     };
-    sign_in_at(&format!("https://127.0.0.33:{PORT_BASE}/setup/standby"));
+    sign_in_at(&format!("https://127.0.0.33:{}/setup/standby", port(0)));
     browser.until_says("Form the cluster");
     // The key Backspace, and another last digit.
     browser.fill("#vip", "\u{E003}4");
     browser.click("#change");
     browser.press("Check and deploy");
-    let new = format!("https://127.0.0.34:{PORT_BASE}");
+    let new = format!("https://127.0.0.34:{}", port(0));
     browser.until_says(&format!("sign in at {new}"));
     sign_in_at(&format!("{new}/high-availability"));
     browser.until_says("The virtual address is now 127.0.0.34.");
@@ -202,7 +211,7 @@ fn a_new_server_gets_its_first_product_a_backup_and_a_standby_on_the_pages() {
 
 #[test]
 fn work_is_not_lost_with_or_without_scripts() {
-    let Some(lab) = Lab::new() else { return };
+    let lab = Lab::start();
     let driver = Driver::new(&lab);
     let browser = lab.administrator(&driver);
     browser.fill("body", "/");
@@ -245,9 +254,10 @@ fn work_is_not_lost_with_or_without_scripts() {
 
 /// The score for performance depends on the machine, so it is only printed.
 #[test]
+#[ignore = "long: Lighthouse"]
 fn lighthouse_gives_full_marks_for_accessibility_and_best_practices() {
-    let Some(lab) = Lab::new() else { return };
-    let Some(lighthouse) = super::tools::node("lighthouse@12.2.3", "lighthouse") else { return };
+    let lab = Lab::start();
+    let lighthouse = testkit::tools::node("lighthouse@12.2.3", "lighthouse");
     let driver = Driver::new(&lab);
     let cookie = json!({ "Cookie": lab.administrator(&driver).cookie().unwrap().stripped().to_string() });
     for path in ["/", "/licenses", "/administration"] {

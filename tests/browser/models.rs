@@ -1,14 +1,14 @@
 //! Reports, files, conversions and seat rules, with clicks.
 
-use super::driver::Driver;
-use super::lab::{Lab, PASSWORD, PRIMARY};
-use super::pages::faults_here;
 use serde_json::{Value, json};
 use std::process::Command;
+use testkit::demo::{Lab, PASSWORD, PRIMARY};
+use testkit::driver::Driver;
+use testkit::pages::faults_here;
 
 #[test]
 fn an_administrator_handles_files_old_licenses_and_reservations() {
-    let Some(lab) = Lab::new() else { return };
+    let lab = Lab::start();
     lab.user("ann", &["--role", "system-administrator"]);
     let driver = Driver::new(&lab);
     let browser = driver.browser();

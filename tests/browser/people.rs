@@ -1,11 +1,11 @@
 //! Users sign in, change their passwords, and sign out, or their sessions are ended.
 
-use super::driver::Driver;
-use super::lab::{Lab, PASSWORD};
+use testkit::demo::{Lab, PASSWORD};
+use testkit::driver::Driver;
 
 #[test]
 fn the_first_administrator_signs_in_and_must_choose_a_password() {
-    let Some(lab) = Lab::new() else { return };
+    let lab = Lab::start();
     let driver = Driver::new(&lab);
     let browser = driver.browser();
     browser.open(&lab.vip("/licenses?q=user"));
@@ -47,7 +47,7 @@ fn the_first_administrator_signs_in_and_must_choose_a_password() {
 
 #[test]
 fn a_password_change_ends_every_other_session() {
-    let Some(lab) = Lab::new() else { return };
+    let lab = Lab::start();
     lab.user("ann", &["--role", "read-only"]);
     let driver = Driver::new(&lab);
     let (here, elsewhere) = (driver.browser(), driver.browser());

@@ -1,13 +1,13 @@
 //! Requests without a browser, or from another site: without a session, with a role that is not sufficient, and from
 //! another site, they must have no effect.
 
-use super::caller::{Answer, Caller};
-use super::driver::Driver;
-use super::lab::{ACCOUNT, Lab, PASSWORD, PRIMARY, until};
-use super::pages::PAGES;
 use http::header::{COOKIE, LOCATION, RETRY_AFTER, SET_COOKIE};
 use http::{Method, StatusCode};
 use serde_json::{Value, json};
+use testkit::caller::{Answer, Caller};
+use testkit::demo::{ACCOUNT, Lab, PASSWORD, PRIMARY, until};
+use testkit::driver::Driver;
+use testkit::pages::PAGES;
 
 const FORMS: [&str; 3] = ["/sign-in", "/sign-out", "/password"];
 /// Calls of the REST API that only read but use POST, as those of the incumbent.
@@ -74,7 +74,7 @@ fn example(spec: &Value, schema: &Value) -> Value {
 
 #[test]
 fn pages_and_calls_need_a_session_and_a_sufficient_role() {
-    let Some(lab) = Lab::new() else { return };
+    let lab = Lab::start();
     lab.user("ann", &["--role", "read-only"]);
     let caller = Caller::new(&lab, 1);
     let session = caller.sign_in("ann", PASSWORD);
@@ -133,7 +133,7 @@ fn pages_and_calls_need_a_session_and_a_sufficient_role() {
 
 #[test]
 fn users_of_one_account_see_nothing_of_another() {
-    let Some(lab) = Lab::new() else { return };
+    let lab = Lab::start();
     let bound = ["--smart-account", "Example Corp", "--virtual-account", "Branch"];
     lab.run(PRIMARY, &[&["account", "request", "OTHER"][..], &bound].concat());
     lab.run(PRIMARY, &["va", "create", "--account", ACCOUNT, "Lab"]);
@@ -171,7 +171,7 @@ fn users_of_one_account_see_nothing_of_another() {
 
 #[test]
 fn another_site_can_post_nothing_for_a_user() {
-    let Some(lab) = Lab::new() else { return };
+    let lab = Lab::start();
     lab.user("ann", &["--role", "system-administrator"]);
     let caller = Caller::new(&lab, 1);
     let session = caller.sign_in("ann", PASSWORD);
@@ -218,7 +218,7 @@ fn another_site_can_post_nothing_for_a_user() {
 
 #[test]
 fn each_sign_in_has_a_new_session_that_scripts_cannot_read() {
-    let Some(lab) = Lab::new() else { return };
+    let lab = Lab::start();
     lab.user("ann", &["--role", "read-only"]);
     let driver = Driver::new(&lab);
     let browser = driver.browser();
@@ -249,7 +249,7 @@ fn each_sign_in_has_a_new_session_that_scripts_cannot_read() {
 
 #[test]
 fn guessing_is_slowed_down_only_for_its_source() {
-    let Some(lab) = Lab::new() else { return };
+    let lab = Lab::start();
     lab.user("ann", &["--role", "read-only"]);
     let guesser = Caller::new(&lab, 1);
     let mut guesses = 0;

@@ -1,9 +1,9 @@
 //! Scripts in texts from products and users, and in URLs. They must be shown as text and never run.
 
-use super::driver::{Browser, Driver};
-use super::lab::{ACCOUNT, Lab, PASSWORD, PRIMARY};
-use super::pages::PAGES;
 use serde_json::json;
+use testkit::demo::{ACCOUNT, Lab, PASSWORD, PRIMARY};
+use testkit::driver::{Browser, Driver};
+use testkit::pages::PAGES;
 
 /// All kinds of attacks in one text: an element, an attribute, a script and a link.
 const HOSTILE: &str = "<img src=x onerror=alert(1)>'\"><script>alert(2)</script><a href=javascript:alert(3)>{{7*7}}";
@@ -28,7 +28,7 @@ fn harm(browser: &Browser) -> Vec<String> {
 
 #[test]
 fn texts_from_products_and_users_are_shown_as_text_and_never_run() {
-    let Some(lab) = Lab::new() else { return };
+    let lab = Lab::start();
     lab.user(PERSON, &["--role", "system-administrator"]);
     fill(&lab);
     let driver = Driver::new(&lab);

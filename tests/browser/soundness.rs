@@ -1,13 +1,13 @@
 //! Checks every page at every width, in light and dark: nothing overflows, nothing is logged, and users can
 //! read and reach everything.
 
-use super::driver::Driver;
-use super::lab::{ACCOUNT, Lab, PASSWORD, PRIMARY, SECONDARY};
-use super::pages::{BENEATH, PAGES, SIGN_IN, STANDBY, beneath, faults, faults_of};
+use testkit::demo::{ACCOUNT, Lab, PASSWORD, PRIMARY, SECONDARY};
+use testkit::driver::Driver;
+use testkit::pages::{BENEATH, PAGES, SIGN_IN, STANDBY, beneath, faults, faults_of};
 
 #[test]
 fn every_page_passes_the_checks_at_every_width_in_light_and_dark() {
-    let Some(lab) = Lab::new() else { return };
+    let lab = Lab::start();
     lab.user("ann", &["--role", "system-administrator"]);
     furnish(&lab);
     let driver = Driver::new(&lab);
@@ -44,7 +44,7 @@ fn furnish(lab: &Lab) {
 
 #[test]
 fn the_checks_find_deliberate_errors() {
-    let Some(lab) = Lab::new() else { return };
+    let lab = Lab::start();
     let driver = Driver::new(&lab);
     let browser = driver.browser();
     let html = r##"<head><title> </title><meta name="viewport" content="user-scalable=no"></head><body>

@@ -1,7 +1,7 @@
 //! Synchronization through an HTTP proxy.
 
-use super::forward::Proxy;
 use super::*;
+use testkit::proxy::Proxy;
 
 /// A name that has no address (RFC 6761, 6.4), so only the proxy can reach it.
 pub const HOST: &str = "central.invalid";

@@ -1,7 +1,6 @@
 //! Tests the commands with a node that serves, over its Unix socket, in table, JSON and plain format.
 
 use super::fake::{Node, normal};
-use super::response::forged_response;
 use super::{licraft, stderr, stdout};
 use licraft::backup::Lag;
 use licraft::calls::{ClusterState, Route};
@@ -9,6 +8,7 @@ use licraft::net::{AdminError, Kind};
 use licraft::pki::totp::Seed;
 use serde_json::Value;
 use std::os::unix::fs::PermissionsExt;
+use testkit::response::forged_response;
 
 fn json(node: &Node, args: &[&str]) -> Value {
     let text = stdout(&node.run(&[args, &["-o", "json"]].concat()).success());
@@ -963,7 +963,7 @@ fn certificates_are_shown_imported_and_removed() {
     assert!(show()["browsers"].is_null());
     assert!(table(&node, &["cert", "show"]).contains("Browsers get a certificate from the cluster CA."));
     let file = |name: &str| node.dir.path().join(name).to_str().unwrap().to_owned();
-    let [pem, _] = super::site::site_certificate("lm.example");
+    let [pem, _] = testkit::site::site_certificate("lm.example");
     let (chain, key) = pem.split_at(pem.find("-----BEGIN PRIVATE KEY").unwrap());
     std::fs::write(file("both.pem"), &pem).unwrap();
     std::fs::write(file("chain.pem"), chain).unwrap();

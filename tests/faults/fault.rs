@@ -1,16 +1,15 @@
 //! The faults, and how the tests cause and end them.
 
-use super::cluster::{Cluster, SECONDARY, THIRD, Topology, WITNESS};
-use super::disk::Disk;
-use super::lab::{Net, succeeded};
-use super::mount::mount;
-use fuser::BackgroundSession;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
 use std::collections::BTreeMap;
 use std::process::Command;
 use std::sync::mpsc::{Sender, channel};
 use std::sync::{Arc, Mutex};
+use testkit::cluster::{Cluster, SECONDARY, THIRD, Topology, WITNESS};
+use testkit::disk::Disk;
+use testkit::lab::{Net, succeeded};
+use testkit::mount::{BackgroundSession, mount};
 
 pub type Node = &'static str;
 
@@ -116,15 +115,14 @@ impl Drop for Site {
 }
 
 impl Site {
-    /// `None` if this user may not create networks.
-    pub fn of(topology: Topology) -> Option<Self> {
-        let mut cluster = Cluster::of(topology)?;
+    pub fn of(topology: Topology) -> Self {
+        let mut cluster = Cluster::of(topology);
         cluster.licensed();
         let nodes = topology.nodes();
         // The test itself reads files of the primary, so it needs a normal disk.
         let with_disk = nodes.iter().filter(|node| [SECONDARY, THIRD].contains(*node));
-        let disks = with_disk.filter_map(|node| Some((*node, TestDisk::of(&mut cluster, node)?))).collect();
-        Some(Self { cluster, disks, nodes, faults: BTreeMap::new() })
+        let disks = with_disk.map(|node| (*node, TestDisk::of(&mut cluster, node))).collect();
+        Self { cluster, disks, nodes, faults: BTreeMap::new() }
     }
 
     /// The data nodes without a fault.
@@ -207,10 +205,10 @@ impl Site {
 }
 
 impl TestDisk {
-    /// Moves the data of a node to a disk that can fail. `None` without FUSE.
-    fn of(cluster: &mut Cluster, node: Node) -> Option<Self> {
+    /// Moves the data of a node to a disk that can fail.
+    fn of(cluster: &mut Cluster, node: Node) -> Self {
         let (at, disk) = (tempfile::tempdir().unwrap(), Arc::new(Mutex::new(Disk::default())));
-        let mounted = mount(&disk, at.path())?;
+        let mounted = mount(&disk, at.path());
         assert_eq!(cluster.terminate(node), Some(0));
         let data = cluster.folder(node).join("data");
         succeeded("cp", Command::new("cp").arg("-r").arg(data.join(".")).arg(at.path()).output().unwrap());
@@ -221,7 +219,7 @@ impl TestDisk {
         std::os::unix::fs::symlink(at.path(), &data).unwrap();
         cluster.start(node);
         cluster.normal();
-        Some(Self { disk, hangs: None, _mounted: mounted, _at: at })
+        Self { disk, hangs: None, _mounted: mounted, _at: at }
     }
 
     /// No process may use it.

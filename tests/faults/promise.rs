@@ -1,12 +1,12 @@
 //! The promises in the status, and the checks whether they hold.
 
-use super::cluster::until;
 use super::fault::{Fault, Node, Site};
-use super::observer::Observer;
 use super::traffic::Traffic;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
 use serde_json::Value;
+use testkit::cluster::until;
+use testkit::observer::Observer;
 
 /// The promises of `ha status` on a node.
 #[derive(Clone, Debug, Default)]

@@ -1,9 +1,9 @@
 //! The report: the faults and the results.
 
-use super::cluster::Topology;
 use super::promise::Promise;
 use std::collections::BTreeMap;
 use std::time::Instant;
+use testkit::cluster::Topology;
 
 /// How many of the last steps are printed when a check fails.
 const LAST: usize = 12;

@@ -1,11 +1,11 @@
 //! Products that compete for floating seats during the faults. What counts is what they believe themselves.
 
-use super::cluster::{Cluster, PRIMARY, until};
 use serde_json::Value;
 use std::io::{BufRead, BufReader};
 use std::process::{Child, Stdio};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
+use testkit::cluster::{Cluster, PRIMARY, until};
 
 const SEATS: usize = 2;
 const PRODUCTS: usize = 4;

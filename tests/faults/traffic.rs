@@ -1,10 +1,11 @@
 //! The clients during the faults: products that change their counts, new products, and administrators.
 
-use super::cluster::{CLIENT, Cluster, LICRAFT, until};
 use super::fault::Node;
 use std::process::Command;
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
+use testkit::cluster::{CLIENT, Cluster, until};
+use testkit::program;
 
 /// The number of products that change their count again and again.
 const PRODUCTS: u64 = 6;
@@ -52,7 +53,7 @@ impl Traffic {
         product.hear(false);
         if product.asks.is_none() {
             let count = 1 + turn % 9;
-            let mut command = cluster.host(CLIENT).command(LICRAFT);
+            let mut command = cluster.host(CLIENT).command(program());
             command.args(["agent", "request", "--timeout", ATTEMPT, "--license", &format!("BASE={count}"), "--dir"]);
             command.arg(cluster.folder(&product.name));
             product.asks = Some((count, std::thread::spawn(move || until_granted(command))));

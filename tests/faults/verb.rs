@@ -1,11 +1,11 @@
 //! Commands of an operator, during any fault.
 
-use super::cluster::{VIP, path};
 use super::fault::{Node, Site};
 use super::promise::Promise;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
 use std::process::Command;
+use testkit::cluster::{VIP, path};
 
 /// A command, or a mistake.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -2,9 +2,9 @@
 
 use super::directory::person;
 use super::policy::Server;
-use super::rig::*;
 use license::*;
 use std::collections::BTreeMap;
+use testkit::rig::*;
 
 fn receiver(name: &str) -> Receiver {
     let [from, to, user, report, report_every] = Default::default();

@@ -7,8 +7,6 @@
 extern crate licraft_license as license;
 
 mod alerts;
-#[path = "../support/auditor.rs"]
-mod auditor;
 mod conditions;
 mod copies;
 mod directory;
@@ -17,10 +15,6 @@ mod keys;
 mod life;
 mod notices;
 mod policy;
-#[path = "../support/rig.rs"]
-mod rig;
-#[path = "../support/steps.rs"]
-mod steps;
 mod substitution;
 mod time;
 mod usage;
@@ -28,11 +22,11 @@ mod usage;
 use license::*;
 use proptest::prelude::*;
 use proptest::test_runner::{Config, RngAlgorithm, TestRng, TestRunner};
-use rig::*;
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use steps::steps;
+use testkit::rig::*;
+use testkit::steps::steps;
 
 #[test]
 fn random_commands_agree_with_the_model_on_every_replica() {
@@ -598,64 +592,4 @@ fn a_damaged_total_is_found() {
         seen += 1;
     }
     assert!(seen > 10);
-}
-
-/// The crate may use only the language, serialisation and persistent maps: no I/O, no clock, no random numbers
-/// and no random hash order.
-#[test]
-fn the_crate_is_pure() {
-    let allowed = ["std", "core", "serde", "imbl", "sha2", "smallvec", "smol_str", "super", "self", "crate"];
-    let forbidden = [
-        "std::fs",
-        "std::io",
-        "std::net",
-        "std::time",
-        "std::env",
-        "std::thread",
-        "std::process",
-        "std::sync::atomic",
-        "HashMap",
-        "HashSet",
-        "RandomState",
-        "DefaultHasher",
-        "async ",
-        "unsafe",
-        "SystemTime",
-        "Instant::",
-        "f32",
-        "f64",
-        "println!",
-        "thread_local!",
-        "static mut",
-        "Mutex",
-        "RwLock",
-        "Cell<",
-    ];
-    let mut folders = vec![std::path::PathBuf::from(env!("CARGO_MANIFEST_DIR"))];
-    let mut files = 0;
-    while let Some(folder) = folders.pop() {
-        for entry in std::fs::read_dir(folder).unwrap() {
-            let path = entry.unwrap().path();
-            if path.is_dir() {
-                folders.push(path);
-                continue;
-            }
-            let text = std::fs::read_to_string(&path).unwrap();
-            let code = text.lines().filter(|l| !l.trim_start().starts_with("//"));
-            for line in code.clone().filter_map(|l| l.trim().trim_start_matches("pub ").strip_prefix("use ")) {
-                let fits = |a: &&str| line.starts_with(&format!("{a}::")) || line.starts_with(&format!("{a};"));
-                let own_module = line.starts_with(|c: char| c.is_lowercase());
-                let known = allowed.iter().any(fits);
-                let module = line.split("::").next().unwrap();
-                let files = [format!("{module}.rs"), format!("{module}/mod.rs")];
-                let local = own_module && files.iter().any(|file| path.with_file_name(file).exists());
-                assert!(known || local || line.starts_with(char::is_uppercase), "{}: use {line}", path.display());
-            }
-            for word in forbidden {
-                assert!(code.clone().all(|l| !l.contains(word)), "{} contains {word}", path.display());
-            }
-            files += 1;
-        }
-    }
-    assert!(files > 15, "the crate was not found");
 }

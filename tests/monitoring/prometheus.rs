@@ -1,19 +1,9 @@
 //! Debian's Prometheus, with the configuration and the rules for operators.
 
-use super::wait::until;
 use serde_json::Value;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
-
-/// Returns whether Prometheus is installed. If not, prints a clear message.
-pub fn there() -> bool {
-    let there = Command::new("promtool").arg("--version").output().is_ok();
-    assert!(there || std::env::var_os("CI").is_none(), "promtool is missing (Debian: prometheus): nothing was tested");
-    if !there {
-        eprintln!("NOT TESTED: promtool is missing (Debian: prometheus)");
-    }
-    there
-}
+use testkit::wait::until;
 
 /// A running Prometheus. It ends when this value is dropped.
 pub struct Prometheus {

@@ -1,14 +1,14 @@
 //! Problems with the virtual address itself. Each is detected, repaired and reported.
 
-use super::cluster::{CLIENT, Cluster, PRIMARY, SECONDARY, VIP, VIP6, until};
-use super::lab::ip;
+use testkit::cluster::{CLIENT, Cluster, PRIMARY, SECONDARY, VIP, VIP6, until};
+use testkit::lab::ip;
 
 /// The address in the notation of `ip`.
 const WITH_PREFIX: &str = "10.77.0.12/32";
 
 #[test]
 fn an_address_removed_by_hand_is_put_back() {
-    let Some(cluster) = Cluster::deployed(VIP) else { return };
+    let cluster = Cluster::deployed(VIP);
     let primary = cluster.host(PRIMARY);
     assert!(primary.has(VIP));
     ip(&["-n", &primary.space, "addr", "del", WITH_PREFIX, "dev", "eth0"]);
@@ -19,7 +19,7 @@ fn an_address_removed_by_hand_is_put_back() {
 
 #[test]
 fn a_stray_address_on_the_standby_is_removed() {
-    let Some(cluster) = Cluster::deployed(VIP) else { return };
+    let cluster = Cluster::deployed(VIP);
     let secondary = cluster.host(SECONDARY);
     for stray in ["10.77.0.12/32", "10.77.0.12/24"] {
         ip(&["-n", &secondary.space, "addr", "add", stray, "dev", "eth0"]);
@@ -32,8 +32,8 @@ fn a_stray_address_on_the_standby_is_removed() {
 
 #[test]
 fn another_machine_with_the_address_is_reported_and_takes_nothing() {
-    let Some(cluster) = Cluster::deployed(VIP) else { return };
-    let (client, witness) = (cluster.host(CLIENT), cluster.host(super::cluster::WITNESS));
+    let cluster = Cluster::deployed(VIP);
+    let (client, witness) = (cluster.host(CLIENT), cluster.host(testkit::cluster::WITNESS));
     // Another machine on the link answers for the address.
     ip(&["-n", &witness.space, "addr", "add", WITH_PREFIX, "dev", "eth0"]);
     cluster.event(PRIMARY, &format!("another machine ({}) uses the virtual address", witness.hardware()));
@@ -47,7 +47,7 @@ fn another_machine_with_the_address_is_reported_and_takes_nothing() {
 
 #[test]
 fn ipv4_and_ipv6_addresses_move_together_and_clients_learn_the_new_node() {
-    let Some(mut cluster) = Cluster::deployed(&format!("{VIP},{VIP6}")) else { return };
+    let mut cluster = Cluster::deployed(&format!("{VIP},{VIP6}"));
     let client = cluster.host(CLIENT);
     let (primary, secondary) = (cluster.host(PRIMARY), cluster.host(SECONDARY));
     for address in [VIP, VIP6] {
@@ -72,7 +72,7 @@ fn ipv4_and_ipv6_addresses_move_together_and_clients_learn_the_new_node() {
 
 #[test]
 fn the_address_changes_only_after_a_confirmation() {
-    let Some(mut cluster) = Cluster::joined() else { return };
+    let mut cluster = Cluster::joined();
     let said = cluster.refused(PRIMARY, &["ha", "deploy"]);
     assert!(said.contains("no virtual address yet") && said.contains("licraft ha deploy --vip 10.0.0.12"), "{said}");
     cluster.run(PRIMARY, &["ha", "deploy", "--vip", VIP]);
@@ -106,7 +106,7 @@ fn the_address_changes_only_after_a_confirmation() {
 
 #[test]
 fn no_connection_starts_from_the_virtual_address() {
-    let Some(cluster) = Cluster::deployed(&format!("{VIP},{VIP6}")) else { return };
+    let cluster = Cluster::deployed(&format!("{VIP},{VIP6}"));
     let primary = cluster.host(PRIMARY);
     for to in ["10.77.0.30", "fd77::30"] {
         let route = ip(&["-n", &primary.space, "route", "get", to]);

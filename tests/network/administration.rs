@@ -1,14 +1,15 @@
 //! Administration from another host, with an admin identity.
 
-use super::cluster::{CLIENT, Cluster, LICRAFT, PRIMARY, SECONDARY, VIP, WITNESS, path, until};
 use std::process::Output;
+use testkit::cluster::{CLIENT, Cluster, PRIMARY, SECONDARY, VIP, WITNESS, path, until};
+use testkit::program;
 
 /// Runs a command on the clients' host, for these `nodes`.
 fn from_elsewhere(cluster: &Cluster, nodes: &[&str], args: &[&str]) -> Output {
     let endpoints: Vec<String> =
         nodes.iter().map(|node| format!("https://{}:7440", cluster.host(node).address())).collect();
     let (identity, ca) = (cluster.folder("ops.pem"), cluster.folder("ca.pem"));
-    let mut command = cluster.host(CLIENT).command(LICRAFT);
+    let mut command = cluster.host(CLIENT).command(program());
     command.args(["--endpoint", &endpoints.join(","), "--identity"]).arg(identity).arg("--cluster-ca").arg(ca);
     command.args(args).output().unwrap()
 }
@@ -19,7 +20,7 @@ fn said(output: &Output) -> String {
 
 #[test]
 fn an_admin_identity_works_at_every_node_until_it_is_revoked() {
-    let Some(mut cluster) = Cluster::deployed(VIP) else { return };
+    let mut cluster = Cluster::deployed(VIP);
     let (identity, ca) = (path(&cluster.folder("ops.pem")), path(&cluster.folder("ca.pem")));
     let role = ["--role", "system-administrator", "--out", &identity, "--ca-out", &ca];
     cluster.run(SECONDARY, &[&["admin-identity", "create", "ops"], &role[..]].concat());

@@ -1,13 +1,13 @@
 //! Alerts about nodes and clocks, with real processes. They appear, say what to do, and are cleared automatically.
 
-use super::cluster::{Cluster, PRIMARY, SECONDARY, VIP, WITNESS, text, until};
-use super::lab::Net;
+use testkit::cluster::{Cluster, PRIMARY, SECONDARY, VIP, WITNESS, text, until};
+use testkit::lab::Net;
 
 const HOUR_MS: i64 = 3_600_000;
 
 #[test]
 fn nodes_that_are_off_raise_an_alert_until_they_are_back() {
-    let Some(mut cluster) = Cluster::deployed(VIP) else { return };
+    let mut cluster = Cluster::deployed(VIP);
     cluster.alerts(PRIMARY, &[]);
     cluster.kill(WITNESS);
     cluster.alerts(PRIMARY, &[("witness-lost", WITNESS)]);
@@ -41,7 +41,7 @@ fn nodes_that_are_off_raise_an_alert_until_they_are_back() {
 
 #[test]
 fn an_address_that_is_lost_repeatedly_raises_an_alert() {
-    let Some(cluster) = Cluster::two_alone() else { return };
+    let cluster = Cluster::two_alone();
     let standby = cluster.host(SECONDARY);
     for _ in 0..3 {
         let active = cluster.host(&cluster.active());
@@ -56,7 +56,7 @@ fn an_address_that_is_lost_repeatedly_raises_an_alert() {
 
 #[test]
 fn a_single_node_serves_after_a_clock_jump_and_shows_an_alert() {
-    let Some(mut cluster) = Cluster::alone() else { return };
+    let mut cluster = Cluster::alone();
     cluster.licensed();
     cluster.register_at("router-1", "10.77.0.5");
     cluster.set_clock(PRIMARY, 365 * 24 * HOUR_MS);

@@ -1,7 +1,7 @@
 //! A site is lost completely and restored from a backup on other machines.
 
-use super::cluster::{Cluster, PRIMARY, SECONDARY, THIRD, VIP, path, text};
 use std::path::PathBuf;
+use testkit::cluster::{Cluster, PRIMARY, SECONDARY, THIRD, VIP, path, text};
 
 /// Saves a backup on a node and returns its path.
 fn save(cluster: &Cluster, node: &str, secret: &str) -> String {
@@ -12,7 +12,7 @@ fn save(cluster: &Cluster, node: &str, secret: &str) -> String {
 
 #[test]
 fn a_lost_site_continues_from_a_backup_and_the_original_is_refused() {
-    let Some(mut cluster) = Cluster::two_alone() else { return };
+    let mut cluster = Cluster::two_alone();
     cluster.licensed();
     cluster.register("router-1");
     cluster.request("router-1", 2);
@@ -96,7 +96,7 @@ fn a_lost_site_continues_from_a_backup_and_the_original_is_refused() {
 
 #[test]
 fn a_backup_replaces_the_data_of_a_node_and_the_old_data_is_kept() {
-    let Some(mut cluster) = Cluster::alone() else { return };
+    let mut cluster = Cluster::alone();
     let secret = path(&cluster.folder(PRIMARY).join("secret"));
     std::fs::write(&secret, "correct horse battery staple").unwrap();
     let file = save(&cluster, PRIMARY, &secret);

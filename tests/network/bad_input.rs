@@ -1,13 +1,13 @@
 //! Mistakes during the set-up of a cluster. Each is refused with the problem, the reason and the next step.
 
-use super::cluster::{Cluster, PRIMARY, SECONDARY, VIP, text, until};
+use testkit::cluster::{Cluster, PRIMARY, SECONDARY, VIP, text, until};
 
 /// Lines of a node file with an interface that does not exist.
 const NO_INTERFACE: &str = "[vip]\ndriver = \"netlink\"\ninterface = \"eth9\"\n";
 
 #[test]
 fn pairing_refuses_mistakes_and_changes_nothing() {
-    let Some(mut cluster) = Cluster::alone() else { return };
+    let mut cluster = Cluster::alone();
     cluster.enter(SECONDARY, "");
     let refused = |node: &str, args: &[&str], says: &str| {
         let said = cluster.refused(node, args);
@@ -57,7 +57,7 @@ fn pairing_refuses_mistakes_and_changes_nothing() {
 
 #[test]
 fn a_node_without_the_capabilities_or_the_interface_cannot_have_the_address() {
-    let Some(mut cluster) = Cluster::alone() else { return };
+    let mut cluster = Cluster::alone();
     let refused = |cluster: &Cluster, says: &str| {
         let said = cluster.refused(PRIMARY, &["ha", "deploy", "--vip", VIP]);
         assert!(said.contains(says) && said.contains("nothing was changed"), "no {says:?} in\n{said}");

@@ -1,9 +1,9 @@
 //! Certificates, keys and revocation lists survive changes of the active node, a replaced node,
 //! and the end of the cluster.
 
-use super::cluster::{CLIENT, Cluster, PRIMARY, SECONDARY, Topology, VIP, WITNESS, path, until};
-use super::site::site_certificate;
 use std::path::{Path, PathBuf};
+use testkit::cluster::{CLIENT, Cluster, PRIMARY, SECONDARY, Topology, VIP, WITNESS, path, until};
+use testkit::site::site_certificate;
 
 /// The output of curl on the client's host, if it succeeds.
 fn curl(cluster: &Cluster, args: &[&str]) -> Option<Vec<u8>> {
@@ -57,7 +57,7 @@ fn new_list(cluster: &Cluster, address: &str, account: &str, before: &[u8]) -> V
 
 #[test]
 fn certificates_and_keys_survive_failover_replacement_and_teardown() {
-    let Some(mut cluster) = Cluster::of(Topology::WithWitness) else { return };
+    let mut cluster = Cluster::of(Topology::WithWitness);
     cluster.licensed();
     cluster.register("router-1");
     cluster.run(PRIMARY, &["sync", "now", "--account", "TEST-1"]);

@@ -1,7 +1,7 @@
 //! Wrong clocks where no third node can tell which one is wrong. The active node continues.
 
-use super::cluster::{Cluster, PRIMARY, SECONDARY, VIP, WITNESS};
 use serde_json::Value;
+use testkit::cluster::{Cluster, PRIMARY, SECONDARY, VIP, WITNESS};
 
 const SECOND: i64 = 1_000;
 const HOUR: i64 = 3_600 * SECOND;
@@ -26,7 +26,7 @@ fn goes_on(cluster: &Cluster, count: u64) {
 
 #[test]
 fn of_two_nodes_the_active_one_continues_with_either_clock_wrong() {
-    let Some(mut cluster) = Cluster::two_alone() else { return };
+    let mut cluster = Cluster::two_alone();
     cluster.licensed();
     cluster.register("router-1");
     for (count, off) in [(1, 15 * SECOND), (2, -30 * SECOND), (3, 5 * HOUR)] {
@@ -46,7 +46,7 @@ fn of_two_nodes_the_active_one_continues_with_either_clock_wrong() {
 
 #[test]
 fn a_wrong_clock_does_not_take_over_after_the_witness_is_lost() {
-    let Some(mut cluster) = Cluster::deployed(VIP) else { return };
+    let mut cluster = Cluster::deployed(VIP);
     cluster.licensed();
     cluster.register("router-1");
     cluster.kill(WITNESS);
@@ -62,7 +62,7 @@ fn a_wrong_clock_does_not_take_over_after_the_witness_is_lost() {
 /// This happens when the hardware clock has local time, until the time server answers.
 #[test]
 fn products_are_served_after_a_start_with_clocks_hours_ahead() {
-    let Some(mut cluster) = Cluster::two_alone() else { return };
+    let mut cluster = Cluster::two_alone();
     cluster.licensed();
     cluster.register("router-1");
     for node in [PRIMARY, SECONDARY] {

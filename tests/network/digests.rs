@@ -1,8 +1,8 @@
 //! Replicas with different data, caused by a fault of a program or a disk. This is detected, and the minority stops.
 
-use super::cluster::{Cluster, PRIMARY, SECONDARY, VIP, WITNESS, until};
 use aws_lc_rs::digest;
 use std::fs;
+use testkit::cluster::{Cluster, PRIMARY, SECONDARY, VIP, WITNESS, until};
 
 /// The weight of a key and a value in the checksum of the image, as in `store::image`.
 fn weight(key: &[u8], value: &[u8]) -> u64 {
@@ -45,7 +45,7 @@ fn halted(cluster: &Cluster, node: &str) {
 
 #[test]
 fn a_standby_with_other_data_than_the_majority_stops_until_it_is_provisioned_again() {
-    let Some(mut cluster) = Cluster::deployed(VIP) else { return };
+    let mut cluster = Cluster::deployed(VIP);
     cluster.licensed();
     cluster.register("router-1");
     cluster.request("router-1", 2);
@@ -71,7 +71,7 @@ fn a_standby_with_other_data_than_the_majority_stops_until_it_is_provisioned_aga
 
 #[test]
 fn an_active_node_that_is_outvoted_hands_over_first() {
-    let Some(mut cluster) = Cluster::deployed(VIP) else { return };
+    let mut cluster = Cluster::deployed(VIP);
     cluster.licensed();
     cluster.register("router-1");
     falsify(&mut cluster, &[SECONDARY, WITNESS]);
@@ -85,7 +85,7 @@ fn an_active_node_that_is_outvoted_hands_over_first() {
 
 #[test]
 fn of_two_nodes_neither_stops_and_both_say_that_they_differ() {
-    let Some(mut cluster) = Cluster::two_alone() else { return };
+    let mut cluster = Cluster::two_alone();
     cluster.licensed();
     cluster.register("router-1");
     falsify(&mut cluster, &[SECONDARY]);

@@ -1,17 +1,17 @@
 //! Nodes that die, freeze or are cut off. The other node takes over, products keep their licenses, and
 //! the address is never lost.
 
-use super::cluster::{Cluster, PRIMARY, SECONDARY, VIP, WITNESS, until};
-use super::lab::{Net, succeeded};
-use super::observer::Observer;
-use super::{disk, mount};
 use std::path::Path;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
+use testkit::cluster::{Cluster, PRIMARY, SECONDARY, VIP, WITNESS, until};
+use testkit::lab::{Net, succeeded};
+use testkit::observer::Observer;
+use testkit::{disk, mount};
 
 #[test]
 fn a_killed_node_is_replaced_and_comes_back_as_standby() {
-    let Some(mut cluster) = Cluster::deployed(VIP) else { return };
+    let mut cluster = Cluster::deployed(VIP);
     cluster.licensed();
     cluster.register("router-1");
     cluster.request("router-1", 2);
@@ -36,7 +36,7 @@ fn a_killed_node_is_replaced_and_comes_back_as_standby() {
 
 #[test]
 fn the_supervisor_of_a_dead_process_removes_the_address_and_informs_the_others() {
-    let Some(mut cluster) = Cluster::deployed(VIP) else { return };
+    let mut cluster = Cluster::deployed(VIP);
     cluster.licensed();
     cluster.register("router-1");
     let observer = Observer::start(&cluster);
@@ -58,7 +58,7 @@ fn the_supervisor_of_a_dead_process_removes_the_address_and_informs_the_others()
 
 #[test]
 fn a_drill_hands_over_and_back() {
-    let Some(mut cluster) = Cluster::deployed(VIP) else { return };
+    let mut cluster = Cluster::deployed(VIP);
     cluster.licensed();
     cluster.register("router-1");
     cluster.request("router-1", 2);
@@ -80,7 +80,7 @@ fn a_drill_hands_over_and_back() {
 
 #[test]
 fn a_terminated_node_leaves_in_order() {
-    let Some(mut cluster) = Cluster::deployed(VIP) else { return };
+    let mut cluster = Cluster::deployed(VIP);
     assert_eq!(cluster.terminate(PRIMARY), Some(0));
     assert!(!cluster.host(PRIMARY).has(VIP));
     cluster.held_by(SECONDARY, SECONDARY);
@@ -91,7 +91,7 @@ fn a_terminated_node_leaves_in_order() {
 
 #[test]
 fn a_planned_change_under_load_loses_no_request() {
-    let Some(mut cluster) = Cluster::deployed(VIP) else { return };
+    let mut cluster = Cluster::deployed(VIP);
     cluster.licensed();
     let load = cluster.simulate(&["--instances", "8", "--connections", "4", "--duration", "12"]);
     until("the load", || cluster.in_use(PRIMARY) == 8);
@@ -115,7 +115,7 @@ fn a_planned_change_under_load_loses_no_request() {
 
 #[test]
 fn a_frozen_node_loses_the_address_and_serves_no_old_data_when_it_continues() {
-    let Some(mut cluster) = Cluster::deployed(VIP) else { return };
+    let mut cluster = Cluster::deployed(VIP);
     cluster.licensed();
     cluster.register("router-1");
     cluster.freeze(PRIMARY, true);
@@ -135,7 +135,7 @@ fn a_frozen_node_loses_the_address_and_serves_no_old_data_when_it_continues() {
 
 #[test]
 fn a_node_cut_off_from_the_others_gives_up_the_address() {
-    let Some(mut cluster) = Cluster::deployed(VIP) else { return };
+    let mut cluster = Cluster::deployed(VIP);
     cluster.licensed();
     cluster.register("router-1");
     let observer = Observer::start(&cluster);
@@ -155,7 +155,7 @@ fn a_node_cut_off_from_the_others_gives_up_the_address() {
 
 #[test]
 fn a_node_that_receives_but_cannot_send_gives_up_the_address() {
-    let Some(mut cluster) = Cluster::deployed(VIP) else { return };
+    let mut cluster = Cluster::deployed(VIP);
     cluster.licensed();
     cluster.register("router-1");
     let observer = Observer::start(&cluster);
@@ -174,7 +174,7 @@ fn a_node_that_receives_but_cannot_send_gives_up_the_address() {
 
 #[test]
 fn a_standby_cut_off_from_the_active_node_in_one_direction_changes_nothing() {
-    let Some(mut cluster) = Cluster::deployed(VIP) else { return };
+    let mut cluster = Cluster::deployed(VIP);
     cluster.licensed();
     cluster.register("router-1");
     let observer = Observer::start(&cluster);
@@ -197,7 +197,7 @@ fn a_standby_cut_off_from_the_active_node_in_one_direction_changes_nothing() {
 
 #[test]
 fn a_node_without_its_public_link_hands_over() {
-    let Some(mut cluster) = Cluster::deployed(VIP) else { return };
+    let mut cluster = Cluster::deployed(VIP);
     cluster.licensed();
     cluster.register("router-1");
     let primary = cluster.host(PRIMARY);
@@ -228,7 +228,7 @@ fn a_node_without_its_public_link_hands_over() {
 
 #[test]
 fn a_flapping_link_leaves_one_holder() {
-    let Some(cluster) = Cluster::deployed(VIP) else { return };
+    let cluster = Cluster::deployed(VIP);
     let observer = Observer::start(&cluster);
     let primary = cluster.host(PRIMARY);
     for _ in 0..6 {
@@ -246,21 +246,21 @@ fn a_flapping_link_leaves_one_holder() {
 }
 
 /// An active node with a license and a product, and a standby that keeps its data in `data`.
-fn with_standby_on(data: &Path) -> Option<Cluster> {
-    let mut cluster = Cluster::alone()?;
+fn with_standby_on(data: &Path) -> Cluster {
+    let mut cluster = Cluster::alone();
     std::fs::create_dir_all(cluster.folder(SECONDARY)).unwrap();
     std::os::unix::fs::symlink(data, cluster.folder(SECONDARY).join("data")).unwrap();
     cluster.add(SECONDARY);
     cluster.licensed();
     cluster.register("router-1");
-    Some(cluster)
+    cluster
 }
 
 #[test]
 fn a_short_disk_stall_on_the_standby_does_not_move_the_address() {
     let (dir, disk) = (tempfile::tempdir().unwrap(), Arc::new(Mutex::new(disk::Disk::default())));
-    let Some(_mounted) = mount::mount(&disk, dir.path()) else { return };
-    let Some(cluster) = with_standby_on(dir.path()) else { return };
+    let _mounted = mount::mount(&disk, dir.path());
+    let cluster = with_standby_on(dir.path());
     let primary = cluster.host(PRIMARY);
     until("the address", || primary.has(VIP));
     let kept = std::thread::scope(|scope| {
@@ -280,8 +280,8 @@ fn a_short_disk_stall_on_the_standby_does_not_move_the_address() {
 #[test]
 fn a_node_whose_disk_hangs_hands_over_and_returns_when_the_disk_works_again() {
     let (dir, disk) = (tempfile::tempdir().unwrap(), Arc::new(Mutex::new(disk::Disk::default())));
-    let Some(_mounted) = mount::mount(&disk, dir.path()) else { return };
-    let Some(mut cluster) = with_standby_on(dir.path()) else { return };
+    let _mounted = mount::mount(&disk, dir.path());
+    let mut cluster = with_standby_on(dir.path());
     cluster.add(WITNESS);
     cluster.run(PRIMARY, &["ha", "switchover"]);
     cluster.held_by(SECONDARY, SECONDARY);
@@ -303,7 +303,7 @@ fn a_node_whose_disk_hangs_hands_over_and_returns_when_the_disk_works_again() {
 
 #[test]
 fn a_node_whose_own_ports_do_not_answer_hands_over() {
-    let Some(mut cluster) = Cluster::deployed(VIP) else { return };
+    let mut cluster = Cluster::deployed(VIP);
     cluster.licensed();
     cluster.register("router-1");
     // A node checks its own ports over the loopback interface.

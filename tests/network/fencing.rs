@@ -1,10 +1,10 @@
 //! Two nodes without a witness, but with a fence command. They continue automatically, and only one of them serves.
 
-use super::cluster::{Cluster, PRIMARY, SECONDARY, until};
-use super::lab::Net;
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::process::Stdio;
+use testkit::cluster::{Cluster, PRIMARY, SECONDARY, until};
+use testkit::lab::Net;
 
 /// Records the node that it must fence, kills the processes in `victims`, and exits with the code in `code`.
 const COMMAND: &str = "#!/bin/sh
@@ -19,15 +19,15 @@ struct Fence(tempfile::TempDir);
 
 impl Fence {
     /// Two licensed nodes that fence each other, and a product.
-    fn two() -> Option<(Self, Cluster)> {
+    fn two() -> (Self, Cluster) {
         let dir = tempfile::tempdir().unwrap();
         let command = dir.path().join("fence");
         fs::write(&command, COMMAND).unwrap();
         fs::set_permissions(&command, fs::Permissions::from_mode(0o755)).unwrap();
-        let mut cluster = Cluster::two_with(&format!("[fence]\ncommand = [\"{}\"]\n", command.display()))?;
+        let mut cluster = Cluster::two_with(&format!("[fence]\ncommand = [\"{}\"]\n", command.display()));
         cluster.licensed();
         cluster.register("router-1");
-        Some((Self(dir), cluster))
+        (Self(dir), cluster)
     }
 
     fn say(&self, name: &str, what: &str) {
@@ -42,7 +42,7 @@ impl Fence {
 
 #[test]
 fn a_drill_turns_the_other_one_off_and_waits_until_it_is_back() {
-    let Some((fence, mut cluster)) = Fence::two() else { return };
+    let (fence, mut cluster) = Fence::two();
     let drill = ["ha", "drill", "--fence", "--yes"];
     assert!(cluster.refused(SECONDARY, &drill).contains("the active node is primary-node"), "drilled from a standby");
 
@@ -73,7 +73,7 @@ fn a_drill_turns_the_other_one_off_and_waits_until_it_is_back() {
 #[test]
 fn a_node_that_is_cut_off_does_not_fence_the_other_one() {
     for nets in [&[Net::Public, Net::Private][..], &[Net::Private]] {
-        let Some((fence, cluster)) = Fence::two() else { return };
+        let (fence, cluster) = Fence::two();
         fence.say("code", "0");
         fence.say("victims", "");
         let primary = cluster.host(PRIMARY);
@@ -90,7 +90,7 @@ fn a_node_that_is_cut_off_does_not_fence_the_other_one() {
 
 #[test]
 fn the_former_leader_fences_at_once_and_the_other_node_later() {
-    let Some((fence, mut cluster)) = Fence::two() else { return };
+    let (fence, mut cluster) = Fence::two();
     cluster.request("router-1", 2);
 
     // Any result except success means that the other node may still run. Then this node waits.

@@ -1,17 +1,18 @@
 //! Synchronization with files: a site without a connection to central, and a change of the active node in between.
 
-use super::cluster::{Cluster, LICRAFT, PRIMARY, SECONDARY, VIP, path};
-use super::lab::succeeded;
 use serde_json::json;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use testkit::cluster::{Cluster, PRIMARY, SECONDARY, VIP, path};
+use testkit::lab::succeeded;
+use testkit::program;
 
 /// The vendor, without a connection to the site.
 struct Vendor(PathBuf);
 
 impl Vendor {
     fn run(&self, args: &[&str]) -> String {
-        let output = Command::new(LICRAFT).args(args).args(["--dir", &path(&self.0)]).output().unwrap();
+        let output = Command::new(program()).args(args).args(["--dir", &path(&self.0)]).output().unwrap();
         succeeded(&args.join(" "), output)
     }
 
@@ -22,7 +23,7 @@ impl Vendor {
 
 #[test]
 fn accounts_work_with_files_only_and_the_active_node_may_change_in_between() {
-    let Some(cluster) = Cluster::deployed(VIP) else { return };
+    let cluster = Cluster::deployed(VIP);
     let dir = tempfile::tempdir().unwrap();
     let file = |name: &str| dir.path().join(name);
     let vendor = Vendor(file("vendor"));

@@ -1,11 +1,11 @@
 //! A server becomes a cluster, changes its nodes and becomes a stand-alone server again, while products continue.
 
-use super::cluster::{Cluster, PRIMARY, SECONDARY, THIRD, Topology, VIP, WITNESS, text, until};
 use serde_json::Value;
+use testkit::cluster::{Cluster, PRIMARY, SECONDARY, THIRD, Topology, VIP, WITNESS, text, until};
 
 #[test]
 fn a_server_grows_to_three_nodes_and_shrinks_again_without_new_registrations() {
-    let Some(mut cluster) = Cluster::alone() else { return };
+    let mut cluster = Cluster::alone();
     cluster.licensed();
     // Registered at the server's own address, which the primary keeps.
     cluster.register_at("router-1", "10.77.0.5");
@@ -51,7 +51,7 @@ fn a_server_grows_to_three_nodes_and_shrinks_again_without_new_registrations() {
 
 #[test]
 fn any_of_three_nodes_may_die_and_a_stop_needs_no_name() {
-    let Some(mut cluster) = Cluster::of(Topology::Three) else { return };
+    let mut cluster = Cluster::of(Topology::Three);
     cluster.licensed();
     cluster.register("router-1");
     cluster.kill(PRIMARY);

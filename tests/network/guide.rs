@@ -1,9 +1,10 @@
 //! The set-up from the operator's guide. Its commands are run word for word, on hosts that have only the program.
 
-use super::cluster::{CENTRAL, CLIENT, LICRAFT, PRIMARY, SECONDARY, WITNESS, until};
-use super::lab::{Host, Lab, PUBLIC, ip, succeeded};
 use std::path::PathBuf;
 use std::process::{Child, Command};
+use testkit::cluster::{CENTRAL, CLIENT, PRIMARY, SECONDARY, WITNESS, until};
+use testkit::lab::{Host, Lab, PUBLIC, ip, succeeded};
+use testkit::program;
 
 /// Addresses in the guide's examples.
 const EXAMPLES: &str = "10.0.0.";
@@ -37,8 +38,8 @@ impl Drop for Site {
 }
 
 impl Site {
-    fn new() -> Option<Self> {
-        let lab = Lab::new(&[(PRIMARY, 5), (SECONDARY, 10), (WITNESS, 15), (CENTRAL, 20), (CLIENT, 30)])?;
+    fn new() -> Self {
+        let lab = Lab::new(&[(PRIMARY, 5), (SECONDARY, 10), (WITNESS, 15), (CENTRAL, 20), (CLIENT, 30)]);
         let dir = tempfile::tempdir().unwrap();
         for name in [PRIMARY, SECONDARY, WITNESS, CENTRAL, CLIENT] {
             let host = lab.host(name);
@@ -48,8 +49,8 @@ impl Site {
             }
         }
         lab.name(NAME, &lab.host(CENTRAL).address().to_string());
-        std::os::unix::fs::symlink(LICRAFT, dir.path().join("licraft")).unwrap();
-        Some(Self { running: Vec::new(), lab, dir, printed: String::new() })
+        std::os::unix::fs::symlink(program(), dir.path().join("licraft")).unwrap();
+        Self { running: Vec::new(), lab, dir, printed: String::new() }
     }
 
     fn home(&self, host: &str) -> PathBuf {
@@ -127,7 +128,7 @@ fn blocks(chapter: &str) -> Vec<String> {
 
 #[test]
 fn the_guide_leads_from_new_hosts_to_a_product_with_a_license() {
-    let Some(mut site) = Site::new() else { return };
+    let mut site = Site::new();
     let unit = include_str!("../../deploy/debian/licraft.service");
     let start = unit.lines().find_map(|line| line.strip_prefix("ExecStart=/usr/bin/")).unwrap();
     for node in [PRIMARY, SECONDARY, WITNESS] {

@@ -1,11 +1,17 @@
 //! Nodes whose addresses change. After a restart, the others find them at their new addresses.
 
-use super::cluster::{Cluster, PRIMARY, SECONDARY, THIRD, VIP, WITNESS, until};
-use super::lab::ip;
 use std::process::Command;
+use testkit::cluster::{Cluster, PRIMARY, SECONDARY, THIRD, VIP, WITNESS, until};
+use testkit::lab::ip;
 
-impl Cluster {
+trait Moving {
     /// Gives a host and its node file other addresses while the node is off: `10.77.0.10` becomes `10.77.0.110`.
+    fn moves(&mut self, node: &str);
+    /// Waits until the cluster is normal and has the node at these addresses.
+    fn found(&self, by: &str, node: &str, public: &str, cluster: &str);
+}
+
+impl Moving for Cluster {
     fn moves(&mut self, node: &str) {
         self.terminate(node);
         let host = self.host(node);
@@ -21,7 +27,6 @@ impl Cluster {
         self.start(node);
     }
 
-    /// Waits until the cluster is normal and has the node at these addresses.
     fn found(&self, by: &str, node: &str, public: &str, cluster: &str) {
         self.status(by, &format!("{node} at its new addresses"), |status| {
             let nodes = status["nodes"].as_array().unwrap();
@@ -33,7 +38,7 @@ impl Cluster {
 
 #[test]
 fn each_node_of_a_cluster_may_move_and_is_found_again() {
-    let Some(mut cluster) = Cluster::deployed(VIP) else { return };
+    let mut cluster = Cluster::deployed(VIP);
     cluster.moves(SECONDARY);
     cluster.found(PRIMARY, SECONDARY, "10.77.0.110", "10.78.0.110");
     cluster.moves(WITNESS);
@@ -56,7 +61,7 @@ fn each_node_of_a_cluster_may_move_and_is_found_again() {
 
 #[test]
 fn either_of_two_nodes_alone_may_move() {
-    let Some(mut cluster) = Cluster::two_alone() else { return };
+    let mut cluster = Cluster::two_alone();
     cluster.moves(SECONDARY);
     cluster.found(PRIMARY, SECONDARY, "10.77.0.110", "10.78.0.110");
     cluster.moves(PRIMARY);
@@ -65,7 +70,7 @@ fn either_of_two_nodes_alone_may_move() {
 
 #[test]
 fn a_stand_alone_server_uses_its_new_address() {
-    let Some(mut cluster) = Cluster::alone() else { return };
+    let mut cluster = Cluster::alone();
     cluster.moves(PRIMARY);
     cluster.status(PRIMARY, "the new address", |s| s["nodes"][0]["public_address"] == "10.77.0.105");
     let settings = cluster.json(PRIMARY, &["settings", "get", "host-common-name"]);
@@ -88,7 +93,7 @@ fn copied(cluster: &mut Cluster) {
 
 #[test]
 fn a_copy_of_a_node_cannot_replace_it_and_receives_no_new_keys() {
-    let Some(mut cluster) = Cluster::deployed(VIP) else { return };
+    let mut cluster = Cluster::deployed(VIP);
     copied(&mut cluster);
     cluster.start(SECONDARY);
     cluster.found(PRIMARY, SECONDARY, "10.77.0.10", "10.78.0.10");
@@ -112,7 +117,7 @@ fn a_copy_of_a_node_cannot_replace_it_and_receives_no_new_keys() {
 
 #[test]
 fn a_copy_that_replaced_a_stopped_node_receives_no_new_keys() {
-    let Some(mut cluster) = Cluster::deployed(VIP) else { return };
+    let mut cluster = Cluster::deployed(VIP);
     copied(&mut cluster);
     cluster.start(THIRD);
     cluster.found(PRIMARY, SECONDARY, "10.77.0.25", "10.78.0.25");

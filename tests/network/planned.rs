@@ -1,6 +1,6 @@
 //! Planned work while a node is off: the other nodes continue, or nothing is changed.
 
-use super::cluster::{Cluster, PRIMARY, SECONDARY, THIRD, Topology, VIP, WITNESS};
+use testkit::cluster::{Cluster, PRIMARY, SECONDARY, THIRD, Topology, VIP, WITNESS};
 
 fn whole(cluster: &Cluster) {
     cluster.normal();
@@ -9,7 +9,7 @@ fn whole(cluster: &Cluster) {
 
 #[test]
 fn a_node_that_leaves_while_the_witness_is_off_hands_over_the_service() {
-    let Some(mut cluster) = Cluster::deployed(VIP) else { return };
+    let mut cluster = Cluster::deployed(VIP);
     cluster.licensed();
     cluster.register("router-1");
     let mut count = 0;
@@ -45,7 +45,7 @@ fn a_node_that_leaves_while_the_witness_is_off_hands_over_the_service() {
 
 #[test]
 fn of_three_nodes_two_may_leave_one_after_the_other() {
-    let Some(mut cluster) = Cluster::of(Topology::Three) else { return };
+    let mut cluster = Cluster::of(Topology::Three);
     cluster.licensed();
     cluster.register("router-1");
     cluster.kill(THIRD);
@@ -60,7 +60,7 @@ fn of_three_nodes_two_may_leave_one_after_the_other() {
 
 #[test]
 fn a_standby_is_removed_while_the_witness_is_off() {
-    let Some(mut cluster) = Cluster::deployed(VIP) else { return };
+    let mut cluster = Cluster::deployed(VIP);
     cluster.licensed();
     cluster.register("router-1");
     cluster.kill(WITNESS);
@@ -76,7 +76,7 @@ fn a_standby_is_removed_while_the_witness_is_off() {
 
 #[test]
 fn a_node_that_fails_while_it_joins_blocks_no_planned_work() {
-    let Some(mut cluster) = Cluster::deployed(VIP) else { return };
+    let mut cluster = Cluster::deployed(VIP);
     cluster.add_without_waiting(THIRD);
     // Planned work continues, whether the node is already a member or not.
     cluster.kill(THIRD);

@@ -1,12 +1,12 @@
 //! `ha deploy` refuses an address or a cluster that cannot work, with the reason. Nothing is changed.
 
-use super::cluster::{CLIENT, Cluster, PRIMARY, SECONDARY, THIRD, Topology, VIP};
-use super::lab::{Net, ip};
 use std::os::unix::fs::PermissionsExt;
+use testkit::cluster::{CLIENT, Cluster, PRIMARY, SECONDARY, THIRD, Topology, VIP};
+use testkit::lab::{Net, ip};
 
 #[test]
 fn an_unusable_address_is_refused_before_anything_changes() {
-    let Some(cluster) = Cluster::joined() else { return };
+    let cluster = Cluster::joined();
     let client = cluster.host(CLIENT);
     ip(&["-n", &client.space, "addr", "add", "10.77.0.13/24", "dev", "eth0"]);
     ip(&["-n", &client.space, "addr", "add", "fd77::13/64", "dev", "eth0", "nodad"]);
@@ -30,7 +30,7 @@ fn an_unusable_address_is_refused_before_anything_changes() {
 
 #[test]
 fn a_problem_of_another_node_is_reported_before_anything_changes() {
-    let Some(cluster) = Cluster::joined() else { return };
+    let cluster = Cluster::joined();
     let (primary, secondary) = (cluster.host(PRIMARY), cluster.host(SECONDARY));
     let refused = |vip: &str, what: &str, why: &str| {
         let said = cluster.refused(PRIMARY, &["ha", "deploy", "--vip", vip]);
@@ -58,7 +58,7 @@ fn a_problem_of_another_node_is_reported_before_anything_changes() {
 
 #[test]
 fn an_address_that_no_host_can_have_or_a_node_has_is_refused_with_the_reason() {
-    let Some(cluster) = Cluster::joined() else { return };
+    let cluster = Cluster::joined();
     for (address, says) in [
         ("10.77.0.0", "is the network address of 10.77.0.0/24 on eth0"),
         ("10.77.0.255", "is the broadcast address of 10.77.0.0/24 on eth0"),
@@ -81,7 +81,7 @@ fn an_address_that_no_host_can_have_or_a_node_has_is_refused_with_the_reason() {
 
 #[test]
 fn an_address_is_in_use_only_if_a_host_answers_now() {
-    let Some(cluster) = Cluster::joined() else { return };
+    let cluster = Cluster::joined();
     let client = cluster.host(CLIENT).space;
     for (address, with_prefix) in [("10.77.0.13", "10.77.0.13/24"), ("fd77::13", "fd77::13/64")] {
         let look = ["ha", "deploy", "--dry-run", "--vip", address];
@@ -100,7 +100,7 @@ fn an_address_is_in_use_only_if_a_host_answers_now() {
 
 #[test]
 fn every_data_node_must_be_able_to_take_the_address() {
-    let Some(mut cluster) = Cluster::of(Topology::WithWitness) else { return };
+    let mut cluster = Cluster::of(Topology::WithWitness);
     // The secondary already has a vote, but is not in this subnet.
     ip(&["-n", &cluster.host(PRIMARY).space, "addr", "add", "10.79.0.5/24", "dev", "eth0"]);
     let refused = |cluster: &Cluster, args: &[&str], node: &str, why: &str| {
@@ -145,7 +145,7 @@ fn nothing_changes_if_the_operators_command_cannot_add_the_address() {
     let lines = format!(
         "[vip]\ndriver = \"hook\"\nadd_command = [\"{script}\", \"add\"]\nremove_command = [\"{script}\", \"del\"]\n"
     );
-    let Some(cluster) = Cluster::with(&[PRIMARY, SECONDARY], &lines) else { return };
+    let cluster = Cluster::with(&[PRIMARY, SECONDARY], &lines);
     std::fs::write(&full, "").unwrap();
     let settings = cluster.json(PRIMARY, &["settings", "get"]);
     let said = cluster.refused(PRIMARY, &["ha", "deploy", "--vip", VIP]);

@@ -1,9 +1,9 @@
 //! Continuing without a quorum: what an operator can confirm, what happens to the other nodes, and how a conflict ends.
 
-use super::cluster::{Cluster, PRIMARY, SECONDARY, VIP, WITNESS, until};
-use super::lab::Net;
 use serde_json::{Value, json};
 use std::path::PathBuf;
+use testkit::cluster::{Cluster, PRIMARY, SECONDARY, VIP, WITNESS, until};
+use testkit::lab::Net;
 
 const PROMOTE: [&str; 3] = ["ha", "promote", "--yes"];
 const ACCEPT: [&str; 4] = ["ha", "promote", "--yes", "--accept-data-loss"];
@@ -20,7 +20,7 @@ fn key(cluster: &Cluster, node: &str) -> PathBuf {
 
 #[test]
 fn the_remaining_one_of_two_nodes_continues_and_the_other_one_rejoins() {
-    let Some(mut cluster) = Cluster::two_alone() else { return };
+    let mut cluster = Cluster::two_alone();
     cluster.licensed();
     cluster.register("router-1");
     cluster.request("router-1", 2);
@@ -78,7 +78,7 @@ fn the_remaining_one_of_two_nodes_continues_and_the_other_one_rejoins() {
 
 #[test]
 fn the_remaining_one_of_three_nodes_is_promoted_only_if_the_operator_accepts_data_loss() {
-    let Some(mut cluster) = Cluster::deployed(VIP) else { return };
+    let mut cluster = Cluster::deployed(VIP);
     cluster.licensed();
     cluster.register("router-1");
     cluster.request("router-1", 2);
@@ -121,7 +121,7 @@ fn the_remaining_one_of_three_nodes_is_promoted_only_if_the_operator_accepts_dat
 
 #[test]
 fn a_node_that_may_lack_changes_is_promoted_only_if_the_operator_accepts_data_loss() {
-    let Some(mut cluster) = Cluster::two_alone() else { return };
+    let mut cluster = Cluster::two_alone();
     cluster.licensed();
     cluster.register("router-1");
     cluster.request("router-1", 2);
@@ -157,7 +157,7 @@ fn a_node_that_may_lack_changes_is_promoted_only_if_the_operator_accepts_data_lo
 #[test]
 fn two_promoted_nodes_keep_all_data_until_the_operator_decides() {
     for keep_the_one_that_yields in [false, true] {
-        let Some(mut cluster) = Cluster::two_alone() else { return };
+        let mut cluster = Cluster::two_alone();
         cluster.licensed();
         cluster.register("router-1");
         cluster.request("router-1", 2);
@@ -189,7 +189,7 @@ fn two_promoted_nodes_keep_all_data_until_the_operator_decides() {
         until("one holder", || cluster.host(one).has(VIP) && !cluster.host(other).has(VIP));
         // The other one does not serve for even a moment after a restart.
         cluster.terminate(other);
-        let observer = super::observer::Observer::start(&cluster);
+        let observer = testkit::observer::Observer::start(&cluster);
         cluster.start(other);
         cluster.status(other, "the conflict after a restart", |s| s["verdict"].as_str().unwrap().contains("Conflict"));
         for count in 3..6 {
@@ -228,7 +228,7 @@ fn two_promoted_nodes_keep_all_data_until_the_operator_decides() {
 #[test]
 fn a_promoted_minority_yields_to_the_majority_that_continued() {
     for keep in [PRIMARY, SECONDARY] {
-        let Some(mut cluster) = Cluster::deployed(VIP) else { return };
+        let mut cluster = Cluster::deployed(VIP);
         cluster.licensed();
         cluster.register("router-1");
         let secondary = cluster.host(SECONDARY);

@@ -1,7 +1,7 @@
 //! Nodes that were removed while they were off, and the replacement of nodes in a young cluster.
 
-use super::cluster::{Cluster, PRIMARY, SECONDARY, VIP, WITNESS};
 use serde_json::Value;
+use testkit::cluster::{Cluster, PRIMARY, SECONDARY, VIP, WITNESS};
 
 /// The node knows that it was removed. It cannot serve, and no other node gives way to it.
 fn told(cluster: &Cluster, node: &str) {
@@ -14,7 +14,7 @@ fn told(cluster: &Cluster, node: &str) {
 
 #[test]
 fn a_node_that_was_off_when_it_was_removed_learns_this_at_its_next_start() {
-    let Some(mut cluster) = Cluster::deployed(VIP) else { return };
+    let mut cluster = Cluster::deployed(VIP);
     cluster.licensed();
     cluster.register("router-1");
     cluster.kill(SECONDARY);
@@ -35,7 +35,7 @@ fn a_node_that_was_off_when_it_was_removed_learns_this_at_its_next_start() {
 
 #[test]
 fn a_witness_leaves_with_its_own_teardown() {
-    let Some(cluster) = Cluster::deployed(VIP) else { return };
+    let cluster = Cluster::deployed(VIP);
     let said = cluster.run_any(WITNESS, &["ha", "teardown", "--yes"]);
     assert!(!said.contains("has been destroyed") && said.contains("witness has left the cluster"), "{said}");
     cluster.status(WITNESS, "a retired node", |s| s["cluster"] == "retired");
@@ -47,7 +47,7 @@ fn a_witness_leaves_with_its_own_teardown() {
 /// the members of that time.
 #[test]
 fn a_node_is_replaced_in_a_young_cluster_that_the_secondary_leads() {
-    let Some(mut cluster) = Cluster::deployed(VIP) else { return };
+    let mut cluster = Cluster::deployed(VIP);
     cluster.run(PRIMARY, &["ha", "switchover"]);
     cluster.held_by(SECONDARY, SECONDARY);
     let (data, unaware) = (cluster.folder(PRIMARY).join("data"), tempfile::tempdir().unwrap());
@@ -90,7 +90,7 @@ fn a_node_is_replaced_in_a_young_cluster_that_the_secondary_leads() {
 
 #[test]
 fn all_nodes_rejoin_a_secondary_that_was_promoted_in_a_young_cluster() {
-    let Some(mut cluster) = Cluster::deployed(VIP) else { return };
+    let mut cluster = Cluster::deployed(VIP);
     cluster.kill(PRIMARY);
     cluster.held_by(SECONDARY, SECONDARY);
     cluster.kill(WITNESS);

@@ -1,10 +1,10 @@
 //! License models from the vendor's order to a failover.
 
-use super::cluster::{Cluster, PRIMARY, SECONDARY, VIP, text, until};
+use testkit::cluster::{Cluster, PRIMARY, SECONDARY, VIP, text, until};
 
 #[test]
 fn seats_stay_with_running_products_through_a_failover() {
-    let Some(mut cluster) = Cluster::deployed(VIP) else { return };
+    let mut cluster = Cluster::deployed(VIP);
     cluster.licensed();
     let order = "central entitle --smart-account Corp --virtual-account TEST-1 --license BASE --name Base --quantity 2 \
                  --over-use refuse --lease 15 --attribute edition=pro";
@@ -42,11 +42,11 @@ fn seats_stay_with_running_products_through_a_failover() {
 
 #[test]
 fn reports_files_and_conversions_survive_a_failover_and_a_new_address() {
-    let Some(mut cluster) = Cluster::deployed(VIP) else { return };
+    let mut cluster = Cluster::deployed(VIP);
     cluster.licensed();
     let stick = tempfile::tempdir().unwrap();
     let [request, answer, report, done, authority] = ["1.json", "1.answer.json", "2.json", "3.json", "ca.pem"]
-        .map(|name| super::cluster::path(&stick.path().join(name)));
+        .map(|name| testkit::cluster::path(&stick.path().join(name)));
     cluster.register("online");
     cluster.agent("online", "measure", &["BASE=40"]);
     cluster.agent("online", "report", &[]);
@@ -87,7 +87,7 @@ fn reports_files_and_conversions_survive_a_failover_and_a_new_address() {
     assert!(cluster.central(&["central", "usage"]).contains(" 42 "));
 
     // Without central, a product that trusts only its authority reaches the new address.
-    cluster.kill(super::cluster::CENTRAL);
+    cluster.kill(testkit::cluster::CENTRAL);
     cluster.start(PRIMARY);
     cluster.normal();
     let both = text(&cluster.json(SECONDARY, &["cert", "show"]), "authorities");

@@ -1,11 +1,12 @@
 //! Setting up nodes: one code for several nodes, names, and ports in use.
 
-use super::cluster::{Cluster, LICRAFT, PRIMARY, SECONDARY, THIRD, WITNESS, text};
-use super::lab::{Host, ip};
 use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
 use std::fs::File;
 use std::net::TcpListener;
 use std::os::fd::AsFd;
+use testkit::cluster::{Cluster, PRIMARY, SECONDARY, THIRD, WITNESS, text};
+use testkit::lab::{Host, ip};
+use testkit::program;
 
 /// Binds a port on a host, as another program would.
 fn taken(host: &Host, port: u16) -> TcpListener {
@@ -20,7 +21,7 @@ fn taken(host: &Host, port: u16) -> TcpListener {
 
 #[test]
 fn one_code_admits_several_nodes_and_stays_valid_after_errors() {
-    let Some(mut cluster) = Cluster::alone() else { return };
+    let mut cluster = Cluster::alone();
     cluster.enter(SECONDARY, "");
     cluster.enter(WITNESS, "");
     let made = cluster.json(PRIMARY, &["ha", "generate-keys"]);
@@ -52,13 +53,13 @@ fn one_code_admits_several_nodes_and_stays_valid_after_errors() {
     cluster.run(WITNESS, &["ha", "provision-witness", "--join", &join, "--code", &code]);
     let again = [&standby[..], &["--replace", "--yes"]].concat();
     assert!(cluster.refused(SECONDARY, &again).contains("the cluster refused this node"));
-    cluster.run(PRIMARY, &["ha", "deploy", "--vip", super::cluster::VIP]);
+    cluster.run(PRIMARY, &["ha", "deploy", "--vip", testkit::cluster::VIP]);
     cluster.normal();
 }
 
 #[test]
 fn a_port_in_use_leaves_no_partial_set_up() {
-    let Some(mut cluster) = Cluster::alone() else { return };
+    let mut cluster = Cluster::alone();
     cluster.enter(THIRD, "");
     let other = taken(&cluster.host(THIRD), 8443);
     let said = cluster.refused(THIRD, &["init"]);
@@ -70,7 +71,7 @@ fn a_port_in_use_leaves_no_partial_set_up() {
 
 #[test]
 fn a_node_file_that_names_another_node_than_the_data_is_refused() {
-    let Some(mut cluster) = Cluster::alone() else { return };
+    let mut cluster = Cluster::alone();
     cluster.terminate(PRIMARY);
     let file = cluster.folder(PRIMARY).join("node.toml");
     let before = std::fs::read_to_string(&file).unwrap();
@@ -81,7 +82,7 @@ fn a_node_file_that_names_another_node_than_the_data_is_refused() {
         // The paths contain the node's name too.
         let wrong = wrong.replace("/node-a/", "/primary-node/");
         std::fs::write(&file, wrong).unwrap();
-        let output = cluster.host(PRIMARY).command(LICRAFT).args(["node", "--config"]).arg(&file).output().unwrap();
+        let output = cluster.host(PRIMARY).command(program()).args(["node", "--config"]).arg(&file).output().unwrap();
         let said = String::from_utf8_lossy(&output.stderr);
         assert!(!output.status.success() && said.contains(says), "no {says:?} in\n{said}");
     }

@@ -1,8 +1,8 @@
 //! Story A: accounts and synchronization through failover and fallback.
 
-use super::cluster::{Cluster, PRIMARY, SECONDARY, Topology, VIP, until};
-use super::observer::Observer;
 use serde_json::Value;
+use testkit::cluster::{Cluster, PRIMARY, SECONDARY, Topology, VIP, until};
+use testkit::observer::Observer;
 
 #[test]
 fn accounts_and_synchronization_through_failover_and_fallback() {
@@ -12,7 +12,7 @@ fn accounts_and_synchronization_through_failover_and_fallback() {
 }
 
 fn story(topology: Topology) {
-    let Some(mut cluster) = Cluster::of(topology) else { return };
+    let mut cluster = Cluster::of(topology);
     let standbys = match topology {
         Topology::Three => "secondary-node and third-node are in sync and safe to promote.",
         _ => "secondary-node is in sync and safe to promote.",

@@ -1,9 +1,9 @@
 //! Story B: products through failover and fallback.
 
-use super::cluster::{Cluster, FQDN, PRIMARY, SECONDARY, Topology, VIP, text, until};
-use super::observer::Observer;
 use serde_json::Value;
 use std::collections::BTreeMap;
+use testkit::cluster::{Cluster, FQDN, PRIMARY, SECONDARY, Topology, VIP, text, until};
+use testkit::observer::Observer;
 
 /// Licenses of which the site has purchased none: tag, name, purchased.
 const NOTHING: [(&str, &str, u64); 8] = [
@@ -25,7 +25,7 @@ fn products_through_failover_and_fallback() {
 }
 
 fn story(topology: Topology) {
-    let Some(mut cluster) = Cluster::of(topology) else { return };
+    let mut cluster = Cluster::of(topology);
     let observer = Observer::start(&cluster);
     cluster.licensed_for(&NOTHING);
 

@@ -1,7 +1,7 @@
 //! Story C: back to stand-alone, and members that are removed and replaced.
 
-use super::cluster::{Cluster, PRIMARY, SECONDARY, Topology, VIP, WITNESS, until};
 use serde_json::{Value, json};
+use testkit::cluster::{Cluster, PRIMARY, SECONDARY, Topology, VIP, WITNESS, until};
 
 const DESTROYED: &str = "HA cluster has been destroyed.  SSMS is now in stand-alone mode.";
 
@@ -47,7 +47,7 @@ fn the_active_node_ends_the_cluster_and_continues_alone() {
 }
 
 fn end_of_the_cluster(topology: Topology) {
-    let Some(mut cluster) = Cluster::of(topology) else { return };
+    let mut cluster = Cluster::of(topology);
     let others = &topology.nodes()[1..];
     cluster.licensed();
     cluster.register("router-1");
@@ -98,7 +98,7 @@ fn a_standby_that_is_torn_down_retires_and_the_active_node_continues() {
 }
 
 fn end_of_a_standby(topology: Topology) {
-    let Some(mut cluster) = Cluster::of(topology) else { return };
+    let mut cluster = Cluster::of(topology);
     cluster.licensed();
     cluster.register("router-1");
     cluster.request("router-1", 3);
@@ -128,7 +128,7 @@ fn a_dead_node_is_removed_and_replaced_under_its_name() {
 }
 
 fn replacement(topology: Topology) {
-    let Some(mut cluster) = Cluster::of(topology) else { return };
+    let mut cluster = Cluster::of(topology);
     cluster.licensed();
     cluster.register("router-1");
     cluster.request("router-1", 2);

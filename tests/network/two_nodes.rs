@@ -1,10 +1,10 @@
 //! Two nodes without a witness: planned work never ends the service. A crash does, and the status says so.
 
-use super::cluster::{Cluster, PRIMARY, SECONDARY, VIP};
+use testkit::cluster::{Cluster, PRIMARY, SECONDARY, VIP};
 
 #[test]
 fn a_planned_stop_of_one_node_leaves_the_other_one_serving() {
-    let Some(mut cluster) = Cluster::two_alone() else { return };
+    let mut cluster = Cluster::two_alone();
     cluster.licensed();
     cluster.register("router-1");
     let mut count = 0;
@@ -40,7 +40,7 @@ fn a_planned_stop_of_one_node_leaves_the_other_one_serving() {
 
 #[test]
 fn after_a_crash_of_one_node_the_other_one_waits_and_says_why() {
-    let Some(mut cluster) = Cluster::two_alone() else { return };
+    let mut cluster = Cluster::two_alone();
     cluster.licensed();
     cluster.register("router-1");
     cluster.request("router-1", 2);

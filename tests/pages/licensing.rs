@@ -1,7 +1,7 @@
 //! The Licensing workspace: alerts and their history, labels, actions on several entries at once, and the activity log.
 
-use super::response::forged_response;
 use super::*;
+use testkit::response::forged_response;
 
 #[tokio::test]
 async fn the_history_shows_when_alerts_were_cleared_and_by_whom() {

@@ -1,7 +1,6 @@
 //! The browser certificate, keys and admin identities, with forms.
 
 use super::backups::Field;
-use super::site::site_certificate;
 use super::*;
 use http::header::CONTENT_DISPOSITION;
 use licraft::pki::ca::{certificate_key, certificates_from_pem, key_from_pem};
@@ -9,6 +8,7 @@ use licraft::pki::jws::SigningKey;
 use std::io::Write;
 use std::process::Command as Process;
 use std::time::{Duration, Instant};
+use testkit::site::site_certificate;
 
 const IMPORT: &str = "/security/browser-certificate";
 const IDENTITIES: &str = "/security/identities";

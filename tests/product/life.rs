@@ -1,7 +1,6 @@
 //! The whole life of a product. Product and server share a test clock, so no test waits.
 
 use super::agent::{open, product, registered, reopen, settings, want};
-use super::forward::Proxy;
 use super::proxy::{agent as command, stderr};
 use super::server::{BASE, Fault, LIFECYCLE, Node, Site, TOKEN};
 use licraft::agent::{Agent, AgentError, DeviceMember, Product, Settings, Status};
@@ -9,6 +8,7 @@ use licraft::license::{CERTIFICATE_BACKDATE, Command, InstanceId, Millis, Outcom
 use licraft::product::Serving;
 use licraft::raft::Ledger;
 use std::time::Duration;
+use testkit::proxy::Proxy;
 use tokio_util::sync::CancellationToken;
 
 fn days(n: u64) -> u64 {

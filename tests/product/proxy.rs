@@ -1,9 +1,9 @@
 //! `licraft agent` behind an HTTP proxy (CONNECT, RFC 9110, 9.3.6).
 
-use super::forward::Proxy;
 use super::server::{BASE, Node, Site, TOKEN};
 use std::path::Path;
 use std::process::Output;
+use testkit::proxy::Proxy;
 use tokio::net::TcpListener;
 
 /// A name that cannot be resolved (RFC 6761, 6.4). Only the proxy knows the address.

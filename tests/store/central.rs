@@ -125,14 +125,14 @@ fn run(store: &Store, seed: u64, commits: u64) -> Result<i32, StoreError> {
 
 #[test]
 fn a_power_cut_loses_no_acknowledged_commit_of_central() {
-    for promises in cut_power_for_all_seeds(CENTRAL).unwrap_or_default() {
+    for promises in cut_power_for_all_seeds(CENTRAL) {
         assert!(promises.acknowledged > Some(100), "too little was tested: {promises:?}");
     }
 }
 
 #[test]
 fn without_barriers_the_power_cut_test_of_central_fails() {
-    let Some(result) = cut_power(CENTRAL, 25, 1, true) else { return };
+    let result = cut_power(CENTRAL, 25, 1, true);
     let lost = result.expect_err("nothing was lost on a disk that ignores fsync: this test proves nothing");
     eprintln!("without barriers: {lost}");
 }

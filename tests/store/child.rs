@@ -61,12 +61,12 @@ impl fmt::Display for Said {
 
 impl Worker {
     pub fn start(dir: &Path, seed: u64, groups: u64, reserve: u64) -> Self {
-        Self::run("child::child", dir, seed, groups, reserve)
+        Self::run("store::child::child", dir, seed, groups, reserve)
     }
 
     /// As [`Self::start`], for central's store.
     pub fn start_central(dir: &Path, seed: u64, commits: u64) -> Self {
-        Self::run("central::child", dir, seed, commits, 0)
+        Self::run("store::central::child", dir, seed, commits, 0)
     }
 
     fn run(test: &str, dir: &Path, seed: u64, groups: u64, reserve: u64) -> Self {

@@ -5,12 +5,12 @@
 //! number of seeds for the power cuts. By default there are few, and with `tests/run --all` 60 rounds of 5 seeds.
 
 use super::child::{CANNOT_OPEN, DONE, FATAL, LOW, Promises, Said, Worker};
-use super::disk::Disk;
-use super::mount::mount;
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 use std::path::Path;
 use std::sync::{Arc, Mutex};
+use testkit::disk::Disk;
+use testkit::mount::mount;
 
 fn number(name: &str, default: u64) -> u64 {
     std::env::var(name).ok().map_or(default, |value| value.parse().unwrap())
@@ -18,7 +18,7 @@ fn number(name: &str, default: u64) -> u64 {
 
 /// `few`, or `many` with `tests/run --all`. The variable overrides both.
 fn scale(name: &str, few: u64, many: u64) -> u64 {
-    number(name, if std::env::var_os("LICRAFT_TEST_ALL").is_some() { many } else { few })
+    number(name, if testkit::all() { many } else { few })
 }
 
 /// The seeds of this run.
@@ -27,10 +27,10 @@ pub fn seeds() -> std::ops::Range<u64> {
     first..first + scale("LICRAFT_CRASH_SEEDS", 1, 5)
 }
 
-/// Cuts the power in the configured rounds and with the configured seeds. Returns none if this machine has no FUSE.
-pub fn cut_power_for_all_seeds(start: Start) -> Option<Vec<Promises>> {
+/// Cuts the power in the configured rounds and with the configured seeds.
+pub fn cut_power_for_all_seeds(start: Start) -> Vec<Promises> {
     let rounds = scale("LICRAFT_CRASH_ROUNDS", 25, 60);
-    seeds().map(|seed| Some(cut_power(start, rounds, seed, false)?.unwrap_or_else(|lost| panic!("{lost}")))).collect()
+    seeds().map(|seed| cut_power(start, rounds, seed, false).unwrap_or_else(|lost| panic!("{lost}"))).collect()
 }
 
 /// Starts a child with a folder, a seed and a number of groups.
@@ -82,7 +82,7 @@ fn kill_9_loses_nothing_acknowledged() {
 }
 
 /// Cuts the power `rounds` times, at random operations of one disk. The error says what was lost.
-pub fn cut_power(start: Start, rounds: u64, seed: u64, lies: bool) -> Option<Result<Promises, String>> {
+pub fn cut_power(start: Start, rounds: u64, seed: u64, lies: bool) -> Result<Promises, String> {
     let mut random = StdRng::seed_from_u64(seed);
     let at = tempfile::tempdir().unwrap();
     let mut disk = Disk { lies, ..Disk::default() };
@@ -92,7 +92,7 @@ pub fn cut_power(start: Start, rounds: u64, seed: u64, lies: bool) -> Option<Res
         let most = if random.random() { 80 } else { 600 };
         disk.cut_at = random.random_range(1..most);
         let shared = Arc::new(Mutex::new(disk));
-        let session = mount(&shared, at.path())?;
+        let session = mount(&shared, at.path());
         let mut worker = start(&at.path().join("data"), random.random(), u64::MAX);
         let ended = listen(&mut worker, &mut promises);
         drop(worker);
@@ -107,26 +107,26 @@ pub fn cut_power(start: Start, rounds: u64, seed: u64, lies: bool) -> Option<Res
             _ => Err(format!("it ended with {status:?}, power cut {at_cut}: {:?}", heard.last())),
         });
         if let Err(lost) = ended {
-            return Some(Err(format!("seed {seed}, round {round}, cut at operation {cut}: {lost}")));
+            return Err(format!("seed {seed}, round {round}, cut at operation {cut}: {lost}"));
         }
     }
     let shared = Arc::new(Mutex::new(disk));
-    let session = mount(&shared, at.path())?;
+    let session = mount(&shared, at.path());
     let settled = settle(start, &at.path().join("data"), &mut promises);
     session.umount_and_join().unwrap();
-    Some(settled.map(|()| promises))
+    settled.map(|()| promises)
 }
 
 #[test]
 fn a_power_cut_loses_nothing_acknowledged() {
-    for promises in cut_power_for_all_seeds(NODE).unwrap_or_default() {
+    for promises in cut_power_for_all_seeds(NODE) {
         assert!(promises.acknowledged > Some(100) && promises.vote > 0, "too little was tested: {promises:?}");
     }
 }
 
 #[test]
 fn without_barriers_the_power_cut_test_fails() {
-    let Some(result) = cut_power(NODE, 25, 1, true) else { return };
+    let result = cut_power(NODE, 25, 1, true);
     let lost = result.expect_err("nothing was lost on a disk that ignores fsync: this test proves nothing");
     eprintln!("without barriers: {lost}");
 }
@@ -135,7 +135,7 @@ fn without_barriers_the_power_cut_test_fails() {
 fn a_full_disk_refuses_work_early_and_heals() {
     let at = tempfile::tempdir().unwrap();
     let shared = Arc::new(Mutex::new(Disk::default()));
-    let Some(session) = mount(&shared, at.path()) else { return };
+    let session = mount(&shared, at.path());
     let data = at.path().join("data");
     let mut promises = Promises::default();
     settle(NODE, &data, &mut promises).unwrap();
@@ -169,7 +169,7 @@ fn a_full_disk_refuses_work_early_and_heals() {
 fn an_io_error_is_fatal_and_a_restart_heals() {
     let at = tempfile::tempdir().unwrap();
     let shared = Arc::new(Mutex::new(Disk::default()));
-    let Some(session) = mount(&shared, at.path()) else { return };
+    let session = mount(&shared, at.path());
     let data = at.path().join("data");
     let mut promises = Promises::default();
     for seed in 0..4 {

@@ -5,8 +5,6 @@
 
 use super::child::{DONE, Promises, Said, work};
 use super::crash::seeds;
-use super::disk::Disk;
-use super::mount::{mount, unmount};
 use super::support::*;
 use futures::TryStreamExt;
 use licraft::license::SealingKeyId;
@@ -18,6 +16,8 @@ use rand::{RngExt, SeedableRng};
 use std::path::Path;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
+use testkit::disk::Disk;
+use testkit::mount::{mount, unmount};
 
 /// A disk, and the promises up to that moment.
 struct Moment {
@@ -49,7 +49,7 @@ struct Run {
 fn run(
     from: Moment,
     work: impl FnOnce(&Path, &Mutex<Disk>, &Mutex<Promises>) -> Result<(), String>,
-) -> Option<Result<Run, String>> {
+) -> Result<Run, String> {
     let Moment { mut disk, promises } = from;
     let (promises, moments) = (Arc::new(Mutex::new(promises)), Arc::new(Mutex::new(Vec::new())));
     let (promised, seen) = (promises.clone(), moments.clone());
@@ -59,18 +59,16 @@ fn run(
     }));
     let disk = Arc::new(Mutex::new(disk));
     let at = tempfile::tempdir().unwrap();
-    let session = mount(&disk, at.path())?;
-    if let Err(why) = work(&at.path().join("data"), &disk, &promises) {
-        return Some(Err(why));
-    }
+    let session = mount(&disk, at.path());
+    work(&at.path().join("data"), &disk, &promises)?;
     unmount(session, at.path());
     let end = Moment { disk: disk.lock().unwrap().copy(), promises: promises.lock().unwrap().clone() };
     let moments = std::mem::take(&mut *moments.lock().unwrap());
-    Some(Ok(Run { end, moments }))
+    Ok(Run { end, moments })
 }
 
 /// Starts the store, checks its promises, writes this many groups and closes it.
-fn start(from: Moment, seed: u64, groups: u64) -> Option<Result<Run, String>> {
+fn start(from: Moment, seed: u64, groups: u64) -> Result<Run, String> {
     run(from, |dir, _, promises| {
         let (mut lost, mut last) = (Ok(()), None);
         let say = |said: Said| {
@@ -87,14 +85,13 @@ fn start(from: Moment, seed: u64, groups: u64) -> Option<Result<Run, String>> {
 /// Starts the store twice. Then starts it again from the state that a power cut at a random
 /// moment of the first start left.
 fn starts_twice(from: Moment, random: &mut StdRng) -> Result<(), String> {
-    const FUSE: &str = "FUSE was there before";
-    let first = start(from, random.random(), 2).expect(FUSE).map_err(|why| format!("first start: {why}"))?;
+    let first = start(from, random.random(), 2).map_err(|why| format!("first start: {why}"))?;
     let cut = random.random_range(0..first.moments.len());
     let again = first.moments[cut].after_cut(random, true);
-    start(first.end, random.random(), 1).expect(FUSE).map_err(|why| format!("second start: {why}"))?;
-    let again = start(again, random.random(), 1).expect(FUSE);
+    start(first.end, random.random(), 1).map_err(|why| format!("second start: {why}"))?;
+    let again = start(again, random.random(), 1);
     let again = again.map_err(|why| format!("start after a cut at change {cut} of the first one: {why}"))?;
-    start(again.end, random.random(), 0).expect(FUSE).map_err(|why| format!("start after that: {why}"))?;
+    start(again.end, random.random(), 0).map_err(|why| format!("start after that: {why}"))?;
     Ok(())
 }
 
@@ -103,7 +100,7 @@ fn after_a_power_cut_at_any_moment_the_store_starts_twice() {
     /// A power cut during the first write to a segment can leave any of its sectors.
     const TEARS: usize = 4;
     for seed in seeds() {
-        let Some(ran) = start(Moment::new(), seed, 30) else { return };
+        let ran = start(Moment::new(), seed, 30);
         let mut random = StdRng::seed_from_u64(seed);
         let moments = ran.unwrap().moments;
         let mut begun = 0;
@@ -123,14 +120,14 @@ fn after_a_power_cut_at_any_moment_the_store_starts_twice() {
 /// A killed process may leave new names that it did not sync. The next process builds on them.
 #[test]
 fn a_power_cut_loses_nothing_that_was_built_on_files_of_a_killed_process() {
-    let Some(ran) = start(Moment::new(), 1, 20) else { return };
+    let ran = start(Moment::new(), 1, 20);
     let mut random = StdRng::seed_from_u64(1);
     let moments = ran.unwrap().moments;
     for (at, killed) in moments.iter().enumerate().filter(|(_, moment)| moment.disk.has_unsynced_names()) {
         let mut left = killed.copy();
         // Enough groups to need another segment.
         for groups in [12, 0] {
-            let ran = start(left, random.random(), groups).expect("FUSE was there before");
+            let ran = start(left, random.random(), groups);
             let ran = ran.unwrap_or_else(|why| panic!("killed at change {at}, then {groups} groups: {why}"));
             left = ran.end.after_cut(&mut random, false);
         }
@@ -181,7 +178,6 @@ fn images_and_snapshots_are_never_ahead_of_the_log() {
             runtime().block_on(replace_tail(dir, disk, made));
             Ok(())
         });
-        let Some(ran) = ran else { return };
         for (at, moment) in ran.unwrap().moments.iter().enumerate() {
             let left = moment.after_cut(&mut random, false);
             let opened = run(left, |dir, _, _| {
@@ -192,7 +188,7 @@ fn images_and_snapshots_are_never_ahead_of_the_log() {
                     recovered.map_err(|error| error.to_string())
                 })
             });
-            opened.unwrap().unwrap_or_else(|why| panic!("{made}, cut at change {at}: {why}"));
+            opened.unwrap_or_else(|why| panic!("{made}, cut at change {at}: {why}"));
         }
     }
 }
@@ -201,7 +197,7 @@ fn images_and_snapshots_are_never_ahead_of_the_log() {
 fn one_read_error_stops_the_store() {
     let disk = Arc::new(Mutex::new(Disk::default()));
     let at = tempfile::tempdir().unwrap();
-    let Some(session) = mount(&disk, at.path()) else { return };
+    let session = mount(&disk, at.path());
     // Only the test reads from the disk.
     let options = || StoreOptions { log_cache_bytes: 0, image_interval: Duration::from_secs(3_600), ..options() };
     let reads = ["entries", "some entries", "a stream", "a leader's stream", "a snapshot to send", "one to install"];

@@ -1,14 +1,14 @@
 //! What commands do, and the texts that they leave, are the same in all programs that support a data version. Otherwise the
 //! nodes of a cluster with two versions would differ.
 
-use super::rig::lively;
-use super::steps::steps;
 use licraft::license::*;
 use licraft::store::{codec, state_digest};
 use proptest::strategy::{Strategy, ValueTree};
 use proptest::test_runner::{Config, RngAlgorithm, TestRng, TestRunner};
 use std::fmt::Write;
 use std::path::Path;
+use testkit::rig::lively;
+use testkit::steps::steps;
 
 /// The requests of one server, with their times.
 type Requests = Vec<(Millis, Request)>;

@@ -1,10 +1,10 @@
 //! A person at a browser, who finds things by their text and saves pictures of the important steps.
 
-use super::driver::{Browser, View, pictures};
 use super::scene::Scene;
 use serde_json::json;
 use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
+use testkit::driver::{Browser, View, pictures};
 
 /// The new password of the first administrator, instead of the generated one.
 pub const PASSWORD: &str = "four unrelated words";

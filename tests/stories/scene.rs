@@ -1,9 +1,8 @@
 //! The place of a story: a real cluster with central, and a host with browsers.
 
-use super::cluster::{CLIENT, Cluster, FQDN, Topology, VIP};
-use super::driver::{self, Driver, Site};
-use std::path::PathBuf;
 use std::sync::{Mutex, MutexGuard, PoisonError};
+use testkit::cluster::{CLIENT, Cluster, FQDN, Topology, VIP};
+use testkit::driver::Driver;
 
 /// Two cores are enough for only one cluster and one browser at a time.
 static TURN: Mutex<()> = Mutex::new(());
@@ -17,29 +16,16 @@ pub struct Scene {
     _turn: MutexGuard<'static, ()>,
 }
 
-impl Site for Cluster {
-    fn authority(&self) -> PathBuf {
-        self.ca()
-    }
-
-    fn space(&self) -> Option<String> {
-        Some(self.host(CLIENT).space)
-    }
-}
-
 impl Scene {
     /// Two data nodes and a witness, central on a separate host, and an account that is bound to it with these
-    /// entitlements: tag, name and purchased quantity. Returns none, with a clear message, without root or Chromium.
-    pub fn new(story: &'static str, entitlements: &[(&str, &str, u64)]) -> Option<Self> {
-        if !driver::there() {
-            return None;
-        }
+    /// entitlements: tag, name and purchased quantity.
+    pub fn new(story: &'static str, entitlements: &[(&str, &str, u64)]) -> Self {
         let turn = TURN.lock().unwrap_or_else(PoisonError::into_inner);
-        let mut cluster = Cluster::of(Topology::WithWitness)?;
+        let mut cluster = Cluster::of(Topology::WithWitness);
         cluster.licensed_for(entitlements);
         // Programs read the names only when they start.
         cluster.lab.name(FQDN, VIP);
-        Some(Self { story, driver: Driver::new(&cluster), cluster, _turn: turn })
+        Self { story, driver: Driver::new(&cluster), cluster, _turn: turn }
     }
 
     /// Blocks the client's connections to the virtual address during `work`, so that open pages lose the server. A

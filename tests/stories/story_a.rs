@@ -1,13 +1,13 @@
 //! Story A with a browser: accounts and synchronization through failover and fallback.
 
-use super::cluster::{Cluster, PRIMARY, VIP, until};
 use super::person::{Person, at};
 use super::scene::Scene;
 use serde_json::Value;
+use testkit::cluster::{Cluster, PRIMARY, VIP, until};
 
 #[test]
 fn accounts_and_synchronization_through_failover_and_fallback() {
-    let Some(scene) = Scene::new("story-a", &[("BASE", "Base", 1)]) else { return };
+    let scene = Scene::new("story-a", &[("BASE", "Base", 1)]);
     let cluster = &scene.cluster;
     let person = Person::new(&scene);
     person.begins(VIP, &cluster.first_password);

@@ -1,9 +1,9 @@
 //! Story B with a browser: products through failover and fallback.
 
-use super::cluster::{Cluster, FQDN, PRIMARY, SECONDARY, VIP, until};
 use super::person::{Person, Rows};
 use super::scene::Scene;
 use std::collections::BTreeMap;
+use testkit::cluster::{Cluster, FQDN, PRIMARY, SECONDARY, VIP, until};
 
 /// Licenses of which the site has purchased none: tag, name, purchased.
 const NOTHING: [(&str, &str, u64); 8] = [
@@ -32,7 +32,7 @@ const ALL: [(&str, u64); 8] = [
 
 #[test]
 fn products_through_failover_and_fallback() {
-    let Some(mut scene) = Scene::new("story-b", &NOTHING) else { return };
+    let mut scene = Scene::new("story-b", &NOTHING);
     let person = Person::new(&scene);
     person.begins(VIP, &scene.cluster.first_password);
     named(&person);

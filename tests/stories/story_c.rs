@@ -1,15 +1,15 @@
 //! Story C with a browser: back to stand-alone.
 
-use super::cluster::{PRIMARY, SECONDARY, VIP, until};
 use super::person::{Person, at};
 use super::scene::Scene;
+use testkit::cluster::{PRIMARY, SECONDARY, VIP, until};
 
 const OWN: &str = "10.77.0.5";
 const RETIRED: &str = "This node is retired and read-only. To use it again, provision this node again.";
 
 #[test]
 fn the_pages_after_teardown_of_the_standby_and_then_of_the_active_node() {
-    let Some(scene) = Scene::new("story-c", &[("BASE", "Base", 1)]) else { return };
+    let scene = Scene::new("story-c", &[("BASE", "Base", 1)]);
     let cluster = &scene.cluster;
     cluster.register("router-1");
     cluster.request("router-1", 3);

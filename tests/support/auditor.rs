@@ -3,13 +3,9 @@
 //!
 //! Refusals are compared by reason, everything else exactly. A repeated request must have its first answer.
 
-#[path = "auditor_compare.rs"]
 mod compare;
-#[path = "auditor_people.rs"]
 mod people;
-#[path = "auditor_products.rs"]
 mod products;
-#[path = "auditor_usage.rs"]
 mod usage;
 
 use license::*;

@@ -1,4 +1,4 @@
-//! Checks types that are stored as JSON. Unit tests of several crates include this file.
+//! Checks types that are stored as JSON.
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;

@@ -1,54 +1,58 @@
-//! Programs from PyPI and npm that the tests use. Each is installed under `target/`.
+//! Programs from PyPI and npm that the tests use. Each is installed under `target/tools`.
 
+use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-/// The environment with `package`, given as `name==version`. Returns none, with a message, if it cannot be installed.
-pub fn python(package: &str) -> Option<PathBuf> {
-    let (name, wanted) = package.split_once("==").unwrap();
-    let folder = target().join(name);
-    let version = format!("from importlib.metadata import version; print(version('{name}'))");
-    let there = Command::new(folder.join("bin/python")).args(["-c", &version]).output();
-    if there.is_ok_and(|output| String::from_utf8_lossy(&output.stdout).trim() == wanted) {
-        return Some(folder);
-    }
-    let made = run(Command::new("python3").args(["-m", "venv"]).arg(&folder))
-        && run(Command::new(folder.join("bin/pip")).args(["install", "--quiet", package]));
-    had(made, package, "python3-venv and PyPI").then_some(folder)
+/// The environment with `package`, given as `name==version`.
+pub fn python(package: &str) -> PathBuf {
+    installed(package, |folder| {
+        run(Command::new("python3").args(["-m", "venv"]).arg(folder))?;
+        run(Command::new(folder.join("bin/pip")).args(["install", "--quiet", "--no-compile", package]))
+    })
 }
 
 /// The program `name` of `package`, given as `name@version`.
-#[allow(dead_code)] // Not every test that includes this file needs both.
-pub fn node(package: &str, name: &str) -> Option<PathBuf> {
-    Some(module(package)?.ancestors().find(|folder| folder.ends_with("node_modules"))?.join(".bin").join(name))
+pub fn node(package: &str, name: &str) -> PathBuf {
+    node_modules(package).join(".bin").join(name)
 }
 
 /// The folder of an npm package, given as `name@version`.
-pub fn module(package: &str) -> Option<PathBuf> {
-    let folder = target().join(package.replace(['@', '/'], "-"));
-    let module = folder.join("node_modules").join(package.rsplit_once('@').unwrap().0);
-    if folder.join("package-lock.json").exists() {
-        return Some(module);
+pub fn module(package: &str) -> PathBuf {
+    node_modules(package).join(package.rsplit_once('@').unwrap().0)
+}
+
+fn node_modules(package: &str) -> PathBuf {
+    let install = ["install", "--loglevel=error", "--no-audit", "--no-fund", "--prefix"];
+    installed(package, |folder| run(Command::new("npm").args(install).arg(folder).arg(package))).join("node_modules")
+}
+
+fn installed(package: &str, install: impl FnOnce(&Path) -> Result<(), String>) -> PathBuf {
+    let folder = crate::target().join("tools").join(package.replace("==", "-").replace(['@', '/'], "-"));
+    let complete = folder.join("complete");
+    made_once(&complete, || {
+        if let Err(why) = install(&folder) {
+            crate::cannot_run(&format!("{package} could not be installed\n{why}"));
+        }
+        File::create(&complete).unwrap();
+    });
+    folder
+}
+
+/// Calls `make` unless `file` exists. Tests that want the same file wait for each other.
+pub(crate) fn made_once(file: &Path, make: impl FnOnce()) {
+    std::fs::create_dir_all(file.parent().unwrap()).unwrap();
+    let lock = File::create(file.with_extension("lock")).unwrap();
+    lock.lock().unwrap();
+    if !file.exists() {
+        make();
     }
-    let install = ["install", "--silent", "--no-audit", "--no-fund", "--prefix"];
-    let made = run(Command::new("npm").args(install).arg(&folder).arg(package));
-    had(made, package, "npm and its registry").then_some(module)
 }
 
-fn target() -> PathBuf {
-    let exe = std::env::current_exe().unwrap();
-    // target/debug/deps/rest-…
-    exe.ancestors().nth(3).map(Path::to_owned).unwrap()
-}
-
-fn run(command: &mut Command) -> bool {
-    command.status().is_ok_and(|status| status.success())
-}
-
-fn had(made: bool, package: &str, needs: &str) -> bool {
-    assert!(made || std::env::var_os("CI").is_none(), "{package} could not be installed: {needs} are needed");
-    if !made {
-        eprintln!("NOT RUN: {package} could not be installed: {needs} are needed");
+pub(crate) fn run(command: &mut Command) -> Result<(), String> {
+    match command.output() {
+        Ok(output) if output.status.success() => Ok(()),
+        Ok(output) => Err(format!("{command:?}: {}", String::from_utf8_lossy(&output.stderr))),
+        Err(error) => Err(format!("{command:?}: {error}")),
     }
-    made
 }

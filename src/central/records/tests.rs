@@ -1,7 +1,7 @@
 use super::super::document::{FormerKey, TagUsage};
-use super::super::json_files::readable;
 use super::*;
 use license::AuditEntry;
+use testkit::json_files::readable;
 
 const LIFE: &str = r#"{"incarnation":1,"since":5}"#;
 const KEY: &str = r#"{"kty":"OKP","crv":"Ed25519","x":"AQ"}"#;

@@ -1,17 +1,10 @@
 //! Tests the command line as users run it: the real binary with an admin service in this process.
 
-// Helper functions outside `#[test]` functions may also use `unwrap`.
-#![allow(clippy::unwrap_used)]
-
-mod fake;
+pub mod fake;
 mod monitoring;
 mod offline;
 mod online;
 mod remote;
-#[path = "../support/response.rs"]
-mod response;
-#[path = "../support/site.rs"]
-mod site;
 
 use snapbox::cmd::{Command, OutputAssert};
 use std::time::Duration;

@@ -1,6 +1,5 @@
 //! Checks the observations of nodes and callers during a storm against each other.
 
-use super::auditor::Auditor;
 use super::sim::*;
 use licraft::license::*;
 use licraft::raft::Replica;
@@ -8,6 +7,7 @@ use licraft::store::{Entry, LogId};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
+use testkit::auditor::Auditor;
 
 /// The uses of the only token: fewer than the products that want it.
 const TOKEN_USES: u64 = 8;

@@ -126,14 +126,9 @@ pub fn succeeded(what: &str, output: Output) -> String {
 static LABS: AtomicU32 = AtomicU32::new(0);
 
 impl Lab {
-    /// A lab with these hosts, whose addresses end with the numbers. Returns none, with a clear message, if this user
-    /// cannot create namespaces.
-    pub fn new(hosts: &[(&str, u8)]) -> Option<Self> {
-        if std::env::var_os("LICRAFT_TEST_NO_ROOT").is_some() {
-            assert!(std::env::var_os("CI").is_none(), "network namespaces need root, so nothing was tested");
-            eprintln!("NOT TESTED: network namespaces need root");
-            return None;
-        }
+    /// A lab with these hosts, whose addresses end with the numbers.
+    pub fn new(hosts: &[(&str, u8)]) -> Self {
+        crate::need_root();
         let prefix = format!("lc{}-{}", std::process::id(), LABS.fetch_add(1, Ordering::Relaxed));
         let mut lab = Self { prefix, hosts: Vec::new() };
         let switch = lab.switch();
@@ -145,7 +140,7 @@ impl Lab {
         for (name, number) in hosts {
             lab.add(name, *number);
         }
-        Some(lab)
+        lab
     }
 
     fn switch(&self) -> String {

@@ -1,10 +1,11 @@
 //! The disk as a mounted file system. It answers on its own threads. The store usually runs in a child process.
 
 use super::disk::{Disk, Fault, Node, ROOT};
+pub use fuser::BackgroundSession;
 use fuser::{
-    BackgroundSession, BsdFileFlags, Config, Errno, FileAttr, FileHandle, FileType, Filesystem, FopenFlags, Generation,
-    INodeNo, LockOwner, MountOption, OpenFlags, RenameFlags, ReplyAttr, ReplyCreate, ReplyData, ReplyDirectory,
-    ReplyEmpty, ReplyEntry, ReplyOpen, ReplyStatfs, ReplyWrite, Request, TimeOrNow, WriteFlags,
+    BsdFileFlags, Config, Errno, FileAttr, FileHandle, FileType, Filesystem, FopenFlags, Generation, INodeNo,
+    LockOwner, MountOption, OpenFlags, RenameFlags, ReplyAttr, ReplyCreate, ReplyData, ReplyDirectory, ReplyEmpty,
+    ReplyEntry, ReplyOpen, ReplyStatfs, ReplyWrite, Request, TimeOrNow, WriteFlags,
 };
 use std::ffi::OsStr;
 use std::path::Path;
@@ -21,18 +22,12 @@ const SLOW: Duration = Duration::from_millis(300);
 
 struct Mounted(Arc<Mutex<Disk>>);
 
-/// Mounts `disk` until the result is dropped. Returns none if this machine has no FUSE.
-pub fn mount(disk: &Arc<Mutex<Disk>>, at: &Path) -> Option<BackgroundSession> {
+/// Mounts `disk` until the result is dropped.
+pub fn mount(disk: &Arc<Mutex<Disk>>, at: &Path) -> BackgroundSession {
     let mut config = Config::default();
     config.mount_options = vec![MountOption::FSName("licraft-test".into())];
-    match fuser::spawn_mount(Mounted(disk.clone()), at, &config) {
-        Ok(session) => Some(session),
-        Err(error) => {
-            assert!(std::env::var_os("CI").is_none(), "FUSE cannot be used, so nothing was tested: {error}");
-            eprintln!("NOT TESTED: FUSE cannot be used here: {error}");
-            None
-        }
-    }
+    fuser::spawn_mount(Mounted(disk.clone()), at, &config)
+        .unwrap_or_else(|error| crate::cannot_run(&format!("FUSE cannot be used: {error}")))
 }
 
 /// Unmounts a disk that this process has used. Threads of sled may have a file open for a moment longer.

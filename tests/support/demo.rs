@@ -1,7 +1,9 @@
-//! The system for the browser tests: the real processes of the demo, on separate ports.
+//! The real processes of the demo, on separate ports.
 
-use super::driver::{self, Browser, Driver, Site};
+use super::driver::{Browser, Driver, Site};
+pub use super::ports::port;
 pub use super::wait::{gone, until};
+use crate::program;
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 use std::io::Write;
@@ -9,18 +11,15 @@ use std::path::PathBuf;
 use std::process::{Child, Command, Output, Stdio};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-pub const LICRAFT: &str = env!("CARGO_BIN_EXE_licraft");
 pub const PRIMARY: &str = "primary-node";
 pub const SECONDARY: &str = "secondary-node";
 pub const WITNESS: &str = "witness";
-/// The first of the six ports of the system.
-pub const PORT_BASE: u16 = 22_000;
 const VIP: &str = "127.0.0.12";
 pub const ACCOUNT: &str = "TEST";
 /// The new password of the first administrator, and the password of all other users in these tests.
 pub const PASSWORD: &str = "four unrelated words";
 
-/// Two processors are only enough for one cluster and one browser at a time.
+/// Under `cargo test`, all tests share one process, and so its ports.
 static TURN: Mutex<()> = Mutex::new(());
 
 /// A running demo: central, two data nodes, a witness, an account and four products.
@@ -36,8 +35,8 @@ pub struct Lab {
 /// Starts the demo in its own folder in `dir`.
 fn demo(dir: &tempfile::TempDir) -> Child {
     let log = std::fs::File::create(dir.path().join("demo.log")).unwrap();
-    Command::new(LICRAFT)
-        .args(["demo", "--port-base", &PORT_BASE.to_string(), "--dir"])
+    Command::new(program())
+        .args(["demo", "--port-base", &port(0).to_string(), "--dir"])
         .arg(dir.path().join("demo"))
         // Its processes end with this one, for any reason.
         .env("LICRAFT_END_WITH_PARENT", std::process::id().to_string())
@@ -49,11 +48,6 @@ fn demo(dir: &tempfile::TempDir) -> Child {
 }
 
 impl Lab {
-    /// Builds the system. None, with a loud word, where a program is missing that the browser needs.
-    pub fn new() -> Option<Self> {
-        driver::there().then(Self::start)
-    }
-
     /// Builds the system.
     pub fn start() -> Self {
         let turn = TURN.lock().unwrap_or_else(PoisonError::into_inner);
@@ -94,18 +88,18 @@ impl Lab {
 
     /// A page at the virtual address.
     pub fn vip(&self, path: &str) -> String {
-        format!("https://{VIP}:{}{path}", PORT_BASE)
+        format!("https://{VIP}:{}{path}", port(0))
     }
 
     /// A page at a node's own address.
     pub fn own(&self, node: &str, path: &str) -> String {
         let host = if node == PRIMARY { 5 } else { 10 };
-        format!("https://127.0.0.{host}:{}{path}", PORT_BASE)
+        format!("https://127.0.0.{host}:{}{path}", port(0))
     }
 
     /// The products' port at the virtual address: another origin on the same host.
     pub fn product_port(&self, path: &str) -> String {
-        format!("https://{VIP}:{}{path}", PORT_BASE + 1)
+        format!("https://{VIP}:{}{path}", port(1))
     }
 
     pub fn socket(&self, node: &str) -> PathBuf {
@@ -113,7 +107,7 @@ impl Lab {
     }
 
     pub fn command(&self, node: &str, args: &[&str]) -> Command {
-        let mut command = Command::new(LICRAFT);
+        let mut command = Command::new(program());
         command.arg("--socket").arg(self.socket(node)).args(args).stdin(Stdio::null());
         command
     }
@@ -170,7 +164,7 @@ impl Lab {
 
     /// A page of central.
     pub fn at_central(&self, path: &str) -> String {
-        format!("https://127.0.0.20:{}{path}", PORT_BASE + 5)
+        format!("https://127.0.0.20:{}{path}", port(5))
     }
 
     /// Creates a user for the pages of central.
@@ -183,7 +177,7 @@ impl Lab {
     /// Runs a command of central.
     pub fn central(&self, args: &[&str]) -> String {
         let dir = self.folder().join("central");
-        said(args, Command::new(LICRAFT).arg("central").args(args).arg("--dir").arg(dir).output().unwrap())
+        said(args, Command::new(program()).arg("central").args(args).arg("--dir").arg(dir).output().unwrap())
     }
 
     /// Registers a product that says `text` of itself wherever it is free to say something.
@@ -192,7 +186,7 @@ impl Lab {
         let token = made.get(0).unwrap_or(&made)["token"].as_str().unwrap().to_owned();
         let root = self.folder().join("central").join("vendor-root.pem");
         let args = ["agent", "register", "--pid", text, "--sn", text, "--host-name", text, "--product-type", text];
-        let mut command = Command::new(LICRAFT);
+        let mut command = Command::new(program());
         command.args(args).args(["--software-version", text, "--token", &token]);
         command.arg("--dir").arg(self.dir.path().join("product")).arg("--root").arg(root);
         command.args(["--url", &self.product_port("/SmartTransport")]).arg("--ca").arg(self.ca());

@@ -39,25 +39,9 @@ const PROGRAMS: [(&str, &str); 4] = [
     ("setpriv", "util-linux"),
 ];
 
-/// Whether all programs are installed. If not, prints a clear message.
-pub fn there() -> bool {
-    let path = std::env::var_os("PATH").unwrap_or_default();
-    let there = |program: &str| std::env::split_paths(&path).any(|dir| dir.join(program).exists());
-    for (program, package) in PROGRAMS {
-        if !there(program) {
-            let ci = std::env::var_os("CI").is_some();
-            assert!(!ci, "{program} is missing (Debian: {package}): nothing was tested");
-            eprintln!("NOT TESTED: {program} is missing (Debian: {package})");
-            return false;
-        }
-    }
-    true
-}
-
 /// The folder for the pictures.
 pub fn pictures() -> PathBuf {
-    let target = Path::new(env!("CARGO_BIN_EXE_licraft")).ancestors().nth(2).unwrap();
-    target.join("browser")
+    crate::target().join("browser")
 }
 
 /// A system whose pages are opened.
@@ -101,6 +85,7 @@ pub struct Driver {
 impl Driver {
     /// Starts the driver, for browsers that trust the certificates of `site`.
     pub fn new(site: &impl Site) -> Self {
+        PROGRAMS.into_iter().for_each(|(program, package)| crate::need_program(program, package));
         let home = tempfile::Builder::new().prefix("licraft-chromium-").tempdir().unwrap();
         // Chromium reads the trusted authorities of its user from here.
         let trusted = home.path().join(".pki/nssdb");

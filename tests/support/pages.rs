@@ -2,6 +2,7 @@
 
 use super::driver::{Browser, View, pictures};
 use serde_json::{Value, json};
+use std::sync::LazyLock;
 
 /// A page, and the name of its pictures.
 pub struct Page {
@@ -138,18 +139,14 @@ pub fn faults_here(browser: &Browser, name: &'static str) -> Vec<String> {
 }
 
 fn faults_in_each_view(browser: &Browser, page: &Page) -> Vec<String> {
-    static AXE: std::sync::LazyLock<Option<String>> = std::sync::LazyLock::new(|| {
-        Some(std::fs::read_to_string(super::tools::module("axe-core@4.10.3")?.join("axe.min.js")).unwrap())
-    });
-    browser.devtools("Runtime.evaluate", json!({ "expression": AXE.as_deref().unwrap_or_default() }));
-    assert_eq!(browser.run("return 'axe' in window"), AXE.is_some());
+    static AXE: LazyLock<String> =
+        LazyLock::new(|| std::fs::read_to_string(super::tools::module("axe-core@4.10.3").join("axe.min.js")).unwrap());
+    browser.devtools("Runtime.evaluate", json!({ "expression": *AXE }));
+    assert_eq!(browser.run("return 'axe' in window"), true);
     let mut faults = Vec::new();
     for width in WIDTHS {
         // Colors do not depend on the width, so only the full matrix has both schemes at each one.
-        for dark in [false, true]
-            .into_iter()
-            .filter(|dark| *dark == (width == WIDTHS[1]) || std::env::var_os("LICRAFT_TEST_ALL").is_some())
-        {
+        for dark in [false, true].into_iter().filter(|dark| *dark == (width == WIDTHS[1]) || crate::all()) {
             let view = View { width, dark };
             browser.view(view);
             let found = look(browser, page, view);

@@ -1,6 +1,6 @@
 //! Calls the pages and the REST API without a browser.
 
-use super::lab::{Lab, PRIMARY};
+use super::demo::{Lab, PRIMARY};
 use http::header::{AUTHORIZATION, COOKIE, ORIGIN, SET_COOKIE};
 use http::{HeaderMap, Method, StatusCode};
 use licraft::pki::tls;

@@ -1,6 +1,8 @@
 //! A cluster of real processes on the hosts of a lab, driven by the operator's commands.
 
+use super::driver::Site;
 use super::lab::{Host, Lab, succeeded};
+use crate::program;
 use licraft::ha::supervisor::{has_ended, node_process};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
@@ -10,7 +12,6 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
 use std::time::{Duration, Instant};
 
-pub const LICRAFT: &str = env!("CARGO_BIN_EXE_licraft");
 pub const PRIMARY: &str = "primary-node";
 pub const SECONDARY: &str = "secondary-node";
 pub const THIRD: &str = "third-node";
@@ -37,10 +38,7 @@ pub enum Topology {
 impl Topology {
     /// The main topology, or every one with `tests/run --all`.
     pub fn wanted() -> &'static [Self] {
-        match std::env::var_os("LICRAFT_TEST_ALL") {
-            Some(_) => &[Self::WithWitness, Self::TwoAlone, Self::Three],
-            None => &[Self::WithWitness],
-        }
+        if crate::all() { &[Self::WithWitness, Self::TwoAlone, Self::Three] } else { &[Self::WithWitness] }
     }
 
     pub const fn nodes(self) -> &'static [&'static str] {
@@ -64,6 +62,16 @@ pub struct Cluster {
     pub token: String,
 }
 
+impl Site for Cluster {
+    fn authority(&self) -> PathBuf {
+        self.ca()
+    }
+
+    fn space(&self) -> Option<String> {
+        Some(self.host(CLIENT).space)
+    }
+}
+
 impl Drop for Cluster {
     fn drop(&mut self) {
         for (_, child) in &mut self.processes {
@@ -82,22 +90,22 @@ impl Drop for Cluster {
 }
 
 impl Cluster {
-    /// Two data nodes and a witness, initialised and joined, but not deployed. None without root.
-    pub fn joined() -> Option<Self> {
+    /// Two data nodes and a witness, initialised and joined, but not deployed.
+    pub fn joined() -> Self {
         Self::with(&[PRIMARY, SECONDARY, WITNESS], "")
     }
 
     /// Deployed with [`VIP`].
-    pub fn of(topology: Topology) -> Option<Self> {
-        let cluster = Self::with(topology.nodes(), "")?;
+    pub fn of(topology: Topology) -> Self {
+        let cluster = Self::with(topology.nodes(), "");
         cluster.run(PRIMARY, &["ha", "deploy", "--vip", VIP]);
         cluster.normal();
         println!("{topology:?}");
-        Some(cluster)
+        cluster
     }
 
     /// One node, initialised.
-    pub fn alone() -> Option<Self> {
+    pub fn alone() -> Self {
         Self::with(&[PRIMARY], "")
     }
 
@@ -121,22 +129,22 @@ impl Cluster {
     }
 
     /// Two data nodes without a witness, deployed.
-    pub fn two_alone() -> Option<Self> {
+    pub fn two_alone() -> Self {
         Self::two_with("")
     }
 
     /// As [`Self::two_alone`], with more lines in the node files.
-    pub fn two_with(lines: &str) -> Option<Self> {
-        let cluster = Self::with(&[PRIMARY, SECONDARY], lines)?;
+    pub fn two_with(lines: &str) -> Self {
+        let cluster = Self::with(&[PRIMARY, SECONDARY], lines);
         cluster.run(PRIMARY, &["ha", "deploy", "--vip", VIP]);
         cluster.normal();
-        Some(cluster)
+        cluster
     }
 
     /// These nodes, joined but not deployed, with more lines in their node files.
-    pub fn with(nodes: &[&str], lines: &str) -> Option<Self> {
+    pub fn with(nodes: &[&str], lines: &str) -> Self {
         let hosts = [(PRIMARY, 5), (SECONDARY, 10), (WITNESS, 15), (THIRD, 25), (CENTRAL, 20), (CLIENT, 30)];
-        let lab = Lab::new(&hosts)?;
+        let lab = Lab::new(&hosts);
         let (dir, (first_password, token)) = (tempfile::tempdir().unwrap(), Default::default());
         let mut cluster = Self { processes: Vec::new(), lab, dir, first_password, token };
         for node in nodes {
@@ -145,7 +153,7 @@ impl Cluster {
         }
         cluster.first_password = text(&cluster.json(PRIMARY, &["init"]), "password");
         nodes[1..].iter().for_each(|node| cluster.join(node, &[]));
-        Some(cluster)
+        cluster
     }
 
     /// Provisions a node with a pairing code from the primary.
@@ -162,8 +170,8 @@ impl Cluster {
     }
 
     /// As [`Self::joined`], deployed with the virtual address.
-    pub fn deployed(vip: &str) -> Option<Self> {
-        let cluster = Self::joined()?;
+    pub fn deployed(vip: &str) -> Self {
+        let cluster = Self::joined();
         if vip.contains(',') {
             let refused = cluster.refused(PRIMARY, &["ha", "deploy", "--vip", vip]);
             assert!(
@@ -174,7 +182,7 @@ impl Cluster {
         }
         cluster.run(PRIMARY, &["ha", "deploy", "--vip", vip]);
         cluster.normal();
-        Some(cluster)
+        cluster
     }
 
     /// Writes the node file, with these additional lines.
@@ -220,7 +228,7 @@ impl Cluster {
 
     /// Starts a node and waits until it answers.
     pub fn start(&mut self, node: &str) {
-        let command = self.lab.host(node).command(LICRAFT);
+        let command = self.lab.host(node).command(program());
         self.launch(node, command);
     }
 
@@ -233,7 +241,7 @@ impl Cluster {
     /// As [`Self::start`], without these capabilities, such as `-net_admin`.
     pub fn start_without(&mut self, node: &str, capabilities: &str) {
         let mut command = self.lab.host(node).command("setpriv");
-        command.args(["--bounding-set", capabilities, "--inh-caps", capabilities, LICRAFT]);
+        command.args(["--bounding-set", capabilities, "--inh-caps", capabilities, program()]);
         self.launch(node, command);
     }
 
@@ -308,7 +316,7 @@ impl Cluster {
 
     /// Removes the virtual addresses that a node has left on its host.
     pub fn clear_addresses(&self, node: &str) -> Output {
-        let mut command = self.lab.host(node).command(LICRAFT);
+        let mut command = self.lab.host(node).command(program());
         let command = command.args(["node", "--clear-addresses", "--config"]);
         command.arg(self.folder(node).join("node.toml")).output().unwrap()
     }
@@ -319,7 +327,7 @@ impl Cluster {
 
     /// A command on a node.
     pub fn command(&self, node: &str, args: &[&str]) -> Command {
-        let mut command = Command::new(LICRAFT);
+        let mut command = Command::new(program());
         command.arg("--socket").arg(self.folder(node).join("admin.sock")).args(args);
         command
     }
@@ -419,7 +427,7 @@ impl Cluster {
         let host = self.lab.host(CENTRAL);
         let listen = format!("{}:8444", host.address());
         let log = File::create(self.dir.path().join("central.log")).unwrap();
-        let mut serve = host.command(LICRAFT);
+        let mut serve = host.command(program());
         serve.args(["central", "serve", "--dir", &dir, "--listen", &listen]).stderr(log);
         self.processes.push((CENTRAL.to_owned(), serve.spawn().unwrap()));
         let root = format!("@{}", path(&self.root()));
@@ -435,7 +443,7 @@ impl Cluster {
     /// Runs a command of the vendor.
     pub fn central(&self, args: &[&str]) -> String {
         let dir = path(&self.folder(CENTRAL));
-        let output = Command::new(LICRAFT).args(args).args(["--dir", &dir]).output().unwrap();
+        let output = Command::new(program()).args(args).args(["--dir", &dir]).output().unwrap();
         succeeded(&args.join(" "), output)
     }
 
@@ -504,7 +512,7 @@ impl Cluster {
     }
 
     pub fn agent_command(&self, product: &str, verb: &str, args: &[&str]) -> Command {
-        let mut command = self.lab.host(CLIENT).command(LICRAFT);
+        let mut command = self.lab.host(CLIENT).command(program());
         command.args(["agent", verb, "--dir"]).arg(self.dir.path().join(product)).args(args);
         command
     }
@@ -548,7 +556,7 @@ impl Cluster {
 
     /// Starts a simulated product on the client's host, which requests one BASE license again and again.
     pub fn simulate(&self, args: &[&str]) -> Child {
-        let mut command = self.lab.host(CLIENT).command(LICRAFT);
+        let mut command = self.lab.host(CLIENT).command(program());
         let url = format!("https://{VIP}/SmartTransport");
         command.args(["agent", "simulate", "-o", "json", "--url", &url, "--token", &self.token]);
         command.args(["--license", "BASE=1", "--ca", &path(&self.authorities()), "--root", &path(&self.root())]);

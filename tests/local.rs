@@ -1,0 +1,16 @@
+//! The suites that need only this program, except for a few tests; see `.config/nextest.toml`.
+
+#![allow(clippy::unwrap_used)] // A test that panics has failed, as it should.
+
+mod central;
+mod cli;
+mod cluster_sim;
+mod demo;
+mod fuzz;
+mod listing;
+mod pages;
+mod product;
+mod raft_grpc;
+mod rest;
+mod store;
+mod versions;
