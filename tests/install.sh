@@ -1,0 +1,73 @@
+# shellcheck shell=bash
+# Installs what tests/run needs. All but Debian's packages goes into target/tools.
+
+tools=$(realpath -m "${CARGO_TARGET_DIR:-target}/tools")
+export PATH="$tools/bin:$PATH"
+
+# debian_packages TIER
+debian_packages() {
+    # Each package is found by one of its programs.
+    local -A package=([cc]=build-essential [curl]=curl [git]=git [npm]=npm [openssl]=openssl [pgrep]=procps
+        [shellcheck]=shellcheck)
+    local missing=() program sudo=()
+    python3 -c 'import ensurepip, venv' 2>/dev/null || missing+=(python3-venv)
+    if [ "$1" != fast ]; then
+        package+=([fusermount3]=fuse3 [ip]=iproute2 [nft]=nftables [strip]=binutils [setpriv]=util-linux
+            [chromium]=chromium [chromedriver]=chromium-driver [certutil]=libnss3-tools [promtool]=prometheus
+            [go]=golang-go [javac]=default-jdk-headless [strace]=strace [valgrind]=valgrind [/usr/sbin/slapd]=slapd
+            [ldapmodify]=ldap-utils)
+        # For the example of the C library with its own transport.
+        cc -E -include curl/curl.h -include openssl/ssl.h - </dev/null &>/dev/null ||
+            missing+=(libcurl4-openssl-dev libssl-dev)
+        # The syslog server for the test of notices.
+        compgen -G '/usr/lib/*/rsyslog/lmnsd_ossl.so' >/dev/null || missing+=(rsyslog-openssl)
+    fi
+    [ "$1" != all ] || package+=([systemd-analyze]=systemd [/usr/sbin/adduser]=adduser)
+    for program in "${!package[@]}"; do
+        command -v "$program" >/dev/null || missing+=("${package[$program]}")
+    done
+    [ ${#missing[@]} -gt 0 ] || return 0
+    echo "tests/run: installing ${missing[*]}"
+    [ "$(id -u)" = 0 ] || sudo=(sudo -n)
+    if ! "${sudo[@]}" apt-get update -qq ||
+        ! "${sudo[@]}" env DEBIAN_FRONTEND=noninteractive apt-get install -y -qq "${missing[@]}" >/dev/null; then
+        cannot_run "could not install ${missing[*]}"
+    fi
+}
+
+# prebuilt NAME VERSION: from conda-forge, if this machine has micromamba. That saves minutes of compiling.
+prebuilt() {
+    command -v micromamba >/dev/null &&
+        micromamba create --quiet --yes --prefix "$tools/$1" --channel conda-forge "$1=$2" &>/dev/null &&
+        mkdir -p "$tools/bin" && ln -sf "../$1/bin/$1" "$tools/bin/$1"
+}
+
+# cargo_tool NAME VERSION
+cargo_tool() {
+    command -v "$1" >/dev/null || prebuilt "$1" "$2" ||
+        cargo install --locked --debug --quiet --root "$tools" "$1@$2" || cannot_run "$1 could not be installed"
+}
+
+# go_tool NAME VERSION PACKAGE
+go_tool() {
+    command -v "$1" >/dev/null || prebuilt "$1" "$2" || GOBIN=$tools/bin go install "$3@v$2" ||
+        cannot_run "$1 could not be installed: that needs micromamba or a current Go"
+}
+
+# python_tool NAME VERSION ARGUMENTS...: installs and runs it.
+python_tool() {
+    local folder=$tools/$1-$2
+    [ -x "$folder/bin/$1" ] || { python3 -m venv "$folder" && "$folder/bin/pip" install --quiet "$1==$2"; } ||
+        cannot_run "$1 could not be installed" || return
+    "$folder/bin/$1" "${@:3}"
+}
+
+# node_tool PROGRAM PACKAGES ARGUMENTS...: installs and runs it. PACKAGES are words of the form NAME@VERSION.
+node_tool() {
+    local folder=$tools/${2//[@\/ ]/-} packages
+    read -ra packages <<<"$2"
+    [ -x "$folder/node_modules/.bin/$1" ] ||
+        npm install --loglevel=error --no-audit --no-fund --prefix "$folder" "${packages[@]}" ||
+        cannot_run "$1 could not be installed" || return
+    NODE_PATH=$folder/node_modules "$folder/node_modules/.bin/$1" "${@:3}"
+}

@@ -1,0 +1,82 @@
+"""The last lines of tests/run: what failed, the time of each step and suite, and what could not run.
+
+Usage: report.py STEPS JUNIT, with the files of tests/steps.sh and of nextest.
+"""
+
+import re
+import sys
+from collections import Counter, defaultdict
+from dataclasses import dataclass
+from pathlib import Path
+from xml.etree import ElementTree
+
+
+@dataclass
+class Result:
+    name: str
+    seconds: float
+    outcome: str
+    reason: str = ""
+    suite: str = ""
+    output: str = ""
+
+
+def read_steps(file: Path) -> list[Result]:
+    rows = (line.split("\t") for line in file.read_text().splitlines())
+    return [Result(name, float(seconds), outcome, reason) for name, seconds, outcome, reason in rows]
+
+
+def read_test(case: ElementTree.Element) -> Result:
+    name, program = case.attrib["name"], case.attrib["classname"].partition("::")[2]
+    suite = name.partition("::")[0] if program in ("local", "system") else "license" if program == "license" else "unit"
+    result = Result(name, float(case.attrib["time"]), "passed", suite=suite)
+    if case.find("failure") is not None or case.find("error") is not None:
+        result.output = case.findtext("system-out", "") + case.findtext("system-err", "")
+        # Only the first panic counts; see tests/support/needs.rs.
+        lacks = re.match(r".*\nCANNOT RUN: (.*)", result.output.partition("panicked at")[2])
+        result.outcome, result.reason = ("skipped", lacks[1]) if lacks else ("failed", "")
+    return result
+
+
+def grouped(results: list[Result], field: str) -> dict[str, list[Result]]:
+    groups = defaultdict(list)
+    for result in results:
+        groups[getattr(result, field)].append(result)
+    return groups
+
+
+def print_times(steps: list[Result], tests: list[Result]) -> None:
+    print(f"\n{'suite':<28}{'tests':>6}{'seconds':>9}  slowest test (tests run side by side)")
+    for suite, own in sorted(grouped(tests, "suite").items()):
+        slowest = max(own, key=lambda test: test.seconds)
+        name = slowest.name.rpartition("::")[2][:60]
+        print(f"{suite:<28}{len(own):>6}{sum(test.seconds for test in own):>9.0f}  {slowest.seconds:.0f} s: {name}")
+    print(f"\n{'step':<34}{'seconds':>9}")
+    for step in steps:
+        print(f"{step.name:<34}{step.seconds:>9.0f}  {step.outcome}")
+    print(f"{'total':<34}{sum(step.seconds for step in steps):>9.0f}\n")
+
+
+def main(steps_file: Path, junit: Path) -> int:
+    steps = read_steps(steps_file)
+    tests = [read_test(case) for case in ElementTree.parse(junit).iter("testcase")] if junit.exists() else []
+    outcomes = grouped(tests + [step for step in steps if step.outcome != "passed"], "outcome")
+    passed, failed, skipped = outcomes["passed"], outcomes["failed"], outcomes["skipped"]
+    for result in failed:
+        if result.output:
+            print(f"\n---- {result.name}\n{result.output}")
+    print_times(steps, tests)
+    for result in failed:
+        print(f"FAILED: {result.name}")
+    for reason, own in grouped(skipped, "reason").items():
+        suites = Counter(result.suite for result in own if result.suite)
+        names = [result.name for result in own if not result.suite] + [f"{n} of {s}" for s, n in suites.items()]
+        print(f"SKIPPED: {', '.join(names)}: {reason}")
+    print(f"{len(passed)} passed, {len(failed)} failed, {len(skipped)} skipped")
+    code, verdict = (1, "FAILED") if failed else (3, "INCOMPLETE") if skipped or not passed else (0, "all passed")
+    print(f"tests/run: {verdict}")
+    return code
+
+
+if __name__ == "__main__":
+    sys.exit(main(*map(Path, sys.argv[1:])))
