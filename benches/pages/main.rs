@@ -17,7 +17,6 @@ use testkit::pages::{PAGES, Page, SIGN_IN};
 
 /// The number of browsers that open each page, one after the other, each with a separate profile.
 const BROWSERS: usize = 10;
-const TARGET: &str = "≤ 100";
 /// An answer with one word. Its time is what the browser alone needs on this machine.
 const ONE_WORD: Page = Page { name: "one-word", path: "/healthz", status: 200, changes: false };
 
@@ -74,8 +73,7 @@ fn main() {
     let (mut painted, mut loaded) = (Vec::new(), Vec::new());
     for (page, times) in pages.iter().zip(times) {
         eprintln!("{}: {} ms", page.path, number(times.painted.median()));
-        let target = (page.path != ONE_WORD.path).then_some(TARGET);
-        let row = |runs| Row { what: page.path.to_owned(), unit: "ms", runs, target };
+        let row = |runs| Row { what: page.path.to_owned(), unit: "ms", runs, target: None };
         painted.push(row(times.painted));
         loaded.push(row(times.loaded));
     }
