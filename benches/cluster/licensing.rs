@@ -75,6 +75,11 @@ pub fn measure(system: &mut System, quick: bool) -> Result<Vec<Row>> {
     Ok(rows)
 }
 
+/// Only registers everything.
+pub fn prepare(system: &mut System, quick: bool) -> Result<()> {
+    fill(system, if quick { &QUICK } else { &FULL }).map(drop)
+}
+
 /// Sets up the vendor's side: a virtual account with 40 licenses for each site. Some quantities are too small.
 fn entitle(system: &System, size: &Size) -> Result<()> {
     let service = Service::open(&system.demo().join("central"), wall_clock())?;

@@ -3,7 +3,9 @@
 //! Parts: `disk`, `proposer`, `https`, `failover`, `trap`, `quiet`, `scale`, `licensing`, `seats`, `reports`,
 //!  `postgres`, `etcd`.
 //! `--quick` makes few and short runs, to check that everything works. A slow result is no failure.
+//! `-- compare PROGRAM_A PROGRAM_B` compares two programs in turns.
 
+mod compare;
 mod disk;
 mod etcd;
 mod flood;
@@ -15,6 +17,7 @@ mod report;
 mod rest;
 mod seats;
 mod system;
+mod turns;
 
 use anyhow::Result;
 use std::time::Duration;
@@ -43,6 +46,9 @@ fn main() -> Result<()> {
         return runtime.block_on(proposer::child(&spec));
     }
     let args: Vec<String> = std::env::args().skip(1).filter(|a| a != "--bench").collect();
+    if args.first().is_some_and(|first| first == "compare") {
+        return compare::run(&args, &runtime);
+    }
     let quick = args.iter().any(|a| a == "--quick");
     let parts: Vec<&str> = args.iter().map(String::as_str).filter(|a| *a != "--quick").collect();
     if let Some(unknown) = parts.iter().find(|p| !PARTS.contains(p)) {

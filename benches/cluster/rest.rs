@@ -202,12 +202,7 @@ impl Rest {
             // Each row shows the slowest path of its list.
             let mut worst: Option<Histogram<u64>> = None;
             for path in paths {
-                let mut latencies = Histogram::<u64>::new(3)?;
-                for _ in 0..times {
-                    let began = Instant::now();
-                    self.get(path).await?;
-                    latencies.record(began.elapsed().as_micros() as u64)?;
-                }
+                let latencies = self.latencies(path, times).await?;
                 if worst.as_ref().is_none_or(|worst| p99(worst) < p99(&latencies)) {
                     worst = Some(latencies);
                 }
@@ -218,6 +213,30 @@ impl Rest {
             rows.push(Row { what, unit: "ms", runs: Runs(vec![ms(0.99)]), target: Some("≤ 50") });
         }
         Ok(rows)
+    }
+
+    /// The name of each list, and the median of its slowest path in milliseconds.
+    pub async fn medians(&self, times: usize) -> Result<Vec<(&'static str, f64)>> {
+        let mut medians = Vec::new();
+        for (what, paths) in LISTS {
+            let mut worst = 0;
+            for path in paths {
+                worst = worst.max(self.latencies(path, times).await?.value_at_quantile(0.5));
+            }
+            medians.push((what, worst as f64 / 1e3));
+        }
+        Ok(medians)
+    }
+
+    /// In microseconds.
+    async fn latencies(&self, path: &str, times: usize) -> Result<Histogram<u64>> {
+        let mut latencies = Histogram::<u64>::new(3)?;
+        for _ in 0..times {
+            let began = Instant::now();
+            self.get(path).await?;
+            latencies.record(began.elapsed().as_micros() as u64)?;
+        }
+        Ok(latencies)
     }
 
     /// The number of answers that the active node has granted so far.

@@ -10,10 +10,11 @@ use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
 const LICRAFT: &str = env!("CARGO_BIN_EXE_licraft");
-const BASE: u16 = 23_000;
+/// The first port of a cluster.
+pub const BASE: u16 = 23_000;
 const VIP: &str = "127.0.0.12";
 const CENTRAL: &str = "127.0.0.20";
-const NODES: [(&str, &str); 3] =
+pub const NODES: [(&str, &str); 3] =
     [("primary-node", "127.0.0.5"), ("secondary-node", "127.0.0.10"), ("witness", "127.0.0.15")];
 /// Ticks per second in the times of `/proc` (USER_HZ). They are the same on all our platforms.
 const TICKS: f64 = 100.0;
@@ -22,6 +23,10 @@ const PATIENCE: Duration = Duration::from_secs(60);
 
 /// A cluster that the demo has created. Its processes run here, so that they can be killed and started at any time.
 pub struct System {
+    program: PathBuf,
+    /// The program that generates the load.
+    load: PathBuf,
+    base: u16,
     dir: tempfile::TempDir,
     processes: Vec<(String, Child)>,
     pub token: String,
@@ -39,10 +44,15 @@ impl Drop for System {
 impl System {
     /// Creates the cluster and starts all nodes.
     pub fn build() -> Result<Self> {
+        Self::of(LICRAFT.into(), LICRAFT.into(), BASE)
+    }
+
+    /// The same with other programs and ports.
+    pub fn of(program: PathBuf, load: PathBuf, base: u16) -> Result<Self> {
         let dir = tempfile::Builder::new().prefix("licraft-bench").tempdir()?;
         let demo = dir.path().join("demo");
-        let built = Command::new(LICRAFT)
-            .args(["demo", "--non-interactive", "--port-base", &BASE.to_string(), "--dir"])
+        let built = Command::new(&program)
+            .args(["demo", "--non-interactive", "--port-base", &base.to_string(), "--dir"])
             .arg(&demo)
             .output()?;
         if !built.status.success() {
@@ -50,7 +60,7 @@ impl System {
         }
         let kept: Value = serde_json::from_slice(&std::fs::read(demo.join("demo.json"))?)?;
         let token = kept["token"].as_str().context("demo.json has no token")?.to_owned();
-        let mut system = Self { dir, processes: Vec::new(), token };
+        let mut system = Self { program, load, base, dir, processes: Vec::new(), token };
         for (name, _) in NODES {
             system.start(name)?;
         }
@@ -64,15 +74,15 @@ impl System {
 
     fn start(&mut self, name: &str) -> Result<()> {
         let config = self.demo().join(name).join("node.toml");
-        let mut command = Command::new(LICRAFT);
+        let mut command = Command::new(&self.program);
         command.args(["node", "--config"]).arg(config);
         self.spawn(name, command)
     }
 
     /// Starts the vendor's central, which the demo has stopped.
     pub fn start_central(&mut self) -> Result<()> {
-        let mut command = Command::new(LICRAFT);
-        command.args(["central", "serve", "--listen", &format!("{CENTRAL}:{}", BASE + 5), "--dir"]);
+        let mut command = Command::new(&self.program);
+        command.args(["central", "serve", "--listen", &format!("{CENTRAL}:{}", self.base + 5), "--dir"]);
         command.arg(self.demo().join("central"));
         self.spawn("central", command)
     }
@@ -80,7 +90,8 @@ impl System {
     /// The output of a command of central.
     pub fn central(&self, args: &[&str]) -> Result<Value> {
         let dir = self.demo().join("central");
-        let output = Command::new(LICRAFT).arg("central").args(args).args(["-o", "json", "--dir"]).arg(dir).output()?;
+        let output =
+            Command::new(&self.program).arg("central").args(args).args(["-o", "json", "--dir"]).arg(dir).output()?;
         if !output.status.success() {
             bail!("licraft central {}: {}", args.join(" "), String::from_utf8_lossy(&output.stderr));
         }
@@ -128,8 +139,12 @@ impl System {
 
     fn status(&self, name: &str) -> Option<Value> {
         let socket = self.demo().join(name).join("admin.sock");
-        let output =
-            Command::new(LICRAFT).arg("--socket").arg(socket).args(["ha", "status", "-o", "json"]).output().ok()?;
+        let output = Command::new(&self.program)
+            .arg("--socket")
+            .arg(socket)
+            .args(["ha", "status", "-o", "json"])
+            .output()
+            .ok()?;
         serde_json::from_slice(&output.stdout).ok()
     }
 
@@ -160,13 +175,13 @@ impl System {
         })
     }
 
-    fn simulate(&self, args: &[&str]) -> Result<Child> {
+    pub fn simulate(&self, args: &[&str]) -> Result<Child> {
         self.simulate_with(&self.token, &["BASE=1".to_owned()], args)
     }
 
     /// Load of products that register with `token` and use `licenses` (`TAG=COUNT`).
     pub fn simulate_with(&self, token: &str, licenses: &[String], args: &[&str]) -> Result<Child> {
-        let child = Command::new(LICRAFT)
+        let child = Command::new(&self.load)
             .args(["agent", "simulate", "-o", "json", "--url", &self.product_url(), "--token", token])
             .args(licenses.iter().flat_map(|license| ["--license", license]))
             .arg("--ca")
@@ -181,32 +196,38 @@ impl System {
     }
 
     pub fn product_url(&self) -> String {
-        format!("https://{VIP}:{}/SmartTransport", BASE + 1)
+        format!("https://{VIP}:{}/SmartTransport", self.base + 1)
     }
 
     /// The product port of the data node that is not `active`, at its own address.
     pub fn standby_url(&self, active: &str) -> Result<String> {
         let other = NODES.iter().take(2).find(|(name, _)| *name != active).context("no standby")?;
-        Ok(format!("https://{}:{}/SmartTransport", other.1, BASE + 1))
+        Ok(format!("https://{}:{}/SmartTransport", other.1, self.base + 1))
     }
 
     pub fn pages_url(&self) -> String {
-        format!("https://{VIP}:{BASE}")
+        format!("https://{VIP}:{}", self.base)
     }
 
     pub fn metrics_url(&self, name: &str) -> Result<String> {
         let node = NODES.iter().find(|(known, _)| *known == name).context("no such node")?;
-        Ok(format!("http://{}:{}/metrics", node.1, BASE + 4))
+        Ok(format!("http://{}:{}/metrics", node.1, self.base + 4))
     }
 
     /// The output of an operator's command on the active node.
     pub fn run(&self, args: &[&str]) -> Result<Vec<u8>> {
         let socket = self.demo().join(self.active()?).join("admin.sock");
-        let output = Command::new(LICRAFT).arg("--socket").arg(socket).args(args).output()?;
+        let output = Command::new(&self.program).arg("--socket").arg(socket).args(args).output()?;
         if !output.status.success() {
             bail!("licraft {}: {}", args.join(" "), String::from_utf8_lossy(&output.stderr));
         }
         Ok(output.stdout)
+    }
+
+    /// The processor time that all nodes have used, with their supervisors.
+    pub fn processor_seconds(&self) -> Result<f64> {
+        let nodes = self.processes.iter().filter(|(name, _)| name != "central").map(|(_, child)| child.id());
+        nodes.flat_map(|pid| node_process(pid).into_iter().chain([pid])).map(processor_seconds).sum()
     }
 
     /// Resident memory of a node's process in MB (10^6 bytes).
