@@ -114,7 +114,7 @@ async fn invite(scene: &Scene) -> Result<()> {
     let authorities = pki::ca::certificates_from_pem(&std::fs::read(scene.ca_file())?)?;
     let (url, ca, token, work) =
         (plan.product_url(), agent::message::pins(&authorities), &scene.token, plan.dir.display());
-    println!("\nLicense a product of your own (src/sdk/README.md has C, Go, Java, Python and Rust):");
+    println!("\nLicense a product of your own (the guide to the SDKs has C, Go, Java, Python and Rust):");
     println!("  export URL={url} CA={ca} TOKEN={token} WORK='{work}'");
     println!(r#"  {licraft} agent register --dir "$WORK/mine" --sn 1 --url $URL --ca $CA --token $TOKEN"#);
     println!(r#"  {licraft} agent request --dir "$WORK/mine" --license ESSENTIAL=1"#);
