@@ -1,5 +1,6 @@
 //! Starts the command line.
 
+use licraft::calls::Build;
 use std::process::ExitCode;
 
 /// This allocator is faster, because many threads make small allocations.
@@ -7,6 +8,8 @@ use std::process::ExitCode;
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
+    let (profile, optimized) = (env!("LICRAFT_BUILD_PROFILE"), env!("LICRAFT_BUILD_OPT_LEVEL") != "0");
+    Build { commit: commit::hash!(), profile, optimized }.declare();
     if let Err(error) = licraft::demo::end_with_parent() {
         eprintln!("Error: {error:#}");
         return ExitCode::FAILURE;

@@ -1,6 +1,6 @@
 //! `licraft node`: creates all parts of a node and connects them.
 
-use calls::{Peer, Route};
+use calls::{Build, Peer, Route};
 
 use config::{Config, NodeRole};
 
@@ -69,7 +69,16 @@ fn as_set_up(config: Config) -> Result<Config> {
     })
 }
 
+fn log_build() {
+    let Some(build) = Build::this() else { return };
+    match build.warning() {
+        None => tracing::info!("built from {build}"),
+        Some(warning) => tracing::warn!("built from {build}: {warning}"),
+    }
+}
+
 async fn serve(config: Config) -> Result<ExitCode> {
+    log_build();
     let config = as_set_up(config)?;
     let (findings, found) = mpsc::unbounded_channel();
     let shared = Shared::new(config, wall_clock(), supervisor::socket()?, findings);

@@ -1,6 +1,7 @@
 //! The gRPC services for the command line, REST and the pages. They check the permissions of the caller, and turn each
 //! call into commands for the ledger or operations of the cluster.
 
+mod build_info;
 mod caller;
 mod cluster;
 mod condition;
@@ -15,6 +16,7 @@ mod status;
 mod view;
 mod wire;
 
+pub use build_info::Build;
 pub use caller::{ACTOR_KEY, Called, Caller, Peer, Permit, REQUEST_ID_KEY, ROLE_KEY, on_behalf};
 pub use cluster::{ClusterControl, Deploy, Imported, Initialize, NodeDigest, Preflight, Progress, SyncControl, Told};
 pub use condition::Expected;

@@ -2,9 +2,10 @@
 
 use super::error::CliError;
 use super::output::{Format, Row, cell, print_one};
+use calls::Build;
 use std::process::ExitCode;
 
-/// Show the version.
+/// Show the version, and the commit and the profile of the build.
 #[derive(clap::Args, Debug)]
 #[command(after_help = "Examples:
   licraft version
@@ -14,9 +15,15 @@ pub struct Args {}
 pub const VERSION: &str = env!("CARGO_PKG_VERSION");
 
 pub fn run(format: Format) -> Result<ExitCode, CliError> {
-    match format {
-        Format::Table => println!("licraft {VERSION}"),
-        _ => print_one(format, &Row::new().with("version", cell(VERSION))),
+    let row = Row::new().with("version", cell(VERSION));
+    match (format, Build::this()) {
+        (Format::Table, None) => println!("licraft {VERSION}"),
+        (Format::Table, Some(build)) => println!("licraft {VERSION} ({build})"),
+        (_, None) => print_one(format, &row),
+        (_, Some(Build { commit, profile, optimized })) => {
+            let row = row.with("commit", cell(commit)).with("profile", cell(profile));
+            print_one(format, &row.json_only("optimized", cell(optimized)));
+        }
     }
     Ok(ExitCode::SUCCESS)
 }

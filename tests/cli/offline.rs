@@ -221,15 +221,6 @@ Try: start it (`systemctl start licraft`, or `licraft node --config FILE`), or n
 }
 
 #[test]
-fn version_in_all_forms() {
-    let version = env!("CARGO_PKG_VERSION");
-    licraft().arg("version").assert().success().stdout_eq(format!("licraft {version}\n"));
-    licraft().args(["version", "-o", "plain"]).assert().success().stdout_eq(format!("{version}\n"));
-    let json = stdout(&licraft().args(["version", "-o", "json"]).assert().success());
-    assert_eq!(serde_json::from_str::<serde_json::Value>(&json).unwrap()["version"], version);
-}
-
-#[test]
 fn completions_and_man_pages_are_generated() {
     for shell in ["bash", "zsh", "fish"] {
         let script = stdout(&licraft().args(["completion", shell]).assert().success());

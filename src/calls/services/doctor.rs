@@ -1,5 +1,6 @@
 //! Checks on demand: compares the stored totals with new ones, and the replicas with each other.
 
+use crate::build_info::Build;
 use crate::caller::Permit;
 use crate::cluster::NodeDigest;
 use crate::service::{Call, Service};
@@ -41,6 +42,7 @@ impl Service {
         let findings = tokio::task::spawn_blocking(move || counted.check());
         let findings = findings.await.map_err(|_| Status::internal("the recount ended unexpectedly"))?;
         let status = self.cluster_status().await;
+        let built = Build::this().map(|this| ("build", build(this, &status.this_node)));
         let checks = [
             ("stored totals", totals(&findings, state.instance_count())),
             ("replicas", digests(self.cluster(permit).digests().await)),
@@ -51,7 +53,7 @@ impl Service {
         ];
         let check =
             |(name, (result, detail)): (&str, Found)| Check { name: name.into(), result: result.into(), detail };
-        Ok(checks.into_iter().map(check).collect())
+        Ok(checks.into_iter().chain(built).map(check).collect())
     }
 }
 
@@ -130,6 +132,13 @@ fn alerts(open: usize) -> Found {
     }
 }
 
+fn build(build: Build, node: &str) -> Found {
+    match build.warning() {
+        None => (CheckResult::Passed, format!("{node} runs {build}")),
+        Some(warning) => (CheckResult::Warning, format!("{node} runs {build}: {warning}")),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -144,6 +153,13 @@ mod tests {
         assert_eq!(compare(&[digest("a", Some("1")), digest("b", None)]).0, CheckResult::Warning);
         assert_eq!(compare(&[digest("a", Some("1")), digest("b", Some("2"))]).0, CheckResult::Failed);
         assert_eq!(compare(&[]).0, CheckResult::Passed);
+    }
+
+    #[test]
+    fn only_a_build_without_optimization_warns() {
+        let fast = Build { commit: "0123456789abcdef", profile: "dist", optimized: true };
+        assert_eq!(build(fast, "a"), (CheckResult::Passed, "a runs commit 0123456789ab, profile dist".to_owned()));
+        assert_eq!(build(Build { optimized: false, ..fast }, "a").0, CheckResult::Warning);
     }
 
     #[test]
