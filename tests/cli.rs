@@ -5,6 +5,7 @@ mod monitoring;
 mod offline;
 mod online;
 mod remote;
+mod version;
 
 use snapbox::cmd::{Command, OutputAssert};
 use std::time::Duration;

@@ -6,6 +6,7 @@ use serde_json::{Value, json};
 use std::path::Path;
 use std::process::Command;
 use std::time::SystemTime;
+use testkit::ports::port;
 
 const TOP: &str = env!("CARGO_MANIFEST_DIR");
 const MANIFEST: &str = r#"
@@ -172,18 +173,22 @@ impl Drop for Node {
 fn a_node_that_is_not_optimized_says_so_in_its_log_and_in_doctor() {
     let dir = tempfile::tempdir().unwrap();
     let (folder, log, file) = (dir.path().display(), dir.path().join("log"), dir.path().join("node.toml"));
-    // No other test has this address.
-    let settings = r#"
+    let [gui, product, raft, admin, metrics] = [0, 1, 2, 3, 4].map(|n| format!("127.0.0.1:{}", port(90 + n)));
+    let settings = format!(
+        r#"
         name = "alone"
-        address = "127.0.39.1"
-        data_dir = "FOLDER/data"
-        raft = { listen = "127.0.39.1:21902" }
-        admin = { socket = "FOLDER/admin.sock", listen = "127.0.39.1:21903" }
-        https = { product = "127.0.39.1:21901", gui = "127.0.39.1:21900" }
-        vip = { driver = "bind" }
-        metrics = { listen = "127.0.39.1:21904" }
-    "#;
-    std::fs::write(&file, settings.replace("FOLDER", &folder.to_string())).unwrap();
+        address = "127.0.0.1"
+        data_dir = "{folder}/data"
+        raft.listen = "{raft}"
+        admin.socket = "{folder}/admin.sock"
+        admin.listen = "{admin}"
+        https.product = "{product}"
+        https.gui = "{gui}"
+        vip.driver = "bind"
+        metrics.listen = "{metrics}"
+        "#
+    );
+    std::fs::write(&file, settings).unwrap();
     let mut node = Command::new(env!("CARGO_BIN_EXE_licraft"));
     node.args(["node", "--config"]).arg(&file).stderr(std::fs::File::create(&log).unwrap());
     let node = Node(node.spawn().unwrap());
