@@ -21,7 +21,8 @@ pub fn run(format: Format) -> Result<ExitCode, CliError> {
         (Format::Table, Some(build)) => println!("licraft {VERSION} ({build})"),
         (_, None) => print_one(format, &row),
         (_, Some(Build { commit, profile, optimized })) => {
-            let row = row.with("commit", cell(commit)).with("profile", cell(profile));
+            // Scripts take the whole plain output as the version.
+            let row = row.json_only("commit", cell(commit)).json_only("profile", cell(profile));
             print_one(format, &row.json_only("optimized", cell(optimized)));
         }
     }

@@ -101,7 +101,7 @@ fn version_in_all_forms() {
     assert_eq!(shown, json!({ "version": version, "commit": commit, "profile": profile, "optimized": optimized }));
     let prints = |args: &[&str], text: String| drop(licraft().args(args).assert().success().stdout_eq(text));
     prints(&["version"], format!("licraft {version} (commit {commit:.12}, profile {profile}{slow})\n"));
-    prints(&["version", "-o", "plain"], format!("{version}\t{commit}\t{profile}\n"));
+    prints(&["version", "-o", "plain"], format!("{version}\n"));
     prints(&["--version"], format!("licraft {version}\n"));
 }
 
