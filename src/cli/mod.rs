@@ -188,6 +188,13 @@ impl Context {
     }
 }
 
+/// All commands and their options, for the reference in `docs/`.
+#[doc(hidden)]
+#[must_use]
+pub fn definition() -> clap::Command {
+    Cli::command()
+}
+
 /// Runs the command line `args`, which starts with the name of the program. Returns the exit code.
 pub fn run(args: impl IntoIterator<Item = OsString>) -> ExitCode {
     let args = match links::expand(args.into_iter().collect()) {
