@@ -1,4 +1,4 @@
-//! The set-up from the operator's guide. Its commands are run word for word, on hosts that have only the program.
+//! The set-up from the manual. Its commands are run word for word, on hosts that have only the program.
 
 use std::path::PathBuf;
 use std::process::{Child, Command};
@@ -12,6 +12,10 @@ const EXAMPLES: &str = "10.0.0.";
 const PLACEHOLDERS: [&str; 3] = ["CODE", "TOKEN", "FINGERPRINT"];
 /// The name of central in the guide.
 const NAME: &str = "central.example.com";
+
+const CLUSTER_PAGE: &str = include_str!("../../docs/cluster.md");
+const LICENSES_PAGE: &str = include_str!("../../docs/licenses.md");
+const OFFLINE_PAGE: &str = include_str!("../../docs/offline.md");
 
 /// The hosts for the blocks of commands, in the order of the chapters.
 const SET_UP: &[&str] = &[PRIMARY, SECONDARY, WITNESS, PRIMARY];
@@ -85,11 +89,7 @@ impl Site {
     /// Runs the commands of a chapter of the guide.
     fn follow(&mut self, chapter: &str, hosts: &[&str]) {
         let blocks = blocks(chapter);
-        assert_eq!(
-            blocks.len(),
-            hosts.len(),
-            "this test does not know where to run each block of {chapter:?}: {blocks:#?}"
-        );
+        assert_eq!(blocks.len(), hosts.len(), "this test does not know where to run each block: {blocks:#?}");
         for (block, host) in blocks.iter().zip(hosts) {
             for line in block.lines() {
                 let line = self.filled_in(&line.replace(EXAMPLES, PUBLIC));
@@ -118,12 +118,15 @@ fn stands_for(word: &str, printed: &str) -> bool {
     before.map_or(word == printed, |before| printed.len() > before.len() && printed.starts_with(before))
 }
 
-/// The blocks of commands in a chapter of the guide.
-fn blocks(chapter: &str) -> Vec<String> {
-    let guide = include_str!("../../deploy/README.md");
-    let chapter =
-        guide.split("\n## ").find_map(|text| text.strip_prefix(chapter)).expect("the chapter is in the guide");
-    chapter.split("```\n").skip(1).step_by(2).map(Into::into).collect()
+fn chapter<'a>(page: &'a str, title: &str) -> &'a str {
+    page.split("\n## ").find_map(|text| text.strip_prefix(title)).expect("the chapter is on the page")
+}
+
+/// The blocks of commands in a part of the guide.
+fn blocks(text: &str) -> Vec<String> {
+    let blocks: Vec<String> = text.split("```\n").skip(1).step_by(2).map(Into::into).collect();
+    assert!(!blocks.is_empty(), "no commands in {text}");
+    blocks
 }
 
 #[test]
@@ -136,7 +139,7 @@ fn the_guide_leads_from_new_hosts_to_a_product_with_a_license() {
         let socket = site.dir.path().join(node).join("run/licraft/admin.sock");
         until(&format!("an answer of {node}"), || std::os::unix::net::UnixStream::connect(&socket).is_ok());
     }
-    site.follow("Set up a cluster", SET_UP);
+    site.follow(chapter(CLUSTER_PAGE, "Set up a cluster"), SET_UP);
     until("a normal cluster", || {
         let host = site.lab.host(SECONDARY);
         let status = site.command(&host, "licraft ha status -o json").output().unwrap();
@@ -147,7 +150,7 @@ fn the_guide_leads_from_new_hosts_to_a_product_with_a_license() {
         assert!(status.contains(line), "no {line:?} in\n{status}");
     }
 
-    // The vendor's part, which has a separate chapter.
+    // The vendor's part, which has a separate page.
     for line in [
         "licraft central init --dir D --name Vendor",
         "licraft central account create Corp --virtual-account Branches --dir D",
@@ -162,7 +165,8 @@ fn the_guide_leads_from_new_hosts_to_a_product_with_a_license() {
     let primary = site.lab.host(PRIMARY);
     until("an answer of central", || site.command(&primary, &probe).status().unwrap().success());
 
-    site.follow("Licenses", LICENSES);
+    let first_product = chapter(LICENSES_PAGE, "License the first product");
+    site.follow(first_product, LICENSES);
     let product = site.run(CLIENT, "licraft agent status -o json");
     let product: serde_json::Value = serde_json::from_str(&product).unwrap();
     assert_eq!(
@@ -180,9 +184,9 @@ fn the_guide_leads_from_new_hosts_to_a_product_with_a_license() {
             &format!("licraft central old-license set {old} --license BASE --name Base --quantity 5 --dir D"),
         );
     }
-    let register = site.filled_in(blocks("Licenses")[2].replace(EXAMPLES, PUBLIC).lines().next().unwrap());
+    let register = site.filled_in(blocks(first_product)[2].replace(EXAMPLES, PUBLIC).lines().next().unwrap());
     let (token, server) = register.trim_start_matches("LICRAFT_TOKEN=").split_once(" licraft agent register ").unwrap();
-    for line in blocks("Files, reports and old licenses").concat().lines() {
+    for line in blocks(OFFLINE_PAGE).concat().lines() {
         let line = line.replace("TOKEN", token).replace("--url URL --ca CA", server);
         site.run(
             if line.starts_with("licraft central") { CENTRAL } else { PRIMARY },
