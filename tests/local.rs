@@ -6,6 +6,7 @@ mod central;
 mod cli;
 mod cluster_sim;
 mod demo;
+mod docs;
 mod fuzz;
 mod listing;
 mod pages;

@@ -45,6 +45,12 @@ fn the_package_installs_runs_and_keeps_the_data_when_removed() {
     let packed = packed.unwrap();
     assert!(packed.status.success(), "deploy/package: {}", String::from_utf8_lossy(&packed.stderr));
 
+    let unpacked = tempfile::tempdir().unwrap();
+    let mut unpacking = Command::new("dpkg-deb");
+    unpacking.arg("--extract").arg(home.join("target/debian/licraft.deb")).arg(unpacked.path());
+    assert!(unpacking.status().unwrap().success());
+    testkit::manual::is_whole_in_package(unpacked.path());
+
     let mut installing = Command::new("timeout");
     installing.args(["--kill-after=5", "180", "unshare", "--mount", "--net", "--pid", "--fork", "--kill-child"]);
     installing.arg(home.join("tests/package/clean_root")).arg(home.join("target/debian/licraft.deb"));

@@ -26,6 +26,8 @@ pub mod driver;
 #[cfg(feature = "system")]
 pub mod lab;
 #[cfg(feature = "system")]
+pub mod manual;
+#[cfg(feature = "system")]
 pub mod mount;
 #[cfg(feature = "system")]
 pub mod observer;

@@ -1,0 +1,81 @@
+//! The reference of alerts. A new kind does not compile without its cause.
+
+use super::{code, is_generated, row, table};
+use licraft::license::{self, AlertKind, Millis};
+use licraft::{raft, store};
+
+const INTRODUCTION: &str = "\
+# Alerts
+
+Each alert says what to do, and is cleared when its cause is gone: see [Monitoring](../monitoring.md#alerts). Commands,
+REST, notices and the log name it by its kind.
+";
+
+fn cause(kind: AlertKind) -> String {
+    use AlertKind::*;
+    let days = |time: u64| format!("{} days", time / Millis::DAY);
+    let reserve = store::StoreOptions::default().disk_reserve_bytes >> 20;
+    match kind {
+        InsufficientLicenses => "a virtual account uses more licenses than it has".into(),
+        LicensesRunningOut => "the use of a license has reached the setting `licenses-in-use-percent`".into(),
+        LicensesExpiring => "a term ends within the setting `licenses-expiring-days`, and leaves fewer licenses".into(),
+        LicensesExpired => {
+            format!("a term ended in the last {}, and left fewer licenses", days(license::LICENSES_EXPIRED_SHOWN))
+        }
+        FailedToConnect => format!(
+            "product instances had no contact for {}; the date shows when the first one is removed",
+            days(license::RENEW_IN_COMPLIANCE + license::CONTACT_GRACE)
+        ),
+        FailedToRenew => format!(
+            "the authorization of product instances has expired, after {}, or their ID certificate expires within {}; \
+             after {} without contact, an instance is removed",
+            days(license::AUTHORIZATION_LIFE),
+            days(license::ID_CERTIFICATE_EXPIRING),
+            days(license::AUTHORIZATION_LIFE + license::LAPSE_GRACE)
+        ),
+        DeviceClaimed => "a product with another key wants to register as a device that is already registered".into(),
+        DuplicateInstance => "two copies of one product instance run".into(),
+        BorrowedUnknown => {
+            "data was lost, so licenses that look free may be borrowed; it ends when you acknowledge it".into()
+        }
+        SynchronizationOverdue => format!(
+            "no synchronization for {}; after {}, central refuses the server",
+            days(license::SYNC_DUE),
+            days(license::SYNC_DROPPED)
+        ),
+        SynchronizationFailed => "the last synchronization failed; the alert shows the reason".into(),
+        AccountPending => "an account waits for approval, or for its registration with central".into(),
+        CommonNamePending => "the certificate for products needs a synchronization to get the new common name".into(),
+        CertificateExpiring => format!(
+            "the certificate for products, or your own one for browsers, expires within {}",
+            days(license::SERVER_CERTIFICATE_EXPIRING)
+        ),
+        ClusterDegraded => "a data node does not answer, the virtual address was lost several times within an hour, \
+                            another machine uses this address, or two machines have the key of one node"
+            .into(),
+        WitnessLost => "the witness does not answer".into(),
+        Conflict => {
+            "two nodes have each granted licenses that the other does not know; choose whose data to keep".into()
+        }
+        NodeMoved => "a node has a new address; acknowledge the alert if you changed it".into(),
+        BackupFailed => "the daily backup could not be saved; the alert shows the reason".into(),
+        NoticesDelayed => "a notice has waited five minutes for a receiver".into(),
+        DiskSpace => format!(
+            "less than {} MiB are free on the data disk of a node; with less than {reserve} MiB, it refuses new work",
+            2 * reserve
+        ),
+        ClockSkew => format!(
+            "the clock of a node differs by more than {} s, or a jump of the server's clock is not confirmed; see \
+             [Clocks](../troubleshooting.md#clocks)",
+            raft::CLOCK_TOLERANCE_MS / 1_000
+        ),
+    }
+}
+
+#[test]
+fn the_reference_has_every_alert() {
+    let mut kinds = AlertKind::ALL;
+    kinds.sort_by_key(AlertKind::title);
+    let rows = kinds.map(|kind| row(&[kind.title(), &code(kind), &cause(kind)])).concat();
+    is_generated("alerts", &format!("{INTRODUCTION}{}{rows}", table(&["alert", "kind", "when"])));
+}
