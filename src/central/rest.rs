@@ -124,7 +124,7 @@ fn read<T: DeserializeOwned>(body: &Bytes) -> Result<T, Problem> {
 }
 
 async fn wrong_method() -> Problem {
-    let detail = "this method is not for this path; the operator's guide lists them".to_owned();
+    let detail = "this method is not for this path; the manual lists them in docs/central.md".to_owned();
     Problem::method_not_allowed(detail)
 }
 

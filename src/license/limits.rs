@@ -128,14 +128,14 @@ pub const MAX_TIME_ZONE: usize = 64;
 
 // ---- rings, in which a new entry replaces the oldest ----
 
-/// Events in the state. Older ones are in the audit file of each node.
+/// Events in the state. Older ones are only in the log of the node that was active.
 pub const MAX_EVENTS: u64 = 10_000;
 /// Events in one record of an image, so that many new events need few records. Divides [`MAX_EVENTS`].
 pub const EVENT_BLOCK: u64 = 50;
 /// Subjects of one event: an instance, and all licenses that it released and used.
 pub const MAX_SUBJECTS: usize = 2 * MAX_LICENSES_PER_INSTANCE + 2;
 const _: () = assert!(EVENT_BLOCK as usize * (MAX_SUBJECTS * 10 + MAX_MESSAGE + 2 * MAX_NAME + 64) < 128 * 1024);
-/// Audit entries in the state. The audit file of each data node has all of them.
+/// Audit entries in the state. Older ones are only in the files of `licraft audit export`.
 pub const MAX_AUDIT: u64 = 10_000;
 /// The same access is recorded only once in this time: a failed sign-in, a view of tokens, or an issued access token.
 pub const ACCESS_REPEATS: u64 = Millis::HOUR;
