@@ -101,10 +101,12 @@ func (a *Agent) load() (err error) {
 	switch {
 	case s.Version > stateVersion:
 		return fail(CodeStorage, "cannot read %s: a newer agent has written it; update the product", path)
+	case errors.As(err, new(*os.PathError)):
+		return fail(CodeStorage, "cannot read %s: %w; check its permissions", path, err)
 	case err != nil:
-		return fail(CodeStorage, "cannot read %s: %w; check its permissions, or restore it from a backup", path, err)
+		return fail(CodeStorage, "cannot read %s: it is damaged (%w); restore it from a backup", path, err)
 	case s.Version != stateVersion || len(s.Key) != ed25519.PrivateKeySize:
-		return fail(CodeStorage, "cannot read %s: it has no version or no key; restore it from a backup", path)
+		return fail(CodeStorage, "cannot read %s: it is damaged (it has no version or no key); restore it from a backup", path)
 	case s.UDI != udi && len(s.Usage.Records) > 0:
 		return fail(CodeInvalid, "PID and SN cannot change: %s:%s still has usage records; report them with that identity first", s.UDI.PID, s.UDI.SN)
 	}

@@ -62,8 +62,9 @@ final class Store {
         try {
             Json json = Json.parse(Files.readAllBytes(file));
             if (json.number("version") == State.VERSION) return new State(json);
+            if (json.number("version") < State.VERSION) throw new IllegalArgumentException("it has no version");
             throw new LicenseException("storage", file + " has version " + json.number("version")
-                    + ", which this agent cannot read. Use the version of the product that wrote it.");
+                    + ": a newer agent has written it. Use the version of the product that wrote it.");
         } catch (IllegalArgumentException e) {
             throw new LicenseException("storage", file + " is damaged: " + e.getMessage()
                     + ". Restore it from a backup, or delete it and register again.", e);
