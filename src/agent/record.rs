@@ -201,9 +201,10 @@ impl Record {
         };
         match serde_json::from_slice(state).map_err(damaged)? {
             Versioned { format: FORMAT } => serde_json::from_slice(state).map_err(damaged),
-            Versioned { format } => {
-                Err(AgentError::State(format!("it has format {format}, this program reads {FORMAT}")))
-            }
+            Versioned { format } => Err(AgentError::State(match format > FORMAT {
+                true => format!("a newer agent has written it (format {format}); update the product"),
+                false => format!("an older agent has written it (format {format}); open its folder, which converts it"),
+            })),
         }
     }
 

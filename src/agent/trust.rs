@@ -71,7 +71,7 @@ pub(super) struct Trust {
 struct Signer {
     kid: String,
     key: PublicKey,
-    account: String,
+    account: Option<String>,
     valid: std::ops::Range<u64>,
 }
 
@@ -125,18 +125,20 @@ impl Trust {
         if header.kid.as_ref() != Some(&signer.kid) {
             return Err(untrusted("it is signed by another signer than its certificates show"));
         }
-        if !newcomer && self.account.as_ref().is_some_and(|account| *account != signer.account) {
+        if !newcomer && self.account.is_some() && self.account != signer.account {
             return Err(untrusted("it comes from another account than the one of this product"));
         }
         self.check_signature(jws, &header, &signer.key)?;
         if answer.request != B64.encode(request) {
             return Err(untrusted("it answers another request"));
         }
-        if matches!(answer.body, AnswerBody::Registered(_) | AnswerBody::Reported(_)) {
-            accepted.account = Some(signer.account.clone());
+        // A product that registered with format 1 learns its account with an authorization.
+        let learns = self.account.is_none() && matches!(answer.body, AnswerBody::Authorized(_));
+        if learns || matches!(answer.body, AnswerBody::Registered(_) | AnswerBody::Reported(_)) {
+            accepted.account.clone_from(&signer.account);
         }
         // The product keeps the signer of its own account until another one has accepted it.
-        if accepted.account.as_ref().is_none_or(|account| *account == signer.account) {
+        if accepted.account.is_none() || accepted.account == signer.account {
             *self = accepted;
         }
         Ok(answer)
@@ -166,10 +168,11 @@ impl Trust {
             return Err(AgentError::Mismatch(format!("its vendor root is {}, not the trusted one", fingerprint(last))));
         }
         let names = issuer.map_err(untrusted)?.map_or(Ok(Vec::new()), |issuer| uris(&issuer))?;
-        let account = names
-            .into_iter()
-            .find(|name| name.starts_with(ACCOUNT_URI))
-            .ok_or_else(|| untrusted("its signer belongs to no account"))?;
+        let account = names.into_iter().find(|name| name.starts_with(ACCOUNT_URI));
+        // An agent of format 1 has accepted chains that name no account. The one that it has stored goes on.
+        if account.is_none() && *self.chain != *texts {
+            return Err(untrusted("its signer belongs to no account"));
+        }
         let end = chain.iter().try_fold(u64::MAX, |end, der| validity(der).map(|[_, own]| end.min(own)))?;
         let signer = Signer { kid: thumbprint(signer), key: certificate_key(signer)?, account, valid: time..end };
         (self.root, self.fingerprint) = (Some(STANDARD.encode(&root).into()), Some(hex::encode(sha256(&root))));

@@ -58,6 +58,14 @@ impl Folder {
         for (member, file) in OLD_KEYS {
             state[member] = optional(fs::read(self.path.join(file)))?.map(|der| STANDARD.encode(der)).into();
         }
+        if state["key"].is_null() {
+            return Err(io::Error::other("an older agent has written it, and it is damaged: key.pk8 is missing"));
+        }
+        // That agent also trusted the vendor root for TLS, and its server has a certificate below that root.
+        if let (Some(given), Some(root)) = (state["tls_ca_pem"].as_str(), state["trust"]["root"].as_str()) {
+            state["tls_ca_pem"] =
+                format!("{given}\n-----BEGIN CERTIFICATE-----\n{root}\n-----END CERTIFICATE-----\n").into();
+        }
         state["format"] = 2.into();
         self.save(state.to_string().as_bytes())?;
         OLD_KEYS.iter().try_for_each(|(_, file)| optional(fs::remove_file(self.path.join(file))).map(drop))
