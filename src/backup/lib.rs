@@ -6,7 +6,7 @@
 mod manifest;
 mod sealed;
 
-pub use manifest::{Lag, Manifest};
+pub use manifest::{Lag, Manifest, OLDER};
 
 use license::State;
 use pki::PkiError;
@@ -35,15 +35,18 @@ pub enum BackupError {
     NotABackup,
     #[error("a newer version of licraft has written it; use that version to read it (not known here: {what})")]
     UnknownFormat { what: &'static str },
+    /// Not the older version that can be converted.
+    #[error(transparent)]
+    Older(legacy::Error),
     #[error("it has {bytes} bytes, and {MIN_PASSPHRASE_BYTES} to {MAX_PASSPHRASE_BYTES} are needed; use several words")]
     Passphrase { bytes: usize },
     #[error("the passphrase is wrong")]
     WrongPassphrase,
-    #[error("it is cut short")]
+    #[error("it is damaged: it is cut short")]
     Truncated,
     #[error("it is damaged: {0}")]
     Damaged(String),
-    #[error("its content is unsound: {0}")]
+    #[error("it is damaged, its content is unsound: {0}")]
     Unsound(String),
     #[error("{0}")]
     Io(io::Error),
@@ -69,6 +72,16 @@ impl From<io::Error> for BackupError {
 impl From<BackupError> for io::Error {
     fn from(error: BackupError) -> Self {
         Self::new(io::ErrorKind::InvalidData, error)
+    }
+}
+
+impl From<legacy::Error> for BackupError {
+    fn from(error: legacy::Error) -> Self {
+        match error {
+            legacy::Error::Io(error) => error.into(),
+            legacy::Error::Damaged(why) => Self::Damaged(why),
+            other => Self::Older(other),
+        }
     }
 }
 
@@ -112,8 +125,14 @@ struct Head {
     ca_key: Vec<u8>,
 }
 
+/// The head of a backup, by the version that wrote it.
+enum Found {
+    Present(Head),
+    Older(legacy::backup::Head),
+}
+
 impl Head {
-    fn read(input: &mut impl Read) -> Result<Self, BackupError> {
+    fn read(input: &mut impl Read) -> Result<Found, BackupError> {
         let mut length = [0; 4];
         input.read_exact(&mut length)?;
         let length = u32::from_le_bytes(length) as usize;
@@ -122,7 +141,10 @@ impl Head {
         }
         let mut head = Zeroizing::new(vec![0; length]);
         input.read_exact(&mut head)?;
-        Ok(codec::decode_known(&head).map_err(io::Error::from)?)
+        match legacy::backup::Head::of(&head) {
+            Some(older) => Ok(Found::Older(older)),
+            None => Ok(Found::Present(codec::decode_known(&head).map_err(io::Error::from)?)),
+        }
     }
 }
 
@@ -167,7 +189,14 @@ impl Backup {
     /// See [`BackupError`]. In this case nothing is returned.
     pub fn read(passphrase: &str, input: impl Read) -> Result<Self, BackupError> {
         let mut input = OpenReader::new(input, passphrase, Costs::MOST)?;
-        let mut head = Head::read(&mut input)?;
+        let mut head = match Head::read(&mut input)? {
+            Found::Present(head) => head,
+            Found::Older(head) => {
+                let legacy::Server { state, sealer, ca } = head.server(input)?;
+                let backup = Self { manifest: Manifest::of_older(&head)?, sealer, ca: Arc::new(ca), state };
+                return backup.check().map(|()| backup);
+            }
+        };
         let (_, state) = read_snapshot(&mut input)?;
         let ca_key = Zeroizing::new(std::mem::take(&mut head.ca_key));
         let sealer = Sealer::from_bytes(&head.sealing_key)?;
@@ -193,9 +222,10 @@ impl Backup {
     /// See [`BackupError`].
     pub fn look_through(passphrase: &str, input: impl Read) -> Result<Manifest, BackupError> {
         let mut input = OpenReader::new(input, passphrase, Costs::MOST_BESIDE_SERVICE)?;
-        let head = Head::read(&mut input)?;
-        check_snapshot(&mut input)?;
-        Ok(head.manifest.clone())
+        match Head::read(&mut input)? {
+            Found::Present(head) => Ok(check_snapshot(input).map(|_| head.manifest.clone())?),
+            Found::Older(head) => Ok(head.look_through(input).and_then(|()| Manifest::of_older(&head))?),
+        }
     }
 
     fn check(&self) -> Result<(), BackupError> {

@@ -4,6 +4,9 @@ use license::{Millis, State};
 use serde::{Deserialize, Serialize};
 use store::{LeaderId, LogId};
 
+/// Follows the version in the manifest of a backup that is converted when it is read.
+pub const OLDER: &str = "+37524fa";
+
 /// The description in a backup.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Manifest {
@@ -59,6 +62,11 @@ impl Manifest {
             users: state.users().count() as u64,
             lag,
         }
+    }
+
+    /// That program had the same version number as release 0.1, so its commit is added.
+    pub(super) fn of_older(head: &legacy::backup::Head) -> Result<Self, legacy::Error> {
+        head.manifest().map(|manifest: Self| Self { version: format!("{}{OLDER}", manifest.version), ..manifest })
     }
 
     pub(super) fn leader(&self) -> LeaderId {

@@ -184,7 +184,7 @@ impl<R: Read> OpenReader<R> {
         if got < HEAD_LEN {
             return Err(BackupError::Truncated);
         }
-        if u16::from_le_bytes([head[8], head[9]]) != FORMAT {
+        if u16::from_le_bytes([head[8], head[9]]) > FORMAT {
             return Err(BackupError::UnknownFormat { what: "file format" });
         }
         if crc32c::crc32c(&head[..CRC_AT]).to_le_bytes() != head[CRC_AT..] {

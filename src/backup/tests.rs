@@ -97,7 +97,7 @@ fn a_backup_that_is_cut_short_is_refused_at_any_length() {
     let ends = chunks.iter().map(|chunk| chunk.start);
     let inside = chunks.iter().flat_map(|chunk| [chunk.start + 2, chunk.start + 4, chunk.end - 1]);
     for length in ends.chain(inside).chain([8, 20, sealed::HEAD_LEN - 1]) {
-        assert_eq!(refused(&file[..length]), "it is cut short", "at {length} of {}", file.len());
+        assert_eq!(refused(&file[..length]), "it is damaged: it is cut short", "at {length} of {}", file.len());
     }
     // The chunk before the cut is marked as the last one.
     let mut cut = file[..chunks[1].end].to_vec();
@@ -152,7 +152,7 @@ fn a_forged_head_cannot_make_the_reader_work_forever() {
     let read = |result: Result<Manifest, BackupError>| result.unwrap_err().to_string();
     assert_eq!(
         read(Backup::read(PASSPHRASE, head.as_slice()).map(|backup| backup.manifest.clone())),
-        "it is cut short"
+        "it is damaged: it is cut short"
     );
     let beside = read(Backup::look_through(PASSPHRASE, head.as_slice()));
     assert_eq!(beside, "it is damaged: its key would take too much to derive");

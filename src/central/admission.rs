@@ -103,7 +103,9 @@ impl Service {
     ) -> Result<()> {
         let (line, body) = (&account.line, &request.body);
         let later = body.life != line.life;
-        let follows = server.chosen || [line.response, line.previous].contains(&body.previous);
+        // A line that was converted from an older version does not know the response before its last one.
+        let unknown = line.seq > 0 && line.previous == Digest::default();
+        let follows = server.chosen || unknown || [line.response, line.previous].contains(&body.previous);
         if line.reopened == Some(request.digest) || later && follows {
             return Ok(());
         }

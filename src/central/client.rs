@@ -429,7 +429,7 @@ impl Upstream {
     ) -> Result<Option<SignedCertificate>> {
         let Some(asked) = asked.filter(|_| !chain.is_empty()) else { return Ok(None) };
         let chain: Vec<Vec<u8>> = chain.into_iter().map(|der| der.0).collect();
-        let [leaf, issuer] = chain.as_slice() else {
+        let ([leaf, issuer] | [leaf, issuer, _]) = chain.as_slice() else {
             return Err(DocumentError::Invalid(
                 "certificate of the server is not two: its own and its issuer's".into(),
             )
@@ -442,7 +442,9 @@ impl Upstream {
             .map_err(DocumentError::from)?;
         let not_after = ca::not_after(leaf)?;
         let delegate = delegate.filter(|_| self.ledger.state().has_policies()).map(|der| der.0);
-        let chain = [leaf.clone()].into_iter().chain(delegate).chain([issuer.clone()]).collect();
+        // The CA above the issuer has the place after the delegate.
+        let above = chain.get(2).filter(|_| delegate.is_some()).cloned();
+        let chain = [leaf.clone()].into_iter().chain(delegate).chain(above).chain([issuer.clone()]).collect();
         Ok(Some(SignedCertificate { chain, not_after }))
     }
 

@@ -25,6 +25,7 @@ pub mod serve;
 mod service;
 mod shared;
 mod store;
+mod upgrade;
 mod vendor_root;
 
 pub use certify::next_server_key;

@@ -220,6 +220,10 @@ pub struct TlsIssuer {
     pub certificate: Der,
     /// PKCS#8.
     pub key: Der,
+    /// The issuing CA that has certified it. Only for a server from before the upgrade from `37524fa`, whose products
+    /// trust the vendor root instead of this authority.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub above: Option<Der>,
 }
 
 impl TlsIssuer {

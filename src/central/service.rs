@@ -11,7 +11,7 @@ use super::document::{
 use super::keys::{self, Keys};
 use super::records::*;
 use super::refusal::*;
-use super::store::{Batch, Store, StoreError};
+use super::store::{Batch, Store, StoreError, decode};
 use arc_swap::ArcSwap;
 use license::{MAX_SERVER_HOSTS, Millis};
 use machine::Clock;
@@ -32,6 +32,7 @@ pub struct Service {
     pub(super) clock: Clock,
     /// One change at a time: each one reads, decides and commits.
     pub(super) writer: Mutex<()>,
+    upgraded: Option<String>,
 }
 
 impl fmt::Debug for Service {
@@ -66,8 +67,14 @@ impl Service {
         };
         let mut change = Change { batch: Batch::default(), meta, now, actor: caller.actor.clone() };
         change.audit("init", &format!("{name}, vendor root {}", keys.fingerprint()));
-        let service =
-            Self { store, keys: ArcSwap::from_pointee(keys), dir: dir.to_owned(), clock, writer: Mutex::new(()) };
+        let service = Self {
+            store,
+            keys: ArcSwap::from_pointee(keys),
+            dir: dir.to_owned(),
+            clock,
+            writer: Mutex::new(()),
+            upgraded: None,
+        };
         service.finish(change)?;
         Ok(service)
     }
@@ -75,21 +82,45 @@ impl Service {
     /// Opens a central that [`Service::create`] has made. The key of the vendor root is not needed.
     ///
     /// # Errors
-    /// When it does not exist, is damaged, has another format, or is in use.
+    /// When it does not exist, is damaged, is of a newer version, or is in use.
     pub fn open(dir: &Path, clock: Clock) -> Result<Self> {
-        let store = Store::open(dir)?;
-        let missing = || StoreError::Damaged { key: Meta::KEY.into(), why: "it is missing".into() };
-        let Meta { format, issuing, copy, .. } = store.get(Meta::KEY)?.ok_or_else(missing)?;
-        if format != Meta::FORMAT {
-            let why = format!("format {format}, this program knows {}: use the program that wrote it", Meta::FORMAT);
-            return Err(StoreError::Damaged { key: Meta::KEY.into(), why }.into());
+        /// What every version has. The format is read first, so that a newer store is not called damaged.
+        #[derive(serde::Deserialize)]
+        struct Start {
+            format: u32,
+            #[serde(default)]
+            issuing: u32,
         }
-        let keys = ArcSwap::from_pointee(Keys::load(dir, issuing)?);
-        let service = Self { store, keys, dir: dir.to_owned(), clock, writer: Mutex::new(()) };
-        if copy {
+        let store = Store::open(dir)?;
+        let damaged = |why: &str| StoreError::Damaged { key: Meta::KEY.into(), why: why.into() };
+        let meta = store.bytes(Meta::KEY)?.ok_or_else(|| damaged("it is missing"))?;
+        let Start { format, issuing } = decode(Meta::KEY, &meta)?;
+        if format > Meta::FORMAT {
+            return Err(StoreError::Newer(format!("format {format}, this version knows {}", Meta::FORMAT)).into());
+        } else if format < Meta::FORMAT {
+            return Err(damaged("it has no format").into());
+        }
+        let keys = Keys::load(dir, issuing).map_err(|error| match error {
+            PkiError::Io { .. } => CentralError::from(error),
+            error => {
+                StoreError::Unsound { path: dir.to_owned(), why: format!("keys and certificates: {error}") }.into()
+            }
+        })?;
+        let keys = ArcSwap::from_pointee(keys);
+        let mut service = Self { store, keys, dir: dir.to_owned(), clock, writer: Mutex::new(()), upgraded: None };
+        if legacy::central::is_older(&meta) {
+            service.upgraded = Some(service.upgrade()?);
+        }
+        if service.meta()?.copy {
             service.begin_copy()?;
         }
         Ok(service)
+    }
+
+    /// What the operator must know, if [`Service::open`] has just converted the data of an older version.
+    #[must_use]
+    pub fn upgraded(&self) -> Option<&str> {
+        self.upgraded.as_deref()
     }
 
     /// The current keys.
@@ -395,20 +426,20 @@ impl Service {
                 format!("a server's certificate has 1 to {MAX_SERVER_HOSTS} names, not {}", asked.hosts.len());
             return Err(refused(RefusalReason::Invalid, message));
         }
-        let issuer = match self.store.get::<TlsIssuer>(&TlsIssuer::key(uid))? {
-            Some(TlsIssuer { certificate, key }) => Authority::from_parts(certificate.0, key.0.into())?,
+        let (issuer, above) = match self.store.get::<TlsIssuer>(&TlsIssuer::key(uid))? {
+            Some(TlsIssuer { certificate, key, above }) => (Authority::from_parts(certificate.0, key.0.into())?, above),
             None => {
                 let issuer = keys::tls_issuer(uid, change.now)?;
                 let (certificate, key) = (Der(issuer.cert_der().to_vec()), Der(issuer.key_pkcs8().to_vec()));
-                change.batch.put(&TlsIssuer::key(uid), &TlsIssuer { certificate, key });
-                issuer
+                change.batch.put(&TlsIssuer::key(uid), &TlsIssuer { certificate, key, above: None });
+                (issuer, None)
             }
         };
         let chain = keys::certify_server(&issuer, &asked.csr.0, &asked.common_name, &asked.hosts, change.now);
         let chain =
             chain.map_err(|error| refused(RefusalReason::Invalid, format!("the server's certificate: {error}")))?;
         let [leaf, issuer, delegate] = chain.map(Der);
-        Ok((vec![leaf, issuer], Some(delegate)))
+        Ok(([leaf, issuer].into_iter().chain(above).collect(), Some(delegate)))
     }
 
     /// Makes these the keys of the account. Requests with the former keys are then refused. The new certificate of the

@@ -29,8 +29,14 @@ pub enum StoreError {
     Database { path: PathBuf, source: Box<redb::Error> },
     #[error("{what}: {source}")]
     Io { what: String, source: std::io::Error },
-    #[error("the central store contains a record that cannot be read ({key}): {why}")]
+    #[error("the central store is damaged: a record cannot be read ({key}): {why}; start central from a backup")]
     Damaged { key: String, why: String },
+    #[error("{} is damaged ({why}); start central from a backup", .path.display())]
+    Unsound { path: PathBuf, why: String },
+    #[error("a newer version of licraft has written the central store ({0}); use the newer version")]
+    Newer(String),
+    #[error("{} has the data of {}, which cannot be converted: {source}", .dir.display(), legacy::VERSION)]
+    Older { dir: PathBuf, source: legacy::Error },
 }
 
 /// Changes that are committed together or not at all.
@@ -104,7 +110,10 @@ impl Store {
         if !path.is_file() {
             return Err(StoreError::Missing(dir.to_owned()));
         }
-        let db = match Database::builder().set_cache_size(CACHE_BYTES).open(&path) {
+        // Redb panics on some kinds of damage.
+        let opened = std::panic::catch_unwind(|| Database::builder().set_cache_size(CACHE_BYTES).open(&path));
+        let unsound = |_| StoreError::Unsound { path: path.clone(), why: "redb cannot open it".into() };
+        let db = match opened.map_err(unsound)? {
             Err(redb::DatabaseError::DatabaseAlreadyOpen) => return Err(StoreError::Locked(dir.to_owned())),
             opened => opened.map_err(|e| database(&path, e))?,
         };
@@ -159,7 +168,7 @@ impl Store {
         self.under(&(key(parts) + SEPARATOR))
     }
 
-    fn under(&self, prefix: &str) -> Result<Vec<(String, Vec<u8>)>, StoreError> {
+    pub(super) fn under(&self, prefix: &str) -> Result<Vec<(String, Vec<u8>)>, StoreError> {
         let read = || -> Result<Vec<(String, Vec<u8>)>, redb::Error> {
             let table = self.db.begin_read()?.open_table(TABLE)?;
             let mut found = Vec::new();
@@ -197,13 +206,27 @@ impl Store {
     }
 }
 
-fn decode<T: DeserializeOwned>(key: &str, value: &[u8]) -> Result<T, StoreError> {
-    let damaged = |e: serde_json::Error| StoreError::Damaged { key: key.replace(SEPARATOR, "/"), why: e.to_string() };
-    serde_json::from_slice(value).map_err(damaged)
+pub(super) fn decode<T: DeserializeOwned>(key: &str, value: &[u8]) -> Result<T, StoreError> {
+    serde_json::from_slice(value).map_err(|error| {
+        let (key, why) = (key.replace(SEPARATOR, "/"), error.to_string());
+        // A newer version may add variants without a new format. Serde has no other sign of one than this text.
+        match why.starts_with("unknown variant") {
+            true => StoreError::Newer(format!("{key}: {why}")),
+            false => StoreError::Damaged { key, why },
+        }
+    })
 }
 
 fn database(path: &Path, error: impl Into<redb::Error>) -> StoreError {
-    StoreError::Database { path: path.to_owned(), source: Box::new(error.into()) }
+    use std::io::ErrorKind::{InvalidData, UnexpectedEof};
+    let path = path.to_owned();
+    match error.into() {
+        redb::Error::Corrupted(why) => StoreError::Unsound { path, why },
+        redb::Error::Io(error) if matches!(error.kind(), InvalidData | UnexpectedEof) => {
+            StoreError::Unsound { path, why: error.to_string() }
+        }
+        error => StoreError::Database { path, source: Box::new(error) },
+    }
 }
 
 /// Syncs the folders, because commits are lost if their file loses its name. This runs at every start, since an earlier

@@ -70,11 +70,12 @@ pub fn verify_file(file: &Path, format: Format) -> Result<(), CliError> {
 
 /// The entry in a line.
 fn read(line: &str) -> Result<AuditEntry, String> {
-    let json = serde_json::from_str(line).map_err(|e| e.to_string())?;
+    let mut json = serde_json::from_str(line).map_err(|e| e.to_string())?;
+    let older = legacy::audit::line(&mut json).map(license::Millis);
     let mut message = proto::DynamicMessage::new(to_json(&admin::AuditEntry::default()).0);
     from_json(&mut message, &json)?;
     let entry: admin::AuditEntry = message.transcode_to().map_err(|e| e.to_string())?;
-    let at = entry.time.as_ref().and_then(millis).ok_or("it has no time")?;
+    let at = older.or(entry.time.as_ref().and_then(millis)).ok_or("it has no time")?;
     let mut hash = [0; 32];
     hex::decode_to_slice(&entry.hash, &mut hash).map_err(|e| format!("hash: {e}"))?;
     let admin::AuditEntry { number: seq, actor, action, detail, .. } = entry;

@@ -202,7 +202,7 @@ fn verify(args: &VerifyArgs, context: &Context) -> Result<ExitCode, CliError> {
         match error {
             BackupError::WrongPassphrase => failed.hint("use the passphrase of this backup"),
             // The error says it.
-            BackupError::UnknownFormat { .. } => failed,
+            BackupError::UnknownFormat { .. } | BackupError::Older(_) => failed,
             _ => failed.hint("use another backup"),
         }
     })?;
@@ -212,6 +212,7 @@ fn verify(args: &VerifyArgs, context: &Context) -> Result<ExitCode, CliError> {
         return Ok(ExitCode::SUCCESS);
     }
     put(&format!("{} is valid. It contains {}.\n", file.display(), summary(&manifest)));
+    put(said_of_version(&manifest));
     put(&said_of_lag(&manifest));
     Ok(ExitCode::SUCCESS)
 }
@@ -247,6 +248,7 @@ async fn restore(args: RestoreArgs, context: &Context) -> Result<ExitCode, CliEr
         return Ok(ExitCode::SUCCESS);
     }
     put(&format!("This node is now a stand-alone server. Its data: {}.\n", summary(&manifest)));
+    put(said_of_version(&manifest));
     put(&said_of_lag(&manifest));
     put(&format!(
         "Next: stop all nodes of the original server. Central refuses this copy until the vendor runs\n  \
@@ -293,6 +295,15 @@ fn summary(manifest: &BackupManifest) -> String {
 
 fn count(number: u64, what: &str) -> String {
     format!("{number} {what}{}", if number == 1 { "" } else { "s" })
+}
+
+fn said_of_version(manifest: &BackupManifest) -> &'static str {
+    if !manifest.version.ends_with(backup::OLDER) {
+        return "";
+    }
+    "An older version of licraft (37524fa) saved it, and a restore converts it. Registered products go on. Upgrade \
+     central too, and synchronize each account: new products can register after that. Pair standbys and witnesses \
+     again.\n"
 }
 
 fn said_of_lag(manifest: &BackupManifest) -> String {

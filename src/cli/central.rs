@@ -179,7 +179,7 @@ async fn serve(dir: &Path, args: ServeArgs) -> Result<(), CliError> {
     telemetry::init_logs(telemetry::LogFormat::Text);
     net::raise_file_limit();
     let clock = wall_clock();
-    let service = Service::open(dir, clock.clone()).map_err(|e| failed(&e))?;
+    let service = open(dir).map_err(|e| failed(&e))?;
     let fingerprint = service.keys().fingerprint();
     let hosts = if args.hosts.is_empty() { vec![args.listen.ip().to_string()] } else { args.hosts };
     let running = serve::start(service, dir, args.listen, &hosts, clock).await.map_err(serve_failed)?;
@@ -230,11 +230,17 @@ async fn answer(dir: &Path, args: &AnswerArgs, format: Format) -> Result<(), Cli
 
 /// Carries out `request` on the store, or sends it to the central that is using the store.
 async fn ask(dir: &Path, request: AdminRequest) -> Result<AdminReply, CliError> {
-    match Service::open(dir, wall_clock()) {
+    match open(dir) {
         Ok(service) => service.admin(&caller(), request).map_err(|e| failed(&e)),
         Err(CentralError::Store(StoreError::Locked(_))) => serve::ask(dir, &request).await.map_err(serve_failed),
         Err(error) => Err(failed(&error)),
     }
+}
+
+fn open(dir: &Path) -> Result<Service, CentralError> {
+    let service = Service::open(dir, wall_clock())?;
+    service.upgraded().inspect(|note| eprintln!("{note}"));
+    Ok(service)
 }
 
 /// The user who runs this command.

@@ -35,10 +35,12 @@ pub(super) fn for_products(
     {
         match sealer.open(ServerCertificate::KEY_CONTEXT, &current.key) {
             Ok(key_pkcs8) => match current.chain.as_slice() {
-                [leaf, .., issuer] if reached.iter().all(|host| current.names.hosts.contains(host)) => {
-                    return Ok(TlsIdentity { chain: vec![leaf.clone(), issuer.clone()], key_pkcs8 });
+                [leaf, between @ .., issuer] if reached.iter().all(|host| current.names.hosts.contains(host)) => {
+                    // After the delegate, there may be the way to the vendor root, for products that trust only that.
+                    let chain = [leaf, issuer].into_iter().chain(between.get(1)).cloned().collect();
+                    return Ok(TlsIdentity { chain, key_pkcs8 });
                 }
-                [_, delegate, issuer] => {
+                [_, delegate, .., issuer] => {
                     let authority = pki::ca::Authority::from_parts(delegate.clone(), key_pkcs8)?;
                     let mut own = Ports::certificate_from(&authority, identity, address, settings, now)?;
                     own.chain.extend([delegate.clone(), issuer.clone()]);

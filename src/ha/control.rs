@@ -10,6 +10,7 @@ use super::promote::in_conflict;
 use super::running::{Running, active_name};
 use super::shared::Shared;
 use super::status::Mode;
+use super::upgrade::Waiting;
 use super::upstream::UpstreamKeeper;
 use super::{epoch, retired, set_aside};
 use arc_swap::ArcSwap;
@@ -34,10 +35,15 @@ const FIRST_ELECTION: Duration = Duration::from_secs(10);
 /// How long the end of the process waits for a command in progress.
 const VERB_AT_END: Duration = Duration::from_secs(2);
 
+/// This file in the data directory exists after `ha stop`.
+pub(super) const STOPPED: &str = "stopped";
+
 pub struct Control {
     pub(super) shared: Arc<Shared>,
     running: watch::Sender<Option<Arc<Running>>>,
     pub(super) retired_pages: Mutex<Option<retired::Pages>>,
+    /// Set while the node waits with the data of an older version.
+    pub(super) older: Mutex<Option<Waiting>>,
     /// Only one command at a time may change the mode of the node.
     pub(super) verb: tokio::sync::Mutex<()>,
 }
@@ -49,6 +55,7 @@ impl Control {
             shared,
             running: watch::channel(None).0,
             retired_pages: Mutex::default(),
+            older: Mutex::default(),
             verb: tokio::sync::Mutex::new(()),
         })
     }
@@ -65,10 +72,11 @@ impl Control {
 
     /// As [`Self::begin`], for a command that already holds the lock.
     pub(super) async fn resume(&self) -> anyhow::Result<()> {
+        *self.older.lock() = None;
         if let Some(name) = set_aside::finish_restore(self.data_dir(), (self.shared.clock)())? {
             tracing::warn!(name, "set-aside data was restored");
-            // A backup has its own new life already.
-            if name != set_aside::BACKUP && identity::exists(self.data_dir()) {
+            // A backup and converted data have their own new life already.
+            if name != set_aside::BACKUP && name != set_aside::UPGRADE && identity::exists(self.data_dir()) {
                 epoch::begin_life(self.data_dir(), &format!("data set aside as {name} was restored"), RESTORED_IDS)?;
             }
         }
@@ -77,6 +85,9 @@ impl Control {
         }
         let (config, file) = (&self.shared.config, NodeFile::load(self.data_dir())?);
         config.follow(config.set_up(&file.name, file.role())?);
+        if legacy::folder::is_older(self.data_dir()) && !self.upgrade_at_start().await? {
+            return Ok(());
+        }
         if self.retired_file().exists() {
             return self.stay_retired().await;
         }
@@ -146,6 +157,9 @@ impl Control {
     /// Why nothing runs on this node, and what to do.
     #[must_use]
     pub fn not_running(&self) -> AdminError {
+        if let Some(waiting) = self.waiting() {
+            return waiting.error();
+        }
         if let Some(why) = self.halted() {
             return AdminError::new(Kind::State, "this node has stopped").because(why).hint(HALTED);
         }
@@ -166,7 +180,7 @@ impl Control {
     }
 
     fn stopped_file(&self) -> PathBuf {
-        self.data_dir().join("stopped")
+        self.data_dir().join(STOPPED)
     }
 
     /// The connection to central. A witness has none.
@@ -192,6 +206,7 @@ impl Control {
     }
 
     pub(super) async fn start_running(&self) -> anyhow::Result<()> {
+        *self.older.lock() = None;
         self.shared.leaving.send_replace(Leaving::Stays);
         epoch::finish(self.data_dir()).await?;
         let identity = Arc::new(NodeIdentity::load(self.data_dir())?);
@@ -214,17 +229,17 @@ impl Control {
     }
 
     /// Creates the identity of the first node in a new cluster with the CA `ca`.
-    pub(super) fn founder(&self, ca: Arc<Authority>, sealer: Sealer) -> anyhow::Result<NodeIdentity> {
+    pub(super) fn founder(&self, node_id: u64, ca: Arc<Authority>, sealer: Sealer) -> anyhow::Result<NodeIdentity> {
         let Timings { heartbeat_ms, election_min_ms, election_max_ms } = Timings::default();
         let (now, config) = ((self.shared.clock)(), &self.shared.config);
         let (name, key) = (&config.name, SigningKey::generate(Algorithm::Es256)?);
         let cluster_id = hex::encode(random::bytes::<16>());
         let hosts = node_hosts(config.address, config.raft.listen.ip(), name);
-        let cert = node_certificate(1, &cluster_id, name, hosts, node_life(now, now));
+        let cert = node_certificate(node_id, &cluster_id, name, hosts, node_life(now, now));
         let cert = ca.issue_leaf(&ca::csr(&key, name)?, &cert)?;
         Ok(NodeIdentity {
             file: NodeFile {
-                node_id: 1,
+                node_id,
                 name: name.clone(),
                 witness: false,
                 cluster_id,
@@ -247,7 +262,7 @@ impl Control {
     fn fresh_identity(&self) -> anyhow::Result<NodeIdentity> {
         let subject = format!("{} cluster CA", self.shared.config.name);
         let ca = Authority::self_signed(&subject, CLUSTER_CA_DAYS, (self.shared.clock)())?;
-        self.founder(Arc::new(ca), Sealer::generate())
+        self.founder(1, Arc::new(ca), Sealer::generate())
     }
 
     /// Forms a cluster of one node, and commits the first commands.

@@ -130,10 +130,12 @@ impl Control {
             conflict: None,
             stranded: None,
             halted: None,
+            older: None,
         };
         // Check the disk only in this case. While the node runs, a disk that hangs would block this.
         let Some(running) = running else {
             facts.mode = self.mode_without_running();
+            facts.older = self.waiting().map(|waiting| waiting.in_words());
             facts.halted = self.halted().or_else(|| self.why_retired());
             if let Ok(file) = NodeFile::load(self.data_dir()) {
                 facts.judged.me = file.node_id;

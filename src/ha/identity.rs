@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use store::{Epoch, Store};
+use store::{Epoch, Store, StoreError};
 use zeroize::Zeroizing;
 
 /// Certificates of nodes are valid for 90 days. The node renews them itself.
@@ -84,6 +84,8 @@ pub enum IdentityError {
         path = path.display()
     )]
     StoreGone { path: PathBuf },
+    #[error("a newer version of licraft has written {path}; use the newer version on this node", path = path.display())]
+    Newer { path: PathBuf },
     #[error(transparent)]
     Pki(#[from] PkiError),
 }
@@ -180,7 +182,7 @@ impl NodeFile {
     pub fn load(data_dir: &Path) -> Result<Self, IdentityError> {
         let path = data_dir.join(NODE_FILE);
         let read = serde_json::from_slice(&read(&path)?);
-        read.map_err(|e| IdentityError::Damaged { path, why: e.to_string() })
+        read.map_err(|error| unreadable(data_dir, NODE_FILE, error))
     }
 
     /// Writes the data of a node atomically, and syncs it to disk.
@@ -259,16 +261,18 @@ impl NodeIdentity {
     /// When a file is missing or damaged.
     pub fn load(data_dir: &Path) -> Result<Self, IdentityError> {
         let file = NodeFile::load(data_dir)?;
-        let mut ca = ca::certificates_from_pem(&read(&data_dir.join(CA_CERT))?)?.into_iter();
+        let mut ca = parse(data_dir, CA_CERT, ca::certificates_from_pem)?.into_iter();
         let (certificate, bridges) = (ca.next().unwrap_or_default(), ca.collect());
-        let pem = Zeroizing::new(read(&data_dir.join(NODE_KEY))?);
-        let tls = TlsIdentity { chain: ca::certificates_from_pem(&pem)?, key_pkcs8: ca::key_from_pem(&pem)? };
+        let tls = parse(data_dir, NODE_KEY, |pem| {
+            Ok(TlsIdentity { chain: ca::certificates_from_pem(pem)?, key_pkcs8: ca::key_from_pem(pem)? })
+        })?;
         let (authority, sealer) = if file.witness {
             (None, None)
         } else {
-            let key = Zeroizing::new(read(&data_dir.join(CA_KEY))?);
-            let authority = Authority::from_parts(certificate.clone(), key)?;
-            (Some(Arc::new(authority)), Some(Sealer::load(&data_dir.join(SEALING_KEY))?))
+            let authority =
+                parse(data_dir, CA_KEY, |key| Authority::from_parts(certificate.clone(), key.to_vec().into()))?;
+            let sealer = Sealer::load(&data_dir.join(SEALING_KEY));
+            (Some(Arc::new(authority)), Some(sealer.map_err(|error| unusable(data_dir, SEALING_KEY, error))?))
         };
         let ca = ArcSwap::from_pointee(ClusterCa { certificate, bridges, authority });
         Ok(Self { file, ca, sealer, tls: ArcSwap::from_pointee(tls) })
@@ -331,6 +335,27 @@ impl NodeIdentity {
 
 fn read(path: &Path) -> Result<Vec<u8>, IdentityError> {
     std::fs::read(path).map_err(|source| IdentityError::Io { what: "reading", path: path.to_owned(), source })
+}
+
+/// Reads a file with keys or certificates.
+fn parse<T>(data_dir: &Path, name: &str, parse: impl Fn(&[u8]) -> Result<T, PkiError>) -> Result<T, IdentityError> {
+    parse(&Zeroizing::new(read(&data_dir.join(name))?)).map_err(|error| unusable(data_dir, name, error))
+}
+
+fn unusable(data_dir: &Path, name: &str, error: PkiError) -> IdentityError {
+    match error {
+        PkiError::Io { .. } => error.into(),
+        PkiError::Newer(_) => IdentityError::Newer { path: data_dir.join(name) },
+        _ => unreadable(data_dir, name, error),
+    }
+}
+
+/// These files have no format of their own, so the store says whether a newer version has written them.
+fn unreadable(data_dir: &Path, name: &str, why: impl ToString) -> IdentityError {
+    match Store::check_format(&data_dir.join(super::set_aside::STORE)) {
+        Err(StoreError::Format { .. }) => IdentityError::Newer { path: data_dir.to_owned() },
+        _ => IdentityError::Damaged { path: data_dir.join(name), why: why.to_string() },
+    }
 }
 
 fn node_pem(tls: &TlsIdentity) -> Zeroizing<String> {

@@ -41,5 +41,6 @@ pub mod supervisor;
 pub mod switch;
 mod switchover;
 mod teardown;
+mod upgrade;
 mod upstream;
 mod verdict;

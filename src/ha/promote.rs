@@ -29,7 +29,7 @@ impl Control {
         let Stakes { others, lacks } = look(&running.replica).stakes()?;
         let newest = rfc3339(running.ledger().state().now());
         let lacks = lacks.map(|why| format!("licenses granted after {newest} may be unknown here: {why}"));
-        Ok(PromotionStakes { others, lacks: lacks.unwrap_or_default() })
+        Ok(PromotionStakes { others, lacks: lacks.unwrap_or_default(), next: String::new() })
     }
 
     /// Promotes this node for the reason `why`. If it may lack data, `accept_data_loss` is needed.

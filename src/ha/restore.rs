@@ -1,19 +1,22 @@
 //! Backups on this node: creates the content of a backup, and restores one.
 
 use super::control::{Control, internal, wait_serving};
+use super::deploy::node_info;
 use super::facts::{look, whole_ms};
+use super::identity::NodeIdentity;
 use super::running::Running;
 use super::set_aside;
 use super::status::Mode;
 use anyhow::Context;
 use backup::{Backup, Lag, Manifest};
 use calls::Progress;
-use config::NodeRole;
-use license::{MAX_RESTORE_MARK, Member};
+use config::{Config, NodeRole};
+use license::{MAX_RESTORE_MARK, Member, Millis, State};
 use net::{AdminError, Kind};
 use pki::random;
 use pki::seal::Sealer;
-use store::{LeaderId, LogId, NodeInfo, Store, StoreOptions};
+use std::path::PathBuf;
+use store::{LeaderId, LogId, Store, StoreOptions};
 
 impl Control {
     /// The newest applied state and the keys that it needs.
@@ -55,7 +58,10 @@ impl Control {
         }
         match self.current() {
             Some(running) => look(&running.replica).may_begin_anew()?,
-            None if self.mode_without_running() == Mode::Stopped && self.halted().is_none() => {
+            None if self.mode_without_running() == Mode::Stopped
+                && self.halted().is_none()
+                && self.waiting().is_none() =>
+            {
                 return Err(AdminError::new(Kind::State, "the cluster is stopped on this node")
                     .because("it cannot check whether the other nodes still serve licenses")
                     .hint("run `licraft ha start`, then repeat the command"));
@@ -63,48 +69,58 @@ impl Control {
             None => {}
         }
         progress.step("Preparing the data...");
-        self.stage(backup).await.map_err(internal)?;
+        self.stage_backup(backup).await.map_err(internal)?;
         if self.current().is_some() {
             progress.step("Stopping this node...");
         }
         self.stop_running("a backup is restored").await;
-        set_aside::begin_restore_of_backup(self.data_dir()).map_err(internal)?;
+        set_aside::begin_restore_of_staged(self.data_dir(), set_aside::BACKUP).map_err(internal)?;
         progress.step("Starting with the backup...");
         self.resume().await.map_err(internal)?;
         wait_serving(self.need_running()?).await
     }
 
-    /// Prepares a new data directory next to the present one.
-    async fn stage(&self, backup: Backup) -> anyhow::Result<()> {
-        let (now, config) = ((self.shared.clock)(), &self.shared.config);
-        let identity = self.founder(backup.ca, backup.sealer)?;
-        let info = NodeInfo {
-            name: config.name.clone(),
-            public_address: config.address.to_string(),
-            cluster_address: config.raft.listen.to_string(),
-            witness: false,
-        };
-        let member = Member {
-            node_id: identity.file.node_id,
-            name: info.name.clone(),
-            public_address: info.public_address.clone(),
-            cluster_address: info.cluster_address.clone(),
-            witness: false,
-            key_hash: identity.key_hash()?,
-            joined: now,
-            retired: None,
-        };
+    async fn stage_backup(&self, backup: Backup) -> anyhow::Result<()> {
+        let now = (self.shared.clock)();
+        let identity = self.founder(1, backup.ca, backup.sealer)?;
+        let member = first_member(&self.shared.config, &identity, now)?;
         let mark = random::u128() % u128::from(MAX_RESTORE_MARK) + 1;
-        let state = backup.state.restored(now, u64::try_from(mark)?, member);
+        let state = backup.state.restored(now, u64::try_from(mark)?, member.clone());
+        self.stage(set_aside::BACKUP, &identity, &member, state, backup.manifest.index).await.map(drop)
+    }
+
+    /// Prepares a new data directory with this `name` next to the present one. Its log starts after `index`.
+    pub(super) async fn stage(
+        &self,
+        name: &str,
+        identity: &NodeIdentity,
+        member: &Member,
+        state: State,
+        index: u64,
+    ) -> anyhow::Result<PathBuf> {
         // Batches contain the term, and batches with a term up to this one are refused.
-        let term = state.meta().last_batch.0;
-        let leader_id = LeaderId { term, node_id: identity.file.node_id };
-        let first = LogId { leader_id, index: backup.manifest.index };
-        let staged = set_aside::stage_backup(self.data_dir()).context("making room for the backup")?;
+        let leader_id = LeaderId { term: state.meta().last_batch.0, node_id: member.node_id };
+        let (first, info) = (LogId { leader_id, index }, node_info(member));
+        let staged = set_aside::stage(self.data_dir(), name).with_context(|| format!("making room for the {name}"))?;
         let store = staged.join(set_aside::STORE);
         Store::begin_with(&store, StoreOptions::default(), state, first, info).await.context("making the store")?;
-        Ok(identity.create(&staged)?)
+        identity.create(&staged)?;
+        Ok(staged)
     }
+}
+
+/// The record of this node as the first member of a cluster.
+pub(super) fn first_member(config: &Config, identity: &NodeIdentity, now: Millis) -> anyhow::Result<Member> {
+    Ok(Member {
+        node_id: identity.file.node_id,
+        name: config.name.clone(),
+        public_address: config.address.to_string(),
+        cluster_address: config.raft.listen.to_string(),
+        witness: false,
+        key_hash: identity.key_hash()?,
+        joined: now,
+        retired: None,
+    })
 }
 
 /// The newest entry that this node knows, and the time since it has heard from the active node.

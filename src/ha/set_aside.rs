@@ -25,6 +25,8 @@ const ENDS: [&str; 4] = [UNFINISHED, COPYING, RESTORING, RETURNING];
 
 /// The name of data from a backup while it is being restored.
 pub(super) const BACKUP: &str = "backup";
+/// The same for the converted data of an older version.
+pub(super) const UPGRADE: &str = "upgrade";
 
 /// What happens to the store. The other files are copied.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -39,9 +41,13 @@ pub(super) enum Keep {
 /// # Errors
 /// When something cannot be moved. The moved files are in the unfinished folder.
 pub(super) fn set_aside(data_dir: &Path, now: Millis, why: &str) -> io::Result<Option<PathBuf>> {
+    set_some_aside(data_dir, now, why, |_| true)
+}
+
+fn set_some_aside(data_dir: &Path, now: Millis, why: &str, some: fn(&Path) -> bool) -> io::Result<Option<PathBuf>> {
     let keep = data_dir.join(FOLDER);
     let unfinished = named(&keep, UNFINISHED)?;
-    let entries: Vec<PathBuf> = entries(data_dir)?.into_iter().filter(|path| *path != keep).collect();
+    let entries: Vec<PathBuf> = entries(data_dir)?.into_iter().filter(|path| *path != keep && some(path)).collect();
     if entries.is_empty() && unfinished.is_none() {
         return Ok(None);
     }
@@ -52,6 +58,7 @@ pub(super) fn set_aside(data_dir: &Path, now: Millis, why: &str) -> io::Result<O
     fs::create_dir_all(&unfinished)?;
     move_all(entries, &unfinished)?;
     fs::write(unfinished.join(WHY), why)?;
+    sync([unfinished.as_path()])?;
     let name = without(&unfinished, UNFINISHED);
     fs::rename(&unfinished, &name)?;
     sync([keep.as_path(), data_dir])?;
@@ -171,13 +178,13 @@ pub(super) fn begin_restore(data_dir: &Path, name: &str) -> io::Result<()> {
     sync([keep.as_path()])
 }
 
-/// Creates an empty folder for the data of a backup, which [`begin_restore_of_backup`] then restores. An old folder
-/// from before a crash is deleted.
+/// Creates an empty folder for new data with this `name`, which [`begin_restore_of_staged`] then restores. An old
+/// folder from before a crash is deleted.
 ///
 /// # Errors
 /// When it cannot be created.
-pub(super) fn stage_backup(data_dir: &Path) -> io::Result<PathBuf> {
-    let staged = data_dir.join(FOLDER).join(format!("{BACKUP}{COPYING}"));
+pub(super) fn stage(data_dir: &Path, name: &str) -> io::Result<PathBuf> {
+    let staged = data_dir.join(FOLDER).join(format!("{name}{COPYING}"));
     if staged.exists() {
         fs::remove_dir_all(&staged)?;
     }
@@ -185,16 +192,16 @@ pub(super) fn stage_backup(data_dir: &Path) -> io::Result<PathBuf> {
     Ok(staged)
 }
 
-/// Decides to restore the data in the folder from [`stage_backup`]. [`finish_restore`] does the
-/// work and returns [`BACKUP`].
+/// Decides to restore the data in the folder from [`stage`]. [`finish_restore`] does the
+/// work and returns `name`.
 ///
 /// # Errors
 /// When this fails. Then nothing has changed.
-pub(super) fn begin_restore_of_backup(data_dir: &Path) -> io::Result<()> {
+pub(super) fn begin_restore_of_staged(data_dir: &Path, name: &str) -> io::Result<()> {
     let keep = data_dir.join(FOLDER);
-    let staged = keep.join(format!("{BACKUP}{COPYING}"));
+    let staged = keep.join(format!("{name}{COPYING}"));
     sync([staged.as_path()])?;
-    fs::rename(&staged, keep.join(format!("{BACKUP}{RESTORING}")))?;
+    fs::rename(&staged, keep.join(format!("{name}{RESTORING}")))?;
     sync([keep.as_path(), data_dir])
 }
 
@@ -206,7 +213,13 @@ pub(super) fn begin_restore_of_backup(data_dir: &Path) -> io::Result<()> {
 pub(super) fn finish_restore(data_dir: &Path, now: Millis) -> io::Result<Option<String>> {
     let keep = data_dir.join(FOLDER);
     if let Some(restoring) = named(&keep, RESTORING)? {
-        set_aside(data_dir, now, "other data was restored")?;
+        if without(&restoring, RESTORING).ends_with(UPGRADE) {
+            // Nobody has asked for this, so a node file or a socket in the folder must stay.
+            let is_data = |path: &Path| legacy::folder::FILES.iter().any(|name| path.ends_with(name));
+            set_some_aside(data_dir, now, &format!("the data of {} was converted", legacy::VERSION), is_data)?;
+        } else {
+            set_aside(data_dir, now, "other data was restored")?;
+        }
         let name = without(&restoring, RESTORING).to_string_lossy().into_owned();
         fs::rename(&restoring, format!("{name}{RETURNING}"))?;
         sync([keep.as_path()])?;

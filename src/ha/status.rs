@@ -69,6 +69,8 @@ pub struct Facts {
     pub stranded: Option<String>,
     /// Why this node takes no part until it is provisioned again.
     pub halted: Option<String>,
+    /// Why this node waits with the data of an older version, and what to do.
+    pub older: Option<String>,
 }
 
 /// The status of the cluster for the operator.

@@ -36,6 +36,9 @@ pub(super) fn verdict(facts: &Facts, status: &ClusterStatus) -> String {
              provision-standby` to join a cluster, or `licraft backup restore`."
                 .into()
         }
+        ClusterState::Stopped | ClusterState::Retired if facts.older.is_some() => {
+            facts.older.clone().unwrap_or_default()
+        }
         ClusterState::Stopped => match &facts.halted {
             Some(why) => format!(
                 "This node has stopped: {why}. Nothing is deleted. Run `licraft ha remove {this}` on the active node \

@@ -209,6 +209,9 @@ pub fn from_json(message: &mut DynamicMessage, json: &Json) -> Result<(), String
     let Json::Object(members) = json else { return Err(format!("{} must be an object", short(json))) };
     for (name, json) in members {
         let field = field(&message.descriptor(), name)?;
+        if name != field.json_name() && members.contains_key(field.json_name()) {
+            return Err(format!("{name} and {} are the same; give only one", field.json_name()));
+        }
         if json.is_null() {
             continue;
         }
@@ -248,7 +251,8 @@ pub fn from_text(message: &mut DynamicMessage, name: &str, text: &str) -> Result
 }
 
 fn field(message: &MessageDescriptor, name: &str) -> Result<FieldDescriptor, String> {
-    message.get_field_by_json_name(name).ok_or_else(|| {
+    // The name in the `.proto` file counts too, as in the JSON of Protocol Buffers: `virtual_account`.
+    message.get_field_by_json_name(name).or_else(|| message.get_field_by_name(name)).ok_or_else(|| {
         let known: Vec<_> = message.fields().map(|field| field.json_name().to_owned()).collect();
         match known.is_empty() {
             true => format!("{name} is not known here: nothing is to be given"),

@@ -84,15 +84,17 @@ pub(super) fn try_lock(file: &File, operation: FlockOperation) -> io::Result<boo
 /// The format number of `root`, or `None` if there is no store. Refuses unknown formats.
 pub(super) fn read_format(root: &Path) -> Result<Option<u32>, StoreError> {
     let path = root.join(FORMAT_FILE);
-    let text = match fs::read_to_string(&path) {
-        Ok(text) => text,
+    let text = match fs::read(&path) {
+        Ok(bytes) => String::from_utf8_lossy(&bytes).into_owned(),
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
         Err(error) => return Err(StoreError::io("read", &path)(error)),
     };
     let number = text.strip_prefix("licraft data, format ").and_then(|rest| rest.trim_end().parse().ok());
+    let found = text.trim_end().chars().take(80).collect();
     match number {
         Some(DIR_FORMAT) => Ok(number),
-        _ => Err(StoreError::Format { path, found: text.chars().take(80).collect() }),
+        Some(newer) if newer > DIR_FORMAT => Err(StoreError::Format { path, found }),
+        _ => Err(StoreError::NoFormat { path, found }),
     }
 }
 

@@ -18,11 +18,14 @@ pub enum StoreError {
     /// Another process uses the directory.
     #[error("{0} is in use by another licraft process; stop it first")]
     Locked(PathBuf),
-    /// A newer version has written the directory, or it does not belong to licraft.
-    #[error(
-        "{path} is not a licraft data directory of a format this version knows ({found}); use the version that wrote it, or another data_dir"
-    )]
+    /// A newer version has written the directory.
+    #[error("a newer version of licraft has written {path} ({found}); use the newer version on this node")]
     Format { path: PathBuf, found: String },
+    /// The directory does not name a format.
+    #[error(
+        "{path} is damaged, or is not licraft's ({found}); check data_dir, restore a backup, or provision this node again"
+    )]
+    NoFormat { path: PathBuf, found: String },
     /// A newer version of licraft has written something in the file.
     #[error("{path}: {source}")]
     Newer {
@@ -39,8 +42,8 @@ pub enum StoreError {
     LogDamaged { path: PathBuf, offset: u64, why: String },
     /// Image and snapshot are missing or damaged, and the log no longer has its first entries.
     #[error(
-        "the state cannot be rebuilt in {dir}: {why}. The data is left as it is; provision this node again (licraft ha \
-         provision-standby --replace), or restore a backup"
+        "the data is damaged, and the state cannot be rebuilt in {dir}: {why}. The data is left as it is; provision \
+         this node again (licraft ha provision-standby --replace), or restore a backup"
     )]
     Reseed { dir: PathBuf, why: String },
     /// There is too little free space to open the store.

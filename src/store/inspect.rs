@@ -37,7 +37,7 @@ pub struct ImageReport {
 /// When `root` is not a data directory, or cannot be read.
 pub fn inspect(root: &Path) -> Result<Inspection, StoreError> {
     if dir::read_format(root)?.is_none() {
-        return Err(StoreError::Format { path: root.to_owned(), found: "no FORMAT file".into() });
+        return Err(StoreError::NoFormat { path: root.to_owned(), found: "no FORMAT file".into() });
     }
     let path = root.join("LOCK");
     let lock = File::open(&path).map_err(StoreError::io("open", &path))?;

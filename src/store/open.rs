@@ -71,6 +71,14 @@ impl Default for StoreOptions {
 pub struct Store;
 
 impl Store {
+    /// Checks only that this version knows the format of the store in `dir`, if there is one.
+    ///
+    /// # Errors
+    /// [`StoreError::Format`] for a store of a newer version.
+    pub fn check_format(dir: &Path) -> Result<(), StoreError> {
+        super::dir::read_format(dir).map(drop)
+    }
+
     /// Whether `dir` has a store, with at least a log.
     #[must_use]
     pub fn exists(dir: &Path) -> bool {

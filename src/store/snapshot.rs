@@ -332,7 +332,7 @@ impl<R: Read> SnapshotReader<R> {
             return Err(damaged("it does not start like a snapshot"));
         }
         let found = u16::from_le_bytes([head[8], head[9]]);
-        if found != SNAPSHOT_FORMAT {
+        if found > SNAPSHOT_FORMAT {
             return Err(CodecError::UnknownFormat { what: "snapshot", found, known: SNAPSHOT_FORMAT }.into());
         }
         let meta = sized(&mut input, &head[10..])?;

@@ -215,7 +215,7 @@ impl ClusterControl for Cluster {
             progress.step("Serving in epoch 2...");
         }
         let lacks = "licenses granted after 2023-11-14T22:13:20Z may be unknown here: this node had no vote";
-        Ok(PromotionStakes { others: vec!["secondary-node".into()], lacks: lacks.into() })
+        Ok(PromotionStakes { others: vec!["secondary-node".into()], lacks: lacks.into(), next: String::new() })
     }
     async fn resolve(&self, keep: String, progress: Progress) -> Result<(), AdminError> {
         progress.step(format!("Asking {keep} to continue..."));

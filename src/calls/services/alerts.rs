@@ -14,6 +14,9 @@ use tonic::{Request, Response, Status};
 impl alerts_server::Alerts for Service {
     async fn list(&self, request: Request<ListAlertsRequest>) -> Result<Response<ListAlertsReply>, Status> {
         let (call, mut asked) = Call::split(request)?;
+        if asked.after.is_some() {
+            return Err(AdminError::new(Kind::Invalid, "only the history of alerts takes `after`").into());
+        }
         let state = self.state();
         let seen = seen(call.view(&state), std::mem::take(&mut asked.account))?;
         let mut alerts: Vec<_> = state.alerts().filter(|alert| seen(alert)).collect();
@@ -26,7 +29,13 @@ impl alerts_server::Alerts for Service {
         let (call, mut asked) = Call::split(request)?;
         let state = self.state();
         let seen = seen(call.view(&state), std::mem::take(&mut asked.account))?;
-        let cleared = state.past_alerts(0).rev().filter(|past| seen(&past.alert)).map(|past| Alert {
+        let mut cleared: Vec<_> =
+            state.past_alerts(asked.after.unwrap_or(0)).filter(|past| seen(&past.alert)).collect();
+        if asked.after.is_none() {
+            cleared.reverse();
+        }
+        let cleared = cleared.into_iter().map(|past| Alert {
+            number: Some(past.seq),
             cleared: time(past.cleared),
             cleared_by: Some(past.cleared_by.clone()),
             ..message(&state, &past.alert)
@@ -73,6 +82,7 @@ fn message(state: &State, alert: &license::Alert) -> Alert {
         source: alert.key.source.clone(),
         severity: Severity::from(alert.severity).into(),
         raised: time(alert.raised),
+        number: None,
         cleared: None,
         cleared_by: None,
         acknowledged: seen.is_some(),

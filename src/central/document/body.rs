@@ -275,7 +275,8 @@ pub struct SyncResponse {
     pub account: String,
     pub seq: u64,
     pub entitlements: Vec<LicenseTerms>,
-    /// The requested certificate and that of its issuer, which issues certificates only for this server.
+    /// The requested certificate and that of its issuer, which issues certificates only for this server. Then the
+    /// issuing CA, if it has certified that issuer.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub certificate: Vec<Der>,
     /// A CA certificate for the same key, from the same issuer.

@@ -37,6 +37,8 @@ pub enum DocumentError {
     WrongType { found: String, expected: &'static str },
     #[error("the document has version {0}; this program knows versions up to {WITH_POLICY}: update it")]
     Version(u32),
+    #[error("{} has written the request: upgrade that server, then synchronize again", legacy::VERSION)]
+    Older,
     #[error("the document's signature is not valid: {0}")]
     Signature(#[from] PkiError),
     /// The signature is valid, but the document is for another server or answers another request.
@@ -134,7 +136,10 @@ impl SignedRequest {
     }
 
     fn parse(payload: &[u8]) -> Result<Self, DocumentError> {
-        serde_json::from_slice(payload).map_err(|e| DocumentError::Malformed(format!("a request: {e}")))
+        serde_json::from_slice(payload).map_err(|error| match legacy::central::is_older_request(payload) {
+            true => DocumentError::Older,
+            false => DocumentError::Malformed(format!("a request: {error}")),
+        })
     }
 }
 

@@ -42,7 +42,11 @@ pub async fn promote(args: Args, context: &Context) -> Result<ExitCode, CliError
     eprintln!("WARNING: {}", warning(&stakes, accept_data_loss));
     args.yes.insist("Promote this node? Enter 'yes' to continue: ")?;
     ask_for(PromoteRequest { only_look: false, accept_data_loss }, context).await?;
-    context.done("This node is active. When the other nodes come back, they copy its data and join again.", &());
+    let next = match stakes.next.as_str() {
+        "" => "When the other nodes come back, they copy its data and join again.",
+        next => next,
+    };
+    context.done(&format!("This node is active. {next}"), &());
     Ok(ExitCode::SUCCESS)
 }
 

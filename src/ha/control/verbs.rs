@@ -171,7 +171,7 @@ impl ClusterControl for Control {
         if self.current().is_some() {
             return Ok(());
         }
-        if self.mode_without_running() != Mode::Stopped || self.halted().is_some() {
+        if self.mode_without_running() != Mode::Stopped || self.halted().is_some() || self.waiting().is_some() {
             return self.need_running().map(drop);
         }
         progress.step("Starting Cluster (raft)...");
@@ -212,6 +212,9 @@ impl ClusterControl for Control {
 
     async fn promote(&self, request: PromoteRequest, progress: Progress) -> Result<PromotionStakes, AdminError> {
         let _verb = self.verb.lock().await;
+        if let Some(waiting) = self.waiting() {
+            return self.promote_older(&waiting, &request, &progress).await;
+        }
         let running = self.need_running()?;
         if request.only_look {
             return Self::stakes(&running);

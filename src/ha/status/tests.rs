@@ -42,6 +42,7 @@ fn facts() -> Facts {
         conflict: None,
         stranded: None,
         halted: None,
+        older: None,
     }
 }
 

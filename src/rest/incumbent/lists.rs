@@ -37,6 +37,7 @@ pub struct Wanted {
     offset: Option<i64>,
     /// The names of virtual accounts. Empty: all.
     #[serde(deserialize_with = "read::texts")]
+    #[serde(alias = "virtual_accounts")]
     virtual_accounts: Vec<String>,
 }
 

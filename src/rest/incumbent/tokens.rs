@@ -90,12 +90,12 @@ const _: () = assert!(MAX_PAGE >= license::MAX_TOKENS_PER_VIRTUAL_ACCOUNT);
 pub struct NewToken {
     description: String,
     /// Days, 1 to 365.
-    #[serde(deserialize_with = "number")]
+    #[serde(deserialize_with = "number", alias = "expires_after_days")]
     expires_after_days: Option<i64>,
     /// 0: no limit.
-    #[serde(deserialize_with = "number")]
+    #[serde(deserialize_with = "number", alias = "max_uses")]
     max_uses: Option<i64>,
-    #[serde(deserialize_with = "flag")]
+    #[serde(deserialize_with = "flag", alias = "export_controlled")]
     export_controlled: bool,
     /// The serial number of a device that may register again once with another key. Empty: none.
     replaces: String,

@@ -66,7 +66,7 @@ impl Segment {
         let mut found = [0; HEADER];
         file.read_exact_at(&mut found, 0).map_err(|_| damaged("the file header is missing"))?;
         let format = u16::from_le_bytes([found[8], found[9]]);
-        if found[..8] == *MAGIC && format != LOG_FORMAT {
+        if found[..8] == *MAGIC && format > LOG_FORMAT {
             let found = format!("log format {format}, known is {LOG_FORMAT}");
             return Err(StoreError::Format { path: path.to_owned(), found });
         }
