@@ -8,6 +8,7 @@ mod cluster_sim;
 mod demo;
 mod docs;
 mod fuzz;
+mod legacy;
 mod listing;
 mod pages;
 mod product;
