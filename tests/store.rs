@@ -9,3 +9,4 @@ mod results;
 mod suite;
 mod support;
 mod types;
+mod version_2;

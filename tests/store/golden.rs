@@ -8,7 +8,7 @@ use licraft::store::*;
 use openraft::storage::{RaftLogReader, RaftLogStorage, RaftSnapshotBuilder, RaftStateMachine};
 use std::path::{Path, PathBuf};
 
-fn golden(name: &str, make: impl FnOnce() -> Vec<u8>) -> Vec<u8> {
+pub fn golden(name: &str, make: impl FnOnce() -> Vec<u8>) -> Vec<u8> {
     let path = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("tests/golden").join(name);
     if !path.exists() && std::env::var_os("LICRAFT_WRITE_GOLDEN").is_some() {
         std::fs::create_dir_all(path.parent().unwrap()).unwrap();

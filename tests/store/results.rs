@@ -1,17 +1,17 @@
 //! What commands do, and the texts that they leave, are the same in all programs that support a data version. Otherwise the
 //! nodes of a cluster with two versions would differ.
 
+use super::golden::golden;
 use licraft::license::*;
 use licraft::store::{codec, state_digest};
 use proptest::strategy::{Strategy, ValueTree};
 use proptest::test_runner::{Config, RngAlgorithm, TestRng, TestRunner};
 use std::fmt::Write;
-use std::path::Path;
 use testkit::rig::lively;
 use testkit::steps::steps;
 
 /// The requests of one server, with their times.
-type Requests = Vec<(Millis, Request)>;
+pub type Requests = Vec<(Millis, Request)>;
 
 /// Random commands for some servers.
 fn random() -> Vec<Requests> {
@@ -38,24 +38,26 @@ fn results(servers: &[Requests]) -> String {
     results
 }
 
+/// The pinned requests of a data version.
+pub fn pinned(version: u64) -> Vec<Requests> {
+    let make = if version == 1 { random } else { super::version_2::random };
+    codec::decode(&golden(&format!("commands-{version}.bin"), || codec::encode(&make()).unwrap())).unwrap()
+}
+
 #[test]
-fn commands_have_the_same_results_in_all_programs_with_this_data_version() {
-    let file = |name: &str| Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/golden").join(name);
-    let (commands, expected) = (file("commands-1.bin"), file("results-1.txt"));
-    let write = std::env::var_os("LICRAFT_WRITE_GOLDEN").is_some();
-    if write && !commands.exists() {
-        std::fs::write(&commands, codec::encode(&random()).unwrap()).unwrap();
+fn commands_have_the_same_results_in_all_programs_with_their_data_version() {
+    for version in [1, 2] {
+        let mut servers = pinned(version);
+        let expected = golden(&format!("results-{version}.txt"), || results(&servers).into_bytes());
+        assert!(
+            results(&servers).as_bytes() == expected,
+            "the effect of a command has changed, or a text that it leaves in the state. Keep the old one where \
+             State::data_version is {version}"
+        );
+        // One other letter in the state is enough.
+        servers[0].iter_mut().for_each(|(_, request)| request.actor.push('s'));
+        assert!(results(&servers).as_bytes() != expected);
     }
-    let found = results(&codec::decode::<Vec<Requests>>(&std::fs::read(commands).unwrap()).unwrap());
-    if write && !expected.exists() {
-        std::fs::write(&expected, &found).unwrap();
-    }
-    assert!(
-        found == std::fs::read_to_string(expected).unwrap(),
-        "the effect of a command has changed, or a text that it leaves in the state. Keep the old one where \
-         State::data_version is 1. Before 0.1.0 is released, you can delete results-1.txt instead, and run this test with \
-         LICRAFT_WRITE_GOLDEN=1"
-    );
 }
 
 #[test]
