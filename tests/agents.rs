@@ -1,6 +1,7 @@
 //! The agents for all languages, built and used as `src/sdk/README.md` says.
 
 mod orders;
+mod pins;
 
 use serde_json::{Value, json};
 use std::io::{BufRead, BufReader, Lines, Write};

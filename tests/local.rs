@@ -5,6 +5,7 @@
 mod central;
 mod cli;
 mod cluster_sim;
+mod compatibility;
 mod demo;
 mod docs;
 mod fuzz;

@@ -34,6 +34,8 @@ pub mod observer;
 #[cfg(feature = "system")]
 pub mod pages;
 #[cfg(feature = "system")]
+pub mod pins;
+#[cfg(feature = "system")]
 pub mod proxy;
 #[cfg(feature = "system")]
 pub mod response;

@@ -1,0 +1,96 @@
+//! What a running site answers, as facts: JSON and metrics.
+
+use serde_json::Value;
+use testkit::pins::{Facts, Site, assert_breaks, assert_grows};
+
+/// A row is found again by the first of these members, whatever its place in the list and its new members.
+const KEYS: &str = "id key accountId number time raised date name user tag license account";
+
+/// Calls `leaf` with each value and its path. `row` names the rows of a list.
+fn walk(path: &str, value: &Value, row: fn(&Value) -> String, leaf: &mut dyn FnMut(&str, &Value)) {
+    leaf(path, value);
+    match value {
+        Value::Object(members) => members.iter().for_each(|(name, of)| walk(&format!("{path}.{name}"), of, row, leaf)),
+        Value::Array(rows) => rows.iter().for_each(|of| walk(&format!("{path}[{}]", row(of)), of, row, leaf)),
+        _ => {}
+    }
+}
+
+/// The names in an answer, and their types.
+pub fn names(of: &str, answer: &Value) -> Facts {
+    let mut facts = Facts::new();
+    walk(&format!("{of} "), answer, |_| String::new(), &mut |path, value| {
+        let kind = match value {
+            Value::Null => None,
+            Value::Bool(_) => Some("boolean"),
+            Value::Number(_) => Some("number"),
+            Value::String(_) => Some("string"),
+            Value::Array(_) => Some("list"),
+            Value::Object(_) => Some("object"),
+        };
+        facts.extend([path.trim_end().to_owned()].into_iter().chain(kind.map(|kind| format!("{path}: {kind}"))));
+    });
+    facts
+}
+
+/// The names in all that the commands of a site have printed.
+pub fn printed(site: &Site) -> Facts {
+    let root = licraft::cli::definition();
+    let of = |line: &str| {
+        let mut command = &root;
+        let words = line.split(' ').map_while(|word| command.find_subcommand(word).inspect(|inner| command = inner));
+        words.map(clap::Command::get_name).collect::<Vec<_>>().join(" ")
+    };
+    site.printed.iter().flat_map(|(line, answer)| names(&of(line), answer)).collect()
+}
+
+/// The values in an answer.
+pub fn values(of: &str, answer: &Value) -> Facts {
+    let row = |row: &Value| {
+        let key = KEYS.split(' ').filter_map(|key| row.get(key)).find(|key| !key.is_null());
+        // A license has a row for each virtual account.
+        let keys = key.into_iter().chain(row.get("virtualAccountId").filter(|_| row.get("purchased").is_some()));
+        keys.map(|key| key.to_string().replace('"', "")).collect::<Vec<_>>().join("/")
+    };
+    let mut facts = Facts::new();
+    walk(&format!("{of} "), answer, row, &mut |path, value| {
+        if !value.is_object() && !value.is_array() {
+            // With this word, the line would be a demand.
+            facts.insert(format!("{path} = {value}").replace(" needs ", " needs\\u0020"));
+        }
+    });
+    facts
+}
+
+/// The types of the metrics, and the labels of their series.
+pub fn metrics(page: &str) -> Facts {
+    let mut facts = Facts::new();
+    for line in page.lines() {
+        if let Some(typed) = line.strip_prefix("# TYPE ") {
+            facts.insert(typed.replace(' ', ": "));
+        } else if let Some((name, labels)) = line.split_once('{').filter(|_| !line.starts_with('#')) {
+            let labels = labels.split("\",").map(|label| label.split('=').next().unwrap());
+            facts.extend(labels.map(|label| format!("{name}: label {label}")));
+        }
+    }
+    facts
+}
+
+#[test]
+fn changed_json_is_noticed() {
+    let after = |text: &str| names("list", &serde_json::from_str(text).unwrap());
+    let before = after(r#"[{"id": 1, "due": null}]"#);
+    assert_grows(&before, &after(r#"[{"id": 2, "due": "soon", "new": true}]"#));
+    assert_breaks(&before, &after(r#"[{"id": 1}]"#), "gone: list [].due");
+    assert_breaks(&before, &after(r#"[{"id": "1", "due": null}]"#), "gone: list [].id: number");
+    assert_breaks(&before, &after(r#"{"rows": [{"id": 1, "due": null}]}"#), "gone: list : list");
+}
+
+#[test]
+fn a_changed_metric_is_noticed() {
+    let before = metrics("# TYPE a gauge\na{node=\"x\"} 1");
+    assert_grows(&before, &metrics("# TYPE a gauge\na{new=\"y\",node=\"x\"} 2\n# TYPE b gauge\nb 1"));
+    assert_breaks(&before, &metrics("# TYPE b gauge\nb{node=\"x\"} 1"), "gone: a: gauge");
+    assert_breaks(&before, &metrics("# TYPE a counter\na{node=\"x\"} 1"), "gone: a: gauge");
+    assert_breaks(&before, &metrics("# TYPE a gauge\na{host=\"x\"} 1"), "gone: a: label node");
+}

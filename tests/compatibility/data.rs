@@ -1,0 +1,151 @@
+//! Today's program opens what the program of each release has written, shows the same, and goes on with it.
+
+use super::{answers, story};
+use licraft::backup::Backup;
+use licraft::license::{Record, State};
+use licraft::store::{Store, StoreOptions, codec, inspect};
+use std::collections::BTreeMap;
+use testkit::pins::{Facts, NODES, RELEASES, Release, Site, assert_breaks};
+
+/// The folders of central and of the nodes, a backup, files of synchronizations, and some products.
+pub const SITE: &str = "site.tar.gz";
+pub const RECORDS: &str = "records.txt";
+
+/// The first parts of the keys in the store of central.
+const CENTRAL: &str = "smart-account virtual-account registration entitlement server tls-issuer account closed \
+    registration-response usage sync-response event order audit user token old-license device-sum meter";
+
+fn open(release: &Release) -> Site {
+    Site::unpack(testkit::program().as_ref(), &story::pinned(release))
+}
+
+/// The values that the commands of a part of the story show.
+pub fn shown(site: &mut Site, part: &str) -> Facts {
+    let mut facts = Facts::new();
+    for line in story::part(part).lines() {
+        let (line, not_data) = line.split_once(" # without ").unwrap_or((line, ""));
+        let answer = site.json(line);
+        assert!(answer.as_array().is_none_or(|rows| !rows.is_empty()), "`{line}` shows nothing");
+        let name: Vec<_> = line.split(' ').take(3).collect();
+        let is_data = |fact: &String| {
+            let path = fact.split(" = ").next().unwrap();
+            !not_data.split_whitespace().any(|member| path.contains(&format!(".{member}")))
+        };
+        facts.extend(answers::values(&name.join(" "), &answer).into_iter().filter(is_data));
+    }
+    facts
+}
+
+/// The state of a stopped data node. Opening a store writes to it, so this uses a copy.
+fn state(site: &Site, node: &str) -> State {
+    let copy = tempfile::tempdir().unwrap();
+    let copied =
+        std::process::Command::new("cp").arg("-aT").arg(site.path(node).join("raft")).arg(copy.path()).status();
+    assert!(copied.unwrap().success());
+    let (_log, _machine, handle) = Store::open(copy.path(), StoreOptions::default()).unwrap();
+    let state = State::clone(&handle.state());
+    handle.close();
+    state
+}
+
+fn tables(state: &State) -> BTreeMap<u8, Vec<Record>> {
+    let mut tables = BTreeMap::<_, Vec<_>>::new();
+    state.records().for_each(|(key, record)| tables.entry(key.to_bytes()[0]).or_default().push(record));
+    tables
+}
+
+fn central(site: &Site) -> Vec<(&'static str, usize)> {
+    let store = licraft::central::Store::open(&site.path("central")).unwrap();
+    CENTRAL.split_whitespace().map(|table| (table, store.keys(&[table]).unwrap().len())).collect()
+}
+
+/// What is in the files of a stopped site. The records that were read are written again, so the hash shows each field.
+pub fn records(site: &Site) -> Facts {
+    let passphrase = std::fs::read_to_string(site.path("password.txt")).unwrap();
+    let backup = Backup::read(&passphrase, std::fs::File::open(site.path("licraft.backup")).unwrap()).unwrap();
+    let mut facts = Facts::new();
+    for (name, state) in
+        [(NODES[0], state(site, NODES[0])), (NODES[1], state(site, NODES[1])), ("backup", backup.state)]
+    {
+        assert_eq!(state.check(), [""; 0]);
+        for (table, records) in tables(&state) {
+            let hash = hex::encode(&licraft::pki::sha256(&codec::encode(&records).unwrap())[..8]);
+            facts.insert(format!("{name} table {table:02}: {} records, {hash}", records.len()));
+        }
+    }
+    for node in NODES {
+        let log = inspect(&site.path(node).join("raft")).unwrap().log.unwrap().unwrap();
+        facts.insert(format!("{node} log: {} entries, up to {}", log.entries, log.last.unwrap().index));
+    }
+    facts.extend(central(site).iter().map(|(table, count)| format!("central table {table}: {count} records")));
+    facts
+}
+
+/// A new table must be part of the story before it is released.
+pub fn assert_has_all_tables(site: &Site) {
+    // The error names the unknown variant and all known ones.
+    let kinds = serde_json::from_str::<Record>("\"?\"").unwrap_err().to_string().matches('`').count() / 2 - 1;
+    let filled: Vec<_> = tables(&state(site, NODES[0])).into_keys().map(usize::from).collect();
+    assert_eq!(filled, (1..=kinds).collect::<Vec<_>>(), "story.txt must leave a record in each table");
+    assert!(central(site).iter().all(|(_, count)| *count > 0), "{:?}", central(site));
+}
+
+#[test]
+fn no_table_of_release_0_1_is_empty() {
+    story::pinned(&RELEASES[0]);
+    let facts = RELEASES[0].facts(RECORDS);
+    let count = |of: &str| facts.iter().filter(|fact| fact.starts_with(of) && !fact.contains(": 0 ")).count();
+    let counts =
+        ["primary-node table", "secondary-node table", "backup table", "central table", "witness log"].map(count);
+    assert_eq!(counts, [33, 33, 33, 19, 1]);
+}
+
+#[test]
+fn the_folders_of_a_release_show_the_same_and_go_on() {
+    for release in RELEASES {
+        let mut site = open(release);
+        release.holds(RECORDS, &records(&site));
+        story::start(&mut site);
+        for part in ["node", "cluster", "central"] {
+            release.holds(&format!("shown-{part}.txt"), &shown(&mut site, part));
+        }
+        story::sign_in(&site);
+        // Central answers a request that it has answered before with the same bytes.
+        site.play("central answer answered.request again.response");
+        let read = |name| std::fs::read(site.path(name)).unwrap();
+        assert!(read("again.response") == read("waiting.response"));
+        go_on(&mut site);
+        // Without the primary, the quorum needs the witness.
+        site.play(
+            "stop primary-node
+             until vip.holder=secondary-node @secondary-node ha status
+             agent request --dir router --license BASE=1",
+        );
+    }
+}
+
+#[test]
+fn the_backup_of_a_release_restores_and_goes_on() {
+    for release in RELEASES {
+        let mut site = open(release);
+        NODES.iter().for_each(|node| std::fs::remove_dir_all(site.path(node)).unwrap());
+        site.play(&story::part("restore"));
+        release.holds("shown-node.txt", &shown(&mut site, "node"));
+        site.play(&story::part("after a restore"));
+        story::sign_in(&site);
+    }
+}
+
+/// Takes the files that were on their way, and serves old and new products.
+fn go_on(site: &mut Site) {
+    let before = shown(site, "node");
+    site.play(&story::part("go on"));
+    let accounts = site.json("account list");
+    assert!(accounts.as_array().unwrap().iter().all(|account| account["status"] == "active"), "{accounts}");
+    site.play(
+        "until 0.purchased=7 license list --search Premium
+         until 0.amount=42 central usage",
+    );
+    // This also shows that the comparison sees a changed record.
+    assert_breaks(&before, &shown(site, "node"), "status = \"approved\"");
+}
