@@ -21,7 +21,11 @@ use std::time::{Duration, Instant};
 use tokio::io::AsyncReadExt;
 
 fn seeds() -> std::ops::Range<u64> {
-    let count = std::env::var("LICRAFT_SIM_SEEDS").ok().and_then(|v| v.parse().ok()).unwrap_or(2);
+    let count = std::env::var("LICRAFT_SIM_SEEDS").ok().and_then(|v| v.parse().ok()).unwrap_or(if testkit::all() {
+        6
+    } else {
+        2
+    });
     let first = std::env::var("LICRAFT_SIM_FIRST").ok().and_then(|v| v.parse().ok()).unwrap_or(1);
     first..first + count
 }

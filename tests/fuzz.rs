@@ -1,6 +1,6 @@
 //! Sends random changes of valid messages to each entry point that unknown clients can reach. Signatures and
 //! checksums are calculated again, so that the messages pass the first check. Each test runs for a few seconds;
-//! `LICRAFT_FUZZ_SECONDS=3600 cargo test --test fuzz` runs each for an hour. Inputs that make the program panic
+//! `LICRAFT_FUZZ_SECONDS=3600 cargo test --test local fuzz::` runs each for an hour. Inputs that make the program panic
 //! are stored in `target/fuzz`.
 
 mod mutate;

@@ -75,7 +75,8 @@ pub type Act<'a> = Box<dyn FnOnce() + 'a>;
 /// Runs the actions from `make` until the time is up. `make` also returns the bytes that an action uses.
 pub fn fuzz<'a>(name: &str, mut make: impl FnMut(&mut Mutator) -> (Vec<u8>, Act<'a>)) {
     let number = |name: &str| std::env::var(name).ok().map(|text| text.parse().unwrap());
-    let end = Instant::now() + Duration::from_secs(number("LICRAFT_FUZZ_SECONDS").unwrap_or(3));
+    let end = Instant::now()
+        + Duration::from_secs(number("LICRAFT_FUZZ_SECONDS").unwrap_or(if testkit::all() { 60 } else { 3 }));
     let seed = number("LICRAFT_FUZZ_SEED").unwrap_or_else(rand::random);
     let (mut mutator, mut count) = (Mutator(StdRng::seed_from_u64(seed)), 0_u64);
     while Instant::now() < end {

@@ -1,6 +1,6 @@
 //! The test vectors: fixed keys and times, so that an implementation in another language can compare byte for byte.
 //!
-//! `LICRAFT_WRITE_VECTORS=1 cargo test --test product vectors` writes them again, with a new root of trust.
+//! `LICRAFT_WRITE_VECTORS=1 cargo test --test local product::vectors` writes them again, with a new root of trust.
 
 use super::client::assert_valid;
 use base64::Engine;
