@@ -185,7 +185,8 @@ def accounts(node):
     for _ in range(2):
         open_account(node, "SHOP", "Shop")
         on(node, "account deactivate SHOP --reason closed --yes")
-        on(node, "account delete SHOP --yes")
+        # It is refused while the synchronization that closes the account is under way.
+        until("the deletion", lambda: on(node, "account delete SHOP --yes", check=False) is not None)
     open_account(node, "PAUSED", "Shop")
     on(node, "account deactivate PAUSED --reason unpaid --yes")
     for name in ["WAITING", "REFUSED"]:
