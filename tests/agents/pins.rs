@@ -144,7 +144,7 @@ fn each_agent_goes_on_with_the_folder_of_a_release() {
         };
         let before = ids(&mut site);
         for (_, driver) in &mut drivers {
-            all_ok(driver, "borrow 3 BASE=3, renew-key, report");
+            all_ok(driver, "borrow 3 BASE=3 RECORDING=1, renew-key, report");
             assert_eq!(driver.ask("count BASE"), "ok 3");
         }
         // The same five instances, no copies, and also the amounts that were only in the folders.

@@ -5,6 +5,7 @@ use licraft::backup::Backup;
 use licraft::license::{Record, State};
 use licraft::store::{Store, StoreOptions, codec, inspect};
 use std::collections::BTreeMap;
+use std::path::Path;
 use testkit::pins::{Facts, NODES, RELEASES, Release, Site, assert_breaks};
 
 /// The folders of central and of the nodes, a backup, files of synchronizations, and some products.
@@ -124,13 +125,25 @@ fn the_folders_of_a_release_show_the_same_and_go_on() {
     }
 }
 
+fn restored(program: &Path, archive: &Path) -> Site {
+    let mut site = Site::unpack(program, archive);
+    NODES.iter().for_each(|node| std::fs::remove_dir_all(site.path(node)).unwrap());
+    site.play(&story::part("restore"));
+    site
+}
+
 #[test]
 fn the_backup_of_a_release_restores_and_goes_on() {
+    const SHOWN: &str = "shown-restored.txt";
     for release in RELEASES {
-        let mut site = open(release);
-        NODES.iter().for_each(|node| std::fs::remove_dir_all(site.path(node)).unwrap());
-        site.play(&story::part("restore"));
-        release.holds("shown-node.txt", &shown(&mut site, "node"));
+        let archive = story::pinned(release);
+        // A restore ends seats and sessions. So this is the part of the data that the release itself brings back.
+        release.pin(SHOWN, |folder| {
+            let after = shown(&mut restored(&testkit::release(release.commit), &archive), "node");
+            testkit::pins::write(&folder.join(SHOWN), &(&after & &release.facts("shown-node.txt")));
+        });
+        let mut site = restored(testkit::program().as_ref(), &archive);
+        release.holds(SHOWN, &shown(&mut site, "node"));
         site.play(&story::part("after a restore"));
         story::sign_in(&site);
     }
