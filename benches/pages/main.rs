@@ -6,6 +6,7 @@
 
 #![allow(clippy::unwrap_used)] // The lab of the tests; a failed page ends the measurement.
 
+#[allow(dead_code, reason = "`cluster` uses more of it")]
 #[path = "../cluster/report.rs"]
 mod report;
 
