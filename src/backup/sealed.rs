@@ -184,10 +184,13 @@ impl<R: Read> OpenReader<R> {
         if got < HEAD_LEN {
             return Err(BackupError::Truncated);
         }
-        if u16::from_le_bytes([head[8], head[9]]) > FORMAT {
+        let fits = |head: &[u8]| crc32c::crc32c(&head[..CRC_AT]).to_le_bytes() == head[CRC_AT..];
+        // If the checksum fits our own format number, the number in the file is damaged.
+        let as_ours = [&head[..8], &FORMAT.to_le_bytes(), &head[10..]].concat();
+        if u16::from_le_bytes([head[8], head[9]]) > FORMAT && !fits(&as_ours) {
             return Err(BackupError::UnknownFormat { what: "file format" });
         }
-        if crc32c::crc32c(&head[..CRC_AT]).to_le_bytes() != head[CRC_AT..] {
+        if !fits(&head) {
             return Err(BackupError::Damaged("its head does not match its checksum".into()));
         }
         let key = Key::derive(passphrase, Costs::read(&head, most)?, &head[COSTS_END..CHECK_AT])?;

@@ -84,6 +84,10 @@ fn a_wrong_passphrase_file_or_format_is_not_reported_as_damage() {
     out.write_all(&content).unwrap();
     out.finish().unwrap();
     file[8] = 9;
+    assert_eq!(refused(&file), "it is damaged: its head does not match its checksum");
+    let crc_at = sealed::HEAD_LEN - 4;
+    let crc = crc32c::crc32c(&file[..crc_at]);
+    file[crc_at..sealed::HEAD_LEN].copy_from_slice(&crc.to_le_bytes());
     for (file, what) in [(newer, "snapshot"), (file, "file format")] {
         let expected = "a newer version of licraft has written it; use that version to read it (not known here: ";
         assert_eq!(refused(&file), format!("{expected}{what})"));

@@ -56,6 +56,12 @@ pub fn read(folder: &Path, applied: Option<u64>) -> Result<Tail> {
         }
         // A write that a crash has interrupted was never acknowledged. Anything else here is damage.
         let rest = bytes.get(end..).unwrap_or_default();
+        let claimed = rest.strip_prefix(b"LRec").and_then(|rest| rest.get(4..)?.first_chunk());
+        if claimed.map_or(rest.len() < RECORD_HEAD && !bytes.len().is_multiple_of(4 << 10), |len| {
+            RECORD_HEAD + u32::from_le_bytes(*len) as usize > rest.len()
+        }) {
+            return Err(wrong("it is cut short"));
+        }
         let mut later = (0..rest.len()).step_by(ALIGN).filter_map(|skip| Record::at(number, &rest[skip..]));
         if later.any(|record| record.synced > end) {
             return Err(wrong(&format!("the record at byte {end} does not match its checksum")));

@@ -97,7 +97,7 @@ impl Store {
         check_room(&dir, &options)?;
         health.measure(dir.root());
         let log_options = LogOptions {
-            segment_bytes: options.segment_bytes.clamp(8 << 10, 1 << 30),
+            segment_bytes: options.segment_bytes.clamp(8 << 10, 1 << 30).next_multiple_of(4 << 10),
             cache_bytes: options.log_cache_bytes,
         };
         let (log, log_thread) = LogStore::open(&dir.log(), log_options, metrics.clone(), health.clone(), dir.clone())?;

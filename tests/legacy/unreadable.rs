@@ -19,7 +19,8 @@ fn flip(site: &Site, file: &str, at: usize) {
 
 #[test]
 fn a_damaged_older_folder_is_left_as_it_is() {
-    let damages: [fn(&Site); 4] = [
+    let damages: [fn(&Site); 5] = [
+        |site| site.shell("truncate -s 600 single/raft/log/0000000000000001.wal"),
         |site| flip(site, "single/raft/log/0000000000000001.wal", 600),
         |site| flip(site, "single/sealing.key", 40),
         |site| site.shell("rm single/cluster-ca.key"),
@@ -67,10 +68,11 @@ fn a_present_folder_is_newer_or_damaged() {
 fn a_backup_is_newer_or_damaged() {
     let site = Site::committed();
     let verify = || site.refused("backup verify cluster.backup --passphrase-file password");
-    for (at, what) in [(9, "newer"), (20_000, "damaged")] {
-        flip(&site, "cluster.backup", at);
+    // Byte 9 is in the format number, and the checksum of the head still fits the old number.
+    for (places, what) in [(&[9][..], "damaged"), (&[9, 12], "newer"), (&[20_000], "damaged")] {
+        places.iter().for_each(|at| flip(&site, "cluster.backup", *at));
         names(&verify(), &[what]);
-        flip(&site, "cluster.backup", at);
+        places.iter().for_each(|at| flip(&site, "cluster.backup", *at));
     }
     site.shell("truncate -s -1 cluster.backup");
     names(&verify(), &["damaged"]);

@@ -173,6 +173,20 @@ async fn a_torn_tail_is_cut_and_overwritten() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_log_file_that_is_cut_short_is_damaged() {
+    let dir = tempfile::tempdir().unwrap();
+    filled(dir.path(), 50).await;
+    let segment = segments(dir.path()).remove(0);
+    let (file, middle) = (std::fs::File::options().write(true).open(&segment).unwrap(), used(&segment) / 2);
+    // Inside of records, in their heads, and between them.
+    for length in (middle - 200..middle).rev().filter(|length| length % 4_096 != 0) {
+        file.set_len(length).unwrap();
+        let error = Node::open(dir.path(), options()).err().expect("acknowledged entries were dropped").to_string();
+        assert!(error.contains("damaged") && error.contains("cut short"), "{length}: {error}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn damage_before_a_barrier_is_never_truncated() {
     for damage in ["zeros", "bit"] {
         let dir = tempfile::tempdir().unwrap();

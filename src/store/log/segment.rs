@@ -19,6 +19,9 @@ const LOG_FORMAT: u16 = 1;
 
 const EXTENSION: &str = "wal";
 
+/// The size of a segment is a multiple of this.
+const PAGE: usize = 4 << 10;
+
 /// The size of the pieces in which zeros are written. Linux can cache each piece as one unit, and then goes through all
 /// its blocks at each sync. So large pieces make each append slower.
 const FILL: usize = 32 << 10;
@@ -142,9 +145,9 @@ pub(super) enum Tail {
 /// Calls `each` with the offset and frame of every record. Returns the end of the records, and what follows.
 ///
 /// # Errors
-/// If a record after the damage proves that the damaged place was already durable. Damage to the last write of the log
-/// looks the same as an incomplete write, and counts as torn. So an idle log soon writes one more record after the last
-/// sync.
+/// If the file is cut short, or a record after the damage proves that the damaged place was already durable. Damage
+/// to the last write of the log looks the same as an incomplete write, and counts as torn. So an idle log soon writes one
+/// more record after the last sync.
 pub(super) fn scan(
     segment: &Segment,
     mut each: impl FnMut(u32, Frame<'_>) -> Result<(), StoreError>,
@@ -156,6 +159,15 @@ pub(super) fn scan(
         at += frame.size;
     }
     let rest = bytes.get(at..).unwrap_or_default();
+    // No crash leaves this: a file has its whole size, in pages, before its first record.
+    let cut_short = match record::claimed_length(rest) {
+        Some(len) => record::HEAD + len > rest.len(),
+        None => rest.len() < record::HEAD && !bytes.len().is_multiple_of(PAGE),
+    };
+    if cut_short {
+        let why = "the file is cut short".into();
+        return Err(StoreError::LogDamaged { path: segment.path.clone(), offset: at as u64, why });
+    }
     if rest.chunks(FILL).all(|piece| *piece == ZEROS[..piece.len()]) {
         return Ok((at, Tail::Clean));
     }
