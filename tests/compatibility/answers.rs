@@ -3,15 +3,19 @@
 use serde_json::Value;
 use testkit::pins::{Facts, Site, assert_breaks, assert_grows};
 
-/// A row is found again by the first of these members, whatever its place in the list and its new members.
+/// A row is found again by each of these members that it has, whatever its place in the list and its new members.
 const KEYS: &str = "id key accountId number time raised date name user tag license account";
 
-/// Calls `leaf` with each value and its path. `row` names the rows of a list.
-fn walk(path: &str, value: &Value, row: fn(&Value) -> String, leaf: &mut dyn FnMut(&str, &Value)) {
+/// Calls `leaf` with each value and its path. `row` gives the names of a row in a list.
+fn walk(path: &str, value: &Value, row: fn(&Value) -> Vec<String>, leaf: &mut dyn FnMut(&str, &Value)) {
     leaf(path, value);
     match value {
         Value::Object(members) => members.iter().for_each(|(name, of)| walk(&format!("{path}.{name}"), of, row, leaf)),
-        Value::Array(rows) => rows.iter().for_each(|of| walk(&format!("{path}[{}]", row(of)), of, row, leaf)),
+        Value::Array(rows) => {
+            for of in rows {
+                row(of).iter().for_each(|name| walk(&format!("{path}[{name}]"), of, row, leaf));
+            }
+        }
         _ => {}
     }
 }
@@ -19,7 +23,7 @@ fn walk(path: &str, value: &Value, row: fn(&Value) -> String, leaf: &mut dyn FnM
 /// The names in an answer, and their types.
 pub fn names(of: &str, answer: &Value) -> Facts {
     let mut facts = Facts::new();
-    walk(&format!("{of} "), answer, |_| String::new(), &mut |path, value| {
+    walk(&format!("{of} "), answer, |_| vec![String::new()], &mut |path, value| {
         let kind = match value {
             Value::Null => None,
             Value::Bool(_) => Some("boolean"),
@@ -47,10 +51,14 @@ pub fn printed(site: &Site) -> Facts {
 /// The values in an answer.
 pub fn values(of: &str, answer: &Value) -> Facts {
     let row = |row: &Value| {
-        let key = KEYS.split(' ').filter_map(|key| row.get(key)).find(|key| !key.is_null());
+        let keys: Vec<_> = KEYS.split(' ').filter_map(|key| row.get(key)).filter(|key| !key.is_null()).collect();
         // A license has a row for each virtual account.
-        let keys = key.into_iter().chain(row.get("virtualAccountId").filter(|_| row.get("purchased").is_some()));
-        keys.map(|key| key.to_string().replace('"', "")).collect::<Vec<_>>().join("/")
+        let place = row.get("virtualAccountId").filter(|_| row.get("purchased").is_some());
+        let name = |key: Option<&Value>| {
+            let parts = key.into_iter().chain(place).map(|key| key.to_string().replace('"', ""));
+            parts.collect::<Vec<_>>().join("/")
+        };
+        if keys.is_empty() { vec![name(None)] } else { keys.into_iter().map(|key| name(Some(key))).collect() }
     };
     let mut facts = Facts::new();
     walk(&format!("{of} "), answer, row, &mut |path, value| {
