@@ -341,7 +341,7 @@ fn addresses(member: &Member) -> Result<(IpAddr, IpAddr), AdminError> {
 pub(super) fn created(dir: &std::path::Path, sealer: Sealer, now: Millis) -> (Arc<Shared>, NodeIdentity) {
     let ca = Authority::self_signed("cluster CA", 7_300, now).unwrap();
     let shared = tests::node(dir, now);
-    let identity = super::control::Control::new(shared.clone()).founder(Arc::new(ca), sealer).unwrap();
+    let identity = super::control::Control::new(shared.clone()).founder(1, Arc::new(ca), sealer).unwrap();
     identity.create(dir).unwrap();
     (shared, identity)
 }
