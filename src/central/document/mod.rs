@@ -363,7 +363,7 @@ mod tests {
         assert_eq!(sent.digest(), Digest::of(text(&request()).as_bytes()), "the digest does not depend on the key");
         let forged = SignedRequest { request: text(&SyncRequest { cut: 1, ..request() }), ..sent };
         assert!(matches!(read(&forged.payload()), Err(DocumentError::Signature(_))));
-        assert!(matches!(read(&text(&request())), Err(DocumentError::Malformed(_))), "no server has signed it");
+        assert!(matches!(read(&text(&request())), Err(DocumentError::Older)), "no server has signed it");
     }
 
     /// An older central checks fields that it does not know.
