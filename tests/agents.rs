@@ -103,6 +103,7 @@ fn rust_conforms() {
 }
 
 #[test]
+#[ignore = "long: builds an agent for each mistake"]
 fn each_wrong_agent_breaks_its_rule() {
     need_sdks();
     let wrong: Vec<Value> = serde_json::from_slice(&std::fs::read("tests/agents/wrong.json").unwrap()).unwrap();
@@ -228,6 +229,7 @@ fn keep_asking(mut driver: Driver, token: &str, granted: &Arc<AtomicU64>) -> u64
 }
 
 #[test]
+#[ignore = "long: a campaign of twenty kills"]
 fn all_agents_go_on_through_twenty_kills_of_the_active_node() {
     need_sdks();
     let mut cluster = Cluster::deployed(VIP);

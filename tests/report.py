@@ -1,4 +1,4 @@
-"""The last lines of tests/run: what failed, the time of each step and suite, and what could not run.
+"""The last lines of tests/run: the time of each step and suite, what failed, and what could not run.
 
 Usage: report.py STEPS JUNIT, with the files of tests/steps.sh and of nextest.
 """
@@ -18,7 +18,6 @@ class Result:
     outcome: str
     reason: str = ""
     suite: str = ""
-    output: str = ""
 
 
 def read_steps(file: Path) -> list[Result]:
@@ -31,9 +30,9 @@ def read_test(case: ElementTree.Element) -> Result:
     suite = name.partition("::")[0] if program in ("local", "system") else "license" if program == "license" else "unit"
     result = Result(name, float(case.attrib["time"]), "passed", suite=suite)
     if case.find("failure") is not None or case.find("error") is not None:
-        result.output = case.findtext("system-out", "") + case.findtext("system-err", "")
+        output = case.findtext("system-out", "") + case.findtext("system-err", "")
         # Only the first panic counts; see tests/support/needs.rs.
-        lacks = re.match(r".*\nCANNOT RUN: (.*)", result.output.partition("panicked at")[2])
+        lacks = re.match(r".*\nCANNOT RUN: (.*)", output.partition("panicked at")[2])
         result.outcome, result.reason = ("skipped", lacks[1]) if lacks else ("failed", "")
     return result
 
@@ -62,9 +61,6 @@ def main(steps_file: Path, junit: Path) -> int:
     tests = [read_test(case) for case in ElementTree.parse(junit).iter("testcase")] if junit.exists() else []
     outcomes = grouped(tests + [step for step in steps if step.outcome != "passed"], "outcome")
     passed, failed, skipped = outcomes["passed"], outcomes["failed"], outcomes["skipped"]
-    for result in failed:
-        if result.output:
-            print(f"\n---- {result.name}\n{result.output}")
     print_times(steps, tests)
     for result in failed:
         print(f"FAILED: {result.name}")

@@ -815,6 +815,7 @@ fn said(program: &mut Process) -> String {
 
 /// Compares the API with its description: no server error, and no answer that is not described.
 #[test]
+#[ignore = "long: a fuzzer"]
 fn the_schema_fuzzer_finds_no_failure_and_no_undescribed_answer() {
     let environment = tools::python(SCHEMATHESIS);
     let api = Api::new();

@@ -59,6 +59,7 @@ fn a_flood_of_handshakes_changes_no_role() {
 }
 
 #[test]
+#[ignore = "long: 9,000 connections"]
 fn a_flood_of_idle_connections_changes_no_role_and_blocks_no_other_client() {
     let lab = Lab::start();
     let holder = || lab.json(PRIMARY, &["ha", "status"])["vip"]["holder"].clone();

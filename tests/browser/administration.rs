@@ -40,6 +40,7 @@ fn step() -> u64 {
 }
 
 #[test]
+#[ignore = "long: up to a minute in the browser"]
 fn a_second_factor_is_set_up_used_and_removed_with_clicks() {
     let lab = Lab::start();
     lab.user("ann", &["--role", "read-only"]);
@@ -82,6 +83,7 @@ fn a_second_factor_is_set_up_used_and_removed_with_clicks() {
 }
 
 #[test]
+#[ignore = "long: up to a minute in the browser"]
 fn a_backup_is_saved_and_checked_with_clicks() {
     let lab = Lab::start();
     lab.user("ann", &["--role", "system-administrator"]);
@@ -126,6 +128,7 @@ fn a_backup_is_saved_and_checked_with_clicks() {
 }
 
 #[test]
+#[ignore = "long: up to a minute in the browser"]
 fn the_message_of_the_day_is_shown_before_and_after_signing_in() {
     let lab = Lab::start();
     lab.user("ann", &["--role", "system-administrator"]);

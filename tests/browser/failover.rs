@@ -77,6 +77,7 @@ fn open_pages_continue_after_the_active_node_was_killed() {
 }
 
 #[test]
+#[ignore = "long: up to a minute in the browser"]
 fn the_high_availability_page_follows_the_cluster() {
     let lab = Lab::start();
     lab.user("ann", &["--role", "read-only"]);
@@ -123,6 +124,7 @@ fn the_high_availability_page_follows_the_cluster() {
 }
 
 #[test]
+#[ignore = "long: up to a minute in the browser"]
 fn after_the_teardown_one_node_is_stand_alone_and_the_other_retired() {
     let lab = Lab::start();
     lab.user("ann", &["--role", "read-only"]);

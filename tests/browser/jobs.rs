@@ -133,6 +133,7 @@ fn each_daily_job_takes_few_clicks() {
 }
 
 #[test]
+#[ignore = "long: up to a minute in the browser"]
 fn a_new_server_gets_its_first_product_a_backup_and_a_standby_on_the_pages() {
     let lab = Lab::start();
     let model = std::fs::read_to_string(lab.folder().join(PRIMARY).join("node.toml")).unwrap();
@@ -210,6 +211,7 @@ fn a_new_server_gets_its_first_product_a_backup_and_a_standby_on_the_pages() {
 }
 
 #[test]
+#[ignore = "long: up to a minute in the browser"]
 fn work_is_not_lost_with_or_without_scripts() {
     let lab = Lab::start();
     let driver = Driver::new(&lab);

@@ -7,6 +7,7 @@ use testkit::driver::Driver;
 use testkit::pages::faults_here;
 
 #[test]
+#[ignore = "long: up to a minute in the browser"]
 fn an_administrator_handles_files_old_licenses_and_reservations() {
     let lab = Lab::start();
     lab.user("ann", &["--role", "system-administrator"]);

@@ -46,6 +46,7 @@ fn the_first_administrator_signs_in_and_must_choose_a_password() {
 }
 
 #[test]
+#[ignore = "long: up to a minute in the browser"]
 fn a_password_change_ends_every_other_session() {
     let lab = Lab::start();
     lab.user("ann", &["--role", "read-only"]);

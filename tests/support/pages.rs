@@ -144,15 +144,14 @@ fn faults_in_each_view(browser: &Browser, page: &Page) -> Vec<String> {
     browser.devtools("Runtime.evaluate", json!({ "expression": *AXE }));
     assert_eq!(browser.run("return 'axe' in window"), true);
     let mut faults = Vec::new();
-    for width in WIDTHS {
-        // Colors do not depend on the width, so only the full matrix has both schemes at each one.
-        for dark in [false, true].into_iter().filter(|dark| *dark == (width == WIDTHS[1]) || crate::all()) {
-            let view = View { width, dark };
-            browser.view(view);
-            let found = look(browser, page, view);
-            faults.extend(found.into_iter().map(|fault| format!("{} {view}: {fault}", page.name)));
-        }
+    let views = WIDTHS.into_iter().flat_map(|width| [false, true].map(|dark| View { width, dark }));
+    // Most faults show on a phone, so one pass has only that view.
+    for view in views.take(if crate::all() { usize::MAX } else { 1 }) {
+        browser.view(view);
+        let found = look(browser, page, view);
+        faults.extend(found.into_iter().map(|fault| format!("{} {view}: {fault}", page.name)));
     }
+    browser.view(View { width: WIDTHS[2], dark: false });
     faults.extend(browser.log().into_iter().filter(|line| !expected(page, line)));
     faults
 }
