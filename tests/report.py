@@ -52,7 +52,7 @@ def print_times(steps: list[Result], tests: list[Result]) -> None:
         print(f"{suite:<28}{len(own):>6}{sum(test.seconds for test in own):>9.0f}  {slowest.seconds:.0f} s: {name}")
     print(f"\n{'step':<34}{'seconds':>9}")
     for step in steps:
-        print(f"{step.name:<34}{step.seconds:>9.0f}  {step.outcome}")
+        print(f"{step.name:<34}{step.seconds:>9.0f}")
     print(f"{'total':<34}{sum(step.seconds for step in steps):>9.0f}\n")
 
 
