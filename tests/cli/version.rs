@@ -10,7 +10,7 @@ use testkit::ports::port;
 
 const TOP: &str = env!("CARGO_MANIFEST_DIR");
 const MANIFEST: &str = r#"
-package = { name = "tiny", version = "0.1.0", edition = "2024", build = "src/build.rs" }
+package = { name = "tiny", version = "0.1.0", edition = "2024", build = "src/app/build.rs" }
 dependencies = { commit = { path = "commit" } }
 profile = { dist = { inherits = "release" }, release = { opt-level = 0 } }
 workspace = {}
@@ -64,9 +64,9 @@ fn sources(dir: &Path) {
         ("Cargo.toml", MANIFEST),
         ("src/main.rs", MAIN),
         ("src/lib.rs", ""),
-        ("src/build.rs", &real("src/build.rs")),
+        ("src/app/build.rs", &real("src/app/build.rs")),
         ("commit/Cargo.toml", MACRO_MANIFEST),
-        ("commit/lib.rs", &real("src/commit/lib.rs")),
+        ("commit/lib.rs", &real("src/app/commit/lib.rs")),
     ] {
         std::fs::create_dir_all(dir.join(file).parent().unwrap()).unwrap();
         std::fs::write(dir.join(file), text).unwrap();

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use syn::{Attribute, Fields, Item, Type};
 
 /// The crates with types in the format of `store/format.rs`.
-const CRATES: [&str; 3] = ["backup", "license", "store"];
+const CRATES: [(&str, &str); 3] = [("cluster", "backup"), ("base", "license"), ("cluster", "store")];
 
 /// By name: the types of the fields, or the variants.
 type Types = BTreeMap<String, Vec<String>>;
@@ -50,9 +50,9 @@ fn fields(fields: &Fields) -> Vec<String> {
 
 fn types() -> Types {
     let mut found = Types::new();
-    for name in CRATES {
+    for (group, name) in CRATES {
         let mut files = Vec::new();
-        sources(&Path::new(env!("CARGO_MANIFEST_DIR")).join("src").join(name), &mut files);
+        sources(&Path::new(env!("CARGO_MANIFEST_DIR")).join("src").join(group).join(name), &mut files);
         for file in files {
             for item in syn::parse_file(&std::fs::read_to_string(&file).unwrap()).unwrap().items {
                 match item {
@@ -99,7 +99,7 @@ fn stored_types_grow_only_at_their_end_and_with_a_new_data_version() {
     }
     assert!(
         read(&std::fs::read_to_string(newest).unwrap()) == now,
-        "a stored type has grown: increase DATA_VERSION if it was released (src/license/version.rs), name what is new in \
+        "a stored type has grown: increase DATA_VERSION if it was released (src/base/license/version.rs), name what is new in \
          Command::data_version, and run this test with LICRAFT_WRITE_GOLDEN=1"
     );
 }

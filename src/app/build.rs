@@ -4,7 +4,7 @@ use std::env::{VarError, var};
 use std::path::Path;
 
 fn main() -> Result<(), VarError> {
-    println!("cargo:rerun-if-changed=src/build.rs");
+    println!("cargo:rerun-if-changed=src/app/build.rs");
     println!("cargo:rustc-env=LICRAFT_BUILD_PROFILE={}", profile(Path::new(&var("OUT_DIR")?)));
     // RUSTFLAGS come after the flags of the profile, and the last one counts.
     let (flags, level) = (var("CARGO_ENCODED_RUSTFLAGS")?, var("OPT_LEVEL")?);

@@ -21,7 +21,7 @@ pub const METRICS_PORT: u16 = 9440;
 
 /// The node file of a host. If it is missing, the one from the package is used.
 pub const DEFAULT_FILE: &str = "/etc/licraft/node.toml";
-const SHIPPED: &str = include_str!("../../deploy/debian/node.toml");
+const SHIPPED: &str = include_str!("../../../deploy/debian/node.toml");
 
 /// The default path of the admin socket.
 pub const DEFAULT_SOCKET: &str = "/run/licraft/admin.sock";

@@ -135,7 +135,7 @@ mod tests {
             Code::Refused(Reason::RequestMismatch { current }),
             Code::Refused(Reason::CertificateExpired),
         ];
-        let page = include_str!("../../proto/product.md");
+        let page = include_str!("../../../proto/product.md");
         for code in codes {
             let (name, status) = (format!("`{}`", code.as_str()), code.status().to_string());
             let documented = page.lines().any(|l| l.starts_with('|') && l.contains(&name) && l.contains(&status));

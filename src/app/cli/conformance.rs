@@ -8,7 +8,7 @@ use std::process::ExitCode;
 
 #[derive(clap::Args, Debug)]
 #[command(after_help = "Example:\n  licraft agent conformance --skip files,reports -- ./my-driver")]
-#[command(after_long_help = include_str!("../sdk/conformance/README.md"))]
+#[command(after_long_help = include_str!("../../sdk/conformance/README.md"))]
 pub struct Args {
     /// Check only these rules or groups.
     #[arg(long, value_name = "RULES", value_delimiter = ',', value_parser = known)]

@@ -1,6 +1,6 @@
 //! Compiles `proto/raft.proto`. It needs no installed `protoc`.
 
-const FOLDER: &str = "../../proto";
+const FOLDER: &str = "../../../proto";
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
     println!("cargo:rerun-if-changed={FOLDER}/raft.proto");
