@@ -25,104 +25,53 @@ use licraft::central::{
     CentralError, LinkError, RefusalReason, Service, SyncService, Upstream, UpstreamError, VendorRoot, document,
     schedule, serve,
 };
+use licraft::ledger::{Fault, Ledger, MemoryLedger, Observer, ProposeError};
 use licraft::license::*;
-use licraft::machine::{Clock, wall_clock};
+use licraft::machine::wall_clock;
 use licraft::pki::jws::{Header, SigningKey};
 use licraft::pki::seal::Sealer;
 use licraft::pki::{ca, chain};
-use licraft::raft::{Ledger, ProposeError};
 use std::io::{BufRead, BufReader};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command as Process, Stdio};
 use std::slice;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
+use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 const SERVER: &str = "00112233445566778899aabbccddeeff";
 const DEADLINE: Duration = Duration::from_secs(20);
 
-/// A ledger without a cluster: one state, and a point at which the node dies.
-struct Memory {
-    state: parking_lot::RwLock<Arc<State>>,
-    /// How many proposals are left until the node dies. Below 0: it never dies.
-    fuse: AtomicI64,
-    /// Whether it dies after the command was carried out, so that the answer is lost, or before.
-    after: bool,
-    /// How far its clock is ahead, in milliseconds.
-    ahead: Arc<AtomicU64>,
-    /// How far the state time is behind its clock. The clock is then in doubt.
-    behind: AtomicU64,
-    /// The stored data of each synchronization that was started.
-    begun: Arc<parking_lot::Mutex<Vec<(AccountId, SyncOutstanding)>>>,
-}
+type Memory = MemoryLedger<Begun>;
 
-impl Memory {
-    fn new() -> Arc<Self> {
-        Self::with(State::default())
-    }
+/// The stored data of each synchronization that was started.
+#[derive(Clone, Default)]
+struct Begun(Arc<parking_lot::Mutex<Vec<(AccountId, SyncOutstanding)>>>);
 
-    fn with(state: State) -> Arc<Self> {
-        let (fuse, ahead, begun) = (AtomicI64::new(-1), Arc::default(), Arc::default());
-        let (state, behind) = (parking_lot::RwLock::new(Arc::new(state)), AtomicU64::new(0));
-        Arc::new(Self { state, fuse, after: false, ahead, behind, begun })
-    }
-
-    fn clock(&self) -> Clock {
-        let ahead = self.ahead.clone();
-        Arc::new(move || wall_clock()().plus(ahead.load(Ordering::SeqCst)))
-    }
-
-    /// The same cluster, from the view of a node that dies at its `nth` proposal.
-    fn dying(&self, nth: i64, after: bool) -> Arc<Self> {
-        let state = self.state.read().clone();
-        let (fuse, ahead, begun) = (AtomicI64::new(nth), self.ahead.clone(), self.begun.clone());
-        let (state, behind) = (parking_lot::RwLock::new(state), AtomicU64::new(0));
-        Arc::new(Self { state, fuse, after, ahead, behind, begun })
-    }
-
-    fn apply(&self, request: &Request) -> Outcome {
-        let mut state = self.state.write();
-        let mut next = State::clone(&state);
-        let wall = (self.clock())();
-        let stamp = Stamp { at: Millis(wall.0 - self.behind.load(Ordering::SeqCst)), wall };
-        let outcome = next.apply(stamp, request, &mut Changes::new());
-        if let (Command::BeginSync { account }, Outcome::SyncBegun { .. }) = (&request.command, &outcome) {
-            let frozen = next.account(*account).and_then(|a| a.sync.outstanding.clone());
-            self.begun.lock().extend(frozen.map(|frozen| (*account, frozen)));
-        }
-        *state = Arc::new(next);
-        outcome
-    }
-
-    fn must(&self, command: Command) -> Outcome {
-        match self.apply(&Request { id: None, actor: "test".into(), command }) {
-            Outcome::Refused(refusal) => panic!("refused: {}", refusal.message),
-            outcome => outcome,
+impl Observer for Begun {
+    fn applied(&self, request: &Request, outcome: &Outcome, state: &State) {
+        if let (Command::BeginSync { account }, Outcome::SyncBegun { .. }) = (&request.command, outcome) {
+            let frozen = state.account(*account).and_then(|a| a.sync.outstanding.clone());
+            self.0.lock().extend(frozen.map(|frozen| (*account, frozen)));
         }
     }
 }
 
-#[async_trait::async_trait]
-impl Ledger for Memory {
-    async fn submit(&self, request: Request) -> Result<Outcome, ProposeError> {
-        let left = self.fuse.fetch_sub(1, Ordering::SeqCst);
-        if left == 0 {
-            if self.after {
-                self.apply(&request);
-            }
-            self.fuse.store(0, Ordering::SeqCst);
-            return Err(ProposeError::Stopped { why: "it was killed".into() });
-        }
-        if left < 0 {
-            self.fuse.store(-1, Ordering::SeqCst);
-        }
-        Ok(self.apply(&request))
-    }
+fn memory(state: State) -> Arc<Memory> {
+    let ledger = Memory::new(wall_clock(), Begun::default());
+    ledger.replace(state);
+    ledger
+}
 
-    fn state(&self) -> Arc<State> {
-        self.state.read().clone()
-    }
+/// The same cluster, from the view of a node that dies at its `nth` proposal: `after` the command was carried out, so
+/// that the answer is lost, or before.
+fn dying(ledger: &Memory, nth: usize, after: bool) -> Arc<Memory> {
+    let dying = Memory::new(ledger.clock(), ledger.observer.clone());
+    dying.replace(ledger.state());
+    let killed = ProposeError::Stopped { why: "it was killed".into() };
+    dying.fail_after(nth, if after { Fault::After(killed.clone()) } else { Fault::Before(killed.clone()) });
+    dying.fail_next(vec![Fault::Before(killed); 100]);
+    dying
 }
 
 /// A central in this process.
@@ -298,7 +247,7 @@ fn entitle(service: &Service, tag: &str, quantity: u64) {
 
 /// A new on-prem server that knows the URL of central.
 fn server(uid: &str, url: &str) -> Arc<Memory> {
-    let ledger = Memory::new();
+    let ledger = memory(State::default());
     begin(&ledger, uid, url);
     ledger
 }
@@ -366,7 +315,7 @@ impl Scene {
 
     /// A copy of the server, as from a snapshot of a virtual machine.
     fn copy(&self) -> (Arc<Memory>, Upstream) {
-        let ledger = Memory::with(State::clone(&self.ledger.state()));
+        let ledger = memory(State::clone(&self.ledger.state()));
         let node = node(&ledger, &self.sealer, self.central.root());
         (ledger, node)
     }
@@ -467,7 +416,7 @@ async fn an_account_is_registered_and_synchronized() {
 async fn central_confirms_a_clock_that_is_in_doubt_and_right() {
     let central = Central::start().await;
     for (ahead, right) in [(0, true), (3 * Millis::HOUR, false)] {
-        let ledger = Memory::new();
+        let ledger = memory(State::default());
         ledger.ahead.store(ahead, Ordering::SeqCst);
         ledger.behind.store(3 * Millis::HOUR, Ordering::SeqCst);
         begin(&ledger, &format!("{ahead:032x}"), &central.url());
@@ -558,7 +507,7 @@ async fn another_node_continues_after_one_dies_at_any_step() {
         let ledger = server(&format!("{round:032x}"), &central.url());
         let account = request_account(&ledger, "TEST", &virtual_account);
         let sealer = Sealer::generate();
-        let dying = ledger.dying(nth, after);
+        let dying = dying(&ledger, nth, after);
         let first = node(&dying, &sealer, central.root());
         let approved = admit(&central.home(), &first, account).await;
         assert_eq!(approved.is_ok(), nth >= 3, "round {round}: {approved:?}");
@@ -566,7 +515,7 @@ async fn another_node_continues_after_one_dies_at_any_step() {
             first.synchronize(account, "admin").await.unwrap_err();
         }
         // The next node sees everything that was committed.
-        let ledger = Memory::with(State::clone(&dying.state()));
+        let ledger = memory(State::clone(&dying.state()));
         let second = node(&ledger, &sealer, central.root());
         admit(&central.home(), &second, account).await.unwrap_or_else(|e| panic!("round {round}: {e}"));
         let done = second.synchronize(account, "admin").await.unwrap_or_else(|e| panic!("round {round}: {e}"));
@@ -774,7 +723,7 @@ async fn a_restored_server_waits_for_the_vendor_and_then_the_original_is_refused
             retired: None,
         };
         let state = State::clone(&ledger.state()).restored(wall_clock()(), mark, member);
-        *ledger.state.write() = Arc::new(state);
+        ledger.replace(state);
         (ledger, node)
     };
     // Nothing has changed since the backup, so only the mark differs.

@@ -18,6 +18,7 @@ use http_body_util::BodyExt;
 use licraft::backup::{Backup, Manifest};
 use licraft::calls::*;
 use licraft::central::Asked;
+use licraft::ledger::{Ledger, MemoryLedger};
 use licraft::license::*;
 use licraft::listing::Lists;
 use licraft::machine::{Host, Resources};
@@ -31,7 +32,6 @@ use licraft::proto::admin::{
     Check, DrillReport, FenceDrillReport, InitializeReply, PairingCode, PromoteRequest, PromotionStakes,
     ProvisionRequest, SetAside, SwitchoverReport, SwitchoverRequest,
 };
-use licraft::raft::{Ledger, ProposeError};
 use licraft::store::{LeaderId, LogId};
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -93,48 +93,12 @@ const PAGES: [&str; 45] = [
 /// Acknowledges the alert of `fill("TEST")`.
 const ACKNOWLEDGE: &str = "/alerts?kind=insufficient-licenses&source=TEST/TEST2/regid.base";
 
-/// A ledger without a cluster. It applies every command at once.
-struct Alone {
-    state: Mutex<Arc<State>>,
-    /// How far its clock is ahead, in milliseconds.
-    ahead: AtomicU64,
-}
-
-impl Alone {
-    fn new() -> Arc<Self> {
-        Arc::new(Self { state: Mutex::default(), ahead: AtomicU64::new(0) })
-    }
-
-    fn carry_out(&self, id: u128, actor: &str, command: Command) -> Outcome {
-        self.carry_out_at(NOW, id, actor, command)
-    }
-
-    fn carry_out_at(&self, at: Millis, id: u128, actor: &str, command: Command) -> Outcome {
-        self.apply(at, &licraft::license::Request { id: RequestId::own(id), actor: actor.into(), command })
-    }
-
-    fn apply(&self, at: Millis, request: &licraft::license::Request) -> Outcome {
-        let mut state = self.state.lock().unwrap();
-        let mut next = State::clone(&state);
-        let wall = at.plus(self.ahead.load(Ordering::Relaxed));
-        let outcome = next.apply(Stamp { wall, at }, request, &mut BTreeSet::new());
-        *state = Arc::new(next);
-        outcome
-    }
-}
-
-#[async_trait::async_trait]
-impl Ledger for Alone {
-    async fn submit(&self, request: licraft::license::Request) -> Result<Outcome, ProposeError> {
-        Ok(self.apply(NOW, &request))
-    }
-    fn state(&self) -> Arc<State> {
-        self.state.lock().unwrap().clone()
-    }
+fn ledger() -> Arc<MemoryLedger> {
+    MemoryLedger::new(Arc::new(|| NOW), ())
 }
 
 /// A cluster with the status that the test sets.
-struct Cluster(Mutex<ClusterStatus>, Arc<Alone>);
+struct Cluster(Mutex<ClusterStatus>, Arc<MemoryLedger>);
 
 fn not_asked<T>() -> Result<T, AdminError> {
     Err(AdminError::new(Kind::NotBuilt, "the pages do not ask for this"))
@@ -314,7 +278,7 @@ type Change<'a> = &'a dyn Fn(&mut ClusterStatus);
 /// The pages of one node.
 struct Gui {
     router: Router,
-    ledger: Arc<Alone>,
+    ledger: Arc<MemoryLedger>,
     cluster: Arc<Cluster>,
     serving: Arc<AtomicBool>,
     /// Milliseconds since [`NOW`].
@@ -345,7 +309,7 @@ impl Gui {
 
     /// On a node that serves, or on a retired one.
     fn on(retired: bool) -> Self {
-        let gui = Self::over(Alone::new(), retired);
+        let gui = Self::over(ledger(), retired);
         gui.done(Command::Initialize { server_uid: "5eed".into(), administrator: user("admin", false) });
         let settings = Settings { vip: vec!["10.0.0.12".into()], ..Settings::default() };
         gui.done(Command::SetSettings { settings });
@@ -353,7 +317,7 @@ impl Gui {
     }
 
     /// On a node with this ledger.
-    fn over(ledger: Arc<Alone>, retired: bool) -> Self {
+    fn over(ledger: Arc<MemoryLedger>, retired: bool) -> Self {
         let cluster = Arc::new(Cluster(Mutex::new(normal()), ledger.clone()));
         let serving = Arc::new(AtomicBool::new(!retired));
         let (asked, later) = (serving.clone(), Arc::<AtomicU64>::default());
@@ -388,7 +352,7 @@ impl Gui {
     }
 
     fn done(&self, command: Command) -> u64 {
-        match self.ledger.carry_out(0, "test", command) {
+        match self.ledger.apply(command) {
             Outcome::Refused(refusal) => panic!("{}", refusal.message),
             Outcome::Created(id) => id,
             Outcome::Registered(registered) => registered.instance.0,
@@ -961,7 +925,7 @@ async fn usage_over_time_is_a_chart_and_a_table() {
             receipts: Default::default(),
         };
         for command in [complete, Command::BeginSync { account: id }] {
-            let outcome = gui.ledger.carry_out_at(at, 0, "test", command);
+            let outcome = gui.ledger.apply_at(at, command);
             assert!(!matches!(outcome, Outcome::Refused(_)), "{outcome:?}");
         }
     }

@@ -13,6 +13,19 @@ mod service_manager;
 pub mod simulate;
 
 pub use {
-    backup, calls, central, client as agent, config, grpc, ha, license, listing, machine, net, pages, pki, product,
-    proto, raft, rest, store, telemetry, vip,
+    backup, calls, client as agent, config, grpc, ha, ledger, license, listing, machine, net, pages, pki, product,
+    proto, raft, rest, store, vip,
 };
+
+/// The vendor's server, the documents, and the client that sends them.
+pub mod central {
+    pub use ::central::*;
+    pub use documents::{self as document, RefusalReason, next_server_key};
+    pub use upstream::*;
+}
+
+/// Logs and metrics.
+pub mod telemetry {
+    pub use ::telemetry::*;
+    pub use ha::{news::tell as tell_news, readings::of_replica};
+}

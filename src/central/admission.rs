@@ -1,12 +1,11 @@
 //! Decides who may send requests for a server, and which request may come next. These rules prevent two copies of a
 //! server from both synchronizing.
 
-use super::document::{
-    Digest, DocumentError, Life, RegistrationRequest, ServerSignature, SyncRequest, Unverified, Verified,
-};
 use super::records::*;
-use super::refusal::{CentralError, RefusalReason, Result, refused};
+use super::refusal::{CentralError, Result, refused};
 use super::service::Service;
+use documents::RefusalReason;
+use documents::{Digest, DocumentError, Life, RegistrationRequest, ServerSignature, SyncRequest, Unverified, Verified};
 use license::Millis;
 use pki::jws::{Jwk, PublicKey};
 

@@ -1,10 +1,10 @@
 //! One change of central's records. All its writes are committed together, with its entry in the audit log.
 
-use super::document::Digest;
 use super::records::*;
 use super::refusal::Result;
 use super::service::Service;
 use super::store::Batch;
+use documents::Digest;
 use license::{AuditEntry, Millis};
 
 /// A change that is not yet committed.

@@ -1,7 +1,7 @@
 //! Central's keys: vendor root, issuing CA and document signer. Each key is in its own file with mode 0600. Issuing CA
 //! and signer are numbered, so that new ones can replace them while the old signatures stay valid.
 
-use super::document::CENTRAL_URI;
+use documents::CENTRAL_URI;
 use license::{CERTIFICATE_BACKDATE, Millis};
 use pki::ca;
 use pki::ca::{Authority, Leaf, Purpose};

@@ -1,7 +1,7 @@
 //! The records of central: smart accounts, their purchased licenses, and the on-prem servers with their accounts.
 
-use super::document::{Der, Digest, LicenseTerms, Life};
 use super::store::key;
+use documents::{Der, Digest, LicenseTerms, Life};
 use license::Millis;
 use pki::jws::Jwk;
 use serde::{Deserialize, Serialize};

@@ -2,10 +2,11 @@
 //! All others do not learn whether a smart account, a server or an account exists.
 
 use super::change::Change;
-use super::document::{Digest, RegistrationRequest, SignedRequest};
 use super::records::{RegisteredBy, Registration, SmartAccount};
-use super::refusal::{RefusalReason, Result, refused};
+use super::refusal::{Result, refused};
 use super::service::Service;
+use documents::RefusalReason;
+use documents::{Digest, RegistrationRequest, SignedRequest};
 use license::Millis;
 use pki::equal_secrets;
 use pki::jws::PublicKey;

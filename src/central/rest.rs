@@ -2,7 +2,6 @@
 //! milliseconds since 1970, and errors are problem details (RFC 9457).
 
 use super::admin::{AdminReply, AdminRequest, Caller, Entitle};
-use super::document::{Digest, MAX_DOCUMENT_BYTES};
 use super::serve::DOCUMENT_TYPE;
 use super::shared::Shared;
 use axum::body::Bytes;
@@ -13,6 +12,7 @@ use axum::middleware::{self, Next};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{delete, get, patch, post};
 use axum::{Extension, Json, Router};
+use documents::{Digest, MAX_DOCUMENT_BYTES};
 use net::{Peer, Problem, recognise};
 use pki::registration::RegistrationCode;
 use serde::de::DeserializeOwned;

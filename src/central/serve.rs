@@ -2,8 +2,7 @@
 //! socket in central's folder.
 
 use super::admin::{AdminReply, AdminRequest, Caller};
-use super::document::MAX_DOCUMENT_BYTES;
-use super::refusal::{CentralError, Refusal, RefusalReason};
+use super::refusal::{CentralError, Refusal};
 use super::service::Service;
 use super::shared::{Shared, limit};
 use super::{StoreError, pages, rest};
@@ -15,6 +14,8 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use axum::serve::IncomingStream;
 use axum::{Router, middleware};
+use documents::MAX_DOCUMENT_BYTES;
+use documents::RefusalReason;
 use machine::Clock;
 use net::{Limits, Problem, recognise, serve_tls};
 use pki::tls;
@@ -27,10 +28,7 @@ use tokio::net::{TcpListener, UnixListener};
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
-/// The path for documents.
-pub const DOCUMENTS_PATH: &str = "/v1/documents";
-/// The media type of a document (RFC 7515, 9.2.1: a JWS in a JSON serialisation).
-pub const DOCUMENT_TYPE: &str = "application/jose+json";
+pub use documents::{DOCUMENT_TYPE, DOCUMENTS_PATH};
 const ADMIN_PATH: &str = "/v1/admin";
 const SOCKET: &str = "central.sock";
 const ALPN: &[&[u8]] = &[b"h2", b"http/1.1"];

@@ -4,15 +4,15 @@
 use super::admin::Caller;
 use super::admission::{check_key, signer};
 use super::change::Change;
-use super::document::{
-    self, Body, CertificateRequest, Der, Digest, DocumentError, LicenseTerms, NewKeys, RegistrationRequest,
-    RegistrationResponse, SyncRequest, SyncResponse, Unverified, Verified,
-};
 use super::keys::{self, Keys};
 use super::records::*;
 use super::refusal::*;
 use super::store::{Batch, Store, StoreError, decode};
 use arc_swap::ArcSwap;
+use documents::{
+    Body, CertificateRequest, Der, Digest, DocumentError, LicenseTerms, NewKeys, RefusalReason, RegistrationRequest,
+    RegistrationResponse, SyncRequest, SyncResponse, Unverified, Verified,
+};
 use license::{MAX_SERVER_HOSTS, Millis};
 use machine::Clock;
 use parking_lot::Mutex;
@@ -221,8 +221,8 @@ impl Service {
         let chain = self.keys().certify_account(&body.ca_csr.0, id, &body.account, now)?;
         let (certificate, delegate) = self.certify_server(&body.server, body.certificate.as_ref(), change)?;
         let entitlements = self.entitlements(&body.smart_account, &body.virtual_account)?;
-        let response = document::text(&RegistrationResponse {
-            version: document::version_for(&entitlements),
+        let response = documents::text(&RegistrationResponse {
+            version: documents::version_for(&entitlements),
             request: request.digest,
             server: body.server.clone(),
             account: body.account.clone(),
@@ -363,8 +363,8 @@ impl Service {
             totals: self.count_records(&account, &body.reports, change)?,
         };
         let ca_chain = body.keys.as_ref().map(|keys| self.take_keys(&mut account, keys, now)).transpose()?;
-        let response = document::text(&SyncResponse {
-            version: document::version_for(&entitlements),
+        let response = documents::text(&SyncResponse {
+            version: documents::version_for(&entitlements),
             request: request.digest,
             server: account.server.clone(),
             account: account.name.clone(),
@@ -475,7 +475,7 @@ impl Service {
     fn sign<T: Body>(&self, payload: &str) -> Result<Vec<u8>> {
         let keys = self.keys();
         let (key, chain) = keys.signer();
-        Ok(document::sign::<T>(payload, key, Header::default().with_chain(chain))?)
+        Ok(documents::sign::<T>(payload, key, Header::default().with_chain(chain))?)
     }
 }
 

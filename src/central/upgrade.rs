@@ -1,11 +1,11 @@
 //! Converts the store of licraft `37524fa` when central opens it. One commit changes all records.
 
 use super::change::Change;
-use super::document::Der;
 use super::records::{Meta, ServerRecord, TlsIssuer};
 use super::refusal::Result;
 use super::service::Service;
 use super::store::{Batch, StoreError, decode};
+use documents::Der;
 use legacy::VERSION;
 use license::Millis;
 use std::fs::{self, DirBuilder, File};

@@ -31,7 +31,7 @@ fn replace_keys(scene: &Scene) {
 /// The data of a removed data node, or of a backup.
 fn stolen(scene: &Scene) -> (Arc<Memory>, Upstream) {
     let sealer = Sealer::from_bytes(&scene.sealer.to_bytes()).unwrap();
-    let ledger = Memory::with(State::clone(&scene.ledger.state()));
+    let ledger = memory(State::clone(&scene.ledger.state()));
     let node = node(&ledger, &sealer, scene.central.root());
     (ledger, node)
 }
@@ -138,7 +138,7 @@ async fn an_older_backup_continues_after_the_vendor_has_readopted_it() {
         retired: None,
     };
     let state = State::clone(&ledger.state()).restored((ledger.clock())(), 77, member);
-    *ledger.state.write() = Arc::new(state);
+    ledger.replace(state);
     let refused = restored.synchronize(scene.account, "admin").await.unwrap_err();
     assert_eq!(refusal(&refused), RefusalReason::Twin, "{refused}");
     scene.central.take_back(&refused).await;

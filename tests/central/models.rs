@@ -48,7 +48,7 @@ impl Scene {
             joined: Millis(0),
             retired: None,
         };
-        *self.ledger.state.write() = Arc::new(backup.clone().restored(wall_clock()(), mark, member));
+        self.ledger.replace(backup.clone().restored(wall_clock()(), mark, member));
     }
 
     async fn sums(&self) -> Vec<(String, u64)> {

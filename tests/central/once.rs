@@ -137,7 +137,7 @@ impl Play {
 
     /// Records the stored data on the server and the data at central.
     async fn look(&mut self) {
-        for (account, begun) in std::mem::take(&mut *self.scene.ledger.begun.lock()) {
+        for (account, begun) in std::mem::take(&mut *self.scene.ledger.observer.0.lock()) {
             let usage = begun.usage.into_iter().map(|(tag, in_use, _)| (tag, in_use)).collect();
             let frozen = (usage, begun.instances);
             let book = self.books.entry(account).or_default();
@@ -182,13 +182,13 @@ impl Play {
         self.way.send_replace(way);
         let dies = self.rng.random_range(0..3) == 0;
         let ledger = match dies {
-            true => self.scene.ledger.dying(self.rng.random_range(0..3), self.rng.random_range(0..2) == 0),
+            true => dying(&self.scene.ledger, self.rng.random_range(0..3), self.rng.random_range(0..2) == 0),
             false => self.scene.ledger.clone(),
         };
         let result = self.node(&ledger).synchronize(account, "admin").await;
         if dies {
             // The next node sees everything that this one has committed.
-            *self.scene.ledger.state.write() = ledger.state();
+            self.scene.ledger.replace(ledger.state());
         }
         self.way.send_replace(Way::Open);
         self.met(match (way, &result, dies) {

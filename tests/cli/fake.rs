@@ -5,6 +5,7 @@ use licraft::backup::{Backup, Lag, Manifest};
 use licraft::calls::*;
 use licraft::central::Asked;
 use licraft::grpc::{SocketFile, serve, unix};
+use licraft::ledger::{Fault, Ledger, MemoryLedger, ProposeError};
 use licraft::license;
 use licraft::license::*;
 use licraft::listing::Lists;
@@ -16,7 +17,6 @@ use licraft::proto::admin::{
     Check, CheckResult, DrillReport, FenceDrillReport, InitializeReply, PairingCode, PromoteRequest, PromotionStakes,
     ProvisionRequest, SetAside, SwitchoverReport, SwitchoverRequest,
 };
-use licraft::raft::{Ledger, ProposeError};
 use licraft::store::{LeaderId, LogId};
 use parking_lot::Mutex;
 use std::path::PathBuf;
@@ -30,45 +30,16 @@ pub fn now() -> Millis {
     Millis(u64::try_from(elapsed.as_millis()).unwrap())
 }
 
-/// A single replica without a log.
-#[derive(Default)]
-pub struct Memory {
-    state: Mutex<Arc<State>>,
-    /// How far the clock is ahead of the state time, in milliseconds. With more than an hour, it is in doubt.
-    pub ahead: Mutex<u64>,
-    /// The errors that replace an answer after the command was carried out, as if the reply were lost.
-    pub lost_replies: Mutex<u32>,
-}
-
-#[async_trait]
-impl Ledger for Memory {
-    async fn submit(&self, request: Request) -> Result<Outcome, ProposeError> {
-        let outcome = {
-            let mut state = self.state.lock();
-            let mut next = State::clone(&state);
-            let stamp = Stamp { at: now(), wall: now().plus(*self.ahead.lock()) };
-            let outcome = next.apply(stamp, &request, &mut Changes::new());
-            *state = Arc::new(next);
-            outcome
-        };
-        let mut lost = self.lost_replies.lock();
-        if *lost > 0 {
-            *lost -= 1;
-            return Err(ProposeError::Unknown { why: "the reply was lost".into() });
-        }
-        Ok(outcome)
-    }
-
-    fn state(&self) -> Arc<State> {
-        self.state.lock().clone()
-    }
+/// The command is carried out, but its reply is lost.
+pub fn lost_reply() -> Fault {
+    Fault::After(ProposeError::Unknown { why: "the reply was lost".into() })
 }
 
 /// A cluster with the status that the test sets.
 pub struct Cluster {
     pub status: Mutex<ClusterStatus>,
     pub calls: Mutex<Vec<String>>,
-    ledger: Arc<Memory>,
+    ledger: Arc<MemoryLedger>,
     sealer: Sealer,
     /// The missing data of the next backup.
     pub lag: Mutex<Option<Lag>>,
@@ -283,7 +254,7 @@ impl ClusterControl for Cluster {
 }
 
 /// Central accepts everything.
-struct Central(Arc<Memory>, Sealer);
+struct Central(Arc<MemoryLedger>, Sealer);
 
 impl Central {
     async fn commit(&self, actor: &str, command: Command) -> Result<u64, AdminError> {
@@ -384,7 +355,7 @@ pub fn authority_of((cert, key): &(Vec<u8>, Vec<u8>)) -> Authority {
 /// A node that serves. It ends when this is dropped.
 pub struct Node {
     pub runtime: Runtime,
-    pub ledger: Arc<Memory>,
+    pub ledger: Arc<MemoryLedger>,
     pub cluster: Arc<Cluster>,
     pub dir: TempDir,
     sealer: Sealer,
@@ -402,7 +373,7 @@ impl Node {
     pub fn routing(route: Route) -> Self {
         let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build().unwrap();
         let dir = tempfile::tempdir().unwrap();
-        let ledger = Arc::new(Memory::default());
+        let ledger = MemoryLedger::new(Arc::new(now), ());
         let sealer = Sealer::generate();
         let cluster = Arc::new(Cluster {
             status: Mutex::new(normal()),

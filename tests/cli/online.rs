@@ -464,16 +464,16 @@ fn virtual_accounts_and_tokens() {
 #[test]
 fn a_lost_reply_creates_no_second_token_and_fails_no_deletion() {
     let node = Node::with_account();
-    *node.ledger.lost_replies.lock() = 1;
+    node.ledger.fail_next([super::fake::lost_reply()]);
     let made = json(&node, &["token", "create"]);
     let tokens = json(&node, &["token", "list", "--reveal"]);
     assert_eq!(tokens.as_array().unwrap().len(), 1);
     assert_eq!(tokens[0]["token"], made["token"]);
     for change in [&["va", "create", "Lab"][..], &["va", "rename", "Lab", "Attic"], &["va", "delete", "Attic", "--yes"]]
     {
-        *node.ledger.lost_replies.lock() = 1;
+        node.ledger.fail_next([super::fake::lost_reply()]);
         node.run(change).success();
-        assert_eq!(*node.ledger.lost_replies.lock(), 0, "the reply must have been lost");
+        assert_eq!(node.ledger.faults_left(), 0, "the reply must have been lost");
     }
 }
 
@@ -682,7 +682,7 @@ fn a_clock_in_doubt_is_shown_and_accepted_and_its_alert_is_cleared() {
     let said = table(&node, &["clock", "accept", "--yes"]);
     assert_eq!(said, "The clock of the active node is correct. There is nothing to accept.\n");
 
-    *node.ledger.ahead.lock() = 49 * 3_600_000;
+    node.ledger.doubt_clock(49 * 3_600_000);
     node.run(&["settings", "set", "licenses-expiring-days", "20"]).success();
     assert_eq!(json(&node, &["clock", "show"])["inDoubt"], true);
     let alert = json(&node, &["alert", "list"])[0].clone();
@@ -697,7 +697,7 @@ fn a_clock_in_doubt_is_shown_and_accepted_and_its_alert_is_cleared() {
     assert!(stderr(&run).contains("shows 20") && stderr(&run).contains("2 days and 1 hours ahead"), "{}", stderr(&run));
     let run = node.run(&["clock", "accept", "--yes"]).success();
     assert!(stdout(&run).starts_with("The clock is accepted: it is 20"), "{}", stdout(&run));
-    *node.ledger.ahead.lock() = 0;
+    node.ledger.doubt_clock(0);
     assert_eq!(json(&node, &["clock", "show"])["inDoubt"], false);
 
     assert_eq!(json(&node, &["alert", "list"]).as_array().unwrap().len(), 0);

@@ -63,7 +63,7 @@ impl Scene {
     }
 
     async fn go_to_day(&mut self, day: u64) {
-        self.gui.ledger.carry_out_at(NOW.plus(day * Millis::DAY), 0, "test", Command::PassTime);
+        self.gui.ledger.apply_at(NOW.plus(day * Millis::DAY), Command::PassTime);
         self.gui.later.store(day * Millis::DAY, Ordering::Relaxed);
         self.cookie = self.gui.sign_in("admin", PASSWORD).await;
     }

@@ -108,7 +108,7 @@ async fn a_backup_is_saved_and_checked() {
     long.says("the passphrase is too long");
     assert_eq!(*gui.ledger.state().meta(), before, "a check changes nothing");
 
-    let other = Gui::over(Alone::new(), false);
+    let other = Gui::over(ledger(), false);
     other.done(Command::Initialize { server_uid: "0ther".into(), administrator: user("admin", false) });
     let cookie = other.sign_in("admin", PASSWORD).await;
     other.verify(&cookie, PASSPHRASE, &file).await.says("From another server Server 5eed");

@@ -12,7 +12,7 @@ async fn a_clock_in_doubt_is_shown_and_accepted() {
     let idle = gui.get("/settings/clock", &cookie).await;
     assert_eq!(idle.status(), StatusCode::CONFLICT);
 
-    gui.ledger.ahead.store(49 * 3_600_000, Ordering::Relaxed);
+    gui.ledger.doubt_clock(49 * 3_600_000);
     gui.done(Command::SetSettings { settings: gui.ledger.state().settings().clone() });
     gui.get("/settings", &cookie)
         .await

@@ -58,7 +58,7 @@ async fn a_new_virtual_account_does_not_have_the_alerts_of_a_deleted_one_with_it
     }
     gui.done(Command::DeleteVirtualAccount { va });
     let create = Command::CreateVirtualAccount { account, name: "TEST2".into() };
-    let Outcome::Created(new) = gui.ledger.carry_out_at(NOW.plus(1), 0, "test", create) else { panic!("not created") };
+    let Outcome::Created(new) = gui.ledger.apply_at(NOW.plus(1), create) else { panic!("not created") };
     let user = User {
         virtual_accounts: vec![VirtualAccountId(new)],
         ..User::new("ann".into(), Role::VirtualAccountAdministrator, weak_hash(PASSWORD), false)
@@ -466,7 +466,7 @@ async fn the_activity_includes_the_audit_log_only_for_users_who_may_read_it() {
     let events = |gui: &Gui| gui.ledger.state().events(0).filter(|e| e.kind == "license-transferred").count();
     for _ in 0..MAX_EVENTS {
         let event = NewEvent { severity: Severity::Minor, account: None, kind: "noise".into(), message: "x".into() };
-        gui.ledger.carry_out_at(NOW.plus(1), 0, "test", Command::NoteEvent { event });
+        gui.ledger.apply_at(NOW.plus(1), Command::NoteEvent { event });
     }
     assert_eq!(events(gui), 0);
     gui.get("/activity?q=license-transfer", cookie).await.says("7 of regid.base from TEST/Default to TEST/TEST2");

@@ -242,7 +242,7 @@ async fn products_that_a_restored_server_does_not_know_return_with_their_certifi
         std::fs::copy(file.path(), stolen.path().join(file.file_name())).unwrap();
     }
 
-    site.ledger.restore(&backup);
+    site.restore(&backup);
     assert_eq!((site.instances(), site.in_use(BASE)), (1, 1));
     first.renew().await.unwrap();
     // The answer is lost, and the agent stops. Nothing counts twice, and the agent requests its former licenses again.

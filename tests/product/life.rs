@@ -286,7 +286,7 @@ async fn a_restored_server_readmits_a_cluster_without_devices_that_registered_al
     let mut first = as_(&site, &node, one.path(), all);
     first.register(TOKEN).await.unwrap();
     first.request(want(&[(BASE, 2)])).await.unwrap();
-    site.ledger.restore(&backup);
+    site.restore(&backup);
     let mut third = as_(&site, &node, three.path(), product("SN3"));
     third.register(TOKEN).await.unwrap();
     first.renew().await.unwrap();

@@ -96,8 +96,8 @@ async fn a_seat_that_is_being_freed_is_not_renewed() {
     let (_dir, agent) = asking(&site, &node, "A").await;
     let then = licraft::agent::now();
     let mut agent = agent.with_clock(Box::new(move || then));
-    let held = site.ledger.hold.write().await;
-    tokio::time::timeout(Duration::from_secs(60), site.ledger.held.notified()).await.unwrap();
+    let held = site.ledger.observer.hold.write().await;
+    tokio::time::timeout(Duration::from_secs(60), site.ledger.observer.held.notified()).await.unwrap();
     let renewal = tokio::time::timeout(Duration::from_secs(3), agent.renew_seats()).await;
     assert!(!matches!(renewal, Ok(Ok(_))), "renewed without the outcome");
     assert_eq!(site.in_use(BASE), 1);
@@ -119,7 +119,7 @@ async fn holders_come_back_to_a_restored_server_before_anybody_else() {
     let (site, node) = two_seats(600).await;
     let backup = site.ledger.state();
     let (_a, mut holder) = asking(&site, &node, "A").await;
-    site.ledger.restore(&backup);
+    site.restore(&backup);
     assert_eq!(asking(&site, &node, "B").await.1.status().refused[0].code, "seats-recovering");
     holder.renew_seats().await.unwrap();
     assert_eq!((seats(&holder), site.in_use(BASE)), (1, 1));

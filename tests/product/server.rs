@@ -2,8 +2,8 @@
 
 use conformance::server::{authority, leaf, restored};
 use licraft::license::{
-    AccountId, AccountKeys, AccountRequest, Changes, Command, Entitlement, Millis, Outcome, Record, RecordKey, Request,
-    Role, Sealed, Stamp, State, User, VirtualAccountId,
+    AccountId, AccountKeys, AccountRequest, Command, Entitlement, Millis, Outcome, Record, RecordKey, Request, Role,
+    Sealed, Stamp, State, User, VirtualAccountId,
 };
 use licraft::machine::Clock;
 use licraft::net::{Limits, serve_tls};
@@ -12,10 +12,9 @@ use licraft::pki::jws::{Algorithm, SigningKey};
 use licraft::pki::seal::Sealer;
 use licraft::pki::tls::{Identity, ServerTls};
 
+use licraft::ledger::{self, Ledger, MemoryLedger, Observer, ProposeError};
 use licraft::product::{ProductContext, Routers, Serving, ServingGuard, routers, token_hash};
-use licraft::raft::{Ledger, ProposeError};
 use licraft::telemetry::Metrics;
-use std::collections::VecDeque;
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::sync::{Arc, Mutex};
 use tokio::net::TcpListener;
@@ -39,68 +38,38 @@ pub enum Fault {
     UnknownAfter,
 }
 
-/// The ledger: `State::apply` behind a lock.
-pub struct Memory {
-    inner: Mutex<(Arc<State>, VecDeque<Option<Fault>>)>,
-    clock: Clock,
+impl From<Fault> for ledger::Fault {
+    fn from(fault: Fault) -> Self {
+        match fault {
+            Fault::Busy => Self::Before(ProposeError::Busy { retry_after_ms: 20 }),
+            Fault::NotActive => Self::Before(ProposeError::NotActive { active: Some("secondary-node".into()) }),
+            Fault::Stopped => Self::Before(ProposeError::Stopped { why: "the disk failed".into() }),
+            Fault::UnknownBefore => Self::Before(ProposeError::Unknown { why: "quorum lost".into() }),
+            Fault::UnknownAfter => Self::After(ProposeError::Unknown { why: "leadership lost".into() }),
+        }
+    }
+}
+
+/// Checks each new state, and can delay the end of leases.
+#[derive(Default)]
+pub struct Checker {
     /// While a test writes to it, commands that end leases have no outcome.
     pub hold: tokio::sync::RwLock<()>,
     pub held: tokio::sync::Notify,
 }
 
-impl Memory {
-    pub fn apply(&self, command: Command) -> Outcome {
-        let mut inner = self.inner.lock().unwrap();
-        let mut state = State::clone(&inner.0);
-        let request = Request { id: None, actor: "test".into(), command };
-        let outcome = state.apply(Stamp::at((self.clock)()), &request, &mut Changes::new());
-        assert_eq!(state.check(), Vec::<String>::new());
-        inner.0 = Arc::new(state);
-        outcome
-    }
-
-    /// Restores the server from `backup`, an earlier state.
-    pub fn restore(&self, backup: &State) {
-        let restored = restored(backup, (self.clock)());
-        assert_eq!(restored.check(), Vec::<String>::new());
-        self.inner.lock().unwrap().0 = Arc::new(restored);
-    }
-
-    pub fn fail_next(&self, faults: impl IntoIterator<Item = Fault>) {
-        self.inner.lock().unwrap().1.extend(faults.into_iter().map(Some));
-    }
-
-    /// Fails after `good` successful proposals.
-    pub fn fail_after(&self, good: usize, fault: Fault) {
-        let faults = std::iter::repeat_n(None, good).chain([Some(fault)]);
-        self.inner.lock().unwrap().1.extend(faults);
-    }
-}
-
 #[async_trait::async_trait]
-impl Ledger for Memory {
-    async fn submit(&self, Request { id, command, .. }: Request) -> Result<Outcome, ProposeError> {
-        assert_eq!(id, None);
-        if matches!(command, Command::EndLeases { .. }) {
+impl Observer for Checker {
+    async fn submitted(&self, request: &Request) {
+        assert_eq!(request.id, None);
+        if matches!(request.command, Command::EndLeases { .. }) {
             self.held.notify_one();
             drop(self.hold.read().await);
         }
-        let fault = self.inner.lock().unwrap().1.pop_front().flatten();
-        match fault {
-            None => Ok(self.apply(command)),
-            Some(Fault::Busy) => Err(ProposeError::Busy { retry_after_ms: 20 }),
-            Some(Fault::NotActive) => Err(ProposeError::NotActive { active: Some("secondary-node".into()) }),
-            Some(Fault::Stopped) => Err(ProposeError::Stopped { why: "the disk failed".into() }),
-            Some(Fault::UnknownBefore) => Err(ProposeError::Unknown { why: "quorum lost".into() }),
-            Some(Fault::UnknownAfter) => {
-                self.apply(command);
-                Err(ProposeError::Unknown { why: "leadership lost".into() })
-            }
-        }
     }
 
-    fn state(&self) -> Arc<State> {
-        Arc::clone(&self.inner.lock().unwrap().0)
+    fn applied(&self, _: &Request, _: &Outcome, state: &State) {
+        assert_eq!(state.check(), Vec::<String>::new());
     }
 }
 
@@ -139,7 +108,7 @@ impl TestClock {
 
 /// One ledger and its keys. Any number of nodes can serve it.
 pub struct Site {
-    pub ledger: Arc<Memory>,
+    pub ledger: Arc<MemoryLedger<Checker>>,
     pub clock: TestClock,
     pub account: AccountId,
     pub va: VirtualAccountId,
@@ -149,13 +118,18 @@ pub struct Site {
 }
 
 impl Site {
+    /// Restores the server from `backup`, an earlier state.
+    pub fn restore(&self, backup: &State) {
+        let restored = restored(backup, self.ledger.now());
+        assert_eq!(restored.check(), Vec::<String>::new());
+        self.ledger.replace(restored);
+    }
+
     /// An active account TEST with a token and with licenses, of which 2 BASE are purchased.
     pub fn new() -> Self {
         let clock = TestClock::default();
         let now = (clock.clock())();
-        let inner = Mutex::new((Arc::new(State::default()), VecDeque::new()));
-        let ledger =
-            Arc::new(Memory { inner, clock: clock.clock(), hold: Default::default(), held: Default::default() });
+        let ledger = MemoryLedger::new(clock.clock(), Checker::default());
         let administrator = User::new("admin".into(), Role::SystemAdministrator, Sealed(vec![1]), false);
         assert_eq!(ledger.apply(Command::Initialize { server_uid: "00".repeat(16), administrator }), Outcome::Done);
         ledger.apply(Command::UseDataVersion { version: licraft::license::DATA_VERSION });

@@ -131,7 +131,7 @@ fn accounts_and_products_are_changed_and_deleted_only_if_they_have_not_changed()
     assert_eq!(api.get(active, &token).ok()["status"], "active", "not even the first step was done");
     // If the answer to the first step is lost, the same request continues the deletion.
     let old = tag(&api, &token, active);
-    *api.node.ledger.lost_replies.lock() = 1;
+    api.node.ledger.fail_next([crate::cli::fake::lost_reply()]);
     delete(active, &old).problem(503);
     assert_eq!(api.get(active, &token).ok()["status"], "inactive");
     delete(active, &old).ok();

@@ -5,7 +5,7 @@ use super::error::CliError;
 use super::place::Search;
 use super::terminal::Yes;
 use anyhow::Context as _;
-use central::document::Digest;
+use documents::Digest;
 use license::{CONVERSIONS_AT_ONCE, short_name};
 use proto::admin::conversions_client::ConversionsClient;
 use proto::admin::*;

@@ -4,8 +4,8 @@ use super::Context;
 use super::error::CliError;
 use super::output::{Format, Row, cell, print_list, print_one};
 use super::terminal::Spinner;
-use central::document::MAX_DOCUMENT_BYTES;
 use clap::Subcommand;
+use documents::MAX_DOCUMENT_BYTES;
 use proto::admin::sync_client::SyncClient;
 use proto::admin::{
     AccountRef, ExportRequestReply, ImportResponseRequest, ListSynchronizationsRequest, ScheduleRequest, SyncEvery,

@@ -1,13 +1,13 @@
 //! Logs and metrics.
 
+mod histogram;
 mod logs;
 mod metrics;
-mod news;
 mod ports;
 mod readings;
 
-pub use logs::{LogFormat, init as init_logs, recent as recent_logs};
+pub use histogram::Histogram;
+pub use logs::{LogFormat, NEWS_TARGET, init as init_logs, recent as recent_logs};
 pub use metrics::{AnswerLabels, Metrics};
-pub use news::tell as tell_news;
 pub use ports::observed;
-pub use readings::{Labels, Readings, flag, of_licenses, of_machine, of_replica};
+pub use readings::{Labels, Readings, flag, of_licenses, of_machine};

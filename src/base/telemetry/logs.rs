@@ -1,6 +1,5 @@
 //! Writes logs to standard error, as text or as JSON lines. Keeps the newest lines for the diagnostic bundle.
 
-use super::news;
 use parking_lot::Mutex;
 use std::collections::VecDeque;
 use std::io;
@@ -24,6 +23,9 @@ pub enum LogFormat {
     Json,
 }
 
+/// The target of the lines about events and alerts. Filters and JSON logs name it, so it stays.
+pub const NEWS_TARGET: &str = "licraft_telemetry::news";
+
 /// Starts logging. `LICRAFT_LOG` sets the filter in the syntax of tracing. `LICRAFT_LOG_FORMAT=json` has priority over
 /// `format`. A second call changes nothing.
 pub fn init(format: LogFormat) {
@@ -38,7 +40,7 @@ pub fn init(format: LogFormat) {
     let out = fmt::layer().with_writer(io::stderr).with_ansi(io::IsTerminal::is_terminal(&io::stderr()));
     let out = if json { out.json().boxed() } else { out.with_target(false).boxed() };
     // Events and alerts contain data of customers. The bundle has its own copy of those that it may contain.
-    let about_server = filter_fn(|line| line.target() != news::TARGET);
+    let about_server = filter_fn(|line| line.target() != NEWS_TARGET);
     let kept = fmt::layer().with_writer(|| Recent).with_ansi(false).with_target(false).with_filter(about_server);
     if tracing_subscriber::registry().with(filter).with(out).with(kept).try_init().is_err() {
         tracing::debug!("logging was started before");

@@ -2,11 +2,9 @@
 
 mod licenses;
 mod machine;
-mod replica;
 
 pub use licenses::of_licenses;
 pub use machine::of_machine;
-pub use replica::of_replica;
 
 use license::Millis;
 use prometheus_client::collector::Collector;
@@ -66,7 +64,7 @@ impl Readings {
     }
 
     /// Converts a histogram from microseconds to seconds.
-    pub fn latency<const N: usize>(&mut self, name: &'static str, help: &'static str, latency: &store::Histogram<N>) {
+    pub fn latency<const N: usize>(&mut self, name: &'static str, help: &'static str, latency: &crate::Histogram<N>) {
         let seconds = |micros: u64| micros as f64 / 1e6;
         let bound = |micros: u64| if micros == u64::MAX { f64::INFINITY } else { seconds(micros) };
         // Read the buckets only once: their values still change, and the last bucket must be equal to the count.

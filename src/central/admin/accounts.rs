@@ -3,8 +3,9 @@
 use super::{AccountRow, AdminReply, Caller};
 use crate::change::Change;
 use crate::records::*;
-use crate::refusal::{CentralError, RefusalReason, Result, check_name, refused};
+use crate::refusal::{CentralError, Result, check_name, refused};
 use crate::service::Service;
+use documents::RefusalReason;
 
 impl Service {
     pub(super) fn create_account(

@@ -3,11 +3,12 @@
 use super::orders::check_purchase;
 use super::{AdminReply, PolicyChange};
 use crate::change::Change;
-use crate::document::{BillingKind, Digest, LicenseTerms, OldQuestion, TermTerms};
 use crate::records::{AccountRecord, EntitlementRecord};
-use crate::refusal::{RefusalReason, Result, check_text, refused};
+use crate::refusal::{Result, check_text, refused};
 use crate::service::Service;
 use crate::store::key;
+use documents::RefusalReason;
+use documents::{BillingKind, Digest, LicenseTerms, OldQuestion, TermTerms};
 use license::{ConversionStatus, MAX_COUNT, MAX_LICENSES_PER_ACCOUNT, MAX_TERMS, Millis, Verdict};
 use serde::{Deserialize, Serialize};
 

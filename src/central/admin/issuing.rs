@@ -4,8 +4,9 @@
 use super::{AdminReply, IssuingRow};
 use crate::change::Change;
 use crate::keys::Keys;
-use crate::refusal::{RefusalReason, Result, refused};
+use crate::refusal::{Result, refused};
 use crate::service::Service;
+use documents::RefusalReason;
 use pki::ca;
 
 impl Service {

@@ -1,10 +1,10 @@
 //! Reads and checks the audit log.
 
 use super::{AdminReply, AuditRow};
-use crate::document::Digest;
 use crate::records::{Audit, Meta};
 use crate::refusal::Result;
 use crate::service::Service;
+use documents::Digest;
 use license::{Access, AuditEntry};
 use std::net::IpAddr;
 

@@ -3,11 +3,12 @@
 
 use super::{AdminReply, Caller};
 use crate::change::Change;
-use crate::document::DeviceRecords;
 use crate::records::{AccountRecord, VirtualAccount};
-use crate::refusal::{RefusalReason, Result, refused};
+use crate::refusal::{Result, refused};
 use crate::service::Service;
 use crate::store::key;
+use documents::DeviceRecords;
+use documents::RefusalReason;
 use license::{Millis, Period, UsageRecord};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};

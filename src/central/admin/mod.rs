@@ -20,8 +20,9 @@ pub use request::{AdminReply, AdminRequest, Entitle, PolicyChange, SetPolicy, at
 pub use rows::{AccountRow, AuditRow, IssuingRow, RegistrationRow, ServerRow, TokenRow, UserRow};
 
 pub use super::records::{CentralEvent, Order};
-use super::refusal::{RefusalReason, Result, refused};
+use super::refusal::{Result, refused};
 use super::service::Service;
+use documents::RefusalReason;
 
 /// The caller of a request.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -2,10 +2,11 @@
 
 use super::{AdminReply, Caller, Entitle, SetPolicy};
 use crate::change::Change;
-use crate::document::{LicenseTerms, TermTerms};
 use crate::records::*;
-use crate::refusal::{RefusalReason, Result, check_text, refused};
+use crate::refusal::{Result, check_text, refused};
 use crate::service::Service;
+use documents::RefusalReason;
+use documents::{LicenseTerms, TermTerms};
 use license::{MAX_COUNT, MAX_COVERS, MAX_LICENSES_PER_ACCOUNT, MAX_TERMS, Millis};
 
 impl Service {

@@ -2,10 +2,11 @@
 
 use super::{AdminReply, TokenRow, UserRow};
 use crate::change::Change;
-use crate::document::Digest;
 use crate::records::*;
-use crate::refusal::{RefusalReason, Result, check_name, refused};
+use crate::refusal::{Result, check_name, refused};
 use crate::service::Service;
+use documents::Digest;
+use documents::RefusalReason;
 use license::MAX_TEXT;
 use subtle::ConstantTimeEq;
 

@@ -2,10 +2,11 @@
 
 use super::{AdminReply, RegistrationRow};
 use crate::change::Change;
-use crate::document::Digest;
 use crate::records::Registration;
-use crate::refusal::{RefusalReason, Result, check_name, refused};
+use crate::refusal::{Result, check_name, refused};
 use crate::service::Service;
+use documents::Digest;
+use documents::RefusalReason;
 use license::Millis;
 
 /// The longest validity of a code, in days.

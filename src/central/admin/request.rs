@@ -2,9 +2,10 @@
 
 use super::rows::{AccountRow, AuditRow, IssuingRow, RegistrationRow, ServerRow, TokenRow, UserRow};
 use super::{MeterSum, OldLicense, SetOldLicense};
-use crate::document::{BillingKind, Digest};
 use crate::records::{CentralEvent, Order};
-use crate::refusal::{RefusalReason, Result, refused};
+use crate::refusal::{Result, refused};
+use documents::RefusalReason;
+use documents::{BillingKind, Digest};
 use license::{Copies, CountedBy, Meter, Millis, OverUse, Policy, REPORT_DAYS};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;

@@ -1,6 +1,6 @@
 //! The rows of lists.
 
-use crate::document::{Digest, LicenseTerms, TagUsage};
+use documents::{Digest, LicenseTerms, TagUsage};
 use license::Millis;
 use serde::{Deserialize, Serialize};
 

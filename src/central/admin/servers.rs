@@ -3,8 +3,9 @@
 use super::{AdminReply, Caller, ServerRow};
 use crate::change::Change;
 use crate::records::*;
-use crate::refusal::{RefusalReason, Result, refused};
+use crate::refusal::{Result, refused};
 use crate::service::Service;
+use documents::RefusalReason;
 
 impl Service {
     pub(super) fn list_servers(&self, caller: &Caller, closed: bool) -> Result<AdminReply> {

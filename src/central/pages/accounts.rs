@@ -2,11 +2,11 @@
 
 use super::{Answer, App, Viewer, registrations, servers, unexpected};
 use crate::admin::{AccountRow, AdminReply, AdminRequest};
-use crate::document::LicenseTerms;
 use axum::Extension;
 use axum::extract::State;
 use axum::http::Uri;
 use axum::response::Response;
+use documents::LicenseTerms;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use web::cell::{Cell, link};

@@ -55,7 +55,7 @@ pub async fn orders(State(app): State<Arc<App>>, Extension(viewer): Extension<Vi
 }
 
 fn order(order: Order) -> Row {
-    let words = |license: Option<&crate::document::LicenseTerms>| {
+    let words = |license: Option<&documents::LicenseTerms>| {
         license.map_or_else(|| "not known".to_owned(), |license| license.in_words())
     };
     Row {

@@ -17,7 +17,6 @@ mod sessions;
 mod sign_in;
 
 use super::admin::{AdminReply, AdminRequest, Caller};
-use super::document::MAX_DOCUMENT_BYTES;
 use super::records::UserRecord;
 use super::shared::{Shared, limit};
 use axum::Router;
@@ -26,6 +25,7 @@ use axum::http::StatusCode;
 use axum::middleware::{from_fn, from_fn_with_state};
 use axum::response::Response;
 use axum::routing::{get, post};
+use documents::MAX_DOCUMENT_BYTES;
 use machine::Clock;
 use net::Problem;
 use net::{AdminError, Kind};

@@ -2,10 +2,10 @@
 
 use super::{Answer, App, Viewer, entered, unexpected};
 use crate::admin::{AdminReply, AdminRequest, OldLicense, SetOldLicense};
-use crate::document::Digest;
 use axum::Extension;
 use axum::extract::State;
 use axum::http::Uri;
+use documents::Digest;
 use net::Problem;
 use std::sync::Arc;
 use web::cells;

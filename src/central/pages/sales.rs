@@ -3,10 +3,10 @@
 use super::accounts::accounts;
 use super::{Answer, App, Viewer, entered};
 use crate::admin::{AccountRow, AdminRequest, Entitle, PolicyChange};
-use crate::document::{BillingKind, Digest};
 use axum::Extension;
 use axum::extract::State;
 use axum::http::Uri;
+use documents::{BillingKind, Digest};
 use license::MAX_COUNT;
 use net::Problem;
 use pki::registration::RegistrationCode;

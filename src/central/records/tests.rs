@@ -1,5 +1,5 @@
-use super::super::document::{FormerKey, TagUsage};
 use super::*;
+use documents::{FormerKey, TagUsage};
 use license::AuditEntry;
 use testkit::json_files::readable;
 

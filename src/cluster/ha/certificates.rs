@@ -2,11 +2,11 @@
 
 use super::identity::NodeIdentity;
 use super::ports::Ports;
+use ledger::Ledger;
 use license::{Account, BrowserCertificate, Command, Millis, ServerCertificate, State, UPKEEP};
 use machine::Clock;
 use pki::PkiError;
 use pki::tls::Identity as TlsIdentity;
-use raft::Ledger;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;

@@ -7,6 +7,7 @@ use super::pairing::{ADMIT, PairingCodes, PairingError, node_certificate, node_h
 use super::shared::Shared;
 use config::is_label;
 use grpc::Aside;
+use ledger::Ledger;
 use license::{Command, Member, Millis, Outcome, State};
 use machine::Clock;
 use net::Place;
@@ -14,7 +15,6 @@ use parking_lot::Mutex;
 use pki::ca;
 use prost::Message;
 use proto::pairing::{JoinRequest, JoinResponse, Proved};
-use raft::Ledger;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use tokio::net::TcpStream;

@@ -267,7 +267,7 @@ impl Running {
         let raised = epoch::life_to_begin(&config.data_dir);
         let (replica, metrics) = (self.replica.clone(), shared.metrics.clone());
         self.tasks.spawn(follow_role(replica, metrics, active, raised, self.stop.child_token()));
-        self.tasks.spawn(telemetry::tell_news(self.store.clone(), self.stop.child_token()));
+        self.tasks.spawn(crate::news::tell(self.store.clone(), self.stop.child_token()));
         let (data_dir, stop) = (config.data_dir.clone(), self.stop.child_token());
         self.tasks.spawn(epoch::conclude(data_dir, self.ledger(), self.active.clone(), ready_tx, stop));
         if let Some(fence) = config.fence.clone() {

@@ -12,7 +12,7 @@ use super::running::{Running, member_channel};
 use super::shared::Shared;
 use anyhow::{Context, Result, anyhow};
 use calls::{Progress, on_behalf};
-use central::next_server_key;
+use documents::next_server_key;
 use futures::future::BoxFuture;
 use license::{
     ClusterCa, Command, Digest32, Member, RESEALED_PER_COMMAND, Resealed, SealedPlace, Sealing, SealingKeyId,
@@ -273,87 +273,68 @@ impl Control {
 mod tests {
     use super::*;
     use crate::node_certificate::created;
+    use ledger::{Fault, MemoryLedger, Observer, ProposeError};
     use license::BatchAuth;
     use license::{
-        AccountId, AccountKeys, AccountRequest, Changes, Millis, Outcome, Request, Role, Sealed, Stamp, Token, User,
-        VirtualAccountId,
+        AccountId, AccountKeys, AccountRequest, Millis, Outcome, Request, Role, Sealed, Token, User, VirtualAccountId,
     };
-    use parking_lot::Mutex;
     use pki::jws::{Algorithm, SigningKey};
-    use raft::ProposeError;
 
-    /// A state in memory. It accepts only this many commands.
-    struct Memory(Mutex<(State, usize)>);
+    /// Checks each new state.
+    struct Checker;
 
-    #[async_trait::async_trait]
-    impl Ledger for Memory {
-        async fn submit(&self, request: Request) -> Result<Outcome, ProposeError> {
-            let mut inner = self.0.lock();
-            if inner.1 == 0 {
-                return Err(ProposeError::Stopped { why: "it was killed".into() });
-            }
-            inner.1 -= 1;
-            let outcome = inner.0.apply(Stamp::at(Millis(1)), &request, &mut Changes::new());
-            assert_eq!(inner.0.check(), Vec::<String>::new());
-            Ok(outcome)
-        }
-
-        fn state(&self) -> Arc<State> {
-            Arc::new(self.0.lock().0.clone())
+    impl Observer for Checker {
+        fn applied(&self, _: &Request, _: &Outcome, state: &State) {
+            assert_eq!(state.check(), Vec::<String>::new());
         }
     }
 
-    impl Memory {
-        async fn must(&self, command: Command) {
-            let outcome = self.propose(0, "test", command).await.unwrap();
-            assert!(!matches!(outcome, Outcome::Refused(_)), "{outcome:?}");
-        }
+    type Memory = MemoryLedger<Checker>;
 
-        /// A server with an account, and with more tokens than one command can encrypt again.
-        async fn with(sealer: &Sealer) -> Arc<Self> {
-            let ledger = Arc::new(Self(Mutex::new((State::default(), usize::MAX))));
-            let seal = |context| sealer.seal(context, b"secret");
-            let password = seal(User::PASSWORD_CONTEXT);
-            let administrator = User::new("admin".into(), Role::SystemAdministrator, password, false);
-            ledger.must(Command::Initialize { server_uid: "00".into(), administrator }).await;
-            let request = AccountRequest {
-                name: "TEST".into(),
-                smart_account: "S".into(),
-                virtual_account: "V".into(),
-                ..AccountRequest::default()
-            };
-            ledger.must(Command::RequestAccount(request)).await;
-            let account = AccountId(1);
-            let keys = AccountKeys {
-                ca_csr: vec![1],
-                ca_key: seal(AccountKeys::CA_KEY_CONTEXT),
-                signer_key: seal(AccountKeys::SIGNER_KEY_CONTEXT),
-                ca_chain: vec![],
-                signer_cert: vec![],
-            };
-            ledger.must(Command::ApproveAccount { account, keys }).await;
-            let (ca_chain, signer_cert) = (vec![vec![1]], vec![1]);
-            let active = Command::ActivateAccount {
-                account,
-                ca_chain,
-                signer_cert,
-                entitlements: vec![],
-                response: [0; 32],
-                signed: None,
-            };
-            ledger.must(active).await;
-            for n in 0..=RESEALED_PER_COMMAND as u64 {
-                let mut hash = [0; 32];
-                hash[..8].copy_from_slice(&n.to_be_bytes());
-                ledger.must(token(hash, seal(Token::CONTEXT))).await;
-            }
-            ledger
+    /// A server with an account, and with more tokens than one command can encrypt again.
+    fn server(sealer: &Sealer) -> Arc<Memory> {
+        let ledger = Memory::new(Arc::new(|| Millis(1)), Checker);
+        let seal = |context| sealer.seal(context, b"secret");
+        let password = seal(User::PASSWORD_CONTEXT);
+        let administrator = User::new("admin".into(), Role::SystemAdministrator, password, false);
+        ledger.must(Command::Initialize { server_uid: "00".into(), administrator });
+        let request = AccountRequest {
+            name: "TEST".into(),
+            smart_account: "S".into(),
+            virtual_account: "V".into(),
+            ..AccountRequest::default()
+        };
+        ledger.must(Command::RequestAccount(request));
+        let account = AccountId(1);
+        let keys = AccountKeys {
+            ca_csr: vec![1],
+            ca_key: seal(AccountKeys::CA_KEY_CONTEXT),
+            signer_key: seal(AccountKeys::SIGNER_KEY_CONTEXT),
+            ca_chain: vec![],
+            signer_cert: vec![],
+        };
+        ledger.must(Command::ApproveAccount { account, keys });
+        let (ca_chain, signer_cert) = (vec![vec![1]], vec![1]);
+        let active = Command::ActivateAccount {
+            account,
+            ca_chain,
+            signer_cert,
+            entitlements: vec![],
+            response: [0; 32],
+            signed: None,
+        };
+        ledger.must(active);
+        for n in 0..=RESEALED_PER_COMMAND as u64 {
+            let mut hash = [0; 32];
+            hash[..8].copy_from_slice(&n.to_be_bytes());
+            ledger.must(token(hash, seal(Token::CONTEXT)));
         }
+        ledger
+    }
 
-        fn opens(&self, sealer: &Sealer) {
-            for (place, sealed) in self.state().sealed() {
-                sealer.open(place.context(), sealed).unwrap();
-            }
+    fn opens(ledger: &Memory, sealer: &Sealer) {
+        for (place, sealed) in ledger.state().sealed() {
+            sealer.open(place.context(), sealed).unwrap();
         }
     }
 
@@ -395,10 +376,10 @@ mod tests {
     }
 
     /// Adds a key of the server and another data node.
-    async fn second_node(ledger: &Memory, sealer: &Sealer) {
+    fn second_node(ledger: &Memory, sealer: &Sealer) {
         let key = SigningKey::generate(Algorithm::EdDsa).unwrap().to_pkcs8_der().unwrap();
         let key = sealer.seal(ServerCertificate::OWN_KEY_CONTEXT, &key);
-        ledger.must(Command::KeepServerKey { key }).await;
+        ledger.must(Command::KeepServerKey { key });
         let member = Member {
             node_id: 2,
             name: "secondary-node".into(),
@@ -409,14 +390,14 @@ mod tests {
             joined: Millis(1),
             retired: None,
         };
-        ledger.must(Command::PutMember { member }).await;
+        ledger.must(Command::PutMember { member });
     }
 
     #[tokio::test]
     async fn the_keys_are_replaced_also_when_the_active_node_dies_in_the_middle() {
         let old = Sealer::generate();
-        let ledger = Memory::with(&old).await;
-        second_node(&ledger, &old).await;
+        let ledger = server(&old);
+        second_node(&ledger, &old);
         let sealing = || ledger.state().sealing();
         let copy = || Sealer::from_bytes(&old.to_bytes()).unwrap();
         let (backup, removed) = ((copy(), ledger.state()), copy());
@@ -424,7 +405,7 @@ mod tests {
         // The change does not start while a data node is offline, because that node could not decrypt the new secrets
         // when the others are gone.
         let (_dir, alone) = node(&ledger, copy(), true, None);
-        ledger.must(Command::WantNewKeys).await;
+        ledger.must(Command::WantNewKeys);
         let error = alone.follow(&mut None).await.unwrap_err();
         assert!(format!("{error:#}").contains("secondary-node must get the new sealing key first"), "{error:#}");
         assert_eq!(sealing(), None);
@@ -438,19 +419,18 @@ mod tests {
         assert_ne!(ca.certificate, first.identity.ca.load().certificate);
         assert_eq!(ledger.state().member(2).unwrap().key_hash, NEW_KEY);
         // It dies after the first part.
-        ledger.0.lock().1 = 1;
+        ledger.fail_after(1, Fault::Before(ProposeError::Stopped { why: "it was killed".into() }));
         first.follow(&mut None).await.unwrap_err();
         let left = ledger.state().sealed_before().count();
         assert!(left > 0 && left < ledger.state().sealed().count(), "{left}");
-        ledger.opens(first.identity.sealer.as_ref().unwrap());
-        ledger.0.lock().1 = usize::MAX;
+        opens(&ledger, first.identity.sealer.as_ref().unwrap());
         // The standby encrypts nothing until it is active.
         second.follow(&mut None).await.unwrap();
         assert_eq!(ledger.state().sealed_before().count(), left);
         let second = Keeper { active: watch::channel(true).1, ..second };
         second.follow(&mut None).await.unwrap();
         assert_eq!((ledger.state().sealed_before().count(), sealing().unwrap().previous), (0, None));
-        ledger.opens(second.identity.sealer.as_ref().unwrap());
+        opens(&ledger, second.identity.sealer.as_ref().unwrap());
         // Secrets that were encrypted with the old key in the meantime are refused, because no node could decrypt them.
         let late = ledger.propose(0, "test", token([9; 32], old.seal(Token::CONTEXT, b"secret"))).await.unwrap();
         assert!(matches!(late, Outcome::Refused(refusal) if refusal.message.contains("an old key")));
@@ -459,7 +439,7 @@ mod tests {
             keeper.follow(&mut None).await.unwrap();
             let kept = kept(dir);
             assert!(kept.in_force() == key && kept.is_replaced(old.in_force()) && !kept.knows(old.in_force()));
-            ledger.opens(&kept);
+            opens(&ledger, &kept);
         }
         // An older backup contains its own key.
         let sealed: Vec<_> = backup.1.sealed().collect();

@@ -1,9 +1,9 @@
 //! A ledger whose replica can change. The admin service and the pages use it, because they continue after `ha stop`.
 
 use arc_swap::{ArcSwap, ArcSwapOption};
+use ledger::{Ledger, ProposeError};
 use license::{Outcome, Request, State};
 use prometheus_client::metrics::histogram::Histogram;
-use raft::{Ledger, ProposeError};
 use std::sync::Arc;
 use std::time::Instant;
 

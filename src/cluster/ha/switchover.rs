@@ -129,7 +129,7 @@ fn checks(facts: &Facts, target: &Member) -> Vec<Check> {
 
 /// The time from `began` until the virtual address is ready again. `None` without a virtual address.
 async fn clients_gap(shared: &Shared, running: &Running, began: Instant) -> Result<Option<Duration>, AdminError> {
-    use raft::Ledger;
+    use ledger::Ledger;
     let state = shared.ledger.state();
     let Some(vip) = state.settings().vip.first().and_then(|a| a.parse::<IpAddr>().ok()) else { return Ok(None) };
     let address = SocketAddr::new(vip, shared.config.https.product.port());

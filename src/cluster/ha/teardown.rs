@@ -3,10 +3,10 @@
 use super::control::{Control, not_active};
 use super::running::{Running, active_name, member_channel};
 use calls::Progress;
+use ledger::Ledger;
 use net::{AdminError, Kind};
 use proto::admin::LeaveRequest;
 use proto::admin::cluster_client::ClusterClient;
-use raft::Ledger;
 use std::time::{Duration, Instant};
 use tonic::transport::Channel;
 

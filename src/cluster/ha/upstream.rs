@@ -1,13 +1,13 @@
 //! The connection to central. It is created again when the vendor root or the proxy changes.
 
+use ::upstream::{Asked, SyncService, Upstream, UpstreamError, VendorRoot};
 use calls::Imported;
-use central::{Asked, SyncService, Upstream, UpstreamError, VendorRoot};
+use ledger::Ledger;
 use license::{AccountId, Sealed, Settings};
 use machine::Clock;
 use net::{AdminError, Kind};
 use parking_lot::Mutex;
 use pki::seal::Sealer;
-use raft::Ledger;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;

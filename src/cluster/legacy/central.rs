@@ -14,13 +14,6 @@ pub fn is_older(meta: &[u8]) -> bool {
     object(META, meta).is_ok_and(|meta| meta.get("format") == Some(&json!(1)) && !meta.contains_key("copy"))
 }
 
-/// Whether that program has written the payload of a request document. It had no signature of the server around it.
-#[must_use]
-pub fn is_older_request(payload: &[u8]) -> bool {
-    object("request", payload)
-        .is_ok_and(|body| ["version", "server", "life"].iter().all(|name| body.contains_key(*name)))
-}
-
 /// The new values of the entries that change. `all` are all entries of the store.
 ///
 /// # Errors

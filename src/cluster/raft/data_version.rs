@@ -2,7 +2,7 @@
 
 use super::Ledger;
 use super::peers::{PeerView, Peers};
-use super::proposer::Proposer;
+use super::proposer::{Proposer, ProposerLedger};
 use license::{Command, DATA_VERSION, UPKEEP};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -19,8 +19,9 @@ pub(super) async fn raise(
     others: impl Fn() -> Vec<u64>,
     stop: CancellationToken,
 ) {
+    let ledger = ProposerLedger(proposer.clone());
     while stop.run_until_cancelled(tokio::time::sleep(LOOK)).await.is_some() {
-        let state = proposer.state();
+        let state = ledger.state();
         if state.data_version() >= DATA_VERSION || !proposer.is_active() {
             continue;
         }
@@ -30,7 +31,7 @@ pub(super) async fn raise(
         let Some(version) = known_to_all(&peers, &members).filter(|version| *version > state.data_version()) else {
             continue;
         };
-        if let Err(error) = proposer.propose(0, UPKEEP, Command::UseDataVersion { version }).await {
+        if let Err(error) = ledger.propose(0, UPKEEP, Command::UseDataVersion { version }).await {
             tracing::warn!(%error, version, "the version of the data was not raised; this node tries again");
         }
     }

@@ -8,7 +8,7 @@ use super::clock::Stamper;
 use super::core::{Core, Written};
 use super::lease::{Leading, LeaseGuard};
 use super::{Ledger, ProposeError};
-use license::{BatchAuth, Command, Outcome, Request, State};
+use license::{BatchAuth, Outcome, Request, State};
 use openraft::errors::ClientWriteError;
 use parking_lot::Mutex;
 use std::collections::VecDeque;
@@ -248,13 +248,13 @@ impl Proposer {
     }
 
     /// Stamps and proposes `batch`. If this fails, answers its callers.
-    fn send(self: &Arc<Self>, mut batch: Vec<Waiting>) {
+    fn send(self: &Arc<Self>, batch: Vec<Waiting>) {
         let Some(leading) = self.parts.guard.serving() else { return self.give_up(batch, &self.not_active()) };
-        let requests = batch.iter_mut().map(|w| std::mem::replace(&mut w.request, nothing())).collect();
+        let (requests, callers): (Vec<_>, Vec<_>) =
+            batch.into_iter().map(|w| (w.request, (w.reply, w.attempts))).unzip();
         let (requests, sealed) = self.seal(leading, requests);
-        for (waiting, request) in batch.iter_mut().zip(requests) {
-            waiting.request = request;
-        }
+        let rejoin = |(request, (reply, attempts))| Waiting { request, reply, attempts };
+        let mut batch: Vec<Waiting> = requests.into_iter().zip(callers).map(rejoin).collect();
         match sealed {
             Ok(envelope) => self.write(leading, envelope, batch),
             Err(SealError::Codec(CodecError::TooLong { .. })) if batch.len() > 1 => {
@@ -352,11 +352,6 @@ enum SealError {
     Witness,
 }
 
-/// Replaces a request while it is in a batch.
-const fn nothing() -> Request {
-    Request { id: None, actor: String::new(), command: Command::RaiseIncarnation }
-}
-
 fn reply_all(batch: impl IntoIterator<Item = Waiting>, error: &ProposeError) {
     for waiting in batch {
         // The caller may have gone away.
@@ -411,19 +406,22 @@ impl Drop for Flight {
     }
 }
 
+/// The proposer as a ledger.
+pub(super) struct ProposerLedger(pub Arc<Proposer>);
+
 #[async_trait::async_trait]
-impl Ledger for Arc<Proposer> {
+impl Ledger for ProposerLedger {
     async fn submit(&self, request: Request) -> Reply {
         if let Err(refusal) = self.state().knows(&request.command) {
             return Ok(Outcome::Refused(refusal));
         }
-        let outcome = self.admit(request)?;
-        self.gather().await;
+        let outcome = self.0.admit(request)?;
+        self.0.gather().await;
         match tokio::time::timeout(PROPOSE_TIMEOUT, outcome).await {
             Ok(Ok(reply)) => reply,
             Ok(Err(_)) => Err(ProposeError::Unknown { why: "the node stopped".to_owned() }),
             Err(_) => {
-                self.stats.unknown.fetch_add(1, Ordering::Relaxed);
+                self.0.stats.unknown.fetch_add(1, Ordering::Relaxed);
                 Err(ProposeError::Unknown { why: format!("no answer within {} s", PROPOSE_TIMEOUT.as_secs()) })
             }
         }
@@ -432,12 +430,12 @@ impl Ledger for Arc<Proposer> {
     /// Writes nothing to the log.
     async fn confirm(&self) -> Result<(), ProposeError> {
         let arrived = Instant::now();
-        let mut last = self.confirmed.lock().await;
+        let mut last = self.0.confirmed.lock().await;
         if last.0 <= arrived {
             tokio::time::sleep_until(last.0 + CONFIRM_EVERY).await;
             let began = Instant::now();
-            let result = match tokio::time::timeout(PROPOSE_TIMEOUT, self.parts.core.confirm()).await {
-                _ if !self.is_active() => Err(self.not_active()),
+            let result = match tokio::time::timeout(PROPOSE_TIMEOUT, self.0.parts.core.confirm()).await {
+                _ if !self.0.is_active() => Err(self.0.not_active()),
                 Ok(result) => result.map_err(|why| ProposeError::Unknown { why }),
                 Err(_) => Err(ProposeError::Unknown { why: "no quorum has answered".to_owned() }),
             };
@@ -447,7 +445,7 @@ impl Ledger for Arc<Proposer> {
     }
 
     fn state(&self) -> Arc<State> {
-        self.parts.state.state()
+        self.0.parts.state.state()
     }
 }
 
@@ -459,7 +457,8 @@ mod tests {
     fn next_batch(queue: &mut Queue, at_once: usize) -> usize {
         (queue.in_flight, queue.in_flight_commands) = (0, 0);
         while queue.waiting.len() < at_once || queue.expects_more() {
-            queue.push(Waiting { request: nothing(), reply: oneshot::channel().0, attempts: 0 });
+            let request = Request { id: None, actor: String::new(), command: license::Command::PassTime };
+            queue.push(Waiting { request, reply: oneshot::channel().0, attempts: 0 });
         }
         queue.take_batch().len()
     }

@@ -15,7 +15,7 @@ use super::options::{ReplicaError, ReplicaOptions, Transport};
 use super::parts::{StoreParts, StoreView};
 use super::peer::{Connect, Lane, NodeReport, PeerError};
 use super::peers::{PeerView, Peers};
-use super::proposer::{Proposer, ProposerParts, ProposerStats};
+use super::proposer::{Proposer, ProposerLedger, ProposerParts, ProposerStats};
 use super::removal::Removal;
 use super::role::{RoleState, watch_role};
 use super::source::SnapshotSource;
@@ -226,7 +226,7 @@ impl Replica {
     /// Accepts commands and returns the state.
     #[must_use]
     pub fn ledger(&self) -> Arc<dyn Ledger> {
-        Arc::new(self.proposer.clone())
+        Arc::new(ProposerLedger(self.proposer.clone()))
     }
 
     /// Reports until when this node may serve.

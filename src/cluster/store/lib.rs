@@ -26,12 +26,13 @@ pub use image::Position;
 pub use inspect::{ImageReport, Inspection, inspect};
 pub use log::{LogReader, LogReport, LogStore};
 pub use machine::{FetchSnapshot, Machine, SnapshotBuilder, StateDigest};
-pub use metrics::{BARRIER_BUCKETS_US, GROUP_BUCKETS, Histogram, StoreMetrics};
+pub use metrics::{BARRIER_BUCKETS_US, GROUP_BUCKETS, StoreMetrics};
 pub use open::{Store, StoreHandle, StoreOptions};
 pub use snapshot::{
     MAX_SNAPSHOT_BYTES, SnapshotFile, SnapshotReceiver, check as check_snapshot, read as read_snapshot, state_digest,
     write as write_snapshot,
 };
+pub use telemetry::Histogram;
 pub use types::*;
 
 /// The type of snapshots in openraft.

@@ -1,7 +1,8 @@
-//! The counters of the store, for `telemetry` and to detect a disk that hangs.
+//! The counters of the store, for the metrics and to detect a disk that hangs.
 
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::{Duration, Instant};
+use telemetry::Histogram;
 
 /// The upper bounds of the buckets for sync times, in microseconds. There is one more bucket for longer times.
 pub const BARRIER_BUCKETS_US: [u64; 12] =
@@ -9,45 +10,6 @@ pub const BARRIER_BUCKETS_US: [u64; 12] =
 
 /// The upper bounds of the buckets for entries per sync. There is one more bucket for higher numbers.
 pub const GROUP_BUCKETS: [u64; 10] = [1, 2, 4, 8, 16, 32, 64, 128, 256, 1_024];
-
-/// A histogram with fixed buckets, which is fast enough for the write path.
-#[derive(Debug)]
-pub struct Histogram<const N: usize> {
-    bounds: [u64; N],
-    counts: [AtomicU64; N],
-    above: AtomicU64,
-    sum: AtomicU64,
-}
-
-impl<const N: usize> Histogram<N> {
-    fn new(bounds: [u64; N]) -> Self {
-        Self {
-            bounds,
-            counts: std::array::from_fn(|_| AtomicU64::new(0)),
-            above: AtomicU64::new(0),
-            sum: AtomicU64::new(0),
-        }
-    }
-
-    pub(crate) fn observe(&self, value: u64) {
-        let bucket = self.bounds.partition_point(|bound| *bound < value);
-        self.counts.get(bucket).unwrap_or(&self.above).fetch_add(1, Relaxed);
-        self.sum.fetch_add(value, Relaxed);
-    }
-
-    /// (upper bound, observations in this bucket only). The last bound is `u64::MAX`.
-    #[must_use]
-    pub fn buckets(&self) -> Vec<(u64, u64)> {
-        let bounds = self.bounds.iter().copied().chain([u64::MAX]);
-        bounds.zip(self.counts.iter().chain([&self.above]).map(|count| count.load(Relaxed))).collect()
-    }
-
-    /// The number and the sum of all observations.
-    #[must_use]
-    pub fn totals(&self) -> (u64, u64) {
-        (self.buckets().iter().map(|(_, count)| count).sum(), self.sum.load(Relaxed))
-    }
-}
 
 /// The counters of the store. They never decrease, except the gauges.
 #[derive(Debug)]

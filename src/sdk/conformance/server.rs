@@ -2,60 +2,30 @@
 
 use agent::message::{ANSWER_TYP, PATHS, thumbprint};
 use anyhow::{Context, Result, bail};
+use ledger::{Ledger, MemoryLedger};
 use license::{
-    AccountId, AccountKeys, AccountRequest, Billing, Changes, Command, Entitlement, Member, Meter, Millis, Outcome,
-    OverUse, Policy, Request, Role, Sealed, Stamp, State, Term, User,
+    AccountId, AccountKeys, AccountRequest, Billing, Command, Entitlement, Member, Meter, Millis, Outcome, OverUse,
+    Policy, Role, Sealed, State, Term, User,
 };
-use parking_lot::Mutex;
 use pki::PkiError;
 use pki::ca::{Authority, Leaf, Purpose, csr};
 use pki::jws::{Algorithm, Header, Jws, SigningKey};
 use pki::seal::Sealer;
 use product::{ProductContext, Serving};
-use raft::{Ledger, ProposeError};
 use serde_json::Value;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use tower::ServiceExt;
 
 pub const TOKEN: &str = "the-token-of-the-conformance-run";
 /// The lease of the license SEAT, in milliseconds. BASE and EXTRA are plain licenses, and TRAFFIC has a meter.
 pub const LEASE: u64 = 60 * Millis::MINUTE;
 
-#[derive(Default)]
-pub struct Memory {
-    pub state: Mutex<Arc<State>>,
-    pub ahead: AtomicU64,
-}
-
-impl Memory {
-    pub fn now(&self) -> Millis {
-        machine::now().plus(self.ahead.load(Relaxed))
-    }
-
-    pub fn apply(&self, command: Command) -> Outcome {
-        let request = Request { id: None, actor: "conformance".into(), command };
-        Arc::make_mut(&mut self.state.lock()).apply(Stamp::at(self.now()), &request, &mut Changes::new())
-    }
-
-    /// Returns the id or the number that the command has made, or 0.
-    pub fn must(&self, command: Command) -> Result<u64> {
-        match self.apply(command) {
-            Outcome::Refused(refusal) => bail!("the server of the run has refused a command: {}", refusal.message),
-            Outcome::Created(id) | Outcome::SyncBegun { seq: id } => Ok(id),
-            _ => Ok(0),
-        }
-    }
-}
-
-#[async_trait::async_trait]
-impl Ledger for Memory {
-    async fn submit(&self, request: Request) -> Result<Outcome, ProposeError> {
-        Ok(self.apply(request.command))
-    }
-
-    fn state(&self) -> Arc<State> {
-        self.state.lock().clone()
+/// Applies a command. Returns the id or the number that it has made, or 0.
+pub fn must(memory: &MemoryLedger, command: Command) -> Result<u64> {
+    match memory.apply(command) {
+        Outcome::Refused(refusal) => bail!("the server of the run has refused a command: {}", refusal.message),
+        Outcome::Created(id) | Outcome::SyncBegun { seq: id } => Ok(id),
+        _ => Ok(0),
     }
 }
 
@@ -148,7 +118,7 @@ impl Reply {
 }
 
 pub struct Server {
-    pub memory: Arc<Memory>,
+    pub memory: Arc<MemoryLedger>,
     pub(crate) root: Authority,
     pub(crate) signer: Signer,
     pub(crate) account: AccountId,
@@ -160,17 +130,17 @@ pub struct Server {
 impl Server {
     /// A server with one account and its [`TOKEN`].
     pub fn new() -> Result<Self> {
-        let (memory, sealer, now) = (Arc::new(Memory::default()), Sealer::generate(), machine::now());
+        let (memory, sealer, now) = (MemoryLedger::new(Arc::new(machine::now), ()), Sealer::generate(), machine::now());
         let administrator = User::new("admin".into(), Role::SystemAdministrator, Sealed(vec![1]), false);
-        memory.must(Command::Initialize { server_uid: "00".repeat(16), administrator })?;
-        memory.must(Command::UseDataVersion { version: license::DATA_VERSION })?;
+        must(&memory, Command::Initialize { server_uid: "00".repeat(16), administrator })?;
+        must(&memory, Command::UseDataVersion { version: license::DATA_VERSION })?;
         let request = AccountRequest {
             name: "TEST".into(),
             smart_account: "Customer".into(),
             virtual_account: "Site".into(),
             ..AccountRequest::default()
         };
-        let account = AccountId(memory.must(Command::RequestAccount(request))?);
+        let account = AccountId(must(&memory, Command::RequestAccount(request))?);
 
         let root = Authority::self_signed("Vendor Root", 3_000, now)?;
         let signer = Signer::new(&root, account.0, Algorithm::Es256, &leaf(Purpose::DocumentSigner, &[], now))?;
@@ -181,26 +151,32 @@ impl Server {
             ca_chain: Vec::new(),
             signer_cert: Vec::new(),
         };
-        memory.must(Command::ApproveAccount { account, keys })?;
-        memory.must(Command::ActivateAccount {
-            account,
-            ca_chain: signer.chain[1..].into(),
-            signer_cert: signer.chain[0].clone(),
-            entitlements: entitlements(),
-            response: [0; 32],
-            signed: None,
-        })?;
+        must(&memory, Command::ApproveAccount { account, keys })?;
+        must(
+            &memory,
+            Command::ActivateAccount {
+                account,
+                ca_chain: signer.chain[1..].into(),
+                signer_cert: signer.chain[0].clone(),
+                entitlements: entitlements(),
+                response: [0; 32],
+                signed: None,
+            },
+        )?;
         let va = memory.state().account(account).context("no account")?.default_va;
-        memory.must(Command::CreateToken {
-            va,
-            hash: product::token_hash(TOKEN),
-            sealed: sealer.seal("token", TOKEN.as_bytes()),
-            description: String::new(),
-            expires_days: 365,
-            max_uses: 0,
-            export_controlled: false,
-            replaces: None,
-        })?;
+        must(
+            &memory,
+            Command::CreateToken {
+                va,
+                hash: product::token_hash(TOKEN),
+                sealed: sealer.seal("token", TOKEN.as_bytes()),
+                description: String::new(),
+                expires_days: 365,
+                max_uses: 0,
+                export_controlled: false,
+                replaces: None,
+            },
+        )?;
 
         let clock = memory.clone();
         let context = ProductContext {
@@ -216,7 +192,7 @@ impl Server {
 
     /// Another node takes over, with this state.
     pub fn continue_from(&mut self, state: Arc<State>) {
-        *self.memory.state.lock() = state;
+        self.memory.replace(state);
         self.router = product::router(self.context.clone());
     }
 

@@ -4,7 +4,6 @@
 use super::status::ClusterStatus;
 use async_trait::async_trait;
 use backup::Backup;
-use central::Asked;
 use license::{AccountId, Digest32, EntitlementChange};
 use net::AdminError;
 use proto::admin::{
@@ -13,6 +12,7 @@ use proto::admin::{
 };
 use std::net::{IpAddr, SocketAddr};
 use tokio::sync::mpsc;
+use upstream::Asked;
 
 /// The operations of the cluster. Each error contains the reason and the next step. Its [`super::Kind`] gives the exit
 /// code.

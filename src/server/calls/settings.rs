@@ -1,8 +1,8 @@
 //! All settings: their names for programs and for people, and their possible values.
 
-use central::VendorRoot;
 use connectors::Trust;
 use license::{Settings, State};
+use upstream::VendorRoot;
 
 /// The kind of value that a setting has.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

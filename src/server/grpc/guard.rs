@@ -3,10 +3,10 @@
 use calls::{ACTOR_KEY, Called, Caller, Forwarder, Peer, ROLE_KEY, Route};
 use futures::future::BoxFuture;
 use http::HeaderValue;
+use ledger::Ledger;
 use license::State;
 use net::causes;
 use net::{AdminError, Kind};
-use raft::Ledger;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 use tonic::body::Body;

@@ -17,9 +17,9 @@ pub use instances::{InstanceColumn, InstanceSearch, Order, Within};
 pub use query::{Listed, Window};
 pub use sums::{ProductSum, Sums, UseSum, Uses};
 
+use ledger::Ledger;
 use license::{InstanceId, State};
 use parking_lot::{RwLock, RwLockWriteGuard};
-use raft::Ledger;
 use std::sync::Arc;
 use std::time::Duration;
 

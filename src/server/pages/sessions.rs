@@ -2,11 +2,11 @@
 //! a change of the active node, and end when the user's password or role changes. A retired node cannot change records,
 //! so it has its own sessions.
 
+use ledger::{Ledger, ProposeError};
 use license::{Command, Digest32, MAX_SESSIONS_PER_USER, Millis, Outcome, SESSION_TOUCH, Session, User};
 use machine::Clock;
 use parking_lot::Mutex;
 use pki::{random, sha256};
-use raft::{Ledger, ProposeError};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::Arc;

@@ -1,8 +1,8 @@
 //! What the request handlers need from the node.
 
+use ledger::Ledger;
 use machine::Clock;
 use pki::seal::Sealer;
-use raft::Ledger;
 use std::sync::Arc;
 use telemetry::Metrics;
 

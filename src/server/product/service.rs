@@ -13,6 +13,7 @@ use agent::message::{
 use agent::renewal::{RENEWAL_ALG, RENEWAL_TYP, Renewal};
 use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
+use ledger::ProposeError;
 use license::{
     Account, AccountStatus, CERTIFICATE_BACKDATE, Command, Digest32, IdCertificate, Instance, InstanceAction,
     InstanceId, Millis, Outcome, Reason, Sender, State, VirtualAccountId,
@@ -21,7 +22,6 @@ use net::{Limiter, Problem};
 use pki::ca::certificate_key;
 use pki::jws::{Header, Jws, PublicKey};
 use pki::{equal_secrets, random};
-use raft::ProposeError;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};

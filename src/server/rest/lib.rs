@@ -20,7 +20,7 @@ use axum::middleware::{Next, from_fn, from_fn_with_state, map_response};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use calls::{Called, REQUEST_ID_KEY, Service};
-use central::document::MAX_DOCUMENT_BYTES;
+use documents::MAX_DOCUMENT_BYTES;
 use extract::{Client, Named};
 use http::StatusCode;
 use http::header::{CACHE_CONTROL, CONTENT_TYPE, HeaderValue};

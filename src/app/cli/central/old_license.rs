@@ -7,7 +7,7 @@ use super::ask;
 use super::order::{PolicyArgs, last_moment};
 use super::print::{done, list};
 use central::admin::{AdminRequest, SetOldLicense};
-use central::document::Digest;
+use documents::Digest;
 use license::Millis;
 use std::path::{Path, PathBuf};
 

@@ -5,8 +5,8 @@ use super::super::output::Format;
 use super::ask;
 use super::print::{done, list};
 use central::admin::{AdminRequest, Entitle, PolicyChange, attribute};
-use central::document::BillingKind;
 use clap::{Subcommand, ValueEnum};
+use documents::BillingKind;
 use license::{Copies, Millis, OverUse};
 use std::path::Path;
 

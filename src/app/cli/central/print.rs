@@ -6,7 +6,7 @@ use super::unexpected;
 use central::admin::{
     AccountRow, AdminReply, MeterSum, OldLicense, Order, RegistrationRow, ServerRow, TokenRow, UserRow,
 };
-use central::document::LicenseTerms;
+use documents::LicenseTerms;
 use serde_json::{Value, json};
 
 pub fn done(format: Format, reply: AdminReply) -> Result<(), CliError> {

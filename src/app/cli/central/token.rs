@@ -6,8 +6,8 @@ use super::super::terminal::Yes;
 use super::print::{done, list};
 use super::{ask, unexpected};
 use central::admin::{AdminReply, AdminRequest};
-use central::document::Digest;
 use clap::Subcommand;
+use documents::Digest;
 use pki::random;
 use std::path::Path;
 

@@ -13,7 +13,6 @@ use backup::Backup;
 use calls::{
     ClusterControl, ClusterStatus, Deploy, Imported, Initialize, NodeDigest, Preflight, Progress, SyncControl,
 };
-use central::Asked;
 use config::{ADMIN_PORT, FIRST_NAME, NodeRole};
 use license::{Access, AccountId, Command, Digest32};
 use net::{AdminError, Kind};
@@ -25,6 +24,7 @@ use proto::admin::{
 };
 use raft::Leaving;
 use std::net::{IpAddr, SocketAddr};
+use upstream::Asked;
 
 #[async_trait]
 impl ClusterControl for Control {

@@ -446,7 +446,7 @@ fn seats_freed(run: &mut Run) -> Result<()> {
     let state = run.server.state();
     let (instance, license) =
         state.instances(None).next().zip(state.license_by_tag(run.server.account, "SEAT")).context("no seat")?;
-    run.server.memory.must(license::Command::FreeSeat { instance: instance.id, license: license.id })?;
+    crate::server::must(&run.server.memory, license::Command::FreeSeat { instance: instance.id, license: license.id })?;
     drop(sent);
     run.ends("ok")?;
     run.both_have("SEAT", 0)

@@ -253,7 +253,7 @@ fn restore_server(run: &mut Run) -> Result<()> {
 fn restore_removed(run: &mut Run) -> Result<()> {
     run.licensed("BASE=2")?;
     let instance = run.server.state().instances(None).next().context("it has not registered")?.id;
-    run.server.memory.must(Command::RemoveInstance { instance })?;
+    crate::server::must(&run.server.memory, Command::RemoveInstance { instance })?;
     run.start("request BASE=1")?;
     run.ends("error instance-unknown")?;
     run.says("state", "unregistered")?;

@@ -3,7 +3,7 @@
 use super::{page, usually_by};
 use crate::service::{Call, Service};
 use crate::view::account_name;
-use central::document::Digest;
+use documents::Digest;
 use license::{Action, Command, ConversionStatus as Step, Digest32, State};
 use net::{AdminError, Kind};
 use proto::admin::*;

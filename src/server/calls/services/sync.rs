@@ -5,7 +5,6 @@ use super::{gone, page, usually_by};
 use crate::service::{Call, Service};
 use crate::view::{View, account_name};
 use crate::{Imported, Permit};
-use central::Asked;
 use license::{Account, AccountId, AccountStatus, Action, Command, Schedule, State};
 use net::{AdminError, Kind};
 use proto::admin::{
@@ -14,6 +13,7 @@ use proto::admin::{
 };
 use proto::time;
 use tonic::{Request, Response, Status};
+use upstream::Asked;
 
 #[tonic::async_trait]
 impl sync_server::Sync for Service {
@@ -98,7 +98,7 @@ fn synchronized(view: View<'_>, name: &str) -> Result<(AccountId, Permit), Admin
 /// Everyone can write a response. So accounts that the caller does not see count as missing.
 fn addressed(view: View<'_>, name: &str, response: &[u8]) -> Result<Permit, AdminError> {
     let named = if name.is_empty() { None } else { Some(synchronized(view, name)?) };
-    let addressee = central::document::addressee(response).map_err(|error| {
+    let addressee = documents::addressee(response).map_err(|error| {
         AdminError::new(Kind::Invalid, "this is not a response from central, and nothing has changed")
             .because(error.to_string())
             .hint("import the file that central has made from the exported request")
@@ -154,6 +154,6 @@ fn message(state: &State, account: &Account) -> Synchronization {
         last_failure: time(last_failure),
         last_failure_reason: last_failure_reason.unwrap_or_default(),
         schedule: sync.schedule.to_string(),
-        next: time(central::schedule::next(state, account)),
+        next: time(upstream::schedule::next(state, account)),
     }
 }

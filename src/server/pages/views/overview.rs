@@ -219,7 +219,7 @@ fn dates(scope: &Scope<'_>, since: Option<Millis>, used: &[Holding<'_>]) -> Vec<
         .min_by_key(|(at, _)| *at);
     let all = [
         of_account(
-            accounts().filter_map(|a| Some((central::schedule::next(state, a)?, a.id))).min(),
+            accounts().filter_map(|a| Some((upstream::schedule::next(state, a)?, a.id))).min(),
             "Automatic synchronization",
         ),
         of_account(accounts().filter_map(|a| Some((a.sync.due?, a.id))).min(), "Synchronization due"),

@@ -11,7 +11,6 @@ use axum::response::Response;
 use axum::routing::{get, post};
 use axum::{Extension, Router};
 use calls::Progress;
-use central::VendorRoot;
 use futures::StreamExt;
 use license::{AccountStatus, Action, Place, State};
 use net::{AdminError, Kind};
@@ -22,6 +21,7 @@ use proto::admin::{CheckResult, DeployRequest, SetSettingRequest, SetSettingsReq
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
+use upstream::VendorRoot;
 use web::cell::{Cell, link, prose};
 use web::cells;
 use web::fields::{Fields, field, hidden};

@@ -28,7 +28,7 @@ use web::{cells, facts};
 
 const HREF: &str = "/synchronization";
 /// A response from central, and the additional data in the form.
-const MAX_UPLOAD: usize = central::document::MAX_DOCUMENT_BYTES + 4 * 1024;
+const MAX_UPLOAD: usize = documents::MAX_DOCUMENT_BYTES + 4 * 1024;
 
 pub fn routes() -> Router<Arc<App>> {
     Router::new()

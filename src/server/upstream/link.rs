@@ -1,10 +1,10 @@
 //! Sends documents to central over HTTPS, through a proxy if one is set, and returns the responses. Its TLS
 //! trusts only the vendor root.
 
-use super::document::MAX_DOCUMENT_BYTES;
-use super::refusal::RefusalReason;
-use super::serve::{DOCUMENT_TYPE, DOCUMENTS_PATH};
 use super::vendor_root::VendorRoot;
+use documents::MAX_DOCUMENT_BYTES;
+use documents::RefusalReason;
+use documents::{DOCUMENT_TYPE, DOCUMENTS_PATH};
 use net::Problem;
 use pki::{PkiError, tls};
 use reqwest::header::CONTENT_TYPE;

@@ -1,9 +1,9 @@
 //! Metrics of this node's part in the cluster.
 
-use super::{Readings, flag};
 use raft::{ProposerStats, ReplicaStatus};
 use std::sync::atomic::{AtomicU64, Ordering};
 use store::StoreMetrics;
+use telemetry::{Readings, flag};
 
 /// The state of Raft and of the log on this node.
 pub fn of_replica(readings: &mut Readings, status: &ReplicaStatus, proposer: &ProposerStats, store: &StoreMetrics) {

@@ -4,10 +4,9 @@
 use license::{Alert, Event, Severity, State};
 use std::time::Duration;
 use store::StoreHandle;
+use telemetry::NEWS_TARGET;
 use tokio_util::sync::CancellationToken;
 
-/// The target that identifies these lines.
-pub const TARGET: &str = module_path!();
 /// The wait between two checks. Under load, there is always something new.
 const PACE: Duration = Duration::from_millis(50);
 
@@ -15,9 +14,9 @@ const PACE: Duration = Duration::from_millis(50);
 macro_rules! line {
     ($severity:expr, $($fields:tt)*) => {
         match $severity {
-            Severity::Informational => tracing::info!($($fields)*),
-            Severity::Minor => tracing::warn!($($fields)*),
-            Severity::Major => tracing::error!($($fields)*),
+            Severity::Informational => tracing::info!(target: NEWS_TARGET, $($fields)*),
+            Severity::Minor => tracing::warn!(target: NEWS_TARGET, $($fields)*),
+            Severity::Major => tracing::error!(target: NEWS_TARGET, $($fields)*),
         }
     };
 }
@@ -83,7 +82,9 @@ fn alert(state: &State, alert: &Alert, what: &str) {
     let account = alert.account.and_then(|id| state.account(id)).map(|account| account.name.as_str());
     let (kind, source, message) = (key.kind.as_str(), &key.source, printable(message));
     match what {
-        "cleared" => tracing::info!(alert = what, kind, severity = severity.as_str(), account, source, "{message}"),
+        "cleared" => {
+            tracing::info!(target: NEWS_TARGET, alert = what, kind, severity = severity.as_str(), account, source, "{message}")
+        }
         _ => line!(severity, alert = what, kind, severity = severity.as_str(), account, source, "{message}"),
     }
 }

@@ -3,9 +3,9 @@
 
 use super::certify::before;
 use super::client::{Result, Upstream, UpstreamError, status};
-use super::document::{
-    self, CertificateRequest, Der, DeviceRecords, Digest, FormerKey, Life, NewKeys, OldQuestion, Proof,
-    RegistrationRequest, SignedRequest, SyncRequest, TagUsage,
+use documents::{
+    CertificateRequest, Der, DeviceRecords, Digest, FormerKey, Life, NewKeys, OldQuestion, Proof, RegistrationRequest,
+    SignedRequest, SyncRequest, TagUsage,
 };
 use license::{
     Account, AccountKeys, AccountStatus, Sealed, ServerCertificate, ServerNames, ServerRequest, SyncOutstanding,
@@ -26,7 +26,7 @@ impl Upstream {
         let state = self.ledger().state();
         let meta = state.meta();
         let body = RegistrationRequest {
-            version: document::VERSION,
+            version: documents::VERSION,
             // The keys are random, so the digest of their request is unique and cannot be guessed.
             id: hex::encode(&sha256(&keys.ca_csr)[..16]),
             server: meta.server_uid.clone(),
@@ -40,7 +40,7 @@ impl Upstream {
             signer_key: signer_key.public_key().to_jwk(),
             certificate: account.server.as_ref().map(certificate_request),
         };
-        let request = document::text(&body);
+        let request = documents::text(&body);
         let prove = |code: &Sealed| {
             let code = self.sealer.open(Account::CODE_CONTEXT, code)?;
             let code = RegistrationCode::parse(std::str::from_utf8(&code).unwrap_or_default())?;
@@ -78,7 +78,7 @@ impl Upstream {
         }
         let senders = state.reporters(account.id).filter(|reporter| reporter.sent().next().is_some());
         let body = SyncRequest {
-            version: document::VERSION,
+            version: documents::VERSION,
             server: state.meta().server_uid.clone(),
             life: Life { incarnation: outstanding.incarnation, since: outstanding.incarnation_since.0 },
             account: account.name.clone(),
@@ -99,7 +99,7 @@ impl Upstream {
                 .map(|&(old, convert)| OldQuestion { old: Digest(old), convert })
                 .collect(),
         };
-        Ok((self.signed(document::text(&body), None)?, signer))
+        Ok((self.signed(documents::text(&body), None)?, signer))
     }
 
     /// Signs the text of a request with the server's own key.

@@ -318,7 +318,8 @@ impl LicenseTerms {
         [vec![self.terms_in_words()], self.policy.in_words()].concat().join("; ")
     }
 
-    pub(crate) fn terms_in_words(&self) -> String {
+    #[must_use]
+    pub fn terms_in_words(&self) -> String {
         let terms = self.terms.iter().map(|term| match term.end {
             None => format!("{} perpetual", term.quantity),
             Some(end) => format!("{} until {}", term.quantity, last_day(end)),

@@ -1,13 +1,14 @@
 //! The on-prem side: registers accounts with central and synchronizes them. Requests are made only from committed
 //! state, so this node or the next active node can repeat every step.
 
-use super::document::{
-    self, Body, Der, Digest, DocumentError, LicenseTerms, RegistrationRequest, RegistrationResponse, Response,
-    SyncRequest, SyncResponse, Unverified, Verified,
-};
 use super::link::{Link, LinkError};
 use super::schedule;
 use super::vendor_root::VendorRoot;
+use documents::{
+    Body, Der, Digest, DocumentError, LicenseTerms, RegistrationRequest, RegistrationResponse, Response, SyncRequest,
+    SyncResponse, Unverified, Verified,
+};
+use ledger::{Ledger, ProposeError};
 use license::{
     Account, AccountId, AccountKeys, AccountStatus, Command, Entitlement, EntitlementChange, MAX_TEXT, Millis, Outcome,
     ServerCertificate, ServerRequest, Settings, SignedCertificate, SyncOutstanding, UPKEEP,
@@ -16,7 +17,6 @@ use machine::Clock;
 use pki::jws::{Algorithm, Header, SigningKey};
 use pki::seal::Sealer;
 use pki::{PkiError, ca, chain, random};
-use raft::{Ledger, ProposeError};
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -242,7 +242,7 @@ impl Upstream {
     pub fn registration_request(&self, id: AccountId) -> Result<Vec<u8>> {
         let account = self.account(id)?;
         let (request, ca_key) = self.signed_registration(&account)?;
-        Ok(document::sign::<RegistrationRequest>(&request.payload(), &ca_key, Header::default())?)
+        Ok(documents::sign::<RegistrationRequest>(&request.payload(), &ca_key, Header::default())?)
     }
 
     /// Returns the outstanding request of an account, or starts a synchronization. A request always has the same bytes.
@@ -257,7 +257,7 @@ impl Upstream {
         }
         let (account, outstanding) = self.outstanding(id)?;
         let (request, key) = self.signed_sync(&account, &outstanding)?;
-        Ok(document::sign::<SyncRequest>(&request.payload(), &key, Header::default())?)
+        Ok(documents::sign::<SyncRequest>(&request.payload(), &key, Header::default())?)
     }
 
     /// Makes the next synchronization request a new certificate for the product port, if the names have changed or the
@@ -302,7 +302,7 @@ impl Upstream {
 
     /// The account that the response names. The full check of the response comes later.
     fn addressee(&self, response: &[u8]) -> Result<AccountId> {
-        let name = document::addressee(response)?;
+        let name = documents::addressee(response)?;
         let account = self.ledger.state().account_by_name(&name).map(|account| account.id);
         account.ok_or_else(|| {
             UpstreamError::Refused(format!("the response is for account {name:?}, which does not exist here"))

@@ -2,13 +2,16 @@
 //! 7.2.2). Signatures and digests are made and checked over the sent bytes, which may have fields of a newer version.
 
 mod body;
+mod refusal;
 
 pub use body::*;
+pub use refusal::RefusalReason;
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD as B64;
-use license::{MAX_SERVER_KEYS_BEFORE, Millis};
-use pki::jws::{Header, Jwk, Jws, PublicKey, SigningKey};
+use license::{MAX_SERVER_KEYS_BEFORE, Millis, SealingKeyId, ServerCertificate, ServerKey};
+use pki::jws::{Algorithm, Header, Jwk, Jws, PublicKey, SigningKey};
+use pki::seal::Sealer;
 use pki::{PkiError, ca, chain};
 use serde::Deserialize;
 
@@ -20,11 +23,17 @@ pub const VERSION: u32 = 1;
 const WITH_POLICY: u32 = 2;
 
 /// The version of a response with these licenses.
-pub(crate) fn version_for(licenses: &[LicenseTerms]) -> u32 {
+#[must_use]
+pub fn version_for(licenses: &[LicenseTerms]) -> u32 {
     if licenses.iter().all(|license| license.policy.is_default()) { VERSION } else { WITH_POLICY }
 }
 /// The URI name in the certificate with which central signs.
 pub const CENTRAL_URI: &str = "licraft:central";
+
+/// The path for documents.
+pub const DOCUMENTS_PATH: &str = "/v1/documents";
+/// The media type of a document (RFC 7515, 9.2.1: a JWS in a JSON serialisation).
+pub const DOCUMENT_TYPE: &str = "application/jose+json";
 
 /// Why a document is refused.
 #[derive(Debug, thiserror::Error)]
@@ -37,7 +46,9 @@ pub enum DocumentError {
     WrongType { found: String, expected: &'static str },
     #[error("the document has version {0}; this program knows versions up to {WITH_POLICY}: update it")]
     Version(u32),
-    #[error("{} has written the request: upgrade that server, then synchronize again", legacy::VERSION)]
+    #[error(
+        "an older version of licraft (37524fa) has written the request: upgrade that server, then synchronize again"
+    )]
     Older,
     #[error("the document's signature is not valid: {0}")]
     Signature(#[from] PkiError),
@@ -136,11 +147,33 @@ impl SignedRequest {
     }
 
     fn parse(payload: &[u8]) -> Result<Self, DocumentError> {
-        serde_json::from_slice(payload).map_err(|error| match legacy::central::is_older_request(payload) {
+        serde_json::from_slice(payload).map_err(|error| match is_older_request(payload) {
             true => DocumentError::Older,
             false => DocumentError::Malformed(format!("a request: {error}")),
         })
     }
+}
+
+/// Whether `37524fa` has written the payload of a request. It had no signature of the server around it.
+fn is_older_request(payload: &[u8]) -> bool {
+    let body = serde_json::from_slice::<serde_json::Value>(payload);
+    body.is_ok_and(|body| ["version", "server", "life"].iter().all(|name| body.get(name).is_some()))
+}
+
+/// Creates a key that replaces the server key `own`, encrypted with `sealing_key`. Central accepts it as
+/// a key of the same server.
+///
+/// # Errors
+/// When the old key cannot be decrypted, or the new one cannot be created.
+pub fn next_server_key(own: &ServerKey, sealer: &Sealer, sealing_key: SealingKeyId) -> Result<ServerKey, PkiError> {
+    const CONTEXT: &str = ServerCertificate::OWN_KEY_CONTEXT;
+    let (old, new) =
+        (SigningKey::from_pkcs8_der(&sealer.open(CONTEXT, &own.key)?)?, SigningKey::generate(Algorithm::EdDsa)?);
+    let former = FormerKey::new(&old, &new.public_key().to_jwk())?;
+    let mut before = own.before.clone();
+    before.push(serde_json::to_vec(&former).expect("a few strings always serialise"));
+    before.drain(..before.len().saturating_sub(MAX_SERVER_KEYS_BEFORE));
+    Ok(ServerKey { key: sealer.seal_with(sealing_key, CONTEXT, &new.to_pkcs8_der()?)?, before })
 }
 
 /// Signs `payload` and returns the bytes of the document.

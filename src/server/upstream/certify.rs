@@ -2,15 +2,13 @@
 //! and when the keys may be known to others.
 
 use super::client::{Result, Upstream, UpstreamError, status};
-use super::document::{DocumentError, FormerKey};
+use documents::{DocumentError, FormerKey};
 use license::{
-    Account, AccountCertificates, AccountId, AccountKeys, CERTIFICATE_BACKDATE, Command, MAX_SERVER_KEYS_BEFORE,
-    Millis, SealingKeyId, ServerCertificate, ServerKey, UPKEEP,
+    Account, AccountCertificates, AccountId, AccountKeys, CERTIFICATE_BACKDATE, Command, Millis, ServerKey, UPKEEP,
 };
 use pki::ca;
 use pki::ca::{Authority, Leaf, Purpose};
 use pki::jws::{Algorithm, SigningKey};
-use pki::seal::Sealer;
 use pki::{chain, random};
 
 /// As long as the account CA. Both are renewed together.
@@ -116,20 +114,4 @@ pub(super) fn before(own: &ServerKey) -> Result<Vec<FormerKey>> {
     let read = own.before.iter().map(|former| serde_json::from_slice(former));
     let read = read.collect::<std::result::Result<_, _>>();
     read.map_err(|error| UpstreamError::Refused(format!("the record of the server's former keys is damaged: {error}")))
-}
-
-/// Creates a key that replaces the server key `own`, encrypted with `sealing_key`. Central accepts it as
-/// a key of the same server.
-///
-/// # Errors
-/// When the old key cannot be decrypted, or the new one cannot be created.
-pub fn next_server_key(own: &ServerKey, sealer: &Sealer, sealing_key: SealingKeyId) -> Result<ServerKey> {
-    const CONTEXT: &str = ServerCertificate::OWN_KEY_CONTEXT;
-    let (old, new) =
-        (SigningKey::from_pkcs8_der(&sealer.open(CONTEXT, &own.key)?)?, SigningKey::generate(Algorithm::EdDsa)?);
-    let former = FormerKey::new(&old, &new.public_key().to_jwk())?;
-    let mut before = own.before.clone();
-    before.push(serde_json::to_vec(&former).expect("a few strings always serialise"));
-    before.drain(..before.len().saturating_sub(MAX_SERVER_KEYS_BEFORE));
-    Ok(ServerKey { key: sealer.seal_with(sealing_key, CONTEXT, &new.to_pkcs8_der()?)?, before })
 }

@@ -1,0 +1,15 @@
+//! The client of central. [`Upstream`] registers accounts and synchronizes them, and on the active node, [`SyncService`]
+//! runs it. It exchanges only [`documents`], which have the same bytes over HTTPS and as files.
+
+mod certify;
+mod client;
+mod link;
+mod requests;
+pub mod schedule;
+mod scheduler;
+mod vendor_root;
+
+pub use client::{Asked, Synchronized, Upstream, UpstreamError};
+pub use link::LinkError;
+pub use scheduler::SyncService;
+pub use vendor_root::VendorRoot;
