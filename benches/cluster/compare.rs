@@ -1,10 +1,10 @@
 //! Compares two programs: `cargo bench --profile dev --bench cluster -- compare PROGRAM_A PROGRAM_B`. Each one runs a
 //! cluster of its own, and only one of the two has work at a time.
 
-use super::licensing;
 use super::rest::Rest;
 use super::system::{BASE, NODES, System, number, report};
 use super::turns::{self, Figure};
+use super::{etcd, licensing};
 use anyhow::{Context, Result, ensure};
 use clap::{Parser, ValueEnum};
 use std::path::{Path, PathBuf};
@@ -75,7 +75,10 @@ pub fn run(args: &[String], runtime: &Runtime) -> Result<()> {
     if [Part::Idle, Part::Https].into_iter().any(wanted) {
         let mut systems = both()?;
         if wanted(Part::Idle) {
-            turns::print("Without load", &turns::measure(&mut systems, size.rounds, |s, _| idle(s, size.idle))?);
+            turns::print(
+                "Without load",
+                &turns::measure(&mut systems, size.rounds, |s, _| idle(|| s.processor_seconds(), size.idle))?,
+            );
         }
         if wanted(Part::Https) {
             // A warm-up.
@@ -103,10 +106,26 @@ fn version(program: &Path) -> Result<String> {
     Ok(text.trim().to_owned())
 }
 
-fn idle(system: &System, time: Duration) -> Result<Vec<Figure>> {
-    let (before, began) = (system.processor_seconds()?, Instant::now());
+/// `cluster -- idle PROGRAM`: three etcd nodes (A) and a cluster of `program` (B), with the same heartbeat.
+pub fn idle_beside_etcd(program: &Path, runtime: &Runtime) -> Result<()> {
+    println!("- A: etcd\n- B: {}, {}", program.display(), version(program)?);
+    let timings = licraft::raft::Timings::default();
+    let options = [
+        format!("--heartbeat-interval={}", timings.heartbeat_ms),
+        format!("--election-timeout={}", timings.election_min_ms),
+    ];
+    let etcd = runtime.block_on(etcd::Cluster::start(&options)).context("Debian has etcd in `etcd-server`")?;
+    let system = System::of(program.to_owned(), program.to_owned(), BASE)?;
+    system.normal()?;
+    let mut sides: [&dyn Fn() -> Result<f64>; 2] = [&|| etcd.processor_seconds(), &|| system.processor_seconds()];
+    turns::print("Without load", &turns::measure(&mut sides, FULL.rounds, |side, _| idle(*side, FULL.idle))?);
+    Ok(())
+}
+
+fn idle(processor_seconds: impl Fn() -> Result<f64>, time: Duration) -> Result<Vec<Figure>> {
+    let (before, began) = (processor_seconds()?, Instant::now());
     std::thread::sleep(time);
-    let share = (system.processor_seconds()? - before) / began.elapsed().as_secs_f64();
+    let share = (processor_seconds()? - before) / began.elapsed().as_secs_f64();
     Ok(vec![Figure::new("processor time of all nodes", "% of a core", share * 100.0)])
 }
 

@@ -69,7 +69,7 @@ mod api {
 }
 
 /// Three members on loopback. They end when this value is dropped.
-struct Cluster {
+pub struct Cluster {
     members: Vec<Child>,
     _dir: tempfile::TempDir,
 }
@@ -88,7 +88,13 @@ fn client_url(i: usize) -> String {
 }
 
 impl Cluster {
-    async fn start() -> Result<Self> {
+    /// The processor time of all members so far.
+    pub fn processor_seconds(&self) -> Result<f64> {
+        self.members.iter().map(|member| super::system::processor_seconds(member.id())).sum()
+    }
+
+    /// `options` are further arguments of each member.
+    pub async fn start(options: &[String]) -> Result<Self> {
         let dir = tempfile::Builder::new().prefix("licraft-bench-etcd").tempdir()?;
         let peer = |i: usize| format!("http://127.0.0.1:{}", 22380 + 2 * i);
         let all = (0..3).map(|i| format!("n{i}={}", peer(i))).collect::<Vec<_>>().join(",");
@@ -100,7 +106,7 @@ impl Cluster {
             command.args(["--listen-client-urls", &client_url(i), "--advertise-client-urls", &client_url(i)]);
             command.args(["--listen-peer-urls", &peer(i), "--initial-advertise-peer-urls", &peer(i)]);
             command.args(["--initial-cluster", &all, "--initial-cluster-state", "new"]);
-            command.stdout(Stdio::null()).stderr(Stdio::null());
+            command.args(options).stdout(Stdio::null()).stderr(Stdio::null());
             cluster.members.push(command.spawn().context("starting etcd")?);
         }
         let deadline = Instant::now() + Duration::from_secs(30);
@@ -193,7 +199,7 @@ pub async fn measure(runs: usize, time: Duration) -> Result<Option<Vec<Row>>> {
     if Command::new("etcd").arg("--version").stdout(Stdio::null()).stderr(Stdio::null()).status().is_err() {
         return Ok(None);
     }
-    let _cluster = Cluster::start().await?;
+    let _cluster = Cluster::start(&[]).await?;
     let mut rows = Vec::new();
     for (plain, what) in [(false, HOT_POOL), (true, "plain puts")] {
         for clients in [1, 16, 64] {

@@ -49,6 +49,11 @@ fn main() -> Result<()> {
     if args.first().is_some_and(|first| first == "compare") {
         return compare::run(&args, &runtime);
     }
+    if let [first, program] = args.as_slice()
+        && first == "idle"
+    {
+        return compare::idle_beside_etcd(std::path::Path::new(program), &runtime);
+    }
     let quick = args.iter().any(|a| a == "--quick");
     let parts: Vec<&str> = args.iter().map(String::as_str).filter(|a| *a != "--quick").collect();
     if let Some(unknown) = parts.iter().find(|p| !PARTS.contains(p)) {
