@@ -1,19 +1,14 @@
 //! licraft: an on-premises license manager that stays up.
 //!
-//! Each part is a crate in its own folder; `docs/architecture.md` shows which crate uses which. `license` has the
-//! rules, `store` keeps the data on disk, and `raft` replicates it. All other crates ask `raft` to commit a
-//! [`license::Command`], and read the [`license::State`]. This crate puts them together: the node, the command line and
-//! the demo.
+//! This crate is the command line, the demo and the load generator. `docs/architecture.md` shows the other crates. They
+//! are exported here under the names of release 0.1.
 
 pub mod cli;
 pub mod demo;
-mod metrics;
-pub mod node;
-mod service_manager;
 pub mod simulate;
 
 pub use {
-    backup, calls, client as agent, config, grpc, ha, ledger, license, listing, machine, net, pages, pki, product,
+    backup, calls, client as agent, config, grpc, ledger, license, listing, machine, net, node, pages, pki, product,
     proto, raft, rest, store, vip,
 };
 
@@ -24,8 +19,14 @@ pub mod central {
     pub use upstream::*;
 }
 
+/// How the cluster stays up, and the supervisor of a node.
+pub mod ha {
+    pub use ::ha::*;
+    pub use node::{leftover, ports, supervisor, switch};
+}
+
 /// Logs and metrics.
 pub mod telemetry {
     pub use ::telemetry::*;
-    pub use ha::{news::tell as tell_news, readings::of_replica};
+    pub use node::{of_replica, tell_news};
 }

@@ -389,7 +389,7 @@ impl Node {
         let ca = Authority::self_signed("cluster", 30, now()).unwrap();
         let authority = (ca.cert_der().to_vec(), ca.key_pkcs8().to_vec());
         let node = Self { runtime, ledger, cluster, dir, sealer, authority, _socket: socket };
-        node.runtime.spawn(serve(node.parts(route), incoming, std::future::pending()));
+        node.runtime.spawn(serve(licraft::calls::Service::new(node.parts(route)), incoming, std::future::pending()));
         node
     }
 

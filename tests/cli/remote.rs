@@ -55,7 +55,7 @@ impl Site {
             None => members(&common_name(der)),
         };
         let incoming = tls(listener, Arc::new(move || config.clone()), Arc::new(identify), None);
-        node.runtime.spawn(serve(node.parts(route), incoming, std::future::pending()));
+        node.runtime.spawn(serve(licraft::calls::Service::new(node.parts(route)), incoming, std::future::pending()));
         address
     }
 }

@@ -3,7 +3,7 @@
 use conformance::server::{authority, leaf, restored};
 use licraft::license::{
     AccountId, AccountKeys, AccountRequest, Command, Entitlement, Millis, Outcome, Record, RecordKey, Request, Role,
-    Sealed, Stamp, State, User, VirtualAccountId,
+    Sealed, State, User, VirtualAccountId,
 };
 use licraft::machine::Clock;
 use licraft::net::{Limits, serve_tls};

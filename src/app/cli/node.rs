@@ -2,7 +2,7 @@
 
 use super::error::CliError;
 use config::{Config, DEFAULT_FILE, NodeRole};
-use ha::leftover;
+use node::leftover;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
@@ -31,7 +31,7 @@ pub fn run(args: &Args) -> Result<ExitCode, CliError> {
     if args.clear_addresses {
         return clear_addresses(&args.config);
     }
-    crate::node::run(&args.config, false).map_err(CliError::from)
+    node::run(&args.config, false).map_err(CliError::from)
 }
 
 fn clear_addresses(path: &Path) -> Result<ExitCode, CliError> {

@@ -2,7 +2,7 @@
 //! run longer than the demo.
 
 use anyhow::{Context, Result, bail};
-use ha::supervisor::supervised;
+use node::supervisor::supervised;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use tokio::process::{Child, Command};

@@ -3,7 +3,7 @@
 use super::plan::{NODES, Node, Plan};
 use super::processes::Program;
 use anyhow::{Context, Result, bail};
-use ha::supervisor::{has_ended, node_process};
+use node::supervisor::{has_ended, node_process};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 use std::collections::BTreeMap;

@@ -1,5 +1,6 @@
 //! What all ports share: how they accept connections, the limits for each source, and their errors.
 
+mod connect;
 mod error;
 mod http;
 mod limiter;
@@ -8,9 +9,10 @@ mod places;
 mod problem;
 mod source;
 
+pub use connect::{channel, socket_channel};
 pub use error::{AdminError, EXIT_KEY, KIND_KEY, Kind, causes};
 pub use http::{Limits, Peer, serve_plain, serve_tls};
 pub use limiter::{Limiter, Quota};
-pub use listener::{Listener, raise_file_limit};
+pub use listener::{Aside, Listener, raise_file_limit};
 pub use places::{Place, Working, recognise, waiting};
 pub use problem::{PROBLEM_JSON, Problem, ProblemType};

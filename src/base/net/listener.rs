@@ -67,3 +67,11 @@ pub fn raise_file_limit() {
         tracing::warn!(%error, ?limit, "the limit of open files, and so of connections, could not be raised");
     }
 }
+
+/// Takes over connections on the admin port that request another protocol with ALPN (RFC 7301), before the handshake.
+pub trait Aside: Send + Sync + 'static {
+    /// The ALPN name of the protocol.
+    fn alpn(&self) -> &'static [u8];
+    /// Completes the handshake and serves the connection. `place` reserves its place until then.
+    fn take(&self, hello: tokio_rustls::StartHandshake<TcpStream>, place: Arc<Place>);
+}

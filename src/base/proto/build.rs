@@ -14,6 +14,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     let out = std::env::var("OUT_DIR")?;
     std::fs::write(Path::new(&out).join("descriptors.bin"), compiler.encode_file_descriptor_set())?;
     std::fs::write(Path::new(&out).join("rows.rs"), rows(&compiler.descriptor_pool())?)?;
+    std::fs::write(Path::new(&out).join("needs.rs"), needs(&compiler.descriptor_pool())?)?;
     let mut config = prost_build::Config::new();
     config.enable_type_names();
     // It is part of the status of the cluster, which has its own JSON.
@@ -23,6 +24,19 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     );
     tonic_prost_build::configure().bytes(".").compile_fds_with_config(compiler.file_descriptor_set(), config)?;
     Ok(())
+}
+
+/// Makes a function from the option `needs`, so that a node need not decode the descriptors for it.
+fn needs(pool: &DescriptorPool) -> Result<String, Box<dyn std::error::Error>> {
+    let option = pool.get_extension_by_name("licraft.admin.needs").ok_or("admin.proto has no option `needs`")?;
+    let mut out = String::from("fn needs_number(path: &str) -> i32 { match path {\n");
+    for method in pool.services().flat_map(|service| service.methods().collect::<Vec<_>>()) {
+        let options = method.options();
+        if let Some(number @ 1..) = options.get_extension(&option).as_enum_number() {
+            writeln!(out, "\"/{}/{}\" => {number},", method.parent_service().full_name(), method.name())?;
+        }
+    }
+    Ok(out + "_ => 0 } }")
 }
 
 /// Implements `Row` for the requests and the rows of all calls that return a list.

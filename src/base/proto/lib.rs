@@ -23,6 +23,16 @@ pub mod pairing {
 }
 
 include!(concat!(env!("OUT_DIR"), "/rows.rs"));
+include!(concat!(env!("OUT_DIR"), "/needs.rs"));
+
+/// What the call at a gRPC path needs. Each node answers calls of other packages itself: health and reflection.
+#[must_use]
+pub fn needs(path: &str) -> admin::Needs {
+    match path.starts_with("/licraft.admin.") {
+        true => admin::Needs::try_from(needs_number(path)).unwrap_or_default(),
+        false => admin::Needs::AnyNode,
+    }
+}
 
 impl From<license::Severity> for admin::Severity {
     fn from(severity: license::Severity) -> Self {

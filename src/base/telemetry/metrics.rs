@@ -8,7 +8,6 @@ use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
 use prometheus_client::registry::Registry;
-use std::sync::{Mutex, PoisonError};
 
 /// The reasons why a node became active. Each has a series from the start, so that Prometheus
 /// also sees the first increase.
@@ -38,11 +37,8 @@ pub(super) struct RequestLabels {
     pub code: u16,
 }
 
-type Read = Box<dyn Fn(&mut Readings) + Send>;
-
 pub struct Metrics {
     registry: Registry,
-    read: Mutex<Option<Read>>,
     pub commit_latency: Histogram,
     pub answers: Family<AnswerLabels, Counter>,
     pub(super) requests: Family<RequestLabels, Counter>,
@@ -71,7 +67,6 @@ impl Default for Metrics {
     fn default() -> Self {
         let mut metrics = Self {
             registry: Registry::default(),
-            read: Mutex::new(None),
             commit_latency: commit_buckets(),
             answers: Family::default(),
             requests: Family::default(),
@@ -113,18 +108,6 @@ impl Metrics {
     /// Records that this node no longer has the virtual address. `cause` as in [`Self::became_active`].
     pub fn lost_address(&self, cause: &'static str) {
         self.address_losses.get_or_create(&CauseLabels { cause }).inc();
-    }
-
-    /// Sets the function that reads the metrics of the cluster, while this node takes part in one.
-    pub fn on_scrape(&self, read: impl Fn(&mut Readings) + Send + 'static) {
-        *self.read.lock().unwrap_or_else(PoisonError::into_inner) = Some(Box::new(read));
-    }
-
-    /// Calls the function that [`Self::on_scrape`] has set.
-    pub fn read(&self, readings: &mut Readings) {
-        if let Some(read) = &*self.read.lock().unwrap_or_else(PoisonError::into_inner) {
-            read(readings);
-        }
     }
 
     /// All metrics in the text format of OpenMetrics 1.0.

@@ -1,22 +1,17 @@
 //! Alerts about nodes. The active node raises and clears them. It also lets the state time pass when
 //! there are no other commands.
 
-use super::address::Stranger;
 use super::epoch::Conflict;
 use super::facts::is_fresh;
-use super::node_certificate::CopiedNode;
-use super::shared::Shared;
 use license::{Alert, AlertKey, AlertKind, Command, MAX_MESSAGE, Millis, Severity, State, UPKEEP};
+use parking_lot::Mutex;
 use pki::random;
+use raft::Pace;
 use raft::{CLOCK_TOLERANCE_MS, PeerStatus, Replica};
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::net::IpAddr;
 use std::time::{Duration, Instant};
-use tokio::sync::watch;
-use tokio_util::sync::CancellationToken;
 
-/// How often the nodes are checked.
-const LOOK: Duration = Duration::from_secs(1);
 /// A problem that ends within this time is no alert, for example a restart or a change of roles.
 const PATIENCE: Duration = Duration::from_secs(3);
 /// After this time without a command, the state time is updated, so that everything that is due is reported.
@@ -41,47 +36,58 @@ const KINDS: [AlertKind; 6] = [
     AlertKind::NodeMoved,
 ];
 
-/// The observations of the active node.
-pub(super) struct Watch {
-    name: String,
-    shared: Arc<Shared>,
-    replica: Arc<Replica>,
-    /// The other node that has served at the same time.
-    conflict: watch::Receiver<Option<Conflict>>,
-    /// Another machine that answers for the virtual address.
-    stranger: watch::Receiver<Option<Stranger>>,
+/// Another machine that answers for a virtual address.
+#[derive(Clone, Debug)]
+pub struct Stranger {
+    pub address: IpAddr,
+    pub hardware: String,
+    /// The time of its last answer.
+    pub at: Instant,
+}
+
+/// A machine that has the key of a member, while the member answers at another address. One of them is a copy.
+pub struct CopiedNode {
+    pub name: String,
+    /// The address where the member answers, and the address that the other machine has reported.
+    pub places: [String; 2],
+    /// The time of its last request.
+    pub at: Instant,
+}
+
+/// Machines that should not exist, as other parts have seen them last.
+#[derive(Default)]
+pub struct Sightings {
+    pub stranger: Mutex<Option<Stranger>>,
+    pub copy: Mutex<Option<CopiedNode>>,
+}
+
+/// Checks the nodes while this one is active. `conflict` is the other node that has served at the same time.
+pub async fn keep(replica: &Replica, conflict: &Mutex<Option<Conflict>>, sightings: &Sightings) {
+    let name = &replica.options().info.name;
+    let time = (Millis(0), Instant::now());
+    let mut observer = Observer { name, replica, conflict, sightings, since: BTreeMap::new(), time };
+    let mut changes = replica.changes(Pace::Slow);
+    loop {
+        match replica.serves() {
+            true => observer.look().await,
+            false => observer.since.clear(),
+        }
+        changes.next().await;
+    }
+}
+
+struct Observer<'a> {
+    name: &'a str,
+    replica: &'a Replica,
+    conflict: &'a Mutex<Option<Conflict>>,
+    sightings: &'a Sightings,
     /// Since when each alert is needed.
     since: BTreeMap<AlertKey, Instant>,
     /// The state time, and since when it has this value.
     time: (Millis, Instant),
 }
 
-impl Watch {
-    pub(super) fn new(
-        shared: Arc<Shared>,
-        replica: Arc<Replica>,
-        conflict: watch::Receiver<Option<Conflict>>,
-        stranger: watch::Receiver<Option<Stranger>>,
-    ) -> Self {
-        let name = shared.config.name.clone();
-        Self { name, shared, replica, conflict, stranger, since: BTreeMap::new(), time: (Millis(0), Instant::now()) }
-    }
-
-    /// Checks the nodes until `stop`, while this node is active.
-    pub(super) async fn run(mut self, stop: CancellationToken) {
-        while !stop.is_cancelled() {
-            if self.replica.guard().serving_until().is_some() {
-                self.look().await;
-            } else {
-                self.since.clear();
-            }
-            tokio::select! {
-                () = tokio::time::sleep(LOOK) => {}
-                () = stop.cancelled() => {}
-            }
-        }
-    }
-
+impl Observer<'_> {
     async fn look(&mut self) {
         let state = self.replica.ledger().state();
         if state.now() != self.time.0 {
@@ -112,11 +118,12 @@ impl Watch {
         let member = |peer: &&PeerStatus| state.member(peer.node_id).is_some_and(|member| !member.is_retired());
         let status = self.replica.status();
         let peers = status.peers.iter().filter(member).flat_map(of_peer);
-        let here = self.replica.disk_low().map(|free| disk(&self.name, free));
+        let here = self.replica.disk_low().map(|free| disk(self.name, free));
         let lost = address_lost(state);
-        let conflict = self.conflict.borrow().as_ref().map(|conflict| conflict_alert(&self.name, &conflict.name));
-        let stranger = self.stranger.borrow().as_ref().filter(|s| s.at.elapsed() < STRANGER_GONE).map(stranger_alert);
-        let copy = self.shared.copy.lock().as_ref().filter(|copy| copy.at.elapsed() < COPY_GONE).map(copy_alert);
+        let conflict = self.conflict.lock().as_ref().map(|conflict| conflict_alert(self.name, &conflict.name));
+        let stranger =
+            self.sightings.stranger.lock().as_ref().filter(|s| s.at.elapsed() < STRANGER_GONE).map(stranger_alert);
+        let copy = self.sightings.copy.lock().as_ref().filter(|copy| copy.at.elapsed() < COPY_GONE).map(copy_alert);
         let moved = state.unconfirmed_moves().cloned();
         let here = here.into_iter().chain(lost).chain(conflict).chain(stranger).chain(copy).chain(moved);
         peers.chain(here).map(|alert| (alert.key.clone(), alert)).collect()

@@ -1,27 +1,20 @@
 //! Compares the states of the replicas. From time to time, the active node makes all replicas take a digest after the
 //! same log entry. Then each replica compares its digest with those of the others.
 
-use super::control::{Control, commit};
+use super::commands::commit;
 use super::facts::is_fresh;
 use super::failed::{Failed, Unrecorded};
-use super::finding::{Finding, Teller};
-use super::running::Running;
-use super::switchover::released;
-use calls::{FailedAction, NodeDigest};
+use super::finding::{Finding, Reporter};
+use super::health::Health;
 use license::{Command, Millis, UPKEEP};
 use machine::Clock;
 use net::AdminError;
+use operations::{FailedAction, NodeDigest};
 use pki::random;
-use raft::{Agreement, CAUGHT_UP_WITHIN, PeerStatus, Replica};
-use std::sync::Arc;
+use raft::{Agreement, CAUGHT_UP_WITHIN, Pace, PeerStatus, Replica};
 use std::time::{Duration, Instant};
 use store::{StateDigest, StoreHandle};
-use tokio::sync::watch;
-use tokio_util::sync::CancellationToken;
-use vip::Holding;
 
-/// How often to check whether a digest is due and whether digests differ. Peers report every half second.
-const LOOK: Duration = Duration::from_millis(500);
 /// A digest is due after this many entries, but not before the shortest time between two digests. The digest of a large
 /// state keeps a processor busy for some hundred milliseconds.
 const ENTRIES: u64 = 10_000;
@@ -36,31 +29,28 @@ const LONGEST: Duration = Duration::from_hours(1);
 
 /// Peers need up to a second for the digest of 300,000 instances, and report every half second.
 const PATIENCE: Duration = Duration::from_secs(5);
-const LOOK_FOR_ALL: Duration = Duration::from_millis(50);
 
-impl Control {
-    /// Makes all replicas take a digest after the same log entry, and collects the digests.
-    pub(super) async fn collect_all_digests(&self) -> Result<Vec<NodeDigest>, AdminError> {
-        let running = self.need_running()?;
-        let nonce = u64::from_le_bytes(random::bytes());
-        commit(&*running.ledger(), "doctor", Command::DigestMark { nonce }).await?;
-        let deadline = tokio::time::Instant::now() + PATIENCE;
-        loop {
-            let digests = collect_digests(&running, nonce);
-            let complete = !digests.is_empty() && digests.iter().all(|d| d.digest.is_some());
-            if complete || tokio::time::Instant::now() > deadline {
-                return Ok(digests);
-            }
-            tokio::time::sleep(LOOK_FOR_ALL).await;
+/// Makes all replicas take a digest after the same log entry, and collects the digests.
+pub async fn collect(replica: &Replica, store: &StoreHandle) -> Result<Vec<NodeDigest>, AdminError> {
+    let nonce = u64::from_le_bytes(random::bytes());
+    let mut changes = replica.changes(Pace::Prompt);
+    commit(&*replica.ledger(), "doctor", Command::DigestMark { nonce }).await?;
+    let deadline = Instant::now() + PATIENCE;
+    loop {
+        let digests = reported(replica, store, nonce);
+        let complete = !digests.is_empty() && digests.iter().all(|d| d.digest.is_some());
+        if complete || Instant::now() >= deadline {
+            return Ok(digests);
         }
+        changes.next_or(Some(deadline)).await;
     }
 }
 
-fn collect_digests(running: &Running, nonce: u64) -> Vec<NodeDigest> {
-    let mine = running.store.digests().borrow().iter().find(|d| d.nonce == nonce).copied();
+fn reported(replica: &Replica, store: &StoreHandle, nonce: u64) -> Vec<NodeDigest> {
+    let mine = store.digests().borrow().iter().find(|d| d.nonce == nonce).copied();
     let Some(StateDigest { index, digest, .. }) = mine else { return Vec::new() };
-    let mut all = vec![NodeDigest { node: running.identity.file.name.clone(), digest: Some(hex::encode(digest)) }];
-    for peer in running.replica.status().peers {
+    let mut all = vec![NodeDigest { node: replica.options().info.name.clone(), digest: Some(hex::encode(digest)) }];
+    for peer in replica.status().peers {
         let theirs = peer.digests.iter().find(|(i, _)| *i == index);
         all.push(NodeDigest { node: peer.info.name.clone(), digest: theirs.map(|(_, d)| hex::encode(d)) });
     }
@@ -68,26 +58,25 @@ fn collect_digests(running: &Running, nonce: u64) -> Vec<NodeDigest> {
 }
 
 /// On the active node: makes all replicas take a digest when one is due.
-pub(super) async fn mark(replica: Arc<Replica>, store: StoreHandle, stop: CancellationToken) {
+pub async fn mark(replica: &Replica, store: &StoreHandle) {
+    let mut changes = replica.changes(Pace::Slow);
     let mut last: Option<Mark> = None;
-    while !stop.is_cancelled() {
-        let serving = replica.guard().serving_until().is_some();
+    loop {
+        let serving = replica.serves();
         last = last.filter(|_| serving);
-        let (company, index) = (company(&replica), applied(&replica));
+        let company = company(replica);
+        let index = applied(replica);
         // Do not start at once after a take-over, because products reconnect and need the processor.
         let before = last.get_or_insert_with(|| Mark { index, at: Instant::now() });
         let newest = store.digests().borrow().back().map(|digest| digest.index);
         if serving && !company.is_empty() && before.another_is_due(index, newest, &company) {
             let command = Command::DigestMark { nonce: u64::from_le_bytes(random::bytes()) };
             match replica.ledger().propose(random::u128(), UPKEEP, command).await {
-                Ok(_) => last = Some(Mark { index: applied(&replica), at: Instant::now() }),
+                Ok(_) => last = Some(Mark { index: applied(replica), at: Instant::now() }),
                 Err(error) => tracing::info!(%error, "the replicas took no digest"),
             }
         }
-        tokio::select! {
-            () = tokio::time::sleep(LOOK) => {}
-            () = stop.cancelled() => {}
-        }
+        changes.next().await;
     }
 }
 
@@ -120,21 +109,21 @@ fn applied(replica: &Replica) -> u64 {
 }
 
 /// Compares the digests and reports the result.
-pub(super) struct Compare {
-    pub name: String,
-    pub replica: Arc<Replica>,
-    pub holding: watch::Receiver<Holding>,
-    pub failed: Arc<Failed>,
-    pub teller: Teller,
-    pub clock: Clock,
+pub struct Compare<'a> {
+    pub replica: &'a Replica,
+    pub health: &'a Health,
+    pub failed: &'a Failed,
+    pub reporter: Reporter,
+    pub clock: &'a Clock,
 }
 
-impl Compare {
+impl Compare<'_> {
     /// Runs until most nodes have a different state than this one. Then this node stops serving and reports it.
-    pub(super) async fn run(self, stop: CancellationToken) {
+    pub async fn run(self) {
+        let mut changes = self.replica.changes(Pace::Normal);
         let mut since: Option<Millis> = None;
         let mut unrecorded = Unrecorded::default();
-        while !stop.is_cancelled() {
+        loop {
             match self.replica.agreement() {
                 Agreement::Equal => {
                     since = None;
@@ -151,19 +140,17 @@ impl Compare {
                     tracing::error!(index, "most nodes have a different state than this one, so it stops");
                     self.leave().await;
                     self.replica.guard().bar();
-                    tokio::select! {
-                        () = tokio::time::sleep(HEARD) => self.teller.tell(Finding::Outvoted { index }),
-                        () = stop.cancelled() => {}
-                    }
-                    return;
+                    tokio::time::sleep(HEARD).await;
+                    return self.reporter.report(Finding::Outvoted { index });
                 }
             }
-            unrecorded.record(&self.replica, "replicas-differ").await;
-            tokio::select! {
-                () = tokio::time::sleep(LOOK) => {}
-                () = stop.cancelled() => {}
-            }
+            unrecorded.record(self.replica, "replicas-differ").await;
+            changes.next().await;
         }
+    }
+
+    fn name(&self) -> &str {
+        &self.replica.options().info.name
     }
 
     /// Shows in the status that these nodes differ. Returns the message for an event if this is new.
@@ -175,13 +162,13 @@ impl Compare {
             why: format!(
                 "its data differs from that of {} after entry {index:X}; do not promote this node or switch over to \
                  it. Run `licraft doctor` on each node, and provision the node with the wrong data again",
-                self.name
+                self.name()
             ),
         };
         if !self.failed.set("digests", names.iter().map(action).collect()) {
             return None;
         }
-        let message = format!("the data of {} and {} differs after entry {index:X}", self.name, names.join(" and "));
+        let message = format!("the data of {} and {} differs after entry {index:X}", self.name(), names.join(" and "));
         tracing::error!(message, "the replicas differ");
         Some(message)
     }
@@ -190,10 +177,10 @@ impl Compare {
     async fn leave(&self) {
         let fit = |peer: &PeerStatus| peer.voter && !peer.info.witness && is_fresh(peer);
         let Some(target) = self.replica.status().peers.into_iter().find(fit) else { return };
-        if self.replica.guard().serving_until().is_none() {
+        if !self.replica.serves() {
             return;
         }
-        match self.replica.transfer_to(target.node_id, released(self.holding.clone())).await {
+        match self.replica.transfer_to(target.node_id, self.health.address_released()).await {
             Ok(_) => tracing::info!(to = target.info.name, "handed over"),
             Err(error) => tracing::error!(%error, "the hand-over failed; the other nodes elect a new leader"),
         }

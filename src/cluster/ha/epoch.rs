@@ -4,20 +4,19 @@
 //! Within an epoch, Raft keeps the replicas equal. When an operator promotes a node without a quorum, this node starts
 //! a new epoch and continues alone. A node that comes back from the old epoch then gives way to it.
 
-use super::finding::{Finding, Teller};
+use super::finding::{Finding, Reporter};
 use super::identity::{IdentityError, NodeFile, NodeIdentity, read_whole, remove_leftover, write_whole};
 use super::set_aside::{FOLDER, Keep, STORE, keep};
 use anyhow::{Context, Result};
 use license::{Command, Millis, RESTORED_IDS, Severity, UPKEEP};
+use parking_lot::Mutex;
 use pki::random;
-use raft::{Branch, Ledger, Meeting, Replica, Split};
+use raft::{Branch, Meeting, Pace, Replica, Role, Split};
 use serde::{Deserialize, Serialize};
-use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::path::Path;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use store::{Epoch, Store, StoreOptions};
-use tokio::sync::watch;
-use tokio_util::sync::CancellationToken;
 
 /// This file in the data directory describes a change of epoch that has been decided but not completed.
 const CHANGE: &str = "epoch.json";
@@ -34,15 +33,13 @@ const LIFE: &str = "incarnation.raise";
 const SPLITS: &str = "splits.json";
 /// The highest number of stored starts. A node that missed more promotions gives way without a conflict.
 const MOST_SPLITS: usize = 16;
-/// How often this node looks for nodes of other epochs.
-const LOOK: Duration = Duration::from_millis(100);
 /// The wait after a command has failed.
 const RETRY: Duration = Duration::from_secs(1);
 
 /// What a node does with its data when it changes to another epoch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub(super) enum How {
+pub enum How {
     /// Keeps it as the only voter, and sets a copy aside.
     Alone,
     /// Keeps it as the only voter, without a copy.
@@ -53,7 +50,7 @@ pub(super) enum How {
 
 /// A change of epoch. After its file is written, it will be completed, at the latest at the next start.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Change {
+pub struct Change {
     pub how: How,
     pub epoch_counter: u64,
     /// Random 128 bits as hex.
@@ -86,7 +83,7 @@ impl Change {
     }
 
     /// Decides the change. From now on, the node runs only in the new epoch.
-    pub(super) fn begin(&self, data_dir: &Path) -> Result<(), IdentityError> {
+    pub fn begin(&self, data_dir: &Path) -> Result<(), IdentityError> {
         write_whole(data_dir, CHANGE, self)
     }
 
@@ -179,40 +176,32 @@ impl Conflict {
 }
 
 /// Looks for members in other epochs, and does what [`Branch::meets`] decides.
-pub(super) async fn watch(
-    data_dir: PathBuf,
-    replica: Arc<Replica>,
-    conflict: watch::Sender<Option<Conflict>>,
-    teller: Teller,
-    stop: CancellationToken,
-) {
-    while !stop.is_cancelled() {
+pub async fn watch(data_dir: &Path, replica: &Replica, conflict: &Mutex<Option<Conflict>>, reporter: Reporter) {
+    let mut changes = replica.changes(Pace::Normal);
+    loop {
         for (name, other) in replica.other_branches() {
             match replica.branch().meets(&other) {
                 Meeting::GoOn => {}
                 Meeting::GiveWay => {
                     replica.guard().bar();
-                    teller.tell(Finding::Above(name, other));
+                    reporter.report(Finding::Above(name, other));
                     return;
                 }
                 Meeting::Conflict { yields } => {
                     let found = Conflict { node_id: other.node, name, counter: other.epoch.counter, yields };
-                    note_conflict(&data_dir, &replica, &conflict, found);
+                    note_conflict(data_dir, replica, conflict, found);
                 }
             }
         }
-        tokio::select! {
-            () = tokio::time::sleep(LOOK) => {}
-            () = stop.cancelled() => {}
-        }
+        changes.next().await;
     }
 }
 
-fn note_conflict(data_dir: &Path, replica: &Replica, known: &watch::Sender<Option<Conflict>>, found: Conflict) {
+fn note_conflict(data_dir: &Path, replica: &Replica, known: &Mutex<Option<Conflict>>, found: Conflict) {
     if found.yields {
         replica.guard().bar();
     }
-    if known.borrow().as_ref() == Some(&found) {
+    if known.lock().as_ref() == Some(&found) {
         return;
     }
     tracing::error!(
@@ -224,7 +213,7 @@ fn note_conflict(data_dir: &Path, replica: &Replica, known: &watch::Sender<Optio
     if let Err(error) = write_whole(data_dir, CONFLICT, &found) {
         tracing::error!(%error, "the conflict could not be stored, and will not be known after a restart");
     }
-    known.send_replace(Some(found));
+    *known.lock() = Some(found);
 }
 
 /// An epoch in which this machine was a member, and its id there.
@@ -276,12 +265,10 @@ pub(super) fn rejoining(data_dir: &Path) -> bool {
 }
 
 /// Ends [`rejoining`] when the node votes again.
-pub(super) async fn rejoined(data_dir: PathBuf, replica: Arc<Replica>, stop: CancellationToken) {
-    let votes = tokio::select! {
-        votes = replica.until_votes() => votes.is_ok(),
-        () = stop.cancelled() => false,
-    };
-    if votes && let Err(error) = remove_leftover(&data_dir.join(REJOINING)) {
+pub async fn rejoined(data_dir: &Path, replica: &Replica) {
+    if replica.until_votes().await.is_ok()
+        && let Err(error) = remove_leftover(&data_dir.join(REJOINING))
+    {
         tracing::warn!(%error, "after a restart this node waits for a leader before it starts an election");
     }
 }
@@ -298,37 +285,28 @@ struct Life {
 ///
 /// # Errors
 /// When this cannot be recorded.
-pub(super) fn begin_life(data_dir: &Path, why: &str, skip_ids: u64) -> Result<(), IdentityError> {
+pub fn begin_life(data_dir: &Path, why: &str, skip_ids: u64) -> Result<(), IdentityError> {
     write_whole(data_dir, LIFE, &Life { why: why.to_owned(), skip_ids })
 }
 
 /// Why a new life must start, if it must.
-pub(super) fn life_to_begin(data_dir: &Path) -> Option<String> {
+pub fn life_to_begin(data_dir: &Path) -> Option<String> {
     read_whole::<Life>(&data_dir.join(LIFE)).ok().flatten().map(|life| life.why)
 }
 
 /// Starts the new life that [`begin_life`] has recorded. Products receive no answers before `ready` is true.
-pub(super) async fn conclude(
-    data_dir: PathBuf,
-    ledger: Arc<dyn Ledger>,
-    mut active: watch::Receiver<bool>,
-    ready: watch::Sender<bool>,
-    stop: CancellationToken,
-) {
+pub async fn conclude(data_dir: &Path, replica: &Replica, ready: &AtomicBool) {
     let life = read_whole::<Life>(&data_dir.join(LIFE)).unwrap_or_else(|error| {
         tracing::error!(%error, "the reason for a higher incarnation of this node is not known");
         Some(Life { why: "a change of epoch".into(), skip_ids: 2 * RESTORED_IDS })
     });
     let Some(Life { why, skip_ids }) = life else {
-        ready.send_replace(true);
+        ready.store(true, Ordering::Release);
         return;
     };
     let (skip, raise) = (random::u128(), random::u128());
-    while !stop.is_cancelled() {
-        tokio::select! {
-            serves = active.wait_for(|active| *active) => if serves.is_err() { return },
-            () = stop.cancelled() => return,
-        }
+    let ledger = replica.ledger();
+    while replica.roles().wait_for(|role| role.role == Role::Active).await.is_ok() {
         let begun = async {
             if skip_ids > 0 {
                 ledger.propose(skip, UPKEEP, Command::SkipIds { ids: skip_ids }).await?;
@@ -337,8 +315,8 @@ pub(super) async fn conclude(
         };
         match begun.await {
             Ok(_) => {
-                ready.send_replace(true);
-                super::address::event(&*ledger, Severity::Major, "promotion", why).await;
+                ready.store(true, Ordering::Release);
+                super::commands::event(&*ledger, Severity::Major, "promotion", why).await;
                 if let Err(error) = remove_leftover(&data_dir.join(LIFE)) {
                     tracing::warn!(%error, "the incarnation will be raised again at the next start");
                 }

@@ -1,17 +1,13 @@
-//! What this node knows about itself and its peers: the facts for the judge, and the details for the status.
+//! What this node knows about itself and its peers: the facts for the judge.
 
-use super::control::Control;
-use super::identity::NodeFile;
 use super::judge::{Facts, Member};
-use super::running::Running;
-use super::status::{self, Answer, Mode};
-use license::{Millis, State};
-use raft::{Agreement, Ledger, PeerStatus, REPORT_FRESH, Replica, ReplicaStatus};
-use std::collections::BTreeMap;
-use std::time::{Duration, SystemTime};
+use license::State;
+use raft::{Agreement, PeerStatus, REPORT_FRESH, Replica, ReplicaStatus};
+use std::time::Duration;
+use store::NodeInfo;
 
 /// The cluster as `replica` knows it, for the judge.
-pub(super) fn look(replica: &Replica) -> Facts {
+pub fn look(replica: &Replica) -> Facts {
     look_since(replica, None)
 }
 
@@ -109,111 +105,29 @@ pub(super) fn is_here(replica: &Replica, name: &str) -> bool {
     replica.status().peers.iter().any(|peer| peer.info.name == name && is_fresh(peer))
 }
 
-impl Control {
-    pub(super) fn facts(&self, running: Option<&Running>) -> status::Facts {
-        let config = &self.shared.config;
-        let state = self.shared.ledger.state();
-        let mut facts = status::Facts {
-            mode: Mode::Running,
-            this_node: config.name.clone(),
-            version: env!("CARGO_PKG_VERSION").into(),
-            epoch: 0,
-            judged: Facts::default(),
-            details: BTreeMap::new(),
-            leader: None,
-            changing_since: None,
-            vip: state.settings().vip.clone(),
-            vip_held: false,
-            sync_enabled: !state.settings().central_url.is_empty(),
-            failed_actions: Vec::new(),
-            differing: Vec::new(),
-            conflict: None,
-            stranded: None,
-            halted: None,
-            older: None,
-        };
-        // Check the disk only in this case. While the node runs, a disk that hangs would block this.
-        let Some(running) = running else {
-            facts.mode = self.mode_without_running();
-            facts.older = self.waiting().map(|waiting| waiting.in_words());
-            facts.halted = self.halted().or_else(|| self.why_retired());
-            if let Ok(file) = NodeFile::load(self.data_dir()) {
-                facts.judged.me = file.node_id;
-                facts.epoch = file.epoch_counter;
-            }
-            return facts;
-        };
-        let role = running.replica.roles().borrow().clone();
-        facts.judged = look(&running.replica);
-        facts.details = self.details(running, &state);
-        facts.epoch = running.identity.file.epoch_counter;
-        facts.leader = role.leader;
-        facts.changing_since = facts.judged.active.is_none().then(|| millis(role.since));
-        facts.differing = running.replica.differing();
-        facts.failed_actions = running.failed.all();
-        facts.conflict = running.conflict.borrow().as_ref().map(|c| (c.name.clone(), c.yields));
-        facts.stranded = running.stranded.borrow().clone();
-        facts.vip_held = !running.holding.borrow().held.is_empty();
-        facts
-    }
-
-    /// The addresses and the last answer of each member.
-    fn details(&self, running: &Running, state: &State) -> BTreeMap<u64, status::Details> {
-        let status = running.replica.status();
-        let mut infos = running.replica.membership().members();
-        infos.insert(status.node_id, running.replica.options().info.clone());
-        let recorded = state.members().filter(|m| !m.is_retired()).map(|m| (m.node_id, super::deploy::node_info(m)));
-        infos.extend(recorded);
-        let answer = |id| match id == status.node_id {
-            true => Some(self.own_answer(&status)),
-            false => status.peers.iter().find(|p| p.node_id == id).and_then(peer_answer),
-        };
-        let detail = |(id, info): (u64, store::NodeInfo)| {
-            let cluster_address = host_of(&info.cluster_address);
-            (id, status::Details { public_address: info.public_address, cluster_address, answer: answer(id) })
-        };
-        infos.into_iter().map(detail).collect()
-    }
-
-    fn own_answer(&self, status: &ReplicaStatus) -> Answer {
-        Answer {
-            version: env!("CARGO_PKG_VERSION").into(),
-            term: status.last_applied.map_or(0, |id| id.term),
-            index: status.last_applied.map_or(0, |id| id.index),
-            write_lag_ms: None,
-            flush_lag_ms: None,
-            replay_lag_ms: None,
-            contact_ms: 0,
-            connected_since: None,
-            resources: Some(self.shared.host.load().resources),
-        }
-    }
+/// The name of the data node that leads, if it is not this one.
+#[must_use]
+pub fn active_name(replica: &Replica) -> Option<String> {
+    // Raft still names a dead leader until there is a new one.
+    let active = active_node(replica, false, replica.roles().borrow().leader)?;
+    replica.status().peers.into_iter().find(|peer| peer.node_id == active && is_fresh(peer)).map(|peer| peer.info.name)
 }
 
-fn peer_answer(peer: &PeerStatus) -> Option<Answer> {
-    let contact = peer.last_contact.filter(|age| *age < REPORT_FRESH)?;
-    Some(Answer {
-        version: peer.version.clone().unwrap_or_default(),
-        term: peer.last_applied.map_or(0, |id| id.term),
-        // A report is up to half a second old, so a later acknowledgement is newer.
-        index: peer.last_applied.max(peer.matched).map_or(0, |id| id.index),
-        write_lag_ms: peer.write_lag.map(whole_ms),
-        flush_lag_ms: peer.flush_lag.map(whole_ms),
-        replay_lag_ms: peer.replay_lag.map(whole_ms),
-        contact_ms: whole_ms(contact),
-        connected_since: peer.connected_since.map(millis),
-        resources: peer.resources,
-    })
+/// The active data node. A leader is active only when it serves, and a witness never is.
+pub(super) fn active_node(replica: &Replica, serving: bool, leader: Option<u64>) -> Option<u64> {
+    let (leader, me) = (leader?, replica.options().node_id);
+    let witness = || replica.membership().members().get(&leader).is_some_and(|info| info.witness);
+    (if leader == me { serving } else { !witness() }).then_some(leader)
 }
 
-/// `10.0.0.5` for `10.0.0.5:7441`, because addresses are shown without the port.
-fn host_of(address: &str) -> String {
-    address.parse::<std::net::SocketAddr>().map_or_else(|_| address.to_owned(), |a| a.ip().to_string())
-}
-
-fn millis(at: SystemTime) -> Millis {
-    let since = at.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
-    Millis(whole_ms(since))
+/// The entry of a member in the Raft membership.
+pub(super) fn node_info(member: &license::Member) -> NodeInfo {
+    NodeInfo {
+        name: member.name.clone(),
+        public_address: member.public_address.clone(),
+        cluster_address: member.cluster_address.clone(),
+        witness: member.witness,
+    }
 }
 
 /// Whole milliseconds, as people and programs see them.

@@ -1,8 +1,8 @@
 //! The actions that fail now: `Failed Actions` in `ha status`, and the events about them.
 
-use super::address::event;
-use calls::FailedAction;
+use super::commands::event;
 use license::Severity;
+use operations::FailedAction;
 use parking_lot::Mutex;
 use raft::Replica;
 use std::collections::BTreeMap;
@@ -42,7 +42,7 @@ impl Unrecorded {
 
     /// Records the event if this node is active.
     pub async fn record(&mut self, replica: &Replica, kind: &str) {
-        if replica.guard().serving_until().is_some()
+        if replica.serves()
             && let Some(message) = self.0.take()
         {
             event(&*replica.ledger(), Severity::Major, kind, message).await;

@@ -5,29 +5,25 @@
 //! first. The other node runs its command only after the first one has ended in any case. After that, their turns never
 //! overlap.
 
-use super::control::Control;
 use super::facts::look;
 use super::failed::{Failed, Unrecorded};
-use super::finding::{Finding, Teller};
-use super::running::Running;
-use calls::{FailedAction, Progress};
+use super::finding::{Finding, Reporter};
 use config::Fence;
 use machine::Clock;
 use machine::rfc3339;
-use raft::Replica;
+use operations::FailedAction;
+use raft::{Pace, Replica};
 use store::NodeInfo;
 
 use anyhow::{Context, Result, ensure};
 use std::net::IpAddr;
 use std::process::Stdio;
-use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio::io::AsyncReadExt;
 use tokio::process::Command;
-use tokio_util::sync::CancellationToken;
 
-/// How often this node checks whether the other one is lost.
-const LOOK: Duration = Duration::from_millis(100);
+/// While the other node is lost, this node checks its own link this often. A link gives no sign of a change.
+const CHECK_LINK: Duration = Duration::from_millis(100);
 /// The timeout for one command. Then it is killed, and this counts as a failure.
 const LIMIT: Duration = Duration::from_secs(10);
 /// The wait before the turn of the node that did not lead.
@@ -38,30 +34,28 @@ const AGAIN: Duration = Duration::from_secs(30);
 const MOST_OUTPUT: u64 = 2_000;
 
 /// Runs the command when the other node is lost.
-pub(super) struct Watch {
-    pub fence: Fence,
-    pub replica: Arc<Replica>,
-    pub failed: Arc<Failed>,
-    pub teller: Teller,
-    pub clock: Clock,
+pub struct Fencer<'a> {
+    pub fence: &'a Fence,
+    pub replica: &'a Replica,
+    pub failed: &'a Failed,
+    pub reporter: Reporter,
+    pub clock: &'a Clock,
     /// The address that this node uses to reach the other one.
     pub own: IpAddr,
 }
 
-impl Watch {
+impl Fencer<'_> {
     /// Reports when the other node is off.
-    pub(super) async fn run(self, stop: CancellationToken) {
+    pub async fn run(self) {
         let mut turn = None;
         let mut unrecorded = Unrecorded::default();
-        while !stop.is_cancelled() {
-            tokio::select! {
-                () = tokio::time::sleep(LOOK) => {}
-                () = stop.cancelled() => return,
-            }
-            let Some(peer) = lost(&self.replica) else {
+        let mut changes = self.replica.changes(Pace::Normal);
+        loop {
+            changes.next_or(turn.map(|_| Instant::now() + CHECK_LINK)).await;
+            let Some(peer) = lost(self.replica) else {
                 turn = None;
                 self.failed.set("fence", Vec::new());
-                unrecorded.record(&self.replica, "failed-action").await;
+                unrecorded.record(self.replica, "failed-action").await;
                 continue;
             };
             if self.is_cut_off().await {
@@ -81,13 +75,9 @@ impl Watch {
                 command = self.fence.command.join(" "),
                 "the other node is lost; fencing it"
             );
-            let done = tokio::select! {
-                done = run(&self.fence, &peer) => done,
-                () = stop.cancelled() => return,
-            };
-            match done {
+            match run(self.fence, &peer).await {
                 // The other node may have come back in the meantime.
-                Ok(()) if lost(&self.replica).is_some() => self.teller.tell(Finding::Fenced(peer.name)),
+                Ok(()) if lost(self.replica).is_some() => self.reporter.report(Finding::Fenced(peer.name)),
                 Ok(()) => {}
                 Err(error) => unrecorded.put(self.failed_to(&peer.name, &format!("{error:#}"))),
             }
@@ -98,7 +88,7 @@ impl Watch {
     async fn is_cut_off(&self) -> bool {
         let own = self.own;
         let way = tokio::task::spawn_blocking(move || vip::cut_off(own)).await;
-        !look(&self.replica).may_fence() || !matches!(way, Ok(None))
+        !look(self.replica).may_fence() || !matches!(way, Ok(None))
     }
 
     /// Shows the failure in the status. Returns the message for an event, which is recorded
@@ -144,16 +134,4 @@ pub(super) async fn run(fence: &Fence, peer: &NodeInfo) -> Result<()> {
         Ok(())
     };
     tokio::time::timeout(LIMIT, ended).await.with_context(|| format!("{program} did not end within {LIMIT:?}"))?
-}
-
-impl Control {
-    /// Promotes this node after it has fenced the other one, `peer`.
-    pub(super) async fn alone_after_fencing(&self, running: Arc<Running>, peer: &str) {
-        let (progress, _) = Progress::channel();
-        let why = format!("{} fenced {peer} and became active without a quorum", running.identity.file.name);
-        match self.promote_here(running, false, why, &progress).await {
-            Ok(_) => tracing::warn!(node = peer, "the other node was fenced; this node serves alone"),
-            Err(error) => tracing::error!(%error, "the other node was fenced, but this one cannot continue alone"),
-        }
-    }
 }

@@ -30,6 +30,8 @@ const NODE_KEY: &str = "node.pem";
 const PAGE_CERT: &str = "retired.pem";
 const PAGE_KEY: &str = "retired.key";
 const PAGE_PASSWORDS: &str = "page-passwords.json";
+/// This file exists after `ha stop`.
+pub const STOPPED: &str = "stopped";
 /// This file exists if this node has had a store.
 const STORE_MADE: &str = "store.made";
 
@@ -117,7 +119,7 @@ pub fn forget_keys(data_dir: &Path) -> Result<(), IdentityError> {
 ///
 /// # Errors
 /// When it cannot be written.
-pub(super) fn keep_page_key(data_dir: &Path, tls: &TlsIdentity) -> Result<(), IdentityError> {
+pub fn keep_page_key(data_dir: &Path, tls: &TlsIdentity) -> Result<(), IdentityError> {
     for name in [PAGE_CERT, PAGE_KEY] {
         remove_leftover(&data_dir.join(name))?;
     }
@@ -130,7 +132,7 @@ pub(super) fn keep_page_key(data_dir: &Path, tls: &TlsIdentity) -> Result<(), Id
 ///
 /// # Errors
 /// When they cannot be written.
-pub(super) fn keep_passwords(data_dir: &Path, hashes: &BTreeMap<String, String>) -> Result<(), IdentityError> {
+pub fn keep_passwords(data_dir: &Path, hashes: &BTreeMap<String, String>) -> Result<(), IdentityError> {
     remove_leftover(&data_dir.join(PAGE_PASSWORDS))?;
     let json = serde_json::to_vec(hashes).expect("strings always serialise");
     Ok(write_secret(&data_dir.join(PAGE_PASSWORDS), &json)?)
@@ -149,7 +151,7 @@ pub fn passwords(data_dir: &Path) -> Result<BTreeMap<String, String>, IdentityEr
 ///
 /// # Errors
 /// When it is missing or damaged.
-pub(super) fn page_key(data_dir: &Path) -> Result<TlsIdentity, IdentityError> {
+pub fn page_key(data_dir: &Path) -> Result<TlsIdentity, IdentityError> {
     let chain = ca::certificates_from_pem(&read(&data_dir.join(PAGE_CERT))?)?;
     Ok(TlsIdentity { chain, key_pkcs8: Zeroizing::new(read(&data_dir.join(PAGE_KEY))?) })
 }
@@ -366,7 +368,7 @@ fn node_pem(tls: &TlsIdentity) -> Zeroizing<String> {
 ///
 /// # Errors
 /// When it cannot be written. Then the old file is unchanged.
-pub(super) fn write_whole(data_dir: &Path, name: &str, content: &impl Serialize) -> Result<(), IdentityError> {
+pub fn write_whole(data_dir: &Path, name: &str, content: &impl Serialize) -> Result<(), IdentityError> {
     let json = serde_json::to_vec_pretty(content);
     let json = json.map_err(|e| IdentityError::Damaged { path: data_dir.join(name), why: e.to_string() })?;
     replace(data_dir, name, &json)
@@ -393,7 +395,7 @@ fn replace(data_dir: &Path, name: &str, content: &[u8]) -> Result<(), IdentityEr
 ///
 /// # Errors
 /// When it cannot be read, or is damaged.
-pub(super) fn read_whole<T: serde::de::DeserializeOwned>(path: &Path) -> Result<Option<T>, IdentityError> {
+pub fn read_whole<T: serde::de::DeserializeOwned>(path: &Path) -> Result<Option<T>, IdentityError> {
     match std::fs::read(path) {
         Ok(json) => serde_json::from_slice(&json)
             .map(Some)
@@ -407,7 +409,7 @@ pub(super) fn read_whole<T: serde::de::DeserializeOwned>(path: &Path) -> Result<
 ///
 /// # Errors
 /// When it cannot be deleted.
-pub(super) fn remove_leftover(path: &Path) -> Result<(), IdentityError> {
+pub fn remove_leftover(path: &Path) -> Result<(), IdentityError> {
     match std::fs::remove_file(path) {
         Err(source) if source.kind() != std::io::ErrorKind::NotFound => {
             Err(IdentityError::Io { what: "removing", path: path.to_owned(), source })

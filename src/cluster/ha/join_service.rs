@@ -4,12 +4,11 @@ use super::identity::NodeIdentity;
 use super::join;
 use super::moved::taken;
 use super::pairing::{ADMIT, PairingCodes, PairingError, node_certificate, node_hosts, node_life, prove};
-use super::shared::Shared;
 use config::is_label;
-use grpc::Aside;
 use ledger::Ledger;
 use license::{Command, Member, Millis, Outcome, State};
 use machine::Clock;
+use net::Aside;
 use net::Place;
 use parking_lot::Mutex;
 use pki::ca;
@@ -34,14 +33,13 @@ pub struct JoinService {
 
 impl JoinService {
     #[must_use]
-    pub fn new(shared: &Shared, identity: Arc<NodeIdentity>) -> Self {
-        Self {
-            codes: shared.codes.clone(),
-            identity,
-            ledger: shared.ledger.clone(),
-            clock: shared.clock.clone(),
-            turn: Arc::default(),
-        }
+    pub fn new(
+        codes: Arc<Mutex<PairingCodes>>,
+        identity: Arc<NodeIdentity>,
+        ledger: Arc<dyn Ledger>,
+        clock: Clock,
+    ) -> Self {
+        Self { codes, identity, ledger, clock, turn: Arc::default() }
     }
 }
 

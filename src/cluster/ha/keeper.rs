@@ -2,17 +2,13 @@
 //! starts with the present state, so a new leader continues where the old one stopped, and no command must
 //! complete the work of another one.
 
-use super::deploy::node_info;
-use super::facts::look_since;
+use super::facts::{look_since, node_info};
 use super::judge::Step;
 use parking_lot::Mutex;
-use raft::{Leaving, MembershipError, Replica};
+use raft::{Leaving, MembershipError, Pace, Replica};
 use std::collections::BTreeSet;
-use std::sync::Arc;
 use std::time::Duration;
-use tokio_util::sync::CancellationToken;
 
-const LOOK: Duration = Duration::from_millis(100);
 /// The wait after a failed step.
 const RETRY: Duration = Duration::from_secs(1);
 
@@ -22,46 +18,43 @@ pub struct Excused(Mutex<BTreeSet<u64>>);
 
 impl Excused {
     /// Makes the cluster continue without the member, until the result is dropped.
-    pub(super) fn excuse(self: &Arc<Self>, node_id: u64) -> Excuse {
+    pub(super) fn excuse(&self, node_id: u64) -> Excuse<'_> {
         self.0.lock().insert(node_id);
-        Excuse { from: self.clone(), node_id }
+        Excuse { from: self, node_id }
     }
 }
 
 /// See [`Excused::excuse`].
-pub(super) struct Excuse {
-    from: Arc<Excused>,
+pub(super) struct Excuse<'a> {
+    from: &'a Excused,
     node_id: u64,
 }
 
-impl Drop for Excuse {
+impl Drop for Excuse<'_> {
     fn drop(&mut self) {
         self.from.0.lock().remove(&self.node_id);
     }
 }
 
-/// Takes steps while this node serves, until `stop`.
-pub(super) async fn keep(replica: Arc<Replica>, excused: Arc<Excused>, stop: CancellationToken) {
+/// Takes steps while this node serves.
+pub async fn keep(replica: &Replica, excused: &Excused) {
     let mut present = None;
-    while !stop.is_cancelled() {
-        let mut pause = LOOK;
-        if replica.guard().serving_until().is_some() {
-            let mut facts = look_since(&replica, present);
+    let mut changes = replica.changes(Pace::Normal);
+    loop {
+        if replica.serves() {
+            let mut facts = look_since(replica, present);
             present = replica.status().last_log;
             let out = excused.0.lock().clone();
             facts.members.iter_mut().filter(|m| out.contains(&m.id)).for_each(|m| m.leaving = Leaving::Ends);
             if let Some(step) = facts.step() {
                 tracing::info!(?step, "changing the membership");
-                if let Err(error) = take(&replica, step).await {
+                if let Err(error) = take(replica, step).await {
                     tracing::warn!(%error, "the membership could not be changed yet");
-                    pause = RETRY;
+                    tokio::time::sleep(RETRY).await;
                 }
             }
         }
-        tokio::select! {
-            () = tokio::time::sleep(pause) => {}
-            () = stop.cancelled() => {}
-        }
+        changes.next().await;
     }
 }
 

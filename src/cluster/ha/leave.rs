@@ -3,21 +3,21 @@
 //! No command changes the voters itself. A node reports that it leaves, or the records say that it is removed. The
 //! leader then makes the cluster continue without it (see `keeper`), and the command only waits for this.
 
-use super::control::{Control, commit, not_active};
+use super::commands::commit;
 use super::facts::look;
-use super::finding::{Finding, Teller};
+use super::finding::{Finding, Reporter};
 use super::judge::{Facts, Member};
-use super::promote::in_conflict;
-use super::running::Running;
-use calls::Progress;
+use super::member::LocalMember;
+use super::sealing::settle_keys;
 use license::Command;
 use net::{AdminError, Kind};
-use raft::{Leaving, PeerStatus, Replica};
-use std::sync::Arc;
-use std::time::{Duration, Instant};
-use tokio_util::sync::CancellationToken;
+use operations::{Progress, on_behalf};
+use proto::admin::LeaveRequest;
+use proto::admin::cluster_client::ClusterClient;
+use raft::{Leaving, Pace, PeerStatus, Replica};
+use std::time::Duration;
+use tonic::transport::Channel;
 
-const LOOK: Duration = Duration::from_millis(20);
 /// Nodes report every half second. So after this time, an old problem of a node that has just
 /// come back is no longer shown.
 const SETTLE: Duration = Duration::from_secs(2);
@@ -28,123 +28,114 @@ pub(super) const STEP_ASIDE: Duration = Duration::from_secs(10);
 const REMOVED: Duration = Duration::from_secs(15);
 /// A connected member learns of its removal within this time.
 const LEARNS: Duration = Duration::from_millis(500);
-/// How often a node checks whether it was removed.
-const RETIRED_LOOK: Duration = Duration::from_millis(250);
 
-impl Control {
-    /// Checks the running part until `look` returns a value. `None` after `patience`, or if nothing runs any more. It
-    /// holds nothing between two checks, so that other commands can run.
-    pub(super) async fn watch_for<T>(&self, patience: Duration, look: impl Fn(&Running) -> Option<T>) -> Option<T> {
-        let until = Instant::now() + patience;
-        loop {
-            if let Some(found) = look(&*self.current()?) {
-                return Some(found);
-            }
-            if Instant::now() > until {
-                return None;
-            }
-            tokio::time::sleep(LOOK).await;
+/// Makes the others continue without this node, and waits for it.
+///
+/// # Errors
+/// When no node could serve then. This node stays.
+pub async fn step_aside(local: &LocalMember, how: Leaving, progress: &Progress) -> Result<(), AdminError> {
+    let facts = look(&local.replica);
+    if facts.active.is_none() {
+        return Ok(());
+    }
+    let free = local.wait_for(SETTLE, || look(&local.replica).needed(facts.me).is_none().then_some(())).await;
+    if free.is_none() {
+        let why = look(&local.replica).needed(facts.me);
+        return Err(needed(why.unwrap_or_default()));
+    }
+    let announce = |leaving| {
+        *local.health.leaving.lock() = leaving;
+        local.replica.announce_change();
+    };
+    if let Some(successor) = facts.successor().filter(|_| facts.active == Some(facts.me)) {
+        progress.step(format!("Switching over to {}...", successor.name));
+    }
+    announce(how);
+    let gone = local.wait_for(STEP_ASIDE, || goes_on_without(&look(&local.replica)).then_some(())).await;
+    if gone.is_none() && !local.ended.is_cancelled() {
+        announce(Leaving::Stays);
+        return Err(needed(format!("the other nodes did not continue without it within {} s", STEP_ASIDE.as_secs())));
+    }
+    Ok(())
+}
+
+/// Removes the member with this name permanently. It is retired, and its id is never used again.
+///
+/// # Errors
+/// When this node is not active or is itself the one to remove, there is no such member, or no quorum agrees.
+pub async fn remove_member(
+    local: &LocalMember,
+    name: &str,
+    actor: &str,
+    progress: &Progress,
+) -> Result<(), AdminError> {
+    let facts = active_facts(local)?;
+    let member = facts.members.iter().find(|m| !m.retired && m.name == name).ok_or_else(|| {
+        AdminError::new(Kind::NotFound, format!("there is no member called {name}"))
+            .hint("`licraft ha status` shows the nodes")
+    })?;
+    if member.id == facts.me {
+        return Err(AdminError::new(Kind::State, format!("{name} is the active node"))
+            .hint("first switch over with `licraft ha switchover`, or end the cluster with `licraft ha teardown`"));
+    }
+    progress.step(format!("Retiring {name}..."));
+    commit(&*local.ledger(), actor, Command::RetireMember { node_id: member.id }).await?;
+    voteless(local, &[member], progress).await?;
+    settle_keys(local).await;
+    Ok(())
+}
+
+/// Ends the cluster. This node is active and continues alone.
+///
+/// # Errors
+/// As [`remove_member`].
+pub async fn end_cluster(local: &LocalMember, actor: &str, progress: &Progress) -> Result<(), AdminError> {
+    let facts = active_facts(local)?;
+    let others: Vec<&Member> = facts.others().collect();
+    others.iter().for_each(|member| progress.step(format!("Retiring {}...", member.name)));
+    progress.step("Removing the virtual address...");
+    commit(&*local.ledger(), actor, Command::EndCluster { node_id: facts.me }).await?;
+    voteless(local, &others, progress).await?;
+    settle_keys(local).await;
+    Ok(())
+}
+
+/// Asks the active node to remove this one.
+pub async fn request_removal(active: Channel, actor: &str, progress: &Progress) -> Result<(), AdminError> {
+    progress.step("Asking the active node to continue without this node...");
+    let asked = ClusterClient::new(active).leave(on_behalf(LeaveRequest {}, actor)).await;
+    asked.map(drop).map_err(|status| {
+        AdminError::new(Kind::ClusterState, "the active node did not remove this node").because(status.message())
+    })
+}
+
+fn active_facts(local: &LocalMember) -> Result<Facts, AdminError> {
+    // The other node would lose its keys, and with them the data that only it has.
+    local.need_no_conflict()?;
+    let facts = look(&local.replica);
+    if facts.active == Some(facts.me) { Ok(facts) } else { Err(local.not_active()) }
+}
+
+/// Waits until removed members have lost their votes.
+async fn voteless(local: &LocalMember, removed: &[&Member], progress: &Progress) -> Result<(), AdminError> {
+    let recorded = local.store.applied().borrow().map(|id| id.index);
+    let done = || {
+        let facts = look(&local.replica);
+        removed.iter().all(|member| !facts.votes(member.id)).then_some(())
+    };
+    local.wait_for(REMOVED, done).await.ok_or_else(|| {
+        AdminError::new(Kind::ClusterState, "the removal is recorded, but not complete yet")
+            .because("the other nodes have not confirmed the change")
+            .hint("it completes automatically when they do; check `licraft ha status`")
+    })?;
+    for member in removed {
+        let knows = |peer: &PeerStatus| peer.node_id == member.id && peer.matched.map(|m| m.index) >= recorded;
+        let heard = || local.replica.status().peers.iter().any(knows).then_some(());
+        if local.wait_for(LEARNS, heard).await.is_none() {
+            progress.step(format!("{} does not answer. It learns of its removal when it comes back.", member.name));
         }
     }
-
-    /// Makes the others continue without this node, and waits for it.
-    ///
-    /// # Errors
-    /// When no node could serve then. This node stays.
-    pub(super) async fn step_aside(&self, how: Leaving, progress: &Progress) -> Result<(), AdminError> {
-        let facts = look(&self.need_running()?.replica);
-        if facts.active.is_none() {
-            return Ok(());
-        }
-        let free =
-            self.watch_for(SETTLE, |running| look(&running.replica).needed(facts.me).is_none().then_some(())).await;
-        if free.is_none() {
-            let why = self.current().and_then(|running| look(&running.replica).needed(facts.me));
-            return Err(needed(why.unwrap_or_default()));
-        }
-        if let Some(successor) = facts.successor().filter(|_| facts.active == Some(facts.me)) {
-            progress.step(format!("Switching over to {}...", successor.name));
-        }
-        self.shared.leaving.send_replace(how);
-        let gone = self.watch_for(STEP_ASIDE, |running| goes_on_without(&look(&running.replica)).then_some(())).await;
-        if gone.is_none() && self.current().is_some() {
-            self.shared.leaving.send_replace(Leaving::Stays);
-            return Err(needed(format!(
-                "the other nodes did not continue without it within {} s",
-                STEP_ASIDE.as_secs()
-            )));
-        }
-        Ok(())
-    }
-
-    /// Removes the member with this name permanently. It is retired, and its id is never used again.
-    ///
-    /// # Errors
-    /// When this node is not active or is itself the one to remove, there is no such member, or no quorum agrees.
-    pub(super) async fn remove_member(&self, name: &str, actor: &str, progress: &Progress) -> Result<(), AdminError> {
-        let facts = self.active_facts()?;
-        let member = facts.members.iter().find(|m| !m.retired && m.name == name).ok_or_else(|| {
-            AdminError::new(Kind::NotFound, format!("there is no member called {name}"))
-                .hint("`licraft ha status` shows the nodes")
-        })?;
-        if member.id == facts.me {
-            return Err(AdminError::new(Kind::State, format!("{name} is the active node")).hint(
-                "first switch over with `licraft ha switchover`, or end the cluster with `licraft ha teardown`",
-            ));
-        }
-        progress.step(format!("Retiring {name}..."));
-        commit(&*self.shared.ledger, actor, Command::RetireMember { node_id: member.id }).await?;
-        self.voteless(&[member], progress).await?;
-        self.settle_keys().await;
-        Ok(())
-    }
-
-    /// Ends the cluster. This node is active and continues alone.
-    ///
-    /// # Errors
-    /// As [`Self::remove_member`].
-    pub(super) async fn end_cluster(&self, actor: &str, progress: &Progress) -> Result<(), AdminError> {
-        let facts = self.active_facts()?;
-        let others: Vec<&Member> = facts.others().collect();
-        others.iter().for_each(|member| progress.step(format!("Retiring {}...", member.name)));
-        progress.step("Removing the virtual address...");
-        commit(&*self.shared.ledger, actor, Command::EndCluster { node_id: facts.me }).await?;
-        self.voteless(&others, progress).await?;
-        self.settle_keys().await;
-        Ok(())
-    }
-
-    fn active_facts(&self) -> Result<Facts, AdminError> {
-        let running = self.need_running()?;
-        // The other node would lose its keys, and with them the data that only it has.
-        if let Some(conflict) = running.conflict.borrow().as_ref() {
-            return Err(in_conflict(&running.identity.file.name, conflict));
-        }
-        let facts = look(&running.replica);
-        if facts.active == Some(facts.me) { Ok(facts) } else { Err(not_active(&running)) }
-    }
-
-    /// Waits until removed members have lost their votes.
-    async fn voteless(&self, removed: &[&Member], progress: &Progress) -> Result<(), AdminError> {
-        let recorded = self.current().and_then(|running| running.store.applied().borrow().map(|id| id.index));
-        let done = |running: &Running| {
-            let facts = look(&running.replica);
-            removed.iter().all(|member| !facts.votes(member.id)).then_some(())
-        };
-        self.watch_for(REMOVED, done).await.ok_or_else(|| {
-            AdminError::new(Kind::ClusterState, "the removal is recorded, but not complete yet")
-                .because("the other nodes have not confirmed the change")
-                .hint("it completes automatically when they do; check `licraft ha status`")
-        })?;
-        for member in removed {
-            let knows = |peer: &PeerStatus| peer.node_id == member.id && peer.matched.map(|m| m.index) >= recorded;
-            let heard = |running: &Running| running.replica.status().peers.iter().any(knows).then_some(());
-            if self.watch_for(LEARNS, heard).await.is_none() {
-                progress.step(format!("{} does not answer. It learns of its removal when it comes back.", member.name));
-            }
-        }
-        Ok(())
-    }
+    Ok(())
 }
 
 fn needed(why: String) -> AdminError {
@@ -162,19 +153,18 @@ fn goes_on_without(facts: &Facts) -> bool {
 
 /// Reports once that this node was removed. Either its records say so and its vote is no longer needed, or another node
 /// reports it, because this node was offline when it was removed.
-pub(super) async fn watch_retirement(replica: Arc<Replica>, teller: Teller, stop: CancellationToken) {
-    while !stop.is_cancelled() {
-        let (facts, state) = (look(&replica), replica.ledger().state());
+pub async fn watch_retirement(replica: &Replica, reporter: Reporter) {
+    let mut changes = replica.changes(Pace::Normal);
+    loop {
+        let facts = look(replica);
+        let state = replica.ledger().state();
         let recorded = state.member(facts.me).and_then(|m| m.retired.clone()).filter(|_| !facts.votes(facts.me));
         let told = || replica.removal().map(|r| license::Retirement { at: r.at, by: r.by });
         if let Some(end) = recorded.or_else(told) {
             tracing::warn!(by = end.by, "this node has been removed from the cluster");
-            teller.tell(Finding::Retired(end));
+            reporter.report(Finding::Retired(end));
             return;
         }
-        tokio::select! {
-            () = tokio::time::sleep(RETIRED_LOOK) => {}
-            () = stop.cancelled() => {}
-        }
+        changes.next().await;
     }
 }

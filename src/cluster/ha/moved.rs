@@ -1,20 +1,16 @@
 //! Nodes with new addresses. Such a node reports its new addresses when it renews its certificate
-//! ([`super::node_certificate`]). The active node then tells Raft to use them. The sender may also be a copy of the
+//! ([`super::renewal`]). The active node then tells Raft to use them. The sender may also be a copy of the
 //! node, so an administrator must confirm each move before that node receives new keys.
 
 use super::alerts::moved_alert;
+use ledger::Ledger;
 use license::{Command, MAX_MESSAGE, Member, NewEvent, Outcome, Settings, Severity, State};
 use net::{AdminError, Kind};
 use pki::random;
-use raft::{Ledger, Replica};
+use raft::Pace;
+use raft::Replica;
 use std::net::{IpAddr, SocketAddr};
-use std::sync::Arc;
-use std::time::Duration;
 use store::NodeInfo;
-use tokio_util::sync::CancellationToken;
-
-/// How often the active node compares the membership with the records.
-const LOOK: Duration = Duration::from_secs(1);
 
 /// Whether the others still use an old address of this node.
 pub(super) fn has_moved(replica: &Replica) -> bool {
@@ -96,16 +92,14 @@ pub(super) async fn record_addresses(
     Ok(())
 }
 
-/// Copies the recorded addresses into the membership while this node is active, until `stop`.
-pub(super) async fn follow(replica: Arc<Replica>, stop: CancellationToken) {
-    while !stop.is_cancelled() {
-        if replica.guard().serving_until().is_some() {
-            update(&replica).await;
+/// Copies the recorded addresses into the membership while this node is active.
+pub async fn follow(replica: &Replica) {
+    let mut changes = replica.changes(Pace::Slow);
+    loop {
+        if replica.serves() {
+            update(replica).await;
         }
-        tokio::select! {
-            () = tokio::time::sleep(LOOK) => {}
-            () = stop.cancelled() => {}
-        }
+        changes.next().await;
     }
 }
 

@@ -168,7 +168,7 @@ pub fn node_life(since: Millis, now: Millis) -> Range<Millis> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::node_certificate::tests::{START, member, records};
+    use crate::own_certificate::tests::{START, member, records};
     use license::{Command, Role};
     use prost::Message;
     use proto::pairing::JoinRequest;

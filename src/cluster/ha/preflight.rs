@@ -1,18 +1,16 @@
 //! The checks of `ha deploy` before it changes anything: on this node, on the other nodes, and between them.
 
-use super::deploy::node_info;
-use super::running::Running;
-use super::shared::Shared;
+use super::facts::node_info;
+use super::member::LocalMember;
 use CheckResult::{Failed, Passed, Warning};
-use calls::{Deploy, Preflight, Progress};
 use config::{Config, NodeRole, VipDriver};
 use license::Member;
+use operations::{Deploy, Preflight, Progress};
 use proto::admin::cluster_client::ClusterClient;
 use proto::admin::{Check, CheckResult, PreflightRequest};
-use raft::{CLOCK_TOLERANCE_MS, Ledger, PeerError};
+use raft::{CLOCK_TOLERANCE_MS, PeerError};
 use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
-use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio::net::{TcpListener, TcpStream};
 use vip::Usable;
@@ -28,35 +26,29 @@ const SLOW_BARRIER: Duration = Duration::from_millis(20);
 const CLOCK_WORTH_A_WORD_MS: u64 = 1_000;
 
 /// Reports every check. Returns the number of failed ones.
-pub(super) async fn preflight(
-    shared: &Arc<Shared>,
-    running: &Running,
-    request: &Deploy,
-    joined: &[Member],
-    progress: &Progress,
-) -> usize {
+pub(super) async fn preflight(local: &LocalMember, request: &Deploy, joined: &[Member], progress: &Progress) -> usize {
     let mut failed = 0;
     let mut tell = |check: Check| {
         failed += usize::from(!matches!(check.result(), Passed | Warning));
         progress.check(check);
     };
-    tell(nodes(joined, running.replica.membership().voters().len()));
-    match &shared.config.vip.driver {
+    tell(nodes(joined, local.replica.membership().voters().len()));
+    match &local.config.vip.driver {
         VipDriver::Bind => {
             tell(check("driver", Passed, "bind: this host must already answer for the virtual address"));
         }
         VipDriver::Hook { .. } => tell(check("driver", Passed, "hook: the commands of the node file move the address")),
         VipDriver::Netlink => {}
     }
-    if let Some(interface) = request.interface.as_ref().filter(|_| shared.config.vip.driver != VipDriver::Netlink) {
+    if let Some(interface) = request.interface.as_ref().filter(|_| local.config.vip.driver != VipDriver::Netlink) {
         tell(check("interface", Warning, format!("{interface} is used only by the driver \"netlink\"")));
     }
-    let state = shared.ledger.state();
+    let state = local.state();
     let members: Vec<&Member> = state.members().filter(|member| !member.is_retired()).collect();
     let (ours, interface) = (&state.settings().vip, request.interface.clone());
     let mut here = Preflight { reach: Vec::new(), vip: Vec::new(), ours: Vec::new(), interface };
     for address in &request.vip {
-        match unfit(*address, &shared.config.vip.driver, &members) {
+        match unfit(*address, &local.config.vip.driver, &members) {
             Some(why) => {
                 let detail = format!("{address} {why}; choose a free address in the subnet of the nodes");
                 tell(check("virtual address", Failed, detail));
@@ -65,18 +57,18 @@ pub(super) async fn preflight(
             None => here.vip.push(*address),
         }
     }
-    at_this_end(&shared.config, here.clone()).await.into_iter().for_each(&mut tell);
+    at_this_end(&local.config, here.clone()).await.into_iter().for_each(&mut tell);
     // Run them one after the other. Otherwise a node would treat the probe of another node as a
     // host that wants the address.
-    let me = running.replica.options().node_id;
+    let me = local.replica.options().node_id;
     let is_asked_below = |member: &Member| joined.iter().any(|other| other.node_id == member.node_id);
     for member in members.into_iter().filter(|m| !m.witness && m.node_id != me && !is_asked_below(m)) {
-        voter_checks(shared, running, &here, member).await.into_iter().for_each(&mut tell);
+        voter_checks(local, &here, member).await.into_iter().for_each(&mut tell);
     }
-    let own = SocketAddr::new(shared.config.address, shared.config.admin.listen.port());
-    let there = Preflight { reach: vec![shared.config.raft.listen, own], ..here };
+    let own = SocketAddr::new(local.config.address, local.config.admin.listen.port());
+    let there = Preflight { reach: vec![local.config.raft.listen, own], ..here };
     for member in joined {
-        member_checks(shared, running, &there, member).await.into_iter().for_each(&mut tell);
+        member_checks(local, &there, member).await.into_iter().for_each(&mut tell);
     }
     failed
 }
@@ -117,11 +109,11 @@ fn nodes(joined: &[Member], voters: usize) -> Check {
 }
 
 /// Checks a node that has joined: its connection over the cluster address, and its own results.
-async fn member_checks(shared: &Shared, running: &Running, there: &Preflight, member: &Member) -> Vec<Check> {
+async fn member_checks(local: &LocalMember, there: &Preflight, member: &Member) -> Vec<Check> {
     let (name, address) = (&member.name, &member.cluster_address);
     let reach = format!("reach {name}");
     let info = node_info(member);
-    let ask = || running.replica.ask(member.node_id, &info);
+    let ask = || local.replica.ask(member.node_id, &info);
     let answer = async {
         match ask().await {
             // This connection attempt may have started before the connection was possible.
@@ -142,7 +134,7 @@ async fn member_checks(shared: &Shared, running: &Running, there: &Preflight, me
     if let Some(trouble) = report.trouble {
         found.push(check(format!("health of {name}"), Failed, trouble));
     }
-    match ask_member(shared, running, there, member).await {
+    match ask_member(local, there, member).await {
         Ok(more) => found.extend(more),
         Err(why) => found.push(check(format!("ask {name}"), Failed, why)),
     }
@@ -150,9 +142,9 @@ async fn member_checks(shared: &Shared, running: &Running, there: &Preflight, me
 }
 
 /// Whether a data node that already votes could take the address.
-async fn voter_checks(shared: &Shared, running: &Running, here: &Preflight, member: &Member) -> Vec<Check> {
+async fn voter_checks(local: &LocalMember, here: &Preflight, member: &Member) -> Vec<Check> {
     let name = &member.name;
-    let why = match ask_member(shared, running, here, member).await {
+    let why = match ask_member(local, here, member).await {
         Ok(found) => return found,
         Err(why) => why,
     };
@@ -163,16 +155,11 @@ async fn voter_checks(shared: &Shared, running: &Running, here: &Preflight, memb
 }
 
 /// Runs the checks on another node.
-async fn ask_member(
-    shared: &Shared,
-    running: &Running,
-    there: &Preflight,
-    member: &Member,
-) -> Result<Vec<Check>, String> {
+async fn ask_member(local: &LocalMember, there: &Preflight, member: &Member) -> Result<Vec<Check>, String> {
     let ip: IpAddr = member.public_address.parse().map_err(|_| "no address".to_owned())?;
     // Every node uses the same admin port.
-    let address = SocketAddr::new(ip, shared.config.admin.listen.port());
-    let channel = grpc::channel(address.to_string(), ip.into(), running.node_tls.client_to(member.node_id));
+    let address = SocketAddr::new(ip, local.config.admin.listen.port());
+    let channel = net::channel(address.to_string(), ip.into(), local.node_tls.client_to(member.node_id));
     let request = PreflightRequest {
         reach: there.reach.iter().map(ToString::to_string).collect(),
         vip: there.vip.iter().map(ToString::to_string).collect(),
@@ -180,7 +167,7 @@ async fn ask_member(
         ours: there.ours.iter().map(ToString::to_string).collect(),
     };
     let mut client = ClusterClient::new(channel);
-    let asked = tokio::time::timeout(THERE, client.preflight(calls::on_behalf(request, "deploy"))).await;
+    let asked = tokio::time::timeout(THERE, client.preflight(operations::on_behalf(request, "deploy"))).await;
     let why = match asked {
         Ok(Ok(reply)) => return Ok(reply.into_inner().checks),
         Ok(Err(status)) => status.message().to_owned(),
@@ -190,7 +177,7 @@ async fn ask_member(
 }
 
 /// The checks on this node.
-pub(super) async fn at_this_end(config: &Config, request: Preflight) -> Vec<Check> {
+pub async fn at_this_end(config: &Config, request: Preflight) -> Vec<Check> {
     let mut found = Vec::new();
     for address in request.reach {
         let (result, detail) = match tokio::time::timeout(REACH, TcpStream::connect(address)).await {

@@ -1,164 +1,126 @@
-//! Continues without a quorum, because an operator says that the other nodes are lost. Also ends a conflict between two
-//! nodes that were both promoted.
+//! Decides how a node continues without a quorum, because an operator says that the other nodes are lost, and how a
+//! conflict between two promoted nodes ends. The result is a change of epoch, for which the node restarts its replica.
 
-use super::control::{Control, internal, wait_serving};
-use super::epoch::{self, Change, Conflict, How};
+use super::commands::internal;
+use super::epoch::{self, Change, How};
 use super::facts::look;
 use super::judge::Stakes;
-use super::running::Running;
+use super::member::LocalMember;
 use super::set_aside::{free_name, store_bytes};
-use calls::Progress;
 use license::RESTORED_IDS;
 use machine::rfc3339;
 use net::{AdminError, Kind};
+use operations::{Progress, on_behalf};
 use proto::admin::cluster_client::ClusterClient;
 use proto::admin::{PromotionStakes, ResolveRequest};
 use raft::Branch;
 use std::path::Path;
-use std::sync::Arc;
+use tonic::transport::Channel;
 
-impl Control {
-    /// The risks of promoting this node.
-    ///
-    /// # Errors
-    /// When a promotion is not needed or not possible.
-    pub(super) fn stakes(running: &Running) -> Result<PromotionStakes, AdminError> {
-        if let Some(conflict) = running.conflict.borrow().as_ref() {
-            return Err(in_conflict(&running.identity.file.name, conflict));
-        }
-        let Stakes { others, lacks } = look(&running.replica).stakes()?;
-        let newest = rfc3339(running.ledger().state().now());
-        let lacks = lacks.map(|why| format!("licenses granted after {newest} may be unknown here: {why}"));
-        Ok(PromotionStakes { others, lacks: lacks.unwrap_or_default(), next: String::new() })
-    }
-
-    /// Promotes this node for the reason `why`. If it may lack data, `accept_data_loss` is needed.
-    pub(super) async fn promote_here(
-        &self,
-        running: Arc<Running>,
-        accept_data_loss: bool,
-        why: String,
-        progress: &Progress,
-    ) -> Result<PromotionStakes, AdminError> {
-        let stakes = Self::stakes(&running)?;
-        if !stakes.lacks.is_empty() && !accept_data_loss {
-            return Err(AdminError::new(Kind::ClusterState, "this node may not have all licenses that were granted")
-                .because(stakes.lacks)
-                .hint(
-                    "start the other nodes, or promote a node with newer data; if they are lost, repeat the command \
-                     with --accept-data-loss",
-                ));
-        }
-        room_for_copy(self.data_dir())?;
-        let skip_ids = if stakes.lacks.is_empty() { 0 } else { RESTORED_IDS };
-        let counter = running.identity.file.epoch_counter;
-        self.go_to(running, counter, How::Alone, skip_ids, why, progress).await?;
-        Ok(stakes)
-    }
-
-    /// Stops the running part, changes to a new epoch after `counter`, starts again, and waits until this node serves.
-    /// The others may have assigned `skip_ids` ids.
-    async fn go_to(
-        &self,
-        running: Arc<Running>,
-        counter: u64,
-        how: How,
-        skip_ids: u64,
-        why: String,
-        progress: &Progress,
-    ) -> Result<(), AdminError> {
-        let now = (self.shared.clock)();
-        let aside = free_name(self.data_dir(), now);
-        let splits = epoch::splits(self.data_dir()).map_err(internal)?;
-        let change = Change { at: now, skip_ids, splits, ..Change::after(counter, how, aside, why) };
-        drop(running);
-        if change.how == How::Alone {
-            progress.step(format!("Setting a copy of the data aside as {}...", change.aside));
-        }
-        self.stop_running("this node goes to another epoch of the cluster").await;
-        let decided = change.begin(self.data_dir());
-        let started = self.start_running().await;
-        decided.map_err(internal)?;
-        started.map_err(internal)?;
-        progress.step(format!("Serving in epoch {}...", change.epoch_counter));
-        wait_serving(self.need_running()?).await
-    }
-
-    /// Gives way to a node of a higher epoch.
-    pub(super) async fn gone_beyond(&self, running: Arc<Running>, name: &str, other: &Branch) {
-        if let Err(error) = self.give_way(running, name, other).await {
-            tracing::error!(error = format!("{error:#}"), "this node could not start the new epoch");
-        }
-    }
-
-    async fn give_way(&self, running: Arc<Running>, name: &str, other: &Branch) -> anyhow::Result<()> {
-        let counter = other.epoch.counter;
-        if epoch::was_in(self.data_dir(), &running.identity.file, other.epoch)? {
-            running.stranded.send_replace(Some(name.to_owned()));
-            return Ok(());
-        }
-        tracing::warn!(node = name, epoch = counter, "another node was promoted; the data here is set aside");
-        drop(running);
-        self.stop_running(&format!("{name} was promoted; this node sets its data aside and rejoins")).await;
-        let aside = free_name(self.data_dir(), (self.shared.clock)());
-        Change::to(other, aside, format!("another node was promoted: {name}, to epoch {counter}"))
-            .begin(self.data_dir())?;
-        self.start_running().await
-    }
-
-    /// Ends a conflict. The node `keep` continues, and the other one gives way to it.
-    pub(super) async fn resolve_for(
-        &self,
-        running: Arc<Running>,
-        keep: &str,
-        progress: &Progress,
-    ) -> Result<(), AdminError> {
-        let me = running.identity.file.name.clone();
-        let conflict = running.conflict.borrow().clone();
-        let Some(conflict) = conflict else {
-            return Err(AdminError::new(Kind::State, "there is no conflict to resolve")
-                .because("this node knows no other node that was promoted separately")
-                .hint("check `licraft ha status` on each node"));
-        };
-        if look(&running.replica).this().is_some_and(|this| this.witness) {
-            return Err(AdminError::new(Kind::State, "a witness has no licenses, so it cannot resolve a conflict")
-                .hint("run this command on a data node"));
-        }
-        if keep == me {
-            let why = format!("the data of {me} was kept, not that of {}", conflict.name);
-            let counter = running.identity.file.epoch_counter.max(conflict.counter);
-            // This is twice the number that the other node has skipped if it was promoted.
-            return self.go_to(running, counter, How::Kept, 2 * RESTORED_IDS, why, progress).await;
-        }
-        if keep != conflict.name {
-            return Err(AdminError::new(Kind::NotFound, format!("{keep} is not one of the two"))
-                .because(format!("the conflict is between {me} and {}", conflict.name)));
-        }
-        progress.step(format!("Asking {keep} to continue..."));
-        let channel = self.admin_of(&running, keep).ok_or_else(|| {
-            AdminError::new(Kind::Unreachable, format!("the address of {keep} is not known here"))
-                .hint(format!("run this command on {keep}"))
-        })?;
-        drop(running);
-        let refused = |status: tonic::Status| {
-            AdminError::new(Kind::Unreachable, format!("{keep} did not complete the command"))
-                .because(status.message())
-                .hint(format!("run this command on {keep}"))
-        };
-        let request = ResolveRequest { keep: keep.to_owned() };
-        let asked = ClusterClient::new(channel).resolve(calls::on_behalf(request, "resolve")).await;
-        let mut steps = asked.map_err(refused)?.into_inner();
-        while let Some(step) = steps.message().await.map_err(refused)? {
-            progress.step(step.text);
-        }
-        Ok(())
-    }
+/// The risks of promoting this node.
+///
+/// # Errors
+/// When a promotion is not needed or not possible.
+pub fn stakes(local: &LocalMember) -> Result<PromotionStakes, AdminError> {
+    local.need_no_conflict()?;
+    let Stakes { others, lacks } = look(&local.replica).stakes()?;
+    let newest = rfc3339(local.state().now());
+    let lacks = lacks.map(|why| format!("licenses granted after {newest} may be unknown here: {why}"));
+    Ok(PromotionStakes { others, lacks: lacks.unwrap_or_default(), next: String::new() })
 }
 
-/// A conflict must be resolved before other commands.
-pub(super) fn in_conflict(me: &str, conflict: &Conflict) -> AdminError {
-    AdminError::new(Kind::State, format!("{me} and {} were promoted separately", conflict.name))
-        .hint("choose whose data to keep with `licraft ha resolve --keep NODE`")
+/// The change that promotes this node for the reason `why`. If it may lack data, `accept_data_loss` is needed.
+pub fn promotion(
+    local: &LocalMember,
+    accept_data_loss: bool,
+    why: String,
+) -> Result<(Change, PromotionStakes), AdminError> {
+    let stakes = stakes(local)?;
+    if !stakes.lacks.is_empty() && !accept_data_loss {
+        return Err(AdminError::new(Kind::ClusterState, "this node may not have all licenses that were granted")
+            .because(stakes.lacks)
+            .hint(
+                "start the other nodes, or promote a node with newer data; if they are lost, repeat the command with \
+                 --accept-data-loss",
+            ));
+    }
+    room_for_copy(&local.config.data_dir)?;
+    let skip_ids = if stakes.lacks.is_empty() { 0 } else { RESTORED_IDS };
+    Ok((new_epoch(local, local.identity.file.epoch_counter, How::Alone, skip_ids, why)?, stakes))
+}
+
+/// A change to a new epoch after `counter`. The others may have assigned `skip_ids` ids.
+fn new_epoch(local: &LocalMember, counter: u64, how: How, skip_ids: u64, why: String) -> Result<Change, AdminError> {
+    let now = (local.clock)();
+    let aside = free_name(&local.config.data_dir, now);
+    let splits = epoch::splits(&local.config.data_dir).map_err(internal)?;
+    Ok(Change { at: now, skip_ids, splits, ..Change::after(counter, how, aside, why) })
+}
+
+/// The change with which this node gives way to the node `name` of a higher epoch. `None` if it cannot join that epoch.
+pub fn giving_way(local: &LocalMember, name: &str, other: &Branch) -> anyhow::Result<Option<Change>> {
+    let data_dir = &local.config.data_dir;
+    if epoch::was_in(data_dir, &local.identity.file, other.epoch)? {
+        *local.stranded.lock() = Some(name.to_owned());
+        return Ok(None);
+    }
+    let counter = other.epoch.counter;
+    tracing::warn!(node = name, epoch = counter, "another node was promoted; the data here is set aside");
+    let why = format!("another node was promoted: {name}, to epoch {counter}");
+    Ok(Some(Change::to(other, free_name(data_dir, (local.clock)()), why)))
+}
+
+/// How a conflict ends.
+pub enum Resolution {
+    /// This node continues with this change.
+    Here(Change),
+    /// The node behind this connection continues.
+    There(Channel),
+}
+
+/// The node `keep` continues, and the other one gives way to it.
+pub fn resolution(local: &LocalMember, keep: &str) -> Result<Resolution, AdminError> {
+    let me = &local.identity.file.name;
+    let Some(conflict) = local.conflict.lock().clone() else {
+        return Err(AdminError::new(Kind::State, "there is no conflict to resolve")
+            .because("this node knows no other node that was promoted separately")
+            .hint("check `licraft ha status` on each node"));
+    };
+    if local.identity.file.witness {
+        return Err(AdminError::new(Kind::State, "a witness has no licenses, so it cannot resolve a conflict")
+            .hint("run this command on a data node"));
+    }
+    if keep == me {
+        let why = format!("the data of {me} was kept, not that of {}", conflict.name);
+        let counter = local.identity.file.epoch_counter.max(conflict.counter);
+        // This is twice the number that the other node has skipped if it was promoted.
+        return new_epoch(local, counter, How::Kept, 2 * RESTORED_IDS, why).map(Resolution::Here);
+    }
+    if keep != conflict.name {
+        return Err(AdminError::new(Kind::NotFound, format!("{keep} is not one of the two"))
+            .because(format!("the conflict is between {me} and {}", conflict.name)));
+    }
+    local.admin_of(keep).map(Resolution::There).ok_or_else(|| {
+        AdminError::new(Kind::Unreachable, format!("the address of {keep} is not known here"))
+            .hint(format!("run this command on {keep}"))
+    })
+}
+
+/// Asks the node `keep` to end the conflict.
+pub async fn resolve_there(channel: Channel, keep: &str, progress: &Progress) -> Result<(), AdminError> {
+    progress.step(format!("Asking {keep} to continue..."));
+    let refused = |status: tonic::Status| {
+        AdminError::new(Kind::Unreachable, format!("{keep} did not complete the command"))
+            .because(status.message())
+            .hint(format!("run this command on {keep}"))
+    };
+    let request = ResolveRequest { keep: keep.to_owned() };
+    let asked = ClusterClient::new(channel).resolve(on_behalf(request, "resolve")).await;
+    let mut steps = asked.map_err(refused)?.into_inner();
+    while let Some(step) = steps.message().await.map_err(refused)? {
+        progress.step(step.text);
+    }
+    Ok(())
 }
 
 fn room_for_copy(data_dir: &Path) -> Result<(), AdminError> {

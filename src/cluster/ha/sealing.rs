@@ -4,21 +4,22 @@
 //! and a new key of the server, and all secrets are encrypted again. Finally, the nodes delete the old key. The next
 //! synchronizations replace the keys that central certifies.
 
-use super::control::{Control, commit, internal, not_active};
+use super::commands::{commit, internal};
 use super::facts::is_here;
 use super::identity::{CLUSTER_CA_DAYS, NodeIdentity, replace_sealing_key};
-use super::node_certificate::{is_outdated, replace_key};
-use super::running::{Running, member_channel};
-use super::shared::Shared;
+use super::member::{LocalMember, member_channel};
+use super::own_certificate::{OwnCertificate, is_outdated};
 use anyhow::{Context, Result, anyhow};
-use calls::{Progress, on_behalf};
+use config::Config;
 use documents::next_server_key;
 use futures::future::BoxFuture;
+use ledger::Ledger;
 use license::{
     ClusterCa, Command, Digest32, Member, RESEALED_PER_COMMAND, Resealed, SealedPlace, Sealing, SealingKeyId,
     ServerCertificate, State, UPKEEP,
 };
 use net::{AdminError, Kind};
+use operations::{Progress, on_behalf};
 use pki::ca;
 use pki::ca::MAX_BRIDGES;
 use pki::seal;
@@ -26,17 +27,13 @@ use pki::seal::Sealer;
 use pki::tls::NodeTls;
 use proto::admin::TakeSealingKeyRequest;
 use proto::admin::cluster_client::ClusterClient;
-use raft::{Ledger, Replica};
+use raft::{Pace, Replica};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 use store::StoreHandle;
-use tokio::sync::watch;
-use tokio_util::sync::CancellationToken;
 use zeroize::Zeroizing;
 
-/// How often a node checks whether another key is used. The command that activates a key contains its id.
-const LOOK: Duration = Duration::from_millis(200);
 /// The wait after a change that could not continue. Each attempt creates another key.
 const AGAIN: Duration = Duration::from_secs(5);
 /// How long the command waits until all secrets are encrypted again. The change continues after that.
@@ -51,51 +48,56 @@ const BRIDGE_DAYS: u64 = 90;
 type Key = Zeroizing<[u8; seal::KEY_LEN]>;
 
 /// Sends a key to the data node with this name, which also replaces its own key. Returns the hash of that key.
-pub(super) type Give = Box<dyn Fn(String, Key) -> BoxFuture<'static, Result<Digest32>> + Send + Sync>;
+type Give<'a> = Box<dyn Fn(String, Key) -> BoxFuture<'static, Result<Digest32>> + Send + Sync + 'a>;
 /// Returns which member prevents a change of the keys, and why.
-pub(super) type Obstacle = Box<dyn Fn(&State) -> Option<String> + Send + Sync>;
+type Obstacle<'a> = Box<dyn Fn(&State) -> Option<String> + Send + Sync + 'a>;
 
-/// Replaces the keys on a data node.
-pub(super) struct Keeper {
-    pub shared: Arc<Shared>,
-    pub ledger: Arc<dyn Ledger>,
-    pub identity: Arc<NodeIdentity>,
-    pub node_tls: NodeTls,
-    pub active: watch::Receiver<bool>,
-    pub obstacle: Obstacle,
-    pub give: Give,
-    pub store: Option<StoreHandle>,
+/// Follows the keys in the records, on a data node.
+pub async fn keep(own: &OwnCertificate, node_tls: &NodeTls, replica: &Replica, store: &StoreHandle) {
+    let keeper = Keeper {
+        own,
+        ledger: replica.ledger(),
+        node_tls: node_tls.clone(),
+        obstacle: Box::new(|state| obstacle_to(replica, state)),
+        give: give(&own.config, replica, node_tls),
+        store: Some(store),
+    };
+    let mut complained = String::new();
+    let mut settled = None;
+    let mut changes = replica.changes(Pace::Normal);
+    loop {
+        let Err(error) = keeper.follow(&mut settled, replica.serves()).await else {
+            changes.next().await;
+            continue;
+        };
+        let error = format!("{error:#}");
+        if complained != error {
+            tracing::warn!(error, "the keys are not replaced yet; trying again");
+            complained = error;
+        }
+        tokio::time::sleep(AGAIN).await;
+    }
 }
 
-impl Keeper {
-    /// Follows the records until `stop`.
-    pub(super) async fn run(self, stop: CancellationToken) {
-        let (mut complained, mut settled) = (String::new(), None);
-        while !stop.is_cancelled() {
-            let followed = self.follow(&mut settled).await.map_err(|error| format!("{error:#}"));
-            let pause = if followed.is_ok() { LOOK } else { AGAIN };
-            if let Err(error) = followed
-                && complained != error
-            {
-                tracing::warn!(error, "the keys are not replaced yet; trying again");
-                complained = error;
-            }
-            tokio::select! {
-                () = tokio::time::sleep(pause) => {}
-                () = stop.cancelled() => {}
-            }
-        }
-    }
+struct Keeper<'a> {
+    own: &'a OwnCertificate,
+    ledger: Arc<dyn Ledger>,
+    node_tls: NodeTls,
+    obstacle: Obstacle<'a>,
+    give: Give<'a>,
+    store: Option<&'a StoreHandle>,
+}
 
+impl Keeper<'_> {
     /// Takes the next step. `settled` is the key with which all data of this node is encrypted.
-    async fn follow(&self, settled: &mut Option<SealingKeyId>) -> Result<()> {
+    async fn follow(&self, settled: &mut Option<SealingKeyId>, active: bool) -> Result<()> {
         let state = self.ledger.state();
-        let sealer = self.identity.sealer.as_ref().context("a witness has no keys to keep")?;
+        let sealer = self.own.identity.sealer.as_ref().context("a witness has no keys to keep")?;
         if let Some(sealing) = state.sealing() {
             use_key(sealer, sealing)?;
             if sealing.previous.is_none() && *settled != Some(sealing.key) {
                 if sealer.forget_older() {
-                    replace_sealing_key(&self.shared.config.data_dir, sealer)?;
+                    replace_sealing_key(&self.own.config.data_dir, sealer)?;
                 }
                 if let Some(store) = &self.store {
                     store.reseal_snapshot().await.context("resealing the newest snapshot")?;
@@ -103,7 +105,7 @@ impl Keeper {
                 *settled = Some(sealing.key);
             }
         }
-        if !*self.active.borrow() {
+        if !active {
             return Ok(());
         }
         match state.sealing().filter(|sealing| sealing.previous.is_some()) {
@@ -123,7 +125,7 @@ impl Keeper {
         if let Some(why) = (self.obstacle)(state) {
             return Err(anyhow!(why));
         }
-        let (key, me) = (seal::fresh_key(), self.identity.file.node_id);
+        let (key, me) = (seal::fresh_key(), self.own.identity.file.node_id);
         let mut node_keys = BTreeMap::new();
         for Member { node_id, name, .. } in others(state, me).filter(|member| !member.witness) {
             let given = (self.give)(name.clone(), key.clone()).await;
@@ -131,11 +133,11 @@ impl Keeper {
             node_keys.insert(*node_id, own);
         }
         let key = sealer.add(key);
-        replace_sealing_key(&self.shared.config.data_dir, sealer)?;
-        node_keys.insert(me, replace_key(&self.shared, &self.identity, &self.node_tls, state)?);
-        let ca = self.identity.authority().context("this node has no cluster CA")?;
-        let name = format!("{} cluster CA {}", self.identity.file.name, hex::encode(&key[..4]));
-        let now = state.time((self.shared.clock)());
+        replace_sealing_key(&self.own.config.data_dir, sealer)?;
+        node_keys.insert(me, self.own.replace_key(&self.node_tls, state)?);
+        let ca = self.own.identity.authority().context("this node has no cluster CA")?;
+        let name = format!("{} cluster CA {}", self.own.identity.file.name, hex::encode(&key[..4]));
+        let now = state.time((self.own.clock)());
         let (ca, bridge) = ca.successor(&name, CLUSTER_CA_DAYS, BRIDGE_DAYS, now)?;
         let before = state.server_certificate().cluster_ca.iter().flat_map(|ca| ca.bridges.clone());
         let in_force = before.filter(|bridge| ca::not_after(bridge).is_ok_and(|end| now < end));
@@ -165,17 +167,10 @@ fn obstacle_to(replica: &Replica, state: &State) -> Option<String> {
     moved.or_else(|| Some(format!("{} does not answer, and every node needs the new keys", away()?.name)))
 }
 
-/// Checks the cluster of `replica`.
-pub(super) fn obstacle(replica: &Arc<Replica>) -> Obstacle {
-    let replica = Arc::downgrade(replica);
-    Box::new(move |state| obstacle_to(&*replica.upgrade()?, state))
-}
-
 /// Sends keys to the other data nodes.
-pub(super) fn give(shared: Arc<Shared>, replica: &Arc<Replica>, tls: NodeTls) -> Give {
-    let replica = Arc::downgrade(replica);
+fn give<'a>(config: &'a Config, replica: &'a Replica, tls: &'a NodeTls) -> Give<'a> {
     Box::new(move |name, key| {
-        let channel = replica.upgrade().and_then(|replica| member_channel(&shared.config, &replica, &tls, &name));
+        let channel = member_channel(config, replica, tls, &name);
         Box::pin(async move {
             let request = TakeSealingKeyRequest { key: key.to_vec().into() };
             let channel = channel.context("it is not known")?;
@@ -209,70 +204,60 @@ fn resealed(state: &State, sealer: &Sealer) -> Result<Option<Vec<Resealed>>> {
     Ok((!secrets.is_empty()).then_some(secrets))
 }
 
-impl Control {
-    /// Replaces all keys of the data nodes, and waits for it.
-    pub(super) async fn rotate(
-        &self,
-        running: &Arc<Running>,
-        actor: &str,
-        progress: &Progress,
-    ) -> Result<(), AdminError> {
-        if running.replica.guard().serving_until().is_none() {
-            return Err(not_active(running));
-        }
-        progress.step("Replacing the keys on every node...");
-        if is_settled(&running.identity, &running.ledger().state()) {
-            commit(&*running.ledger(), actor, Command::WantNewKeys).await?;
-        }
-        // The obstacle that the change waits for, if it stays.
-        let ended = |running: &Running| {
-            let state = running.ledger().state();
-            let obstacle = obstacle_to(&running.replica, &state).filter(|_| state.meta().new_keys);
-            (obstacle.is_some() || is_settled(&running.identity, &state)).then_some(obstacle)
-        };
-        let late = |why| {
-            let hint = "when this is solved, the replacement continues automatically; `licraft event list` shows when \
+/// Replaces all keys of the data nodes, and waits for it.
+pub async fn rotate(local: &LocalMember, actor: &str, progress: &Progress) -> Result<(), AdminError> {
+    local.need_active()?;
+    progress.step("Replacing the keys on every node...");
+    if is_settled(&local.identity, &local.state()) {
+        commit(&*local.ledger(), actor, Command::WantNewKeys).await?;
+    }
+    // The obstacle that the change waits for, if it stays.
+    let ended = || {
+        let state = local.state();
+        let obstacle = obstacle_to(&local.replica, &state).filter(|_| state.meta().new_keys);
+        (obstacle.is_some() || is_settled(&local.identity, &state)).then_some(obstacle)
+    };
+    let late = |why| {
+        let hint = "when this is solved, the replacement continues automatically; `licraft event list` shows when \
                         it is complete";
-            AdminError::new(Kind::Unreachable, "the keys are not replaced on every node yet").because(why).hint(hint)
-        };
-        match self.watch_for(RESEAL, ended).await {
-            Some(None) => {}
-            Some(Some(why)) => return Err(late(why)),
-            None => return Err(late("this takes longer than usual".into())),
-        }
-        let newest = self.current().and_then(|running| running.store.applied().borrow().map(|id| id.index));
-        let known = |running: &Running| {
-            let peers = running.replica.status().peers;
-            peers.iter().all(|peer| peer.matched.map(|id| id.index) >= newest).then_some(())
-        };
-        self.watch_for(SETTLE, known).await.ok_or_else(|| late("another node does not have the new keys yet".into()))
+        AdminError::new(Kind::Unreachable, "the keys are not replaced on every node yet").because(why).hint(hint)
+    };
+    match local.wait_for(RESEAL, ended).await {
+        Some(None) => {}
+        Some(Some(why)) => return Err(late(why)),
+        None => return Err(late("this takes longer than usual".into())),
     }
+    let newest = local.store.applied().borrow().map(|id| id.index);
+    let known = || {
+        let peers = local.replica.status().peers;
+        peers.iter().all(|peer| peer.matched.map(|id| id.index) >= newest).then_some(())
+    };
+    local.wait_for(SETTLE, known).await.ok_or_else(|| late("another node does not have the new keys yet".into()))
+}
 
-    /// Waits until no change of the keys is in progress. A data node that is offline can delay this; the caller then
-    /// continues after a timeout.
-    pub(super) async fn settle_keys(&self) {
-        let settled = |running: &Running| is_settled(&running.identity, &running.ledger().state()).then_some(());
-        if self.watch_for(SETTLE, settled).await.is_none() {
-            tracing::warn!("the keys of the data nodes are not replaced yet");
-        }
+/// Waits until no change of the keys is in progress. A data node that is offline can delay this; the caller then
+/// continues after a timeout.
+pub(super) async fn settle_keys(local: &LocalMember) {
+    let settled = || is_settled(&local.identity, &local.state()).then_some(());
+    if local.wait_for(SETTLE, settled).await.is_none() {
+        tracing::warn!("the keys of the data nodes are not replaced yet");
     }
+}
 
-    /// Stores a sealing key that the active node will activate, and replaces this node's own key.
-    pub(super) fn take_key(&self, running: &Running, key: &[u8]) -> Result<Digest32, AdminError> {
-        let key = <[u8; seal::KEY_LEN]>::try_from(key).map(Zeroizing::new);
-        let key = key.map_err(|_| AdminError::new(Kind::Invalid, "a sealing key has 32 bytes"))?;
-        let sealer = running.identity.sealer.as_ref().ok_or_else(|| internal("a witness has no sealing key"))?;
-        let _id = sealer.add(key);
-        replace_sealing_key(self.data_dir(), sealer).map_err(internal)?;
-        let Running { identity, node_tls, .. } = running;
-        replace_key(&self.shared, identity, node_tls, &running.ledger().state()).map_err(internal)
-    }
+/// Stores a sealing key that the active node will activate, and replaces this node's own key.
+pub fn take_key(local: &LocalMember, key: &[u8]) -> Result<Digest32, AdminError> {
+    let key = <[u8; seal::KEY_LEN]>::try_from(key).map(Zeroizing::new);
+    let key = key.map_err(|_| AdminError::new(Kind::Invalid, "a sealing key has 32 bytes"))?;
+    let sealer = local.identity.sealer.as_ref().ok_or_else(|| internal("a witness has no sealing key"))?;
+    let _id = sealer.add(key);
+    replace_sealing_key(&local.config.data_dir, sealer).map_err(internal)?;
+    local.certificate.replace_key(&local.node_tls, &local.state()).map_err(internal)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::node_certificate::created;
+    use crate::own_certificate::tests::created;
     use ledger::{Fault, MemoryLedger, Observer, ProposeError};
     use license::BatchAuth;
     use license::{
@@ -355,9 +340,10 @@ mod tests {
     const NEW_KEY: Digest32 = [2; 32];
 
     /// A data node with its key file. `other` is the other data node, if there is one.
-    fn node(ledger: &Arc<Memory>, sealer: Sealer, active: bool, other: Option<Sealer>) -> (tempfile::TempDir, Keeper) {
+    fn node(ledger: &Arc<Memory>, sealer: Sealer, other: Option<Sealer>) -> (tempfile::TempDir, Keeper<'static>) {
         let dir = tempfile::tempdir().unwrap();
-        let (shared, identity) = created(dir.path(), sealer, Millis(1));
+        let own: &OwnCertificate = Box::leak(Box::new(created(dir.path(), sealer, Millis(1))));
+        let identity = &own.identity;
         let node_tls = NodeTls::new(&identity.ca.load().certificate, &identity.shown()).unwrap();
         let give: Give = Box::new(move |name, key| {
             let taken = other.as_ref().map(|other| {
@@ -367,8 +353,8 @@ mod tests {
             let taken = taken.with_context(|| format!("{name} is away"));
             Box::pin(async { taken })
         });
-        let (active, identity, obstacle) = (watch::channel(active).1, Arc::new(identity), Box::new(|_: &State| None));
-        (dir, Keeper { shared, ledger: ledger.clone(), identity, node_tls, active, obstacle, give, store: None })
+        let obstacle = Box::new(|_: &State| None);
+        (dir, Keeper { own, ledger: ledger.clone(), node_tls, obstacle, give, store: None })
     }
 
     fn kept(dir: &tempfile::TempDir) -> Sealer {
@@ -404,39 +390,38 @@ mod tests {
         let other = copy();
         // The change does not start while a data node is offline, because that node could not decrypt the new secrets
         // when the others are gone.
-        let (_dir, alone) = node(&ledger, copy(), true, None);
+        let (_dir, alone) = node(&ledger, copy(), None);
         ledger.must(Command::WantNewKeys);
-        let error = alone.follow(&mut None).await.unwrap_err();
+        let error = alone.follow(&mut None, true).await.unwrap_err();
         assert!(format!("{error:#}").contains("secondary-node must get the new sealing key first"), "{error:#}");
         assert_eq!(sealing(), None);
 
-        let (first_dir, first) = node(&ledger, copy(), true, Some(other.clone()));
-        let (second_dir, second) = node(&ledger, other, false, None);
-        first.follow(&mut None).await.unwrap();
+        let (first_dir, first) = node(&ledger, copy(), Some(other.clone()));
+        let (second_dir, second) = node(&ledger, other, None);
+        first.follow(&mut None, true).await.unwrap();
         let key = sealing().unwrap().key;
         assert!(!ledger.state().meta().new_keys && !removed.knows(key));
         let ca = ledger.state().server_certificate().cluster_ca.clone().unwrap();
-        assert_ne!(ca.certificate, first.identity.ca.load().certificate);
+        assert_ne!(ca.certificate, first.own.identity.ca.load().certificate);
         assert_eq!(ledger.state().member(2).unwrap().key_hash, NEW_KEY);
         // It dies after the first part.
         ledger.fail_after(1, Fault::Before(ProposeError::Stopped { why: "it was killed".into() }));
-        first.follow(&mut None).await.unwrap_err();
+        first.follow(&mut None, true).await.unwrap_err();
         let left = ledger.state().sealed_before().count();
         assert!(left > 0 && left < ledger.state().sealed().count(), "{left}");
-        opens(&ledger, first.identity.sealer.as_ref().unwrap());
+        opens(&ledger, first.own.identity.sealer.as_ref().unwrap());
         // The standby encrypts nothing until it is active.
-        second.follow(&mut None).await.unwrap();
+        second.follow(&mut None, false).await.unwrap();
         assert_eq!(ledger.state().sealed_before().count(), left);
-        let second = Keeper { active: watch::channel(true).1, ..second };
-        second.follow(&mut None).await.unwrap();
+        second.follow(&mut None, true).await.unwrap();
         assert_eq!((ledger.state().sealed_before().count(), sealing().unwrap().previous), (0, None));
-        opens(&ledger, second.identity.sealer.as_ref().unwrap());
+        opens(&ledger, second.own.identity.sealer.as_ref().unwrap());
         // Secrets that were encrypted with the old key in the meantime are refused, because no node could decrypt them.
         let late = ledger.propose(0, "test", token([9; 32], old.seal(Token::CONTEXT, b"secret"))).await.unwrap();
         assert!(matches!(late, Outcome::Refused(refusal) if refusal.message.contains("an old key")));
         // Each node deletes the old key, also in its file.
         for (keeper, dir) in [(&first, &first_dir), (&second, &second_dir)] {
-            keeper.follow(&mut None).await.unwrap();
+            keeper.follow(&mut None, true).await.unwrap();
             let kept = kept(dir);
             assert!(kept.in_force() == key && kept.is_replaced(old.in_force()) && !kept.knows(old.in_force()));
             opens(&ledger, &kept);

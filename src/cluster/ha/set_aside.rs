@@ -14,7 +14,7 @@ pub(super) const FOLDER: &str = "set-aside";
 /// The file with the reason, in its folder.
 const WHY: &str = "why.txt";
 /// The folder of the store, in the data directory.
-pub(super) const STORE: &str = "raft";
+pub const STORE: &str = "raft";
 /// The ending of a name while the data is not yet completely moved or copied.
 const UNFINISHED: &str = ".unfinished";
 const COPYING: &str = ".copying";
@@ -24,9 +24,9 @@ const RETURNING: &str = ".returning";
 const ENDS: [&str; 4] = [UNFINISHED, COPYING, RESTORING, RETURNING];
 
 /// The name of data from a backup while it is being restored.
-pub(super) const BACKUP: &str = "backup";
+pub const BACKUP: &str = "backup";
 /// The same for the converted data of an older version.
-pub(super) const UPGRADE: &str = "upgrade";
+pub const UPGRADE: &str = "upgrade";
 
 /// What happens to the store. The other files are copied.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -40,7 +40,7 @@ pub(super) enum Keep {
 ///
 /// # Errors
 /// When something cannot be moved. The moved files are in the unfinished folder.
-pub(super) fn set_aside(data_dir: &Path, now: Millis, why: &str) -> io::Result<Option<PathBuf>> {
+pub fn set_aside(data_dir: &Path, now: Millis, why: &str) -> io::Result<Option<PathBuf>> {
     set_some_aside(data_dir, now, why, |_| true)
 }
 
@@ -108,7 +108,7 @@ pub(super) fn store_bytes(data_dir: &Path) -> io::Result<u64> {
 ///
 /// # Errors
 /// When the folder cannot be read.
-pub(super) fn list(data_dir: &Path) -> io::Result<Vec<SetAside>> {
+pub fn list(data_dir: &Path) -> io::Result<Vec<SetAside>> {
     let keep = data_dir.join(FOLDER);
     if !keep.exists() {
         return Ok(Vec::new());
@@ -130,12 +130,12 @@ pub(super) fn list(data_dir: &Path) -> io::Result<Vec<SetAside>> {
 }
 
 /// Whether there is set-aside data with this name.
-pub(super) fn is_kept(data_dir: &Path, name: &str) -> bool {
+pub fn is_kept(data_dir: &Path, name: &str) -> bool {
     list(data_dir).is_ok_and(|all| all.iter().any(|kept| kept.name == name))
 }
 
 /// Whether a node can run with this set-aside data. The data of a removed node has no keys.
-pub(super) fn has_keys(data_dir: &Path, name: &str) -> bool {
+pub fn has_keys(data_dir: &Path, name: &str) -> bool {
     identity::has_keys(&data_dir.join(FOLDER).join(name))
 }
 
@@ -143,7 +143,7 @@ pub(super) fn has_keys(data_dir: &Path, name: &str) -> bool {
 ///
 /// # Errors
 /// When its file is missing or damaged.
-pub(super) fn node(data_dir: &Path, name: &str) -> Result<NodeFile, IdentityError> {
+pub fn node(data_dir: &Path, name: &str) -> Result<NodeFile, IdentityError> {
     NodeFile::load(&data_dir.join(FOLDER).join(name))
 }
 
@@ -151,7 +151,7 @@ pub(super) fn node(data_dir: &Path, name: &str) -> Result<NodeFile, IdentityErro
 ///
 /// # Errors
 /// When it cannot be deleted.
-pub(super) fn delete(data_dir: &Path, name: &str) -> io::Result<()> {
+pub fn delete(data_dir: &Path, name: &str) -> io::Result<()> {
     fs::remove_dir_all(data_dir.join(FOLDER).join(name))
 }
 
@@ -159,7 +159,7 @@ pub(super) fn delete(data_dir: &Path, name: &str) -> io::Result<()> {
 ///
 /// # Errors
 /// When a key cannot be deleted.
-pub(super) fn forget_keys(data_dir: &Path, retired: &NodeFile) -> Result<(), IdentityError> {
+pub fn forget_keys(data_dir: &Path, retired: &NodeFile) -> Result<(), IdentityError> {
     let folder = data_dir.join(FOLDER);
     let kept = if folder.exists() { entries(&folder) } else { Ok(Vec::new()) };
     let kept = kept.map_err(|source| IdentityError::Io { what: "reading", path: folder, source })?;
@@ -172,7 +172,7 @@ pub(super) fn forget_keys(data_dir: &Path, retired: &NodeFile) -> Result<(), Ide
 ///
 /// # Errors
 /// When this fails. Then nothing has changed.
-pub(super) fn begin_restore(data_dir: &Path, name: &str) -> io::Result<()> {
+pub fn begin_restore(data_dir: &Path, name: &str) -> io::Result<()> {
     let keep = data_dir.join(FOLDER);
     fs::rename(keep.join(name), keep.join(format!("{name}{RESTORING}")))?;
     sync([keep.as_path()])
@@ -197,7 +197,7 @@ pub(super) fn stage(data_dir: &Path, name: &str) -> io::Result<PathBuf> {
 ///
 /// # Errors
 /// When this fails. Then nothing has changed.
-pub(super) fn begin_restore_of_staged(data_dir: &Path, name: &str) -> io::Result<()> {
+pub fn begin_restore_of_staged(data_dir: &Path, name: &str) -> io::Result<()> {
     let keep = data_dir.join(FOLDER);
     let staged = keep.join(format!("{name}{COPYING}"));
     sync([staged.as_path()])?;
@@ -210,7 +210,7 @@ pub(super) fn begin_restore_of_staged(data_dir: &Path, name: &str) -> io::Result
 ///
 /// # Errors
 /// When something cannot be moved.
-pub(super) fn finish_restore(data_dir: &Path, now: Millis) -> io::Result<Option<String>> {
+pub fn finish_restore(data_dir: &Path, now: Millis) -> io::Result<Option<String>> {
     let keep = data_dir.join(FOLDER);
     if let Some(restoring) = named(&keep, RESTORING)? {
         if without(&restoring, RESTORING).ends_with(UPGRADE) {

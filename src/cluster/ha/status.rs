@@ -2,12 +2,12 @@
 //! that every case has a test.
 
 use super::judge;
-use calls::{
+use license::Millis;
+use machine::Resources;
+use operations::{
     ClusterState, ClusterStatus, Daemon, FailedAction, Heartbeat, NodeRole, NodeState, NodeStatus, Replication,
     VipStatus,
 };
-use license::Millis;
-use machine::Resources;
 use raft::Leaving;
 use std::collections::BTreeMap;
 
@@ -20,9 +20,9 @@ pub enum Mode {
     Running,
 }
 
-/// The last answer of a member.
+/// The last report of a member.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Answer {
+pub struct LastReport {
     pub version: String,
     /// The last applied entry.
     pub term: u64,
@@ -41,7 +41,7 @@ pub struct Answer {
 pub struct Details {
     pub public_address: String,
     pub cluster_address: String,
-    pub answer: Option<Answer>,
+    pub report: Option<LastReport>,
 }
 
 /// All data for the status.
@@ -151,7 +151,7 @@ fn node_status(facts: &Facts, m: &judge::Member) -> NodeStatus {
         _ => Replication::Slave,
     };
     let details = facts.details.get(&m.id).cloned().unwrap_or_default();
-    let answer = details.answer.unwrap_or_default();
+    let report = details.report.unwrap_or_default();
     NodeStatus {
         name: m.name.clone(),
         public_address: details.public_address,
@@ -160,15 +160,15 @@ fn node_status(facts: &Facts, m: &judge::Member) -> NodeStatus {
         replication,
         state,
         trouble: m.trouble.clone().filter(|_| m.here),
-        version: answer.version,
-        last_contact_ms: m.here.then_some(answer.contact_ms),
-        log_term: answer.term,
-        log_index: answer.index,
-        write_lag_ms: answer.write_lag_ms,
-        flush_lag_ms: answer.flush_lag_ms,
-        replay_lag_ms: answer.replay_lag_ms,
-        connected_since: answer.connected_since,
-        resources: answer.resources,
+        version: report.version,
+        last_contact_ms: m.here.then_some(report.contact_ms),
+        log_term: report.term,
+        log_index: report.index,
+        write_lag_ms: report.write_lag_ms,
+        flush_lag_ms: report.flush_lag_ms,
+        replay_lag_ms: report.replay_lag_ms,
+        connected_since: report.connected_since,
+        resources: report.resources,
     }
 }
 

@@ -1,53 +1,39 @@
 //! The planned change of the active node, and the measurement of the interruption for clients.
 
-use super::certificates::authorities;
-use super::control::{internal, not_active};
+use super::commands::internal;
 use super::facts::{look, whole_ms};
 use super::judge::{Facts, Member};
-use super::running::Running;
-use super::shared::Shared;
-use calls::Progress;
+use super::member::LocalMember;
+use super::probe::{connector, ready};
 use net::{AdminError, Kind};
-use pki::tls;
+use operations::Progress;
 use proto::admin::{Check, CheckResult, SwitchoverReport, SwitchoverRequest};
-use rustls_pki_types::ServerName;
+use raft::Pace;
 use std::net::{IpAddr, SocketAddr};
-use std::sync::Arc;
 use std::time::{Duration, Instant};
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::TcpSocket;
-use tokio::sync::watch;
-use tokio_rustls::TlsConnector;
-use vip::Holding;
 
 /// The new active node answers within a second. After this timeout, there is a problem.
 const GAP_PATIENCE: Duration = Duration::from_secs(10);
 /// The time between two checks of the virtual address, and so the precision of the measurement.
-const GAP_LOOK: Duration = Duration::from_millis(2);
+const GAP_STEP: Duration = Duration::from_millis(2);
 /// The timeout of one check, because the address may accept connections without answering.
-const LOOK_TIMEOUT: Duration = Duration::from_millis(250);
+const PROBE_TIMEOUT: Duration = Duration::from_millis(250);
 /// Nodes report every half second. So after this time, an old problem of a node that has just
 /// come back is no longer shown.
 const SETTLE: Duration = Duration::from_secs(2);
-const SETTLE_LOOK: Duration = Duration::from_millis(50);
-/// How long the holder may take to remove the address.
-const RELEASE: Duration = Duration::from_millis(200);
 
 /// Switches over to `request.to`, or to the best other data node. `dry_run` only checks.
 ///
 /// # Errors
 /// When this node is not active, no node can take over, or the switchover failed.
 pub async fn switchover(
-    shared: &Arc<Shared>,
-    running: &Arc<Running>,
+    local: &LocalMember,
     request: &SwitchoverRequest,
     progress: &Progress,
 ) -> Result<Option<SwitchoverReport>, AdminError> {
-    if running.replica.guard().serving_until().is_none() {
-        return Err(not_active(running));
-    }
+    local.need_active()?;
     let wanted = Some(request.to.as_str()).filter(|name| !name.is_empty());
-    let (facts, target) = settled(running, wanted).await?;
+    let (facts, target) = settled(local, wanted).await?;
     checks(&facts, &target).into_iter().for_each(|check| progress.check(check));
     if request.dry_run {
         return Ok(None);
@@ -59,26 +45,27 @@ pub async fn switchover(
     }
     progress.step(format!("Switching over to {}...", target.name));
     let began = Instant::now();
-    let handed = running.replica.transfer_to(target.id, released(running.holding.clone())).await;
+    let handed = local.replica.transfer_to(target.id, local.health.address_released()).await;
     let gap = handed.map_err(|e| {
         AdminError::new(Kind::ClusterState, format!("{} did not take over", target.name))
             .because(e.to_string())
             .hint("`licraft ha status` shows the active node, and the state of that node")
     })?;
-    let gap = match clients_gap(shared, running, began).await? {
+    let gap = match clients_gap(local, began).await? {
         Some(seen) => seen,
         None => gap,
     };
     let gap_ms = whole_ms(gap);
-    Ok(Some(SwitchoverReport { from: running.identity.file.name.clone(), to: target.name, gap_ms }))
+    Ok(Some(SwitchoverReport { from: local.identity.file.name.clone(), to: target.name, gap_ms }))
 }
 
 /// The data node `wanted`, or the best other one. A node that has just come back gets a moment to
 /// report that it has no problem.
-pub(super) async fn settled(running: &Running, wanted: Option<&str>) -> Result<(Facts, Member), AdminError> {
+pub(super) async fn settled(local: &LocalMember, wanted: Option<&str>) -> Result<(Facts, Member), AdminError> {
     let deadline = Instant::now() + SETTLE;
+    let mut changes = local.replica.changes(Pace::Prompt);
     loop {
-        let facts = look(&running.replica);
+        let facts = look(&local.replica);
         let others: Vec<&Member> = facts.others().filter(|m| !m.witness).collect();
         let target = match wanted {
             Some(name) => others.into_iter().find(|m| m.name == name).ok_or_else(|| {
@@ -90,11 +77,11 @@ pub(super) async fn settled(running: &Running, wanted: Option<&str>) -> Result<(
                     .hint("add one with `licraft ha generate-keys`")
             })?,
         };
-        if facts.unfit(target).is_none() || Instant::now() > deadline {
+        if facts.unfit(target).is_none() || Instant::now() >= deadline {
             let target = target.clone();
             return Ok((facts, target));
         }
-        tokio::time::sleep(SETTLE_LOOK).await;
+        changes.next_or(Some(deadline)).await;
     }
 }
 
@@ -128,47 +115,17 @@ fn checks(facts: &Facts, target: &Member) -> Vec<Check> {
 }
 
 /// The time from `began` until the virtual address is ready again. `None` without a virtual address.
-async fn clients_gap(shared: &Shared, running: &Running, began: Instant) -> Result<Option<Duration>, AdminError> {
-    use ledger::Ledger;
-    let state = shared.ledger.state();
+async fn clients_gap(local: &LocalMember, began: Instant) -> Result<Option<Duration>, AdminError> {
+    let state = local.state();
     let Some(vip) = state.settings().vip.first().and_then(|a| a.parse::<IpAddr>().ok()) else { return Ok(None) };
-    let address = SocketAddr::new(vip, shared.config.https.product.port());
-    let roots = authorities(&running.identity.ca.load().certificate, &state);
-    let config = tls::client_config(roots.iter().map(Vec::as_slice)).map_err(internal)?;
-    let connector = TlsConnector::from(Arc::new(config));
+    let address = SocketAddr::new(vip, local.config.https.product.port());
+    let connector = connector(&local.identity, &state).map_err(internal)?;
     while began.elapsed() < GAP_PATIENCE {
-        if matches!(tokio::time::timeout(LOOK_TIMEOUT, ready(&connector, address, None)).await, Ok(Ok(true))) {
+        if matches!(tokio::time::timeout(PROBE_TIMEOUT, ready(&connector, address, None)).await, Ok(Ok(true))) {
             return Ok(Some(began.elapsed()));
         }
-        tokio::time::sleep(GAP_LOOK).await;
+        tokio::time::sleep(GAP_STEP).await;
     }
     Err(AdminError::new(Kind::ClusterState, "the new active node does not answer on the virtual address")
         .hint("check `licraft ha status`"))
-}
-
-/// Waits until the holder has removed the address. It does so when this node stops serving, and it
-/// checks every few milliseconds.
-pub(super) async fn released(mut holding: watch::Receiver<Holding>) {
-    if tokio::time::timeout(RELEASE, holding.wait_for(|h| h.held.is_empty())).await.is_err() {
-        tracing::warn!("the virtual address was not released in time");
-    }
-}
-
-/// Whether `GET /readyz` at `address` reports that licenses are served. `from` is the source address, if it matters.
-pub(super) async fn ready(
-    connector: &TlsConnector,
-    address: SocketAddr,
-    from: Option<IpAddr>,
-) -> std::io::Result<bool> {
-    let socket = if address.is_ipv4() { TcpSocket::new_v4()? } else { TcpSocket::new_v6()? };
-    if let Some(from) = from {
-        socket.bind(SocketAddr::new(from, 0))?;
-    }
-    let stream = socket.connect(address).await?;
-    let mut stream = connector.connect(ServerName::from(address.ip()), stream).await?;
-    let request = format!("GET /readyz HTTP/1.1\r\nHost: {address}\r\nConnection: close\r\n\r\n");
-    stream.write_all(request.as_bytes()).await?;
-    let mut start = [0; 12];
-    stream.read_exact(&mut start).await?;
-    Ok(&start == b"HTTP/1.1 200")
 }

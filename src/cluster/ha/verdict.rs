@@ -2,8 +2,8 @@
 
 use super::judge::{self, Member};
 use super::status::{Facts, changing};
-use calls::{ClusterState, ClusterStatus};
 use machine::rfc3339;
+use operations::{ClusterState, ClusterStatus};
 use raft::Leaving;
 
 pub(super) fn verdict(facts: &Facts, status: &ClusterStatus) -> String {

@@ -34,7 +34,7 @@ impl Replica {
     where
         F: Future<Output = ()> + Send,
     {
-        if self.guard.serving_until().is_none() {
+        if !self.serves() {
             return Err(TransferError::NotActive);
         }
         let _turn = self.handing_over.try_lock().map_err(|_| TransferError::UnderWay)?;

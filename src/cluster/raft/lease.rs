@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 use store::LeaderId;
+use tokio::sync::Notify;
 
 /// If the disk of a sole voter completes no sync in this time, the voter does not work.
 pub const DISK_STALL: Duration = Duration::from_secs(2);
@@ -37,6 +38,8 @@ pub struct LeaseGuard {
     store: Arc<dyn StoreCheck>,
     draining: Arc<AtomicBool>,
     barred: Arc<AtomicBool>,
+    /// Wakes the role when one of these two has changed.
+    pub(super) switched: Arc<Notify>,
     lease: Duration,
     me: u64,
     witness: bool,
@@ -50,7 +53,16 @@ impl LeaseGuard {
         me: u64,
         witness: bool,
     ) -> Self {
-        Self { metrics, store, draining: Arc::default(), barred: Arc::default(), lease: timings.lease(), me, witness }
+        Self {
+            metrics,
+            store,
+            draining: Arc::default(),
+            barred: Arc::default(),
+            switched: Arc::default(),
+            lease: timings.lease(),
+            me,
+            witness,
+        }
     }
 
     /// The end of the leader lease. `None` if this node does not lead, has not applied the first entry of its term, or
@@ -97,11 +109,13 @@ impl LeaseGuard {
     /// Stops or resumes serving, without a change of the leadership.
     pub(super) fn drain(&self, on: bool) {
         self.draining.store(on, Ordering::Release);
+        self.switched.notify_one();
     }
 
     /// Stops serving permanently for this replica, because another epoch of the cluster has priority.
     pub fn bar(&self) {
         self.barred.store(true, Ordering::Release);
+        self.switched.notify_one();
     }
 
     /// Whether [`Self::bar`] was called. The node may still be the leader.

@@ -2,6 +2,7 @@
 
 mod agreement;
 mod branch;
+mod changes;
 mod clock;
 mod config;
 mod core;
@@ -38,6 +39,7 @@ mod witness;
 pub use self::core::{Metrics, MetricsWatch, SnapshotBytes};
 pub use agreement::{Agreement, Digest, Taken};
 pub use branch::{Branch, Meeting, Split};
+pub use changes::{Changes, Pace};
 pub use clock::CLOCK_TOLERANCE_MS;
 pub use config::*;
 pub use crash_notice::{CrashNotice, CrashNotifier};

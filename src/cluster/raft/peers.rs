@@ -1,6 +1,7 @@
 //! What this node knows about the others. It regularly requests a report from each of them.
 
 use super::branch::Branch;
+use super::changes::{Changes, Pace};
 use super::clock::CLOCK_TOLERANCE_MS;
 use super::fact::SealedFact;
 use super::peer::{Connect, Lane, NodeReport, Peer, PeerError, Refusal};
@@ -13,14 +14,13 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 use store::NodeInfo;
+use tokio::sync::watch;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 /// How often each peer is asked. The reports are for data that changes slowly. The status measures
 /// short times with heartbeats.
 const ASK_EVERY: Duration = Duration::from_millis(500);
-/// How often it checks whether other nodes have joined.
-const LOOK: Duration = Duration::from_millis(20);
 /// An older report does not describe the present state. Two reports may be lost.
 pub const REPORT_FRESH: Duration = Duration::from_millis(1_500);
 /// After this time without an answer, the clock of a peer no longer counts.
@@ -55,7 +55,7 @@ impl PeerView {
 }
 
 /// A report, and what was measured while requesting it.
-pub(super) struct Answer {
+pub(super) struct TimedReport {
     pub report: NodeReport,
     /// The peer's wall clock minus ours, in milliseconds.
     pub clock_offset_ms: i64,
@@ -63,14 +63,14 @@ pub(super) struct Answer {
 }
 
 /// Requests the report of a peer.
-pub(super) async fn ask(peer: &dyn Peer, clock: &Clock) -> Result<Answer, PeerError> {
+pub(super) async fn ask(peer: &dyn Peer, clock: &Clock) -> Result<TimedReport, PeerError> {
     let asked = Instant::now();
     let report = peer.report().await?;
     let round_trip = asked.elapsed();
     // The peer has read its clock half a round trip ago.
     let ours = clock().0.saturating_sub(u64::try_from(round_trip.as_millis()).unwrap_or(0) / 2);
     let clock_offset_ms = i64::try_from(i128::from(report.wall.0) - i128::from(ours)).unwrap_or(i64::MAX);
-    Ok(Answer { report, clock_offset_ms, round_trip })
+    Ok(TimedReport { report, clock_offset_ms, round_trip })
 }
 
 /// The wall clock of a peer.
@@ -109,11 +109,12 @@ pub struct Peers {
     views: RwLock<BTreeMap<u64, PeerView>>,
     /// Stored separately, so that time stamps need no lock.
     clocks: ArcSwap<Vec<PeerClock>>,
+    changes: watch::Sender<()>,
 }
 
 impl Peers {
-    pub(super) fn new() -> Arc<Self> {
-        Arc::new(Self { views: RwLock::default(), clocks: ArcSwap::default() })
+    pub(super) fn new(changes: watch::Sender<()>) -> Arc<Self> {
+        Arc::new(Self { views: RwLock::default(), clocks: ArcSwap::default(), changes })
     }
 
     /// A copy of the present data.
@@ -129,6 +130,10 @@ impl Peers {
         let steady = agree.iter().filter(|clock| clock.steady).count();
         let with = |clock: &&PeerClock| others.iter().filter(|other| other.agrees(clock.now())).count();
         Clocks { known: clocks.len(), agree: agree.len(), steady, against: others.iter().map(with).max().unwrap_or(0) }
+    }
+
+    pub(super) fn fresh_reports(&self) -> usize {
+        self.views.read().values().filter_map(PeerView::fresh).count()
     }
 
     /// Whether another node reports that it serves.
@@ -168,10 +173,12 @@ impl Peers {
                 _ = futures::future::join_all(questions) => self.note_clocks(),
                 () = stop.cancelled() => return,
             }
+            self.changes.send_replace(());
             // Ask a new member at once.
             let joined = async {
+                let mut changes = Changes::new(&self.changes, Pace::Prompt);
                 while members().keys().eq(handles.keys()) {
-                    tokio::time::sleep(LOOK).await;
+                    changes.next().await;
                 }
             };
             tokio::select! {
@@ -196,7 +203,7 @@ impl Peers {
         });
         view.info.clone_from(info);
         match answer {
-            Ok(Ok(Answer { report, clock_offset_ms, round_trip })) => {
+            Ok(Ok(TimedReport { report, clock_offset_ms, round_trip })) => {
                 if view.fresh().is_none() {
                     view.since = std::time::SystemTime::now();
                 }
@@ -220,5 +227,7 @@ impl Peers {
             }
             Err(_) => view.trouble = Some("no answer in time".to_owned()),
         }
+        // The round may still wait for a peer that does not answer.
+        self.changes.send_replace(());
     }
 }

@@ -2,6 +2,7 @@
 
 use super::agreement::{Agreement, Taken};
 use super::branch::Branch;
+use super::changes::{self, Changes, Pace};
 use super::clock::{Stamper, Watch};
 use super::config::openraft_config;
 use super::core::{Core, Engine, Metrics, MetricsWatch};
@@ -44,6 +45,7 @@ pub struct Replica {
     pub(super) guard: LeaseGuard,
     membership: Membership,
     roles: watch::Receiver<RoleState>,
+    changes: watch::Sender<()>,
     branch: Arc<dyn Fn() -> Branch + Send + Sync>,
     /// See [`Self::learning`].
     learning: AtomicBool,
@@ -127,7 +129,9 @@ impl Replica {
             let (metrics, connect, stop) = (core.metrics(), connect.clone(), stop.clone());
             view.take_snapshots_from(SnapshotSource { metrics, connect, stop });
         }
-        let (peers, watch) = (Peers::new(), Watch::new(options.clock.clone()));
+        let changes = watch::channel(()).0;
+        let peers = Peers::new(changes.clone());
+        let watch = Watch::new(options.clock.clone());
         let proposer = Proposer::new(ProposerParts {
             core: core.clone(),
             guard: guard.clone(),
@@ -162,6 +166,7 @@ impl Replica {
             proposer,
             guard,
             roles,
+            changes,
             branch,
             view,
             peers,
@@ -192,8 +197,10 @@ impl Replica {
                 }
             });
         }
-        let watching = watch_role(self.core.clone(), self.guard.clone(), roles, is_witness, me, self.stop.clone());
-        self.tasks.spawn(watching);
+        let role = watch_role(self.core.metrics(), self.guard.clone(), roles, self.changes.clone(), is_witness, me);
+        self.tasks.spawn(self.stop.clone().run_until_cancelled_owned(role));
+        let news = changes::announce(self.core.metrics(), self.peers.clone(), self.view.clone(), self.changes.clone());
+        self.tasks.spawn(self.stop.clone().run_until_cancelled_owned(news));
         let metrics = self.core.metrics();
         let others = move || {
             let metrics = metrics.borrow();
@@ -233,6 +240,23 @@ impl Replica {
     #[must_use]
     pub fn guard(&self) -> LeaseGuard {
         self.guard.clone()
+    }
+
+    /// Whether this node serves at this moment. To wait for it, use [`Self::roles`].
+    #[must_use]
+    pub fn serves(&self) -> bool {
+        self.guard.serving_until().is_some()
+    }
+
+    /// The changes from now on.
+    #[must_use]
+    pub fn changes(&self, pace: Pace) -> Changes {
+        Changes::new(&self.changes, pace)
+    }
+
+    /// Announces a change that Raft does not see, such as new trouble of this node.
+    pub fn announce_change(&self) {
+        self.changes.send_replace(());
     }
 
     /// The present role and its changes.
@@ -366,7 +390,7 @@ impl Replica {
             voter: voters.contains(&me),
             voters,
             quorum_ack_age: metrics.last_quorum_acked.map(|at| openraft::Instant::elapsed(&*at)),
-            serving: self.guard.serving_until().is_some(),
+            serving: self.serves(),
             draining: self.guard.draining(),
             stuck: stalled(&self.guard).is_some(),
             trouble: trouble(&metrics, &self.guard, &self.options, &self.peers),

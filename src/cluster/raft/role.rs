@@ -1,14 +1,10 @@
 //! Keeps the role of this node up to date, for all parts that depend on it.
 
-use super::core::{Core, Metrics};
+use super::core::MetricsWatch;
 use super::lease::LeaseGuard;
-use std::sync::Arc;
-use std::time::{Duration, SystemTime};
+use futures::future::OptionFuture;
+use std::time::SystemTime;
 use tokio::sync::watch;
-use tokio_util::sync::CancellationToken;
-
-/// How often the lease is checked when Raft reports no change.
-const LOOK: Duration = Duration::from_millis(10);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Role {
@@ -38,54 +34,45 @@ impl RoleState {
     }
 }
 
-fn role_now(guard: &LeaseGuard, metrics: &Metrics, witness: bool, me: u64) -> (Role, u64, Option<u64>) {
-    let leader = metrics.current_leader;
-    let role = match leader {
-        _ if witness => Role::Witness,
-        _ if guard.serving_until().is_some() => Role::Active,
-        Some(other) if other != me => Role::Standby,
-        _ => Role::Changing,
-    };
-    (role, metrics.current_term, leader)
-}
-
-/// Updates `roles` until `stop`.
+/// Updates `roles` until Raft ends. It wakes when Raft has news, and when the lease would end.
 pub(super) async fn watch_role(
-    core: Arc<dyn Core>,
+    mut metrics: MetricsWatch,
     guard: LeaseGuard,
     roles: watch::Sender<RoleState>,
+    changes: watch::Sender<()>,
     witness: bool,
     me: u64,
-    stop: CancellationToken,
 ) {
-    let mut metrics = core.metrics();
     loop {
-        let quiet = {
-            let now = metrics.borrow().clone();
-            let (role, term, leader) = role_now(&guard, &now, witness, me);
-            let changed = roles.send_if_modified(|state| {
-                let changed = (state.role, state.term, state.leader) != (role, term, leader);
-                if changed {
-                    let since = if state.role == role { state.since } else { SystemTime::now() };
-                    *state = RoleState { role, term, leader, since };
-                }
-                changed
-            });
+        // The lease first: the term of an active node is then never older than its lease.
+        let lease = guard.serving_until();
+        let (term, leader) = {
+            let metrics = metrics.borrow();
+            (metrics.current_term, metrics.current_leader)
+        };
+        let role = match leader {
+            _ if witness => Role::Witness,
+            Some(leader) if leader == me && lease.is_some() => Role::Active,
+            Some(other) if other != me => Role::Standby,
+            _ => Role::Changing,
+        };
+        let changed = roles.send_if_modified(|state| {
+            let changed = (state.role, state.term, state.leader) != (role, term, leader);
             if changed {
-                tracing::info!(?role, term, leader, "role");
+                let since = if state.role == role { state.since } else { SystemTime::now() };
+                *state = RoleState { role, term, leader, since };
             }
-            // Under load, Raft reports changes thousands of times a second. A stable role needs
-            // only checks of the lease.
-            matches!(role, Role::Active) || leader.is_some_and(|l| l != me)
-        };
-        let look = tokio::time::sleep(LOOK);
-        let ended = if quiet {
-            tokio::select! { () = look => false, () = stop.cancelled() => true }
-        } else {
-            tokio::select! { () = look => false, news = metrics.changed() => news.is_err(), () = stop.cancelled() => true }
-        };
-        if ended {
-            return;
+            changed
+        });
+        if changed {
+            tracing::info!(?role, term, leader, "role");
+            changes.send_replace(());
+        }
+        let lease_end = OptionFuture::from(lease.map(|end| tokio::time::sleep_until(end.into())));
+        tokio::select! {
+            news = metrics.changed() => if news.is_err() { return },
+            () = guard.switched.notified() => {}
+            Some(()) = lease_end => {}
         }
     }
 }

@@ -13,8 +13,6 @@ use tokio::sync::mpsc;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-/// How often the witness checks whether it leads. If it leads, it checks as often whether a data node has caught up.
-const LOOK: Duration = Duration::from_millis(3);
 /// After this many leases without a leader, the witness starts an election, as the last resort.
 const WATCHDOG_LEASES: u32 = 10;
 /// If a hand-over has not succeeded after this many leases, the witness tries the next data node.
@@ -29,7 +27,7 @@ pub(super) async fn play(
     mut shorter_log: mpsc::Receiver<()>,
     stop: CancellationToken,
 ) {
-    let metrics = core.metrics();
+    let mut metrics = core.metrics();
     let lease = timings.lease();
     let mut leaderless_since = hold_until;
     let mut last_heard = None;
@@ -54,12 +52,11 @@ pub(super) async fn play(
                 stand(&core, true, "a data node with a shorter log stands").await;
                 leaderless_since = Instant::now();
             }
-            () = tokio::time::sleep(LOOK) => {
-                if leaderless_since.elapsed() > lease * WATCHDOG_LEASES {
-                    // If there is a leader after all, the pre-vote makes this harmless.
-                    stand(&core, true, "nothing new from a leader").await;
-                    leaderless_since = Instant::now();
-                }
+            news = metrics.changed() => if news.is_err() { return },
+            () = tokio::time::sleep_until(leaderless_since + lease * WATCHDOG_LEASES) => {
+                // If there is a leader after all, the pre-vote makes this harmless.
+                stand(&core, true, "nothing new from a leader").await;
+                leaderless_since = Instant::now();
             }
             () = stop.cancelled() => return,
         }
@@ -75,7 +72,7 @@ async fn stand(core: &Arc<dyn Core>, pre_vote: bool, why: &str) {
 
 /// Leads until a data node has all entries, then hands over to it. If this does not succeed, tries the next one.
 async fn hand_over(core: &dyn Core, me: u64, lease: Duration, stop: &CancellationToken) {
-    let metrics = core.metrics();
+    let mut metrics = core.metrics();
     tracing::warn!("the witness leads; it hands over as soon as a data node has caught up");
     let mut tried: Option<(u64, Instant)> = None;
     while !stop.is_cancelled() {
@@ -94,7 +91,9 @@ async fn hand_over(core: &dyn Core, me: u64, lease: Duration, stop: &Cancellatio
             }
             tried = Some((node_id, Instant::now()));
         }
-        tokio::time::sleep(LOOK).await;
+        if metrics.changed().await.is_err() {
+            return;
+        }
     }
 }
 

@@ -2,31 +2,19 @@
 
 use license::{Action, Digest32, Place, RequestId, Rights, Role, State};
 use net::{AdminError, Kind};
+use operations::{ACTOR_KEY, ROLE_KEY};
 use pki::ca::{certificate_key, uris};
 use pki::{equal_secrets, sha256};
 use prost::Message;
 use tonic::Request;
-use tonic::metadata::{MetadataMap, MetadataValue};
+use tonic::metadata::MetadataMap;
 
 /// Metadata of a call: 128 random bits in hex from the caller. They identify a repeated change. A different call of the
 /// same caller with the same id is refused.
 pub const REQUEST_ID_KEY: &str = "licraft-request-id";
-/// Metadata that only members of the cluster may send: the caller for whom they forward a call.
-pub const ACTOR_KEY: &str = "licraft-actor-bin";
-pub const ROLE_KEY: &str = "licraft-role";
 
 /// The prefix of the URI in the certificate of a remote administrator. The name of the identity follows.
 pub const ADMIN_URI: &str = "licraft:admin:";
-
-/// A call that a member of the cluster makes for itself. `actor` names the cause.
-#[must_use]
-pub fn on_behalf<T>(message: T, actor: &str) -> Request<T> {
-    let mut request = Request::new(message);
-    let metadata = request.metadata_mut();
-    metadata.insert_bin(ACTOR_KEY, MetadataValue::from_bytes(actor.as_bytes()));
-    metadata.insert(ROLE_KEY, MetadataValue::from_static(Role::SystemAdministrator.as_str()));
-    request
-}
 
 /// The other side of an admin connection. The kernel or a certificate proves its identity.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -213,6 +201,7 @@ mod tests {
     use super::*;
     use license::{Changes, Command, Member, Millis, Outcome, Stamp, User};
     use proto::admin::UserRef;
+    use tonic::metadata::MetadataValue;
 
     fn claims() -> MetadataMap {
         let mut metadata = MetadataMap::new();

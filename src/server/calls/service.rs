@@ -1,10 +1,9 @@
 //! The service for all admin calls: its parts, and how it changes the state.
 
 use super::caller::{Caller, Permit, request_id};
-use super::cluster::{ClusterControl, SyncControl};
 use super::condition::Expected;
 use super::route::{Forwarder, Route};
-use super::status::ClusterStatus;
+use super::sync_control::SyncControl;
 use super::view::View;
 use documents::MAX_DOCUMENT_BYTES;
 use ledger::Ledger;
@@ -12,6 +11,8 @@ use license::{Access, Action, Command, Millis, Outcome, Place, RecordKey, Reques
 use listing::Lists;
 use machine::Clock;
 use net::{AdminError, Kind};
+use operations::ClusterControl;
+use operations::ClusterStatus;
 use pki::ca::Authority;
 use pki::passwords::Passwords;
 use pki::random;
@@ -52,7 +53,7 @@ use web::sign_in::SignInGuard;
 #[derive(Clone)]
 pub struct Parts {
     pub ledger: Arc<dyn Ledger>,
-    /// Finds product instances. All services of a node share it.
+    /// Finds product instances.
     pub lists: Arc<Lists>,
     pub cluster: Arc<dyn ClusterControl>,
     pub sync: Arc<dyn SyncControl>,
@@ -67,7 +68,7 @@ pub struct Parts {
     pub metrics: Arc<Metrics>,
 }
 
-/// All admin services.
+/// All admin services. A node has one, so its limits hold for the command line, REST and the pages together.
 #[derive(Clone)]
 pub struct Service {
     /// Only this file can use it, so that every change needs a permit.
@@ -186,7 +187,18 @@ impl Service {
 
     /// Whether this node is active.
     pub(super) fn is_active(&self) -> bool {
-        matches!(self.parts.forwarder.route(), Route::Here)
+        matches!(self.route(), Route::Here)
+    }
+
+    /// The node that answers calls about licensing now.
+    #[must_use]
+    pub fn route(&self) -> Route {
+        self.parts.forwarder.route()
+    }
+
+    #[must_use]
+    pub fn metrics(&self) -> &Arc<Metrics> {
+        &self.parts.metrics
     }
 
     pub(super) fn product_port(&self) -> u16 {

@@ -1,13 +1,12 @@
 //! Runs before all services. It identifies the caller, and forwards calls to the active node if needed.
 
-use calls::{ACTOR_KEY, Called, Caller, Forwarder, Peer, ROLE_KEY, Route};
+use calls::{ACTOR_KEY, Called, Caller, Peer, ROLE_KEY, Route};
 use futures::future::BoxFuture;
 use http::HeaderValue;
-use ledger::Ledger;
 use license::State;
 use net::causes;
 use net::{AdminError, Kind};
-use std::sync::Arc;
+use proto::admin::Needs;
 use std::task::{Context, Poll};
 use tonic::body::Body;
 use tonic::metadata::{MetadataMap, MetadataValue};
@@ -19,22 +18,13 @@ pub const MAY_BE_OLD_KEY: &str = "licraft-may-be-old";
 
 /// The layer for all services.
 #[derive(Clone)]
-pub struct Guard {
-    forwarder: Arc<dyn Forwarder>,
-    ledger: Arc<dyn Ledger>,
-}
-
-impl Guard {
-    pub fn new(forwarder: Arc<dyn Forwarder>, ledger: Arc<dyn Ledger>) -> Self {
-        Self { forwarder, ledger }
-    }
-}
+pub struct Guard(pub calls::Service);
 
 impl<S> Layer<S> for Guard {
     type Service = Guarded<S>;
 
     fn layer(&self, inner: S) -> Guarded<S> {
-        Guarded { inner, forwarder: self.forwarder.clone(), ledger: self.ledger.clone() }
+        Guarded { inner, service: self.0.clone() }
     }
 }
 
@@ -42,8 +32,7 @@ impl<S> Layer<S> for Guard {
 #[derive(Clone)]
 pub struct Guarded<S> {
     inner: S,
-    forwarder: Arc<dyn Forwarder>,
-    ledger: Arc<dyn Ledger>,
+    service: calls::Service,
 }
 
 type Request = http::Request<Body>;
@@ -66,11 +55,12 @@ where
 
     fn call(&mut self, mut request: Request) -> Self::Future {
         let inner = self.inner.clone();
-        let (forwarder, state) = (self.forwarder.clone(), self.ledger.state());
+        let service = self.service.clone();
         Box::pin(async move {
+            let state = service.state();
             let decision = admit(&mut request, &state).and_then(|way| match way {
                 Way::Here => Ok(Answerer::Here),
-                Way::Active { passed_on, reads } => match forwarder.route() {
+                Way::Active { passed_on, reads } => match service.route() {
                     Route::Here => Ok(Answerer::Here),
                     // A call is forwarded only once. Otherwise two nodes could forward it to each other forever.
                     Route::To(_) if passed_on => Err(moved()),
@@ -121,31 +111,20 @@ fn admit(request: &mut Request, state: &State) -> Result<Way, AdminError> {
     let caller = Caller::of(&peer, &metadata, state)?;
     let called = Called(request.uri().path().to_owned());
     request.extensions_mut().insert(called);
-    let (service, method) = split(request.uri().path());
-    if matches!(peer, Peer::Founder { .. }) && (service, method) != ("Cluster", "Preflight") {
+    let needs = proto::needs(request.uri().path());
+    if matches!(peer, Peer::Founder { .. }) && needs != Needs::JoinedNode {
         return Err(AdminError::new(Kind::Denied, format!("{} does not have permission to do this", caller.actor))
             .because("this node has just joined and knows no members yet")
             .hint("run `licraft ha deploy` on the active node first"));
     }
-    // Each node answers calls about health and reflection itself.
-    let anywhere = service == "Cluster" && method != "Remove" || !request.uri().path().starts_with("/licraft.admin.");
-    let way = match anywhere {
-        true => Way::Here,
-        false => Way::Active { passed_on: matches!(peer, Peer::Node { .. }), reads: reads(method) },
+    let passed_on = matches!(peer, Peer::Node { .. });
+    let way = match needs {
+        Needs::JoinedNode | Needs::AnyNode => Way::Here,
+        Needs::ActiveNode => Way::Active { passed_on, reads: true },
+        Needs::Quorum => Way::Active { passed_on, reads: false },
     };
     request.extensions_mut().insert(caller);
     Ok(way)
-}
-
-/// `/licraft.admin.Tokens/List` is the method `List` of `Tokens`.
-fn split(path: &str) -> (&str, &str) {
-    let (service, method) = path.trim_start_matches('/').rsplit_once('/').unwrap_or((path, ""));
-    (service.rsplit('.').next().unwrap_or(service), method)
-}
-
-/// Whether a call changes nothing, so that a node without a quorum can answer it with its own data.
-fn reads(method: &str) -> bool {
-    matches!(method, "List" | "Show" | "Check" | "Usage" | "Verify" | "Export" | "History" | "Follow" | "Bundle")
 }
 
 /// Sends the call to the active node for its caller, and returns the answer unchanged.

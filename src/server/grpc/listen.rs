@@ -3,7 +3,7 @@
 
 use calls::Peer;
 use futures::Stream;
-use net::{Listener, Place, Working};
+use net::{Aside, Listener, Place, Working};
 use std::io;
 use std::os::unix::fs::{PermissionsExt, chown};
 use std::path::{Path, PathBuf};
@@ -14,8 +14,8 @@ use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::{TcpListener, TcpStream, UnixListener, UnixStream};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
+use tokio_rustls::LazyConfigAcceptor;
 use tokio_rustls::server::TlsStream;
-use tokio_rustls::{LazyConfigAcceptor, StartHandshake};
 use tokio_util::either::Either;
 
 /// Members of this group may administer the node on this machine.
@@ -31,14 +31,6 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 pub type Identify = Arc<dyn Fn(&[u8]) -> Option<Peer> + Send + Sync>;
 /// The current TLS settings of the server. They must request client certificates and offer `h2`.
 pub type TlsSource = Arc<dyn Fn() -> Arc<rustls::ServerConfig> + Send + Sync>;
-
-/// Takes over connections on the admin port that request another protocol with ALPN (RFC 7301), before the handshake.
-pub trait Aside: Send + Sync + 'static {
-    /// The ALPN name of the protocol.
-    fn alpn(&self) -> &'static [u8];
-    /// Completes the handshake and serves the connection. `place` reserves its place until then.
-    fn take(&self, hello: StartHandshake<TcpStream>, place: Arc<Place>);
-}
 
 /// An accepted admin connection with an identified client.
 pub struct Connection {

@@ -2,7 +2,7 @@
 
 use super::guard::Guard;
 use super::listen::Incoming;
-use calls::{Parts, Service};
+use calls::Service;
 use telemetry::observed;
 use tonic::transport::Server;
 
@@ -14,17 +14,15 @@ const MAX_STREAMS: u32 = 32;
 /// # Errors
 /// When the transport fails completely. Errors of single connections are only logged.
 pub async fn serve(
-    parts: Parts,
+    service: Service,
     incoming: Incoming,
     stop: impl Future<Output = ()>,
 ) -> Result<(), tonic::transport::Error> {
-    let guard = Guard::new(parts.forwarder.clone(), parts.ledger.clone());
-    let metrics = parts.metrics.clone();
-    let routes = Service::new(parts).routes().into_axum_router();
+    let routes = observed(service.routes().into_axum_router(), service.metrics(), "admin");
     Server::builder()
         .max_concurrent_streams(MAX_STREAMS)
-        .layer(guard)
-        .add_routes(observed(routes, &metrics, "admin").into())
+        .layer(Guard(service))
+        .add_routes(routes.into())
         .serve_with_incoming_shutdown(incoming, stop)
         .await
 }

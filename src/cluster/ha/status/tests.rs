@@ -16,7 +16,13 @@ fn facts() -> Facts {
     let details = |id: u64| Details {
         public_address: format!("192.168.1.{id}"),
         cluster_address: format!("10.0.0.{id}"),
-        answer: Some(Answer { version: "0.1.0".into(), term: 2, index: 100, contact_ms: 1, ..Answer::default() }),
+        report: Some(LastReport {
+            version: "0.1.0".into(),
+            term: 2,
+            index: 100,
+            contact_ms: 1,
+            ..LastReport::default()
+        }),
     };
     Facts {
         mode: Mode::Running,

@@ -2,7 +2,6 @@
 
 use super::{REPLY_BUFFER, Replies, stream_work};
 use crate::caller::Permit;
-use crate::cluster::{ClusterControl, Told};
 use crate::service::{Call, Service};
 use axum::body::Bytes;
 use backup::{Backup, BackupError, Manifest, check_passphrase};
@@ -10,6 +9,7 @@ use futures::{Stream, StreamExt};
 use license::{Action, Command, Millis, NewEvent, Severity};
 use machine::seconds;
 use net::{AdminError, Kind};
+use operations::{ClusterControl, Told};
 use proto::admin::*;
 use std::io;
 use std::sync::Arc;

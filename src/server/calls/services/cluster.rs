@@ -2,10 +2,10 @@
 
 use super::{Replies, backup, stream_work, users};
 use crate::caller::{Caller, Peer};
-use crate::cluster::{ClusterControl, Deploy, Initialize, Preflight, Progress, Told};
 use crate::service::{Call, Service};
 use license::{Action, Place};
 use net::{AdminError, Kind};
+use operations::{ClusterControl, Deploy, Initialize, Preflight, Progress, Told};
 use proto::admin::*;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;

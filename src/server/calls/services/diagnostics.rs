@@ -3,10 +3,10 @@
 
 use super::settings;
 use crate::service::Service;
-use crate::status::{ClusterStatus, NodeStatus};
 use license::{Event, State};
 use machine::rfc3339;
 use net::{AdminError, Kind};
+use operations::{ClusterStatus, NodeStatus};
 use proto::admin::{BundleReply, Check, ServerCertificates};
 use proto::to_json;
 use serde_json::{Value, json};

@@ -2,11 +2,11 @@
 
 use crate::build_info::Build;
 use crate::caller::Permit;
-use crate::cluster::NodeDigest;
 use crate::service::{Call, Service};
-use crate::status::ClusterState;
 use license::{Action, Millis};
 use net::{AdminError, Kind};
+use operations::ClusterState;
+use operations::NodeDigest;
 use proto::admin::{BundleReply, Check, CheckResult, DoctorReply, doctor_server};
 use tonic::{Request, Response, Status};
 

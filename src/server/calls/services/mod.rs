@@ -33,9 +33,9 @@ pub use backup::{backup_data, backup_name, manifest_message};
 pub use events::event_message;
 pub use users::{check_name, user_message};
 
-use super::cluster::{Progress, Told};
 use futures::Stream;
 use net::{AdminError, Kind};
+use operations::{Progress, Told};
 use std::pin::Pin;
 use tokio::sync::mpsc::{self, UnboundedReceiver};
 use tokio_stream::StreamExt;

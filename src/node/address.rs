@@ -2,45 +2,40 @@
 //! driver's findings into events.
 
 use super::ports::Ports;
-use super::running::Served;
+use super::served::Served;
 use anyhow::{Context, Result};
 use config::{Config, VipDriver};
-use ledger::Ledger;
-use license::{Command, NewEvent, Severity, UPKEEP};
-use pki::random;
+use ha::alerts::{Sightings, Stranger};
+use ha::commands::event;
+use ha::member::LocalMember;
+use license::Severity;
+use raft::Replica;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio::runtime::Handle;
 use tokio::sync::{mpsc, oneshot, watch};
-use tokio_util::sync::CancellationToken;
-use vip::{Bind, Driver, Finding, Holder, Holding, Hook, Netlink};
+use vip::{Bind, Driver, Finding, Holder, Hook, Netlink};
 
 /// A finding that stays true becomes an event again only after this time.
 const REPEAT: Duration = Duration::from_secs(600);
-
-/// The channels of the holder.
-pub(super) struct Address {
-    pub wanted: watch::Receiver<Vec<IpAddr>>,
-    pub report: watch::Sender<Holding>,
-    pub stop: CancellationToken,
-}
 
 /// Starts the holder with the driver from the node file. The receiver completes when all addresses are removed.
 ///
 /// # Errors
 /// When the driver cannot work on this host.
 pub(super) fn hold(
-    config: &Config,
+    member: &LocalMember,
     served: Served,
     ports: Arc<Ports>,
-    address: Address,
+    addresses: watch::Receiver<Vec<IpAddr>>,
 ) -> Result<(oneshot::Receiver<()>, mpsc::UnboundedReceiver<Finding>)> {
     let (findings, found) = mpsc::unbounded_channel();
-    let Address { wanted, report, stop } = address;
-    let holder = Holder { guard: Arc::new(served), stage: ports, addresses: wanted, report, findings, stop };
-    let end = vip::hold(holder, driver(config)?, Handle::current());
+    let report = member.health.holding.clone();
+    let stop = member.ended.child_token();
+    let holder = Holder { guard: Arc::new(served), stage: ports, addresses, report, findings, stop };
+    let end = vip::hold(holder, driver(&member.config)?, Handle::current());
     Ok((end.context("starting the thread of the virtual address")?, found))
 }
 
@@ -58,44 +53,22 @@ pub(super) fn driver(config: &Config) -> Result<Box<dyn Driver>> {
     })
 }
 
-/// Another machine that answers for a virtual address.
-#[derive(Clone, Debug)]
-pub(super) struct Stranger {
-    pub address: IpAddr,
-    pub hardware: String,
-    /// The time of its last answer.
-    pub at: Instant,
-}
-
 /// Records findings as events of this node, until the holder has ended.
-pub(super) async fn note(
-    name: String,
-    ledger: Arc<dyn Ledger>,
-    mut findings: mpsc::UnboundedReceiver<Finding>,
-    stranger: watch::Sender<Option<Stranger>>,
-) {
+pub(super) async fn note(replica: &Replica, sightings: &Sightings, mut findings: mpsc::UnboundedReceiver<Finding>) {
     let mut noted: BTreeMap<String, Instant> = BTreeMap::new();
     while let Some(finding) = findings.recv().await {
         if let Finding::Stranger { address, hardware } = &finding {
-            let (address, hardware) = (*address, hardware.clone());
-            stranger.send_replace(Some(Stranger { address, hardware, at: Instant::now() }));
+            *sightings.stranger.lock() =
+                Some(Stranger { address: *address, hardware: hardware.clone(), at: Instant::now() });
         }
-        let (severity, message) = describe(&name, &finding);
+        let (severity, message) = describe(&replica.options().info.name, &finding);
         noted.retain(|_, at| at.elapsed() < REPEAT);
         if noted.contains_key(&message) {
             continue;
         }
         tracing::warn!(message, "virtual address");
         noted.insert(message.clone(), Instant::now());
-        event(&*ledger, severity, "virtual-address", message).await;
-    }
-}
-
-/// Records an event. If this node does not lead, the event is only in its log.
-pub(super) async fn event(ledger: &dyn Ledger, severity: Severity, kind: &str, message: String) {
-    let event = NewEvent { severity, account: None, kind: kind.to_owned(), message };
-    if let Err(error) = ledger.propose(random::u128(), UPKEEP, Command::NoteEvent { event }).await {
-        tracing::info!(%error, "the event is only in this log");
+        event(&*replica.ledger(), severity, "virtual-address", message).await;
     }
 }
 

@@ -1,6 +1,5 @@
 //! The connection to central. It is created again when the vendor root or the proxy changes.
 
-use ::upstream::{Asked, SyncService, Upstream, UpstreamError, VendorRoot};
 use calls::Imported;
 use ledger::Ledger;
 use license::{AccountId, Sealed, Settings};
@@ -8,13 +7,11 @@ use machine::Clock;
 use net::{AdminError, Kind};
 use parking_lot::Mutex;
 use pki::seal::Sealer;
+use raft::{Pace, Replica, Role};
 use std::sync::Arc;
-use std::time::Duration;
 use tokio::sync::watch;
-use tokio_util::sync::CancellationToken;
-
-/// How often the vendor root and the names of the server are checked. Only administrators change them.
-const LOOK: Duration = Duration::from_millis(500);
+use tokio_util::task::AbortOnDropHandle;
+use upstream::{Asked, SyncService, Upstream, UpstreamError, VendorRoot};
 
 /// The vendor root (PEM), the proxy, and its encrypted login.
 type Way = (String, String, Option<Sealed>);
@@ -57,33 +54,31 @@ impl UpstreamKeeper {
         Ok(upstream)
     }
 
-    /// Runs the synchronization service with the present vendor root, until `stop`. While this node is active, it also
-    /// requests a new certificate for products when their names have changed.
-    pub async fn run(self: Arc<Self>, active: watch::Receiver<bool>, stop: CancellationToken) {
-        let mut running: Option<(Arc<Upstream>, tokio::task::JoinHandle<()>)> = None;
-        while !stop.is_cancelled() {
+    /// Runs the synchronization service with the present vendor root. While this node is active, it also requests a new
+    /// certificate for products when their names have changed.
+    pub async fn run(&self, replica: &Replica) {
+        let active = watch::Sender::new(false);
+        let mut running: Option<(Arc<Upstream>, AbortOnDropHandle<()>)> = None;
+        let mut changes = replica.changes(Pace::Slow);
+        let mut roles = replica.roles();
+        loop {
+            let serves = roles.borrow_and_update().role == Role::Active;
+            active.send_if_modified(|active| std::mem::replace(active, serves) != serves);
             if let Ok(upstream) = self.get()
                 && running.as_ref().is_none_or(|(known, _)| !Arc::ptr_eq(known, &upstream))
             {
-                let service = SyncService::new(upstream.clone(), active.clone());
-                let task = tokio::spawn(service.run());
-                if let Some((_, old)) = running.replace((upstream, task)) {
-                    old.abort();
-                }
+                let service = SyncService::new(upstream.clone(), active.subscribe());
+                running = Some((upstream, AbortOnDropHandle::new(tokio::spawn(service.run()))));
             }
-            let upstream = running.as_ref().map(|(upstream, _)| upstream).filter(|_| *active.borrow());
-            if let Some(upstream) = upstream
+            if let Some((upstream, _)) = running.as_ref().filter(|_| serves)
                 && let Err(error) = upstream.want_certificate().await
             {
                 tracing::warn!(%error, "a new certificate could not be requested; trying again");
             }
             tokio::select! {
-                () = tokio::time::sleep(LOOK) => {}
-                () = stop.cancelled() => {}
+                () = changes.next() => {}
+                Ok(()) = roles.changed() => {}
             }
-        }
-        if let Some((_, task)) = running {
-            task.abort();
         }
     }
 

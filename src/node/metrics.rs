@@ -1,19 +1,21 @@
 //! The listener for Prometheus, and for other clients of its two text formats.
 
 mod cluster;
+mod replica;
 
+pub use replica::of_replica;
+
+use super::lifecycle::Node;
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
-use calls::{ClusterControl, ClusterState};
+use calls::ClusterControl;
 use cluster::of_cluster;
 use http::header::{ACCEPT, CONTENT_TYPE};
 use http::{HeaderMap, StatusCode};
-use machine::Host;
 use net::{Limits, serve_plain};
-use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
-use telemetry::{Metrics, Readings, of_machine};
+use telemetry::{Readings, of_machine};
 use tokio_util::sync::CancellationToken;
 
 const OPENMETRICS: &str = "application/openmetrics-text";
@@ -29,36 +31,28 @@ const LIMITS: Limits = Limits {
     drain: Duration::from_secs(1),
 };
 
-/// The sources of the metrics.
-#[derive(Clone)]
-pub struct Scraped {
-    pub metrics: Arc<Metrics>,
-    pub cluster: Arc<dyn ClusterControl>,
-    pub host: Arc<Host>,
-}
-
-/// Serves `GET /metrics` on `listen` until `stop`.
+/// Serves `GET /metrics` until `stop`.
 ///
 /// # Errors
 /// When the address cannot be bound.
-pub async fn serve(listen: SocketAddr, scraped: Scraped, stop: CancellationToken) -> std::io::Result<()> {
-    let listener = tokio::net::TcpListener::bind(listen).await?;
-    let router = axum::Router::new().route("/metrics", axum::routing::get(page)).with_state(scraped);
+pub async fn serve(node: Arc<Node>, stop: CancellationToken) -> std::io::Result<()> {
+    let listener = tokio::net::TcpListener::bind(node.config().metrics.listen).await?;
+    let router = axum::Router::new().route("/metrics", axum::routing::get(page)).with_state(node);
     serve_plain(listener, router, LIMITS, stop).await;
     Ok(())
 }
 
-async fn page(State(scraped): State<Scraped>, headers: HeaderMap) -> Response {
-    let status = scraped.cluster.status().await;
+async fn page(State(node): State<Arc<Node>>, headers: HeaderMap) -> Response {
+    let status = node.status().await;
     // This counts open files and reads every license, so do not run it on a thread that serves.
     let read = tokio::task::spawn_blocking(move || {
         let mut readings = Readings::default();
-        of_machine(&mut readings, &scraped.host);
+        of_machine(&mut readings, &node.process.host);
         of_cluster(&mut readings, &status);
-        if !matches!(status.cluster, ClusterState::Stopped | ClusterState::Retired | ClusterState::Uninitialised) {
-            scraped.metrics.read(&mut readings);
+        if let Some(member) = node.member() {
+            replica::of_member(&mut readings, &member);
         }
-        scraped.metrics.openmetrics(readings)
+        node.process.metrics.openmetrics(readings)
     });
     match read.await {
         Ok(text) if wants_openmetrics(&headers) => ([(CONTENT_TYPE, OPENMETRICS_1)], text).into_response(),

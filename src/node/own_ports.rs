@@ -1,7 +1,7 @@
 //! Opens the ports of this node before a set-up changes anything. So a port in use, or an address that is not on this
 //! host, is reported while the pairing code is still valid.
 
-use super::control::Control;
+use super::lifecycle::Node;
 use super::ports::{listen, own_address};
 use config::{Config, NodeRole};
 use net::{AdminError, Kind};
@@ -11,22 +11,20 @@ use tokio::net::TcpListener;
 
 type Port = (&'static str, SocketAddr);
 
-impl Control {
-    /// Opens all ports of a node with this configuration that are not open yet. No other program can take them
-    /// while the listeners exist.
-    pub(super) fn open_ports(&self, config: &Config) -> Result<Vec<TcpListener>, AdminError> {
-        let ours = self.ports_in_use();
-        let needed = ports(config).into_iter().filter(|port| !ours.contains(port));
-        needed.map(|port| listen(port.1).map_err(|error| refused(port, &error))).collect()
-    }
+/// Opens all ports of a node with this configuration that are not open yet. No other program can take them
+/// while the listeners exist.
+pub(super) fn open_ports(node: &Node, config: &Config) -> Result<Vec<TcpListener>, AdminError> {
+    let ours = ports_in_use(node);
+    let needed = ports(config).into_iter().filter(|port| !ours.contains(port));
+    needed.map(|port| listen(port.1).map_err(|error| refused(port, &error))).collect()
+}
 
-    fn ports_in_use(&self) -> Vec<Port> {
-        let config = &self.shared.config;
-        if self.current().is_some() {
-            return ports(config);
-        }
-        if self.retired_pages.lock().is_some() { https(config) } else { Vec::new() }
+fn ports_in_use(node: &Node) -> Vec<Port> {
+    let config = &node.config();
+    if node.member().is_some() {
+        return ports(config);
     }
+    if node.shows_last_state() { https(config) } else { Vec::new() }
 }
 
 fn ports(config: &Config) -> Vec<Port> {

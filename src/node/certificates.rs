@@ -1,20 +1,23 @@
 //! Chooses the certificates of the HTTPS ports for products and for browsers.
 
-use super::identity::NodeIdentity;
-use super::ports::Ports;
+use ha::identity::NodeIdentity;
 use ledger::Ledger;
-use license::{Account, BrowserCertificate, Command, Millis, ServerCertificate, State, UPKEEP};
+use license::{
+    Account, BrowserCertificate, CERTIFICATE_BACKDATE, Command, Millis, ServerCertificate, Settings, State, UPKEEP,
+};
 use machine::Clock;
-use pki::PkiError;
+use pki::ca::{self, Leaf, Purpose};
+use pki::jws::{Algorithm, SigningKey};
 use pki::tls::Identity as TlsIdentity;
+use pki::{PkiError, random};
+use raft::{Pace, Replica};
 use std::net::IpAddr;
-use std::sync::Arc;
-use std::time::Duration;
-use tokio::sync::watch;
-use tokio_util::sync::CancellationToken;
 
-/// How often the revocation list is checked. It is issued once a day.
-const LOOK: Duration = Duration::from_millis(500);
+/// The validity of the certificate from the cluster CA for these ports. It is renewed at every
+/// start, when names change …
+const CERTIFICATE_DAYS: u64 = 90;
+/// … and once in each of these periods, so that at least two thirds of its life are left.
+pub(super) const CERTIFICATE_RENEWAL: u64 = CERTIFICATE_DAYS / 3 * Millis::DAY;
 
 /// The certificate for products: central's, if it contains the addresses that products use. After a change of addresses
 /// or a restore, the node makes one below the same authority. Without a valid one from central, it uses the cluster CA.
@@ -41,8 +44,8 @@ pub(super) fn for_products(
                     return Ok(TlsIdentity { chain, key_pkcs8 });
                 }
                 [_, delegate, .., issuer] => {
-                    let authority = pki::ca::Authority::from_parts(delegate.clone(), key_pkcs8)?;
-                    let mut own = Ports::certificate_from(&authority, identity, address, settings, now)?;
+                    let authority = ca::Authority::from_parts(delegate.clone(), key_pkcs8)?;
+                    let mut own = issue(&authority, identity, address, settings, now)?;
                     own.chain.extend([delegate.clone(), issuer.clone()]);
                     return Ok(own);
                 }
@@ -51,7 +54,7 @@ pub(super) fn for_products(
             Err(error) => tracing::error!(%error, "the key of central's certificate cannot be opened"),
         }
     }
-    Ports::certificate(identity, address, settings, now)
+    from_cluster_ca(identity, address, settings, now)
 }
 
 /// The certificate for browsers: the imported one until it expires, otherwise one from the cluster CA.
@@ -72,29 +75,68 @@ pub(super) fn for_browsers(
             Err(error) => tracing::error!(%error, "the key of the certificate for browsers cannot be opened"),
         }
     }
-    Ports::certificate(identity, address, state.settings(), now)
+    from_cluster_ca(identity, address, state.settings(), now)
 }
 
-/// The authorities that may have issued the certificate of the product port.
-pub(super) fn authorities(cluster_ca: &[u8], state: &State) -> Vec<Vec<u8>> {
-    std::iter::once(cluster_ca).chain(state.server_certificate().issuer()).map(<[u8]>::to_vec).collect()
+/// Issues a certificate for all names of this node: its address, the virtual addresses and the host common name.
+///
+/// # Errors
+/// When the node has no CA, or a name is not allowed in a certificate.
+pub fn from_cluster_ca(
+    identity: &NodeIdentity,
+    address: IpAddr,
+    settings: &Settings,
+    now: Millis,
+) -> Result<TlsIdentity, PkiError> {
+    let authority = identity.authority().ok_or(PkiError::Key("a witness has no CA"))?;
+    let mut own = issue(&authority, identity, address, settings, now)?;
+    own.chain.extend(identity.ca.load().chain());
+    Ok(own)
+}
+
+/// The same from any authority, without its chain.
+fn issue(
+    authority: &ca::Authority,
+    identity: &NodeIdentity,
+    address: IpAddr,
+    settings: &Settings,
+    now: Millis,
+) -> Result<TlsIdentity, PkiError> {
+    let mut hosts = settings.vip.clone();
+    hosts.push(address.to_string());
+    hosts.push(identity.file.name.clone());
+    if !settings.host_common_name.is_empty() {
+        hosts.push(settings.host_common_name.clone());
+    }
+    hosts.sort();
+    hosts.dedup();
+    let common_name = match settings.host_common_name.as_str() {
+        "" => address.to_string(),
+        name => name.to_owned(),
+    };
+    let key = SigningKey::generate(Algorithm::Es256)?;
+    let leaf = Leaf {
+        common_name: common_name.clone(),
+        purpose: Purpose::Server,
+        hosts,
+        uris: Vec::new(),
+        crl: None,
+        serial: random::bytes(),
+        not_before: Millis(now.0.saturating_sub(CERTIFICATE_BACKDATE)),
+        not_after: now.plus(CERTIFICATE_DAYS * Millis::DAY),
+    };
+    let cert = authority.issue_leaf(&ca::csr(&key, &common_name)?, &leaf)?;
+    Ok(TlsIdentity { chain: vec![cert], key_pkcs8: key.to_pkcs8_der()? })
 }
 
 /// Issues a new revocation list once a day, while this node is active and an account can certify products.
-pub(super) async fn keep(
-    ledger: Arc<dyn Ledger>,
-    clock: Clock,
-    active: watch::Receiver<bool>,
-    stop: CancellationToken,
-) {
-    while !stop.is_cancelled() {
-        if *active.borrow() {
-            list_revoked(&*ledger, clock()).await;
+pub async fn keep_revocation_list(replica: &Replica, clock: &Clock) {
+    let mut changes = replica.changes(Pace::Slow);
+    loop {
+        if replica.serves() {
+            list_revoked(&*replica.ledger(), clock()).await;
         }
-        tokio::select! {
-            () = tokio::time::sleep(LOOK) => {}
-            () = stop.cancelled() => {}
-        }
+        changes.next().await;
     }
 }
 
@@ -106,7 +148,7 @@ async fn list_revoked(ledger: &dyn Ledger, now: Millis) {
         return;
     }
     let command = Command::IssueRevocationList { number: list.number + 1 };
-    if let Err(error) = super::control::commit(ledger, UPKEEP, command).await {
+    if let Err(error) = ha::commands::commit(ledger, UPKEEP, command).await {
         tracing::warn!(%error, "the revocation list could not be issued; trying again");
     }
 }

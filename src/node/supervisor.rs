@@ -5,12 +5,12 @@
 //! it leads, and its vote. If both processes die, the other nodes detect it by the timeout.
 
 use super::address::driver;
-use super::identity::NodeIdentity;
 use super::leftover;
 use anyhow::{Context, Result};
 use config::{Config, NodeRole};
+use ha::identity::NodeIdentity;
 use pki::tls::NodeTls;
-use raft::{CrashNotice, CrashNotifier, Replica};
+use raft::{CrashNotice, CrashNotifier, Pace, Replica};
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::io::Errno;
 use rustix::process::{Pid, PidfdFlags, Signal, getppid, kill_process, pidfd_open, set_parent_process_death_signal};
@@ -35,8 +35,6 @@ const SUPERVISOR: &str = "LICRAFT_SUPERVISOR";
 /// After how many milliseconds the allocator returns free memory to the system. With its default of a second, a node
 /// keeps the memory that sled needs for each write of the image.
 const PURGE_DELAY: (&str, &str) = ("MIMALLOC_PURGE_DELAY", "50");
-/// How often the child checks whether its crash notice has changed. A change of the leader is noticed at once.
-const LOOK: Duration = Duration::from_millis(200);
 /// The timeout for a message to the supervisor, because leadership must not wait for a supervisor that hangs.
 const SEND_TIMEOUT: Duration = Duration::from_secs(1);
 
@@ -202,11 +200,12 @@ pub fn socket() -> Result<Option<UnixStream>> {
 pub(super) async fn inform(
     supervisor: Arc<tokio::sync::Mutex<UnixStream>>,
     replica: Arc<Replica>,
-    addresses: watch::Receiver<Vec<IpAddr>>,
+    mut addresses: watch::Receiver<Vec<IpAddr>>,
     stop: CancellationToken,
 ) {
     let mut supervisor = supervisor.lock().await;
     let mut roles = replica.roles();
+    let mut changes = replica.changes(Pace::Normal);
     let mut said = Message::default();
     loop {
         let stopping = stop.is_cancelled();
@@ -224,7 +223,8 @@ pub(super) async fn inform(
         }
         tokio::select! {
             _ = roles.changed() => {}
-            () = tokio::time::sleep(LOOK) => {}
+            Ok(()) = addresses.changed() => {}
+            () = changes.next() => {}
             () = stop.cancelled() => {}
         }
     }

@@ -1,10 +1,14 @@
-//! The interfaces for the operations of the cluster and for synchronization. The crate `ha` implements both, and this
-//! crate does not depend on it.
+//! What the server may ask of the cluster: its operations and its status. `node` implements them, so the services for
+//! administration depend on no replication.
 
-use super::status::ClusterStatus;
+mod status;
+mod wire;
+
+pub use status::*;
+
 use async_trait::async_trait;
 use backup::Backup;
-use license::{AccountId, Digest32, EntitlementChange};
+use license::{Digest32, Role};
 use net::AdminError;
 use proto::admin::{
     CertifyNodeRequest, Check, DrillReport, FenceDrillReport, InitializeReply, PairingCode, PromoteRequest,
@@ -12,9 +16,24 @@ use proto::admin::{
 };
 use std::net::{IpAddr, SocketAddr};
 use tokio::sync::mpsc;
-use upstream::Asked;
+use tonic::Request;
+use tonic::metadata::MetadataValue;
 
-/// The operations of the cluster. Each error contains the reason and the next step. Its [`super::Kind`] gives the exit
+/// Metadata that only members of the cluster may send: the caller for whom they forward a call.
+pub const ACTOR_KEY: &str = "licraft-actor-bin";
+pub const ROLE_KEY: &str = "licraft-role";
+
+/// A call that a member of the cluster makes for itself. `actor` names the cause.
+#[must_use]
+pub fn on_behalf<T>(message: T, actor: &str) -> Request<T> {
+    let mut request = Request::new(message);
+    let metadata = request.metadata_mut();
+    metadata.insert_bin(ACTOR_KEY, MetadataValue::from_bytes(actor.as_bytes()));
+    metadata.insert(ROLE_KEY, MetadataValue::from_static(Role::SystemAdministrator.as_str()));
+    request
+}
+
+/// The operations of the cluster. Each error contains the reason and the next step. Its [`net::Kind`] gives the exit
 /// code.
 #[async_trait]
 pub trait ClusterControl: Send + Sync + 'static {
@@ -104,33 +123,6 @@ pub trait ClusterControl: Send + Sync + 'static {
 
     /// Commits a digest mark, and collects the digests of all reachable replicas for `doctor`.
     async fn digests(&self) -> Result<Vec<NodeDigest>, AdminError>;
-}
-
-/// Synchronization with central, on the active node.
-#[async_trait]
-pub trait SyncControl: Send + Sync + 'static {
-    /// Synchronizes now, and returns when the answer of central is committed.
-    async fn sync_now(&self, account: AccountId, actor: &str) -> Result<(), AdminError>;
-
-    /// Creates the keys of the account, commits the approval by `actor`, and registers the account with central. If
-    /// central does not answer, this is no error: the registration is tried again later.
-    async fn approve(&self, account: AccountId, actor: &str) -> Result<(), AdminError>;
-
-    /// Informs central that an inactive, empty account is closed. Returns when the answer is committed.
-    async fn close(&self, account: AccountId, actor: &str) -> Result<(), AdminError>;
-
-    /// Starts a synchronization, and returns the request for central.
-    async fn export_request(&self, account: AccountId, actor: &str) -> Result<Asked, AdminError>;
-
-    /// Imports the answer to this request. `dry_run` only returns the changes.
-    async fn import_response(&self, document: &[u8], dry_run: bool, actor: &str) -> Result<Imported, AdminError>;
-}
-
-/// The changes by a response of central, or the changes that it would make.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Imported {
-    pub account: AccountId,
-    pub changes: Vec<EntitlementChange>,
 }
 
 #[derive(Clone, Debug)]

@@ -1,21 +1,16 @@
 //! Updates the virtual addresses and the certificates of the ports when the replicated settings change, or
 //! when a certificate expires.
 
-use super::certificates;
-use super::identity::NodeIdentity;
-use super::ports::{CERTIFICATE_RENEWAL, Ports};
-use super::shared::Shared;
-use ledger::Ledger;
+use super::certificates::{self, CERTIFICATE_RENEWAL};
+use super::ports::Ports;
+use ha::identity::NodeIdentity;
 use license::{BrowserCertificate, CurrentCertificate, Millis, Settings, State};
+use machine::Clock;
 use pki::PkiError;
+use raft::{Pace, Replica};
 use std::net::IpAddr;
 use std::sync::Arc;
-use std::time::Duration;
 use tokio::sync::watch;
-use tokio_util::sync::CancellationToken;
-
-/// How often the records are checked. Changed settings take effect within this time.
-const SETTINGS_LOOK: Duration = Duration::from_millis(200);
 
 /// The data on which the certificates of the ports depend. When it changes, new certificates are made.
 #[derive(Debug, PartialEq, Eq)]
@@ -43,30 +38,29 @@ impl Seen {
 }
 
 /// Updates the virtual addresses and the names in the certificates to the replicated settings.
-pub(super) struct FollowSettings {
-    pub shared: Arc<Shared>,
-    pub identity: Arc<NodeIdentity>,
+pub(super) struct FollowSettings<'a> {
+    pub identity: &'a NodeIdentity,
+    pub address: IpAddr,
+    pub clock: &'a Clock,
     pub ports: Arc<Ports>,
     pub vip: watch::Sender<Vec<IpAddr>>,
 }
 
-impl FollowSettings {
-    pub(super) async fn run(self, ledger: Arc<dyn Ledger>, stop: CancellationToken) {
+impl FollowSettings<'_> {
+    pub(super) async fn run(self, replica: &Replica) {
         let mut seen: Option<Seen> = None;
-        while !stop.is_cancelled() {
-            let state = ledger.state();
+        let mut changes = replica.changes(Pace::Normal);
+        loop {
+            let state = replica.ledger().state();
             // Before a jump of the clock is noticed, certificates may have been made with the wrong time.
             // They are then made again.
-            let now = state.time((self.shared.clock)());
+            let now = state.time((self.clock)());
             let new = Seen::of(&state, self.identity.ca.load().chain(), now);
             if seen.as_ref() != Some(&new) {
                 self.apply(&state);
                 seen = Some(new);
             }
-            tokio::select! {
-                () = tokio::time::sleep(SETTINGS_LOOK) => {}
-                () = stop.cancelled() => {}
-            }
+            changes.next().await;
         }
     }
 
@@ -85,9 +79,9 @@ impl FollowSettings {
 
     fn renew(&self, state: &State) -> Result<(), PkiError> {
         // Do not use a clock that is in doubt: products would refuse a certificate with a future date.
-        let (now, address) = (state.time((self.shared.clock)()), self.shared.config.address);
-        let products = certificates::for_products(&self.identity, address, state, now)?;
-        let pages = certificates::for_browsers(&self.identity, address, state, now)?;
+        let now = state.time((self.clock)());
+        let products = certificates::for_products(self.identity, self.address, state, now)?;
+        let pages = certificates::for_browsers(self.identity, self.address, state, now)?;
         self.ports.renew(&products, &pages)
     }
 }

@@ -1,6 +1,6 @@
 //! Converts the status of the cluster to messages and back.
 
-use super::status::*;
+use super::*;
 use license::Millis;
 use proto::admin as pb;
 

@@ -1,0 +1,27 @@
+//! Commits the commands and events of the cluster itself.
+
+use ledger::Ledger;
+use license::{Command, NewEvent, Outcome, Severity, UPKEEP};
+use net::{AdminError, Kind};
+use pki::random;
+
+/// Commits `command` for `actor`. A refusal is an error.
+pub async fn commit(ledger: &dyn Ledger, actor: &str, command: Command) -> Result<(), AdminError> {
+    match ledger.propose(random::u128(), actor, command).await? {
+        Outcome::Refused(refusal) => Err(refusal.into()),
+        _ => Ok(()),
+    }
+}
+
+/// Records an event. If this node does not lead, the event is only in its log.
+pub async fn event(ledger: &dyn Ledger, severity: Severity, kind: &str, message: String) {
+    let event = NewEvent { severity, account: None, kind: kind.to_owned(), message };
+    if let Err(error) = ledger.propose(random::u128(), UPKEEP, Command::NoteEvent { event }).await {
+        tracing::info!(%error, "the event is only in this log");
+    }
+}
+
+/// The error for a cause that no operator could have avoided.
+pub fn internal(error: impl std::fmt::Display) -> AdminError {
+    AdminError::new(Kind::Internal, "this node could not complete the command").because(format!("{error:#}"))
+}

@@ -1,0 +1,96 @@
+//! The first node of a new cluster.
+
+use super::commands::{commit, internal};
+use super::identity::{CLUSTER_CA_DAYS, ClusterCa, NodeFile, NodeIdentity};
+use super::member::LocalMember;
+use super::pairing::{node_certificate, node_hosts, node_life};
+use arc_swap::ArcSwap;
+use config::Config;
+use license::{Command, Member, Millis, Role, Settings, User};
+use net::AdminError;
+use operations::Initialize;
+use pki::ca::Authority;
+use pki::jws::{Algorithm, SigningKey};
+use pki::seal::Sealer;
+use pki::tls::Identity as TlsIdentity;
+use pki::{ca, passwords, random};
+use raft::Timings;
+use std::sync::Arc;
+
+/// Creates the identity of the first node in a new cluster with the CA `ca`.
+pub fn identity(
+    config: &Config,
+    now: Millis,
+    node_id: u64,
+    ca: Arc<Authority>,
+    sealer: Sealer,
+) -> anyhow::Result<NodeIdentity> {
+    let Timings { heartbeat_ms, election_min_ms, election_max_ms } = Timings::default();
+    let name = &config.name;
+    let key = SigningKey::generate(Algorithm::Es256)?;
+    let cluster_id = hex::encode(random::bytes::<16>());
+    let hosts = node_hosts(config.address, config.raft.listen.ip(), name);
+    let cert = node_certificate(node_id, &cluster_id, name, hosts, node_life(now, now));
+    let cert = ca.issue_leaf(&ca::csr(&key, name)?, &cert)?;
+    Ok(NodeIdentity {
+        file: NodeFile {
+            node_id,
+            name: name.clone(),
+            witness: false,
+            cluster_id,
+            epoch_counter: 1,
+            epoch_id: hex::encode(random::bytes::<16>()),
+            heartbeat_ms,
+            election_min_ms,
+            election_max_ms,
+        },
+        ca: ArcSwap::from_pointee(ClusterCa {
+            certificate: ca.cert_der().to_vec(),
+            bridges: Vec::new(),
+            authority: Some(ca),
+        }),
+        sealer: Some(sealer),
+        tls: ArcSwap::from_pointee(TlsIdentity { chain: vec![cert], key_pkcs8: key.to_pkcs8_der()? }),
+    })
+}
+
+/// The same with a new CA and a new sealing key.
+pub fn fresh_identity(config: &Config, now: Millis) -> anyhow::Result<NodeIdentity> {
+    let ca = Authority::self_signed(&format!("{} cluster CA", config.name), CLUSTER_CA_DAYS, now)?;
+    identity(config, now, 1, Arc::new(ca), Sealer::generate())
+}
+
+/// The record of this node as the first member of a cluster.
+pub(super) fn first_member(config: &Config, identity: &NodeIdentity, now: Millis) -> anyhow::Result<Member> {
+    Ok(Member {
+        node_id: identity.file.node_id,
+        name: config.name.clone(),
+        public_address: config.address.to_string(),
+        cluster_address: config.raft.listen.to_string(),
+        witness: false,
+        key_hash: identity.key_hash()?,
+        joined: now,
+        retired: None,
+    })
+}
+
+/// Forms a cluster of one node, and commits the first commands. Returns the id of the server.
+pub async fn found(local: &LocalMember, request: Initialize) -> Result<String, AdminError> {
+    let sealer = local.identity.sealer.as_ref().ok_or_else(|| internal("a data node has no sealing key"))?;
+    let password_hash = passwords::seal(sealer, &request.password_hash);
+    let administrator = User::new(request.administrator, Role::SystemAdministrator, password_hash, request.must_change);
+    local.replica.membership().initialize(local.replica.options().info.clone()).await.map_err(internal)?;
+    local.until_active().await?;
+    let server_uid = hex::encode(random::bytes::<16>());
+    let member = first_member(&local.config, &local.identity, (local.clock)()).map_err(internal)?;
+    let settings = Settings { host_common_name: local.config.address.to_string(), ..Settings::default() };
+    for command in [
+        Command::Initialize { server_uid: server_uid.clone(), administrator },
+        Command::UseDataVersion { version: license::DATA_VERSION },
+        Command::PutMember { member },
+        Command::SetSettings { settings },
+    ] {
+        commit(&*local.ledger(), "init", command).await?;
+    }
+    Ok(server_uid)
+}

@@ -1,0 +1,41 @@
+//! Opens the cluster for new nodes: `ha generate-keys`.
+
+use super::commands::{commit, internal};
+use super::facts::whole_ms;
+use super::member::LocalMember;
+use super::pairing::{CODE_LIFE, MAX_NODES, PairingCodes, lacking};
+use super::sealing::settle_keys;
+use license::{Access, Command};
+use net::{AdminError, Kind};
+use operations::Progress;
+use parking_lot::Mutex;
+use pki::ca;
+use proto::admin::PairingCode;
+
+/// Creates a code for this many nodes, or for the missing ones of a normal cluster.
+pub async fn open_pairing(
+    local: &LocalMember,
+    codes: &Mutex<PairingCodes>,
+    nodes: Option<u32>,
+    actor: &str,
+    progress: &Progress,
+) -> Result<PairingCode, AdminError> {
+    settle_keys(local).await;
+    let Some(ca) = local.identity.authority() else {
+        return Err(AdminError::new(Kind::State, "a witness cannot create a pairing code")
+            .hint("run this command on the active node"));
+    };
+    local.need_active()?;
+    let members = local.state().members().filter(|member| !member.is_retired()).count();
+    let nodes = nodes.unwrap_or_else(|| lacking(members)).clamp(1, MAX_NODES);
+    progress.step("Opening pairing...");
+    let hash = ca::certificate_key(ca.cert_der()).map_err(internal)?.hash();
+    commit(&*local.ledger(), actor, Command::NoteAccess { access: Access::PairingOpened { nodes } }).await?;
+    let code = codes.lock().open(&hash, nodes, &local.state());
+    Ok(PairingCode {
+        code: code.to_string(),
+        expires_ms: (local.clock)().plus(whole_ms(CODE_LIFE)).0,
+        join_address: local.config.admin.listen.to_string(),
+        nodes,
+    })
+}

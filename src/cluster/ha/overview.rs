@@ -1,0 +1,119 @@
+//! Collects what `ha status` shows.
+
+use super::facts::{look, node_info, whole_ms};
+use super::identity::NodeFile;
+use super::judge;
+use super::member::LocalMember;
+use super::status::{Details, Facts, LastReport, Mode};
+use config::Config;
+use license::{Millis, State};
+use machine::Resources;
+use raft::{PeerStatus, REPORT_FRESH, Replica, ReplicaStatus};
+use std::collections::BTreeMap;
+use std::time::SystemTime;
+
+/// The facts of a node that takes part in its cluster. This reads no file, because the disk may hang.
+pub fn of_member(member: &LocalMember, resources: Resources) -> Facts {
+    let replica = &member.replica;
+    let state = member.state();
+    let role = replica.roles().borrow().clone();
+    let judged = look(replica);
+    Facts {
+        epoch: member.identity.file.epoch_counter,
+        details: details(replica, &state, resources),
+        leader: role.leader,
+        changing_since: judged.active.is_none().then(|| millis(role.since)),
+        judged,
+        vip_held: !member.health.holding.borrow().held.is_empty(),
+        failed_actions: member.failed.all(),
+        differing: replica.differing(),
+        conflict: member.conflict.lock().as_ref().map(|conflict| (conflict.name.clone(), conflict.yields)),
+        stranded: member.stranded.lock().clone(),
+        ..in_mode(Mode::Running, &member.config, &state)
+    }
+}
+
+/// The facts of a node on which nothing runs. `halted` and `older` are those of [`Facts`].
+pub fn of_idle(mode: Mode, config: &Config, state: &State, halted: Option<String>, older: Option<String>) -> Facts {
+    let mut facts = Facts { halted, older, ..in_mode(mode, config, state) };
+    if let Ok(file) = NodeFile::load(&config.data_dir) {
+        facts.judged.me = file.node_id;
+        facts.epoch = file.epoch_counter;
+    }
+    facts
+}
+
+fn in_mode(mode: Mode, config: &Config, state: &State) -> Facts {
+    Facts {
+        mode,
+        this_node: config.name.clone(),
+        version: env!("CARGO_PKG_VERSION").into(),
+        epoch: 0,
+        judged: judge::Facts::default(),
+        details: BTreeMap::new(),
+        leader: None,
+        changing_since: None,
+        vip: state.settings().vip.clone(),
+        vip_held: false,
+        sync_enabled: !state.settings().central_url.is_empty(),
+        failed_actions: Vec::new(),
+        differing: Vec::new(),
+        conflict: None,
+        stranded: None,
+        halted: None,
+        older: None,
+    }
+}
+
+/// The addresses and the last report of each member.
+fn details(replica: &Replica, state: &State, resources: Resources) -> BTreeMap<u64, Details> {
+    let status = replica.status();
+    let mut infos = replica.membership().members();
+    infos.insert(status.node_id, replica.options().info.clone());
+    infos.extend(state.members().filter(|m| !m.is_retired()).map(|m| (m.node_id, node_info(m))));
+    let report = |id| match id == status.node_id {
+        true => Some(own_report(&status, resources)),
+        false => status.peers.iter().find(|p| p.node_id == id).and_then(peer_report),
+    };
+    let detail = |(id, info): (u64, store::NodeInfo)| {
+        let cluster_address = host_of(&info.cluster_address);
+        (id, Details { public_address: info.public_address, cluster_address, report: report(id) })
+    };
+    infos.into_iter().map(detail).collect()
+}
+
+fn own_report(status: &ReplicaStatus, resources: Resources) -> LastReport {
+    LastReport {
+        version: env!("CARGO_PKG_VERSION").into(),
+        term: status.last_applied.map_or(0, |id| id.term),
+        index: status.last_applied.map_or(0, |id| id.index),
+        resources: Some(resources),
+        ..LastReport::default()
+    }
+}
+
+fn peer_report(peer: &PeerStatus) -> Option<LastReport> {
+    let contact = peer.last_contact.filter(|age| *age < REPORT_FRESH)?;
+    Some(LastReport {
+        version: peer.version.clone().unwrap_or_default(),
+        term: peer.last_applied.map_or(0, |id| id.term),
+        // A report is up to half a second old, so a later acknowledgement is newer.
+        index: peer.last_applied.max(peer.matched).map_or(0, |id| id.index),
+        write_lag_ms: peer.write_lag.map(whole_ms),
+        flush_lag_ms: peer.flush_lag.map(whole_ms),
+        replay_lag_ms: peer.replay_lag.map(whole_ms),
+        contact_ms: whole_ms(contact),
+        connected_since: peer.connected_since.map(millis),
+        resources: peer.resources,
+    })
+}
+
+/// `10.0.0.5` for `10.0.0.5:7441`, because addresses are shown without the port.
+fn host_of(address: &str) -> String {
+    address.parse::<std::net::SocketAddr>().map_or_else(|_| address.to_owned(), |a| a.ip().to_string())
+}
+
+fn millis(at: SystemTime) -> Millis {
+    let since = at.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
+    Millis(whole_ms(since))
+}

@@ -1,0 +1,133 @@
+//! Asks a product port whether licenses are served, as a product would.
+
+use super::health::Health;
+use super::identity::NodeIdentity;
+use license::State;
+use pki::{PkiError, tls};
+use raft::Replica;
+use rustls_pki_types::ServerName;
+use std::io::ErrorKind;
+use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::TcpSocket;
+use tokio::runtime::Handle;
+use tokio_rustls::TlsConnector;
+
+/// How often a node requests its own `/readyz`, the timeout, and how many failures mean trouble.
+const PROBE_EVERY: Duration = Duration::from_secs(1);
+const PROBE_PATIENCE: Duration = Duration::from_secs(2);
+const PROBES: u32 = 3;
+
+/// Checks this node's own port. On the virtual address, while it is held, it checks whether licenses are served.
+/// Otherwise it checks whether `own` answers, so that a standby that could not serve is known before it is needed.
+pub async fn watch_own_port(replica: &Replica, identity: &NodeIdentity, health: &Health, own: SocketAddr) {
+    let held = || health.holding.borrow().held.first().copied();
+    let mut failures = 0;
+    loop {
+        let vip = held();
+        let answers = match connector(identity, &replica.ledger().state()) {
+            Ok(connector) => answers(&connector, own, vip).await,
+            Err(error) => {
+                tracing::error!(%error, "this node cannot check its own port");
+                true
+            }
+        };
+        // If the address was removed during the check, the result does not count.
+        failures = if answers || held() != vip { 0 } else { failures + 1 };
+        let trouble = (failures >= PROBES).then(|| format!("its own port {} does not answer", own.port()));
+        if std::mem::replace(&mut *health.silent.lock(), trouble.clone()) != trouble {
+            replica.announce_change();
+        }
+        tokio::time::sleep(PROBE_EVERY).await;
+    }
+}
+
+async fn answers(connector: &TlsConnector, own: SocketAddr, held: Option<IpAddr>) -> bool {
+    let address = SocketAddr::new(held.unwrap_or(own.ip()), own.port());
+    let load = Load::begin();
+    // Use the same source address, so that the port recognises this host, which always gets a place.
+    match tokio::time::timeout(PROBE_PATIENCE, ready(connector, address, held)).await {
+        Ok(Ok(ready)) => ready || held.is_none(),
+        // The certificate may contain only the virtual address.
+        Ok(Err(error)) => held.is_none() && error.kind() == ErrorKind::InvalidData,
+        // A busy node answers late. A hand-over would only move the load to the next node.
+        Err(_) => load.is_high(),
+    }
+}
+
+/// Trusts the issuers of the product port: the cluster CA, until central has issued a certificate.
+pub(super) fn connector(identity: &NodeIdentity, state: &State) -> Result<TlsConnector, PkiError> {
+    let ca = identity.ca.load();
+    let issuers = std::iter::once(ca.certificate.as_slice()).chain(state.server_certificate().issuer());
+    Ok(TlsConnector::from(Arc::new(tls::client_config(issuers)?)))
+}
+
+/// Whether `GET /readyz` at `address` reports that licenses are served. `from` is the source address, if it matters.
+pub(super) async fn ready(
+    connector: &TlsConnector,
+    address: SocketAddr,
+    from: Option<IpAddr>,
+) -> std::io::Result<bool> {
+    let socket = if address.is_ipv4() { TcpSocket::new_v4()? } else { TcpSocket::new_v6()? };
+    if let Some(from) = from {
+        socket.bind(SocketAddr::new(from, 0))?;
+    }
+    let stream = socket.connect(address).await?;
+    let mut stream = connector.connect(ServerName::from(address.ip()), stream).await?;
+    let request = format!("GET /readyz HTTP/1.1\r\nHost: {address}\r\nConnection: close\r\n\r\n");
+    stream.write_all(request.as_bytes()).await?;
+    let mut start = [0; 12];
+    stream.read_exact(&mut start).await?;
+    Ok(&start == b"HTTP/1.1 200")
+}
+
+/// Measures how busy this process is.
+struct Load {
+    began: Instant,
+    worked: Duration,
+}
+
+impl Load {
+    fn begin() -> Self {
+        Self { began: Instant::now(), worked: Self::worked() }
+    }
+
+    /// Whether its threads were busy for more than half of the time.
+    fn is_high(&self) -> bool {
+        let workers = u32::try_from(Handle::current().metrics().num_workers()).unwrap_or(u32::MAX);
+        (Self::worked() - self.worked) * 2 > self.began.elapsed() * workers
+    }
+
+    /// The total busy time of all threads since the start.
+    fn worked() -> Duration {
+        let metrics = Handle::current().metrics();
+        (0..metrics.num_workers()).map(|worker| metrics.worker_total_busy_duration(worker)).sum()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+    async fn the_load_is_high_while_the_threads_work_and_not_while_they_wait() {
+        let load = Load::begin();
+        tokio::time::sleep(Duration::from_millis(50)).await;
+        assert!(!load.is_high());
+        let works = tokio::spawn(async {
+            loop {
+                std::thread::sleep(Duration::from_millis(1));
+                tokio::task::yield_now().await;
+            }
+        });
+        let load = Load::begin();
+        let deadline = Instant::now() + Duration::from_secs(20);
+        while !load.is_high() {
+            assert!(Instant::now() < deadline);
+            tokio::time::sleep(Duration::from_millis(5)).await;
+        }
+        works.abort();
+    }
+}

@@ -1,0 +1,80 @@
+//! The admin port: other nodes, remote administrators and pairing come through it. Also decides which node answers.
+
+use super::lifecycle::Node;
+use anyhow::{Context, Result};
+use calls::{Forwarder, Peer, Route, Service};
+use config::NodeRole;
+use ha::identity::NodeIdentity;
+use ha::join_service::JoinService;
+use license::State;
+use pki::tls::{self, NodeTls};
+use std::sync::Arc;
+use tokio_util::sync::CancellationToken;
+
+/// Serves the admin port with mutual TLS while this node takes part in a cluster, until `stop`.
+pub async fn serve(node: Arc<Node>, service: Service, stop: CancellationToken) {
+    let mut members = node.members();
+    while !stop.is_cancelled() {
+        let ended = stop.child_token();
+        let port = members.borrow_and_update().as_ref().map(|member| {
+            let identity = member.identity.clone();
+            tokio::spawn(listen(node.clone(), service.clone(), identity, member.node_tls.clone(), ended.clone()))
+        });
+        stop.run_until_cancelled(members.changed()).await;
+        ended.cancel();
+        if let Some(port) = port
+            && let Ok(Err(error)) = port.await
+        {
+            tracing::error!(%error, "the admin port does not work; other nodes cannot pass calls on to this one");
+        }
+    }
+}
+
+async fn listen(
+    node: Arc<Node>,
+    service: Service,
+    identity: Arc<NodeIdentity>,
+    tls: NodeTls,
+    stop: CancellationToken,
+) -> Result<()> {
+    let address = node.config().admin.listen;
+    let listener = tokio::net::TcpListener::bind(address).await.with_context(|| format!("listening on {address}"))?;
+    let process = &node.process;
+    let pairing =
+        JoinService::new(process.codes.clone(), identity.clone(), process.ledger.clone(), process.clock.clone());
+    let file = identity.file.clone();
+    let owner = Arc::new(move |leaf: &[u8]| identify(&node.state(), file.role(), &file.cluster_id, leaf));
+    let incoming = grpc::tls(listener, Arc::new(move || tls.server()), owner, Some(Arc::new(pairing)));
+    grpc::serve(service, incoming, stop.cancelled_owned()).await.context("serving the admin port")
+}
+
+impl Forwarder for Node {
+    fn route(&self) -> Route {
+        match self.member() {
+            Some(member) if member.replica.serves() => Route::Here,
+            Some(member) => member.active_node().map_or_else(|| Route::Nowhere(member.not_active()), Route::To),
+            // A retired node shows its last data, but cannot change it.
+            None if self.shows_last_state() => Route::Here,
+            None => Route::Nowhere(self.not_running()),
+        }
+    }
+}
+
+/// The owner of the certificate of an admin connection: a node of this cluster, or an admin identity.
+#[must_use]
+pub fn identify(state: &State, role: NodeRole, cluster_id: &str, leaf: &[u8]) -> Option<Peer> {
+    if let Some(peer) = Peer::remote(leaf) {
+        return peer.is_known(state).then_some(peer);
+    }
+    let (node_id, cluster) = tls::node_of_certificate(leaf).ok()?;
+    if cluster != cluster_id {
+        return None;
+    }
+    if state.members().next().is_none() {
+        return Some(Peer::Founder { node: node_id });
+    }
+    let keys = tls::keys_of_node(leaf).ok()?;
+    let member = state.member(node_id).filter(|member| member.is_known_by(&keys))?;
+    let role_fits = !member.witness || role == NodeRole::Data;
+    role_fits.then(|| Peer::Node { node: node_id, name: member.name.clone(), witness: member.witness, keys })
+}

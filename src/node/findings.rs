@@ -1,0 +1,101 @@
+//! Ends or replaces the running part when one of its tasks reports that this is needed.
+
+use super::lifecycle::{HALTED, Node};
+use super::{promote, retired};
+use calls::Progress;
+use ha::finding::{Finding, Found};
+use ha::identity::{NodeIdentity, write_whole};
+use std::sync::Arc;
+use tokio::sync::mpsc::UnboundedReceiver;
+
+/// Runs until the process ends.
+pub async fn follow(node: Arc<Node>, mut found: UnboundedReceiver<Found>) {
+    while let Some((identity, finding)) = found.recv().await {
+        carry_out(&node, &identity, finding).await;
+    }
+}
+
+async fn carry_out(node: &Node, identity: &Arc<NodeIdentity>, finding: Finding) {
+    let _changing = node.changing.lock().await;
+    // Each start loads a new identity. So the same pointer means the same running part.
+    if !node.member().is_some_and(|member| Arc::ptr_eq(&member.identity, identity)) {
+        return;
+    }
+    match finding {
+        Finding::Retired(end) => {
+            if let Err(error) = retired::retire(node, identity, &end).await {
+                tracing::error!(%error, "this node is retired, but could not delete its keys");
+            }
+        }
+        Finding::Outvoted { index } => halt(node, index).await,
+        Finding::Above(name, branch) => {
+            if let Err(error) = promote::give_way(node, &name, &branch).await {
+                tracing::error!(error = format!("{error:#}"), "this node could not start the new epoch");
+            }
+        }
+        Finding::Fenced(peer) => {
+            let why = format!("{} fenced {peer} and became active without a quorum", identity.file.name);
+            match promote::go_alone(node, false, why, &Progress::channel().0).await {
+                Ok(_) => tracing::warn!(node = peer, "the other node was fenced; this node serves alone"),
+                Err(error) => tracing::error!(%error, "the other node was fenced, but this one cannot continue alone"),
+            }
+        }
+    }
+}
+
+/// Stops this node, because its data differs from that of the majority after entry `index`. The data is kept, so that
+/// the cause can be found.
+async fn halt(node: &Node, index: u64) {
+    let why = format!("its data differs from that of the other nodes after entry {index:X}");
+    if let Err(error) = write_whole(node.data_dir(), HALTED, &why) {
+        tracing::error!(%error, "after the next start, this node will first run and then stop again");
+    }
+    node.stop_running(&why).await;
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::process::Process;
+    use calls::{ClusterControl, Initialize};
+    use config::Config;
+    use license::{Millis, Retirement};
+    use machine::wall_clock;
+    use tokio::sync::mpsc::unbounded_channel;
+
+    fn config(dir: &std::path::Path) -> Config {
+        let dir = dir.display();
+        let text = format!(
+            "name = \"one\"\ndata_dir = \"{dir}/data\"\nrole = \"data\"\naddress = \"127.93.0.1\"\n[raft]\nlisten = \"127.93.0.1:7441\"\n\
+             [admin]\nsocket = \"{dir}/admin.sock\"\n[https]\nproduct = \"127.93.0.1:7443\"\ngui = \"127.93.0.1:7444\"\n\
+             [vip]\ndriver = \"bind\"\n"
+        );
+        Config::parse(&text).unwrap()
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_finding_of_an_earlier_running_part_does_not_end_the_present_one() {
+        let dir = tempfile::tempdir().unwrap();
+        let process =
+            Process::new(config(dir.path()), wall_clock(), None, unbounded_channel().0, unbounded_channel().0);
+        let node = Node::new(process);
+        let password_hash = "never signs in".to_owned();
+        let first = Initialize { administrator: "admin".into(), password_hash, must_change: true, node_name: None };
+        node.initialize(first).await.unwrap();
+        let before = node.member().unwrap().identity.clone();
+        node.stop_running("for the test").await;
+
+        // A start that fails leaves nothing behind that would make the next one fail.
+        let taken = std::net::TcpListener::bind("127.93.0.1:7444").unwrap();
+        assert!(format!("{:#}", node.start_running().await.unwrap_err()).contains("127.93.0.1:7444"));
+        drop(taken);
+        node.start_running().await.unwrap();
+
+        let end = Retirement { at: Millis(1), by: "ann".into() };
+        carry_out(&node, &before, Finding::Retired(end.clone())).await;
+        let now = node.member().expect("the running part continues").identity.clone();
+        carry_out(&node, &now, Finding::Retired(end)).await;
+        assert!(node.member().is_none(), "its own retirement ends it");
+        node.shutdown().await;
+    }
+}

@@ -1,0 +1,77 @@
+//! The port of the pages and of REST. The node opens its listeners, and this module serves them with the [`Service`].
+
+use super::lifecycle::Node;
+use super::site::{Listening, SiteOpened};
+use calls::Service;
+use ha::identity;
+use net::{Limits, serve_tls};
+use pki::passwords;
+use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
+use telemetry::observed;
+use tokio::sync::mpsc::UnboundedReceiver;
+
+/// Serves the sites that the node opens, until the process ends.
+pub async fn serve(node: Arc<Node>, service: Service, mut sites: UnboundedReceiver<SiteOpened>) {
+    while let Some(SiteOpened { served, mut listeners }) = sites.recv().await {
+        let retired = served.is_none();
+        let serving = Arc::new(move || served.as_ref().is_some_and(|served| served.now()));
+        let router = router(&node, &service, serving, retired);
+        tokio::spawn(async move {
+            while let Some(Listening { listener, tls, until, open }) = listeners.recv().await {
+                let serving = serve_tls(listener, tls, router.clone(), Limits::default(), until);
+                tokio::spawn(async move {
+                    serving.await;
+                    drop(open);
+                });
+            }
+        });
+    }
+}
+
+/// The pages, and REST on a node that takes part in the cluster.
+fn router(
+    node: &Arc<Node>,
+    service: &Service,
+    serving: Arc<dyn Fn() -> bool + Send + Sync>,
+    retired: bool,
+) -> axum::Router {
+    let process = &node.process;
+    let addressed = node.clone();
+    let sealing = service.clone();
+    let pages = pages::router(pages::PagesContext {
+        ledger: process.ledger.clone(),
+        service: service.clone(),
+        host: process.host.clone(),
+        serving: serving.clone(),
+        retired,
+        clock: process.clock.clone(),
+        vip_url: Arc::new(move || vip_url(&addressed)),
+        password_hash: password_hash(node, service.clone(), retired),
+        sealer: Arc::new(move || sealing.sealer()),
+    });
+    let pages = observed(pages, &process.metrics, "pages");
+    if retired {
+        return pages;
+    }
+    let rest = rest::router(rest::RestContext { service: service.clone(), clock: process.clock.clone(), serving });
+    pages.merge(observed(rest, &process.metrics, "api"))
+}
+
+/// The source of password hashes for the pages: the records, or the copy that a retired node keeps.
+fn password_hash(node: &Node, service: Service, retired: bool) -> pages::PasswordHash {
+    if !retired {
+        return Arc::new(move |user| passwords::open(&service.sealer()?, &user.password_hash));
+    }
+    let kept = identity::passwords(node.data_dir());
+    let kept =
+        kept.inspect_err(|error| tracing::error!(%error, "users cannot sign in to the pages of this retired node"));
+    let kept = kept.unwrap_or_default();
+    Arc::new(move |user| kept.get(&user.name).cloned())
+}
+
+/// The base URL of the pages at the virtual address.
+fn vip_url(node: &Node) -> Option<String> {
+    let address: IpAddr = node.state().settings().vip.first()?.parse().ok()?;
+    Some(format!("https://{}", SocketAddr::new(address, node.config().https.gui.port())))
+}

@@ -1,0 +1,165 @@
+//! `licraft node`: the only place that assembles a node. `serve` lists what runs as long as the process, and
+//! `running` lists what runs while the node takes part in its cluster.
+//!
+//! Calls go one way: ports, [`Service`], `Node`, `ha`. When a `Node` opens the port of the pages, it only hands the
+//! listener to `gui`.
+
+mod address;
+mod admin;
+mod boot;
+mod certificates;
+mod findings;
+mod follow_settings;
+mod gui;
+pub mod leftover;
+mod lifecycle;
+mod metrics;
+mod news;
+mod operations;
+mod own_ports;
+pub mod ports;
+mod process;
+mod promote;
+mod retired;
+mod running;
+mod served;
+mod service_manager;
+mod set_up;
+mod site;
+pub mod supervisor;
+pub mod switch;
+mod sync;
+
+pub use admin::identify;
+pub use metrics::of_replica;
+pub use news::tell as tell_news;
+
+use anyhow::{Context, Result};
+use calls::{Build, Parts, Service};
+use config::Config;
+use ha::identity::{self, NodeFile};
+use lifecycle::Node;
+use listing::Lists;
+use machine::wall_clock;
+use net::raise_file_limit;
+use process::Process;
+use rustix::fs::Mode;
+use std::path::Path;
+use std::process::ExitCode;
+use std::sync::Arc;
+use telemetry::LogFormat;
+use tokio::signal::unix::{SignalKind, signal};
+use tokio::sync::mpsc;
+use tokio_util::sync::CancellationToken;
+
+/// Runs the node of this file until it is stopped. A data node runs under a supervisor. `check` only checks the file.
+///
+/// # Errors
+/// When the file is not valid, or the node cannot start.
+pub fn run(path: &Path, check: bool) -> Result<ExitCode> {
+    let config = Config::load(path)?;
+    if check {
+        println!("{} is a usable node file for {}.", path.display(), config.name);
+        return Ok(ExitCode::SUCCESS);
+    }
+    if let Some(folder) = config.admin.socket.parent() {
+        std::fs::create_dir_all(folder).with_context(|| format!("making {}", folder.display()))?;
+    }
+    // All files that are created from here on are only for this user, however the node was started.
+    rustix::process::umask(Mode::RWXG | Mode::RWXO);
+    telemetry::init_logs(LogFormat::Text);
+    raise_file_limit();
+    if supervisor::wanted(&config) {
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+        return runtime.context("starting the supervisor")?.block_on(supervisor::supervise(&config, path));
+    }
+    let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().context("starting the runtime")?;
+    runtime.block_on(serve(config))
+}
+
+/// Adds the name and the role from the data directory, if this node is set up.
+fn as_set_up(config: Config) -> Result<Config> {
+    if !identity::exists(&config.data_dir) {
+        return Ok(config);
+    }
+    let file = NodeFile::load(&config.data_dir)?;
+    config.set_up(&file.name, file.role()).with_context(|| {
+        let (dir, name) = (config.data_dir.display(), &file.name);
+        format!("{dir} has the data of {name}: correct `name` and `role` in the node file, or leave them out")
+    })
+}
+
+fn log_build() {
+    let Some(build) = Build::this() else { return };
+    match build.warning() {
+        None => tracing::info!("built from {build}"),
+        Some(warning) => tracing::warn!("built from {build}: {warning}"),
+    }
+}
+
+/// What runs as long as the process.
+async fn serve(config: Config) -> Result<ExitCode> {
+    log_build();
+    let (findings, found) = mpsc::unbounded_channel();
+    let (sites, opened) = mpsc::unbounded_channel();
+    let node = Node::new(Process::new(as_set_up(config)?, wall_clock(), supervisor::socket()?, findings, sites));
+    let service = service(&node);
+    let config = node.config();
+    let stop = CancellationToken::new();
+
+    tokio::spawn(gui::serve(node.clone(), service.clone(), opened));
+    tokio::spawn(stop.clone().run_until_cancelled_owned(service.clone().run_jobs()));
+    let active = node.clone();
+    tokio::spawn(service.lists().clone().keep(move || active.serves()));
+    let metrics = tokio::spawn(metrics::serve(node.clone(), stop.child_token()));
+    let (incoming, _socket) = grpc::unix(&config.admin.socket).context("opening the admin socket")?;
+    let admin_socket = tokio::spawn(grpc::serve(service.clone(), incoming, stop.clone().cancelled_owned()));
+    boot::begin(&node).await.context("starting this node's part in the cluster")?;
+    tokio::spawn(findings::follow(node.clone(), found));
+    let admin_port = tokio::spawn(admin::serve(node.clone(), service, stop.child_token()));
+    tracing::info!(node = node.config().name, version = env!("CARGO_PKG_VERSION"), "ready");
+    service_manager::ready();
+    tokio::spawn(service_manager::keep_told(node.clone(), stop.child_token()));
+
+    let why = wait_for_end(&node.process).await?;
+    service_manager::stopping();
+    node.shutdown().await;
+    stop.cancel();
+    admin_socket.await.context("ending the admin service")?.context("serving the admin socket")?;
+    admin_port.await.context("ending the admin port")?;
+    metrics.await.context("ending the metrics listener")?.context("serving metrics")?;
+    match why {
+        None => Ok(ExitCode::SUCCESS),
+        Some(why) => anyhow::bail!("{why}"),
+    }
+}
+
+/// The one service behind the command line, REST and the pages.
+fn service(node: &Arc<Node>) -> Service {
+    let Process { ledger, clock, metrics, .. } = &node.process;
+    let sealing = node.clone();
+    let certifying = node.clone();
+    Service::new(Parts {
+        ledger: ledger.clone(),
+        lists: Lists::new(ledger.clone()),
+        cluster: node.clone(),
+        sync: node.clone(),
+        forwarder: node.clone(),
+        sealer: Arc::new(move || sealing.member()?.identity.sealer.clone()),
+        authority: Arc::new(move || certifying.member()?.identity.authority()),
+        product_port: node.config().https.product.port(),
+        clock: clock.clone(),
+        metrics: metrics.clone(),
+    })
+}
+
+/// Waits for a signal, or for an error that ends the node. Returns the error.
+async fn wait_for_end(process: &Process) -> Result<Option<String>> {
+    let mut fatal = process.fatal.subscribe();
+    let (mut terminate, mut interrupt) = (signal(SignalKind::terminate())?, signal(SignalKind::interrupt())?);
+    tokio::select! {
+        _ = terminate.recv() => Ok(None),
+        _ = interrupt.recv() => Ok(None),
+        why = fatal.wait_for(Option::is_some) => Ok(why.ok().and_then(|w| w.clone())),
+    }
+}

@@ -1,0 +1,204 @@
+//! The mode of a node: whether it takes part in its cluster, and if not, why.
+
+use super::process::Process;
+use super::running::Running;
+use super::sync::UpstreamKeeper;
+use calls::Progress;
+use config::Config;
+use ha::identity::{self, read_whole};
+use ha::leave::step_aside;
+use ha::member::LocalMember;
+use ha::status::Mode;
+use ha::upgrade::Waiting;
+use ledger::Ledger;
+use license::{Millis, State};
+use net::{AdminError, Kind};
+use parking_lot::Mutex;
+use raft::Leaving;
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::watch;
+use tokio_util::sync::CancellationToken;
+use tokio_util::task::TaskTracker;
+
+/// How long the end of the process waits for an operation in progress.
+const OPERATION_AT_END: Duration = Duration::from_secs(2);
+/// When the ports of a retired node end, open connections are closed after this time.
+pub const CLOSE: Duration = Duration::from_secs(3);
+
+/// This file in the data directory exists if the node is retired.
+pub const RETIRED: &str = "retired";
+/// This file says why the node takes no part until it is provisioned again.
+pub const HALTED: &str = "halted";
+
+pub struct Node {
+    pub process: Process,
+    running: Mutex<Option<Running>>,
+    member: watch::Sender<Option<Arc<LocalMember>>>,
+    /// Ends the ports of a retired node, and their tasks.
+    pub retired_ports: Mutex<Option<(CancellationToken, TaskTracker)>>,
+    /// Set while the node waits with the data of an older version.
+    pub older: Mutex<Option<Waiting>>,
+    /// Only one operation at a time may change the mode of the node.
+    pub changing: tokio::sync::Mutex<()>,
+}
+
+impl Node {
+    pub fn new(process: Process) -> Arc<Self> {
+        Arc::new(Self {
+            process,
+            running: Mutex::default(),
+            member: watch::Sender::default(),
+            retired_ports: Mutex::default(),
+            older: Mutex::default(),
+            changing: tokio::sync::Mutex::default(),
+        })
+    }
+
+    pub fn config(&self) -> Arc<Config> {
+        self.process.config.load_full()
+    }
+
+    pub fn data_dir(&self) -> &Path {
+        &self.process.data_dir
+    }
+
+    pub fn now(&self) -> Millis {
+        (self.process.clock)()
+    }
+
+    /// The newest state, also while nothing runs.
+    pub fn state(&self) -> Arc<State> {
+        self.process.ledger.state()
+    }
+
+    /// `None` while this node takes no part in a cluster.
+    pub fn member(&self) -> Option<Arc<LocalMember>> {
+        self.member.borrow().clone()
+    }
+
+    /// Changes whenever this node starts or stops taking part.
+    pub fn members(&self) -> watch::Receiver<Option<Arc<LocalMember>>> {
+        self.member.subscribe()
+    }
+
+    pub fn need_member(&self) -> Result<Arc<LocalMember>, AdminError> {
+        self.member().ok_or_else(|| self.not_running())
+    }
+
+    pub fn serves(&self) -> bool {
+        self.member().is_some_and(|member| member.replica.serves())
+    }
+
+    /// The connection to central. A witness has none.
+    pub fn upstream(&self) -> Result<Arc<UpstreamKeeper>, AdminError> {
+        let member = self.need_member()?;
+        self.running.lock().as_ref().and_then(|running| running.upstream.clone()).ok_or_else(|| member.not_active())
+    }
+
+    pub async fn start_running(&self) -> anyhow::Result<()> {
+        *self.older.lock() = None;
+        let running = Running::start(&self.process).await?;
+        let member = running.member.clone();
+        *self.running.lock() = Some(running);
+        self.member.send_replace(Some(member));
+        Ok(())
+    }
+
+    /// The caller must not hold the member.
+    pub async fn stop_running(&self, why: &str) {
+        if self.serves() {
+            self.process.metrics.lost_address("stop");
+        }
+        self.process.ledger.off(why);
+        self.member.send_replace(None);
+        let running = self.running.lock().take();
+        if let Some(running) = running {
+            running.shutdown().await;
+        }
+        let ports = self.retired_ports.lock().take();
+        if let Some((stop, tasks)) = ports {
+            stop.cancel();
+            tasks.close();
+            if tokio::time::timeout(CLOSE, tasks.wait()).await.is_err() {
+                tracing::warn!("the pages of the retired node did not close within {CLOSE:?}");
+            }
+        }
+    }
+
+    /// Stops in order, for the end of the process.
+    pub async fn shutdown(&self) {
+        if let Some(member) = self.member()
+            && let Err(error) = step_aside(&member, Leaving::Ends, &Progress::channel().0).await
+        {
+            tracing::warn!(%error, why = error.why, "ending, although no node takes over");
+        }
+        // An operation that continues must not prevent the process from ending.
+        let _changing = tokio::time::timeout(OPERATION_AT_END, self.changing.lock()).await;
+        self.stop_running("this node is ending").await;
+    }
+
+    /// The mode while nothing runs.
+    pub fn idle_mode(&self) -> Mode {
+        match identity::exists(self.data_dir()) {
+            false => Mode::Uninitialised,
+            true if self.data_dir().join(RETIRED).exists() => Mode::Retired,
+            true => Mode::Stopped,
+        }
+    }
+
+    /// Whether `ha start` is all that this idle node needs.
+    pub fn is_only_stopped(&self) -> bool {
+        self.idle_mode() == Mode::Stopped && self.halted().is_none() && self.waiting().is_none()
+    }
+
+    /// Whether this node is retired and can show its last data.
+    pub fn shows_last_state(&self) -> bool {
+        self.retired_ports.lock().is_some()
+    }
+
+    /// Why this node takes no part in the cluster until it is provisioned again.
+    pub fn halted(&self) -> Option<String> {
+        read_whole(&self.data_dir().join(HALTED)).unwrap_or_else(|error| Some(error.to_string()))
+    }
+
+    /// Why this node waits with older data, if it does.
+    pub fn waiting(&self) -> Option<Waiting> {
+        self.older.lock().clone()
+    }
+
+    /// Why nothing runs on this node, and what to do.
+    pub fn not_running(&self) -> AdminError {
+        if let Some(waiting) = self.waiting() {
+            return waiting.error();
+        }
+        if let Some(why) = self.halted() {
+            return AdminError::new(Kind::State, "this node has stopped").because(why).hint("run `licraft ha remove` with its name on the active node, then provision this node again with --replace");
+        }
+        match self.idle_mode() {
+            Mode::Uninitialised => AdminError::new(Kind::Uninitialised, "this node has no data yet").hint(
+                "run `licraft init` for a new server, `licraft ha provision-standby` to join a cluster, or `licraft \
+                 backup restore`",
+            ),
+            Mode::Retired => AdminError::new(Kind::State, "this node is retired")
+                .hint("provision this node again with `licraft ha provision-standby --replace`"),
+            _ => AdminError::new(Kind::NotRunning, "cluster is not currently running on this node")
+                .hint("run `licraft ha start`"),
+        }
+    }
+
+    /// # Errors
+    /// When this node has data.
+    pub fn uninitialised(&self) -> Result<(), AdminError> {
+        match identity::exists(self.data_dir()) {
+            false => Ok(()),
+            true => Err(AdminError::new(Kind::State, "this node already has the data of a server")
+                .because(format!("{} is in use", self.data_dir().display()))
+                .hint(
+                    "to set this data aside, add --replace to `licraft ha provision-standby`, `ha provision-witness` \
+                     or `backup restore`",
+                )),
+        }
+    }
+}

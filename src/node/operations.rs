@@ -1,0 +1,181 @@
+//! The operations of the cluster. Those that change the mode of this node are in this crate, the others in `ha`.
+
+use super::lifecycle::Node;
+use super::{boot, promote, retired, set_up};
+use async_trait::async_trait;
+use backup::Backup;
+use calls::{
+    ClusterControl, ClusterStatus, Deploy, Imported, Initialize, NodeDigest, Preflight, Progress, SyncControl,
+};
+use ha::commands::internal;
+use ha::{
+    certify, deploy, digests, drill, invite, leave, overview, preflight, restore, sealing, set_aside, status,
+    switchover,
+};
+use license::{AccountId, Digest32};
+use net::AdminError;
+use proto::admin::{
+    CertifyNodeRequest, Check, DrillReport, FenceDrillReport, InitializeReply, PairingCode, PromoteRequest,
+    PromotionStakes, ProvisionRequest, SetAside, SwitchoverReport, SwitchoverRequest,
+};
+use upstream::Asked;
+
+#[async_trait]
+impl ClusterControl for Node {
+    async fn status(&self) -> ClusterStatus {
+        status::derive(&match self.member() {
+            Some(member) => overview::of_member(&member, self.process.host.load().resources),
+            None => {
+                let halted = self.halted().or_else(|| retired::why(self));
+                let older = self.waiting().map(|waiting| waiting.in_words());
+                overview::of_idle(self.idle_mode(), &self.config(), &self.state(), halted, older)
+            }
+        })
+    }
+
+    async fn initialize(&self, request: Initialize) -> Result<InitializeReply, AdminError> {
+        set_up::initialize(self, request).await
+    }
+
+    async fn generate_keys(
+        &self,
+        nodes: Option<u32>,
+        actor: &str,
+        progress: Progress,
+    ) -> Result<PairingCode, AdminError> {
+        let member = self.need_member()?;
+        member.unless_ended(invite::open_pairing(&member, &self.process.codes, nodes, actor, &progress)).await
+    }
+
+    async fn provision(&self, request: ProvisionRequest, progress: Progress) -> Result<(), AdminError> {
+        set_up::provision(self, request, &progress).await
+    }
+
+    async fn deploy(&self, request: Deploy, progress: Progress) -> Result<(), AdminError> {
+        let member = self.need_member()?;
+        member.unless_ended(deploy::deploy(&member, request, &progress)).await
+    }
+
+    async fn switchover(
+        &self,
+        request: SwitchoverRequest,
+        progress: Progress,
+    ) -> Result<Option<SwitchoverReport>, AdminError> {
+        let member = self.need_member()?;
+        member.unless_ended(switchover::switchover(&member, &request, &progress)).await
+    }
+
+    async fn stop(&self, force: bool, progress: Progress) -> Result<(), AdminError> {
+        boot::stop(self, force, &progress).await
+    }
+
+    async fn start(&self, progress: Progress) -> Result<(), AdminError> {
+        boot::start(self, &progress).await
+    }
+
+    async fn remove(&self, node: String, actor: &str, progress: Progress) -> Result<(), AdminError> {
+        let member = self.need_member()?;
+        member.unless_ended(leave::remove_member(&member, &node, actor, &progress)).await
+    }
+
+    async fn teardown(&self, actor: &str, progress: Progress) -> Result<(), AdminError> {
+        let member = self.need_member()?;
+        if member.replica.serves() {
+            return member.unless_ended(leave::end_cluster(&member, actor, &progress)).await;
+        }
+        let active = member.active_node().ok_or_else(|| {
+            member.not_active().hint(
+                "start the other nodes first; if they are lost, run `licraft ha promote` and then `licraft ha teardown`",
+            )
+        })?;
+        drop(member);
+        leave::request_removal(active, actor, &progress).await?;
+        progress.step("Removing the keys of the cluster...");
+        retired::until_retired(self).await
+    }
+
+    async fn drill(&self, progress: Progress) -> Result<DrillReport, AdminError> {
+        let member = self.need_member()?;
+        member.unless_ended(drill::switch_and_return(&member, &progress)).await
+    }
+
+    async fn drill_fence(&self, progress: Progress) -> Result<FenceDrillReport, AdminError> {
+        let member = self.need_member()?;
+        member.unless_ended(drill::fence_and_wait(&member, &progress)).await
+    }
+
+    async fn preflight(&self, request: Preflight) -> Result<Vec<Check>, AdminError> {
+        self.need_member()?;
+        Ok(preflight::at_this_end(&self.config(), request).await)
+    }
+
+    async fn rotate_keys(&self, actor: &str, progress: Progress) -> Result<(), AdminError> {
+        let member = self.need_member()?;
+        member.unless_ended(sealing::rotate(&member, actor, &progress)).await
+    }
+
+    async fn take_sealing_key(&self, key: &[u8]) -> Result<Digest32, AdminError> {
+        sealing::take_key(&*self.need_member()?, key)
+    }
+
+    async fn certify_node(&self, name: &str, asked: &CertifyNodeRequest) -> Result<Vec<u8>, AdminError> {
+        let member = self.need_member()?;
+        member.unless_ended(certify::certify_member(&member, name, asked)).await
+    }
+
+    async fn promote(&self, request: PromoteRequest, progress: Progress) -> Result<PromotionStakes, AdminError> {
+        promote::promote(self, &request, &progress).await
+    }
+
+    async fn resolve(&self, keep: String, progress: Progress) -> Result<(), AdminError> {
+        promote::resolve(self, &keep, &progress).await
+    }
+
+    async fn list_set_aside(&self) -> Result<Vec<SetAside>, AdminError> {
+        set_aside::list(self.data_dir()).map_err(internal)
+    }
+
+    async fn restore_set_aside(&self, name: String, progress: Progress) -> Result<(), AdminError> {
+        set_up::restore_set_aside(self, &name, &progress).await
+    }
+
+    async fn delete_set_aside(&self, name: String) -> Result<(), AdminError> {
+        set_up::delete_set_aside(self, &name).await
+    }
+
+    async fn backup(&self) -> Result<Backup, AdminError> {
+        restore::make_backup(&*self.need_member()?)
+    }
+
+    async fn restore(&self, backup: Backup, replace: bool, progress: Progress) -> Result<(), AdminError> {
+        set_up::restore_backup(self, backup, replace, &progress).await
+    }
+
+    async fn digests(&self) -> Result<Vec<NodeDigest>, AdminError> {
+        let member = self.need_member()?;
+        member.unless_ended(digests::collect(&member.replica, &member.store)).await
+    }
+}
+
+#[async_trait]
+impl SyncControl for Node {
+    async fn close(&self, account: AccountId, actor: &str) -> Result<(), AdminError> {
+        self.upstream()?.close(account, actor).await
+    }
+
+    async fn sync_now(&self, account: AccountId, actor: &str) -> Result<(), AdminError> {
+        self.upstream()?.synchronize(account, actor).await
+    }
+
+    async fn approve(&self, account: AccountId, actor: &str) -> Result<(), AdminError> {
+        self.upstream()?.approve(account, actor).await
+    }
+
+    async fn export_request(&self, account: AccountId, actor: &str) -> Result<Asked, AdminError> {
+        self.upstream()?.export(account, actor).await
+    }
+
+    async fn import_response(&self, document: &[u8], dry_run: bool, actor: &str) -> Result<Imported, AdminError> {
+        self.upstream()?.import(document, dry_run, actor).await
+    }
+}

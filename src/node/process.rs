@@ -1,0 +1,59 @@
+//! The parts of a node that live as long as its process, also after `ha stop`.
+
+use super::site::SiteOpened;
+use super::switch::SwitchLedger;
+use arc_swap::ArcSwap;
+use config::Config;
+use ha::finding::Found;
+use ha::pairing::PairingCodes;
+use machine::{Clock, Host};
+use parking_lot::Mutex;
+use std::path::PathBuf;
+use std::sync::Arc;
+use telemetry::Metrics;
+use tokio::net::UnixStream;
+use tokio::sync::mpsc::UnboundedSender;
+use tokio::sync::watch;
+
+pub struct Process {
+    /// A set-up changes the name and the role, while nothing runs.
+    pub config: ArcSwap<Config>,
+    pub data_dir: PathBuf,
+    pub clock: Clock,
+    pub metrics: Arc<Metrics>,
+    /// The machine of this node.
+    pub host: Arc<Host>,
+    pub ledger: Arc<SwitchLedger>,
+    pub codes: Arc<Mutex<PairingCodes>>,
+    /// Set when the process must end, with the reason.
+    pub fatal: watch::Sender<Option<String>>,
+    pub findings: UnboundedSender<Found>,
+    pub sites: UnboundedSender<SiteOpened>,
+    /// The connection to the supervisor, which must know what to do after the death of this process.
+    pub supervisor: Option<Arc<tokio::sync::Mutex<UnixStream>>>,
+}
+
+impl Process {
+    pub fn new(
+        config: Config,
+        clock: Clock,
+        supervisor: Option<UnixStream>,
+        findings: UnboundedSender<Found>,
+        sites: UnboundedSender<SiteOpened>,
+    ) -> Self {
+        let metrics = Arc::new(Metrics::default());
+        Self {
+            data_dir: config.data_dir.clone(),
+            host: Arc::new(Host::new(config.data_dir.clone())),
+            config: ArcSwap::from_pointee(config),
+            clock,
+            ledger: Arc::new(SwitchLedger::new("this node has no data", metrics.commit_latency.clone())),
+            metrics,
+            codes: Arc::default(),
+            fatal: watch::Sender::default(),
+            findings,
+            sites,
+            supervisor: supervisor.map(|socket| Arc::new(tokio::sync::Mutex::new(socket))),
+        }
+    }
+}

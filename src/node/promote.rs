@@ -1,0 +1,77 @@
+//! Takes a node to another epoch, as [`ha::promote`] has decided: it stops, records the change, and starts again.
+
+use super::boot::resume;
+use super::lifecycle::Node;
+use calls::Progress;
+use ha::commands::internal;
+use ha::epoch::{Change, How};
+use ha::promote::{self, Resolution};
+use ha::upgrade;
+use net::AdminError;
+use proto::admin::{PromoteRequest, PromotionStakes};
+use raft::Branch;
+
+/// `ha promote`.
+pub async fn promote(
+    node: &Node,
+    request: &PromoteRequest,
+    progress: &Progress,
+) -> Result<PromotionStakes, AdminError> {
+    let _changing = node.changing.lock().await;
+    if let Some(waiting) = node.waiting() {
+        let stakes = upgrade::promote(&node.config(), node.now(), &waiting, request, progress).await?;
+        if !request.only_look {
+            resume(node).await.map_err(internal)?;
+            node.need_member()?.until_active().await?;
+        }
+        return Ok(stakes);
+    }
+    if request.only_look {
+        return promote::stakes(&*node.need_member()?);
+    }
+    let why = format!("{} was promoted without a quorum", node.config().name);
+    go_alone(node, request.accept_data_loss, why, progress).await
+}
+
+/// Promotes this node for the reason `why`. The caller holds the lock.
+pub async fn go_alone(
+    node: &Node,
+    accept_data_loss: bool,
+    why: String,
+    progress: &Progress,
+) -> Result<PromotionStakes, AdminError> {
+    let (change, stakes) = promote::promotion(&*node.need_member()?, accept_data_loss, why)?;
+    go_to(node, &change, progress).await.map(|()| stakes)
+}
+
+/// `ha resolve`.
+pub async fn resolve(node: &Node, keep: &str, progress: &Progress) -> Result<(), AdminError> {
+    let _changing = node.changing.lock().await;
+    let resolution = promote::resolution(&*node.need_member()?, keep)?;
+    match resolution {
+        Resolution::Here(change) => go_to(node, &change, progress).await,
+        Resolution::There(channel) => promote::resolve_there(channel, keep, progress).await,
+    }
+}
+
+/// Gives way to the node `name` of a higher epoch. The caller holds the lock.
+pub async fn give_way(node: &Node, name: &str, other: &Branch) -> anyhow::Result<()> {
+    let Some(change) = promote::giving_way(&*node.need_member()?, name, other)? else { return Ok(()) };
+    node.stop_running(&format!("{name} was promoted; this node sets its data aside and rejoins")).await;
+    change.begin(node.data_dir())?;
+    node.start_running().await
+}
+
+/// Changes to a new epoch, and waits until this node serves in it.
+async fn go_to(node: &Node, change: &Change, progress: &Progress) -> Result<(), AdminError> {
+    if change.how == How::Alone {
+        progress.step(format!("Setting a copy of the data aside as {}...", change.aside));
+    }
+    node.stop_running("this node goes to another epoch of the cluster").await;
+    let decided = change.begin(node.data_dir());
+    let started = node.start_running().await;
+    decided.map_err(internal)?;
+    started.map_err(internal)?;
+    progress.step(format!("Serving in epoch {}...", change.epoch_counter));
+    node.need_member()?.until_active().await
+}

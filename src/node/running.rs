@@ -1,0 +1,207 @@
+//! What runs while a node takes part in its cluster. `ha stop` or the end of the process ends all of it.
+
+use super::follow_settings::FollowSettings;
+use super::ports::{Ports, own_address};
+use super::process::Process;
+use super::served::Served;
+use super::site::Site;
+use super::sync::UpstreamKeeper;
+use super::{address, certificates, news, supervisor};
+use anyhow::{Context, Result};
+use config::NodeRole;
+use ha::digests::{self, Compare};
+use ha::fence::Fencer;
+use ha::finding::Reporter;
+use ha::member::LocalMember;
+use ha::renewal::Renewal;
+use ha::{alerts, epoch, gray, keeper, leave, moved, probe, sealing, takeover};
+use pki::seal::Sealer;
+use product::ProductContext;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::watch;
+use tokio_util::task::TaskTracker;
+use vip::Stage;
+
+/// How long all parts may take to end before they are cut off.
+const SHUTDOWN: Duration = Duration::from_secs(10);
+
+pub struct Running {
+    pub member: Arc<LocalMember>,
+    /// The connection to central. A witness has none.
+    pub upstream: Option<Arc<UpstreamKeeper>>,
+    /// The tasks, and all others who hold the member.
+    tasks: TaskTracker,
+}
+
+impl Running {
+    /// # Errors
+    /// When the store cannot be opened, a port is in use, or the identity cannot be used. Then nothing runs.
+    pub async fn start(process: &Process) -> Result<Self> {
+        let tasks = TaskTracker::new();
+        let Process { config, clock, host, ledger, .. } = process;
+        let member =
+            LocalMember::start(config.load_full(), clock.clone(), host.clone(), ledger.clone(), &tasks).await?;
+        ledger.on(member.ledger());
+        let mut running = Self { member: Arc::new(member), upstream: None, tasks };
+        if running.member.config.role == NodeRole::Data
+            && let Err(error) = running.run_data_node(process)
+        {
+            ledger.off("this node could not start");
+            running.shutdown().await;
+            return Err(error);
+        }
+        running.run_member(process);
+        Ok(running)
+    }
+
+    /// The tasks of every member, also of a witness.
+    fn run_member(&self, process: &Process) {
+        let reporter = || Reporter::new(self.member.identity.clone(), process.findings.clone());
+        self.spawn(|m| async move { gray::watch(&m.replica, &m.health, &m.failed, &m.clock).await });
+        self.spawn(|m| async move { moved::follow(&m.replica).await });
+        self.spawn(|m| async move {
+            let LocalMember { certificate, node_tls, replica, health, .. } = &*m;
+            Renewal { certificate, node_tls, replica, health }.run().await;
+        });
+        self.spawn_with(reporter(), |m, reporter| async move {
+            let LocalMember { replica, health, failed, clock, .. } = &*m;
+            Compare { replica, health, failed, reporter, clock }.run().await;
+        });
+        self.spawn_with(reporter(), |m, reporter| async move { leave::watch_retirement(&m.replica, reporter).await });
+        self.spawn_with(reporter(), |m, reporter| async move {
+            epoch::watch(&m.config.data_dir, &m.replica, &m.conflict, reporter).await;
+        });
+        if self.member.replica.options().rejoining {
+            self.spawn(|m| async move { epoch::rejoined(&m.config.data_dir, &m.replica).await });
+        }
+        self.spawn_with(process.fatal.clone(), end_on_failure);
+    }
+
+    /// The ports and the tasks of a node that can become active.
+    fn run_data_node(&mut self, process: &Process) -> Result<()> {
+        let member = self.member.clone();
+        let config = &member.config;
+        let sealer = member.identity.sealer.clone().context("a data node without its sealing key")?;
+        let served = Served::new(&member.replica);
+
+        // The ports: on the own address now, and on the virtual address while this node is active.
+        let ports = Arc::new(self.ports(process, sealer.clone(), &served)?);
+        let own = SocketAddr::new(own_address(config.https.product.ip(), config.address), config.https.product.port());
+        ports.open(&[own.ip()], member.ended.child_token()).context("opening the HTTPS ports")?;
+        let (vip, wanted) = watch::channel(Vec::new());
+        if let Some(socket) = process.supervisor.clone() {
+            self.tasks.spawn(supervisor::inform(socket, member.replica.clone(), wanted.clone(), member.ended.clone()));
+        }
+        let (removed, findings) = address::hold(&member, served.clone(), ports.clone(), wanted)?;
+        self.tasks.spawn(removed);
+        self.spawn(|m| async move { address::note(&m.replica, &m.sightings, findings).await });
+        self.spawn(|m| async move {
+            let LocalMember { replica, identity, config, clock, .. } = &*m;
+            FollowSettings { identity, address: config.address, clock, ports, vip }.run(replica).await;
+        });
+        self.spawn(|m| async move { probe::watch_own_port(&m.replica, &m.identity, &m.health, own).await });
+
+        // Becoming active.
+        let promotion = epoch::life_to_begin(&config.data_dir);
+        self.spawn_with(process.metrics.clone(), |m, metrics| async move {
+            takeover::follow(&m.replica, &metrics, promotion).await;
+        });
+        self.spawn(|m| async move { epoch::conclude(&m.config.data_dir, &m.replica, &served.ready).await });
+        if let Some(fence) = config.fence.clone() {
+            let reporter = Reporter::new(member.identity.clone(), process.findings.clone());
+            self.spawn(|m| async move {
+                let LocalMember { replica, failed, clock, config, .. } = &*m;
+                Fencer { fence: &fence, replica, failed, reporter, clock, own: config.raft.listen.ip() }.run().await;
+            });
+        }
+
+        // The work of the active node.
+        self.spawn(|m| async move { keeper::keep(&m.replica, &m.excused).await });
+        self.spawn(|m| async move { sealing::keep(&m.certificate, &m.node_tls, &m.replica, &m.store).await });
+        self.spawn(|m| async move { alerts::keep(&m.replica, &m.conflict, &m.sightings).await });
+        self.spawn(|m| async move { digests::mark(&m.replica, &m.store).await });
+        self.spawn(|m| async move { certificates::keep_revocation_list(&m.replica, &m.clock).await });
+        let upstream = Arc::new(UpstreamKeeper::new(member.ledger(), sealer, member.clock.clone()));
+        self.upstream = Some(upstream.clone());
+        self.spawn(|m| async move { upstream.run(&m.replica).await });
+        self.tasks.spawn(news::tell(member.store.clone(), member.ended.clone()));
+        Ok(())
+    }
+
+    fn ports(&self, process: &Process, sealer: Sealer, served: &Served) -> Result<Ports> {
+        let LocalMember { config, identity, clock, .. } = &*self.member;
+        let state = self.member.state();
+        let now = state.time(clock());
+        let routers = product::routers(ProductContext {
+            ledger: process.ledger.clone(),
+            serving: Arc::new(served.clone()),
+            sealer,
+            metrics: process.metrics.clone(),
+            clock: clock.clone(),
+        });
+        self.spawn(|_| routers.leases.watch());
+        Ok(Ports {
+            product: config.https.product.port(),
+            product_router: routers.product,
+            product_tls: Ports::tls(&certificates::for_products(identity, config.address, &state, now)?)?,
+            gui: config.https.gui.port(),
+            site: Site::open(&process.sites, Some(served.clone())),
+            gui_tls: Ports::tls(&certificates::for_browsers(identity, config.address, &state, now)?)?,
+            crl: config.https.crl.map(|listen| listen.port()),
+            crl_router: routers.crl,
+        })
+    }
+
+    /// Runs a task until the member ends. It is then dropped, so each of its steps must be safe to repeat.
+    fn spawn<F: Future<Output = ()> + Send + 'static>(&self, task: impl FnOnce(Arc<LocalMember>) -> F) {
+        self.tasks.spawn(self.member.ended.clone().run_until_cancelled_owned(task(self.member.clone())));
+    }
+
+    fn spawn_with<T, F: Future<Output = ()> + Send + 'static>(
+        &self,
+        with: T,
+        task: impl FnOnce(Arc<LocalMember>, T) -> F,
+    ) {
+        self.spawn(|member| task(member, with));
+    }
+
+    /// Ends all parts, starting with the address, and waits for them.
+    pub async fn shutdown(self) {
+        let Self { member, upstream, tasks } = self;
+        let replica = member.replica.clone();
+        let store = member.store.clone();
+        member.ended.cancel();
+        drop((member, upstream));
+        tasks.close();
+        let ended = async {
+            tasks.wait().await;
+            replica.shutdown().await;
+            // This blocks until the last write of the image.
+            if tokio::task::spawn_blocking(move || store.close()).await.is_err() {
+                tracing::error!("the store did not close cleanly");
+            }
+        };
+        if tokio::time::timeout(SHUTDOWN, ended).await.is_err() {
+            tracing::error!("the running part did not end within {SHUTDOWN:?}");
+        }
+    }
+}
+
+/// If the store fails or Raft ends, the process ends. Then the address is removed at once, the peers take over, and a
+/// restart may solve the problem.
+async fn end_on_failure(member: Arc<LocalMember>, fatal: watch::Sender<Option<String>>) {
+    let mut failed = member.store.failed();
+    let why = tokio::select! {
+        biased;
+        why = failed.wait_for(Option::is_some) => match why.ok().and_then(|w| w.clone()) {
+            Some(why) => format!("the store failed: {why}"),
+            None => return,
+        },
+        why = member.replica.until_ended() => format!("Raft has ended: {why}"),
+    };
+    tracing::error!(why, "this node stops serving, and its process ends");
+    member.ended.cancel();
+    fatal.send_replace(Some(why));
+}

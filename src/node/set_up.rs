@@ -1,0 +1,161 @@
+//! Gives a node its data: new, from a cluster that it joins, from a backup, or from data that was set aside.
+
+use super::boot::resume;
+use super::lifecycle::Node;
+use super::own_ports::open_ports;
+use super::ports::own_address;
+use backup::Backup;
+use calls::{Initialize, Progress};
+use config::{ADMIN_PORT, Config, FIRST_NAME, NodeRole, is_label};
+use ha::commands::internal;
+use ha::facts::look;
+use ha::join::{self, Joiner};
+use ha::pairing::PairingError;
+use ha::set_aside::{self, set_aside};
+use ha::{founder, restore};
+use net::{AdminError, Kind};
+use pki::pairing::PairingCode;
+use proto::admin::{InitializeReply, ProvisionRequest};
+use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
+
+pub async fn initialize(node: &Node, request: Initialize) -> Result<InitializeReply, AdminError> {
+    let _changing = node.changing.lock().await;
+    node.uninitialised()?;
+    let before = node.config();
+    let name = request.node_name.as_deref().or(before.said_name()).unwrap_or(FIRST_NAME);
+    let config = Arc::new(set_up(&before, name, NodeRole::Data)?);
+    drop(open_ports(node, &config)?);
+    node.process.config.store(config.clone());
+    let identity = founder::fresh_identity(&config, node.now()).map_err(internal)?;
+    std::fs::create_dir_all(node.data_dir()).map_err(internal)?;
+    identity.create(node.data_dir()).map_err(internal)?;
+    node.start_running().await.map_err(internal)?;
+    let server_uid = founder::found(&*node.need_member()?, request).await?;
+    let pages = SocketAddr::new(own_address(config.https.gui.ip(), config.address), config.https.gui.port());
+    Ok(InitializeReply { server_uid, pages: format!("https://{pages}") })
+}
+
+pub async fn provision(node: &Node, request: ProvisionRequest, progress: &Progress) -> Result<(), AdminError> {
+    let _changing = node.changing.lock().await;
+    if !request.replace {
+        node.uninitialised()?;
+    }
+    let config = node.config();
+    let given = Some(request.name).filter(|name| !name.is_empty());
+    let name = given.or_else(|| config.said_name().map(Into::into));
+    let role = if request.witness { NodeRole::Witness } else { NodeRole::Data };
+    let planned = set_up(&config, name.as_ref().unwrap_or(&config.name), role)?;
+    let code = PairingCode::parse(&request.code).ok_or_else(|| {
+        AdminError::new(Kind::Invalid, "this is not a valid pairing code")
+            .hint("enter the code from `licraft ha generate-keys`: eight groups of four characters")
+    })?;
+    let ports = open_ports(node, &planned)?;
+    let joiner = Joiner {
+        name,
+        public_address: config.address.to_string(),
+        cluster_address: config.raft.listen.to_string(),
+        witness: request.witness,
+        version: env!("CARGO_PKG_VERSION").into(),
+    };
+    let at = match request.join.parse::<IpAddr>() {
+        Ok(address) => SocketAddr::new(address, ADMIN_PORT).to_string(),
+        Err(_) => request.join,
+    };
+    progress.step(format!("Joining the cluster at {at}..."));
+    let (identity, peer) = join::join(&at, &code, joiner).await.map_err(not_let_in)?;
+    std::fs::create_dir_all(node.data_dir()).map_err(internal)?;
+    if request.replace {
+        node.stop_running("this node is being provisioned again").await;
+        if let Some(kept) = set_aside(node.data_dir(), node.now(), "provisioned again").map_err(internal)? {
+            progress.step(format!("The old data of this node is now in {}.", kept.display()));
+        }
+    }
+    progress.step("Writing the keys...");
+    identity.create(node.data_dir()).map_err(internal)?;
+    node.process.config.store(Arc::new(set_up(&config, &identity.file.name, role)?));
+    drop(ports);
+    node.start_running().await.map_err(internal)?;
+    progress.step(format!("{peer} added this node as {}.", identity.file.name));
+    Ok(())
+}
+
+/// Makes this node a separate server with the data of a backup.
+pub async fn restore_backup(node: &Node, backup: Backup, replace: bool, progress: &Progress) -> Result<(), AdminError> {
+    let _changing = node.changing.lock().await;
+    if node.config().role == NodeRole::Witness {
+        return Err(AdminError::new(Kind::State, "a backup cannot be restored on a witness")
+            .hint("run this command on a data node"));
+    }
+    if !replace {
+        node.uninitialised()?;
+    }
+    match node.member() {
+        Some(member) => look(&member.replica).may_begin_anew()?,
+        None if node.is_only_stopped() => {
+            return Err(AdminError::new(Kind::State, "the cluster is stopped on this node")
+                .because("it cannot check whether the other nodes still serve licenses")
+                .hint("run `licraft ha start`, then repeat the command"));
+        }
+        None => {}
+    }
+    progress.step("Preparing the data...");
+    restore::stage_backup(&node.config(), node.now(), backup).await.map_err(internal)?;
+    if node.member().is_some() {
+        progress.step("Stopping this node...");
+    }
+    node.stop_running("a backup is restored").await;
+    set_aside::begin_restore_of_staged(node.data_dir(), set_aside::BACKUP).map_err(internal)?;
+    progress.step("Starting with the backup...");
+    resume(node).await.map_err(internal)?;
+    node.need_member()?.until_active().await
+}
+
+pub async fn restore_set_aside(node: &Node, name: &str, progress: &Progress) -> Result<(), AdminError> {
+    let _changing = node.changing.lock().await;
+    need_kept(node, name)?;
+    if !set_aside::has_keys(node.data_dir(), name) {
+        return Err(AdminError::new(Kind::State, format!("the data {name} cannot be used"))
+            .because("it belongs to a removed node, which has lost the keys of the cluster")
+            .hint("to use this node, provision it again: `licraft ha provision-standby --replace`"));
+    }
+    let kept = set_aside::node(node.data_dir(), name).map_err(internal)?;
+    set_up(&node.config(), &kept.name, kept.role())?;
+    progress.step("Stopping this node...");
+    node.stop_running("other data is restored").await;
+    set_aside::begin_restore(node.data_dir(), name).map_err(internal)?;
+    progress.step(format!("Restoring {name}..."));
+    resume(node).await.map_err(internal)
+}
+
+pub async fn delete_set_aside(node: &Node, name: &str) -> Result<(), AdminError> {
+    let _changing = node.changing.lock().await;
+    need_kept(node, name)?;
+    set_aside::delete(node.data_dir(), name).map_err(internal)
+}
+
+fn need_kept(node: &Node, name: &str) -> Result<(), AdminError> {
+    match set_aside::is_kept(node.data_dir(), name) {
+        true => Ok(()),
+        false => Err(AdminError::new(Kind::NotFound, format!("there is no set-aside data {name} on this node"))
+            .hint("run `licraft ha set-aside list`")),
+    }
+}
+
+/// The configuration of this node after it was set up with `name`.
+fn set_up(config: &Config, name: &str, role: NodeRole) -> Result<Config, AdminError> {
+    if !is_label(name) {
+        return Err(AdminError::new(Kind::Invalid, format!("`{name}` is not a valid node name"))
+            .hint("use lower-case letters, digits and hyphens, as in `primary-node`"));
+    }
+    config.set_up(name, role).map_err(|contradiction| {
+        AdminError::new(Kind::State, contradiction.to_string())
+            .hint("correct `name` and `role` in the node file, or leave them out, and restart the node")
+    })
+}
+
+fn not_let_in(error: PairingError) -> AdminError {
+    AdminError::new(Kind::Unreachable, "the cluster refused this node; nothing was changed")
+        .because(error.to_string())
+        .hint("check the address and the code that `licraft ha generate-keys` printed, or run it again for a new code")
+}

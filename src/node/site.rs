@@ -1,0 +1,43 @@
+//! Hands the listeners for the pages to `gui`. So the node, which the pages call, does not know them.
+
+use super::served::Served;
+use pki::tls::ServerTls;
+use tokio::net::TcpListener;
+use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
+use tokio_util::sync::CancellationToken;
+use tokio_util::task::TaskTracker;
+use tokio_util::task::task_tracker::TaskTrackerToken;
+
+/// The pages of a data node from its start until its end, on all of its addresses.
+pub struct Site {
+    listeners: UnboundedSender<Listening>,
+    /// Not empty while a listener or one of its connections is open.
+    pub tasks: TaskTracker,
+}
+
+/// The other end of a [`Site`].
+pub struct SiteOpened {
+    /// `None` on a retired node.
+    pub served: Option<Served>,
+    pub listeners: UnboundedReceiver<Listening>,
+}
+
+pub struct Listening {
+    pub listener: TcpListener,
+    pub tls: ServerTls,
+    pub until: CancellationToken,
+    pub open: TaskTrackerToken,
+}
+
+// `gui` receives as long as the process runs. After that, a message is dropped, which closes its listener.
+impl Site {
+    pub fn open(sites: &UnboundedSender<SiteOpened>, served: Option<Served>) -> Self {
+        let (sender, listeners) = unbounded_channel();
+        let _ = sites.send(SiteOpened { served, listeners });
+        Self { listeners: sender, tasks: TaskTracker::new() }
+    }
+
+    pub fn serve(&self, listener: TcpListener, tls: ServerTls, until: CancellationToken) {
+        let _ = self.listeners.send(Listening { listener, tls, until, open: self.tasks.token() });
+    }
+}
