@@ -91,6 +91,20 @@ mod tests {
         drop(taken);
         node.start_running().await.unwrap();
 
+        // The status must not block while the holder of the address writes its report.
+        let health = node.member().unwrap().health.clone();
+        let asked = node.clone();
+        let runtime = tokio::runtime::Handle::current();
+        let asking = std::thread::spawn(move || (0..2_000).for_each(|_| drop(runtime.block_on(asked.status()))));
+        let (done, finished) = std::sync::mpsc::channel();
+        std::thread::spawn(move || {
+            while !asking.is_finished() {
+                health.holding.send_if_modified(|_| false);
+            }
+            done.send(()).unwrap();
+        });
+        finished.recv_timeout(std::time::Duration::from_secs(60)).expect("the status and the holder block each other");
+
         let end = Retirement { at: Millis(1), by: "ann".into() };
         carry_out(&node, &before, Finding::Retired(end.clone())).await;
         let now = node.member().expect("the running part continues").identity.clone();

@@ -18,17 +18,22 @@ pub fn of_member(member: &LocalMember, resources: Resources) -> Facts {
     let state = member.state();
     let role = replica.roles().borrow().clone();
     let judged = look(replica);
+    // Not in the expression below: its guards live until its end, and `differing` reads `holding` again. With a writer
+    // waiting in between, that blocks for ever.
+    let vip_held = !member.health.holding.borrow().held.is_empty();
+    let conflict = member.conflict.lock().as_ref().map(|conflict| (conflict.name.clone(), conflict.yields));
+    let stranded = member.stranded.lock().clone();
     Facts {
         epoch: member.identity.file.epoch_counter,
         details: details(replica, &state, resources),
         leader: role.leader,
         changing_since: judged.active.is_none().then(|| millis(role.since)),
         judged,
-        vip_held: !member.health.holding.borrow().held.is_empty(),
+        vip_held,
         failed_actions: member.failed.all(),
         differing: replica.differing(),
-        conflict: member.conflict.lock().as_ref().map(|conflict| (conflict.name.clone(), conflict.yields)),
-        stranded: member.stranded.lock().clone(),
+        conflict,
+        stranded,
         ..in_mode(Mode::Running, &member.config, &state)
     }
 }
