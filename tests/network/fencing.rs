@@ -81,6 +81,7 @@ fn a_node_that_is_cut_off_does_not_fence_the_other_one() {
         let alone = |s: &serde_json::Value| s["vip"]["holder"] == SECONDARY && s["epoch"] == 2;
         cluster.status(SECONDARY, "the address, in a new epoch", alone);
         assert_eq!(fence.asked(), ["primary-node 10.77.0.5"], "the fenced nodes");
+        assert!(cluster.log(PRIMARY).contains("this one may be the cause"), "the log says why it did not fence");
         cluster.request("router-1", 2);
         nets.iter().for_each(|net| cluster.lab.cable(&primary, *net, true));
         cluster.normal();

@@ -48,17 +48,29 @@ impl Fencer<'_> {
     /// Reports when the other node is off.
     pub async fn run(self) {
         let mut turn = None;
+        let mut logged = None;
         let mut unrecorded = Unrecorded::default();
         let mut changes = self.replica.changes(Pace::Normal);
         loop {
             changes.next_or(turn.map(|_| Instant::now() + CHECK_LINK)).await;
             let Some(peer) = lost(self.replica) else {
-                turn = None;
+                (turn, logged) = (None, None);
                 self.failed.set("fence", Vec::new());
                 unrecorded.record(self.replica, "failed-action").await;
                 continue;
             };
-            if self.is_cut_off().await {
+            let problem = self.own_problem().await;
+            if problem != logged
+                && let Some(why) = &problem
+            {
+                tracing::warn!(
+                    node = peer.name,
+                    why,
+                    "the other node is lost, but this one may be the cause; it waits"
+                );
+            }
+            logged = problem;
+            if logged.is_some() {
                 // After this, the other node needs time to connect again.
                 turn = Some(Instant::now() + SECOND);
                 continue;
@@ -84,11 +96,13 @@ impl Fencer<'_> {
         }
     }
 
-    /// Whether this node itself may be the reason for the lost contact.
-    async fn is_cut_off(&self) -> bool {
+    /// Why this node itself may be the reason for the lost contact.
+    async fn own_problem(&self) -> Option<String> {
         let own = self.own;
-        let way = tokio::task::spawn_blocking(move || vip::cut_off(own)).await;
-        !look(self.replica).may_fence() || !matches!(way, Ok(None))
+        let link = tokio::task::spawn_blocking(move || vip::cut_off(own)).await;
+        let facts = look(self.replica);
+        let trouble = || facts.this().and_then(|this| this.trouble.clone()).unwrap_or_else(|| "it is stopping".into());
+        link.unwrap_or_else(|error| Some(error.to_string())).or_else(|| (!facts.may_fence()).then(trouble))
     }
 
     /// Shows the failure in the status. Returns the message for an event, which is recorded
