@@ -1,6 +1,7 @@
 //! The manual: its reference is generated from the program, its commands exist, and its links work.
 
 mod alerts;
+mod architecture;
 mod commands;
 mod links;
 mod settings;

@@ -66,7 +66,9 @@ mod tests {
     fn every_command_in_a_message_of_the_server_is_a_known_step() {
         let src = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
         let mut paths: Vec<PathBuf> =
-            ["base/license", "server/calls", "central", "cluster/ha", "server/pages"].map(|name| src.join(name)).into();
+            ["base/license", "server/calls", "server/upstream", "server/pages", "central", "cluster/ha", "node"]
+                .map(|name| src.join(name))
+                .into();
         let mut found = 0;
         while let Some(path) = paths.pop() {
             let Ok(text) = std::fs::read_to_string(&path) else {

@@ -1,0 +1,76 @@
+//! The page "Architecture" says what `cargo metadata` says.
+
+use super::top;
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+use std::process::Command;
+
+/// The arrows between groups that the page lists as exceptions.
+const EXCEPTIONS: [(&str, &str); 9] = [
+    ("calls", "operations"),
+    ("calls", "backup"),
+    ("pages", "backup"),
+    ("pages", "store"),
+    ("calls", "agent"),
+    ("product", "agent"),
+    ("rest", "legacy"),
+    ("central", "legacy"),
+    ("conformance", "product"),
+];
+
+struct Crate {
+    group: String,
+    uses: BTreeSet<String>,
+}
+
+fn crates() -> BTreeMap<String, Crate> {
+    let mut cargo = Command::new(env!("CARGO"));
+    let output = cargo.current_dir(top()).args(["metadata", "--no-deps", "--format-version=1"]).output().unwrap();
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    let metadata: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
+    let name = |of: &serde_json::Value| of["name"].as_str().unwrap().trim_start_matches("licraft-").to_owned();
+    let packages = metadata["packages"].as_array().unwrap().iter().filter(|package| name(package) != "testkit");
+    let crates = packages.map(|package| {
+        let manifest = Path::new(package["manifest_path"].as_str().unwrap());
+        let folder = manifest.strip_prefix(metadata["workspace_root"].as_str().unwrap()).unwrap();
+        let group = folder.iter().nth(1).map_or("app", |group| group.to_str().unwrap()).to_owned();
+        let all = package["dependencies"].as_array().unwrap().iter();
+        let uses = all.filter(|used| used["path"].is_string() && used["kind"].is_null()).map(name).collect();
+        (name(package), Crate { group, uses })
+    });
+    crates.collect()
+}
+
+fn reaches(crates: &BTreeMap<String, Crate>, from: &str, to: &str) -> bool {
+    crates[from].uses.iter().any(|next| next == to || reaches(crates, next, to))
+}
+
+#[test]
+fn the_drawing_has_the_arrows_of_cargo_and_no_others() {
+    let page = std::fs::read_to_string(top().join("docs/architecture.md")).unwrap();
+    let lines = page.lines().filter_map(|line| line.trim().split_once(" --> "));
+    let drawn: BTreeSet<_> = lines.flat_map(|(from, to)| to.split(" & ").map(move |to| (from, to))).collect();
+    let crates = crates();
+    let all = crates.iter().flat_map(|(from, one)| one.uses.iter().map(move |to| (from.as_str(), to.as_str())));
+    let direct = all.filter(|(from, to)| !crates[*from].uses.iter().any(|other| reaches(&crates, other, to)));
+    assert_eq!(drawn, direct.collect());
+}
+
+#[test]
+fn each_group_uses_only_the_groups_below_it() {
+    let crates = crates();
+    let mut others = BTreeSet::new();
+    for (from, one) in &crates {
+        for to in &one.uses {
+            let allowed = match (one.group.as_str(), crates[to].group.as_str()) {
+                ("app", _) | ("node", "server" | "cluster") | ("sdk", "agent") => true,
+                ("agent" | "sdk", "base") if from != "conformance" => to == "crypto",
+                (own, used) => own == used || used == "base",
+            };
+            others.extend((!allowed).then_some((from.as_str(), to.as_str())));
+        }
+    }
+    assert_eq!(others, EXCEPTIONS.into());
+    let above_raft: Vec<_> = crates.keys().filter(|name| reaches(&crates, name, "raft")).collect();
+    assert_eq!(above_raft, ["ha", "licraft", "node"]);
+}
