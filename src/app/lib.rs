@@ -15,8 +15,20 @@ pub use {
 /// The vendor's server, the documents, and the client that sends them.
 pub mod central {
     pub use ::central::*;
-    pub use documents::{self as document, RefusalReason, next_server_key};
+    pub use documents::{self as document, RefusalReason};
     pub use upstream::*;
+
+    /// [`documents::next_server_key`], with the error type of release 0.1.
+    ///
+    /// # Errors
+    /// When the old key cannot be decrypted, or the new one cannot be created.
+    pub fn next_server_key(
+        own: &license::ServerKey,
+        sealer: &pki::seal::Sealer,
+        sealing_key: license::SealingKeyId,
+    ) -> Result<license::ServerKey, UpstreamError> {
+        Ok(documents::next_server_key(own, sealer, sealing_key)?)
+    }
 }
 
 /// How the cluster stays up, and the supervisor of a node.
