@@ -1,5 +1,6 @@
 //! Chooses the certificates of the HTTPS ports for products and for browsers.
 
+use super::ports::Ports;
 use ha::identity::NodeIdentity;
 use ledger::Ledger;
 use license::{
@@ -54,7 +55,7 @@ pub(super) fn for_products(
             Err(error) => tracing::error!(%error, "the key of central's certificate cannot be opened"),
         }
     }
-    from_cluster_ca(identity, address, settings, now)
+    Ports::certificate(identity, address, settings, now)
 }
 
 /// The certificate for browsers: the imported one until it expires, otherwise one from the cluster CA.
@@ -75,23 +76,25 @@ pub(super) fn for_browsers(
             Err(error) => tracing::error!(%error, "the key of the certificate for browsers cannot be opened"),
         }
     }
-    from_cluster_ca(identity, address, state.settings(), now)
+    Ports::certificate(identity, address, state.settings(), now)
 }
 
-/// Issues a certificate for all names of this node: its address, the virtual addresses and the host common name.
-///
-/// # Errors
-/// When the node has no CA, or a name is not allowed in a certificate.
-pub fn from_cluster_ca(
-    identity: &NodeIdentity,
-    address: IpAddr,
-    settings: &Settings,
-    now: Millis,
-) -> Result<TlsIdentity, PkiError> {
-    let authority = identity.authority().ok_or(PkiError::Key("a witness has no CA"))?;
-    let mut own = issue(&authority, identity, address, settings, now)?;
-    own.chain.extend(identity.ca.load().chain());
-    Ok(own)
+impl Ports {
+    /// Issues a certificate for all names of this node: its address, the virtual addresses and the host common name.
+    ///
+    /// # Errors
+    /// When the node has no CA, or a name is not allowed in a certificate.
+    pub fn certificate(
+        identity: &NodeIdentity,
+        address: IpAddr,
+        settings: &Settings,
+        now: Millis,
+    ) -> Result<TlsIdentity, PkiError> {
+        let authority = identity.authority().ok_or(PkiError::Key("a witness has no CA"))?;
+        let mut own = issue(&authority, identity, address, settings, now)?;
+        own.chain.extend(identity.ca.load().chain());
+        Ok(own)
+    }
 }
 
 /// The same from any authority, without its chain.

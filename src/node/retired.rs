@@ -1,7 +1,6 @@
 //! A node that was removed from its cluster. It no longer has the keys of the cluster. It shows its last data on its
 //! own address, and changes nothing.
 
-use super::certificates;
 use super::lifecycle::{CLOSE, Node, RETIRED};
 use super::ports::{Ports, listen, own_address};
 use super::site::Site;
@@ -86,7 +85,7 @@ fn keep_for_pages(node: &Node, identity: &NodeIdentity) -> Result<()> {
         return Ok(());
     }
     let alone = Settings { vip: Vec::new(), host_common_name: String::new(), ..Settings::default() };
-    let cert = certificates::from_cluster_ca(identity, config.address, &alone, node.now())?;
+    let cert = Ports::certificate(identity, config.address, &alone, node.now())?;
     identity::keep_page_key(node.data_dir(), &cert)?;
     let state = node.state();
     let hash =

@@ -5,11 +5,12 @@ use std::path::Path;
 use syn::{Attribute, Fields, FnArg, ImplItem, Item, Signature, UseTree, Visibility};
 use testkit::pins::{Facts, assert_breaks, assert_grows, check};
 
-#[allow(unused_imports, reason = "it is enough that this compiles")]
-use licraft::{
-    agent, backup, calls, central, cli, config, demo, grpc, ha, license, listing, machine, net, node, pages, pki,
-    product, proto, raft, rest, simulate, store, telemetry, vip,
-};
+/// The exports of release 0.1, and their methods that are not generic.
+#[allow(unused, reason = "it is enough that this compiles")]
+fn exports() {
+    use licraft::agent;
+    include!("../golden/0.1/exports.rs");
+}
 
 /// Products write these as literals, so a new field breaks them.
 const LITERALS: [&str; 4] = ["Product", "Now", "LicenseCount", "DeviceMember"];
