@@ -13,6 +13,8 @@ use pki::jws::PublicKey;
 pub struct Refusal {
     pub reason: RefusalReason,
     pub message: String,
+    /// For forms: the value that is wrong, as the message calls it. Empty if it is not one value.
+    pub field: &'static str,
 }
 
 /// The errors of a request.
@@ -40,7 +42,11 @@ impl From<DocumentError> for CentralError {
 pub(super) type Result<T> = std::result::Result<T, CentralError>;
 
 pub(super) fn refused(reason: RefusalReason, message: impl Into<String>) -> CentralError {
-    Refusal { reason, message: message.into() }.into()
+    Refusal { reason, message: message.into(), field: "" }.into()
+}
+
+pub(super) fn invalid(field: &'static str, message: impl Into<String>) -> CentralError {
+    Refusal { reason: RefusalReason::Invalid, message: message.into(), field }.into()
 }
 
 pub(super) fn account_exists(body: &RegistrationRequest) -> CentralError {
@@ -76,18 +82,18 @@ pub(super) fn account_closed(account: &AccountRecord) -> CentralError {
 }
 
 /// Checks a name. Names appear in keys, certificates and tables, where `/` separates them.
-pub(super) fn check_name(what: &str, name: &str) -> Result<()> {
+pub(super) fn check_name(what: &'static str, name: &str) -> Result<()> {
     if name.contains('/') {
-        return Err(refused(RefusalReason::Invalid, format!("the {what} must not contain \"/\"")));
+        return Err(invalid(what, format!("the {what} must not contain \"/\"")));
     }
     check_text(what, name)
 }
 
 /// Checks that the text is one line without spaces at its ends.
-pub(super) fn check_text(what: &str, text: &str) -> Result<()> {
+pub(super) fn check_text(what: &'static str, text: &str) -> Result<()> {
     if text.is_empty() || text.trim() != text || text.len() > MAX_NAME || text.chars().any(char::is_control) {
-        return Err(refused(
-            RefusalReason::Invalid,
+        return Err(invalid(
+            what,
             format!("the {what} must have 1 to {MAX_NAME} bytes, no control characters, and no space at its ends"),
         ));
     }

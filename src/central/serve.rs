@@ -190,7 +190,9 @@ pub async fn ask(dir: &Path, request: &AdminRequest) -> Result<AdminReply, Serve
     }
     let problem: Problem = response.json().await.map_err(|e| failed(&e))?;
     match RefusalReason::of(&problem) {
-        Some(reason) => Err(CentralError::from(Refusal { reason, message: problem.detail }).into()),
+        Some(reason) => {
+            Err(CentralError::from(Refusal { reason, message: problem.detail, field: problem.field }).into())
+        }
         None => Err(failed(&problem.detail)),
     }
 }

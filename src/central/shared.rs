@@ -47,9 +47,9 @@ impl Shared {
             Err(panic) => return Err(Problem::failed(format!("the request was not carried out: {panic}"))),
         };
         match error {
-            CentralError::Refused(Refusal { reason, message }) => {
+            CentralError::Refused(Refusal { reason, message, field }) => {
                 tracing::info!(reason = reason.as_str(), message, "refused");
-                Err(reason.problem(message))
+                Err(reason.problem(message).at(field))
             }
             CentralError::Store(error) => {
                 tracing::error!(%error, "the store failed; central stops");

@@ -174,17 +174,22 @@ impl Node {
             return waiting.error();
         }
         if let Some(why) = self.halted() {
-            return AdminError::new(Kind::State, "this node has stopped").because(why).hint("run `licraft ha remove` with its name on the active node, then provision this node again with --replace");
+            return AdminError::new(Kind::State, "this node has stopped")
+                .because(why)
+                .run("ha remove")
+                .then(" with its name on the active node, then provision this node again with --replace");
         }
         match self.idle_mode() {
-            Mode::Uninitialised => AdminError::new(Kind::Uninitialised, "this node has no data yet").hint(
-                "run `licraft init` for a new server, `licraft ha provision-standby` to join a cluster, or `licraft \
-                 backup restore`",
-            ),
+            Mode::Uninitialised => AdminError::new(Kind::Uninitialised, "this node has no data yet")
+                .run("init")
+                .then(" for a new server, ")
+                .command("ha provision-standby")
+                .then(" to join a cluster, or ")
+                .command("backup restore"),
             Mode::Retired => AdminError::new(Kind::State, "this node is retired")
-                .hint("provision this node again with `licraft ha provision-standby --replace`"),
-            _ => AdminError::new(Kind::NotRunning, "cluster is not currently running on this node")
-                .hint("run `licraft ha start`"),
+                .hint("provision this node again")
+                .with("ha provision-standby --replace"),
+            _ => AdminError::new(Kind::NotRunning, "cluster is not currently running on this node").run("ha start"),
         }
     }
 
@@ -195,10 +200,9 @@ impl Node {
             false => Ok(()),
             true => Err(AdminError::new(Kind::State, "this node already has the data of a server")
                 .because(format!("{} is in use", self.data_dir().display()))
-                .hint(
-                    "to set this data aside, add --replace to `licraft ha provision-standby`, `ha provision-witness` \
-                     or `backup restore`",
-                )),
+                .hint("to set this data aside, add --replace to ")
+                .command("ha provision-standby")
+                .then(", `ha provision-witness` or `backup restore`")),
         }
     }
 }

@@ -84,9 +84,12 @@ impl ClusterControl for Node {
             return member.unless_ended(leave::end_cluster(&member, actor, &progress)).await;
         }
         let active = member.active_node().ok_or_else(|| {
-            member.not_active().hint(
-                "start the other nodes first; if they are lost, run `licraft ha promote` and then `licraft ha teardown`",
-            )
+            member
+                .not_active()
+                .hint("start the other nodes first; if they are lost, ")
+                .run("ha promote")
+                .then(" and then ")
+                .command("ha teardown")
         })?;
         drop(member);
         leave::request_removal(active, actor, &progress).await?;

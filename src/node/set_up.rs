@@ -48,7 +48,9 @@ pub async fn provision(node: &Node, request: ProvisionRequest, progress: &Progre
     let planned = set_up(&config, name.as_ref().unwrap_or(&config.name), role)?;
     let code = PairingCode::parse(&request.code).ok_or_else(|| {
         AdminError::new(Kind::Invalid, "this is not a valid pairing code")
-            .hint("enter the code from `licraft ha generate-keys`: eight groups of four characters")
+            .hint("enter the code from ")
+            .command("ha generate-keys")
+            .then(": eight groups of four characters")
     })?;
     let ports = open_ports(node, &planned)?;
     let joiner = Joiner {
@@ -95,7 +97,8 @@ pub async fn restore_backup(node: &Node, backup: Backup, replace: bool, progress
         None if node.is_only_stopped() => {
             return Err(AdminError::new(Kind::State, "the cluster is stopped on this node")
                 .because("it cannot check whether the other nodes still serve licenses")
-                .hint("run `licraft ha start`, then repeat the command"));
+                .run("ha start")
+                .then(", then repeat the command"));
         }
         None => {}
     }
@@ -117,7 +120,8 @@ pub async fn restore_set_aside(node: &Node, name: &str, progress: &Progress) -> 
     if !set_aside::has_keys(node.data_dir(), name) {
         return Err(AdminError::new(Kind::State, format!("the data {name} cannot be used"))
             .because("it belongs to a removed node, which has lost the keys of the cluster")
-            .hint("to use this node, provision it again: `licraft ha provision-standby --replace`"));
+            .hint("to use this node, provision it again: ")
+            .command("ha provision-standby --replace"));
     }
     let kept = set_aside::node(node.data_dir(), name).map_err(internal)?;
     set_up(&node.config(), &kept.name, kept.role())?;
@@ -138,7 +142,7 @@ fn need_kept(node: &Node, name: &str) -> Result<(), AdminError> {
     match set_aside::is_kept(node.data_dir(), name) {
         true => Ok(()),
         false => Err(AdminError::new(Kind::NotFound, format!("there is no set-aside data {name} on this node"))
-            .hint("run `licraft ha set-aside list`")),
+            .run("ha set-aside list")),
     }
 }
 
@@ -157,5 +161,7 @@ fn set_up(config: &Config, name: &str, role: NodeRole) -> Result<Config, AdminEr
 fn not_let_in(error: PairingError) -> AdminError {
     AdminError::new(Kind::Unreachable, "the cluster refused this node; nothing was changed")
         .because(error.to_string())
-        .hint("check the address and the code that `licraft ha generate-keys` printed, or run it again for a new code")
+        .hint("check the address and the code that ")
+        .command("ha generate-keys")
+        .then(" printed, or run it again for a new code")
 }

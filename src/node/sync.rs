@@ -37,7 +37,8 @@ impl UpstreamKeeper {
         let Settings { vendor_root: pem, proxy, proxy_login, .. } = state.settings().clone();
         if pem.is_empty() {
             return Err(AdminError::new(Kind::State, "no vendor root was imported, so central cannot be trusted")
-                .hint("run `licraft settings set vendor-root @FILE` with the file the vendor gave you"));
+                .run("settings set vendor-root @FILE")
+                .then(" with the file the vendor gave you"));
         }
         let mut current = self.current.lock();
         if let Some((known, upstream)) = &*current

@@ -43,9 +43,15 @@ fn named(kind: &Type) -> String {
     }
 }
 
-/// The types of the fields, without those of the next version.
+/// The types of the fields, without those of the next version and those that are not stored.
 fn fields(fields: &Fields) -> Vec<String> {
-    fields.iter().filter(|field| !has(&field.attrs, "cfg", "next")).map(|field| named(&field.ty)).collect()
+    let skipped =
+        |field: &syn::Field| field.attrs.iter().any(|a| a.meta.to_token_stream().to_string() == "serde (skip)");
+    fields
+        .iter()
+        .filter(|field| !has(&field.attrs, "cfg", "next") && !skipped(field))
+        .map(|field| named(&field.ty))
+        .collect()
 }
 
 fn types() -> Types {

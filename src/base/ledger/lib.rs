@@ -56,13 +56,15 @@ impl From<ProposeError> for AdminError {
         let message = error.to_string();
         match error {
             ProposeError::NotActive { .. } => AdminError::new(Kind::NotActive, message)
-                .hint("repeat the command; if the problem continues, check `licraft ha status`"),
+                .hint("repeat the command; if the problem continues, check ")
+                .command("ha status"),
             ProposeError::Busy { .. } => AdminError::new(Kind::Busy, message).hint("repeat the command in a moment"),
             ProposeError::Unknown { .. } => AdminError::new(Kind::Unknown, message)
                 .hint("check if the change was made before you repeat the command"),
-            ProposeError::Stopped { .. } => {
-                AdminError::new(Kind::NotRunning, message).hint("check `licraft ha status` and the log of the node")
-            }
+            ProposeError::Stopped { .. } => AdminError::new(Kind::NotRunning, message)
+                .hint("check ")
+                .command("ha status")
+                .then(" and the log of the node"),
         }
     }
 }

@@ -143,19 +143,36 @@ impl fmt::Display for RefusedLicense {
 }
 
 /// A refusal: a stable reason, and a sentence with the problem and the solution.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Eq, Serialize, Deserialize)]
 pub struct Refusal {
     pub reason: Reason,
     pub message: String,
+    /// The field of the request, or the setting, whose value is wrong. It is no part of the state.
+    #[serde(skip)]
+    pub field: &'static str,
+}
+
+impl PartialEq for Refusal {
+    fn eq(&self, other: &Self) -> bool {
+        self.reason == other.reason && self.message == other.message
+    }
 }
 
 impl Refusal {
+    pub(crate) fn new(reason: Reason, message: impl Into<String>) -> Self {
+        Self { reason, message: message.into(), field: "" }
+    }
+
+    pub(crate) fn at(self, field: &'static str) -> Self {
+        Self { field, ..self }
+    }
+
     /// The record has changed since the caller read it.
     #[must_use]
     pub fn changed() -> Self {
         let message = "It was changed after you read it, and your change was not made; read it again, then repeat the \
                        change if it is still right.";
-        Self { reason: Reason::Changed, message: message.to_owned() }
+        Self::new(Reason::Changed, message)
     }
 }
 

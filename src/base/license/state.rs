@@ -64,7 +64,7 @@ impl State {
         }
         let message =
             "This request id was used for another request, and this one was not carried out; give each its own.";
-        Some(Outcome::Refused(Refusal { reason: Reason::RequestIdReused, message: message.to_owned() }))
+        Some(Outcome::Refused(Refusal::new(Reason::RequestIdReused, message)))
     }
 
     pub fn accounts(&self) -> impl Iterator<Item = &Account> + Send + '_ {

@@ -70,6 +70,6 @@ impl State {
             return Ok(());
         }
         let message = "Some nodes of this cluster run an older version of licraft that cannot do this. Update all nodes, then try again.";
-        Err(Refusal { reason: Reason::State, message: message.into() })
+        Err(Refusal::new(Reason::State, message))
     }
 }

@@ -20,8 +20,23 @@ pub struct AdminError {
     pub message: String,
     /// The cause, or empty if it is not known.
     pub why: String,
-    /// What to do next. It may be empty.
+    /// What to do next, in the words of the command line. It may be empty.
     pub hint: String,
+    /// The field of the request, or the setting, whose value is wrong. Empty if it is not one value.
+    pub field: &'static str,
+    /// The parts of `hint`.
+    next: Box<[Next]>,
+}
+
+/// A part of the next step. Commands are without `licraft`. A page shows the page that does the same instead.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Next {
+    Text(String),
+    Command(String),
+    /// "run COMMAND"
+    Run(String),
+    /// " with COMMAND"
+    With(String),
 }
 
 /// Stable kinds of failure.
@@ -105,7 +120,7 @@ impl Kind {
 impl AdminError {
     /// An error without cause or hint. [`Self::because`] and [`Self::hint`] add them.
     pub fn new(kind: Kind, message: impl Into<String>) -> Self {
-        Self { kind, message: message.into(), why: String::new(), hint: String::new() }
+        Self { kind, message: message.into(), why: String::new(), hint: String::new(), field: "", next: Box::default() }
     }
 
     #[must_use]
@@ -114,8 +129,61 @@ impl AdminError {
     }
 
     #[must_use]
+    pub fn at(self, field: &'static str) -> Self {
+        Self { field, ..self }
+    }
+
+    #[must_use]
+    pub fn with_kind(self, kind: Kind) -> Self {
+        Self { kind, ..self }
+    }
+
+    /// Starts the next step anew.
+    #[must_use]
     pub fn hint(self, hint: impl Into<String>) -> Self {
-        Self { hint: hint.into(), ..self }
+        Self { hint: String::new(), next: Box::default(), ..self }.then(hint)
+    }
+
+    #[must_use]
+    pub fn then(self, text: impl Into<String>) -> Self {
+        let text = text.into();
+        if text.is_empty() { self } else { self.add(Next::Text(text)) }
+    }
+
+    #[must_use]
+    pub fn command(self, command: impl Into<String>) -> Self {
+        self.add(Next::Command(command.into()))
+    }
+
+    #[must_use]
+    pub fn run(self, command: impl Into<String>) -> Self {
+        self.add(Next::Run(command.into()))
+    }
+
+    #[must_use]
+    pub fn with(self, command: impl Into<String>) -> Self {
+        self.add(Next::With(command.into()))
+    }
+
+    fn add(mut self, part: Next) -> Self {
+        self.hint += &part.to_string();
+        Self { next: self.next.into_iter().chain([part]).collect(), ..self }
+    }
+
+    #[must_use]
+    pub fn next(&self) -> &[Next] {
+        &self.next
+    }
+}
+
+impl std::fmt::Display for Next {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self {
+            Self::Text(text) => f.write_str(text),
+            Self::Command(command) => write!(f, "`licraft {command}`"),
+            Self::Run(command) => write!(f, "run `licraft {command}`"),
+            Self::With(command) => write!(f, " with `licraft {command}`"),
+        }
     }
 }
 
@@ -144,7 +212,7 @@ impl From<Status> for AdminError {
             let bytes = status.metadata().get_bin(key).and_then(|v| v.to_bytes().ok());
             bytes.map(|b| String::from_utf8_lossy(&b).into_owned()).unwrap_or_default()
         };
-        Self { kind, message: status.message().to_owned(), why: text(WHY_KEY), hint: text(HINT_KEY) }
+        Self::new(kind, status.message()).because(text(WHY_KEY)).hint(text(HINT_KEY))
     }
 }
 
@@ -163,7 +231,7 @@ impl From<Refusal> for AdminError {
             Reason::NotInitialized => Kind::Uninitialised,
             _ => Kind::State,
         };
-        Self::new(kind, refusal.message)
+        Self::new(kind, refusal.message).at(refusal.field)
     }
 }
 

@@ -10,7 +10,7 @@ mod problem;
 mod source;
 
 pub use connect::{channel, socket_channel};
-pub use error::{AdminError, EXIT_KEY, KIND_KEY, Kind, causes};
+pub use error::{AdminError, EXIT_KEY, KIND_KEY, Kind, Next, causes};
 pub use http::{Limits, Peer, serve_plain, serve_tls};
 pub use limiter::{Limiter, Quota};
 pub use listener::{Aside, Listener, raise_file_limit};

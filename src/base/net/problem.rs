@@ -33,13 +33,17 @@ pub struct Problem {
     /// How long to wait before the next attempt. `Retry-After` has the same time in whole seconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub retry_after_ms: Option<u64>,
+    /// For forms, as in [`AdminError::field`].
+    #[serde(skip)]
+    pub field: &'static str,
 }
 
 impl Problem {
     pub fn new<'a>(kind: impl Into<ProblemType<'a>>, detail: impl Into<String>) -> Self {
         let (code, status, title) = kind.into();
         let (uri, detail) = (format!("urn:licraft:problem:{code}").into(), detail.into());
-        Self { uri, code: code.into(), title: title.into(), status, detail, hint: "".into(), retry_after_ms: None }
+        let (code, title) = (code.into(), title.into());
+        Self { uri, code, title, status, detail, hint: "".into(), retry_after_ms: None, field: "" }
     }
 
     /// The request cannot be read, or has a value that is not allowed.
@@ -94,6 +98,11 @@ impl Problem {
     #[must_use]
     pub fn hint(self, hint: &str) -> Self {
         Self { hint: hint.into(), ..self }
+    }
+
+    #[must_use]
+    pub fn at(self, field: &'static str) -> Self {
+        Self { field, ..self }
     }
 
     /// Sets the wait before the next attempt: a random time between `base_ms` and twice that, so that clients that were

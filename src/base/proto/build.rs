@@ -1,5 +1,6 @@
 //! Compiles the `.proto` files in the top folder without an installed `protoc`.
 
+use heck::ToSnakeCase;
 use protox::prost_reflect::{Cardinality, DescriptorPool, FieldDescriptor, Kind, MessageDescriptor};
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -15,6 +16,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     std::fs::write(Path::new(&out).join("descriptors.bin"), compiler.encode_file_descriptor_set())?;
     std::fs::write(Path::new(&out).join("rows.rs"), rows(&compiler.descriptor_pool())?)?;
     std::fs::write(Path::new(&out).join("needs.rs"), needs(&compiler.descriptor_pool())?)?;
+    std::fs::write(Path::new(&out).join("calls.rs"), calls(&compiler.descriptor_pool())?)?;
     let mut config = prost_build::Config::new();
     config.enable_type_names();
     // It is part of the status of the cluster, which has its own JSON.
@@ -37,6 +39,40 @@ fn needs(pool: &DescriptorPool) -> Result<String, Box<dyn std::error::Error>> {
         }
     }
     Ok(out + "_ => 0 } }")
+}
+
+/// Makes a trait for each admin service, and implements the trait of tonic with it.
+fn calls(pool: &DescriptorPool) -> Result<String, std::fmt::Error> {
+    let rust = |message: MessageDescriptor| match message.full_name() {
+        "google.protobuf.Empty" => "()".to_owned(),
+        _ => format!("admin::{}", message.name()),
+    };
+    let mut out = String::new();
+    for service in pool.services().filter(|service| service.package_name() == "licraft.admin") {
+        let (name, mut own, mut grpc) = (service.name(), String::new(), String::new());
+        for method in service.methods() {
+            let (call, mut input, output) =
+                (method.name().to_snake_case(), rust(method.input()), rust(method.output()));
+            if method.is_client_streaming() {
+                input = format!("tonic::Streaming<{input}>");
+            }
+            let (result, sent, convert) = match method.is_server_streaming() {
+                true => {
+                    writeln!(grpc, "type {}Stream = BoxStream<'static, tonic::Result<{output}>>;", method.name())?;
+                    (format!("Replies<{output}>"), format!("Self::{}Stream", method.name()), ".err_into().boxed()")
+                }
+                false => (output.clone(), output, ""),
+            };
+            let head = format!("fn {call}(&self, request: tonic::Request<{input}>)");
+            writeln!(own, "{head} -> impl Future<Output = Result<{result}, AdminError>> + Send;")?;
+            writeln!(grpc, "async {head} -> tonic::Result<tonic::Response<{sent}>> {{")?;
+            writeln!(grpc, "Ok(tonic::Response::new({name}::{call}(self, request).await?{convert})) }}")?;
+        }
+        writeln!(out, "pub trait {name}: Send + std::marker::Sync + 'static {{ {own} }}")?;
+        let module = name.to_snake_case();
+        writeln!(out, "#[tonic::async_trait] impl<T: {name}> admin::{module}_server::{name} for T {{ {grpc} }}")?;
+    }
+    Ok(out)
 }
 
 /// Implements `Row` for the requests and the rows of all calls that return a list.

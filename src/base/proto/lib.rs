@@ -22,6 +22,18 @@ pub mod pairing {
     tonic::include_proto!("licraft.pairing");
 }
 
+/// The admin services as the process itself calls them. An error becomes a `tonic::Status` only on the wire.
+#[allow(clippy::all, clippy::pedantic, missing_docs)]
+pub mod calls {
+    use crate::admin;
+    use futures::stream::{BoxStream, StreamExt, TryStreamExt};
+    use net::AdminError;
+
+    pub type Replies<T> = BoxStream<'static, Result<T, AdminError>>;
+
+    include!(concat!(env!("OUT_DIR"), "/calls.rs"));
+}
+
 include!(concat!(env!("OUT_DIR"), "/rows.rs"));
 include!(concat!(env!("OUT_DIR"), "/needs.rs"));
 

@@ -56,8 +56,8 @@ pub struct Field {
     hint: Cell,
     unit: &'static str,
     attributes: Vec<(&'static str, String)>,
-    /// Words of errors about this field, in addition to its label and its value.
-    about: &'static [&'static str],
+    /// The field of the request that gets its value, if the names differ.
+    about: &'static str,
     error: Option<AdminError>,
 }
 
@@ -99,7 +99,7 @@ impl Field {
         Self { hint: self.hint.and(hint), ..self }
     }
 
-    pub fn about(self, about: &'static [&'static str]) -> Self {
+    pub fn about(self, about: &'static str) -> Self {
         Self { about, ..self }
     }
 
@@ -125,13 +125,8 @@ impl Field {
         !matches!(self.kind, "hidden" | "fixed")
     }
 
-    /// How clearly a message in lower case is about this field.
-    fn named_in(&self, message: &str) -> usize {
-        let value = self.text().trim().to_lowercase();
-        let words =
-            [format!("`{}`", self.name), self.label.to_lowercase(), format!("\"{value}\""), format!("`{value}`")];
-        let words = words.iter().map(String::as_str).chain(self.about.iter().copied());
-        words.filter(|word| self.is_entered() && word.len() > 2 && message.contains(word)).map(str::len).sum()
+    fn is_at_fault(&self, error: &AdminError) -> bool {
+        self.is_entered() && !error.field.is_empty() && [&self.name, self.about].contains(&error.field)
     }
 }
 
@@ -199,12 +194,7 @@ impl Fields {
                 field.values = values;
             }
         }
-        let message = entered.error.as_ref().map(|error| error.message.to_lowercase()).unwrap_or_default();
-        let named = self
-            .fields
-            .iter_mut()
-            .filter(|field| field.named_in(&message) > 0)
-            .max_by_key(|field| field.named_in(&message));
+        let named = entered.error.as_ref().and_then(|error| self.fields.iter_mut().find(|f| f.is_at_fault(error)));
         *named.map_or(&mut self.error, |field| &mut field.error) = entered.error.take();
         self.folded(false)
     }

@@ -98,13 +98,14 @@ impl Form {
     ///
     /// # Errors
     /// When it is not a number. The error contains `what`.
-    pub fn number(&self, name: &str, what: &str) -> Result<Option<u64>, AdminError> {
+    pub fn number(&self, name: &'static str, what: &str) -> Result<Option<u64>, AdminError> {
         let text = self.get(name);
         match text.trim() {
             "" => Ok(None),
             digits => digits.parse().map(Some).map_err(|_| {
                 AdminError::new(Kind::Invalid, format!("{what} is not a whole number"))
                     .because(format!("it is `{digits}`"))
+                    .at(name)
             }),
         }
     }

@@ -1,4 +1,7 @@
-//! The next steps in hints and alerts. A message names a step by its command; a page shows it as a link.
+//! Next steps in the words of the pages: a command becomes a link to the page that does the same.
+
+use super::cell::{Cell, link, prose};
+use net::{AdminError, Next};
 
 /// Where a user of the pages does the step.
 enum Step {
@@ -49,7 +52,24 @@ pub fn page_for(command: &str) -> Option<(&'static str, &'static str)> {
     }
 }
 
-/// A command is run, and a page is opened.
+/// The next step of an error.
+pub fn next(error: &AdminError) -> Cell {
+    let worded = |part: &Next| {
+        let (before, command) = match part {
+            Next::Text(text) => return prose(text),
+            Next::Command(command) => ("", command),
+            Next::Run(command) => ("open ", command),
+            Next::With(command) => (" in ", command),
+        };
+        match page_for(&format!("licraft {command}")) {
+            Some((title, href)) => Cell::joined([before.into(), link(title, href)], ""),
+            None => prose(&part.to_string()),
+        }
+    };
+    Cell::joined(error.next().iter().map(worded), "")
+}
+
+/// The same for finished sentences: alerts and refusals are replicated state, and other nodes and central send text.
 pub(crate) fn before_link(text: &str) -> String {
     let words = [("run ", "open "), ("Run ", "Open "), (" with ", " in ")];
     words
@@ -61,6 +81,15 @@ pub(crate) fn before_link(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use std::path::{Path, PathBuf};
+
+    #[test]
+    fn the_command_line_and_the_pages_each_word_the_next_step() {
+        let error =
+            net::AdminError::new(net::Kind::State, "no").run("ha start").then(", or add one").with("user create");
+        assert_eq!(error.hint, "run `licraft ha start`, or add one with `licraft user create`");
+        let page = super::next(&error).to_string();
+        assert_eq!(page, r#"run <code>licraft ha start</code>, or add one in <a href="/users">Users</a>"#);
+    }
 
     #[test]
     fn every_command_in_a_message_of_the_server_is_a_known_step() {
@@ -80,8 +109,8 @@ mod tests {
                 .filter(|word| !["\\", "///", "//!"].contains(word))
                 .collect::<Vec<_>>()
                 .join(" ");
-            for (at, _) in text.match_indices("`licraft ") {
-                assert!(super::step(&text[at + 1..]).is_some(), "{}: {:.40}", path.display(), &text[at..]);
+            for rest in ["`licraft ", ".command(\"", ".run(\""].iter().flat_map(|start| text.split(start).skip(1)) {
+                assert!(super::step(&format!("licraft {rest:.40}")).is_some(), "{}: {rest:.40}", path.display());
                 found += 1;
             }
         }

@@ -156,7 +156,7 @@ pub(super) fn check_purchase(
     check_text("license tag", tag)?;
     check_text("license name", name)?;
     if tag.len() > license::MAX_TAG {
-        return Err(refused(RefusalReason::Invalid, format!("a tag has at most {} bytes", license::MAX_TAG)));
+        return Err(crate::refusal::invalid("license tag", format!("a tag has at most {} bytes", license::MAX_TAG)));
     }
     if quantity > MAX_COUNT {
         return Err(refused(RefusalReason::Invalid, format!("the quantity is at most {MAX_COUNT}")));

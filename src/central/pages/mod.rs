@@ -173,7 +173,7 @@ pub fn not_found() -> Response {
 }
 
 fn entered(form: Form, problem: Problem) -> Entered {
-    Entered::refused(form, AdminError::new(Kind::Invalid, problem.detail))
+    Entered::refused(form, AdminError::new(Kind::Invalid, problem.detail).at(problem.field))
 }
 
 fn refused(refusal: &Problem) -> Response {

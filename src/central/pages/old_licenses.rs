@@ -29,14 +29,21 @@ async fn catalog(app: &App, viewer: &Viewer, uri: &Uri, entered: Entered) -> Ans
         all.into_iter().map(row),
     );
     let fields = [
-        field("old", "Serial number").required().hint("For a license file: sha256: and the hash of the file."),
-        field("tag", "License tag").required().hint("If it becomes several licenses, add it once for each."),
-        field("name", "License name").required(),
+        field("old", "Serial number")
+            .about("description")
+            .required()
+            .hint("For a license file: sha256: and the hash of the file."),
+        field("tag", "License tag")
+            .about("license tag")
+            .required()
+            .hint("If it becomes several licenses, add it once for each."),
+        field("name", "License name").about("license name").required(),
         field("quantity", "Quantity")
             .number(0, license::MAX_COUNT, "")
             .required()
             .hint("0 removes this license from the entry."),
         field("smart", "Smart account")
+            .about("smart account")
             .hint("Only this customer can convert it. Use this if serial numbers are easy to guess."),
     ];
     let shell = viewer
@@ -53,22 +60,25 @@ pub async fn show(State(app): State<Arc<App>>, Extension(viewer): Extension<View
     catalog(&app, &viewer, &uri, Entered::default()).await
 }
 
-fn request(form: &Form) -> Result<AdminRequest, &'static str> {
+fn request(form: &Form) -> Result<AdminRequest, Problem> {
     let [description, tag, name, quantity, smart] =
         ["old", "tag", "name", "quantity", "smart"].map(|field| form.get(field).trim().to_owned());
     Ok(AdminRequest::SetOldLicense(SetOldLicense {
-        sha256: description.strip_prefix("sha256:").map_or(Ok(Digest::of_text(&description)), str::parse)?,
+        sha256: description
+            .strip_prefix("sha256:")
+            .map_or(Ok(Digest::of_text(&description)), str::parse)
+            .map_err(|why| Problem::invalid(why).at("old"))?,
         description,
         smart_account: Some(smart).filter(|name| !name.is_empty()),
         tag,
         name,
-        quantity: quantity.parse().map_err(|_| "the quantity is a whole number")?,
+        quantity: quantity.parse().map_err(|_| Problem::invalid("the quantity is a whole number").at("quantity"))?,
         ..SetOldLicense::default()
     }))
 }
 
 pub async fn save(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>, uri: Uri, form: Form) -> Answer {
-    let saved = async { app.shared.admin(viewer.caller(), request(&form).map_err(Problem::invalid)?).await };
+    let saved = async { app.shared.admin(viewer.caller(), request(&form)?).await };
     let Err(problem) = saved.await else { return Ok(see_other(HREF)) };
     catalog(&app, &viewer, &uri, entered(form, problem)).await
 }

@@ -24,8 +24,11 @@ const ORDER: [&str; 6] = ["place", "tag", "name", "quantity", "end", "billing"];
 
 fn customer_page(viewer: &Viewer, entered: Entered) -> Answer {
     let fields = [
-        field("smart", "Smart account").required().hint("The name of the customer."),
-        field("va", "Virtual account").required().hint("A site or a department. One on-prem account can use it."),
+        field("smart", "Smart account").about("smart account").required().hint("The name of the customer."),
+        field("va", "Virtual account")
+            .about("virtual account")
+            .required()
+            .hint("A site or a department. One on-prem account can use it."),
     ];
     let form = Fields::new("", "", "Create", fields)
         .says("You get a registration code for the server of the customer. With names that exist, you get a new code.");
@@ -77,13 +80,10 @@ fn order_page(viewer: &Viewer, accounts: &[AccountRow], uri: &Uri, entered: Ente
             .select(accounts.iter().filter_map(place).map(|name| (name.clone(), name)))
             .value(format!("{}/{}", query(uri, "smart"), query(uri, "va")))
             .required(),
-        field("tag", "License tag").value(query(uri, "tag")).required(),
-        field("name", "License name").hint("Only needed for a new tag."),
+        field("tag", "License tag").about("license tag").value(query(uri, "tag")).required(),
+        field("name", "License name").about("license name").hint("Only needed for a new tag."),
         field("quantity", "Quantity").number(1, MAX_COUNT, "").required().hint("In addition to what the customer has."),
-        field("end", "End of the term")
-            .kind("date")
-            .about(&["term"])
-            .hint("At the start of this day (UTC). Empty: perpetual."),
+        field("end", "End of the term").kind("date").hint("At the start of this day (UTC). Empty: perpetual."),
         field("billing", "Billing").select([("", "As before, or prepaid"), ("prepaid", "Prepaid"), ("usage", "Usage")]),
     ];
     Ok(viewer
@@ -99,27 +99,34 @@ pub async fn order_form(State(app): State<Arc<App>>, Extension(viewer): Extensio
 }
 
 /// The request, and a sentence with the quantity before and after it.
-fn entitle(form: &Form, accounts: &[AccountRow]) -> Result<(Entitle, String), &'static str> {
+fn entitle(form: &Form, accounts: &[AccountRow]) -> Result<(Entitle, String), Problem> {
+    let wrong = |field, why| Problem::invalid(why).at(field);
     let [chosen, tag, name, quantity, end, billing] = ORDER.map(|name| form.text(name));
-    let account = accounts.iter().find(|row| place(row).as_ref() == Some(&chosen)).ok_or("choose a customer")?;
+    let account = accounts
+        .iter()
+        .find(|row| place(row).as_ref() == Some(&chosen))
+        .ok_or_else(|| wrong("place", "choose a customer"))?;
     let more: u64 = quantity
         .parse()
         .ok()
         .filter(|n| (1..=MAX_COUNT).contains(n))
-        .ok_or("the quantity is a whole number above 0")?;
-    let term_end =
-        if end.is_empty() { None } else { Some(machine::parse_date(&end).ok_or("the end of the term is not a date")?) };
+        .ok_or_else(|| wrong("quantity", "the quantity is a whole number above 0"))?;
+    let term_end = if end.is_empty() {
+        None
+    } else {
+        Some(machine::parse_date(&end).ok_or_else(|| wrong("end", "the end of the term is not a date"))?)
+    };
     if term_end.is_some_and(|end| end <= machine::now()) {
-        return Err("the end of the term must be in the future");
+        return Err(wrong("end", "the end of the term must be in the future"));
     }
     let own = account.licenses.iter().find(|license| license.tag == tag);
     let sold = || accounts.iter().flat_map(|row| &row.licenses);
     let known = own.or_else(|| sold().find(|license| license.tag == tag));
     if known.is_none() && sold().any(|license| license.tag.eq_ignore_ascii_case(&tag)) {
-        return Err("this license tag exists with other upper and lower case; use that spelling");
+        return Err(wrong("tag", "this license tag exists with other upper and lower case; use that spelling"));
     }
     if own.is_some_and(|license| !name.is_empty() && license.name != name) {
-        return Err("this tag already has another license name; leave the field empty");
+        return Err(wrong("name", "this tag already has another license name; leave the field empty"));
     }
     let billing = match billing.as_str() {
         "usage" => BillingKind::Usage,
@@ -129,7 +136,7 @@ fn entitle(form: &Form, accounts: &[AccountRow]) -> Result<(Entitle, String), &'
     let name = Some(name)
         .filter(|name| !name.is_empty())
         .or(known.map(|license| license.name.clone()))
-        .ok_or("a new tag needs a license name")?;
+        .ok_or_else(|| wrong("name", "a new tag needs a license name"))?;
     let same = own
         .into_iter()
         .flat_map(|license| &license.terms)
@@ -163,7 +170,7 @@ pub async fn order(State(app): State<Arc<App>>, Extension(viewer): Extension<Vie
     let _one_at_a_time = app.ordering.lock().await;
     let accounts = accounts(&app, viewer.operator()?).await?;
     let done = match entitle(&form, &accounts) {
-        Err(why) => Err(Problem::invalid(why)),
+        Err(problem) => Err(problem),
         Ok((entitle, says)) if says == form.text("confirmed") => {
             app.shared.admin(viewer.caller(), AdminRequest::Entitle(entitle)).await
         }

@@ -35,13 +35,16 @@ pub async fn deploy(local: &LocalMember, request: Deploy, progress: &Progress) -
             "with an IPv4 and an IPv6 virtual address, products need a host name",
         )
         .because(format!("the host common name would be {common_name}"))
-        .hint("first set the name in the URL of the products: `licraft cert set-common-name licenses.example.com`"));
+        .hint("first set the name in the URL of the products: ")
+        .command("cert set-common-name licenses.example.com"));
     }
     let joined = joined(local);
     let failed = preflight(local, &request, &joined, progress).await;
     if failed > 0 {
         return Err(AdminError::new(Kind::ClusterState, format!("{failed} checks failed, so nothing was changed"))
-            .hint("fix these problems, then run `licraft ha deploy` again"));
+            .hint("fix these problems, then ")
+            .run("ha deploy")
+            .then(" again"));
     }
     if request.dry_run {
         return Ok(());
@@ -89,7 +92,8 @@ async fn taken_in(local: &LocalMember, joined: &[Member], progress: &Progress) -
                 format!("{} is not a full member yet", names.join(" and ")),
             )
             .because(facts.unfit(waiting[0]).unwrap_or_else(|| "it has not caught up".to_owned()))
-            .hint("it joins automatically when it answers and has all data; check its log and `licraft ha status`"));
+            .hint("it joins automatically when it answers and has all data; check its log and ")
+            .command("ha status"));
         }
         changes.next().await;
     }
@@ -103,7 +107,8 @@ fn with_address(local: &LocalMember, mut request: Deploy) -> Result<Deploy, Admi
     if request.vip.is_empty() {
         return Err(AdminError::new(Kind::Invalid, "this cluster has no virtual address yet")
             .because("products need an address that moves with the active node")
-            .hint("choose a free address in the subnet of the nodes: `licraft ha deploy --vip 10.0.0.12`"));
+            .hint("choose a free address in the subnet of the nodes: ")
+            .command("ha deploy --vip 10.0.0.12"));
     }
     Ok(request)
 }

@@ -35,7 +35,10 @@ pub async fn switch_and_return(local: &LocalMember, progress: &Progress) -> Resu
         let what = format!("{} took over, but did not switch back", there.to);
         AdminError::new(Kind::ClusterState, what)
             .because(error.to_string())
-            .hint("licenses are served; check `licraft ha status`, then use `licraft ha switchover`")
+            .hint("licenses are served; check ")
+            .command("ha status")
+            .then(", then use ")
+            .command("ha switchover")
     })?;
     local.until_active().await?;
     progress.step(format!("{} is active again; clients waited {} ms.", back.to, back.gap_ms));
@@ -99,7 +102,8 @@ async fn fence_other(local: &LocalMember, progress: &Progress) -> Result<(String
             "a fence command is only used with exactly two data nodes that both vote",
         )
         .because("with a third voter, the cluster needs no fence command")
-        .hint("run `licraft ha drill` without --fence"));
+        .run("ha drill")
+        .then(" without --fence"));
     }
     let info = local.replica.membership().members().remove(&other.id).unwrap_or_default();
     progress.step(format!("Removing the vote of {}, so that the cluster works without it...", other.name));
@@ -109,7 +113,8 @@ async fn fence_other(local: &LocalMember, progress: &Progress) -> Result<(String
     let voteless = || (!look(&local.replica).votes(other.id)).then_some(());
     local.wait_for(STEP_ASIDE, voteless).await.ok_or_else(|| {
         AdminError::new(Kind::ClusterState, format!("the vote of {} could not be removed", other.name))
-            .hint("licenses are served; check `licraft ha status`")
+            .hint("licenses are served; check ")
+            .command("ha status")
     })?;
     progress.step(format!("Running {}...", fence.command.join(" ")));
     let began = Instant::now();
@@ -144,7 +149,8 @@ async fn equal_digests(local: &LocalMember) -> Result<u64, AdminError> {
         digests::collect(&local.replica, &local.store).await?.into_iter().filter_map(|d| d.digest).collect();
     if all.windows(2).any(|pair| pair[0] != pair[1]) {
         return Err(AdminError::new(Kind::Internal, "the data of the nodes differs")
-            .hint("run `licraft doctor`, and do not switch over until it is fixed"));
+            .run("doctor")
+            .then(", and do not switch over until it is fixed"));
     }
     Ok(all.len() as u64)
 }

@@ -72,11 +72,15 @@ pub async fn remove_member(
     let facts = active_facts(local)?;
     let member = facts.members.iter().find(|m| !m.retired && m.name == name).ok_or_else(|| {
         AdminError::new(Kind::NotFound, format!("there is no member called {name}"))
-            .hint("`licraft ha status` shows the nodes")
+            .command("ha status")
+            .then(" shows the nodes")
     })?;
     if member.id == facts.me {
         return Err(AdminError::new(Kind::State, format!("{name} is the active node"))
-            .hint("first switch over with `licraft ha switchover`, or end the cluster with `licraft ha teardown`"));
+            .hint("first switch over")
+            .with("ha switchover")
+            .then(", or end the cluster")
+            .with("ha teardown"));
     }
     progress.step(format!("Retiring {name}..."));
     commit(&*local.ledger(), actor, Command::RetireMember { node_id: member.id }).await?;
@@ -126,7 +130,8 @@ async fn voteless(local: &LocalMember, removed: &[&Member], progress: &Progress)
     local.wait_for(REMOVED, done).await.ok_or_else(|| {
         AdminError::new(Kind::ClusterState, "the removal is recorded, but not complete yet")
             .because("the other nodes have not confirmed the change")
-            .hint("it completes automatically when they do; check `licraft ha status`")
+            .hint("it completes automatically when they do; check ")
+            .command("ha status")
     })?;
     for member in removed {
         let knows = |peer: &PeerStatus| peer.node_id == member.id && peer.matched.map(|m| m.index) >= recorded;

@@ -116,7 +116,9 @@ impl LocalMember {
         self.ended.run_until_cancelled(work).await.unwrap_or_else(|| {
             Err(AdminError::new(Kind::State, "another command changed this node's role")
                 .because("so this command was stopped")
-                .hint("check `licraft ha status`, and repeat the command if you still need it"))
+                .hint("check ")
+                .command("ha status")
+                .then(", and repeat the command if you still need it"))
         })
     }
 
@@ -153,14 +155,15 @@ impl LocalMember {
     pub(super) fn need_no_conflict(&self) -> Result<(), AdminError> {
         let Some(Conflict { name: other, .. }) = &*self.conflict.lock() else { return Ok(()) };
         Err(AdminError::new(Kind::State, format!("{} and {other} were promoted separately", self.identity.file.name))
-            .hint("choose whose data to keep with `licraft ha resolve --keep NODE`"))
+            .hint("choose whose data to keep")
+            .with("ha resolve --keep NODE"))
     }
 
     /// Why this node cannot change anything, and which node can.
     #[must_use]
     pub fn not_active(&self) -> AdminError {
         if let Err(conflict) = self.need_no_conflict() {
-            return AdminError { kind: Kind::NoQuorum, ..conflict };
+            return conflict.with_kind(Kind::NoQuorum);
         }
         match active_name(&self.replica) {
             Some(active) => {
@@ -169,9 +172,10 @@ impl LocalMember {
             }
             None if look(&self.replica).stands_still() => {
                 AdminError::new(Kind::NoQuorum, "there is no quorum, so nothing can be changed")
-                    .hint("`licraft ha status` shows which node is missing")
+                    .command("ha status")
+                    .then(" shows which node is missing")
             }
-            None => AdminError::new(Kind::NoActiveNode, "no node is active now").hint("check `licraft ha status`"),
+            None => AdminError::new(Kind::NoActiveNode, "no node is active now").hint("check ").command("ha status"),
         }
     }
 

@@ -84,7 +84,9 @@ pub fn resolution(local: &LocalMember, keep: &str) -> Result<Resolution, AdminEr
     let Some(conflict) = local.conflict.lock().clone() else {
         return Err(AdminError::new(Kind::State, "there is no conflict to resolve")
             .because("this node knows no other node that was promoted separately")
-            .hint("check `licraft ha status` on each node"));
+            .hint("check ")
+            .command("ha status")
+            .then(" on each node"));
     };
     if local.identity.file.witness {
         return Err(AdminError::new(Kind::State, "a witness has no licenses, so it cannot resolve a conflict")
@@ -132,6 +134,7 @@ fn room_for_copy(data_dir: &Path) -> Result<(), AdminError> {
         true => Ok(()),
         false => Err(AdminError::new(Kind::State, "there is not enough disk space for a copy of the data")
             .because(format!("the copy needs {needed} bytes, and {free} are free in {}", data_dir.display()))
-            .hint("free some disk space, or delete old copies with `licraft ha set-aside delete NAME`")),
+            .hint("free some disk space, or delete old copies")
+            .with("ha set-aside delete NAME")),
     }
 }

@@ -49,7 +49,8 @@ pub async fn switchover(
     let gap = handed.map_err(|e| {
         AdminError::new(Kind::ClusterState, format!("{} did not take over", target.name))
             .because(e.to_string())
-            .hint("`licraft ha status` shows the active node, and the state of that node")
+            .command("ha status")
+            .then(" shows the active node, and the state of that node")
     })?;
     let gap = match clients_gap(local, began).await? {
         Some(seen) => seen,
@@ -70,11 +71,13 @@ pub(super) async fn settled(local: &LocalMember, wanted: Option<&str>) -> Result
         let target = match wanted {
             Some(name) => others.into_iter().find(|m| m.name == name).ok_or_else(|| {
                 AdminError::new(Kind::NotFound, format!("there is no other data node called {name}"))
-                    .hint("`licraft ha status` shows the nodes")
+                    .command("ha status")
+                    .then(" shows the nodes")
             })?,
             None => others.into_iter().min_by_key(|m| (facts.unfit(m).is_some(), m.behind, m.id)).ok_or_else(|| {
                 AdminError::new(Kind::ClusterState, "there is no other data node")
-                    .hint("add one with `licraft ha generate-keys`")
+                    .hint("add one")
+                    .with("ha generate-keys")
             })?,
         };
         if facts.unfit(target).is_none() || Instant::now() >= deadline {
@@ -127,5 +130,6 @@ async fn clients_gap(local: &LocalMember, began: Instant) -> Result<Option<Durat
         tokio::time::sleep(GAP_STEP).await;
     }
     Err(AdminError::new(Kind::ClusterState, "the new active node does not answer on the virtual address")
-        .hint("check `licraft ha status`"))
+        .hint("check ")
+        .command("ha status"))
 }

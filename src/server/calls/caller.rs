@@ -54,7 +54,8 @@ pub fn remote_role(name: &str, key_hash: &Digest32, state: &State) -> Result<Rol
     let denied = |why: &str| {
         Err(AdminError::new(Kind::Denied, format!("the admin identity \"{name}\" is not valid"))
             .because(why)
-            .hint("create a new one with `licraft admin-identity create`"))
+            .hint("create a new one")
+            .with("admin-identity create"))
     };
     match known {
         None => denied("it was revoked"),

@@ -42,16 +42,19 @@ impl<'a> View<'a> {
             return match (accounts.next(), accounts.next()) {
                 (Some(only), None) => Ok(only),
                 (None, _) => Err(AdminError::new(Kind::NotFound, "there is no account yet")
-                    .hint("create one with `licraft account request`")),
+                    .hint("create one")
+                    .with("account request")),
                 _ => Err(AdminError::new(Kind::Invalid, "there are several accounts")
-                    .hint("choose one with --account; `licraft account list` shows them")),
+                    .hint("choose one with --account; ")
+                    .command("account list")
+                    .then(" shows them")),
             };
         }
         let found = match id(name) {
             Some(id) => self.state.account(AccountId(id)),
             None => self.state.account_by_name(name),
         };
-        found.filter(seen).ok_or_else(|| missing("account", name, "`licraft account list` shows them"))
+        found.filter(seen).ok_or_else(|| missing("account", name, "account list"))
     }
 
     /// The account `name`, if the caller may do `action` there.
@@ -76,9 +79,9 @@ impl<'a> View<'a> {
             Some(id) => self.state.virtual_account(VirtualAccountId(id)).filter(|va| va.account == account.id),
             None => self.state.virtual_account_by_name(account.id, name),
         };
-        let hint = format!("`licraft virtual-account list --account '{}'` shows them", account.name);
+        let list = format!("virtual-account list --account '{}'", account.name);
         let seen = found.filter(|va| self.sees(Place::VirtualAccount(va.id)));
-        seen.ok_or_else(|| missing("virtual account", name, &hint))
+        seen.ok_or_else(|| missing("virtual account", name, &list))
     }
 
     /// The virtual accounts that match `named`. Empty fields mean all.
@@ -107,7 +110,7 @@ impl<'a> View<'a> {
     pub fn license(&self, account: &Account, name: &str) -> Result<&'a License, AdminError> {
         let state = self.state;
         let seen = |license: &&License| self.sees_license(license);
-        let unknown = || missing("license", name, "`licraft license list` shows them");
+        let unknown = || missing("license", name, "license list").at("license");
         if let Some(id) = id(name) {
             let found = state.license(LicenseId(id)).filter(|license| license.account == account.id);
             return found.filter(seen).ok_or_else(unknown);
@@ -120,7 +123,10 @@ impl<'a> View<'a> {
             (Some(license), None) => Ok(license),
             (None, _) => Err(unknown()),
             _ => Err(AdminError::new(Kind::Invalid, format!("several licenses are named `{name}`"))
-                .hint("use its entitlement tag; `licraft license list -o json` shows them")),
+                .at("license")
+                .hint("use its entitlement tag; ")
+                .command("license list -o json")
+                .then(" shows them")),
         }
     }
 
@@ -130,7 +136,7 @@ impl<'a> View<'a> {
         let of = |token: &Token| self.state.virtual_account(token.va).map(|va| va.account);
         let seen = |token: &&Token| (only.is_none() || only == of(token)) && self.sees(Place::VirtualAccount(token.va));
         let found = self.state.token(TokenId(named.id)).filter(seen);
-        found.ok_or_else(|| missing("token", &named.id.to_string(), "`licraft token list` shows them"))
+        found.ok_or_else(|| missing("token", &named.id.to_string(), "token list"))
     }
 
     /// An instance by ID (with or without `id:`), host name or device. A number is always an ID, because products
@@ -141,7 +147,7 @@ impl<'a> View<'a> {
         let seen = |i: &&Instance| {
             (only.is_none() || only == account_of(state, i).map(|a| a.id)) && self.sees(Place::VirtualAccount(i.va))
         };
-        let unknown = || missing("product instance", name, "`licraft instance list` shows them");
+        let unknown = || missing("product instance", name, "instance list");
         if let Some(id) = instance_id(name) {
             return state.instance(id).filter(seen).ok_or_else(unknown);
         }
@@ -154,7 +160,9 @@ impl<'a> View<'a> {
             None => Err(unknown()),
             Some(one) if found.all(|other| other.id == one.id) => Ok(one),
             Some(_) => Err(AdminError::new(Kind::Invalid, format!("several product instances are named `{name}`"))
-                .hint("use its ID; `licraft instance list` shows them")),
+                .hint("use its ID; ")
+                .command("instance list")
+                .then(" shows them")),
         }
     }
 }
@@ -186,6 +194,7 @@ fn id(name: &str) -> Option<u64> {
     name.strip_prefix("id:")?.parse().ok()
 }
 
-pub fn missing(what: &str, name: &str, hint: &str) -> AdminError {
-    AdminError::new(Kind::NotFound, format!("there is no {what} `{name}`")).hint(hint)
+/// `list` is the command that shows all of them.
+pub fn missing(what: &str, name: &str, list: &str) -> AdminError {
+    AdminError::new(Kind::NotFound, format!("there is no {what} `{name}`")).command(list).then(" shows them")
 }

@@ -1,7 +1,7 @@
 //! Sends one notice by mail, as a signed webhook, or to syslog.
 
 use super::{Trust, in_time};
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Result, bail, ensure};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use lettre::address::Envelope;
@@ -50,35 +50,44 @@ enum Way<'a> {
     Syslog,
 }
 
+/// A value of a receiver that is missing or wrong.
+#[derive(Debug, thiserror::Error)]
+#[error("{why}")]
+pub struct WrongValue {
+    pub field: &'static str,
+    pub why: String,
+}
+
 impl<'a> Target<'a> {
     /// # Errors
-    /// Says which value is missing or wrong.
-    pub fn new(receiver: &'a Receiver, secret: &'a str) -> Result<Self> {
+    /// For the first value that is missing or wrong.
+    pub fn new(receiver: &'a Receiver, secret: &'a str) -> Result<Self, WrongValue> {
         const SCHEMES: &str = "the address must begin with smtp://, smtps://, https:// or syslog://, and name a host";
-        let url = Url::parse(&receiver.url).ok().filter(Url::has_host).context(SCHEMES)?;
-        ensure!(
-            url.username().is_empty() && url.password().is_none(),
-            "the address must not contain a login, because it is shown"
-        );
+        let wrong = |field, why: &str| WrongValue { field, why: why.to_owned() };
+        let url = Url::parse(&receiver.url).ok().filter(Url::has_host).ok_or_else(|| wrong("url", SCHEMES))?;
+        if !url.username().is_empty() || url.password().is_some() {
+            return Err(wrong("url", "the address must not contain a login, because it is shown"));
+        }
         let way = match url.scheme() {
             "smtp" | "smtps" => {
-                let from = receiver.from.parse().ok().context("the sender must look like licraft@example.com")?;
+                let from = receiver.from.parse();
+                let from = from.map_err(|_| wrong("sender", "the sender must look like licraft@example.com"))?;
                 let to = receiver.to.parse().ok().filter(|to: &Mailboxes| to.iter().next().is_some());
-                let to = to.context("the recipients must look like ann@example.com, bob@example.com")?;
-                ensure!(receiver.user.is_empty() || !secret.is_empty(), "enter the password for this mail server");
+                let like = "the recipients must look like ann@example.com, bob@example.com";
+                let to = to.ok_or_else(|| wrong("recipients", like))?;
+                if !receiver.user.is_empty() && secret.is_empty() {
+                    return Err(wrong("secret", "enter the password for this mail server"));
+                }
                 Way::Mail { from, to, user: &receiver.user, password: secret }
             }
             "https" => {
-                let key = secret
-                    .strip_prefix("whsec_")
-                    .map_or(Ok(secret.into()), |key| STANDARD.decode(key))
-                    .unwrap_or_default();
-                ensure!(key.len() >= MIN_KEY, "a webhook needs a signing key of at least {MIN_KEY} bytes");
-                Way::Webhook { key }
+                let key = secret.strip_prefix("whsec_").map_or(Ok(secret.into()), |key| STANDARD.decode(key));
+                let short = || wrong("secret", &format!("a webhook needs a signing key of at least {MIN_KEY} bytes"));
+                Way::Webhook { key: key.ok().filter(|key| key.len() >= MIN_KEY).ok_or_else(short)? }
             }
             "syslog" if receiver.report.is_empty() => Way::Syslog,
-            "syslog" => bail!("a report cannot be sent to syslog"),
-            _ => bail!(SCHEMES),
+            "syslog" => return Err(wrong("report", "a report cannot be sent to syslog")),
+            _ => return Err(wrong("url", SCHEMES)),
         };
         Ok(Self { url, way })
     }

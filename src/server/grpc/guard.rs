@@ -115,7 +115,8 @@ fn admit(request: &mut Request, state: &State) -> Result<Way, AdminError> {
     if matches!(peer, Peer::Founder { .. }) && needs != Needs::JoinedNode {
         return Err(AdminError::new(Kind::Denied, format!("{} does not have permission to do this", caller.actor))
             .because("this node has just joined and knows no members yet")
-            .hint("run `licraft ha deploy` on the active node first"));
+            .run("ha deploy")
+            .then(" on the active node first"));
     }
     let passed_on = matches!(peer, Peer::Node { .. });
     let way = match needs {
@@ -138,7 +139,8 @@ async fn pass_on(channel: Channel, mut request: Request) -> Response {
     channel.oneshot(request).await.unwrap_or_else(|error| {
         let error = AdminError::new(Kind::NotActive, "the active node cannot be reached from here")
             .because(causes(&error))
-            .hint("repeat the command; if the problem continues, check `licraft ha status`");
+            .hint("repeat the command; if the problem continues, check ")
+            .command("ha status");
         tonic::Status::from(error).into_http()
     })
 }

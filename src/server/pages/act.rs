@@ -152,11 +152,6 @@ pub fn finish<T>(result: Result<T, AdminError>, done: Done, back: &str) -> Answe
     or_back(result, back).map(|_| done.at(back))
 }
 
-/// The result of a call of the admin service.
-pub fn called<T>(result: Result<tonic::Response<T>, tonic::Status>) -> Result<T, AdminError> {
-    Ok(result.map_err(AdminError::from)?.into_inner())
-}
-
 /// Asks for confirmation, and explains the consequences.
 pub struct Confirm {
     pub shell: Shell,

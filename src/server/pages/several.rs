@@ -83,10 +83,8 @@ impl<'a> Targets<'a> {
             .collect();
         let chosen = match to {
             "" => all.iter().rev().max_by_key(|va| need(va)).ok_or_else(|| {
-                impossible(
-                    "there is no other virtual account to transfer to",
-                    "create one with `licraft virtual-account create`",
-                )
+                impossible("there is no other virtual account to transfer to", "create one")
+                    .with("virtual-account create")
             }),
             id => all
                 .iter()
@@ -124,7 +122,8 @@ pub fn warning(harm: u64) -> Option<Cell> {
 
 /// An error with its cause and hint.
 pub fn reason(error: &AdminError) -> Cell {
-    Cell::joined([&error.message, &error.why, &error.hint].map(|part| prose(part.trim_end_matches('.'))), "; ")
+    let [message, why] = [&error.message, &error.why].map(|part| prose(part.trim_end_matches('.')));
+    Cell::joined([message, why, web::steps::next(error)], "; ")
 }
 
 /// Shows the result for each row, failures first.

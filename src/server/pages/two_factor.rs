@@ -2,7 +2,7 @@
 //! Each change needs the password, so that an open browser is not enough.
 
 use super::App;
-use super::act::{Done, Posted, called};
+use super::act::{Done, Posted};
 use super::qr::Qr;
 use super::sign_in::{check, use_code, with_session};
 use super::view::{Shell, Viewer, frame, page};
@@ -13,8 +13,8 @@ use axum::response::Response;
 use http::StatusCode;
 use license::User;
 use net::{AdminError, Kind};
-use proto::admin::users_server::Users;
 use proto::admin::{ConfirmTotpRequest, TotpSecret, UserRef};
+use proto::calls::Users;
 use std::sync::Arc;
 use web::sign_in::{Failure, Source, sentence};
 use zeroize::Zeroizing;
@@ -90,7 +90,7 @@ pub async fn enrol(State(app): State<Arc<App>>, Source(source): Source, Posted {
         writable(&viewer)?;
         let name = viewer.user.name.clone();
         check(&app, source, &name, form.get("current"), WRONG).await?;
-        called(Users::enrol_totp(&app.context.service, viewer.ask(&form, UserRef { name })).await).map_err(failure)
+        Users::enrol_totp(&app.context.service, viewer.ask(&form, UserRef { name })).await.map_err(failure)
     };
     match made.await {
         Ok(secret) => {
@@ -108,7 +108,7 @@ pub async fn confirm(State(app): State<Arc<App>>, Source(source): Source, Posted
         let (name, code) = (viewer.user.name.clone(), form.get("code").to_string());
         app.context.service.sign_in_guard.try_code(source, &name)?;
         let asked = viewer.ask(&form, ConfirmTotpRequest { name: name.clone(), code });
-        called(Users::confirm_totp(&app.context.service, asked).await).map_err(failure)?;
+        Users::confirm_totp(&app.context.service, asked).await.map_err(failure)?;
         app.context.service.sign_in_guard.code_was_right(source, &name);
         tracing::info!(user = name, %source, "a second factor was turned on");
         with_session(&app, &viewer.user, source, &Done::FactorInForce.address(HREF)).await
@@ -124,7 +124,7 @@ pub async fn remove(State(app): State<Arc<App>>, Source(source): Source, Posted 
         let totp = user.second_factor().ok_or_else(|| Failure::Invalid("Two-factor authentication is off.".into()))?;
         use_code(&app, source, &user.name, totp, &form.get("code")).await?;
         let asked = UserRef { name: user.name.clone() };
-        called(Users::reset_totp(&app.context.service, viewer.ask(&form, asked)).await).map_err(failure)?;
+        Users::reset_totp(&app.context.service, viewer.ask(&form, asked)).await.map_err(failure)?;
         tracing::info!(user = user.name, %source, "a second factor was removed");
         with_session(&app, &user, source, &Done::FactorRemoved.address(HREF)).await
     };

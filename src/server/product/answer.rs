@@ -82,7 +82,7 @@ impl<'a> Attributed<'a> {
     }
 
     pub(super) fn refuse_or_fail(&self, outcome: Outcome) -> Result<Signed, Problem> {
-        let Outcome::Refused(Refusal { reason, message }) = outcome else {
+        let Outcome::Refused(Refusal { reason, message, .. }) = outcome else {
             return Err(internal(format!("an unexpected outcome: {outcome:?}")));
         };
         let number = match reason {

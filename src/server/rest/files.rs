@@ -3,15 +3,14 @@
 
 use super::extract::{Body, Client};
 use super::openapi::errors;
-use super::{Answer, Api, App, done};
+use super::{Answer, Api, App};
 use axum::Router;
 use axum::response::Response;
 use axum::routing::{get, post};
 use calls::{ClusterStatus, backup_data, backup_name};
 use net::Problem;
-use proto::admin::cluster_server::Cluster;
-use proto::admin::doctor_server::Doctor;
 use proto::admin::{SaveBackupRequest, StatusRequest};
+use proto::calls::{Cluster, Doctor};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use std::sync::Arc;
@@ -67,11 +66,11 @@ pub fn describe(document: &mut Value) {
 
 async fn cluster(app: Api, client: Client) -> Answer<ClusterStatus> {
     let asked = app.ask(&client, StatusRequest {});
-    Ok(axum::Json(done(Cluster::status(&app.context.service, asked).await)?.into()))
+    Ok(axum::Json(Cluster::status(&app.context.service, asked).await?.into()))
 }
 
 async fn diagnostics(app: Api, client: Client) -> Result<Response, Problem> {
-    let bundle = done(Doctor::bundle(&app.context.service, app.ask(&client, ())).await)?;
+    let bundle = Doctor::bundle(&app.context.service, app.ask(&client, ())).await?;
     Ok(download(JSON, &bundle.name, bundle.json))
 }
 
@@ -83,7 +82,7 @@ struct NewBackup {
 
 async fn backup(app: Api, client: Client, Body(new): Body<NewBackup>) -> Result<Response, Problem> {
     let asked = app.ask(&client, SaveBackupRequest { passphrase: new.passphrase });
-    let replies = done(Cluster::save_backup(&app.context.service, asked).await)?;
+    let replies = Cluster::save_backup(&app.context.service, asked).await?;
     let data = axum::body::Body::from_stream(backup_data(replies));
     Ok(download(BINARY, &backup_name((app.context.clock)()), data))
 }

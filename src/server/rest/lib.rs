@@ -26,7 +26,7 @@ use http::StatusCode;
 use http::header::{CACHE_CONTROL, CONTENT_TYPE, HeaderValue};
 use license::State;
 use machine::Clock;
-use net::{AdminError, Limiter, Problem};
+use net::{Limiter, Problem};
 use pki::sha256;
 use std::sync::{Arc, LazyLock};
 use tokio::sync::Mutex;
@@ -95,11 +95,6 @@ impl App {
         request.extensions_mut().insert(client.caller().clone());
         request
     }
-}
-
-/// The result of a call to an admin service.
-fn done<T>(result: Result<tonic::Response<T>, tonic::Status>) -> Result<T, Problem> {
-    Ok(result.map_err(AdminError::from)?.into_inner())
 }
 
 /// The routes of the API, for the GUI port. Requests must have a [`net::Peer`] extension.

@@ -9,16 +9,16 @@ impl Apply<'_> {
     /// Requests an account for a virtual account of a smart account.
     pub fn request_account(&mut self, request: &AccountRequest) -> Done {
         let AccountRequest { name, requested_by, smart_account, virtual_account, code, contact } = request;
-        inputs::name("account name", name)?;
+        inputs::name("account name", name).map_err(at("name"))?;
         inputs::text("requester", requested_by, MAX_NAME)?;
-        inputs::name("smart account", smart_account)?;
-        inputs::name("virtual account", virtual_account)?;
-        inputs::text("contact", contact, MAX_TEXT)?;
+        inputs::name("smart account", smart_account).map_err(at("smart_account"))?;
+        inputs::name("virtual account", virtual_account).map_err(at("virtual_account"))?;
+        inputs::text("contact", contact, MAX_TEXT).map_err(at("contact"))?;
         if let Some(code) = code {
             self.check_sealed("registration code", code)?;
         }
         if self.state.account_by_name(name).is_some() {
-            return Err(refuse(Reason::Exists, format!("There already is an account \"{name}\".")));
+            return Err(refuse(Reason::Exists, format!("There already is an account \"{name}\".")).at("name"));
         }
         let bound = |a: &&Account| {
             a.status != AccountStatus::Rejected
@@ -30,7 +30,7 @@ impl Apply<'_> {
                 "Virtual account \"{virtual_account}\" of \"{smart_account}\" is already bound to account \"{}\".",
                 other.name
             );
-            return Err(refuse(Reason::Exists, message));
+            return Err(refuse(Reason::Exists, message).at("virtual_account"));
         }
         if self.state.accounts.len() >= MAX_ACCOUNTS {
             return Err(refuse(Reason::Limit, format!("There are already {MAX_ACCOUNTS} accounts, the maximum.")));
@@ -95,7 +95,7 @@ impl Apply<'_> {
 
     pub fn reject_account(&mut self, id: AccountId, reason: &str) -> Done {
         self.require_status(id, &[AccountStatus::Requested, AccountStatus::Approved], "rejected")?;
-        inputs::text("reason", reason, MAX_TEXT)?;
+        inputs::text("reason", reason, MAX_TEXT).map_err(at("reason"))?;
         let name =
             self.set_status(id, AccountStatus::Rejected, reason, |a| (a.keys, a.code, a.server) = (None, None, None));
         self.drop_account_alert(AlertKind::AccountPending, id);
@@ -135,7 +135,7 @@ impl Apply<'_> {
     }
 
     pub fn set_contact(&mut self, id: AccountId, contact: &str) -> Done {
-        inputs::text("contact", contact, MAX_TEXT)?;
+        inputs::text("contact", contact, MAX_TEXT).map_err(at("contact"))?;
         let account = self.account(id)?;
         if account.contact != contact {
             let message = match contact {
@@ -150,7 +150,7 @@ impl Apply<'_> {
 
     pub fn deactivate_account(&mut self, id: AccountId, reason: &str) -> Done {
         self.require_status(id, &[AccountStatus::Active], "deactivated")?;
-        inputs::text("reason", reason, MAX_TEXT)?;
+        inputs::text("reason", reason, MAX_TEXT).map_err(at("reason"))?;
         let name = self.set_status(id, AccountStatus::Inactive, reason, |_| {});
         self.inform(id, "account-deactivated", format!("Account \"{name}\" was deactivated: {reason}."));
         Ok(Outcome::Done)

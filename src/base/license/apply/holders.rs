@@ -10,9 +10,11 @@ impl Apply<'_> {
         name: &str,
         count: Option<u64>,
     ) -> Done {
-        inputs::text("user or label", name, MAX_NAME)?;
+        inputs::text("user or label", name, MAX_NAME).map_err(at("name"))?;
         if name.is_empty() || count > Some(MAX_COUNT) {
-            return Err(refuse(Reason::Invalid, format!("Name a user or a label, and a count up to {MAX_COUNT}.")));
+            return Err(
+                refuse(Reason::Invalid, format!("Name a user or a label, and a count up to {MAX_COUNT}.")).at("name")
+            );
         }
         let account = self.va(va)?.account;
         let known = self.state.license(license).filter(|known| known.account == account);

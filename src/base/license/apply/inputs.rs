@@ -129,7 +129,7 @@ pub fn access(access: &Access) -> Result<(), Refusal> {
 pub fn preferences(preferences: &Preferences) -> Result<(), Refusal> {
     if !LIST_ROWS.contains(&preferences.rows) {
         let choices = LIST_ROWS.map(|rows| rows.to_string()).join(", ");
-        return Err(invalid(format!("A page of a list can have {choices} rows, not {}.", preferences.rows)));
+        return Err(invalid(format!("A page of a list can have {choices} rows, not {}.", preferences.rows)).at("rows"));
     }
     text("time zone", &preferences.time_zone, MAX_TIME_ZONE)
 }
@@ -162,15 +162,16 @@ fn common_name(name: &str) -> Result<(), Refusal> {
 }
 
 pub fn settings(settings: &Settings) -> Result<(), Refusal> {
-    common_name(&settings.host_common_name)?;
-    text("central address", &settings.central_url, MAX_TEXT)?;
-    text("proxy", &settings.proxy, MAX_TEXT)?;
+    common_name(&settings.host_common_name).map_err(at("host-common-name"))?;
+    text("central address", &settings.central_url, MAX_TEXT).map_err(at("central-url"))?;
+    text("proxy", &settings.proxy, MAX_TEXT).map_err(at("proxy"))?;
     if settings.proxy.contains('@') {
         return Err(invalid(
             "The URL of the proxy must not contain a name or a password, because it is shown and logged. Set them in \
              `proxy-login`."
                 .into(),
-        ));
+        )
+        .at("proxy"));
     }
     let message = &settings.message_of_the_day;
     let length = message.chars().count();
@@ -178,12 +179,14 @@ pub fn settings(settings: &Settings) -> Result<(), Refusal> {
         return Err(invalid(format!(
             "The message of the day has {length} characters; at most {MAX_MESSAGE_OF_THE_DAY} are allowed, and line \
              breaks are the only control characters."
-        )));
+        ))
+        .at("message-of-the-day"));
     }
     if settings.vendor_root.len() > MAX_PEM {
         return Err(invalid(format!(
             "The vendor root has more than {MAX_PEM} bytes; give the file of one certificate."
-        )));
+        ))
+        .at("vendor-root"));
     }
     settings.vip.iter().try_for_each(|v| text("virtual address", v, MAX_TEXT))?;
     if settings.vip.len() > MAX_ADDRESSES {
@@ -195,7 +198,8 @@ pub fn settings(settings: &Settings) -> Result<(), Refusal> {
         return Err(invalid(format!(
             "With an IPv4 and an IPv6 virtual address the host common name must be a host name (FQDN), not {}.",
             settings.host_common_name
-        )));
+        ))
+        .at("host-common-name"));
     }
     let shortest = settings.min_password_bytes;
     // It would be hard to choose a new password if the minimum were near the maximum.
@@ -203,13 +207,15 @@ pub fn settings(settings: &Settings) -> Result<(), Refusal> {
         return Err(invalid(format!(
             "The minimum length of passwords can be {MIN_PASSWORD_BYTES} to {} bytes, not {shortest}.",
             MAX_PASSWORD_BYTES / 4
-        )));
+        ))
+        .at("min-password-bytes"));
     }
     let days = settings.licenses_expiring_days;
     if !(1..=MAX_LICENSES_EXPIRING_DAYS).contains(&days) {
         return Err(invalid(format!(
             "The alert about expiring licenses can come 1 to {MAX_LICENSES_EXPIRING_DAYS} days before, not {days}."
-        )));
+        ))
+        .at("licenses-expiring-days"));
     }
     Ok(())
 }

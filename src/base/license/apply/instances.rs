@@ -43,7 +43,7 @@ impl Apply<'_> {
     }
 
     pub fn set_location(&mut self, id: InstanceId, location: &str) -> Done {
-        inputs::text("location", location, MAX_TEXT)?;
+        inputs::text("location", location, MAX_TEXT).map_err(at("location"))?;
         let account = self.known_instance(id)?;
         let location: Option<Arc<str>> = Some(location).filter(|text| !text.is_empty()).map(Arc::from);
         let Some(old) = self.state.instances.get(&id).filter(|i| i.location != location).cloned() else {

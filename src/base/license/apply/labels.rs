@@ -6,7 +6,7 @@ impl Apply<'_> {
     pub fn label_license(&mut self, id: LicenseId, add: &[String], remove: &[String]) -> Done {
         let missing = || refuse(Reason::NotFound, format!("There is no license {id}."));
         let license = self.state.license(id).ok_or_else(missing)?;
-        add.iter().try_for_each(|label| inputs::label(label))?;
+        add.iter().try_for_each(|label| inputs::label(label).map_err(at("add")))?;
         let mut labels: Vec<String> =
             license.labels.iter().chain(add).filter(|l| !remove.contains(l)).cloned().collect();
         labels.sort_unstable();

@@ -372,5 +372,9 @@ impl<'a> Apply<'a> {
 
 /// A refusal with its message.
 fn refuse(reason: Reason, message: impl Into<String>) -> Refusal {
-    Refusal { reason, message: message.into() }
+    Refusal::new(reason, message)
+}
+
+fn at(field: &'static str) -> impl Fn(Refusal) -> Refusal {
+    move |refusal| refusal.at(field)
 }

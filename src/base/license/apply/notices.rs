@@ -30,17 +30,17 @@ impl State {
 impl Apply<'_> {
     /// A new receiver gets the notices from now on. A changed one also gets those that wait.
     pub fn set_receiver(&mut self, receiver: &Receiver) -> Done {
-        inputs::name("name of the receiver", &receiver.name)?;
+        inputs::name("name of the receiver", &receiver.name).map_err(at("name"))?;
         let Receiver { url, from, to, user, report, report_every, .. } = receiver;
-        for (what, text) in [
-            ("address", url),
-            ("sender", from),
-            ("list of recipients", to),
-            ("user name", user),
-            ("report", report),
-            ("schedule", report_every),
+        for (field, what, text) in [
+            ("url", "address", url),
+            ("sender", "sender", from),
+            ("recipients", "list of recipients", to),
+            ("user", "user name", user),
+            ("report", "report", report),
+            ("report_every", "schedule", report_every),
         ] {
-            inputs::text(what, text, MAX_MESSAGE)?;
+            inputs::text(what, text, MAX_MESSAGE).map_err(at(field))?;
         }
         receiver.secret.iter().try_for_each(|secret| self.check_sealed("secret", secret))?;
         let known = self.state.receiver(&receiver.name);

@@ -184,7 +184,8 @@ impl Apply<'_> {
             return Err(refuse(
                 Reason::Invalid,
                 "A schedule needs a weekday or a day from 1 to 28, and a time of the day.",
-            ));
+            )
+            .at("day"));
         }
         let now = self.now;
         self.change_account(id, |account| {

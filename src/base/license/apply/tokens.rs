@@ -10,15 +10,16 @@ impl Apply<'_> {
             unreachable!("dispatched by carry_out")
         };
         let max_uses = if replaces.is_some() { &1 } else { max_uses };
-        replaces.iter().try_for_each(|sn| inputs::text("serial number", sn, MAX_NAME))?;
+        replaces.iter().try_for_each(|sn| inputs::text("serial number", sn, MAX_NAME).map_err(at("replaces")))?;
         let account = self.va(*va)?.account;
         self.active_account(account)?;
-        inputs::text("description", description, MAX_TEXT)?;
+        inputs::text("description", description, MAX_TEXT).map_err(at("description"))?;
         self.check_sealed("token", sealed)?;
         if !(MIN_TOKEN_DAYS..=MAX_TOKEN_DAYS).contains(expires_days) || *max_uses > MAX_TOKEN_USES {
             let message =
                 format!("A token is valid for {MIN_TOKEN_DAYS} to {MAX_TOKEN_DAYS} days; max. uses 0 is no limit.");
-            return Err(refuse(Reason::Invalid, message));
+            let field = if *max_uses > MAX_TOKEN_USES { "max_uses" } else { "expires_days" };
+            return Err(refuse(Reason::Invalid, message).at(field));
         }
         if self.state.token_by_hash(hash).is_some() {
             return Err(refuse(Reason::Exists, "This token already exists; create another one."));

@@ -9,7 +9,7 @@ impl Apply<'_> {
         // People cannot tell "Ann" from "ann" in the audit log.
         let similar = |known: &&User| self.state.data_version() >= 2 && known.name.eq_ignore_ascii_case(&user.name);
         if let Some(known) = self.state.user(&user.name).or_else(|| self.state.users().find(similar)) {
-            return Err(refuse(Reason::Exists, format!("There already is a user \"{}\".", known.name)));
+            return Err(refuse(Reason::Exists, format!("There already is a user \"{}\".", known.name)).at("name"));
         }
         if self.state.users.len() >= MAX_USERS {
             return Err(refuse(Reason::Limit, format!("There are already {MAX_USERS} users, the maximum.")));
@@ -46,7 +46,7 @@ impl Apply<'_> {
     }
 
     pub fn check_user(&self, user: &User) -> Result<(), Refusal> {
-        inputs::person("user name", &user.name)?;
+        inputs::person("user name", &user.name).map_err(at("name"))?;
         self.check_sealed("password hash", &user.password_hash)
     }
 
@@ -173,7 +173,7 @@ impl Apply<'_> {
             unreachable!("dispatched by carry_out")
         };
         inputs::name("client id", id)?;
-        inputs::text("description", description, MAX_TEXT)?;
+        inputs::text("description", description, MAX_TEXT).map_err(at("description"))?;
         account.map_or(Ok(()), |account| self.account(account).map(drop))?;
         let fits = match account {
             Some(_) => matches!(role, Role::LocalAccountAdministrator | Role::ReadOnly),
@@ -182,7 +182,7 @@ impl Apply<'_> {
         if !fits {
             let message = "An API client of an account has the role local-account-administrator or read-only. An API \
                            client of the server has a role for the whole server.";
-            return Err(refuse(Reason::Invalid, message));
+            return Err(refuse(Reason::Invalid, message).at("role"));
         }
         if self.state.api_client(id).is_some() {
             return Err(refuse(Reason::Exists, format!("There already is an API client \"{id}\".")));
@@ -264,14 +264,14 @@ impl Apply<'_> {
     ) -> Result<(), Refusal> {
         let fits = role.fits(accounts.len(), virtual_accounts.len());
         if !fits && self.state.data_version() >= 2 {
-            return Err(refuse(Reason::Invalid, format!("The role {role} {}.", role.needs())));
+            return Err(refuse(Reason::Invalid, format!("The role {role} {}.", role.needs())).at("accounts"));
         }
         if !fits || accounts.len() > MAX_USER_SCOPE || virtual_accounts.len() > MAX_USER_SCOPE {
             let message = format!(
                 "A local account administrator needs 1 to {MAX_USER_SCOPE} accounts, a virtual account administrator \
                  as many virtual accounts. Other roles need none."
             );
-            return Err(refuse(Reason::Invalid, message));
+            return Err(refuse(Reason::Invalid, message).at("accounts"));
         }
         accounts.iter().try_for_each(|id| self.account(*id).map(drop))?;
         virtual_accounts.iter().try_for_each(|id| self.va(*id).map(drop))

@@ -120,10 +120,12 @@ impl Apply<'_> {
     }
 
     fn check_free_name(&self, account: AccountId, name: &str) -> Result<(), Refusal> {
-        inputs::name("virtual account name", name)?;
+        inputs::name("virtual account name", name).map_err(at("name"))?;
         match self.state.virtual_account_by_name(account, name) {
             None => Ok(()),
-            Some(_) => Err(refuse(Reason::Exists, format!("There already is a virtual account \"{name}\"."))),
+            Some(_) => {
+                Err(refuse(Reason::Exists, format!("There already is a virtual account \"{name}\".")).at("name"))
+            }
         }
     }
 

@@ -39,7 +39,10 @@ impl Facts {
             let there = all.intersection(&here).count();
             return Err(AdminError::new(Kind::State, "a quorum answers, so there is nothing to promote")
                 .because(format!("{there} of {} voters answer; they choose the active node automatically", all.len()))
-                .hint("check `licraft ha status`; to change the active node, run `licraft ha switchover`"));
+                .hint("check ")
+                .command("ha status")
+                .then("; to change the active node, ")
+                .run("ha switchover"));
         }
         Ok(Stakes { others: self.others().map(|m| m.name.clone()).collect(), lacks: self.lacks(this) })
     }

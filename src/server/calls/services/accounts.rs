@@ -9,26 +9,25 @@ use net::{AdminError, Kind};
 use pki::registration::RegistrationCode;
 use proto::admin::*;
 use proto::time;
-use tonic::{Request, Response, Status};
+use tonic::Request;
 
-#[tonic::async_trait]
-impl accounts_server::Accounts for Service {
-    async fn list(&self, request: Request<ListAccountsRequest>) -> Result<Response<ListAccountsReply>, Status> {
+impl proto::calls::Accounts for Service {
+    async fn list(&self, request: Request<ListAccountsRequest>) -> Result<ListAccountsReply, AdminError> {
         let (call, mut asked) = Call::split(request)?;
         usually_by("name", &mut asked.sort);
         let state = self.state();
         let (accounts, total) = page(call.view(&state).accounts().map(|a| message(&state, a)), &asked)?;
-        Ok(Response::new(ListAccountsReply { accounts, total }))
+        Ok(ListAccountsReply { accounts, total })
     }
 
-    async fn show(&self, request: Request<AccountRef>) -> Result<Response<Account>, Status> {
+    async fn show(&self, request: Request<AccountRef>) -> Result<Account, AdminError> {
         let (call, asked) = Call::split(request)?;
         let state = self.state();
         let account = call.view(&state).account_for(Action::Look, &asked.account)?.0;
-        Ok(Response::new(message(&state, account)))
+        Ok(message(&state, account))
     }
 
-    async fn request(&self, request: Request<RequestAccountRequest>) -> Result<Response<Account>, Status> {
+    async fn request(&self, request: Request<RequestAccountRequest>) -> Result<Account, AdminError> {
         let (call, asked) = Call::split(request)?;
         let RequestAccountRequest { name, smart_account, virtual_account, requested_by, code, contact } = asked;
         let requested_by = if requested_by.is_empty() { call.caller.actor.clone() } else { requested_by };
@@ -42,47 +41,47 @@ impl accounts_server::Accounts for Service {
         self.account(Some(AccountId(id)))
     }
 
-    async fn approve(&self, request: Request<AccountRef>) -> Result<Response<Account>, Status> {
+    async fn approve(&self, request: Request<AccountRef>) -> Result<Account, AdminError> {
         let (call, asked) = Call::split(request)?;
         let (account, permit) = managed(call.view(&self.state()), &asked.account)?;
         self.sync(&permit).approve(account, &call.caller.actor).await?;
         self.account(Some(account))
     }
 
-    async fn reject(&self, request: Request<AccountReasonRequest>) -> Result<Response<Account>, Status> {
+    async fn reject(&self, request: Request<AccountReasonRequest>) -> Result<Account, AdminError> {
         let (call, AccountReasonRequest { account, reason }) = Call::split(request)?;
         self.change_account(&call, &account, |account| Command::RejectAccount { account, reason }).await
     }
 
-    async fn deactivate(&self, request: Request<AccountReasonRequest>) -> Result<Response<Account>, Status> {
+    async fn deactivate(&self, request: Request<AccountReasonRequest>) -> Result<Account, AdminError> {
         let (call, AccountReasonRequest { account, reason }) = Call::split(request)?;
         self.change_account(&call, &account, |account| Command::DeactivateAccount { account, reason }).await
     }
 
-    async fn activate(&self, request: Request<AccountRef>) -> Result<Response<Account>, Status> {
+    async fn activate(&self, request: Request<AccountRef>) -> Result<Account, AdminError> {
         let (call, AccountRef { account }) = Call::split(request)?;
         self.change_account(&call, &account, |account| Command::ReactivateAccount { account }).await
     }
 
-    async fn set_contact(&self, request: Request<SetContactRequest>) -> Result<Response<Account>, Status> {
+    async fn set_contact(&self, request: Request<SetContactRequest>) -> Result<Account, AdminError> {
         let (call, SetContactRequest { account, contact }) = Call::split(request)?;
         let contact = contact.unwrap_or_default();
         self.change_account(&call, &account, |account| Command::SetContact { account, contact }).await
     }
 
-    async fn check(&self, request: Request<AccountRef>) -> Result<Response<AccountDeletion>, Status> {
+    async fn check(&self, request: Request<AccountRef>) -> Result<AccountDeletion, AdminError> {
         let (call, asked) = Call::split(request)?;
         let state = self.state();
         let account = call.view(&state).account_for(Action::Look, &asked.account)?.0.id;
         let finding = |f: Finding| DeletionFinding { in_the_way: f.in_the_way, what: f.what, next: f.next };
         let findings = state.before_deletion(account).into_iter().map(finding).collect();
-        Ok(Response::new(AccountDeletion { findings }))
+        Ok(AccountDeletion { findings })
     }
 
-    async fn delete(&self, request: Request<DeleteAccountRequest>) -> Result<Response<()>, Status> {
+    async fn delete(&self, request: Request<DeleteAccountRequest>) -> Result<(), AdminError> {
         let (call, asked) = Call::split(request)?;
         self.delete_account(call, asked).await?;
-        Ok(Response::new(()))
+        Ok(())
     }
 }
 
@@ -97,22 +96,23 @@ impl Service {
         call: &Call,
         name: &str,
         command: impl FnOnce(AccountId) -> Command,
-    ) -> Result<Response<Account>, Status> {
+    ) -> Result<Account, AdminError> {
         let change = |view: View<'_>| managed(view, name).map(|(account, permit)| (permit, command(account)));
         self.change(call, change).await?;
         self.account(call.view(&self.state()).account(name).ok().map(|account| account.id))
     }
 
     /// The answer to a change: the current account.
-    fn account(&self, id: Option<AccountId>) -> Result<Response<Account>, Status> {
+    fn account(&self, id: Option<AccountId>) -> Result<Account, AdminError> {
         let state = self.state();
         let account = id.and_then(|id| state.account(id)).ok_or_else(|| gone("account"))?;
-        Ok(Response::new(message(&state, account)))
+        Ok(message(&state, account))
     }
 
     fn sealed_code(&self, typed: &str) -> Result<license::Sealed, AdminError> {
         let code = RegistrationCode::parse(typed).map_err(|_| {
             AdminError::new(Kind::Invalid, "that is not a registration code")
+                .at("code")
                 .hint("type the code that the vendor gave you: eight groups of four")
         })?;
         Ok(self.need_sealer()?.seal(license::Account::CODE_CONTEXT, code.to_string().as_bytes()))
@@ -159,12 +159,8 @@ fn message(state: &State, account: &license::Account) -> Account {
     }
 }
 
-#[tonic::async_trait]
-impl virtual_accounts_server::VirtualAccounts for Service {
-    async fn list(
-        &self,
-        request: Request<ListVirtualAccountsRequest>,
-    ) -> Result<Response<ListVirtualAccountsReply>, Status> {
+impl proto::calls::VirtualAccounts for Service {
+    async fn list(&self, request: Request<ListVirtualAccountsRequest>) -> Result<ListVirtualAccountsReply, AdminError> {
         let (call, mut asked) = Call::split(request)?;
         usually_by("name", &mut asked.sort);
         let state = self.state();
@@ -172,16 +168,16 @@ impl virtual_accounts_server::VirtualAccounts for Service {
         let all = call.view(&state).virtual_accounts(Some(&place))?;
         let rows = all.into_iter().map(|(_, va)| virtual_account_message(&state, va));
         let (virtual_accounts, total) = page(rows, &asked)?;
-        Ok(Response::new(ListVirtualAccountsReply { virtual_accounts, total }))
+        Ok(ListVirtualAccountsReply { virtual_accounts, total })
     }
 
-    async fn show(&self, request: Request<VirtualAccountRef>) -> Result<Response<VirtualAccount>, Status> {
+    async fn show(&self, request: Request<VirtualAccountRef>) -> Result<VirtualAccount, AdminError> {
         let (call, asked) = Call::split(request)?;
         let state = self.state();
-        Ok(Response::new(virtual_account_message(&state, call.view(&state).virtual_account(&asked)?)))
+        Ok(virtual_account_message(&state, call.view(&state).virtual_account(&asked)?))
     }
 
-    async fn create(&self, request: Request<CreateVirtualAccountRequest>) -> Result<Response<VirtualAccount>, Status> {
+    async fn create(&self, request: Request<CreateVirtualAccountRequest>) -> Result<VirtualAccount, AdminError> {
         let (call, asked) = Call::split(request)?;
         let command = |view: View<'_>| {
             let (account, permit) = view.account_for(Action::ManageVirtualAccounts, &asked.account)?;
@@ -190,10 +186,10 @@ impl virtual_accounts_server::VirtualAccounts for Service {
         let id = self.change(&call, command).await?;
         let state = self.state();
         let made = state.virtual_account(VirtualAccountId(id)).ok_or_else(|| gone("virtual account"))?;
-        Ok(Response::new(virtual_account_message(&state, made)))
+        Ok(virtual_account_message(&state, made))
     }
 
-    async fn rename(&self, request: Request<RenameVirtualAccountRequest>) -> Result<Response<VirtualAccount>, Status> {
+    async fn rename(&self, request: Request<RenameVirtualAccountRequest>) -> Result<VirtualAccount, AdminError> {
         let (call, RenameVirtualAccountRequest { account, virtual_account: old, name }) = Call::split(request)?;
         let new = VirtualAccountRef { account: account.clone(), virtual_account: name.clone() };
         let old = VirtualAccountRef { account, virtual_account: old };
@@ -203,16 +199,16 @@ impl virtual_accounts_server::VirtualAccounts for Service {
         self.change(&call, command).await?;
         let state = self.state();
         let renamed = call.view(&state).virtual_account(&new).map_err(|_| gone("virtual account"))?;
-        Ok(Response::new(virtual_account_message(&state, renamed)))
+        Ok(virtual_account_message(&state, renamed))
     }
 
-    async fn delete(&self, request: Request<VirtualAccountRef>) -> Result<Response<()>, Status> {
+    async fn delete(&self, request: Request<VirtualAccountRef>) -> Result<(), AdminError> {
         let (call, asked) = Call::split(request)?;
         let command = |view: View<'_>| {
             managed_part(view, &asked).map(|(va, permit)| (permit, Command::DeleteVirtualAccount { va }))
         };
         self.change(&call, command).await?;
-        Ok(Response::new(()))
+        Ok(())
     }
 }
 

@@ -13,34 +13,30 @@ use proto::time;
 use rustls_pki_types::CertificateSigningRequestDer;
 use rustls_pki_types::pem::PemObject;
 use std::sync::Arc;
-use tonic::{Request, Response, Status};
+use tonic::Request;
 
-#[tonic::async_trait]
-impl admin_identities_server::AdminIdentities for Service {
-    async fn list(
-        &self,
-        request: Request<ListAdminIdentitiesRequest>,
-    ) -> Result<Response<ListAdminIdentitiesReply>, Status> {
+impl proto::calls::AdminIdentities for Service {
+    async fn list(&self, request: Request<ListAdminIdentitiesRequest>) -> Result<ListAdminIdentitiesReply, AdminError> {
         let (call, asked) = Call::split(request)?;
         let state = self.state();
         call.permit(Action::Look, &state)?;
         let (admin_identities, total) = page(state.admin_identities().map(|one| message(one, self.now())), &asked)?;
-        Ok(Response::new(ListAdminIdentitiesReply { admin_identities, total }))
+        Ok(ListAdminIdentitiesReply { admin_identities, total })
     }
 
-    async fn show(&self, request: Request<AdminIdentityRef>) -> Result<Response<AdminIdentity>, Status> {
+    async fn show(&self, request: Request<AdminIdentityRef>) -> Result<AdminIdentity, AdminError> {
         let (call, AdminIdentityRef { name }) = Call::split(request)?;
         let state = self.state();
         call.permit(Action::Look, &state)?;
-        let unknown = || missing("admin identity", &name, "`licraft admin-identity list` shows them");
-        Ok(Response::new(message(state.admin_identity(&name).ok_or_else(unknown)?, self.now())))
+        let unknown = || missing("admin identity", &name, "admin-identity list");
+        Ok(message(state.admin_identity(&name).ok_or_else(unknown)?, self.now()))
     }
 
     /// The record contains only the key, so a repeated call may return another certificate.
     async fn create(
         &self,
         request: Request<CreateAdminIdentityRequest>,
-    ) -> Result<Response<CreateAdminIdentityReply>, Status> {
+    ) -> Result<CreateAdminIdentityReply, AdminError> {
         let (call, asked) = Call::split(request)?;
         call.permit(Action::ManageUsers, &self.state())?;
         let role = asked.role().known().unwrap_or(license::Role::ReadOnly);
@@ -72,19 +68,19 @@ impl admin_identities_server::AdminIdentities for Service {
             crl: None,
         };
         let certificate = authority.issue_leaf(&csr, &leaf).map_err(unusable)?;
-        Ok(Response::new(CreateAdminIdentityReply {
+        Ok(CreateAdminIdentityReply {
             certificate: certificates_pem([&*certificate]),
             cluster_ca: certificates_pem([authority.cert_der()]),
             expires: time(expires),
             name: asked.name,
-        }))
+        })
     }
 
-    async fn revoke(&self, request: Request<AdminIdentityRef>) -> Result<Response<()>, Status> {
+    async fn revoke(&self, request: Request<AdminIdentityRef>) -> Result<(), AdminError> {
         let (call, AdminIdentityRef { name }) = Call::split(request)?;
         let command = Command::RevokeAdminIdentity { name };
         self.change(&call, |view| Ok((view.permit(Action::ManageUsers, Place::Server)?, command))).await?;
-        Ok(Response::new(()))
+        Ok(())
     }
 }
 

@@ -8,24 +8,23 @@ use net::{AdminError, Kind};
 use proto::admin::*;
 use proto::time;
 use std::cmp::Reverse;
-use tonic::{Request, Response, Status};
+use tonic::Request;
 
-#[tonic::async_trait]
-impl alerts_server::Alerts for Service {
-    async fn list(&self, request: Request<ListAlertsRequest>) -> Result<Response<ListAlertsReply>, Status> {
+impl proto::calls::Alerts for Service {
+    async fn list(&self, request: Request<ListAlertsRequest>) -> Result<ListAlertsReply, AdminError> {
         let (call, mut asked) = Call::split(request)?;
         if asked.after.is_some() {
-            return Err(AdminError::new(Kind::Invalid, "only the history of alerts takes `after`").into());
+            return Err(AdminError::new(Kind::Invalid, "only the history of alerts takes `after`"));
         }
         let state = self.state();
         let seen = seen(call.view(&state), std::mem::take(&mut asked.account))?;
         let mut alerts: Vec<_> = state.alerts().filter(|alert| seen(alert)).collect();
         alerts.sort_by_key(|a| (a.acknowledged.is_some(), Reverse(a.severity), a.due.is_none(), a.due, a.raised));
         let (alerts, total) = super::page_of(alerts, |alert| message(&state, alert), &asked)?;
-        Ok(Response::new(ListAlertsReply { alerts, total }))
+        Ok(ListAlertsReply { alerts, total })
     }
 
-    async fn history(&self, request: Request<ListAlertsRequest>) -> Result<Response<ListAlertsReply>, Status> {
+    async fn history(&self, request: Request<ListAlertsRequest>) -> Result<ListAlertsReply, AdminError> {
         let (call, mut asked) = Call::split(request)?;
         let state = self.state();
         let seen = seen(call.view(&state), std::mem::take(&mut asked.account))?;
@@ -41,10 +40,10 @@ impl alerts_server::Alerts for Service {
             ..message(&state, &past.alert)
         });
         let (alerts, total) = page(cleared, &asked)?;
-        Ok(Response::new(ListAlertsReply { alerts, total }))
+        Ok(ListAlertsReply { alerts, total })
     }
 
-    async fn acknowledge(&self, request: Request<AlertRef>) -> Result<Response<Alert>, Status> {
+    async fn acknowledge(&self, request: Request<AlertRef>) -> Result<Alert, AdminError> {
         let (call, asked) = Call::split(request)?;
         let command = |view: View<'_>| {
             let found = find(view.state, &asked);
@@ -52,14 +51,15 @@ impl alerts_server::Alerts for Service {
             let permit = view.permit(Action::AcknowledgeAlerts, place)?;
             let alert = found.ok_or_else(|| {
                 AdminError::new(Kind::NotFound, format!("there is no alert `{}` about `{}`", asked.kind, asked.source))
-                    .hint("`licraft alert list` shows them")
+                    .command("alert list")
+                    .then(" shows them")
             })?;
             Ok((permit, Command::AcknowledgeAlert { key: alert.key.clone() }))
         };
         self.change(&call, command).await?;
         let state = self.state();
         let alert = find(&state, &asked).ok_or_else(|| gone("alert"))?;
-        Ok(Response::new(message(&state, alert)))
+        Ok(message(&state, alert))
     }
 }
 

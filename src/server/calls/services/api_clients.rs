@@ -4,14 +4,14 @@ use super::page;
 use crate::service::{Call, Service};
 use crate::view::{View, account_name, missing};
 use license::{AccountId, Action, Command, Place, State};
+use net::AdminError;
 use pki::{random, sha256};
 use proto::admin::*;
 use proto::time;
-use tonic::{Request, Response, Status};
+use tonic::Request;
 
-#[tonic::async_trait]
-impl api_clients_server::ApiClients for Service {
-    async fn list(&self, request: Request<ListApiClientsRequest>) -> Result<Response<ListApiClientsReply>, Status> {
+impl proto::calls::ApiClients for Service {
+    async fn list(&self, request: Request<ListApiClientsRequest>) -> Result<ListApiClientsReply, AdminError> {
         let (call, mut asked) = Call::split(request)?;
         let state = self.state();
         let view = call.view(&state);
@@ -26,20 +26,20 @@ impl api_clients_server::ApiClients for Service {
         }
         let clients = owners.into_iter().flat_map(|owner| state.api_clients(owner));
         let (api_clients, total) = page(clients.map(|client| api_client_message(&state, client)), &asked)?;
-        Ok(Response::new(ListApiClientsReply { api_clients, total }))
+        Ok(ListApiClientsReply { api_clients, total })
     }
 
-    async fn show(&self, request: Request<ApiClientRef>) -> Result<Response<ApiClient>, Status> {
+    async fn show(&self, request: Request<ApiClientRef>) -> Result<ApiClient, AdminError> {
         let (call, ApiClientRef { id }) = Call::split(request)?;
         let state = self.state();
         let client = state.api_client(&id);
         call.view(&state).permit(Action::ManageApiClients, place(client.and_then(|client| client.account)))?;
-        let client = client.ok_or_else(|| missing("API client", &id, "`licraft api-client list` shows them"))?;
-        Ok(Response::new(api_client_message(&state, client)))
+        let client = client.ok_or_else(|| missing("API client", &id, "api-client list"))?;
+        Ok(api_client_message(&state, client))
     }
 
     /// Each call creates another client.
-    async fn create(&self, request: Request<CreateApiClientRequest>) -> Result<Response<CreateApiClientReply>, Status> {
+    async fn create(&self, request: Request<CreateApiClientRequest>) -> Result<CreateApiClientReply, AdminError> {
         let (call, asked) = Call::split(request)?;
         call.without_id("the secret is not stored, so a repeated request could not get it")?;
         let (id, secret) = (format!("{:032x}", random::u128()), random::token());
@@ -52,17 +52,17 @@ impl api_clients_server::ApiClients for Service {
             Ok((permit, Command::CreateApiClient { id: made, account, role, description, secret_hash }))
         };
         self.change(&call, command).await?;
-        Ok(Response::new(CreateApiClientReply { id, secret }))
+        Ok(CreateApiClientReply { id, secret })
     }
 
-    async fn revoke(&self, request: Request<ApiClientRef>) -> Result<Response<()>, Status> {
+    async fn revoke(&self, request: Request<ApiClientRef>) -> Result<(), AdminError> {
         let (call, ApiClientRef { id }) = Call::split(request)?;
         let command = |view: View<'_>| {
             let account = view.state.api_client(&id).and_then(|client| client.account);
             Ok((view.permit(Action::ManageApiClients, place(account))?, Command::RevokeApiClient { id }))
         };
         self.change(&call, command).await?;
-        Ok(Response::new(()))
+        Ok(())
     }
 }
 

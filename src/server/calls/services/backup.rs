@@ -17,7 +17,7 @@ use tokio::io::duplex;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tokio_util::io::{ReaderStream, StreamReader, SyncIoBridge};
-use tonic::{Response, Status};
+use tonic::Status;
 use zeroize::Zeroizing;
 
 /// The size of the parts in which a backup is sent. Also how much may wait for the reader.
@@ -28,7 +28,7 @@ pub(super) async fn save(
     service: &Service,
     call: &Call,
     passphrase: String,
-) -> Result<Response<Replies<SaveBackupReply>>, Status> {
+) -> Result<Replies<SaveBackupReply>, AdminError> {
     use save_backup_reply::Part;
     let passphrase = Zeroizing::new(passphrase);
     let permit = call.permit(Action::ManageCluster, &service.state())?;
@@ -43,20 +43,20 @@ pub(super) async fn save(
         let mut parts = ReaderStream::with_capacity(input, PART_BYTES);
         while let Some(part) = parts.next().await {
             let part = part.map(|data| SaveBackupReply { part: Some(Part::Data(data)) });
-            if tx.send(part.map_err(|error| Status::internal(error.to_string()))).await.is_err() {
+            if tx.send(part.map_err(|error| AdminError::new(Kind::Internal, error.to_string()))).await.is_err() {
                 // The caller has disconnected. The writer notices that its pipe is closed.
                 return;
             }
         }
         let last = match writing.await {
             Ok(Ok(())) => Ok(SaveBackupReply { part: Some(Part::Manifest(manifest_message(manifest))) }),
-            Ok(Err(error)) => Err(unusable("the backup cannot be written", &error).into()),
-            Err(error) => Err(Status::internal(error.to_string())),
+            Ok(Err(error)) => Err(unusable("the backup cannot be written", &error)),
+            Err(error) => Err(AdminError::new(Kind::Internal, error.to_string())),
         };
         // The caller may have disconnected.
         let _ = tx.send(last).await;
     });
-    Ok(Response::new(Box::pin(ReceiverStream::new(rx))))
+    Ok(Box::pin(ReceiverStream::new(rx)))
 }
 
 /// The bytes of a new backup. An error if it could not be written completely.
@@ -67,7 +67,7 @@ pub fn backup_data(replies: Replies<SaveBackupReply>) -> impl Stream<Item = io::
             Ok(Some(Part::Data(data))) => Some(Ok(data)),
             // This is the manifest, which is also in the file.
             Ok(_) => None,
-            Err(status) => Some(Err(io::Error::other(status.message().to_owned()))),
+            Err(error) => Some(Err(io::Error::other(error))),
         };
         std::future::ready(part)
     })
@@ -95,13 +95,13 @@ async fn note(service: &Service, call: &Call, permit: &Permit, manifest: &Manife
 pub(super) async fn restore(
     cluster: Arc<dyn ClusterControl>,
     mut parts: impl Stream<Item = Result<RestoreBackupRequest, Status>> + Send + Unpin + 'static,
-) -> Result<Response<Replies<RestoreBackupReply>>, Status> {
+) -> Result<Replies<RestoreBackupReply>, AdminError> {
     use restore_backup_reply::Part;
     let RestoreOptions { passphrase, replace } = options(parts.next().await)?;
     let passphrase = Zeroizing::new(passphrase);
     let input = SyncIoBridge::new(StreamReader::new(parts.map(data)));
     let backup = tokio::task::spawn_blocking(move || Backup::read(&passphrase, input)).await;
-    let backup = backup.map_err(|error| Status::internal(error.to_string()))?;
+    let backup = backup.map_err(|error| AdminError::new(Kind::Internal, error.to_string()))?;
     let backup = backup.map_err(|error| unusable("the backup cannot be used, and nothing was changed", &error))?;
     let manifest = backup.manifest.clone();
     Ok(stream_work(
@@ -137,10 +137,10 @@ impl Service {
     }
 }
 
-fn options(first: Option<Result<RestoreBackupRequest, Status>>) -> Result<RestoreOptions, Status> {
+fn options(first: Option<Result<RestoreBackupRequest, Status>>) -> Result<RestoreOptions, AdminError> {
     match first.transpose()?.and_then(|first| first.part) {
         Some(restore_backup_request::Part::Options(options)) => Ok(options),
-        _ => Err(AdminError::new(Kind::Invalid, "the first message must have the options").into()),
+        _ => Err(AdminError::new(Kind::Invalid, "the first message must have the options")),
     }
 }
 

@@ -10,33 +10,27 @@ use pki::ca::certificates_pem;
 use pki::import;
 use proto::admin::*;
 use proto::time;
-use tonic::{Request, Response, Status};
+use tonic::Request;
 
 /// How many instances a warning names.
 const NAMED: usize = 10;
 
-#[tonic::async_trait]
-impl certificates_server::Certificates for Service {
-    type RotateKeysStream = Replies<Step>;
-
-    async fn rotate_keys(&self, request: Request<()>) -> Result<Response<Self::RotateKeysStream>, Status> {
+impl proto::calls::Certificates for Service {
+    async fn rotate_keys(&self, request: Request<()>) -> Result<Replies<Step>, AdminError> {
         let (call, ()) = Call::split(request)?;
         let cluster = self.cluster(&call.permit(Action::ManageCluster, &self.state())?);
         let actor = call.caller.actor;
         Ok(stream_work(|progress| async move { cluster.rotate_keys(&actor, progress).await }, step, |()| None))
     }
 
-    async fn show(&self, request: Request<ShowCertificatesRequest>) -> Result<Response<ServerCertificates>, Status> {
+    async fn show(&self, request: Request<ShowCertificatesRequest>) -> Result<ServerCertificates, AdminError> {
         let (call, asked) = Call::split(request)?;
         let state = self.state();
         call.permit(Action::Look, &state)?;
-        Ok(Response::new(self.certificates(&state, asked.common_name)))
+        Ok(self.certificates(&state, asked.common_name))
     }
 
-    async fn import_browser(
-        &self,
-        request: Request<ImportBrowserRequest>,
-    ) -> Result<Response<BrowserCertificate>, Status> {
+    async fn import_browser(&self, request: Request<ImportBrowserRequest>) -> Result<BrowserCertificate, AdminError> {
         let (call, asked) = Call::split(request)?;
         call.permit(Action::ManageSettings, &self.state())?;
         let sealer = self.needed_sealer()?;
@@ -46,7 +40,8 @@ impl certificates_server::Certificates for Service {
             let key = (!asked.key.is_empty()).then_some(&*asked.key);
             import::brought(&asked.file, key, &asked.password, &names, now)
         });
-        let brought = read.await.map_err(|error| Status::internal(error.to_string()))?.map_err(not_taken)?;
+        let brought =
+            read.await.map_err(|error| AdminError::new(Kind::Internal, error.to_string()))?.map_err(not_taken)?;
         let certificate = license::BrowserCertificate {
             common_name: brought.common_name,
             hosts: brought.hosts,
@@ -59,14 +54,14 @@ impl certificates_server::Certificates for Service {
         self.change_server(&call, Action::ManageSettings, command).await?;
         let state = self.state();
         let taken = state.browser_certificate().map(|certificate| message(&state, certificate));
-        Ok(Response::new(taken.unwrap_or_default()))
+        Ok(taken.unwrap_or_default())
     }
 
-    async fn reset_browser(&self, request: Request<()>) -> Result<Response<()>, Status> {
+    async fn reset_browser(&self, request: Request<()>) -> Result<(), AdminError> {
         let (call, ()) = Call::split(request)?;
         let command = |_: &_| Ok(Command::SetBrowserCertificate { certificate: None });
         self.change_server(&call, Action::ManageSettings, command).await?;
-        Ok(Response::new(()))
+        Ok(())
     }
 }
 

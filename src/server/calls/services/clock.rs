@@ -2,24 +2,24 @@
 
 use crate::service::{Call, Service};
 use license::{Action, Command, State};
+use net::AdminError;
 use proto::admin::*;
 use proto::{millis, time};
-use tonic::{Request, Response, Status};
+use tonic::Request;
 
-#[tonic::async_trait]
-impl clock_server::Clock for Service {
-    async fn show(&self, request: Request<()>) -> Result<Response<ClockReading>, Status> {
+impl proto::calls::Clock for Service {
+    async fn show(&self, request: Request<()>) -> Result<ClockReading, AdminError> {
         let (call, ()) = Call::split(request)?;
         let state = self.state();
         call.permit(Action::Look, &state)?;
-        Ok(Response::new(reading(&state)))
+        Ok(reading(&state))
     }
 
-    async fn accept(&self, request: Request<AcceptClockRequest>) -> Result<Response<ClockReading>, Status> {
+    async fn accept(&self, request: Request<AcceptClockRequest>) -> Result<ClockReading, AdminError> {
         let (call, asked) = Call::split(request)?;
         let time = asked.time.as_ref().and_then(millis).unwrap_or_default();
         self.change_server(&call, Action::ManageCluster, |_| Ok(Command::AcceptClock { time })).await?;
-        Ok(Response::new(reading(&self.state())))
+        Ok(reading(&self.state()))
     }
 }
 

@@ -9,46 +9,30 @@ use operations::{ClusterControl, Deploy, Initialize, Preflight, Progress, Told};
 use proto::admin::*;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
-use tonic::{Request, Response, Status, Streaming};
+use tonic::{Request, Streaming};
 
 /// How many addresses another node may ask this one to check.
 const MAX_REACH: usize = 4;
 
-#[tonic::async_trait]
-impl cluster_server::Cluster for Service {
-    type GenerateKeysStream = Replies<GenerateKeysReply>;
-    type ProvisionStream = Replies<Step>;
-    type DeployStream = Replies<DeployReply>;
-    type SwitchoverStream = Replies<SwitchoverReply>;
-    type StopStream = Replies<Step>;
-    type StartStream = Replies<Step>;
-    type RemoveStream = Replies<Step>;
-    type TeardownStream = Replies<Step>;
-    type PromoteStream = Replies<PromoteReply>;
-    type ResolveStream = Replies<Step>;
-    type RestoreSetAsideStream = Replies<Step>;
-    type DrillStream = Replies<DrillReply>;
-    type SaveBackupStream = Replies<SaveBackupReply>;
-    type RestoreBackupStream = Replies<RestoreBackupReply>;
-
-    async fn status(&self, request: Request<StatusRequest>) -> Result<Response<ClusterStatus>, Status> {
+impl proto::calls::Cluster for Service {
+    async fn status(&self, request: Request<StatusRequest>) -> Result<ClusterStatus, AdminError> {
         Caller::behind(&request)?.permit(Action::Look, Place::Server, &self.state())?;
-        Ok(Response::new(self.cluster_status().await.into()))
+        Ok(self.cluster_status().await.into())
     }
 
-    async fn initialize(&self, request: Request<InitializeRequest>) -> Result<Response<InitializeReply>, Status> {
+    async fn initialize(&self, request: Request<InitializeRequest>) -> Result<InitializeReply, AdminError> {
         let (cluster, _) = self.verbs(&request)?;
         let InitializeRequest { administrator: name, password, must_change, node_name } = request.into_inner();
         users::check_name(&name)?;
         let password_hash = self.hash(&name, password).await?;
         let initialize = Initialize { administrator: name, password_hash, must_change, node_name: given(node_name) };
-        Ok(Response::new(cluster.initialize(initialize).await?))
+        cluster.initialize(initialize).await
     }
 
     async fn generate_keys(
         &self,
         request: Request<GenerateKeysRequest>,
-    ) -> Result<Response<Self::GenerateKeysStream>, Status> {
+    ) -> Result<Replies<GenerateKeysReply>, AdminError> {
         use generate_keys_reply::Reply;
         let (cluster, actor) = self.verbs(&request)?;
         let nodes = Some(request.into_inner().nodes).filter(|nodes| *nodes > 0);
@@ -59,13 +43,13 @@ impl cluster_server::Cluster for Service {
         ))
     }
 
-    async fn provision(&self, request: Request<ProvisionRequest>) -> Result<Response<Self::ProvisionStream>, Status> {
+    async fn provision(&self, request: Request<ProvisionRequest>) -> Result<Replies<Step>, AdminError> {
         let (cluster, _) = self.verbs(&request)?;
         let request = request.into_inner();
         Ok(stream_work(|progress| async move { cluster.provision(request, progress).await }, step, |()| None))
     }
 
-    async fn deploy(&self, request: Request<DeployRequest>) -> Result<Response<Self::DeployStream>, Status> {
+    async fn deploy(&self, request: Request<DeployRequest>) -> Result<Replies<DeployReply>, AdminError> {
         use deploy_reply::Reply;
         let (cluster, _) = self.verbs(&request)?;
         let deploy = deploy(request.into_inner())?;
@@ -82,10 +66,7 @@ impl cluster_server::Cluster for Service {
         ))
     }
 
-    async fn switchover(
-        &self,
-        request: Request<SwitchoverRequest>,
-    ) -> Result<Response<Self::SwitchoverStream>, Status> {
+    async fn switchover(&self, request: Request<SwitchoverRequest>) -> Result<Replies<SwitchoverReply>, AdminError> {
         use switchover_reply::Reply;
         let (cluster, _) = self.verbs(&request)?;
         let request = request.into_inner();
@@ -102,36 +83,36 @@ impl cluster_server::Cluster for Service {
         ))
     }
 
-    async fn stop(&self, request: Request<StopRequest>) -> Result<Response<Self::StopStream>, Status> {
+    async fn stop(&self, request: Request<StopRequest>) -> Result<Replies<Step>, AdminError> {
         let (cluster, _) = self.verbs(&request)?;
         let force = request.into_inner().force;
         Ok(stream_work(|progress| async move { cluster.stop(force, progress).await }, step, |()| None))
     }
 
-    async fn start(&self, request: Request<StartRequest>) -> Result<Response<Self::StartStream>, Status> {
+    async fn start(&self, request: Request<StartRequest>) -> Result<Replies<Step>, AdminError> {
         let (cluster, _) = self.verbs(&request)?;
         Ok(stream_work(|progress| async move { cluster.start(progress).await }, step, |()| None))
     }
 
-    async fn remove(&self, request: Request<RemoveRequest>) -> Result<Response<Self::RemoveStream>, Status> {
+    async fn remove(&self, request: Request<RemoveRequest>) -> Result<Replies<Step>, AdminError> {
         let (cluster, actor) = self.verbs(&request)?;
         let node = request.into_inner().node;
         Ok(stream_work(|progress| async move { cluster.remove(node, &actor, progress).await }, step, |()| None))
     }
 
-    async fn leave(&self, request: Request<LeaveRequest>) -> Result<Response<LeaveReply>, Status> {
+    async fn leave(&self, request: Request<LeaveRequest>) -> Result<LeaveReply, AdminError> {
         let (progress, _) = Progress::channel();
         let ((name, _), (cluster, actor)) = (member(&request)?, self.member_verbs(&request)?);
         cluster.remove(name, &actor, progress).await?;
-        Ok(Response::new(LeaveReply {}))
+        Ok(LeaveReply {})
     }
 
-    async fn teardown(&self, request: Request<TeardownRequest>) -> Result<Response<Self::TeardownStream>, Status> {
+    async fn teardown(&self, request: Request<TeardownRequest>) -> Result<Replies<Step>, AdminError> {
         let (cluster, actor) = self.verbs(&request)?;
         Ok(stream_work(|progress| async move { cluster.teardown(&actor, progress).await }, step, |()| None))
     }
 
-    async fn drill(&self, request: Request<DrillRequest>) -> Result<Response<Self::DrillStream>, Status> {
+    async fn drill(&self, request: Request<DrillRequest>) -> Result<Replies<DrillReply>, AdminError> {
         use drill_reply::Reply;
         let (cluster, _) = self.verbs(&request)?;
         let fence = request.into_inner().fence;
@@ -145,7 +126,7 @@ impl cluster_server::Cluster for Service {
         Ok(stream_work(work, told, |reply| Some(DrillReply { reply: Some(reply) })))
     }
 
-    async fn promote(&self, request: Request<PromoteRequest>) -> Result<Response<Self::PromoteStream>, Status> {
+    async fn promote(&self, request: Request<PromoteRequest>) -> Result<Replies<PromoteReply>, AdminError> {
         use promote_reply::Reply;
         let (cluster, _) = self.verbs(&request)?;
         let request = request.into_inner();
@@ -156,39 +137,30 @@ impl cluster_server::Cluster for Service {
         ))
     }
 
-    async fn resolve(&self, request: Request<ResolveRequest>) -> Result<Response<Self::ResolveStream>, Status> {
+    async fn resolve(&self, request: Request<ResolveRequest>) -> Result<Replies<Step>, AdminError> {
         let (cluster, _) = self.verbs(&request)?;
         let keep = request.into_inner().keep;
         Ok(stream_work(|progress| async move { cluster.resolve(keep, progress).await }, step, |()| None))
     }
 
-    async fn list_set_aside(
-        &self,
-        request: Request<ListSetAsideRequest>,
-    ) -> Result<Response<ListSetAsideReply>, Status> {
+    async fn list_set_aside(&self, request: Request<ListSetAsideRequest>) -> Result<ListSetAsideReply, AdminError> {
         let permit = Caller::behind(&request)?.permit(Action::Look, Place::Server, &self.state())?;
-        Ok(Response::new(ListSetAsideReply { kept: self.cluster(&permit).list_set_aside().await? }))
+        Ok(ListSetAsideReply { kept: self.cluster(&permit).list_set_aside().await? })
     }
 
-    async fn restore_set_aside(
-        &self,
-        request: Request<SetAsideRef>,
-    ) -> Result<Response<Self::RestoreSetAsideStream>, Status> {
+    async fn restore_set_aside(&self, request: Request<SetAsideRef>) -> Result<Replies<Step>, AdminError> {
         let (cluster, _) = self.verbs(&request)?;
         let name = request.into_inner().name;
         Ok(stream_work(|progress| async move { cluster.restore_set_aside(name, progress).await }, step, |()| None))
     }
 
-    async fn delete_set_aside(&self, request: Request<SetAsideRef>) -> Result<Response<DeleteSetAsideReply>, Status> {
+    async fn delete_set_aside(&self, request: Request<SetAsideRef>) -> Result<DeleteSetAsideReply, AdminError> {
         let (cluster, _) = self.verbs(&request)?;
         cluster.delete_set_aside(request.into_inner().name).await?;
-        Ok(Response::new(DeleteSetAsideReply {}))
+        Ok(DeleteSetAsideReply {})
     }
 
-    async fn save_backup(
-        &self,
-        request: Request<SaveBackupRequest>,
-    ) -> Result<Response<Self::SaveBackupStream>, Status> {
+    async fn save_backup(&self, request: Request<SaveBackupRequest>) -> Result<Replies<SaveBackupReply>, AdminError> {
         let (call, asked) = Call::split(request)?;
         backup::save(self, &call, asked.passphrase).await
     }
@@ -196,32 +168,32 @@ impl cluster_server::Cluster for Service {
     async fn restore_backup(
         &self,
         request: Request<Streaming<RestoreBackupRequest>>,
-    ) -> Result<Response<Self::RestoreBackupStream>, Status> {
+    ) -> Result<Replies<RestoreBackupReply>, AdminError> {
         let (cluster, _) = self.verbs(&request)?;
         backup::restore(cluster, request.into_inner()).await
     }
 
-    async fn preflight(&self, request: Request<PreflightRequest>) -> Result<Response<PreflightReply>, Status> {
+    async fn preflight(&self, request: Request<PreflightRequest>) -> Result<PreflightReply, AdminError> {
         let (cluster, _) = self.verbs(&request)?;
         let checks = cluster.preflight(preflight(request.into_inner())?).await?;
-        Ok(Response::new(PreflightReply { checks }))
+        Ok(PreflightReply { checks })
     }
 
     async fn take_sealing_key(
         &self,
         request: Request<TakeSealingKeyRequest>,
-    ) -> Result<Response<TakeSealingKeyReply>, Status> {
+    ) -> Result<TakeSealingKeyReply, AdminError> {
         let from = request.extensions().get::<Peer>();
         if !matches!(from, Some(Peer::Node { witness: false, .. })) {
             let error = AdminError::new(Kind::Denied, "only a data node of the cluster can send a sealing key");
-            return Err(error.hint("run `licraft cert rotate-keys` on the active node").into());
+            return Err(error.run("cert rotate-keys").then(" on the active node"));
         }
         let (cluster, _) = self.verbs(&request)?;
         let key_hash = cluster.take_sealing_key(&request.get_ref().key).await?;
-        Ok(Response::new(TakeSealingKeyReply { key_hash: key_hash.to_vec().into() }))
+        Ok(TakeSealingKeyReply { key_hash: key_hash.to_vec().into() })
     }
 
-    async fn certify_node(&self, request: Request<CertifyNodeRequest>) -> Result<Response<CertifyNodeReply>, Status> {
+    async fn certify_node(&self, request: Request<CertifyNodeRequest>) -> Result<CertifyNodeReply, AdminError> {
         let (name, witness) = member(&request)?;
         let sealing_key = self.sealer().filter(|_| !witness).map(|sealer| sealer.known_to_all().to_vec());
         let (cluster, _) = self.member_verbs(&request)?;
@@ -231,10 +203,10 @@ impl cluster_server::Cluster for Service {
             Caller::of(peer, request.metadata(), &self.state())?;
         }
         let (certificate, sealing_key) = (certificate.into(), sealing_key.unwrap_or_default().into());
-        Ok(Response::new(CertifyNodeReply { certificate, sealing_key }))
+        Ok(CertifyNodeReply { certificate, sealing_key })
     }
 
-    async fn history(&self, request: Request<HistoryRequest>) -> Result<Response<HistoryReply>, Status> {
+    async fn history(&self, request: Request<HistoryRequest>) -> Result<HistoryReply, AdminError> {
         let state = self.state();
         Caller::behind(&request)?.permit(Action::Look, Place::Server, &state)?;
         let changes = state.role_changes().map(|change| RoleChange {
@@ -243,7 +215,7 @@ impl cluster_server::Cluster for Service {
             node: state.member(change.node_id).map_or_else(|| format!("node {}", change.node_id), |m| m.name.clone()),
             cause: change.cause.clone(),
         });
-        Ok(Response::new(HistoryReply { changes: changes.collect() }))
+        Ok(HistoryReply { changes: changes.collect() })
     }
 }
 
@@ -274,7 +246,8 @@ fn member<T>(request: &Request<T>) -> Result<(String, bool), AdminError> {
     match request.extensions().get::<Peer>() {
         Some(Peer::Node { name, witness, .. }) => Ok((name.clone(), *witness)),
         _ => Err(AdminError::new(Kind::Denied, "only a node of the cluster may ask for this")
-            .hint("nodes do it automatically; see `licraft ha --help`")),
+            .hint("nodes do it automatically; see ")
+            .command("ha --help")),
     }
 }
 
@@ -311,10 +284,12 @@ fn virtual_addresses(texts: &[String]) -> Result<Vec<IpAddr>, AdminError> {
     for text in texts {
         let address: IpAddr = text.parse().map_err(|_| {
             AdminError::new(Kind::Invalid, format!("`{text}` is not an IP address"))
+                .at("vip")
                 .hint("give the virtual address without a prefix length, as in 10.0.0.12")
         })?;
         if vip.iter().any(|other| other.is_ipv4() == address.is_ipv4()) {
             return Err(AdminError::new(Kind::Invalid, "there are two virtual addresses of one family")
+                .at("vip")
                 .hint("give at most one IPv4 and one IPv6 address"));
         }
         vip.push(address);

@@ -8,11 +8,10 @@ use license::{Action, Command, ConversionStatus as Step, Digest32, State};
 use net::{AdminError, Kind};
 use proto::admin::*;
 use std::mem::take;
-use tonic::{Request, Response, Status};
+use tonic::Request;
 
-#[tonic::async_trait]
-impl conversions_server::Conversions for Service {
-    async fn list(&self, request: Request<ListConversionsRequest>) -> Result<Response<ListConversionsReply>, Status> {
+impl proto::calls::Conversions for Service {
+    async fn list(&self, request: Request<ListConversionsRequest>) -> Result<ListConversionsReply, AdminError> {
         let (call, mut asked) = Call::split(request)?;
         usually_by("-changed", &mut asked.sort);
         let state = self.state();
@@ -21,10 +20,10 @@ impl conversions_server::Conversions for Service {
         let accounts = view.accounts().filter(|account| only.is_none_or(|only| only.id == account.id));
         let rows = accounts.flat_map(|account| state.conversions(account.id)).map(|one| message(&state, one));
         let (conversions, total) = page(rows, &asked)?;
-        Ok(Response::new(ListConversionsReply { conversions, total }))
+        Ok(ListConversionsReply { conversions, total })
     }
 
-    async fn add(&self, request: Request<AddConversionsRequest>) -> Result<Response<ConversionsReply>, Status> {
+    async fn add(&self, request: Request<AddConversionsRequest>) -> Result<ConversionsReply, AdminError> {
         let (call, asked) = Call::split(request)?;
         call.view(&self.state()).account_for(Action::Synchronize, &asked.account)?;
         let old: Vec<_> = asked.old_licenses.iter().map(named).collect::<Result<_, _>>()?;
@@ -34,7 +33,7 @@ impl conversions_server::Conversions for Service {
         .await
     }
 
-    async fn start(&self, request: Request<StartConversionsRequest>) -> Result<Response<ConversionsReply>, Status> {
+    async fn start(&self, request: Request<StartConversionsRequest>) -> Result<ConversionsReply, AdminError> {
         let (call, asked) = Call::split(request)?;
         call.view(&self.state()).account_for(Action::Synchronize, &asked.account)?;
         let old: Vec<_> = asked.sha256.iter().map(|text| hash(text)).collect::<Result<_, _>>()?;
@@ -51,7 +50,7 @@ impl Service {
         account: &str,
         old: Vec<Digest32>,
         command: impl FnOnce(license::AccountId) -> Command,
-    ) -> Result<Response<ConversionsReply>, Status> {
+    ) -> Result<ConversionsReply, AdminError> {
         let (account, permit) = call
             .view(&self.state())
             .account_for(Action::Synchronize, account)
@@ -71,7 +70,7 @@ impl Service {
         let state = self.state();
         let conversions =
             old.iter().filter_map(|old| state.conversion(account, old)).map(|one| message(&state, one)).collect();
-        Ok(Response::new(ConversionsReply { conversions, waiting }))
+        Ok(ConversionsReply { conversions, waiting })
     }
 }
 

@@ -10,14 +10,13 @@ use operations::{ClusterStatus, NodeStatus};
 use proto::admin::{BundleReply, Check, ServerCertificates};
 use proto::to_json;
 use serde_json::{Value, json};
-use tonic::Status;
 
 /// The number of events of the cluster and the server in the bundle. These are the newest ones.
 const EVENTS: usize = 500;
 
 impl Service {
     /// The bundle with the results of `checks`.
-    pub(super) async fn bundle(&self, checks: Vec<Check>) -> Result<BundleReply, Status> {
+    pub(super) async fn bundle(&self, checks: Vec<Check>) -> Result<BundleReply, AdminError> {
         let (state, status) = (self.state(), self.cluster_status().await);
         let made = rfc3339(state.time(self.now()));
         // The product instances belong to the customer.

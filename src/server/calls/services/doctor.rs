@@ -7,8 +7,8 @@ use license::{Action, Millis};
 use net::{AdminError, Kind};
 use operations::ClusterState;
 use operations::NodeDigest;
-use proto::admin::{BundleReply, Check, CheckResult, DoctorReply, doctor_server};
-use tonic::{Request, Response, Status};
+use proto::admin::{BundleReply, Check, CheckResult, DoctorReply};
+use tonic::Request;
 
 /// How many findings a check names. It only counts the others.
 const SHOWN: usize = 10;
@@ -16,31 +16,30 @@ const SHOWN: usize = 10;
 /// The result of a check, and what it has found.
 type Found = (CheckResult, String);
 
-#[tonic::async_trait]
-impl doctor_server::Doctor for Service {
-    async fn check(&self, request: Request<()>) -> Result<Response<DoctorReply>, Status> {
+impl proto::calls::Doctor for Service {
+    async fn check(&self, request: Request<()>) -> Result<DoctorReply, AdminError> {
         let (call, ()) = Call::split(request)?;
         let permit = call.permit(Action::Look, &self.state())?;
-        Ok(Response::new(DoctorReply { checks: self.checks(&permit).await? }))
+        Ok(DoctorReply { checks: self.checks(&permit).await? })
     }
 
-    async fn bundle(&self, request: Request<()>) -> Result<Response<BundleReply>, Status> {
+    async fn bundle(&self, request: Request<()>) -> Result<BundleReply, AdminError> {
         let (call, ()) = Call::split(request)?;
         let permit = call.permit(Action::ManageCluster, &self.state())?;
         let checks = self.checks(&permit).await?;
-        Ok(Response::new(Service::bundle(self, checks).await?))
+        Service::bundle(self, checks).await
     }
 }
 
 impl Service {
-    async fn checks(&self, permit: &Permit) -> Result<Vec<Check>, Status> {
+    async fn checks(&self, permit: &Permit) -> Result<Vec<Check>, AdminError> {
         let busy = || AdminError::new(Kind::Busy, "the checks are running already").hint("try again in a moment");
         let _turn = self.checking.try_acquire().map_err(|_| busy())?;
         let state = self.state();
         // With a hundred thousand instances, this takes some time, so it does not run on a thread that serves requests.
         let counted = state.clone();
         let findings = tokio::task::spawn_blocking(move || counted.check());
-        let findings = findings.await.map_err(|_| Status::internal("the recount ended unexpectedly"))?;
+        let findings = findings.await.map_err(|_| AdminError::new(Kind::Internal, "the recount ended unexpectedly"))?;
         let status = self.cluster_status().await;
         let built = Build::this().map(|this| ("build", build(this, &status.this_node)));
         let checks = [

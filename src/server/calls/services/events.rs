@@ -6,13 +6,13 @@ use crate::service::{Call, Service};
 use crate::view::View;
 use license::{AccountId, State};
 use net::{AdminError, Kind};
-use proto::admin::{Event, FollowEventsRequest, ListEventsReply, ListEventsRequest, Severity, events_server::Events};
+use proto::admin::{Event, FollowEventsRequest, ListEventsReply, ListEventsRequest, Severity};
 use proto::{Row, Value, time};
 use std::time::{Duration, Instant};
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
+use tonic::Request;
 use tonic::metadata::MetadataMap;
-use tonic::{Request, Response, Status};
 
 /// The longest time to wait for an event, in seconds. Most proxies allow longer requests.
 const MAX_WAIT: u64 = 30;
@@ -21,11 +21,8 @@ const LOOK: Duration = Duration::from_millis(200);
 /// How many messages are prepared for a slow reader.
 const BUFFER: usize = 256;
 
-#[tonic::async_trait]
-impl Events for Service {
-    type FollowStream = Replies<Event>;
-
-    async fn list(&self, request: Request<ListEventsRequest>) -> Result<Response<ListEventsReply>, Status> {
+impl proto::calls::Events for Service {
+    async fn list(&self, request: Request<ListEventsRequest>) -> Result<ListEventsReply, AdminError> {
         let (call, mut asked) = Call::split(request)?;
         let account = std::mem::take(&mut asked.account);
         let account = call.view(&self.state()).account_or_server(&account)?.map(|account| account.id);
@@ -45,7 +42,7 @@ impl Events for Service {
             let rows = events.into_iter().map(|event| EventRow { state: &state, event });
             let (events, total) = page_as(rows, |row| event_message(&state, row.event), &asked)?;
             if total > 0 || Instant::now() >= until || !self.is_active() {
-                return Ok(Response::new(ListEventsReply { events, total }));
+                return Ok(ListEventsReply { events, total });
             }
             // No event up to now matches, so only later ones must be checked.
             asked.after = state.meta().last_event;
@@ -54,13 +51,13 @@ impl Events for Service {
         }
     }
 
-    async fn follow(&self, request: Request<FollowEventsRequest>) -> Result<Response<Self::FollowStream>, Status> {
+    async fn follow(&self, request: Request<FollowEventsRequest>) -> Result<Replies<Event>, AdminError> {
         let by = request.extensions().get::<Peer>().cloned().map(|peer| (peer, request.metadata().clone()));
         let (call, asked) = Call::split(request)?;
         let account = call.view(&self.state()).account_or_server(&asked.account)?.map(|account| account.id);
         let (tx, rx) = mpsc::channel(BUFFER);
         tokio::spawn(self.clone().send_events(call.caller, by, account, asked.after, tx));
-        Ok(Response::new(Box::pin(ReceiverStream::new(rx))))
+        Ok(Box::pin(ReceiverStream::new(rx)))
     }
 }
 
@@ -71,7 +68,7 @@ impl Service {
         by: Option<(Peer, MetadataMap)>,
         account: Option<AccountId>,
         mut after: u64,
-        tx: mpsc::Sender<Result<Event, Status>>,
+        tx: mpsc::Sender<Result<Event, AdminError>>,
     ) {
         loop {
             let state = self.state();
@@ -79,7 +76,7 @@ impl Service {
             match by.as_ref().map(|(peer, metadata)| Caller::of(peer, metadata, &state)) {
                 Some(Ok(now)) => caller = now,
                 Some(Err(error)) => {
-                    let _ = tx.send(Err(error.into())).await;
+                    let _ = tx.send(Err(error)).await;
                     return;
                 }
                 None => {}
@@ -102,7 +99,7 @@ impl Service {
             if !self.is_active() {
                 let moved = AdminError::new(Kind::NotActive, "this node is no longer active").hint("follow again");
                 // The reader may have disconnected.
-                let _ = tx.send(Err(moved.into())).await;
+                let _ = tx.send(Err(moved)).await;
                 return;
             }
             tokio::select! {

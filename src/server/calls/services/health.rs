@@ -1,6 +1,5 @@
 //! The health service for load balancers and monitoring (`grpc.health.v1`). A node is `SERVING` while it is active.
 
-use super::Replies;
 use crate::service::Service;
 use std::time::Duration;
 use tokio::sync::mpsc;
@@ -15,7 +14,7 @@ const LOOK: Duration = Duration::from_millis(200);
 
 #[tonic::async_trait]
 impl Health for Service {
-    type WatchStream = Replies<HealthCheckResponse>;
+    type WatchStream = futures::stream::BoxStream<'static, Result<HealthCheckResponse, Status>>;
 
     async fn check(&self, _: Request<HealthCheckRequest>) -> Result<Response<HealthCheckResponse>, Status> {
         Ok(Response::new(self.health()))

@@ -9,35 +9,33 @@ use listing::{InstanceSearch, Lists, Order, Window, Within};
 use net::{AdminError, Kind};
 use proto::admin::*;
 use proto::time;
-use tonic::{Request, Response, Status};
+use tonic::Request;
 
 /// The highest number of rows in one answer, because there can be a million instances.
 const MOST_ROWS: u64 = 1_000;
 
-#[tonic::async_trait]
-impl instances_server::Instances for Service {
-    async fn answer(&self, request: Request<AnswerFileRequest>) -> Result<Response<AnswerFile>, Status> {
+impl proto::calls::Instances for Service {
+    async fn answer(&self, request: Request<AnswerFileRequest>) -> Result<AnswerFile, AdminError> {
         let (call, asked) = Call::split(request)?;
-        Ok(Response::new(self.answer_file(&call, asked).await?))
+        self.answer_file(&call, asked).await
     }
 
-    async fn list(&self, request: Request<ListInstancesRequest>) -> Result<Response<ListInstancesReply>, Status> {
+    async fn list(&self, request: Request<ListInstancesRequest>) -> Result<ListInstancesReply, AdminError> {
         let (call, asked) = Call::split(request)?;
         let (lists, state) = (self.lists().clone(), self.state());
         // This takes some milliseconds, so it does not run on a thread that serves requests.
         let found = tokio::task::spawn_blocking(move || find(&lists, call.view(&state), asked)).await;
-        let found = found.map_err(|error| AdminError::new(Kind::Internal, error.to_string()))?;
-        Ok(Response::new(found?))
+        found.map_err(|error| AdminError::new(Kind::Internal, error.to_string()))?
     }
 
-    async fn show(&self, request: Request<InstanceRef>) -> Result<Response<Instance>, Status> {
+    async fn show(&self, request: Request<InstanceRef>) -> Result<Instance, AdminError> {
         let (call, asked) = Call::split(request)?;
         let found = self.instance_by_id(&call, asked).await?;
         let state = self.state();
-        Ok(Response::new(message(&state, call.view(&state).instance(&found, &[])?)))
+        Ok(message(&state, call.view(&state).instance(&found, &[])?))
     }
 
-    async fn transfer(&self, request: Request<TransferInstanceRequest>) -> Result<Response<Instance>, Status> {
+    async fn transfer(&self, request: Request<TransferInstanceRequest>) -> Result<Instance, AdminError> {
         let (call, TransferInstanceRequest { account, instance, virtual_account }) = Call::split(request)?;
         let found = self.instance_by_id(&call, InstanceRef { account, instance }).await;
         let command = |view: View<'_>| {
@@ -53,7 +51,7 @@ impl instances_server::Instances for Service {
         self.instance(&call, found)
     }
 
-    async fn set_location(&self, request: Request<SetLocationRequest>) -> Result<Response<Instance>, Status> {
+    async fn set_location(&self, request: Request<SetLocationRequest>) -> Result<Instance, AdminError> {
         let (call, SetLocationRequest { account, instance, location }) = Call::split(request)?;
         let found = self.instance_by_id(&call, InstanceRef { account, instance }).await;
         let command = |view: View<'_>| {
@@ -64,7 +62,7 @@ impl instances_server::Instances for Service {
         self.instance(&call, found)
     }
 
-    async fn remove(&self, request: Request<InstanceRef>) -> Result<Response<()>, Status> {
+    async fn remove(&self, request: Request<InstanceRef>) -> Result<(), AdminError> {
         let (call, asked) = Call::split(request)?;
         let found = self.instance_by_id(&call, asked).await;
         let command = |view: View<'_>| {
@@ -72,7 +70,7 @@ impl instances_server::Instances for Service {
             Ok((permit, Command::RemoveInstance { instance }))
         };
         self.change(&call, command).await?;
-        Ok(Response::new(()))
+        Ok(())
     }
 }
 
@@ -93,10 +91,10 @@ impl Service {
     }
 
     /// The answer to a change: the current product instance.
-    fn instance(&self, call: &Call, found: Result<InstanceRef, AdminError>) -> Result<Response<Instance>, Status> {
+    fn instance(&self, call: &Call, found: Result<InstanceRef, AdminError>) -> Result<Instance, AdminError> {
         let state = self.state();
         let changed = found.and_then(|found| call.view(&state).instance(&found, &[]));
-        Ok(Response::new(message(&state, changed.map_err(|_| gone("product instance"))?)))
+        Ok(message(&state, changed.map_err(|_| gone("product instance"))?))
     }
 }
 

@@ -10,16 +10,15 @@ use proto::admin::*;
 use proto::{Row, Value, time};
 use std::cell::OnceCell;
 use std::sync::LazyLock;
-use tonic::{Request, Response, Status};
+use tonic::Request;
 
 /// The default number of days of usage.
 const USAGE_DAYS: u64 = 30;
 /// The policy of most licenses.
 static DEFAULT_POLICY: LazyLock<Policy> = LazyLock::new(|| policy(&license::Policy::default()));
 
-#[tonic::async_trait]
-impl licenses_server::Licenses for Service {
-    async fn list(&self, request: Request<ListLicensesRequest>) -> Result<Response<ListLicensesReply>, Status> {
+impl proto::calls::Licenses for Service {
+    async fn list(&self, request: Request<ListLicensesRequest>) -> Result<ListLicensesReply, AdminError> {
         let (call, mut asked) = Call::split(request)?;
         let account = std::mem::take(&mut asked.account);
         let place = VirtualAccountRef { account, virtual_account: std::mem::take(&mut asked.virtual_account) };
@@ -37,16 +36,16 @@ impl licenses_server::Licenses for Service {
             LicenseRow { license, pool, account, va, now: state.now(), terms, policy }
         });
         let (licenses, total) = page_as(rows, |row| message(&state, row.license, row.va, row.pool), &asked)?;
-        Ok(Response::new(ListLicensesReply { licenses, total }))
+        Ok(ListLicensesReply { licenses, total })
     }
 
-    async fn show(&self, request: Request<LicenseRef>) -> Result<Response<LicenseDetail>, Status> {
+    async fn show(&self, request: Request<LicenseRef>) -> Result<LicenseDetail, AdminError> {
         let (call, asked) = Call::split(request)?;
         let state = self.state();
-        Ok(Response::new(detail(call.view(&state), &asked)?))
+        detail(call.view(&state), &asked)
     }
 
-    async fn transfer(&self, request: Request<TransferLicenseRequest>) -> Result<Response<LicenseDetail>, Status> {
+    async fn transfer(&self, request: Request<TransferLicenseRequest>) -> Result<LicenseDetail, AdminError> {
         let (call, TransferLicenseRequest { account, license, from, to, quantity }) = Call::split(request)?;
         let named = LicenseRef { account, license };
         let command = |view: View<'_>| {
@@ -63,7 +62,7 @@ impl licenses_server::Licenses for Service {
         self.license(&call, &named)
     }
 
-    async fn label(&self, request: Request<LabelLicenseRequest>) -> Result<Response<LicenseDetail>, Status> {
+    async fn label(&self, request: Request<LabelLicenseRequest>) -> Result<LicenseDetail, AdminError> {
         let (call, LabelLicenseRequest { account, license, add, remove }) = Call::split(request)?;
         let named = LicenseRef { account, license };
         let command = |view: View<'_>| {
@@ -75,12 +74,12 @@ impl licenses_server::Licenses for Service {
         self.license(&call, &named)
     }
 
-    async fn usage(&self, request: Request<UsageRequest>) -> Result<Response<UsageReply>, Status> {
+    async fn usage(&self, request: Request<UsageRequest>) -> Result<UsageReply, AdminError> {
         let (call, asked) = Call::split(request)?;
         let (state, days) = (self.state(), asked.days.unwrap_or(USAGE_DAYS));
         if !(1..=MAX_USAGE_DAYS as u64).contains(&days) {
             let message = format!("usage over time can be shown for 1 to {MAX_USAGE_DAYS} days");
-            return Err(AdminError::new(Kind::Invalid, message).because("older days are not kept").into());
+            return Err(AdminError::new(Kind::Invalid, message).because("older days are not kept"));
         }
         let pools = pools_with_usage(call.view(&state), asked)?;
         let today = state.now().0 / Millis::DAY;
@@ -88,15 +87,15 @@ impl licenses_server::Licenses for Service {
         // This takes some time for all licenses of a large account.
         let totals = tokio::task::spawn_blocking(move || state.usage(pools, from..=today)).await;
         let totals = totals.map_err(|error| AdminError::new(Kind::Internal, error.to_string()))?;
-        Ok(Response::new(UsageReply { days: totals.iter().map(usage_day).collect() }))
+        Ok(UsageReply { days: totals.iter().map(usage_day).collect() })
     }
 }
 
 impl Service {
     /// The answer to a change: the current license.
-    fn license(&self, call: &Call, named: &LicenseRef) -> Result<Response<LicenseDetail>, Status> {
+    fn license(&self, call: &Call, named: &LicenseRef) -> Result<LicenseDetail, AdminError> {
         let state = self.state();
-        Ok(Response::new(detail(call.view(&state), named).map_err(|_| gone("license"))?))
+        detail(call.view(&state), named).map_err(|_| gone("license"))
     }
 }
 

@@ -33,17 +33,12 @@ pub use backup::{backup_data, backup_name, manifest_message};
 pub use events::event_message;
 pub use users::{check_name, user_message};
 
-use futures::Stream;
 use net::{AdminError, Kind};
 use operations::{Progress, Told};
-use std::pin::Pin;
+use proto::calls::Replies;
 use tokio::sync::mpsc::{self, UnboundedReceiver};
 use tokio_stream::StreamExt;
 use tokio_stream::wrappers::{ReceiverStream, UnboundedReceiverStream};
-use tonic::{Response, Status};
-
-/// A stream of replies.
-pub type Replies<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send>>;
 
 /// The requested page of a list, and the number of rows on all pages.
 fn page<R: proto::Row>(rows: impl Iterator<Item = R>, asked: &impl proto::Row) -> Result<(Vec<R>, u64), AdminError> {
@@ -101,7 +96,7 @@ fn stream_work<T, W, R>(
     work: impl FnOnce(Progress) -> W,
     told: impl Fn(Told) -> T + Send + 'static,
     result: impl FnOnce(R) -> Option<T> + Send + 'static,
-) -> Response<Replies<T>>
+) -> Replies<T>
 where
     T: Send + 'static,
     R: Send + 'static,
@@ -120,13 +115,16 @@ where
         }
         let last = match work.await {
             Ok(Ok(done)) => result(done).map(Ok),
-            Ok(Err(error)) => Some(Err(error.into())),
-            Err(_) => Some(Err(Status::internal("the command stopped unexpectedly; check the log of the node"))),
+            Ok(Err(error)) => Some(Err(error)),
+            Err(_) => Some(Err(AdminError::new(
+                Kind::Internal,
+                "the command stopped unexpectedly; check the log of the node",
+            ))),
         };
         if let Some(last) = last {
             // The caller may have disconnected.
             let _ = tx.send(last).await;
         }
     });
-    Response::new(Box::pin(ReceiverStream::new(rx)))
+    Box::pin(ReceiverStream::new(rx))
 }

@@ -8,48 +8,44 @@ use connectors::notice::{Message, Target};
 use license::{Action, AlertKind, Command, Sent, State};
 use net::{AdminError, Kind};
 use proto::admin::*;
-use tonic::{Request, Response, Status};
+use tonic::Request;
 
-#[tonic::async_trait]
-impl notices_server::Notices for Service {
-    async fn list(&self, request: Request<ListNoticesRequest>) -> Result<Response<ListReceiversReply>, Status> {
+impl proto::calls::Notices for Service {
+    async fn list(&self, request: Request<ListNoticesRequest>) -> Result<ListReceiversReply, AdminError> {
         let ((call, asked), state) = (Call::split(request)?, self.state());
         call.permit(Action::ManageSettings, &state)?;
         let (receivers, total) = page(state.receivers().map(|one| receiver(&state, one)), &asked)?;
-        Ok(Response::new(ListReceiversReply { receivers, total }))
+        Ok(ListReceiversReply { receivers, total })
     }
 
-    async fn set(&self, request: Request<SetReceiverRequest>) -> Result<Response<Receiver>, Status> {
+    async fn set(&self, request: Request<SetReceiverRequest>) -> Result<Receiver, AdminError> {
         let (call, asked) = Call::split(request)?;
         let name = asked.name.clone();
         self.change_server(&call, Action::ManageSettings, |state| self.set_receiver(state, asked)).await?;
         let state = self.state();
-        Ok(Response::new(receiver(&state, state.receiver(&name).ok_or_else(|| gone("receiver"))?)))
+        Ok(receiver(&state, state.receiver(&name).ok_or_else(|| gone("receiver"))?))
     }
 
-    async fn delete(&self, request: Request<ReceiverRef>) -> Result<Response<()>, Status> {
+    async fn delete(&self, request: Request<ReceiverRef>) -> Result<(), AdminError> {
         let (call, ReceiverRef { name }) = Call::split(request)?;
-        Ok(Response::new(
-            self.change_server(&call, Action::ManageSettings, |_| Ok(Command::DeleteReceiver { name })).await?,
-        ))
+        self.change_server(&call, Action::ManageSettings, |_| Ok(Command::DeleteReceiver { name })).await
     }
 
-    async fn test(&self, request: Request<ReceiverRef>) -> Result<Response<Delivery>, Status> {
+    async fn test(&self, request: Request<ReceiverRef>) -> Result<Delivery, AdminError> {
         let ((call, ReceiverRef { name }), state) = (Call::split(request)?, self.state());
         call.permit(Action::ManageSettings, &state)?;
-        let receiver =
-            state.receiver(&name).ok_or_else(|| missing("receiver", &name, "`licraft notice list` shows them"))?;
+        let receiver = state.receiver(&name).ok_or_else(|| missing("receiver", &name, "notice list"))?;
         let empty = message(&state, "test", &format!("test-{}", self.now().0), self.now());
         let test =
             Message { subject: "Test".to_owned(), text: format!("{} sent this test.", call.caller.actor), ..empty };
-        Ok(Response::new(delivery(&self.deliver(receiver, &test, Sent::Test).await?)))
+        Ok(delivery(&self.deliver(receiver, &test, Sent::Test).await?))
     }
 
-    async fn history(&self, request: Request<ListNoticesRequest>) -> Result<Response<ListDeliveriesReply>, Status> {
+    async fn history(&self, request: Request<ListNoticesRequest>) -> Result<ListDeliveriesReply, AdminError> {
         let ((call, asked), state) = (Call::split(request)?, self.state());
         call.permit(Action::ManageSettings, &state)?;
         let (deliveries, total) = page(state.deliveries().map(delivery), &asked)?;
-        Ok(Response::new(ListDeliveriesReply { deliveries, total }))
+        Ok(ListDeliveriesReply { deliveries, total })
     }
 }
 
@@ -73,10 +69,12 @@ impl Service {
             ..
         } = asked;
         let report_every = if report_every.is_empty() { "weekly".to_owned() } else { report_every };
-        one_of("schedule", &report_every, &REPORT_PERIODS)?;
-        kinds.iter().try_for_each(|kind| one_of("kind of alert", kind, &AlertKind::ALL.map(|kind| kind.as_str())))?;
+        one_of("report_every", "schedule", &report_every, &REPORT_PERIODS)?;
+        kinds
+            .iter()
+            .try_for_each(|kind| one_of("kinds", "kind of alert", kind, &AlertKind::ALL.map(|kind| kind.as_str())))?;
         if !report.is_empty() {
-            one_of("report", &report, &reports::Report::ALL.map(|report| report.name))?;
+            one_of("report", "report", &report, &reports::Report::ALL.map(|report| report.name))?;
         }
         // A stored secret is never sent to another address.
         let kept = state.receiver(&name).filter(|old| old.url == url).and_then(|old| old.secret.clone());
@@ -98,16 +96,16 @@ impl Service {
             reported,
         };
         let secret = self.unseal(license::Receiver::CONTEXT, receiver.secret.as_ref())?;
-        Target::new(&receiver, &secret).map_err(|error| AdminError::new(Kind::Invalid, error.to_string()))?;
+        Target::new(&receiver, &secret).map_err(|wrong| AdminError::new(Kind::Invalid, wrong.why).at(wrong.field))?;
         Ok(Command::SetReceiver { receiver })
     }
 }
 
-fn one_of(what: &str, name: &str, known: &[&str]) -> Result<(), AdminError> {
+fn one_of(field: &'static str, what: &str, name: &str, known: &[&str]) -> Result<(), AdminError> {
     let unknown = || {
         AdminError::new(Kind::Invalid, format!("there is no {what} `{name}`")).hint(format!("use {}", known.join(", ")))
     };
-    known.contains(&name).then_some(()).ok_or_else(unknown)
+    known.contains(&name).then_some(()).ok_or_else(|| unknown().at(field))
 }
 
 fn receiver(state: &State, receiver: &license::Receiver) -> Receiver {

@@ -9,11 +9,10 @@ use net::{AdminError, Kind};
 use proto::admin::*;
 use proto::time;
 use std::mem::take;
-use tonic::{Request, Response, Status};
+use tonic::Request;
 
-#[tonic::async_trait]
-impl reports_server::Reports for Service {
-    async fn list(&self, request: Request<ListReportersRequest>) -> Result<Response<ListReportersReply>, Status> {
+impl proto::calls::Reports for Service {
+    async fn list(&self, request: Request<ListReportersRequest>) -> Result<ListReportersReply, AdminError> {
         let (call, mut asked) = Call::split(request)?;
         usually_by("due", &mut asked.sort);
         let state = self.state();
@@ -26,25 +25,23 @@ impl reports_server::Reports for Service {
             page(seen(call.view(&state), &place)?.filter_map(|reporter| message(&state, reporter)), &asked)
         });
         let (products, total) = found.await.map_err(|error| AdminError::new(Kind::Internal, error.to_string()))??;
-        Ok(Response::new(ListReportersReply { products, total }))
+        Ok(ListReportersReply { products, total })
     }
 
-    async fn export(&self, request: Request<ReporterRef>) -> Result<Response<AnswerFile>, Status> {
+    async fn export(&self, request: Request<ReporterRef>) -> Result<AnswerFile, AdminError> {
         let (call, asked) = Call::split(request)?;
         let state = self.state();
         let reporter = find(call.view(&state), asked)?;
         let permit = call.view(&state).permit(Action::Look, Place::VirtualAccount(reporter.va))?;
         if !has_acknowledgement(reporter) {
             let hint = if reporter.by_file { "synchronize first" } else { "it receives them over the network" };
-            return Err(AdminError::new(Kind::State, "this product has no acknowledgement to download")
-                .hint(hint)
-                .into());
+            return Err(AdminError::new(Kind::State, "this product has no acknowledgement to download").hint(hint));
         }
         let file = self.files(&call, &permit, None)?.acknowledgement(&state, reporter).map_err(files::not_answered)?;
-        Ok(Response::new(files::message(file)))
+        Ok(files::message(file))
     }
 
-    async fn remove(&self, request: Request<ReporterRef>) -> Result<Response<()>, Status> {
+    async fn remove(&self, request: Request<ReporterRef>) -> Result<(), AdminError> {
         let (call, asked) = Call::split(request)?;
         let command = |view: View<'_>| {
             let license::Reporter { account, udi, va, .. } = find(view, asked)?;
@@ -54,7 +51,7 @@ impl reports_server::Reports for Service {
             ))
         };
         self.change(&call, command).await?;
-        Ok(Response::new(()))
+        Ok(())
     }
 }
 
@@ -79,7 +76,7 @@ fn find(view: View<'_>, ReporterRef { account, product }: ReporterRef) -> Result
     let mut found = seen(view, &VirtualAccountRef { account, ..Default::default() })?.filter(named);
     match (found.next(), found.next()) {
         (Some(one), None) => Ok(one),
-        (None, _) => Err(missing("reporting product", &product, "`licraft report list` shows them")),
+        (None, _) => Err(missing("reporting product", &product, "report list")),
         _ => Err(AdminError::new(Kind::Invalid, format!("several products are named `{product}`")).hint("use its ID")),
     }
 }

@@ -7,11 +7,10 @@ use license::{Action, Command, Place, SeatRule as Rule};
 use net::{AdminError, Kind};
 use proto::admin::*;
 use std::mem::take;
-use tonic::{Request, Response, Status};
+use tonic::Request;
 
-#[tonic::async_trait]
-impl seat_rules_server::SeatRules for Service {
-    async fn list(&self, request: Request<ListSeatRulesRequest>) -> Result<Response<ListSeatRulesReply>, Status> {
+impl proto::calls::SeatRules for Service {
+    async fn list(&self, request: Request<ListSeatRulesRequest>) -> Result<ListSeatRulesReply, AdminError> {
         let (call, mut asked) = Call::split(request)?;
         let (state, mut rows) = (self.state(), Vec::new());
         let place =
@@ -33,10 +32,10 @@ impl seat_rules_server::SeatRules for Service {
             }
         }
         let (rules, total) = page(rows.into_iter(), &asked)?;
-        Ok(Response::new(ListSeatRulesReply { rules, total }))
+        Ok(ListSeatRulesReply { rules, total })
     }
 
-    async fn set(&self, request: Request<SetSeatRuleRequest>) -> Result<Response<()>, Status> {
+    async fn set(&self, request: Request<SetSeatRuleRequest>) -> Result<(), AdminError> {
         let (call, asked) = Call::split(request)?;
         let command = |view: View<'_>| {
             let account = view.account(&asked.account)?;
@@ -56,6 +55,6 @@ impl seat_rules_server::SeatRules for Service {
             ))
         };
         self.change(&call, command).await?;
-        Ok(Response::new(()))
+        Ok(())
     }
 }

@@ -9,19 +9,18 @@ use proto::admin::*;
 use proto::time;
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem::take;
-use tonic::{Request, Response, Status};
+use tonic::Request;
 
-#[tonic::async_trait]
-impl seats_server::Seats for Service {
-    async fn list(&self, request: Request<ListSeatsRequest>) -> Result<Response<ListSeatsReply>, Status> {
+impl proto::calls::Seats for Service {
+    async fn list(&self, request: Request<ListSeatsRequest>) -> Result<ListSeatsReply, AdminError> {
         let (call, asked) = Call::split(request)?;
         let state = self.state();
         // There can be as many as product instances.
         let found = tokio::task::spawn_blocking(move || find(call.view(&state), asked)).await;
-        Ok(Response::new(found.map_err(|error| AdminError::new(Kind::Internal, error.to_string()))??))
+        found.map_err(|error| AdminError::new(Kind::Internal, error.to_string()))?
     }
 
-    async fn free(&self, request: Request<FreeSeatRequest>) -> Result<Response<()>, Status> {
+    async fn free(&self, request: Request<FreeSeatRequest>) -> Result<(), AdminError> {
         let (call, FreeSeatRequest { account, instance, license }) = Call::split(request)?;
         let found = self.instance_by_id(&call, InstanceRef { account, instance }).await;
         let command = |view: View<'_>| {
@@ -32,7 +31,7 @@ impl seats_server::Seats for Service {
             Ok((permit, Command::FreeSeat { instance: instance.id, license }))
         };
         self.change(&call, command).await?;
-        Ok(Response::new(()))
+        Ok(())
     }
 }
 

@@ -6,12 +6,11 @@ use crate::settings::{self, Input};
 use license::{Action, Command, MAX_PASSWORD_BYTES, Sealed, Settings, State};
 use net::{AdminError, Kind};
 use proto::admin::*;
-use tonic::{Request, Response, Status};
+use tonic::Request;
 use zeroize::Zeroizing;
 
-#[tonic::async_trait]
-impl settings_server::Settings for Service {
-    async fn list(&self, request: Request<ListSettingsRequest>) -> Result<Response<ListSettingsReply>, Status> {
+impl proto::calls::Settings for Service {
+    async fn list(&self, request: Request<ListSettingsRequest>) -> Result<ListSettingsReply, AdminError> {
         let (call, asked) = Call::split(request)?;
         let state = self.state();
         call.permit(Action::Look, &state)?;
@@ -19,21 +18,19 @@ impl settings_server::Settings for Service {
             find(&asked.key)?;
         }
         let (settings, total) = page(all(&state), &asked)?;
-        Ok(Response::new(ListSettingsReply { settings, total }))
+        Ok(ListSettingsReply { settings, total })
     }
 
-    async fn set(&self, request: Request<SetSettingRequest>) -> Result<Response<Setting>, Status> {
+    async fn set(&self, request: Request<SetSettingRequest>) -> Result<Setting, AdminError> {
         let (call, asked) = Call::split(request)?;
         let setting = find(&asked.key)?;
         self.change_server(&call, Action::ManageSettings, |state| self.changed(state, &[asked])).await?;
-        Ok(Response::new(message(setting, &self.state())))
+        Ok(message(setting, &self.state()))
     }
 
-    async fn set_several(&self, request: Request<SetSettingsRequest>) -> Result<Response<()>, Status> {
+    async fn set_several(&self, request: Request<SetSettingsRequest>) -> Result<(), AdminError> {
         let (call, asked) = Call::split(request)?;
-        Ok(Response::new(
-            self.change_server(&call, Action::ManageSettings, |state| self.changed(state, &asked.settings)).await?,
-        ))
+        self.change_server(&call, Action::ManageSettings, |state| self.changed(state, &asked.settings)).await
     }
 }
 
@@ -55,8 +52,11 @@ impl Service {
         for SetSettingRequest { key, value } in asked {
             let (setting, value) = (find(key)?, value.trim());
             // Without the value, which may be a password.
-            let invalid =
-                |why| AdminError::new(Kind::Invalid, format!("this is not a valid value for `{key}`")).because(why);
+            let invalid = |why| {
+                AdminError::new(Kind::Invalid, format!("this is not a valid value for `{key}`"))
+                    .because(why)
+                    .at(setting.key)
+            };
             if !matches!(setting.input, Input::Secret(_)) {
                 setting.set(&mut settings, value, state).map_err(invalid)?;
                 continue;
@@ -71,7 +71,8 @@ impl Service {
             }
         }
         if settings.named.contains_key("backup-folder") && !settings.secrets.contains_key("backup-passphrase") {
-            return Err(AdminError::new(Kind::Invalid, "automatic backups need a value for `backup-passphrase`"));
+            return Err(AdminError::new(Kind::Invalid, "automatic backups need a value for `backup-passphrase`")
+                .at("backup-passphrase"));
         }
         Ok(Command::SetSettings { settings })
     }
@@ -116,6 +117,8 @@ fn find(name: &str) -> Result<&'static settings::Setting, AdminError> {
         let nearest = settings::all()
             .max_by(|a, b| strsim::jaro_winkler(a.key, name).total_cmp(&strsim::jaro_winkler(b.key, name)));
         AdminError::new(Kind::NotFound, format!("there is no setting `{name}`"))
-            .hint(format!("`{}`? `licraft settings get` shows all", nearest.map_or("", |setting| setting.key)))
+            .hint(format!("`{}`? ", nearest.map_or("", |setting| setting.key)))
+            .command("settings get")
+            .then(" shows all")
     })
 }

@@ -9,18 +9,17 @@ use license::{Account, AccountId, AccountStatus, Action, Command, Schedule, Stat
 use net::{AdminError, Kind};
 use proto::admin::{
     AccountRef, EntitlementChange, ExportRequestReply, ImportResponseReply, ImportResponseRequest,
-    ListSynchronizationsReply, ListSynchronizationsRequest, ScheduleRequest, SyncEvery, Synchronization, sync_server,
+    ListSynchronizationsReply, ListSynchronizationsRequest, ScheduleRequest, SyncEvery, Synchronization,
 };
 use proto::time;
-use tonic::{Request, Response, Status};
+use tonic::Request;
 use upstream::Asked;
 
-#[tonic::async_trait]
-impl sync_server::Sync for Service {
+impl proto::calls::Sync for Service {
     async fn list(
         &self,
         request: Request<ListSynchronizationsRequest>,
-    ) -> Result<Response<ListSynchronizationsReply>, Status> {
+    ) -> Result<ListSynchronizationsReply, AdminError> {
         let (call, mut asked) = Call::split(request)?;
         usually_by("account", &mut asked.sort);
         let state = self.state();
@@ -32,24 +31,24 @@ impl sync_server::Sync for Service {
         };
         let rows = view.accounts().filter(synchronizes).map(|account| message(&state, account));
         let (accounts, total) = page(rows, &asked)?;
-        Ok(Response::new(ListSynchronizationsReply { accounts, total }))
+        Ok(ListSynchronizationsReply { accounts, total })
     }
 
-    async fn show(&self, request: Request<AccountRef>) -> Result<Response<Synchronization>, Status> {
+    async fn show(&self, request: Request<AccountRef>) -> Result<Synchronization, AdminError> {
         let (call, asked) = Call::split(request)?;
         let state = self.state();
         let account = call.view(&state).account_for(Action::Look, &asked.account)?.0;
-        Ok(Response::new(message(&state, account)))
+        Ok(message(&state, account))
     }
 
-    async fn now(&self, request: Request<AccountRef>) -> Result<Response<Synchronization>, Status> {
+    async fn now(&self, request: Request<AccountRef>) -> Result<Synchronization, AdminError> {
         let (call, asked) = Call::split(request)?;
         let (account, permit) = synchronized(call.view(&self.state()), &asked.account)?;
         self.sync(&permit).sync_now(account, &call.caller.actor).await?;
         self.synchronization(account)
     }
 
-    async fn schedule(&self, request: Request<ScheduleRequest>) -> Result<Response<Synchronization>, Status> {
+    async fn schedule(&self, request: Request<ScheduleRequest>) -> Result<Synchronization, AdminError> {
         let (call, asked) = Call::split(request)?;
         let schedule = schedule(&asked)?;
         let (account, permit) = synchronized(call.view(&self.state()), &asked.account)?;
@@ -57,35 +56,35 @@ impl sync_server::Sync for Service {
         self.synchronization(account)
     }
 
-    async fn export_request(&self, request: Request<AccountRef>) -> Result<Response<ExportRequestReply>, Status> {
+    async fn export_request(&self, request: Request<AccountRef>) -> Result<ExportRequestReply, AdminError> {
         let (call, asked) = Call::split(request)?;
         let state = self.state();
         let (account, permit) = synchronized(call.view(&state), &asked.account)?;
         let Asked { seq, document } = self.sync(&permit).export_request(account, &call.caller.actor).await?;
         let document = String::from_utf8_lossy(&document).into_owned();
         let (account, number) = (account_name(&state, Some(account)), seq.unwrap_or_default());
-        Ok(Response::new(ExportRequestReply { account, number, document }))
+        Ok(ExportRequestReply { account, number, document })
     }
 
     async fn import_response(
         &self,
         request: Request<ImportResponseRequest>,
-    ) -> Result<Response<ImportResponseReply>, Status> {
+    ) -> Result<ImportResponseReply, AdminError> {
         let (call, ImportResponseRequest { account, document, dry_run }) = Call::split(request)?;
         let (document, actor) = (document.as_bytes(), &call.caller.actor);
         let permit = addressed(call.view(&self.state()), &account, document)?;
         let Imported { account, changes } = self.sync(&permit).import_response(document, dry_run, actor).await?;
         let account = account_name(&self.state(), Some(account));
-        Ok(Response::new(ImportResponseReply { account, changes: changes.into_iter().map(change).collect() }))
+        Ok(ImportResponseReply { account, changes: changes.into_iter().map(change).collect() })
     }
 }
 
 impl Service {
     /// The answer to a change: the current synchronization status of the account.
-    fn synchronization(&self, account: AccountId) -> Result<Response<Synchronization>, Status> {
+    fn synchronization(&self, account: AccountId) -> Result<Synchronization, AdminError> {
         let state = self.state();
         let account = state.account(account).ok_or_else(|| gone("account"))?;
-        Ok(Response::new(message(&state, account)))
+        Ok(message(&state, account))
     }
 }
 

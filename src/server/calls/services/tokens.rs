@@ -15,11 +15,10 @@ use pki::{random, sha256};
 use proto::admin::*;
 use proto::time;
 use std::net::Ipv6Addr;
-use tonic::{Request, Response, Status};
+use tonic::Request;
 
-#[tonic::async_trait]
-impl tokens_server::Tokens for Service {
-    async fn create(&self, request: Request<CreateTokenRequest>) -> Result<Response<CreateTokenReply>, Status> {
+impl proto::calls::Tokens for Service {
+    async fn create(&self, request: Request<CreateTokenRequest>) -> Result<CreateTokenReply, AdminError> {
         let (call, asked) = Call::split(request)?;
         let sealer = self.needed_sealer()?;
         let command = |view: View<'_>| {
@@ -47,10 +46,10 @@ impl tokens_server::Tokens for Service {
         let ca = pins(&self.authorities(&state));
         let url = self.product_url(&state);
         let register = format!("LICRAFT_TOKEN={token} licraft agent register --url {url} --ca {ca}");
-        Ok(Response::new(CreateTokenReply { id, token, expires, url, ca, register }))
+        Ok(CreateTokenReply { id, token, expires, url, ca, register })
     }
 
-    async fn list(&self, request: Request<ListTokensRequest>) -> Result<Response<ListTokensReply>, Status> {
+    async fn list(&self, request: Request<ListTokensRequest>) -> Result<ListTokensReply, AdminError> {
         let (call, mut asked) = Call::split(request)?;
         let sealer = if asked.reveal { Some(self.needed_sealer()?) } else { None };
         let state = self.state();
@@ -74,16 +73,16 @@ impl tokens_server::Tokens for Service {
                 row.token = state.token(TokenId(row.id)).map(|token| reveal(&sealer, token)).transpose()?;
             }
         }
-        Ok(Response::new(ListTokensReply { tokens, total }))
+        Ok(ListTokensReply { tokens, total })
     }
 
-    async fn show(&self, request: Request<TokenRef>) -> Result<Response<Token>, Status> {
+    async fn show(&self, request: Request<TokenRef>) -> Result<Token, AdminError> {
         let (call, asked) = Call::split(request)?;
         let state = self.state();
-        Ok(Response::new(message(&state, call.view(&state).token(&asked)?)))
+        Ok(message(&state, call.view(&state).token(&asked)?))
     }
 
-    async fn revoke(&self, request: Request<TokenRef>) -> Result<Response<Token>, Status> {
+    async fn revoke(&self, request: Request<TokenRef>) -> Result<Token, AdminError> {
         let (call, asked) = Call::split(request)?;
         let command = |view: View<'_>| {
             let token = view.token(&asked)?;
@@ -93,7 +92,7 @@ impl tokens_server::Tokens for Service {
         self.change(&call, command).await?;
         let state = self.state();
         let revoked = state.token(TokenId(asked.id)).ok_or_else(|| gone("token"))?;
-        Ok(Response::new(message(&state, revoked)))
+        Ok(message(&state, revoked))
     }
 }
 

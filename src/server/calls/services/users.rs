@@ -10,26 +10,25 @@ use pki::totp::Seed;
 use pki::{PkiError, passwords};
 use proto::admin::*;
 use proto::time;
-use tonic::{Request, Response, Status};
+use tonic::Request;
 use zeroize::Zeroizing;
 
-#[tonic::async_trait]
-impl users_server::Users for Service {
-    async fn list(&self, request: Request<ListUsersRequest>) -> Result<Response<ListUsersReply>, Status> {
+impl proto::calls::Users for Service {
+    async fn list(&self, request: Request<ListUsersRequest>) -> Result<ListUsersReply, AdminError> {
         let (call, asked) = Call::split(request)?;
         let state = self.state();
         call.permit(Action::ManageUsers, &state)?;
         let (users, total) = page(state.users().map(|user| user_message(&state, user, state.now())), &asked)?;
-        Ok(Response::new(ListUsersReply { users, total }))
+        Ok(ListUsersReply { users, total })
     }
 
-    async fn show(&self, request: Request<UserRef>) -> Result<Response<User>, Status> {
+    async fn show(&self, request: Request<UserRef>) -> Result<User, AdminError> {
         let (call, UserRef { name }) = Call::split(request)?;
         call.caller.permit_user(&name, &self.state())?;
-        self.user(&name).map_err(|_| missing("user", &name, "`licraft user list` shows them").into())
+        self.user(&name).map_err(|_| missing("user", &name, "user list"))
     }
 
-    async fn create(&self, request: Request<CreateUserRequest>) -> Result<Response<User>, Status> {
+    async fn create(&self, request: Request<CreateUserRequest>) -> Result<User, AdminError> {
         let (call, mut asked) = Call::split(request)?;
         call.permit(Action::ManageUsers, &self.state())?;
         check_name(&asked.name)?;
@@ -45,7 +44,7 @@ impl users_server::Users for Service {
         self.user(&asked.name)
     }
 
-    async fn set_password(&self, request: Request<SetPasswordRequest>) -> Result<Response<User>, Status> {
+    async fn set_password(&self, request: Request<SetPasswordRequest>) -> Result<User, AdminError> {
         let (call, SetPasswordRequest { name, password, must_change_password }) = Call::split(request)?;
         call.caller.permit_user(&name, &self.state())?;
         let hash = self.sealed_hash(&name, password).await?;
@@ -54,7 +53,7 @@ impl users_server::Users for Service {
         self.user(&name)
     }
 
-    async fn set_role(&self, request: Request<SetRoleRequest>) -> Result<Response<User>, Status> {
+    async fn set_role(&self, request: Request<SetRoleRequest>) -> Result<User, AdminError> {
         let (call, asked) = Call::split(request)?;
         let command = |view: View<'_>| {
             let permit = view.permit(Action::ManageUsers, Place::Server)?;
@@ -66,32 +65,32 @@ impl users_server::Users for Service {
         self.user(&asked.name)
     }
 
-    async fn set_disabled(&self, request: Request<SetDisabledRequest>) -> Result<Response<User>, Status> {
+    async fn set_disabled(&self, request: Request<SetDisabledRequest>) -> Result<User, AdminError> {
         let (call, SetDisabledRequest { name, disabled }) = Call::split(request)?;
         let command = Command::ChangeUser { name: name.clone(), change: UserChange::Disabled(disabled) };
         self.change(&call, |view| Ok((view.permit(Action::ManageUsers, Place::Server)?, command))).await?;
         self.user(&name)
     }
 
-    async fn delete(&self, request: Request<UserRef>) -> Result<Response<()>, Status> {
+    async fn delete(&self, request: Request<UserRef>) -> Result<(), AdminError> {
         let (call, UserRef { name }) = Call::split(request)?;
         let command = Command::DeleteUser { name };
         self.change(&call, |view| Ok((view.permit(Action::ManageUsers, Place::Server)?, command))).await?;
-        Ok(Response::new(()))
+        Ok(())
     }
 
     /// Each call creates another seed, and the newest one counts. The answer never has the stored seed, because the
     /// user may have created a new one since.
-    async fn enrol_totp(&self, request: Request<UserRef>) -> Result<Response<TotpSecret>, Status> {
+    async fn enrol_totp(&self, request: Request<UserRef>) -> Result<TotpSecret, AdminError> {
         let (call, UserRef { name }) = Call::split(request)?;
         let seed = Seed::generate();
         let sealed = seed.seal(&self.need_sealer()?);
         let permit = call.caller.permit_user(&name, &self.state())?;
         self.step(&call, &permit, Command::EnrolTotp { name: name.clone(), seed: sealed }).await?;
-        Ok(Response::new(TotpSecret { secret: seed.secret().to_string(), uri: seed.uri(&name).to_string() }))
+        Ok(TotpSecret { secret: seed.secret().to_string(), uri: seed.uri(&name).to_string() })
     }
 
-    async fn confirm_totp(&self, request: Request<ConfirmTotpRequest>) -> Result<Response<User>, Status> {
+    async fn confirm_totp(&self, request: Request<ConfirmTotpRequest>) -> Result<User, AdminError> {
         let (call, ConfirmTotpRequest { name, code }) = Call::split(request)?;
         let sealer = self.need_sealer()?;
         let command = |view: View<'_>| {
@@ -108,19 +107,19 @@ impl users_server::Users for Service {
         self.user(&name)
     }
 
-    async fn reset_totp(&self, request: Request<UserRef>) -> Result<Response<()>, Status> {
+    async fn reset_totp(&self, request: Request<UserRef>) -> Result<(), AdminError> {
         let (call, UserRef { name }) = Call::split(request)?;
         self.change_user(&call, &name, |name| Command::ResetTotp { name }).await?;
-        Ok(Response::new(()))
+        Ok(())
     }
 
-    async fn sign_out(&self, request: Request<UserRef>) -> Result<Response<()>, Status> {
+    async fn sign_out(&self, request: Request<UserRef>) -> Result<(), AdminError> {
         let (call, UserRef { name }) = Call::split(request)?;
         self.change_user(&call, &name, |name| Command::EndSessions { name }).await?;
-        Ok(Response::new(()))
+        Ok(())
     }
 
-    async fn set_preferences(&self, request: Request<SetPreferencesRequest>) -> Result<Response<User>, Status> {
+    async fn set_preferences(&self, request: Request<SetPreferencesRequest>) -> Result<User, AdminError> {
         let (call, asked) = Call::split(request)?;
         let command = |view: View<'_>| {
             let permit = call.caller.permit_user(&asked.name, view.state)?;
@@ -164,10 +163,10 @@ impl Service {
     }
 
     /// The answer to a change: the current user.
-    fn user(&self, name: &str) -> Result<Response<User>, Status> {
+    fn user(&self, name: &str) -> Result<User, AdminError> {
         let state = self.state();
         let user = state.user(name).ok_or_else(|| gone("user"))?;
-        Ok(Response::new(user_message(&state, user, state.now())))
+        Ok(user_message(&state, user, state.now()))
     }
 }
 
@@ -176,7 +175,7 @@ fn totp(state: &State, name: &str) -> Result<license::Totp, AdminError> {
         state.user(name).ok_or_else(|| AdminError::new(Kind::NotFound, format!("there is no user \"{name}\"")))?;
     user.totp.clone().ok_or_else(|| {
         AdminError::new(Kind::NotFound, format!("user \"{name}\" has no two-factor authentication"))
-            .hint(format!("`licraft user totp enrol {name}`"))
+            .command(format!("user totp enrol {name}"))
     })
 }
 
@@ -188,6 +187,7 @@ fn sealed(error: PkiError) -> AdminError {
 pub fn check_name(name: &str) -> Result<(), AdminError> {
     if name.is_empty() || name.len() > MAX_NAME || name.chars().any(|c| c.is_whitespace() || c.is_control()) {
         return Err(AdminError::new(Kind::Invalid, "the user's name is empty, too long or has spaces")
+            .at("name")
             .hint(format!("use 1 to {MAX_NAME} bytes, as in `admin`")));
     }
     Ok(())
@@ -245,6 +245,7 @@ fn preferences(asked: &SetPreferencesRequest, known: license::Preferences) -> Re
     let time_zone = asked.time_zone.clone().unwrap_or(known.time_zone);
     if machine::time_zone(&time_zone).is_none() {
         return Err(AdminError::new(Kind::Invalid, format!("there is no time zone `{time_zone}`"))
+            .at("time_zone")
             .hint("use a name of the IANA database, as in `Europe/Berlin`"));
     }
     let start = match asked.start() {

@@ -2,7 +2,7 @@
 
 use super::inventory;
 use crate::App;
-use crate::act::{Answer, Confirm, Done, Entered, Posted, called, finish, or_back};
+use crate::act::{Answer, Confirm, Done, Entered, Posted, finish, or_back};
 use crate::view::when;
 use crate::view::{Badge, Tone, Viewer, frame};
 use axum::extract::{Path, State as Of};
@@ -10,11 +10,11 @@ use axum::routing::{get, post};
 use axum::{Extension, Router};
 use license::{Account, AccountId, Action, Finding, Place, State};
 use net::{AdminError, Kind};
-use proto::admin::accounts_server::Accounts;
 use proto::admin::{
     AccountReasonRequest, AccountRef, AccountStatus, DeleteAccountRequest, ListAccountsRequest, RequestAccountRequest,
     SetContactRequest, SynchronizationStatus,
 };
+use proto::calls::Accounts;
 use reports::{Scope, activity};
 use std::sync::Arc;
 use web::cell::{Cell, link, prose};
@@ -164,14 +164,12 @@ const PENDING: [AccountStatus; 2] = [AccountStatus::Requested, AccountStatus::Ap
 pub fn request_form(title: &'static str, action: &str) -> Fields {
     let fields = [
         field("name", "Account").required().hint("Your own name for it."),
-        field("smart-account", "Smart account at central").required().about(&["smart account"]),
+        field("smart-account", "Smart account at central").required().about("smart_account"),
         field("virtual-account", "Virtual account at central")
             .required()
-            .about(&["virtual account"])
+            .about("virtual_account")
             .hint("Only one account can use it."),
-        field("code", "Registration code from the vendor")
-            .about(&["registration code"])
-            .hint("Without a code, the vendor must approve the account."),
+        field("code", "Registration code from the vendor").hint("Without a code, the vendor must approve the account."),
         field("contact", "Contact").hint("Who to ask about the account, for example a name with a telephone number."),
     ];
     Fields::new(title, action, "Request account", fields)
@@ -188,7 +186,7 @@ async fn list(app: &App, viewer: &Viewer, entered: Entered) -> Answer {
             offset,
             limit,
         });
-        async move { called(Accounts::list(&app.context.service, wanted).await).map(|r| (r.accounts, r.total)) }
+        async move { Accounts::list(&app.context.service, wanted).await.map(|r| (r.accounts, r.total)) }
     };
     let row = |a: proto::admin::Account| {
         let last = if requests {
@@ -248,7 +246,7 @@ pub async fn create(app: &App, viewer: &Viewer, form: &Form) -> Result<u64, Admi
         code: field("code"),
         contact: field("contact"),
     };
-    Ok(called(Accounts::request(&app.context.service, viewer.ask(form, asked)).await)?.id)
+    Ok(Accounts::request(&app.context.service, viewer.ask(form, asked)).await?.id)
 }
 
 async fn request(Of(app): Of<Arc<App>>, Posted { viewer, form }: Posted) -> Answer {
@@ -261,7 +259,7 @@ async fn request(Of(app): Of<Arc<App>>, Posted { viewer, form }: Posted) -> Answ
 async fn account(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>, Path(id): Path<u64>) -> Answer {
     let state = app.state();
     let account = find(&state, &viewer, id)?;
-    let row = called(Accounts::show(&app.context.service, viewer.look(named(id))).await)?;
+    let row = Accounts::show(&app.context.service, viewer.look(named(id))).await?;
     let changes = Change::of(&row, &viewer, &state);
     let contact =
         field("contact", "Who to ask about this account").value(&row.contact).with("maxlength", license::MAX_TEXT);
@@ -297,7 +295,7 @@ async fn account(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>, Pa
 
 async fn set_contact(Of(app): Of<Arc<App>>, Path(id): Path<u64>, Posted { viewer, form }: Posted) -> Answer {
     let asked = SetContactRequest { account: named(id).account, contact: Some(form.get("contact").trim().to_owned()) };
-    let result = called(Accounts::set_contact(&app.context.service, viewer.ask(&form, asked)).await);
+    let result = Accounts::set_contact(&app.context.service, viewer.ask(&form, asked)).await;
     finish(result, Done::Saved, &format!("/accounts/{id}"))
 }
 
@@ -310,7 +308,7 @@ pub fn named(id: u64) -> AccountRef {
 fn find<'a>(state: &'a State, viewer: &Viewer, id: u64) -> Result<&'a Account, AdminError> {
     let account = state.account(AccountId(id)).filter(|a| viewer.may(Action::Look, Place::Account(a.id), state));
     account.ok_or_else(|| {
-        AdminError::new(Kind::NotFound, "there is no such account here").hint("see `licraft account list`")
+        AdminError::new(Kind::NotFound, "there is no such account here").hint("see ").command("account list")
     })
 }
 
@@ -345,13 +343,13 @@ async fn carry_out(app: &App, viewer: &Viewer, form: &Form, id: u64, verb: Chang
         viewer.ask(form, AccountReasonRequest { account: account.clone(), reason })
     };
     match verb {
-        Change::Approve => called(Accounts::approve(service, viewer.ask(form, named(id))).await).map(drop),
-        Change::Reject => called(Accounts::reject(service, because()).await).map(drop),
-        Change::Deactivate => called(Accounts::deactivate(service, because()).await).map(drop),
-        Change::Activate => called(Accounts::activate(service, viewer.ask(form, named(id))).await).map(drop),
+        Change::Approve => Accounts::approve(service, viewer.ask(form, named(id))).await.map(drop),
+        Change::Reject => Accounts::reject(service, because()).await.map(drop),
+        Change::Deactivate => Accounts::deactivate(service, because()).await.map(drop),
+        Change::Activate => Accounts::activate(service, viewer.ask(form, named(id))).await.map(drop),
         Change::Delete => {
             let asked = DeleteAccountRequest { account, ..DeleteAccountRequest::default() };
-            called(Accounts::delete(service, viewer.ask(form, asked)).await)
+            Accounts::delete(service, viewer.ask(form, asked)).await
         }
     }
 }

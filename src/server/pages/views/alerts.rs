@@ -1,14 +1,14 @@
 //! The open alerts, the most urgent first, and the cleared alerts, the newest first.
 
 use crate::App;
-use crate::act::{Answer, Done, Posted, called, finish};
+use crate::act::{Answer, Done, Posted, finish};
 use crate::view::{Viewer, frame, when};
 use axum::extract::State as Of;
 use axum::routing::get;
 use axum::{Extension, Router};
 use license::{Action, Place, Severity};
-use proto::admin::alerts_server::Alerts;
 use proto::admin::{Alert, AlertRef, ListAlertsRequest};
+use proto::calls::Alerts;
 use std::sync::Arc;
 use web::cell::{Cell, linked, prose};
 use web::cells;
@@ -28,8 +28,7 @@ async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> An
         (app.state(), viewer.asked(), &app.context.service, viewer.uri.path() != HREF);
     let wanted = viewer.look(ListAlertsRequest { sort: asked.sort.clone(), ..Default::default() });
     let mut alerts =
-        called(if cleared { Alerts::history(service, wanted).await } else { Alerts::list(service, wanted).await })?
-            .alerts;
+        if cleared { Alerts::history(service, wanted).await } else { Alerts::list(service, wanted).await }?.alerts;
     let (scope, account) =
         (viewer.scope(&state), |alert: &Alert| state.account_by_name(alert.account()).map(|account| account.id));
     alerts.retain(|alert| scope.has_source(account(alert), &alert.source));
@@ -93,9 +92,5 @@ async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> An
 
 async fn acknowledge(Of(app): Of<Arc<App>>, Posted { viewer, form }: Posted) -> Answer {
     let asked = AlertRef { kind: query(&viewer.uri, "kind"), source: query(&viewer.uri, "source") };
-    finish(
-        called(Alerts::acknowledge(&app.context.service, viewer.ask(&form, asked)).await),
-        Done::AlertAcknowledged,
-        HREF,
-    )
+    finish(Alerts::acknowledge(&app.context.service, viewer.ask(&form, asked)).await, Done::AlertAcknowledged, HREF)
 }

@@ -1,7 +1,7 @@
 //! The API Toolkit: programs that may use the REST API.
 
 use crate::App;
-use crate::act::{Answer, Confirm, Done, Entered, Posted, called, finish};
+use crate::act::{Answer, Confirm, Done, Entered, Posted, finish};
 use crate::view::Time;
 use crate::view::{Viewer, frame};
 use axum::extract::{Path, State as Of};
@@ -10,8 +10,8 @@ use axum::routing::get;
 use axum::{Extension, Router};
 use license::{AccountId, Action, ApiClient, Place, Role, State};
 use net::{AdminError, Kind};
-use proto::admin::api_clients_server::ApiClients;
 use proto::admin::{ApiClientRef, CreateApiClientReply, CreateApiClientRequest};
+use proto::calls::ApiClients;
 use std::sync::Arc;
 use web::cell::{Cell, link};
 use web::cells;
@@ -95,7 +95,7 @@ async fn make(app: &App, viewer: &Viewer, form: &Form) -> Result<CreateApiClient
     let role = if account.is_empty() { proto::admin::Role::named(&form.get("role")) } else { Default::default() };
     let description = form.get("description").trim().to_owned();
     let asked = CreateApiClientRequest { account, description, role: role.into() };
-    called(ApiClients::create(&app.context.service, viewer.look(asked)).await)
+    ApiClients::create(&app.context.service, viewer.look(asked)).await
 }
 
 fn find<'a>(state: &'a State, viewer: &Viewer, id: &str) -> Result<&'a ApiClient, AdminError> {
@@ -115,6 +115,6 @@ async fn confirm(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>, Pa
 }
 
 async fn revoke(Of(app): Of<Arc<App>>, Path(id): Path<String>, Posted { viewer, form }: Posted) -> Answer {
-    let result = called(ApiClients::revoke(&app.context.service, viewer.ask(&form, ApiClientRef { id })).await);
+    let result = ApiClients::revoke(&app.context.service, viewer.ask(&form, ApiClientRef { id })).await;
     finish(result, Done::ClientRevoked, HREF)
 }

@@ -2,7 +2,7 @@
 //! because this stops the server that shows the page.
 
 use crate::App;
-use crate::act::{Answer, Posted, called, status};
+use crate::act::{Answer, Posted, status};
 use crate::view::{Shell, Time, Viewer, download, frame, page};
 use askama::Template;
 use axum::body::{Body, Bytes};
@@ -16,8 +16,8 @@ use calls::{backup_data, backup_name};
 use http::StatusCode;
 use license::{Action, Millis, Place, State};
 use net::{AdminError, Kind};
-use proto::admin::cluster_server::Cluster;
 use proto::admin::{BackupLag, BackupManifest, SaveBackupRequest};
+use proto::calls::Cluster;
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
@@ -135,7 +135,7 @@ async fn save(Of(app): Of<Arc<App>>, Posted { viewer, form }: Posted) -> Respons
             return Err(AdminError::new(Kind::Invalid, "the two passphrases differ"));
         }
         let asked = SaveBackupRequest { passphrase: passphrase.to_string() };
-        called(Cluster::save_backup(&app.context.service, viewer.ask(&form, asked)).await)
+        Cluster::save_backup(&app.context.service, viewer.ask(&form, asked)).await
     };
     let replies = match begun.await {
         Ok(replies) => replies,
@@ -153,7 +153,8 @@ async fn verify(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>, upl
         Ok(Err(error)) => Outcome::NotChecked(error),
         Err(_) => Outcome::NotChecked(
             unreadable(format!("the upload took more than {} minutes", UPLOAD.as_secs() / 60))
-                .hint("check the file on the command line: `licraft backup verify FILE`"),
+                .hint("check the file on the command line: ")
+                .command("backup verify FILE"),
         ),
     };
     Ok(page_of(&app, &viewer, outcome).await)

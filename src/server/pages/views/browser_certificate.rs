@@ -2,7 +2,7 @@
 
 use super::security::HREF;
 use crate::App;
-use crate::act::{Answer, Confirm, Done, Posted, called, finish, status};
+use crate::act::{Answer, Confirm, Done, Posted, finish, status};
 use crate::upload::Uploaded;
 use crate::view::{Shell, Viewer, frame, page};
 use askama::Template;
@@ -14,8 +14,8 @@ use calls::Permit;
 use http::StatusCode;
 use license::{Action, Place};
 use net::{AdminError, Kind};
-use proto::admin::certificates_server::Certificates;
 use proto::admin::{BrowserCertificate, ImportBrowserRequest, ShowCertificatesRequest};
+use proto::calls::Certificates;
 use std::sync::Arc;
 
 /// A chain of four certificates with its key has about 20 KiB.
@@ -44,7 +44,7 @@ fn allowed(app: &App, viewer: &Viewer) -> Result<Permit, AdminError> {
 
 async fn page_of(app: &App, viewer: &Viewer, error: Option<AdminError>) -> Response {
     let state = app.state();
-    let shown = called(Certificates::show(&app.context.service, viewer.look(ShowCertificatesRequest::default())).await);
+    let shown = Certificates::show(&app.context.service, viewer.look(ShowCertificatesRequest::default())).await;
     let template = ImportPage {
         shell: frame(&state, viewer, HREF, "Certificate for browsers"),
         brought: shown.unwrap_or_default().browsers,
@@ -68,7 +68,7 @@ async fn import(Of(app): Of<Arc<App>>, upload: Uploaded) -> Response {
         }
         let password = upload.text("password", "the password")?.to_owned();
         let asked = ImportBrowserRequest { file: file.to_vec().into(), key: key.to_vec().into(), password };
-        called(Certificates::import_browser(&app.context.service, viewer.look(asked)).await)
+        Certificates::import_browser(&app.context.service, viewer.look(asked)).await
     };
     match taken.await {
         Ok(_) => Done::CertificateImported.at(HREF),
@@ -87,6 +87,6 @@ async fn confirm(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) ->
 }
 
 async fn reset(Of(app): Of<Arc<App>>, Posted { viewer, form }: Posted) -> Answer {
-    let result = called(Certificates::reset_browser(&app.context.service, viewer.ask(&form, ())).await);
+    let result = Certificates::reset_browser(&app.context.service, viewer.ask(&form, ())).await;
     finish(result, Done::CertificateReset, HREF)
 }

@@ -2,7 +2,7 @@
 
 use crate::App;
 use crate::act::Entered;
-use crate::act::{Answer, Confirm, Done, Posted, called};
+use crate::act::{Answer, Confirm, Done, Posted};
 use crate::upload::Uploaded;
 use crate::view::when;
 use crate::view::{Badge, Tone, Viewer, frame};
@@ -12,11 +12,11 @@ use axum::routing::get;
 use axum::{Extension, Router};
 use license::{AccountStatus, Action, CONVERSIONS_AT_ONCE, Place};
 use net::{AdminError, Kind};
-use proto::admin::conversions_server::Conversions;
 use proto::admin::{
     AddConversionsRequest, Conversion, ConversionStatus, ConversionsReply, ListConversionsRequest, OldLicense,
     StartConversionsRequest,
 };
+use proto::calls::Conversions;
 use std::sync::Arc;
 use web::cells;
 use web::fields::{Fields, field};
@@ -51,9 +51,7 @@ async fn page_of(app: &App, viewer: &Viewer, entered: Entered) -> Answer {
             limit,
             ..Default::default()
         });
-        async move {
-            called(Conversions::list(&app.context.service, wanted).await).map(|reply| (reply.conversions, reply.total))
-        }
+        async move { Conversions::list(&app.context.service, wanted).await.map(|reply| (reply.conversions, reply.total)) }
     };
     let row = |one: Conversion| {
         let start =
@@ -105,7 +103,7 @@ async fn add(Of(app): Of<Arc<App>>, upload: Uploaded) -> Answer {
     let files = upload.files().map(|(name, content)| (name, hex::encode(pki::sha256(content))));
     let old_licenses = lines.chain(files).map(|(name, sha256)| OldLicense { name: name.to_owned(), sha256 }).collect();
     let asked = AddConversionsRequest { account: upload.text("account", "the account")?.to_owned(), old_licenses };
-    match called(Conversions::add(&app.context.service, upload.viewer.look(asked)).await) {
+    match Conversions::add(&app.context.service, upload.viewer.look(asked)).await {
         Ok(reply) => Ok(done(&reply)),
         Err(error) => page_of(&app, &upload.viewer, upload.refused(error)).await,
     }
@@ -120,7 +118,7 @@ async fn confirm(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) ->
         limit: CONVERSIONS_AT_ONCE as u64,
         ..Default::default()
     };
-    let ready = called(Conversions::list(&app.context.service, viewer.look(asked)).await)?.conversions;
+    let ready = Conversions::list(&app.context.service, viewer.look(asked)).await?.conversions;
     if ready.is_empty() {
         return Err(AdminError::new(Kind::NotFound, "no old license is ready").into());
     }
@@ -136,5 +134,5 @@ async fn confirm(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) ->
 
 async fn start(Of(app): Of<Arc<App>>, Posted { viewer, form }: Posted) -> Answer {
     let asked = StartConversionsRequest { account: query(&viewer.uri, "account"), sha256: form.all("old") };
-    Ok(done(&called(Conversions::start(&app.context.service, viewer.ask(&form, asked)).await)?))
+    Ok(done(&Conversions::start(&app.context.service, viewer.ask(&form, asked)).await?))
 }

@@ -1,8 +1,8 @@
 //! The request files of products without a network, and their answers.
 
 use crate::App;
+use crate::act::Answer;
 use crate::act::Entered;
-use crate::act::{Answer, called};
 use crate::qr::Qr;
 use crate::upload::Uploaded;
 use crate::view::{Shell, Viewer, frame};
@@ -12,8 +12,8 @@ use axum::routing::get;
 use axum::{Extension, Router};
 use license::{Action, Place, State, VirtualAccountId};
 use net::{AdminError, Kind};
-use proto::admin::instances_server::Instances;
 use proto::admin::{AnswerFile, AnswerFileRequest};
+use proto::calls::Instances;
 use std::sync::Arc;
 use web::fields::{Fields, field};
 
@@ -84,13 +84,11 @@ async fn answer(Of(app): Of<Arc<App>>, upload: Uploaded) -> Answer {
             _ => return Err(AdminError::new(Kind::Invalid, "choose a file or paste a request, but not both")),
         };
         let (account, virtual_account) = chosen(&app.state(), upload.text("place", "the virtual account")?);
-        called(
-            Instances::answer(
-                &app.context.service,
-                upload.viewer.look(AnswerFileRequest { account, virtual_account, document }),
-            )
-            .await,
+        Instances::answer(
+            &app.context.service,
+            upload.viewer.look(AnswerFileRequest { account, virtual_account, document }),
         )
+        .await
     };
     match answered.await {
         Ok(answer) => page_of(&app, &upload.viewer, Some(answer), Entered::default()),

@@ -1,7 +1,7 @@
 //! Admin identities: certificates with which administrators use the command line on other machines.
 
 use crate::App;
-use crate::act::{Answer, Confirm, Done, Entered, Posted, called, finish, or_back};
+use crate::act::{Answer, Confirm, Done, Entered, Posted, finish, or_back};
 use crate::view::when;
 use crate::view::{Badge, Shell, Tone, Viewer, download, frame};
 use axum::extract::{Path, State as Of};
@@ -13,8 +13,8 @@ use net::{AdminError, Kind};
 use pki::PkiError;
 use pki::ca::{certificates_pem, csr_pem, key_pem};
 use pki::jws::{Algorithm, SigningKey};
-use proto::admin::admin_identities_server::AdminIdentities;
 use proto::admin::{AdminIdentityRef, CreateAdminIdentityRequest, ListAdminIdentitiesRequest};
+use proto::calls::AdminIdentities;
 use std::sync::Arc;
 use web::cell::Cell;
 use web::cells;
@@ -38,7 +38,7 @@ pub fn routes() -> Router<Arc<App>> {
 async fn page_of(app: &App, viewer: &Viewer, entered: Entered) -> Response {
     let state = app.state();
     let asked = viewer.look(ListAdminIdentitiesRequest::default());
-    let listed = called(AdminIdentities::list(&app.context.service, asked).await);
+    let listed = AdminIdentities::list(&app.context.service, asked).await;
     let may = viewer.may(Action::ManageUsers, Place::Server, &state);
     let rows = listed.unwrap_or_default().admin_identities.into_iter().map(|one| {
         let status = if one.expired { Badge(Tone::Plain, "Expired") } else { Badge(Tone::Good, "Valid") };
@@ -102,7 +102,7 @@ async fn made(app: &App, viewer: &Viewer, form: &Form) -> Result<(String, Zeroiz
     let key = SigningKey::generate(Algorithm::Es256).map_err(not_made)?;
     let csr = csr_pem(&key, &name).map_err(not_made)?;
     let asked = viewer.ask(form, CreateAdminIdentityRequest { name: name.clone(), role, days, csr });
-    let made = called(AdminIdentities::create(&app.context.service, asked).await)?;
+    let made = AdminIdentities::create(&app.context.service, asked).await?;
     let key = key_pem(&key.to_pkcs8_der().map_err(not_made)?);
     Ok((name, Zeroizing::new([made.certificate.as_str(), key.as_str()].concat())))
 }
@@ -122,6 +122,6 @@ async fn confirm(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>, Pa
 
 async fn revoke(Of(app): Of<Arc<App>>, Path(name): Path<String>, Posted { viewer, form }: Posted) -> Answer {
     let asked = viewer.ask(&form, AdminIdentityRef { name });
-    let result = called(AdminIdentities::revoke(&app.context.service, asked).await);
+    let result = AdminIdentities::revoke(&app.context.service, asked).await;
     finish(result, Done::IdentityRevoked, HREF)
 }

@@ -2,7 +2,7 @@
 
 use super::instances::{HREF, fetch, find, named, wanted};
 use crate::App;
-use crate::act::{Answer, Posted, called};
+use crate::act::{Answer, Posted};
 use crate::several::{Targets, balances, report, selected, too_many, warning};
 use crate::view::{Viewer, counted, frame, server_failed};
 use axum::extract::State as Of;
@@ -11,8 +11,8 @@ use axum::{Extension, Router};
 use futures::StreamExt;
 use license::{Action, Command, State};
 use net::{AdminError, Kind};
-use proto::admin::instances_server::Instances;
 use proto::admin::{InstanceRef, ListInstancesRequest, TransferInstanceRequest};
+use proto::calls::Instances;
 use std::sync::Arc;
 use web::cell::{Cell, link};
 use web::fields::{Fields, hidden};
@@ -141,12 +141,12 @@ async fn change(Of(app): Of<Arc<App>>, Posted { viewer, form }: Posted) -> Answe
 async fn change_one(app: &App, viewer: &Viewer, form: &Form, id: u64) -> (Cell, Result<(), AdminError>) {
     let name = find(&app.state(), viewer, id, Action::Look).map_or(id.to_string(), |instance| instance.name());
     if viewer.uri.path() == REMOVE {
-        return (name.into(), called(Instances::remove(&app.context.service, viewer.ask(form, named(id))).await));
+        return (name.into(), Instances::remove(&app.context.service, viewer.ask(form, named(id))).await);
     }
     let InstanceRef { account, instance } = named(id);
     let asked = TransferInstanceRequest { account, instance, virtual_account: format!("id:{}", form.text("to")) };
     (
         link(name, format!("{HREF}/{id}")),
-        called(Instances::transfer(&app.context.service, viewer.ask(form, asked)).await).map(drop),
+        Instances::transfer(&app.context.service, viewer.ask(form, asked)).await.map(drop),
     )
 }

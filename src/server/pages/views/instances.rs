@@ -2,7 +2,7 @@
 
 use super::instance_changes::{REMOVE, TRANSFER};
 use crate::App;
-use crate::act::{Answer, Done, Posted, called, finish};
+use crate::act::{Answer, Done, Posted, finish};
 use crate::view::when;
 use crate::view::{Badge, Time, Tone, Viewer, frame};
 use axum::extract::{Path, State as Of};
@@ -12,8 +12,8 @@ use license::{
     Action, AlertKind, ID_CERTIFICATE_EXPIRING, IdCertificate, Instance, InstanceId, Millis, Place, State, Subject,
 };
 use net::{AdminError, Kind};
-use proto::admin::instances_server::Instances;
 use proto::admin::{InstanceRef, ListInstancesRequest, SetLocationRequest, VirtualAccountRef};
+use proto::calls::Instances;
 use reports::{Scope, activity, links};
 use std::sync::Arc;
 use web::cell::{Cell, link};
@@ -87,7 +87,7 @@ pub async fn fetch(
     viewer: &Viewer,
     wanted: ListInstancesRequest,
 ) -> Result<(Vec<proto::admin::Instance>, u64), AdminError> {
-    called(Instances::list(&app.context.service, viewer.look(wanted)).await).map(|reply| (reply.instances, reply.total))
+    Instances::list(&app.context.service, viewer.look(wanted)).await.map(|reply| (reply.instances, reply.total))
 }
 
 /// What the user can do with the instances in `query`, which are in this account or in any.
@@ -163,7 +163,7 @@ fn certificate_state(certificate: &IdCertificate, now: Millis) -> Badge {
 async fn instance(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>, Path(id): Path<u64>) -> Answer {
     let state = app.state();
     let instance = find(&state, &viewer, id, Action::Look)?;
-    let row = called(Instances::show(&app.context.service, viewer.look(named(id))).await)?;
+    let row = Instances::show(&app.context.service, viewer.look(named(id))).await?;
     let account = state.virtual_account(instance.va).map(|va| va.account);
     let (all, certificate) = (viewer.everything(&state), &instance.certificate);
     let licenses = row.licenses.iter().filter_map(|used| {
@@ -236,7 +236,8 @@ pub fn find<'a>(state: &'a State, viewer: &Viewer, id: u64, action: Action) -> R
     let instance = state.instance(InstanceId(id)).filter(|i| viewer.sees_instance(i, state));
     let instance = instance.ok_or_else(|| {
         AdminError::new(Kind::NotFound, "this product instance does not exist")
-            .hint("it may have been removed; see `licraft instance list`")
+            .hint("it may have been removed; see ")
+            .command("instance list")
     })?;
     viewer.require(action, Place::VirtualAccount(instance.va), state)?;
     Ok(instance)
@@ -249,6 +250,6 @@ pub fn named(id: u64) -> InstanceRef {
 async fn set_location(Of(app): Of<Arc<App>>, Path(id): Path<u64>, Posted { viewer, form }: Posted) -> Answer {
     let InstanceRef { account, instance } = named(id);
     let asked = SetLocationRequest { account, instance, location: Some(form.get("location").trim().to_owned()) };
-    let result = called(Instances::set_location(&app.context.service, viewer.ask(&form, asked)).await);
+    let result = Instances::set_location(&app.context.service, viewer.ask(&form, asked)).await;
     finish(result, Done::Saved, &format!("/product-instances/{id}"))
 }

@@ -1,7 +1,7 @@
 //! The page General of the inventory: the virtual accounts and their registration tokens.
 
 use crate::App;
-use crate::act::{Answer, Confirm, Done, Entered, Posted, called, finish, or_back};
+use crate::act::{Answer, Confirm, Done, Entered, Posted, finish, or_back};
 use crate::view::{Badge, Time, Tone, Viewer, frame};
 use crate::view::{counted, when};
 use axum::extract::{Path, State as Of};
@@ -10,12 +10,11 @@ use axum::routing::{get, post};
 use axum::{Extension, Router};
 use license::{Account, Action, Place, State, TokenId, VirtualAccount, VirtualAccountId};
 use net::{AdminError, Kind};
-use proto::admin::tokens_server::Tokens;
-use proto::admin::virtual_accounts_server::VirtualAccounts;
 use proto::admin::{
     CreateTokenReply, CreateTokenRequest, CreateVirtualAccountRequest, ListTokensRequest, RenameVirtualAccountRequest,
     TokenRef, TokenStatus, VirtualAccountRef,
 };
+use proto::calls::{Tokens, VirtualAccounts};
 use reports::Scope;
 use std::sync::Arc;
 use web::cell::{Cell, link};
@@ -82,7 +81,7 @@ async fn inventory(app: &App, viewer: &Viewer, entered: Entered) -> Response {
             "New virtual account",
             HREF,
             "Create virtual account",
-            [field("account", "In account").select(accounts), field("name", "Name").required().about(&["already"])],
+            [field("account", "In account").select(accounts), field("name", "Name").required()],
         )
     });
     let shell = frame(&state, viewer, HREF, "Inventory")
@@ -100,7 +99,7 @@ async fn create(Of(app): Of<Arc<App>>, Posted { viewer, form }: Posted) -> Respo
         account: form.get("account").to_string(),
         name: form.get("name").trim().to_owned(),
     };
-    match called(VirtualAccounts::create(&app.context.service, viewer.ask(&form, asked)).await) {
+    match VirtualAccounts::create(&app.context.service, viewer.ask(&form, asked)).await {
         Ok(_) => Done::VirtualAccountCreated.at(HREF),
         Err(error) => inventory(&app, &viewer, Entered::refused(form, error)).await,
     }
@@ -121,7 +120,7 @@ async fn page_of(app: &App, viewer: &Viewer, id: u64, shown: Option<String>, ent
     let (account, va) = find(&state, viewer, id, Action::Look)?;
     let VirtualAccountRef { account: of, virtual_account } = named(account, va);
     let asked = ListTokensRequest { account: of, virtual_account, sort: "-id".into(), ..Default::default() };
-    let tokens = called(Tokens::list(&app.context.service, viewer.look(asked)).await)?.tokens;
+    let tokens = Tokens::list(&app.context.service, viewer.look(asked)).await?.tokens;
     let [may_tokens, may_manage] = [Action::ManageTokens, Action::ManageVirtualAccounts]
         .map(|action| viewer.may(action, Place::VirtualAccount(va.id), &state));
     let rows = tokens.iter().map(|token| {
@@ -160,11 +159,11 @@ async fn page_of(app: &App, viewer: &Viewer, id: u64, shown: Option<String>, ent
         field("days", "Valid for")
             .number(1, license::MAX_TOKEN_DAYS, "days")
             .with("placeholder", license::TOKEN_DAYS)
-            .about(&["days"]),
+            .about("expires_days"),
         field("uses", "Maximum uses")
             .number(0, license::MAX_TOKEN_USES, "")
             .with("placeholder", license::TOKEN_USES)
-            .about(&["uses"])
+            .about("max_uses")
             .hint("0: no limit."),
         field("replaces", "Serial number of the device to replace")
             .hint("Only for a device that was reset or exchanged. The token can then be used once."),
@@ -194,7 +193,7 @@ async fn page_of(app: &App, viewer: &Viewer, id: u64, shown: Option<String>, ent
                 "Rename",
                 format!("{HREF}/{id}/rename"),
                 "Rename",
-                [field("name", "New name").value(&va.name).required().about(&["name"])],
+                [field("name", "New name").value(&va.name).required()],
             )
         }));
     Ok(shell.page())
@@ -243,7 +242,7 @@ pub async fn make_token(app: &App, viewer: &Viewer, id: u64, form: &Form) -> Res
         export_controlled: form.get("export").as_str() == "yes",
         replaces: form.get("replaces").trim().to_owned(),
     };
-    called(Tokens::create(&app.context.service, viewer.ask(form, asked)).await)
+    Tokens::create(&app.context.service, viewer.ask(form, asked)).await
 }
 
 async fn reveal(Of(app): Of<Arc<App>>, Path((id, token)): Path<(u64, u64)>, Posted { viewer, form }: Posted) -> Answer {
@@ -252,7 +251,7 @@ async fn reveal(Of(app): Of<Arc<App>>, Path((id, token)): Path<(u64, u64)>, Post
         let (account, va) = find(&state, &viewer, id, Action::Look)?;
         let VirtualAccountRef { account, virtual_account } = named(account, va);
         let asked = ListTokensRequest { account, virtual_account, id: token, reveal: true, ..Default::default() };
-        let found = called(Tokens::list(&app.context.service, viewer.ask(&form, asked)).await)?.tokens.pop();
+        let found = Tokens::list(&app.context.service, viewer.ask(&form, asked)).await?.tokens.pop();
         found.and_then(|t| t.token).ok_or_else(|| AdminError::new(Kind::NotFound, "this token does not exist"))
     };
     let text = or_back(text.await, &format!("/inventory/{id}"))?;
@@ -288,7 +287,7 @@ async fn revoke(Of(app): Of<Arc<App>>, Path((id, token)): Path<(u64, u64)>, Post
     let result = async {
         check_token(&app.state(), &viewer, id, token)?;
         let asked = TokenRef { id: token, ..Default::default() };
-        called(Tokens::revoke(&app.context.service, viewer.ask(&form, asked)).await)
+        Tokens::revoke(&app.context.service, viewer.ask(&form, asked)).await
     };
     finish(result.await, Done::TokenRevoked, &format!("/inventory/{id}"))
 }
@@ -300,7 +299,7 @@ async fn rename(Of(app): Of<Arc<App>>, Path(id): Path<u64>, Posted { viewer, for
         let name = form.get("name").trim().to_owned();
         let VirtualAccountRef { account, virtual_account } = named(account, va);
         let asked = RenameVirtualAccountRequest { account, virtual_account, name };
-        called(VirtualAccounts::rename(&app.context.service, viewer.ask(&form, asked)).await)
+        VirtualAccounts::rename(&app.context.service, viewer.ask(&form, asked)).await
     };
     match result.await {
         Ok(_) => Ok(Done::VirtualAccountRenamed.at(&format!("/inventory/{id}"))),
@@ -327,7 +326,7 @@ async fn delete(Of(app): Of<Arc<App>>, Path(id): Path<u64>, Posted { viewer, for
     let result = async {
         let state = app.state();
         let (account, va) = find(&state, &viewer, id, Action::ManageVirtualAccounts)?;
-        called(VirtualAccounts::delete(&app.context.service, viewer.ask(&form, named(account, va))).await)
+        VirtualAccounts::delete(&app.context.service, viewer.ask(&form, named(account, va))).await
     };
     or_back(result.await, &format!("/inventory/{id}"))?;
     Ok(Done::VirtualAccountDeleted.at(HREF))

@@ -2,7 +2,7 @@
 
 use super::security::HREF;
 use crate::App;
-use crate::act::{Answer, Confirm, Done, Posted, called};
+use crate::act::{Answer, Confirm, Done, Posted};
 use crate::view::{Viewer, frame};
 use axum::extract::State as Of;
 use axum::routing::get;
@@ -10,7 +10,7 @@ use axum::{Extension, Router};
 use futures::StreamExt;
 use license::{Action, Place};
 use net::{AdminError, Kind};
-use proto::admin::certificates_server::Certificates;
+use proto::calls::Certificates;
 use std::sync::Arc;
 
 pub fn routes() -> Router<Arc<App>> {
@@ -49,7 +49,7 @@ async fn begin(Of(app): Of<Arc<App>>, Posted { viewer, form }: Posted) -> Answer
             }
             rotation.replace(Rotation::default())
         };
-        let replies = called(Certificates::rotate_keys(&app.context.service, viewer.ask(&form, ())).await);
+        let replies = Certificates::rotate_keys(&app.context.service, viewer.ask(&form, ())).await;
         replies.inspect_err(|_| *app.rotation.lock() = before)
     };
     let mut replies = begun.await?;
@@ -59,7 +59,7 @@ async fn begin(Of(app): Of<Arc<App>>, Posted { viewer, form }: Posted) -> Answer
         while let Some(reply) = replies.next().await {
             match reply {
                 Ok(step) => told.rotation.lock().iter_mut().for_each(|r| r.steps.push(step.text.clone())),
-                Err(status) => ended = Err(AdminError::from(status)),
+                Err(error) => ended = Err(error),
             }
         }
         told.rotation.lock().iter_mut().for_each(|rotation| rotation.ended = Some(ended.clone()));

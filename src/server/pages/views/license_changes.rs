@@ -2,7 +2,7 @@
 
 use super::licenses::{HREF, key, labels, matching, set_labels};
 use crate::App;
-use crate::act::{Answer, Posted, called};
+use crate::act::{Answer, Posted};
 use crate::several::{LISTED, Targets, balances, report, selected, too_many};
 use crate::view::{Shell, Viewer, counted, frame};
 use askama::Template;
@@ -12,7 +12,7 @@ use axum::{Extension, Router};
 use license::{Action, Command, LicenseId, Millis, Place, Pool, State, VirtualAccount, VirtualAccountId};
 use net::{AdminError, Kind};
 use proto::admin::TransferLicenseRequest;
-use proto::admin::licenses_server::Licenses;
+use proto::calls::Licenses;
 use reports::{Holding, links};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -50,7 +50,8 @@ fn find<'a>(state: &'a State, viewer: &Viewer, key: &str) -> Result<Holding<'a>,
     };
     let found = found().ok_or_else(|| {
         AdminError::new(Kind::NotFound, "this license does not exist in this virtual account")
-            .hint("see `licraft license list`")
+            .hint("see ")
+            .command("license list")
     })?;
     viewer.require(Action::ManageLicenses, Place::Account(found.va.account), state).map(|_| found)
 }
@@ -163,7 +164,7 @@ async fn transfer(Of(app): Of<Arc<App>>, Posted { viewer, form }: Posted) -> Ans
     for line in plan.lines.iter().filter(|line| line.quantity > 0) {
         let what = links::license(line.from.license)
             .below(format!("{} from {} to {}", line.quantity, line.from.va.name, plan.targets.chosen.name));
-        results.push((what, called(Licenses::transfer(&app.context.service, request(line)).await).map(drop)));
+        results.push((what, Licenses::transfer(&app.context.service, request(line)).await.map(drop)));
     }
     Ok(report(frame(&app.state(), &viewer, HREF, "Transfer licenses"), results, HREF))
 }
@@ -173,6 +174,7 @@ async fn plan_label(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>)
     let found = keys.iter().map(|key| find(&state, &viewer, key).map(|one| (one.license.id, (key, one.license))));
     let found = found.collect::<Result<BTreeMap<_, _>, _>>()?;
     let label = field("label", "Label")
+        .about("add")
         .required()
         .with("maxlength", license::MAX_TEXT)
         .hint("Separate several labels with commas.");

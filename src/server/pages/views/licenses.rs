@@ -4,7 +4,7 @@ use super::license_changes::POOL;
 use super::license_detail::{Calculation, Rules};
 use super::usage::{self, UsageChart};
 use crate::App;
-use crate::act::{Answer, Done, Entered, Posted, called};
+use crate::act::{Answer, Done, Entered, Posted};
 use crate::view::when;
 use crate::view::{Badge, Shell, Tone, Viewer, frame, server_failed};
 use askama::Template;
@@ -14,10 +14,10 @@ use axum::{Extension, Router};
 use license::{Account, Action, AlertKind, Copies, License, LicenseId, OverUse, Place, State, VirtualAccount};
 use license::{Pool, Subject, VirtualAccountId};
 use net::{AdminError, Kind};
-use proto::admin::licenses_server::Licenses;
 use proto::admin::{
     Billing, LabelLicenseRequest, LicenseRef, ListLicensesRequest, Loan, TermStatus, UsageRequest, VirtualAccountRef,
 };
+use proto::calls::Licenses;
 use reports::{Scope, activity, links};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -138,7 +138,7 @@ async fn fetch(
         limit,
         status: Vec::new(),
     };
-    called(Licenses::list(&app.context.service, viewer.look(wanted)).await).map(|reply| (reply.licenses, reply.total))
+    Licenses::list(&app.context.service, viewer.look(wanted)).await.map(|reply| (reply.licenses, reply.total))
 }
 
 /// All licenses that match the URL.
@@ -227,7 +227,8 @@ async fn page_of(app: Arc<App>, viewer: Viewer, id: u64, entered: Entered) -> An
 type Seen<'a> = (&'a License, &'a Account, Vec<(&'a Account, &'a VirtualAccount)>);
 
 fn seen<'a>(state: &'a State, viewer: &Viewer, id: u64) -> Result<Seen<'a>, AdminError> {
-    let missing = || AdminError::new(Kind::NotFound, "this license does not exist").hint("see `licraft license list`");
+    let missing =
+        || AdminError::new(Kind::NotFound, "this license does not exist").hint("see ").command("license list");
     let license = state.license(LicenseId(id)).filter(|license| viewer.sees_license(license, state));
     let license = license.ok_or_else(missing)?;
     let vas: Vec<_> =
@@ -254,10 +255,10 @@ async fn known(app: &App, viewer: &Viewer, id: u64) -> Result<Known, AdminError>
     let state = app.state();
     let asked = named(&state, viewer, id)?;
     let LicenseRef { account, license } = asked.clone();
-    let shown = called(Licenses::show(&app.context.service, viewer.look(asked)).await)?;
+    let shown = Licenses::show(&app.context.service, viewer.look(asked)).await?;
     let span = usage::span(&viewer.uri);
     let asked = UsageRequest { account, license, days: Some(span.into()), ..Default::default() };
-    let usage = called(Licenses::usage(&app.context.service, viewer.look(asked)).await)?;
+    let usage = Licenses::usage(&app.context.service, viewer.look(asked)).await?;
     let chart = UsageChart::of(&usage.days, span, state.now());
     Ok(Known { pools: shown.licenses, loans: shown.loans, chart })
 }
@@ -297,7 +298,7 @@ impl LicensePage {
         });
         let (users, more_users) = users(state, &vas, license.id);
         let may_transfer = viewer.may(Action::ManageLicenses, Place::Account(account.id), state);
-        let label = field("add", "New label").required().about(&["label"]).hint("Separate several labels with commas.");
+        let label = field("add", "New label").required().hint("Separate several labels with commas.");
         let lead = Cell::from(&license.tag)
             .and("·")
             .and(all.account_link(Some(account.id)))
@@ -383,11 +384,11 @@ pub async fn set_labels(
     (add, remove): (Vec<String>, Vec<String>),
 ) -> Result<(), AdminError> {
     if add.is_empty() && remove.is_empty() {
-        return Err(AdminError::new(Kind::Invalid, "no label was given").hint("enter a label"));
+        return Err(AdminError::new(Kind::Invalid, "no label was given").at("add").hint("enter a label"));
     }
     let LicenseRef { account, license } = named(&app.state(), viewer, id)?;
     let asked = LabelLicenseRequest { account, license, add, remove };
-    called(Licenses::label(&app.context.service, viewer.ask(form, asked)).await).map(drop)
+    Licenses::label(&app.context.service, viewer.ask(form, asked)).await.map(drop)
 }
 
 #[cfg(test)]

@@ -1,15 +1,15 @@
 //! The receivers of notices, and the delivery log.
 
 use crate::App;
-use crate::act::{Answer, Confirm, Done, Entered, Posted, called, finish};
+use crate::act::{Answer, Confirm, Done, Entered, Posted, finish};
 use crate::view::{Badge, Tone, Viewer, counted, frame, when};
 use axum::extract::{Path, State as Of};
 use axum::routing::{get, post};
 use axum::{Extension, Router};
 use license::AlertKind;
 use net::{AdminError, Kind};
-use proto::admin::notices_server::Notices;
 use proto::admin::{ListNoticesRequest, Receiver, ReceiverRef, SetReceiverRequest, Severity};
+use proto::calls::Notices;
 use reports::Report;
 use std::sync::Arc;
 use web::cell::{Cell, link};
@@ -38,7 +38,7 @@ pub fn own(name: &str) -> String {
 }
 
 async fn receivers(app: &App, viewer: &Viewer) -> Result<Vec<Receiver>, AdminError> {
-    Ok(called(Notices::list(&app.context.service, viewer.look(ListNoticesRequest::default())).await)?.receivers)
+    Ok(Notices::list(&app.context.service, viewer.look(ListNoticesRequest::default())).await?.receivers)
 }
 
 async fn find(app: &App, viewer: &Viewer, name: &str) -> Result<Receiver, AdminError> {
@@ -91,8 +91,7 @@ async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> An
 }
 
 async fn log(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Answer {
-    let all =
-        called(Notices::history(&app.context.service, viewer.look(ListNoticesRequest::default())).await)?.deliveries;
+    let all = Notices::history(&app.context.service, viewer.look(ListNoticesRequest::default())).await?.deliveries;
     let rows = all.into_iter().map(|one| {
         let result = failure(&one.error).unwrap_or_else(|| Badge(Tone::Good, "Delivered").into());
         cells![
@@ -151,6 +150,7 @@ async fn form_page(app: &App, viewer: &Viewer, name: Option<&str>, entered: Ente
     );
     fields.push(
         field("kind", "Kinds of alerts")
+            .about("kinds")
             .checkboxes(AlertKind::ALL.map(|kind| (kind, kind.title())))
             .values(one.kinds)
             .hint("Select none to get all."),
@@ -165,6 +165,7 @@ async fn form_page(app: &App, viewer: &Viewer, name: Option<&str>, entered: Ente
         );
         fields.push(
             field("every", "Schedule")
+                .about("report_every")
                 .select(calls::REPORT_PERIODS.map(|every| (every, every)))
                 .value(&one.report_every),
         );
@@ -205,7 +206,7 @@ async fn save(Of(app): Of<Arc<App>>, known: Option<Path<String>>, Posted { viewe
     );
     let saved = match taken && !app.context.service.has_answered(&asked) {
         true => Err(AdminError::new(Kind::Exists, "another receiver has this name")),
-        false => called(Notices::set(&app.context.service, asked).await),
+        false => Notices::set(&app.context.service, asked).await,
     };
     match saved {
         Ok(_) => Ok(Done::Saved.at(HREF)),
@@ -214,13 +215,13 @@ async fn save(Of(app): Of<Arc<App>>, known: Option<Path<String>>, Posted { viewe
 }
 
 async fn test(Of(app): Of<Arc<App>>, Path(name): Path<String>, Posted { viewer, .. }: Posted) -> Answer {
-    let error =
-        called(Notices::test(&app.context.service, viewer.look(ReceiverRef { name: name.clone() })).await)?.error;
+    let error = Notices::test(&app.context.service, viewer.look(ReceiverRef { name: name.clone() })).await?.error;
     if error.is_empty() {
         return Ok(Done::TestDelivered.at(HREF));
     }
-    let hint = "check the address and the login; add your company's certificate authority with `licraft settings`";
-    Err(AdminError::new(Kind::State, format!("the test was not delivered to {name}")).because(error).hint(hint).into())
+    let hint = "check the address and the login; add your company's certificate authority";
+    let failed = AdminError::new(Kind::State, format!("the test was not delivered to {name}")).because(error);
+    Err(failed.hint(hint).with("settings").into())
 }
 
 async fn confirm(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>, Path(name): Path<String>) -> Answer {
@@ -233,7 +234,7 @@ async fn confirm(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>, Pa
 
 async fn delete(Of(app): Of<Arc<App>>, Path(name): Path<String>, Posted { viewer, form }: Posted) -> Answer {
     finish(
-        called(Notices::delete(&app.context.service, viewer.ask(&form, ReceiverRef { name })).await),
+        Notices::delete(&app.context.service, viewer.ask(&form, ReceiverRef { name })).await,
         Done::ReceiverDeleted,
         HREF,
     )

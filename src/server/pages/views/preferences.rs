@@ -1,7 +1,7 @@
 //! The preferences of the user.
 
 use crate::App;
-use crate::act::{Done, Entered, Posted, called};
+use crate::act::{Done, Entered, Posted};
 use crate::nav;
 use crate::view::{Viewer, frame};
 use axum::extract::State as Of;
@@ -11,8 +11,8 @@ use axum::{Extension, Router};
 use license::{LIST_ROWS, StartPage};
 use machine::time_zones;
 use net::AdminError;
-use proto::admin::users_server::Users;
 use proto::admin::{SetPreferencesRequest, Workspace};
+use proto::calls::Users;
 use std::sync::Arc;
 use web::cell::link;
 use web::fields::{Fields, field};
@@ -27,9 +27,7 @@ pub fn routes() -> Router<Arc<App>> {
 fn rendered(app: &App, viewer: &Viewer, entered: Entered) -> Response {
     let state = app.state();
     let own = &viewer.user.preferences;
-    let mut fields = vec![
-        field("rows", "Rows per page").select(LIST_ROWS.map(|rows| (rows, rows))).value(own.rows).about(&["rows"]),
-    ];
+    let mut fields = vec![field("rows", "Rows per page").select(LIST_ROWS.map(|rows| (rows, rows))).value(own.rows)];
     if nav::start(&state, viewer, StartPage::Administration) != "/" {
         fields.push(
             field("start", "Start page")
@@ -42,6 +40,7 @@ fn rendered(app: &App, viewer: &Viewer, entered: Entered) -> Response {
         .chain(time_zones().into_iter().map(|zone| (zone.clone(), zone)));
     fields.push(
         field("zone", "Time zone")
+            .about("time_zone")
             .select(zones)
             .value(&own.time_zone)
             .hint("Daylight saving time is included. Downloaded files use UTC."),
@@ -83,5 +82,5 @@ async fn carry_out(app: &App, viewer: &Viewer, form: &Form) -> Result<(), AdminE
         time_zone: Some(form.get("zone").to_string()),
         live: Some(form.get("updates").as_str() == "yes"),
     };
-    called(Users::set_preferences(&app.context.service, viewer.ask(form, asked)).await).map(drop)
+    Users::set_preferences(&app.context.service, viewer.ask(form, asked)).await.map(drop)
 }

@@ -2,15 +2,15 @@
 
 use super::files;
 use crate::App;
-use crate::act::{Answer, Confirm, Done, Posted, called, finish};
+use crate::act::{Answer, Confirm, Done, Posted, finish};
 use crate::view::when;
 use crate::view::{Badge, Tone, Viewer, download, frame};
 use axum::extract::{Path, State as Of};
 use axum::routing::get;
 use axum::{Extension, Router};
 use license::Action;
-use proto::admin::reports_server::Reports;
 use proto::admin::{ListReportersRequest, Reporter, ReporterRef, ReporterStatus, VirtualAccountRef};
+use proto::calls::Reports;
 use std::sync::Arc;
 use web::cell::Cell;
 use web::cells;
@@ -45,7 +45,7 @@ async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> An
     };
     let fetch = |offset, limit| {
         let wanted = viewer.look(ListReportersRequest { offset, limit, ..wanted.clone() });
-        async move { called(Reports::list(service, wanted).await).map(|reply| (reply.products, reply.total)) }
+        async move { Reports::list(service, wanted).await.map(|reply| (reply.products, reply.total)) }
     };
     let may = viewer.may_somewhere(Action::ManageInstances);
     let row = |one: Reporter| {
@@ -93,7 +93,7 @@ fn named(id: u64) -> ReporterRef {
 }
 
 async fn acknowledgement(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>, Path(id): Path<u64>) -> Answer {
-    let file = called(Reports::export(&app.context.service, viewer.look(named(id))).await)?;
+    let file = Reports::export(&app.context.service, viewer.look(named(id))).await?;
     Ok(download("application/json", &format!("acknowledgement-{id}.json"), file.document))
 }
 
@@ -106,9 +106,5 @@ async fn confirm(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) ->
 }
 
 async fn remove(Of(app): Of<Arc<App>>, Path(id): Path<u64>, Posted { viewer, form }: Posted) -> Answer {
-    finish(
-        called(Reports::remove(&app.context.service, viewer.ask(&form, named(id))).await),
-        Done::ReporterRemoved,
-        HREF,
-    )
+    finish(Reports::remove(&app.context.service, viewer.ask(&form, named(id))).await, Done::ReporterRemoved, HREF)
 }

@@ -2,7 +2,7 @@
 
 use super::{files, instances};
 use crate::App;
-use crate::act::{Answer, Confirm, Done, Entered, Posted, called, finish};
+use crate::act::{Answer, Confirm, Done, Entered, Posted, finish};
 use crate::view::when;
 use crate::view::{Viewer, frame};
 use axum::extract::{Path, State as Of};
@@ -10,12 +10,11 @@ use axum::routing::get;
 use axum::{Extension, Router};
 use license::{Action, LicenseId};
 use net::{AdminError, Kind};
-use proto::admin::seat_rules_server::SeatRules;
-use proto::admin::seats_server::Seats;
 use proto::admin::{
     FreeSeatRequest, ListSeatRulesRequest, ListSeatsRequest, Seat, SeatRule, SeatRuleKind, SetSeatRuleRequest,
     VirtualAccountRef,
 };
+use proto::calls::{SeatRules, Seats};
 use reports::Scope;
 use std::sync::Arc;
 use web::cell::{Cell, link};
@@ -47,7 +46,7 @@ async fn set_rule(Of(app): Of<Arc<App>>, Posted { viewer, form }: Posted) -> Ans
     let set = async {
         let count = form.number("count", "the count")?;
         let asked = SetSeatRuleRequest { account, virtual_account, license, kind: kind.into(), name, count };
-        called(SeatRules::set(&app.context.service, viewer.ask(&form, asked)).await)
+        SeatRules::set(&app.context.service, viewer.ask(&form, asked)).await
     };
     match set.await {
         Ok(()) => Ok(Done::Saved.at(HREF)),
@@ -62,7 +61,7 @@ async fn page_of(app: &App, viewer: Viewer, entered: Entered) -> Answer {
     let wanted = ListSeatsRequest { account, virtual_account, search, sort, ..Default::default() };
     let fetch = |offset, limit| {
         let wanted = viewer.look(ListSeatsRequest { offset, limit, ..wanted.clone() });
-        async move { called(Seats::list(service, wanted).await).map(|reply| (reply.seats, reply.total)) }
+        async move { Seats::list(service, wanted).await.map(|reply| (reply.seats, reply.total)) }
     };
     let may = viewer.may_somewhere(Action::ManageInstances);
     let row = |seat: Seat| {
@@ -103,7 +102,7 @@ async fn page_of(app: &App, viewer: Viewer, entered: Entered) -> Answer {
         .empty("No product holds a floating seat or a borrowed license.");
     let ListSeatsRequest { account, virtual_account, search, .. } = wanted;
     let wanted = viewer.look(ListSeatRulesRequest { account, virtual_account, search, ..Default::default() });
-    let rules = called(SeatRules::list(service, wanted).await)?.rules.into_iter().map(|one| rule(&scope, &one, may));
+    let rules = SeatRules::list(service, wanted).await?.rules.into_iter().map(|one| rule(&scope, &one, may));
     let rules = Table::small(
         &[column("Rule"), column("License"), column("Virtual Account"), numbers("Count"), numbers("In Use")],
         rules,
@@ -180,5 +179,5 @@ async fn free(
         instance: format!("id:{instance}"),
         license: format!("id:{license}"),
     };
-    finish(called(Seats::free(&app.context.service, viewer.ask(&form, asked)).await), Done::SeatFreed, HREF)
+    finish(Seats::free(&app.context.service, viewer.ask(&form, asked)).await, Done::SeatFreed, HREF)
 }

@@ -2,7 +2,7 @@
 
 use super::keys::Rotation;
 use crate::App;
-use crate::act::{Answer, Done, Entered, Posted, called};
+use crate::act::{Answer, Done, Entered, Posted};
 use crate::view::{Shell, Time, Viewer, download, frame};
 use askama::Template;
 use axum::extract::State;
@@ -10,13 +10,11 @@ use axum::response::Response;
 use axum::routing::get;
 use axum::{Extension, Router};
 use license::{Action, Place};
-use proto::admin::audit_server::Audit;
-use proto::admin::certificates_server::Certificates;
-use proto::admin::settings_server::Settings;
 use proto::admin::{
     AuditEntry, CertificateSigner, ListAuditRequest, ServerCertificates, SetSettingRequest, ShowCertificatesRequest,
     VerifyAuditRequest,
 };
+use proto::calls::{Audit, Certificates, Settings};
 use proto::to_json;
 use std::sync::Arc;
 use web::fields::{Fields, field};
@@ -62,13 +60,13 @@ async fn page_of(
     entered: Entered,
 ) -> Response {
     let state = app.state();
-    let shown = called(Certificates::show(&app.context.service, viewer.look(ShowCertificatesRequest::default())).await);
+    let shown = Certificates::show(&app.context.service, viewer.look(ShowCertificatesRequest::default())).await;
     let certificate = shown.unwrap_or_default();
-    let audit = called(Audit::verify(&app.context.service, viewer.look(VerifyAuditRequest {})).await).ok();
+    let audit = Audit::verify(&app.context.service, viewer.look(VerifyAuditRequest {})).await.ok();
     let mut shell = frame(&state, viewer, HREF, "Security").entered(entered);
     let name = field("name", "New host common name")
         .required()
-        .about(&["name"])
+        .about("host-common-name")
         .hint("The name or address in the products’ URL. It takes effect with the next synchronization of an account.");
     let form = viewer
         .may(Action::ManageSettings, Place::Server, &state)
@@ -100,12 +98,12 @@ async fn set_common_name(State(app): State<Arc<App>>, Posted { viewer, form }: P
     let result = async {
         let service = &app.context.service;
         let look = viewer.look(ShowCertificatesRequest { common_name: name.clone() });
-        let breaks = called(Certificates::show(service, look).await)?;
+        let breaks = Certificates::show(service, look).await?;
         if !breaks.lost_names.is_empty() && breaks.product_instances > 0 && form.get("confirmed").as_str() != name {
             return Ok(Some(breaks));
         }
         let asked = SetSettingRequest { key: "host-common-name".into(), value: name.clone() };
-        called(Settings::set(service, viewer.ask(&form, asked)).await).map(|_| None)
+        Settings::set(service, viewer.ask(&form, asked)).await.map(|_| None)
     };
     match result.await {
         Ok(None) => Done::SettingSet.at(HREF),
@@ -116,7 +114,7 @@ async fn set_common_name(State(app): State<Arc<App>>, Posted { viewer, form }: P
 
 /// The audit log in the format of `licraft audit export`.
 async fn export(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Answer {
-    let reply = called(Audit::list(&app.context.service, viewer.look(ListAuditRequest::default())).await)?;
+    let reply = Audit::list(&app.context.service, viewer.look(ListAuditRequest::default())).await?;
     // A message can always be serialised.
     let line = |entry: &AuditEntry| serde_json::to_string(&to_json(entry)).unwrap_or_default() + "\n";
     let text: String = reply.entries.iter().map(line).collect();

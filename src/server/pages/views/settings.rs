@@ -2,7 +2,7 @@
 
 use crate::App;
 use crate::act::Entered;
-use crate::act::{Answer, Confirm, Done, Posted, called, finish};
+use crate::act::{Answer, Confirm, Done, Posted, finish};
 use crate::view::{Time, Viewer, frame};
 use axum::extract::State;
 use axum::response::Response;
@@ -13,9 +13,8 @@ use license::Directory;
 use license::{Action, Millis, Place, State as Records};
 use machine::rfc3339;
 use net::{AdminError, Kind};
-use proto::admin::clock_server::Clock as ClockService;
-use proto::admin::settings_server::Settings;
 use proto::admin::{AcceptClockRequest, SetSettingRequest, SetSettingsRequest};
+use proto::calls::{Clock as ClockService, Settings};
 use proto::time;
 use std::sync::Arc;
 use web::cell::{Cell, link, prose};
@@ -127,7 +126,7 @@ async fn set(State(app): State<Arc<App>>, Posted { viewer, form }: Posted) -> Re
     let (service, asked) =
         (&app.context.service, viewer.ask(&form, SetSettingsRequest { settings: settings.collect() }));
     let saved = async {
-        called(Settings::set_several(service, asked).await)?;
+        Settings::set_several(service, asked).await?;
         if viewer.uri.path() == HREF {
             return Ok(Done::SettingSet);
         }
@@ -165,7 +164,7 @@ async fn confirm_clock(State(app): State<Arc<App>>, Extension(viewer): Extension
 async fn accept_clock(State(app): State<Arc<App>>, Posted { viewer, form }: Posted) -> Answer {
     let accepted = async {
         let asked = AcceptClockRequest { time: time(form.number("time", "the time")?.map(Millis)) };
-        called(ClockService::accept(&app.context.service, viewer.ask(&form, asked)).await)
+        ClockService::accept(&app.context.service, viewer.ask(&form, asked)).await
     };
     finish(accepted.await, Done::ClockAccepted, HREF)
 }

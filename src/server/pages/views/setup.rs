@@ -3,7 +3,7 @@
 use super::availability::nodes;
 use super::{accounts, register};
 use crate::App;
-use crate::act::{Answer, Done, Entered, Posted, called};
+use crate::act::{Answer, Done, Entered, Posted};
 use crate::view::{Shell, Viewer, clustered, frame, see_other};
 use askama::Template;
 use axum::extract::State as Of;
@@ -14,10 +14,8 @@ use calls::Progress;
 use futures::StreamExt;
 use license::{AccountStatus, Action, Place, State};
 use net::{AdminError, Kind};
-use proto::admin::accounts_server::Accounts;
-use proto::admin::cluster_server::Cluster;
-use proto::admin::settings_server::Settings;
 use proto::admin::{CheckResult, DeployRequest, SetSettingRequest, SetSettingsRequest, deploy_reply};
+use proto::calls::{Accounts, Cluster, Settings};
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -107,7 +105,9 @@ async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Re
 async fn trust(Of(app): Of<Arc<App>>, Posted { viewer, form }: Posted) -> Response {
     let done = async {
         let invalid = |error: pki::PkiError| {
-            AdminError::new(Kind::Invalid, "this is not a vendor root certificate").because(error.to_string())
+            AdminError::new(Kind::Invalid, "this is not a vendor root certificate")
+                .at("vendor-root")
+                .because(error.to_string())
         };
         let root = VendorRoot::from_pem(form.get("vendor-root").as_bytes()).map_err(invalid)?;
         if form.text("confirmed") != root.fingerprint() {
@@ -124,7 +124,8 @@ async fn trust(Of(app): Of<Arc<App>>, Posted { viewer, form }: Posted) -> Respon
         let settings = ["vendor-root", "central-url"]
             .map(|key| SetSettingRequest { key: key.to_owned(), value: form.text(key) })
             .into();
-        called(Settings::set_several(&app.context.service, viewer.ask(&form, SetSettingsRequest { settings })).await)
+        Settings::set_several(&app.context.service, viewer.ask(&form, SetSettingsRequest { settings }))
+            .await
             .map(|()| Done::Saved.at(HREF))
     };
     done.await.unwrap_or_else(|error| steps(&app.state(), &viewer, Entered::refused(form, error)))
@@ -134,7 +135,7 @@ async fn trust(Of(app): Of<Arc<App>>, Posted { viewer, form }: Posted) -> Respon
 async fn request(Of(app): Of<Arc<App>>, Posted { viewer, form }: Posted) -> Response {
     let done = async {
         let id = accounts::create(&app, &viewer, &form).await?;
-        called(Accounts::approve(&app.context.service, viewer.ask(&form, accounts::named(id))).await)
+        Accounts::approve(&app.context.service, viewer.ask(&form, accounts::named(id))).await
     };
     done.await.map_or_else(|error| steps(&app.state(), &viewer, Entered::refused(form, error)), |_| see_other(HREF))
 }
@@ -157,9 +158,7 @@ async fn standby_page(app: &App, viewer: &Viewer, code: Option<Copies>, entered:
         field("interface", "Interface").hint("Empty: the one that has this network."),
     ];
     fields.extend((!state.settings().vip.is_empty()).then(|| {
-        field("change", "Change the address. Products that use the old one lose their connection.")
-            .kind("checkbox")
-            .about(&["confirm"])
+        field("change", "Change the address. Products that use the old one lose their connection.").kind("checkbox")
     }));
     let shell = frame(&state, viewer, "/administration", "Add a standby")
         .lead("A second machine takes over in about a second.")
@@ -200,7 +199,7 @@ async fn deploy(Of(app): Of<Arc<App>>, Posted { viewer, form }: Posted) -> Answe
         if old.is_empty() || old == asked.vip {
             return run_deploy(&app, viewer.look(asked)).await.map(|()| Done::Deployed.at("/high-availability"));
         } else if form.text("change").is_empty() {
-            return Err(AdminError::new(Kind::Invalid, "confirm the change of the address"));
+            return Err(AdminError::new(Kind::Invalid, "confirm the change of the address").at("change"));
         }
         change_address(&app, &viewer, asked).await
     };
@@ -236,9 +235,9 @@ async fn change_address(app: &Arc<App>, viewer: &Viewer, asked: DeployRequest) -
 }
 
 async fn run_deploy(app: &App, asked: tonic::Request<DeployRequest>) -> Result<(), AdminError> {
-    let (mut replies, mut failed) = (called(Cluster::deploy(&app.context.service, asked).await)?, Vec::new());
+    let (mut replies, mut failed) = (Cluster::deploy(&app.context.service, asked).await?, Vec::new());
     while let Some(reply) = replies.next().await {
-        match reply.map(|reply| reply.reply).map_err(AdminError::from) {
+        match reply.map(|reply| reply.reply) {
             Ok(Some(deploy_reply::Reply::Check(check))) if check.result() == CheckResult::Failed => {
                 failed.push(format!("{}: {}", check.name, check.detail))
             }

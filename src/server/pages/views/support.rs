@@ -1,7 +1,7 @@
 //! The Support Center: checks on request, and the diagnostic bundle.
 
 use crate::App;
-use crate::act::{Posted, called, status};
+use crate::act::{Posted, status};
 use crate::view::{Badge, Shell, Tone, Viewer, download, frame, page};
 use askama::Template;
 use axum::Extension;
@@ -10,8 +10,8 @@ use axum::response::Response;
 use http::StatusCode;
 use license::{Action, Place};
 use net::AdminError;
-use proto::admin::doctor_server::Doctor;
 use proto::admin::{Check, CheckResult};
+use proto::calls::Doctor;
 use std::sync::Arc;
 
 const fn badge(result: CheckResult) -> Badge {
@@ -59,13 +59,13 @@ pub async fn show(State(app): State<Arc<App>>, Extension(viewer): Extension<View
 
 /// Runs all checks now: recounts the totals, and compares the digests of all replicas.
 pub async fn check(State(app): State<Arc<App>>, Posted { viewer, form }: Posted) -> Response {
-    let reply = called(Doctor::check(&app.context.service, viewer.ask(&form, ())).await);
+    let reply = Doctor::check(&app.context.service, viewer.ask(&form, ())).await;
     SupportPage::of(&app, &viewer, Some(reply.map(|reply| reply.checks))).await
 }
 
 /// The diagnostic bundle as a file.
 pub async fn bundle(State(app): State<Arc<App>>, Posted { viewer, form }: Posted) -> Response {
-    match called(Doctor::bundle(&app.context.service, viewer.ask(&form, ())).await) {
+    match Doctor::bundle(&app.context.service, viewer.ask(&form, ())).await {
         Ok(reply) => download("application/json", &reply.name, reply.json),
         Err(error) => SupportPage::of(&app, &viewer, Some(Err(error))).await,
     }

@@ -2,7 +2,7 @@
 
 use super::accounts::{named, sync_badge};
 use crate::App;
-use crate::act::{Answer, Done, Entered, Posted, called};
+use crate::act::{Answer, Done, Entered, Posted};
 use crate::view::when;
 use crate::view::{Shell, Viewer, download, frame, page};
 use askama::Template;
@@ -14,11 +14,11 @@ use base64::engine::general_purpose::STANDARD;
 use http::StatusCode;
 use license::{AccountId, Action, Place, Schedule, State};
 use net::{AdminError, Kind};
-use proto::admin::sync_server::Sync;
 use proto::admin::{
     AccountRef, EntitlementChange, ImportResponseRequest, ListSynchronizationsRequest, ScheduleRequest, SyncEvery,
     Synchronization,
 };
+use proto::calls::Sync;
 use std::sync::Arc;
 use web::cell::{Cell, link, prose};
 use web::fields::{Fields, field};
@@ -71,7 +71,7 @@ fn values(row: &Synchronization) -> Vec<Cell> {
 async fn page_of(app: &App, viewer: &Viewer, error: Option<AdminError>) -> Answer {
     let state = app.state();
     let asked = viewer.look(ListSynchronizationsRequest::default());
-    let accounts = called(Sync::list(&app.context.service, asked).await)?.accounts.into_iter();
+    let accounts = Sync::list(&app.context.service, asked).await?.accounts.into_iter();
     let central = &state.settings().central_url;
     let rows = accounts.map(|row| {
         let may = may_synchronize(row.account_id, viewer, &state) && !central.is_empty();
@@ -101,7 +101,7 @@ const EVERY: [(&str, &str); 4] = [("off", "Off"), ("daily", "Daily"), ("weekly",
 
 async fn account_page(app: &App, viewer: &Viewer, id: u64, entered: Entered) -> Answer {
     let state = app.state();
-    let row = called(Sync::show(&app.context.service, viewer.look(named(id))).await)?;
+    let row = Sync::show(&app.context.service, viewer.look(named(id))).await?;
     let schedule = state.account(AccountId(id)).map_or(Schedule::Off, |account| account.sync.schedule);
     let (every, minute, day) = match schedule {
         Schedule::Off => ("off", 120, 1),
@@ -121,7 +121,6 @@ async fn account_page(app: &App, viewer: &Viewer, id: u64, entered: Entered) -> 
             .kind("time")
             .value(format!("{:02}:{:02}", minute / 60, minute % 60))
             .required()
-            .about(&["time"])
             .hint("The server starts up to 30 minutes later, so that not all servers contact central at once."),
         field("day", "Day").number(1, 28, "").value(day).hint("Weekly: 1 is Monday, 7 is Sunday. Monthly: 1 to 28."),
     ];
@@ -140,7 +139,7 @@ async fn account(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>, Pa
 }
 
 async fn now(Of(app): Of<Arc<App>>, Path(id): Path<u64>, Posted { viewer, form }: Posted) -> Answer {
-    match called(Sync::now(&app.context.service, viewer.ask(&form, named(id))).await) {
+    match Sync::now(&app.context.service, viewer.ask(&form, named(id))).await {
         Ok(_) => Ok(Done::Synchronized.at(HREF)),
         Err(error) => page_of(&app, &viewer, Some(error)).await,
     }
@@ -149,7 +148,7 @@ async fn now(Of(app): Of<Arc<App>>, Path(id): Path<u64>, Posted { viewer, form }
 async fn set_schedule(Of(app): Of<Arc<App>>, Path(id): Path<u64>, Posted { viewer, form }: Posted) -> Answer {
     let result = async {
         let asked = schedule_of(id, &form)?;
-        called(Sync::schedule(&app.context.service, viewer.ask(&form, asked)).await)
+        Sync::schedule(&app.context.service, viewer.ask(&form, asked)).await
     };
     match result.await {
         Ok(_) => Ok(Done::Scheduled.at(&format!("{HREF}/{id}"))),
@@ -161,7 +160,8 @@ fn schedule_of(id: u64, form: &Form) -> Result<ScheduleRequest, AdminError> {
     let (AccountRef { account }, time) = (named(id), form.get("at"));
     let time =
         time.split_once(':').and_then(|(hour, minute)| Some((hour.parse::<u8>().ok()?, minute.parse::<u8>().ok()?)));
-    let (hour, minute) = time.ok_or_else(|| AdminError::new(Kind::Invalid, "the time must look like 03:30"))?;
+    let (hour, minute) =
+        time.ok_or_else(|| AdminError::new(Kind::Invalid, "the time must look like 03:30").at("at"))?;
     let minute = u64::from(hour) * 60 + u64::from(minute);
     let day = form.number("day", "the day")?.unwrap_or(1);
     let every = match form.get("every").as_str() {
@@ -177,7 +177,7 @@ fn schedule_of(id: u64, form: &Form) -> Result<ScheduleRequest, AdminError> {
 
 /// The request document as a file for central.
 async fn export(Of(app): Of<Arc<App>>, Path(id): Path<u64>, Posted { viewer, form }: Posted) -> Answer {
-    let reply = called(Sync::export_request(&app.context.service, viewer.ask(&form, named(id))).await)?;
+    let reply = Sync::export_request(&app.context.service, viewer.ask(&form, named(id))).await?;
     Ok(download("application/json", &format!("request-{id}-{}.json", reply.number), reply.document))
 }
 
@@ -196,7 +196,7 @@ async fn import(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>, upl
     let looked = async {
         let document = file_of(upload).await?;
         let asked = ImportResponseRequest { document: document.clone(), dry_run: true, ..Default::default() };
-        let reply = called(Sync::import_response(&app.context.service, viewer.look(asked)).await)?;
+        let reply = Sync::import_response(&app.context.service, viewer.look(asked)).await?;
         Ok((document, reply))
     };
     match looked.await {
@@ -221,7 +221,7 @@ async fn file_of(mut upload: Multipart) -> Result<String, AdminError> {
             }
         }
     }
-    Err(AdminError::new(Kind::Invalid, "no file was chosen").hint("choose the response file from central"))
+    Err(AdminError::new(Kind::Invalid, "no file was chosen").at("file").hint("choose the response file from central"))
 }
 
 /// Imports a response after the confirmation.
@@ -233,7 +233,7 @@ async fn take(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>, uploa
             AdminError::new(Kind::Invalid, "the response was changed on the way; upload the file again")
         })?;
         let asked = ImportResponseRequest { document, ..Default::default() };
-        called(Sync::import_response(&app.context.service, viewer.look(asked)).await)
+        Sync::import_response(&app.context.service, viewer.look(asked)).await
     };
     match taken.await {
         Ok(_) => Ok(Done::Imported.at(HREF)),

@@ -1,7 +1,7 @@
 //! The users who can sign in, with their roles and sessions.
 
 use crate::App;
-use crate::act::{Answer, Confirm, Done, Entered, Posted, called};
+use crate::act::{Answer, Confirm, Done, Entered, Posted};
 use crate::view::when;
 use crate::view::{Badge, Time, Tone, Viewer, frame};
 use axum::extract::{Path, State as Of};
@@ -12,10 +12,10 @@ use calls::user_message;
 use license::{Action, Place, Role, State, User};
 use net::{AdminError, Kind};
 use pki::random;
-use proto::admin::users_server::Users;
 use proto::admin::{
     CreateUserRequest, SetDisabledRequest, SetPasswordRequest, SetRoleRequest, UserRef, VirtualAccountRef,
 };
+use proto::calls::Users;
 use std::sync::Arc;
 use web::cell::{Cell, link};
 use web::cells;
@@ -63,7 +63,7 @@ fn role_fields(state: &State, role: Role, own: Vec<String>) -> [Field; 2] {
         field("place", "Where").checkboxes(places(state).into_iter().map(|place| (place.clone(), place))).values(own);
     [
         field("role", "Role").select(roles).value(role),
-        places.about(&["accounts"]).hint("Select nothing for a role on the whole server."),
+        places.about("accounts").hint("Select nothing for a role on the whole server."),
     ]
 }
 
@@ -108,7 +108,7 @@ async fn page_of(app: &App, viewer: &Viewer, made: Option<(String, String)>, ent
     let now = (app.context.clock)().max(state.now());
     let rows = state.users().map(|user| user_message(&state, user, now)).map(|user| (user.clone(), values(&user)));
     let table = Table::of_messages(&viewer.asked(), &COLUMNS.map(column), rows).search("User, role or account");
-    let fields = [field("name", "User name").required().about(&["name"])].into_iter().chain(role_fields(
+    let fields = [field("name", "User name").required()].into_iter().chain(role_fields(
         &state,
         Role::AccountReadOnly,
         Vec::new(),
@@ -155,7 +155,7 @@ async fn create(Of(app): Of<Arc<App>>, Posted { viewer, form }: Posted) -> Respo
         password: password.clone(),
         must_change_password: Some(true),
     };
-    match called(Users::create(&app.context.service, viewer.ask(&form, asked)).await) {
+    match Users::create(&app.context.service, viewer.ask(&form, asked)).await {
         Ok(_) => page_of(&app, &viewer, Some((name, password)), Entered::default()).await,
         Err(error) => page_of(&app, &viewer, None, Entered::refused(form, error)).await,
     }
@@ -208,7 +208,7 @@ async fn user(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>, Path(
 
 async fn set_role(Of(app): Of<Arc<App>>, Path(name): Path<String>, Posted { viewer, form }: Posted) -> Answer {
     let asked = viewer.ask(&form, role(&name, &form));
-    match called(Users::set_role(&app.context.service, asked).await) {
+    match Users::set_role(&app.context.service, asked).await {
         Ok(_) => Ok(Done::UserChanged.at(HREF)),
         Err(error) => user_page(&app, &viewer, &name, None, Entered::refused(form, error)).await,
     }
@@ -284,14 +284,14 @@ async fn change(
             "password" => {
                 let (password, must_change_password) = (password.clone(), Some(true));
                 let asked = SetPasswordRequest { name: user.name, password, must_change_password };
-                called(Users::set_password(service, viewer.ask(&form, asked)).await).map(drop)
+                Users::set_password(service, viewer.ask(&form, asked)).await.map(drop)
             }
             "disable" | "enable" => {
                 let asked = SetDisabledRequest { name: user.name, disabled: word == "disable" };
-                called(Users::set_disabled(service, viewer.ask(&form, asked)).await).map(drop)
+                Users::set_disabled(service, viewer.ask(&form, asked)).await.map(drop)
             }
-            "second-factor" => called(Users::reset_totp(service, viewer.ask(&form, user)).await),
-            "delete" => called(Users::delete(service, viewer.ask(&form, user)).await),
+            "second-factor" => Users::reset_totp(service, viewer.ask(&form, user)).await,
+            "delete" => Users::delete(service, viewer.ask(&form, user)).await,
             _ => Err(AdminError::new(Kind::NotFound, "unknown action")),
         }
     };

@@ -2,7 +2,7 @@
 
 use super::read::{self, Loose};
 use crate::extract::{Client, Path};
-use crate::{Answer, Api, done};
+use crate::{Answer, Api};
 use axum::body::Bytes;
 use axum::response::{IntoResponse, Response};
 use futures::stream;
@@ -12,9 +12,8 @@ use listing::{InstanceSearch, Order, Window, Within};
 use machine::seconds;
 use net::Problem;
 use prost_types::Timestamp;
-use proto::admin::alerts_server::Alerts;
-use proto::admin::licenses_server::Licenses;
 use proto::admin::{self, Billing, ListAlertsRequest, ListLicensesRequest, Severity, Term};
+use proto::calls::{Alerts, Licenses};
 use proto::millis;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -135,7 +134,7 @@ pub async fn licenses(
     let vas = read::virtual_accounts(&client, &state, account, &wanted.virtual_accounts)?;
     let (account, sort) = (format!("id:{}", account.id), "virtualAccount".to_owned());
     let asked = app.ask(&client, ListLicensesRequest { account, sort, ..Default::default() });
-    let mut all = done(Licenses::list(&app.context.service, asked).await)?.licenses;
+    let mut all = Licenses::list(&app.context.service, asked).await?.licenses;
     all.retain(|license| vas.iter().any(|va| va.id.0 == license.virtual_account_id));
     wanted.answer::<_, License>("licenses", all)
 }
@@ -198,7 +197,7 @@ pub async fn alerts(
     let places: Vec<String> = vas.iter().map(|va| format!("{}/{}/", account.name, va.name)).collect();
     let (account, sort) = (format!("id:{}", account.id), "messageType".to_owned());
     let asked = app.ask(&client, ListAlertsRequest { account, sort, ..Default::default() });
-    let mut all = done(Alerts::list(&app.context.service, asked).await)?.alerts;
+    let mut all = Alerts::list(&app.context.service, asked).await?.alerts;
     let here = |source: &str| places.iter().any(|place| source.starts_with(place));
     all.retain(|alert| wanted.virtual_accounts.is_empty() || here(&alert.source));
     wanted.answer::<_, Alert>("alerts", all)

@@ -2,11 +2,11 @@
 
 use super::read::{Loose, number};
 use crate::extract::{Client, Path};
-use crate::{Answer, Api, done};
+use crate::{Answer, Api};
 use license::Action;
 use net::Problem;
 use proto::admin::TransferLicenseRequest;
-use proto::admin::licenses_server::Licenses;
+use proto::calls::Licenses;
 use serde::{Deserialize, Serialize};
 
 #[derive(Default, Deserialize)]
@@ -46,7 +46,7 @@ pub async fn transfer(
         let (account, from) = (account.clone(), from.clone());
         let asked = TransferLicenseRequest { account, license: license.clone(), from, to, quantity };
         if let Err(Problem { detail, .. }) =
-            done(Licenses::transfer(&app.context.service, app.ask(&client, asked)).await)
+            Licenses::transfer(&app.context.service, app.ask(&client, asked)).await.map_err(Problem::from)
         {
             let status_message = format!("{license}: {detail}; {moved} before it were transferred");
             return Ok(axum::Json(Outcome { status: "ERROR", status_message }));

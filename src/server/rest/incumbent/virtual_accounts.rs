@@ -3,9 +3,9 @@
 use super::read::{self, Loose};
 use super::transfer::Outcome;
 use crate::extract::{Client, Path};
-use crate::{Answer, Api, done};
+use crate::{Answer, Api};
 use proto::admin::CreateVirtualAccountRequest;
-use proto::admin::virtual_accounts_server::VirtualAccounts;
+use proto::calls::VirtualAccounts;
 use serde::{Deserialize, Serialize};
 
 #[derive(Serialize)]
@@ -44,6 +44,6 @@ pub async fn create(
     Loose(New { name }): Loose<New>,
 ) -> Answer<Outcome> {
     let asked = CreateVirtualAccountRequest { account, name };
-    done(VirtualAccounts::create(&app.context.service, app.ask(&client, asked)).await)?;
+    VirtualAccounts::create(&app.context.service, app.ask(&client, asked)).await?;
     Ok(axum::Json(Outcome { status: "SUCCESS", status_message: String::new() }))
 }
