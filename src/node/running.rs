@@ -85,6 +85,8 @@ impl Running {
         let config = &member.config;
         let sealer = member.identity.sealer.clone().context("a data node without its sealing key")?;
         let served = Served::new(&member.replica);
+        // The first call starts the record for `news`. It must come before the first command.
+        drop(member.store.own_changes());
 
         // The ports: on the own address now, and on the virtual address while this node is active.
         let ports = Arc::new(self.ports(process, sealer.clone(), &served)?);
