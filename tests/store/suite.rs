@@ -369,6 +369,22 @@ async fn replicas_have_equal_digests() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn two_marks_in_one_entry_have_one_digest() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut node = Node::open(dir.path(), options()).unwrap();
+    for index in 0..=20 {
+        node.write(vec![entry(1, index)]).await.unwrap();
+    }
+    let mark =
+        |nonce| licraft::license::Request { id: None, actor: "test".into(), command: Command::DigestMark { nonce } };
+    node.write(vec![entry_with(1, 21, [vec![mark(1)], commands(21), vec![mark(2)]].concat())]).await.unwrap();
+    let digests = node.handle.digests().wait_for(|digests| digests.len() == 2).await.unwrap().clone();
+    assert_eq!(digests[0].digest, digests[1].digest);
+    assert_ne!(digests[0].digest, node.digest(), "the commands between the marks change the state");
+    node.close();
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_gap_in_the_log_stops_the_node() {
     let dir = tempfile::tempdir().unwrap();
     filled(dir.path(), 5).await;

@@ -35,7 +35,7 @@ const KEY_LOOK: Duration = Duration::from_millis(50);
 /// The number of digests that are kept to compare them with other nodes.
 const DIGESTS: usize = 8;
 
-/// The digest of the state directly after a `DigestMark` command.
+/// The digest of the state directly after the first `DigestMark` command of an entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct StateDigest {
     /// The log index of the entry with the mark.
@@ -106,12 +106,15 @@ impl Machine {
                 if let Some(batch) = self.batch(&envelope, entry.log_id.leader_id)? {
                     outcomes.reserve_exact(if self.own { batch.requests.len() } else { 0 });
                     self.commands += batch.requests.len();
+                    // Nodes compare their digests by index. So all marks of an entry get the state at the first one.
+                    let mut marked = None;
                     for request in &batch.requests {
                         let outcome = self.state.apply(batch.stamp, request, &mut self.changes);
                         // Without a caller it is dropped at once, so that the next one uses the same memory.
                         outcomes.extend(self.own.then_some(outcome));
                         if let Command::DigestMark { nonce } = request.command {
-                            self.digest(entry.log_id.index, nonce);
+                            let state = marked.get_or_insert_with(|| self.state.clone()).clone();
+                            self.digest(state, entry.log_id.index, nonce);
                         }
                     }
                     check_version(self.state.meta())?;
@@ -150,9 +153,9 @@ impl Machine {
         self.state.sealing().is_some() && !self.is_outdated(envelope) && !envelope.seal_of().is_none_or(is_known)
     }
 
-    /// Calculates the digest of the current state in another thread, so that applies continue.
-    fn digest(&self, index: u64, nonce: u64) {
-        let (state, shared) = (self.state.clone(), self.shared.clone());
+    /// Calculates the digest in another thread, so that applies continue.
+    fn digest(&self, state: State, index: u64, nonce: u64) {
+        let shared = self.shared.clone();
         tokio::task::spawn_blocking(move || {
             let _guard = shared.health.guard("compute the digest of the state");
             match state_digest(&state) {
