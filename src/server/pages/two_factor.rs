@@ -90,7 +90,7 @@ pub async fn enrol(State(app): State<Arc<App>>, Source(source): Source, Posted {
         writable(&viewer)?;
         let name = viewer.user.name.clone();
         check(&app, source, &name, form.get("current"), WRONG).await?;
-        Users::enrol_totp(&app.context.service, viewer.ask(&form, UserRef { name })).await.map_err(failure)
+        Users::enrol_totp(&app.context.service, viewer.request(&form, UserRef { name })).await.map_err(failure)
     };
     match made.await {
         Ok(secret) => {
@@ -107,7 +107,7 @@ pub async fn confirm(State(app): State<Arc<App>>, Source(source): Source, Posted
         writable(&viewer)?;
         let (name, code) = (viewer.user.name.clone(), form.get("code").to_string());
         app.context.service.sign_in_guard.try_code(source, &name)?;
-        let asked = viewer.ask(&form, ConfirmTotpRequest { name: name.clone(), code });
+        let asked = viewer.request(&form, ConfirmTotpRequest { name: name.clone(), code });
         Users::confirm_totp(&app.context.service, asked).await.map_err(failure)?;
         app.context.service.sign_in_guard.code_was_right(source, &name);
         tracing::info!(user = name, %source, "a second factor was turned on");
@@ -124,7 +124,7 @@ pub async fn remove(State(app): State<Arc<App>>, Source(source): Source, Posted 
         let totp = user.second_factor().ok_or_else(|| Failure::Invalid("Two-factor authentication is off.".into()))?;
         use_code(&app, source, &user.name, totp, &form.get("code")).await?;
         let asked = UserRef { name: user.name.clone() };
-        Users::reset_totp(&app.context.service, viewer.ask(&form, asked)).await.map_err(failure)?;
+        Users::reset_totp(&app.context.service, viewer.request(&form, asked)).await.map_err(failure)?;
         tracing::info!(user = user.name, %source, "a second factor was removed");
         with_session(&app, &user, source, &Done::FactorRemoved.address(HREF)).await
     };

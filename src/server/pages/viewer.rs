@@ -146,7 +146,7 @@ impl Viewer {
 
     /// A request with `message` from this user. If a form is sent twice, both requests have the same id. All forms of a
     /// page have the same `once`, and one form may cause several changes. So the id also depends on the message.
-    pub fn ask<T: Message>(&self, form: &Form, message: T) -> tonic::Request<T> {
+    pub fn request<T: Message>(&self, form: &Form, message: T) -> tonic::Request<T> {
         let (once, called) = (form.get("once"), self.uri.path().to_owned());
         let id = sha256(&[once.as_bytes(), &[0], called.as_bytes(), &[0], &message.encode_to_vec()].concat());
         let mut request = self.look(message);

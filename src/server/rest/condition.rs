@@ -56,7 +56,7 @@ pub async fn expected(
     let mut named = DynamicMessage::new(show.input());
     add_path(&mut named, paths)?;
     // If the record cannot be read, the change itself is refused with the reason.
-    let shown = reply(app, show, app.ask(client, named)).await.ok();
+    let shown = reply(app, show, app.request(client, named)).await.ok();
     let now = shown.and_then(|shown| serde_json::to_vec(&shown).ok()).map(|json| tag(&json));
     let same = now.is_some_and(|now| tags(headers, IF_MATCH).any(|tag| tag == now));
     Ok(Some(Expected(same.then_some(state))))

@@ -65,12 +65,12 @@ pub fn describe(document: &mut Value) {
 }
 
 async fn cluster(app: Api, client: Client) -> Answer<ClusterStatus> {
-    let asked = app.ask(&client, StatusRequest {});
+    let asked = app.request(&client, StatusRequest {});
     Ok(axum::Json(Cluster::status(&app.context.service, asked).await?.into()))
 }
 
 async fn diagnostics(app: Api, client: Client) -> Result<Response, Problem> {
-    let bundle = Doctor::bundle(&app.context.service, app.ask(&client, ())).await?;
+    let bundle = Doctor::bundle(&app.context.service, app.request(&client, ())).await?;
     Ok(download(JSON, &bundle.name, bundle.json))
 }
 
@@ -81,7 +81,7 @@ struct NewBackup {
 }
 
 async fn backup(app: Api, client: Client, Body(new): Body<NewBackup>) -> Result<Response, Problem> {
-    let asked = app.ask(&client, SaveBackupRequest { passphrase: new.passphrase });
+    let asked = app.request(&client, SaveBackupRequest { passphrase: new.passphrase });
     let replies = Cluster::save_backup(&app.context.service, asked).await?;
     let data = axum::body::Body::from_stream(backup_data(replies));
     Ok(download(BINARY, &backup_name((app.context.clock)()), data))

@@ -148,7 +148,7 @@ async fn call(app: Api, client: Repeatable, operation: Arc<Operation>, request: 
     let (uri, headers) = (parts.uri.clone(), parts.headers.clone());
     let asked = read(&operation, &paths, Request::from_parts(parts, body)).await?;
     let window = Window::of(&asked);
-    let mut asked = app.ask(&client, asked);
+    let mut asked = app.request(&client, asked);
     if let Some(expected) = condition::expected(&app, &client, &operation, &paths, &headers).await? {
         asked.extensions_mut().insert(expected);
     }

@@ -83,7 +83,7 @@ impl App {
     }
 
     /// A request of `client` with `message`, under the id that the client has sent.
-    fn ask<T>(&self, client: &Client, message: T) -> tonic::Request<T> {
+    fn request<T>(&self, client: &Client, message: T) -> tonic::Request<T> {
         let mut request = tonic::Request::new(message);
         if let Some(Named { key, called }) = &client.named {
             // Hexadecimal digits are always valid in metadata.

@@ -246,7 +246,7 @@ pub async fn create(app: &App, viewer: &Viewer, form: &Form) -> Result<u64, Admi
         code: field("code"),
         contact: field("contact"),
     };
-    Ok(Accounts::request(&app.context.service, viewer.ask(form, asked)).await?.id)
+    Ok(Accounts::request(&app.context.service, viewer.request(form, asked)).await?.id)
 }
 
 async fn request(Of(app): Of<Arc<App>>, Posted { viewer, form }: Posted) -> Answer {
@@ -295,7 +295,7 @@ async fn account(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>, Pa
 
 async fn set_contact(Of(app): Of<Arc<App>>, Path(id): Path<u64>, Posted { viewer, form }: Posted) -> Answer {
     let asked = SetContactRequest { account: named(id).account, contact: Some(form.get("contact").trim().to_owned()) };
-    let result = Accounts::set_contact(&app.context.service, viewer.ask(&form, asked)).await;
+    let result = Accounts::set_contact(&app.context.service, viewer.request(&form, asked)).await;
     finish(result, Done::Saved, &format!("/accounts/{id}"))
 }
 
@@ -340,16 +340,16 @@ async fn carry_out(app: &App, viewer: &Viewer, form: &Form, id: u64, verb: Chang
     let (service, AccountRef { account }) = (&app.context.service, named(id));
     let because = || {
         let reason = form.get("reason").trim().to_owned();
-        viewer.ask(form, AccountReasonRequest { account: account.clone(), reason })
+        viewer.request(form, AccountReasonRequest { account: account.clone(), reason })
     };
     match verb {
-        Change::Approve => Accounts::approve(service, viewer.ask(form, named(id))).await.map(drop),
+        Change::Approve => Accounts::approve(service, viewer.request(form, named(id))).await.map(drop),
         Change::Reject => Accounts::reject(service, because()).await.map(drop),
         Change::Deactivate => Accounts::deactivate(service, because()).await.map(drop),
-        Change::Activate => Accounts::activate(service, viewer.ask(form, named(id))).await.map(drop),
+        Change::Activate => Accounts::activate(service, viewer.request(form, named(id))).await.map(drop),
         Change::Delete => {
             let asked = DeleteAccountRequest { account, ..DeleteAccountRequest::default() };
-            Accounts::delete(service, viewer.ask(form, asked)).await
+            Accounts::delete(service, viewer.request(form, asked)).await
         }
     }
 }

@@ -92,5 +92,5 @@ async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> An
 
 async fn acknowledge(Of(app): Of<Arc<App>>, Posted { viewer, form }: Posted) -> Answer {
     let asked = AlertRef { kind: query(&viewer.uri, "kind"), source: query(&viewer.uri, "source") };
-    finish(Alerts::acknowledge(&app.context.service, viewer.ask(&form, asked)).await, Done::AlertAcknowledged, HREF)
+    finish(Alerts::acknowledge(&app.context.service, viewer.request(&form, asked)).await, Done::AlertAcknowledged, HREF)
 }

@@ -115,6 +115,6 @@ async fn confirm(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>, Pa
 }
 
 async fn revoke(Of(app): Of<Arc<App>>, Path(id): Path<String>, Posted { viewer, form }: Posted) -> Answer {
-    let result = ApiClients::revoke(&app.context.service, viewer.ask(&form, ApiClientRef { id })).await;
+    let result = ApiClients::revoke(&app.context.service, viewer.request(&form, ApiClientRef { id })).await;
     finish(result, Done::ClientRevoked, HREF)
 }

@@ -135,7 +135,7 @@ async fn save(Of(app): Of<Arc<App>>, Posted { viewer, form }: Posted) -> Respons
             return Err(AdminError::new(Kind::Invalid, "the two passphrases differ"));
         }
         let asked = SaveBackupRequest { passphrase: passphrase.to_string() };
-        Cluster::save_backup(&app.context.service, viewer.ask(&form, asked)).await
+        Cluster::save_backup(&app.context.service, viewer.request(&form, asked)).await
     };
     let replies = match begun.await {
         Ok(replies) => replies,

@@ -87,6 +87,6 @@ async fn confirm(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) ->
 }
 
 async fn reset(Of(app): Of<Arc<App>>, Posted { viewer, form }: Posted) -> Answer {
-    let result = Certificates::reset_browser(&app.context.service, viewer.ask(&form, ())).await;
+    let result = Certificates::reset_browser(&app.context.service, viewer.request(&form, ())).await;
     finish(result, Done::CertificateReset, HREF)
 }

@@ -134,5 +134,5 @@ async fn confirm(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) ->
 
 async fn start(Of(app): Of<Arc<App>>, Posted { viewer, form }: Posted) -> Answer {
     let asked = StartConversionsRequest { account: query(&viewer.uri, "account"), sha256: form.all("old") };
-    Ok(done(&Conversions::start(&app.context.service, viewer.ask(&form, asked)).await?))
+    Ok(done(&Conversions::start(&app.context.service, viewer.request(&form, asked)).await?))
 }

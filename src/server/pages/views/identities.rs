@@ -101,7 +101,7 @@ async fn made(app: &App, viewer: &Viewer, form: &Form) -> Result<(String, Zeroiz
         |error: PkiError| AdminError::new(Kind::Internal, "the key could not be created").because(error.to_string());
     let key = SigningKey::generate(Algorithm::Es256).map_err(not_made)?;
     let csr = csr_pem(&key, &name).map_err(not_made)?;
-    let asked = viewer.ask(form, CreateAdminIdentityRequest { name: name.clone(), role, days, csr });
+    let asked = viewer.request(form, CreateAdminIdentityRequest { name: name.clone(), role, days, csr });
     let made = AdminIdentities::create(&app.context.service, asked).await?;
     let key = key_pem(&key.to_pkcs8_der().map_err(not_made)?);
     Ok((name, Zeroizing::new([made.certificate.as_str(), key.as_str()].concat())))
@@ -121,7 +121,7 @@ async fn confirm(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>, Pa
 }
 
 async fn revoke(Of(app): Of<Arc<App>>, Path(name): Path<String>, Posted { viewer, form }: Posted) -> Answer {
-    let asked = viewer.ask(&form, AdminIdentityRef { name });
+    let asked = viewer.request(&form, AdminIdentityRef { name });
     let result = AdminIdentities::revoke(&app.context.service, asked).await;
     finish(result, Done::IdentityRevoked, HREF)
 }

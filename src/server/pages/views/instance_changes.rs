@@ -141,12 +141,12 @@ async fn change(Of(app): Of<Arc<App>>, Posted { viewer, form }: Posted) -> Answe
 async fn change_one(app: &App, viewer: &Viewer, form: &Form, id: u64) -> (Cell, Result<(), AdminError>) {
     let name = find(&app.state(), viewer, id, Action::Look).map_or(id.to_string(), |instance| instance.name());
     if viewer.uri.path() == REMOVE {
-        return (name.into(), Instances::remove(&app.context.service, viewer.ask(form, named(id))).await);
+        return (name.into(), Instances::remove(&app.context.service, viewer.request(form, named(id))).await);
     }
     let InstanceRef { account, instance } = named(id);
     let asked = TransferInstanceRequest { account, instance, virtual_account: format!("id:{}", form.text("to")) };
     (
         link(name, format!("{HREF}/{id}")),
-        Instances::transfer(&app.context.service, viewer.ask(form, asked)).await.map(drop),
+        Instances::transfer(&app.context.service, viewer.request(form, asked)).await.map(drop),
     )
 }

@@ -250,6 +250,6 @@ pub fn named(id: u64) -> InstanceRef {
 async fn set_location(Of(app): Of<Arc<App>>, Path(id): Path<u64>, Posted { viewer, form }: Posted) -> Answer {
     let InstanceRef { account, instance } = named(id);
     let asked = SetLocationRequest { account, instance, location: Some(form.get("location").trim().to_owned()) };
-    let result = Instances::set_location(&app.context.service, viewer.ask(&form, asked)).await;
+    let result = Instances::set_location(&app.context.service, viewer.request(&form, asked)).await;
     finish(result, Done::Saved, &format!("/product-instances/{id}"))
 }

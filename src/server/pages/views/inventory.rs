@@ -99,7 +99,7 @@ async fn create(Of(app): Of<Arc<App>>, Posted { viewer, form }: Posted) -> Respo
         account: form.get("account").to_string(),
         name: form.get("name").trim().to_owned(),
     };
-    match VirtualAccounts::create(&app.context.service, viewer.ask(&form, asked)).await {
+    match VirtualAccounts::create(&app.context.service, viewer.request(&form, asked)).await {
         Ok(_) => Done::VirtualAccountCreated.at(HREF),
         Err(error) => inventory(&app, &viewer, Entered::refused(form, error)).await,
     }
@@ -242,7 +242,7 @@ pub async fn make_token(app: &App, viewer: &Viewer, id: u64, form: &Form) -> Res
         export_controlled: form.get("export").as_str() == "yes",
         replaces: form.get("replaces").trim().to_owned(),
     };
-    Tokens::create(&app.context.service, viewer.ask(form, asked)).await
+    Tokens::create(&app.context.service, viewer.request(form, asked)).await
 }
 
 async fn reveal(Of(app): Of<Arc<App>>, Path((id, token)): Path<(u64, u64)>, Posted { viewer, form }: Posted) -> Answer {
@@ -251,7 +251,7 @@ async fn reveal(Of(app): Of<Arc<App>>, Path((id, token)): Path<(u64, u64)>, Post
         let (account, va) = find(&state, &viewer, id, Action::Look)?;
         let VirtualAccountRef { account, virtual_account } = named(account, va);
         let asked = ListTokensRequest { account, virtual_account, id: token, reveal: true, ..Default::default() };
-        let found = Tokens::list(&app.context.service, viewer.ask(&form, asked)).await?.tokens.pop();
+        let found = Tokens::list(&app.context.service, viewer.request(&form, asked)).await?.tokens.pop();
         found.and_then(|t| t.token).ok_or_else(|| AdminError::new(Kind::NotFound, "this token does not exist"))
     };
     let text = or_back(text.await, &format!("/inventory/{id}"))?;
@@ -287,7 +287,7 @@ async fn revoke(Of(app): Of<Arc<App>>, Path((id, token)): Path<(u64, u64)>, Post
     let result = async {
         check_token(&app.state(), &viewer, id, token)?;
         let asked = TokenRef { id: token, ..Default::default() };
-        Tokens::revoke(&app.context.service, viewer.ask(&form, asked)).await
+        Tokens::revoke(&app.context.service, viewer.request(&form, asked)).await
     };
     finish(result.await, Done::TokenRevoked, &format!("/inventory/{id}"))
 }
@@ -299,7 +299,7 @@ async fn rename(Of(app): Of<Arc<App>>, Path(id): Path<u64>, Posted { viewer, for
         let name = form.get("name").trim().to_owned();
         let VirtualAccountRef { account, virtual_account } = named(account, va);
         let asked = RenameVirtualAccountRequest { account, virtual_account, name };
-        VirtualAccounts::rename(&app.context.service, viewer.ask(&form, asked)).await
+        VirtualAccounts::rename(&app.context.service, viewer.request(&form, asked)).await
     };
     match result.await {
         Ok(_) => Ok(Done::VirtualAccountRenamed.at(&format!("/inventory/{id}"))),
@@ -326,7 +326,7 @@ async fn delete(Of(app): Of<Arc<App>>, Path(id): Path<u64>, Posted { viewer, for
     let result = async {
         let state = app.state();
         let (account, va) = find(&state, &viewer, id, Action::ManageVirtualAccounts)?;
-        VirtualAccounts::delete(&app.context.service, viewer.ask(&form, named(account, va))).await
+        VirtualAccounts::delete(&app.context.service, viewer.request(&form, named(account, va))).await
     };
     or_back(result.await, &format!("/inventory/{id}"))?;
     Ok(Done::VirtualAccountDeleted.at(HREF))

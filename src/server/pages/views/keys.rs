@@ -49,7 +49,7 @@ async fn begin(Of(app): Of<Arc<App>>, Posted { viewer, form }: Posted) -> Answer
             }
             rotation.replace(Rotation::default())
         };
-        let replies = Certificates::rotate_keys(&app.context.service, viewer.ask(&form, ())).await;
+        let replies = Certificates::rotate_keys(&app.context.service, viewer.request(&form, ())).await;
         replies.inspect_err(|_| *app.rotation.lock() = before)
     };
     let mut replies = begun.await?;

@@ -148,7 +148,7 @@ async fn transfer(Of(app): Of<Arc<App>>, Posted { viewer, form }: Posted) -> Ans
     let request = |Line { from, quantity, .. }: &Line<'_>| {
         let [account, license, from, to] =
             [from.va.account.0, from.license.id.0, from.va.id.0, plan.targets.chosen.id.0].map(|id| format!("id:{id}"));
-        viewer.ask(&form, TransferLicenseRequest { account, license, from, to, quantity: *quantity })
+        viewer.request(&form, TransferLicenseRequest { account, license, from, to, quantity: *quantity })
     };
     let repeated = plan.lines.iter().any(|line| app.context.service.has_answered(&request(line)));
     let doubtful =

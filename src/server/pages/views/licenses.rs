@@ -388,7 +388,7 @@ pub async fn set_labels(
     }
     let LicenseRef { account, license } = named(&app.state(), viewer, id)?;
     let asked = LabelLicenseRequest { account, license, add, remove };
-    Licenses::label(&app.context.service, viewer.ask(form, asked)).await.map(drop)
+    Licenses::label(&app.context.service, viewer.request(form, asked)).await.map(drop)
 }
 
 #[cfg(test)]

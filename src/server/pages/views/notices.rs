@@ -189,7 +189,7 @@ async fn save(Of(app): Of<Arc<App>>, known: Option<Path<String>>, Posted { viewe
         form.get("secret").to_string(),
         form.text("severity").parse().unwrap_or_default(),
     );
-    let asked = viewer.ask(
+    let asked = viewer.request(
         &form,
         SetReceiverRequest {
             name,
@@ -234,7 +234,7 @@ async fn confirm(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>, Pa
 
 async fn delete(Of(app): Of<Arc<App>>, Path(name): Path<String>, Posted { viewer, form }: Posted) -> Answer {
     finish(
-        Notices::delete(&app.context.service, viewer.ask(&form, ReceiverRef { name })).await,
+        Notices::delete(&app.context.service, viewer.request(&form, ReceiverRef { name })).await,
         Done::ReceiverDeleted,
         HREF,
     )

@@ -82,5 +82,5 @@ async fn carry_out(app: &App, viewer: &Viewer, form: &Form) -> Result<(), AdminE
         time_zone: Some(form.get("zone").to_string()),
         live: Some(form.get("updates").as_str() == "yes"),
     };
-    Users::set_preferences(&app.context.service, viewer.ask(form, asked)).await.map(drop)
+    Users::set_preferences(&app.context.service, viewer.request(form, asked)).await.map(drop)
 }

@@ -106,5 +106,5 @@ async fn confirm(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) ->
 }
 
 async fn remove(Of(app): Of<Arc<App>>, Path(id): Path<u64>, Posted { viewer, form }: Posted) -> Answer {
-    finish(Reports::remove(&app.context.service, viewer.ask(&form, named(id))).await, Done::ReporterRemoved, HREF)
+    finish(Reports::remove(&app.context.service, viewer.request(&form, named(id))).await, Done::ReporterRemoved, HREF)
 }

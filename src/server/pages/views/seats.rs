@@ -46,7 +46,7 @@ async fn set_rule(Of(app): Of<Arc<App>>, Posted { viewer, form }: Posted) -> Ans
     let set = async {
         let count = form.number("count", "the count")?;
         let asked = SetSeatRuleRequest { account, virtual_account, license, kind: kind.into(), name, count };
-        SeatRules::set(&app.context.service, viewer.ask(&form, asked)).await
+        SeatRules::set(&app.context.service, viewer.request(&form, asked)).await
     };
     match set.await {
         Ok(()) => Ok(Done::Saved.at(HREF)),
@@ -179,5 +179,5 @@ async fn free(
         instance: format!("id:{instance}"),
         license: format!("id:{license}"),
     };
-    finish(Seats::free(&app.context.service, viewer.ask(&form, asked)).await, Done::SeatFreed, HREF)
+    finish(Seats::free(&app.context.service, viewer.request(&form, asked)).await, Done::SeatFreed, HREF)
 }

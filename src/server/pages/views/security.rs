@@ -103,7 +103,7 @@ async fn set_common_name(State(app): State<Arc<App>>, Posted { viewer, form }: P
             return Ok(Some(breaks));
         }
         let asked = SetSettingRequest { key: "host-common-name".into(), value: name.clone() };
-        Settings::set(service, viewer.ask(&form, asked)).await.map(|_| None)
+        Settings::set(service, viewer.request(&form, asked)).await.map(|_| None)
     };
     match result.await {
         Ok(None) => Done::SettingSet.at(HREF),

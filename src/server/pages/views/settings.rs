@@ -124,7 +124,7 @@ async fn set(State(app): State<Arc<App>>, Posted { viewer, form }: Posted) -> Re
         })
     });
     let (service, asked) =
-        (&app.context.service, viewer.ask(&form, SetSettingsRequest { settings: settings.collect() }));
+        (&app.context.service, viewer.request(&form, SetSettingsRequest { settings: settings.collect() }));
     let saved = async {
         Settings::set_several(service, asked).await?;
         if viewer.uri.path() == HREF {
@@ -164,7 +164,7 @@ async fn confirm_clock(State(app): State<Arc<App>>, Extension(viewer): Extension
 async fn accept_clock(State(app): State<Arc<App>>, Posted { viewer, form }: Posted) -> Answer {
     let accepted = async {
         let asked = AcceptClockRequest { time: time(form.number("time", "the time")?.map(Millis)) };
-        ClockService::accept(&app.context.service, viewer.ask(&form, asked)).await
+        ClockService::accept(&app.context.service, viewer.request(&form, asked)).await
     };
     finish(accepted.await, Done::ClockAccepted, HREF)
 }

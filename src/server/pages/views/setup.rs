@@ -124,7 +124,7 @@ async fn trust(Of(app): Of<Arc<App>>, Posted { viewer, form }: Posted) -> Respon
         let settings = ["vendor-root", "central-url"]
             .map(|key| SetSettingRequest { key: key.to_owned(), value: form.text(key) })
             .into();
-        Settings::set_several(&app.context.service, viewer.ask(&form, SetSettingsRequest { settings }))
+        Settings::set_several(&app.context.service, viewer.request(&form, SetSettingsRequest { settings }))
             .await
             .map(|()| Done::Saved.at(HREF))
     };
@@ -135,7 +135,7 @@ async fn trust(Of(app): Of<Arc<App>>, Posted { viewer, form }: Posted) -> Respon
 async fn request(Of(app): Of<Arc<App>>, Posted { viewer, form }: Posted) -> Response {
     let done = async {
         let id = accounts::create(&app, &viewer, &form).await?;
-        Accounts::approve(&app.context.service, viewer.ask(&form, accounts::named(id))).await
+        Accounts::approve(&app.context.service, viewer.request(&form, accounts::named(id))).await
     };
     done.await.map_or_else(|error| steps(&app.state(), &viewer, Entered::refused(form, error)), |_| see_other(HREF))
 }

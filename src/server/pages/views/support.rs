@@ -59,13 +59,13 @@ pub async fn show(State(app): State<Arc<App>>, Extension(viewer): Extension<View
 
 /// Runs all checks now: recounts the totals, and compares the digests of all replicas.
 pub async fn check(State(app): State<Arc<App>>, Posted { viewer, form }: Posted) -> Response {
-    let reply = Doctor::check(&app.context.service, viewer.ask(&form, ())).await;
+    let reply = Doctor::check(&app.context.service, viewer.request(&form, ())).await;
     SupportPage::of(&app, &viewer, Some(reply.map(|reply| reply.checks))).await
 }
 
 /// The diagnostic bundle as a file.
 pub async fn bundle(State(app): State<Arc<App>>, Posted { viewer, form }: Posted) -> Response {
-    match Doctor::bundle(&app.context.service, viewer.ask(&form, ())).await {
+    match Doctor::bundle(&app.context.service, viewer.request(&form, ())).await {
         Ok(reply) => download("application/json", &reply.name, reply.json),
         Err(error) => SupportPage::of(&app, &viewer, Some(Err(error))).await,
     }

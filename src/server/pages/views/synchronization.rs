@@ -139,7 +139,7 @@ async fn account(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>, Pa
 }
 
 async fn now(Of(app): Of<Arc<App>>, Path(id): Path<u64>, Posted { viewer, form }: Posted) -> Answer {
-    match Sync::now(&app.context.service, viewer.ask(&form, named(id))).await {
+    match Sync::now(&app.context.service, viewer.request(&form, named(id))).await {
         Ok(_) => Ok(Done::Synchronized.at(HREF)),
         Err(error) => page_of(&app, &viewer, Some(error)).await,
     }
@@ -148,7 +148,7 @@ async fn now(Of(app): Of<Arc<App>>, Path(id): Path<u64>, Posted { viewer, form }
 async fn set_schedule(Of(app): Of<Arc<App>>, Path(id): Path<u64>, Posted { viewer, form }: Posted) -> Answer {
     let result = async {
         let asked = schedule_of(id, &form)?;
-        Sync::schedule(&app.context.service, viewer.ask(&form, asked)).await
+        Sync::schedule(&app.context.service, viewer.request(&form, asked)).await
     };
     match result.await {
         Ok(_) => Ok(Done::Scheduled.at(&format!("{HREF}/{id}"))),
@@ -177,7 +177,7 @@ fn schedule_of(id: u64, form: &Form) -> Result<ScheduleRequest, AdminError> {
 
 /// The request document as a file for central.
 async fn export(Of(app): Of<Arc<App>>, Path(id): Path<u64>, Posted { viewer, form }: Posted) -> Answer {
-    let reply = Sync::export_request(&app.context.service, viewer.ask(&form, named(id))).await?;
+    let reply = Sync::export_request(&app.context.service, viewer.request(&form, named(id))).await?;
     Ok(download("application/json", &format!("request-{id}-{}.json", reply.number), reply.document))
 }
 

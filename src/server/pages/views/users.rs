@@ -155,7 +155,7 @@ async fn create(Of(app): Of<Arc<App>>, Posted { viewer, form }: Posted) -> Respo
         password: password.clone(),
         must_change_password: Some(true),
     };
-    match Users::create(&app.context.service, viewer.ask(&form, asked)).await {
+    match Users::create(&app.context.service, viewer.request(&form, asked)).await {
         Ok(_) => page_of(&app, &viewer, Some((name, password)), Entered::default()).await,
         Err(error) => page_of(&app, &viewer, None, Entered::refused(form, error)).await,
     }
@@ -207,7 +207,7 @@ async fn user(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>, Path(
 }
 
 async fn set_role(Of(app): Of<Arc<App>>, Path(name): Path<String>, Posted { viewer, form }: Posted) -> Answer {
-    let asked = viewer.ask(&form, role(&name, &form));
+    let asked = viewer.request(&form, role(&name, &form));
     match Users::set_role(&app.context.service, asked).await {
         Ok(_) => Ok(Done::UserChanged.at(HREF)),
         Err(error) => user_page(&app, &viewer, &name, None, Entered::refused(form, error)).await,
@@ -284,14 +284,14 @@ async fn change(
             "password" => {
                 let (password, must_change_password) = (password.clone(), Some(true));
                 let asked = SetPasswordRequest { name: user.name, password, must_change_password };
-                Users::set_password(service, viewer.ask(&form, asked)).await.map(drop)
+                Users::set_password(service, viewer.request(&form, asked)).await.map(drop)
             }
             "disable" | "enable" => {
                 let asked = SetDisabledRequest { name: user.name, disabled: word == "disable" };
-                Users::set_disabled(service, viewer.ask(&form, asked)).await.map(drop)
+                Users::set_disabled(service, viewer.request(&form, asked)).await.map(drop)
             }
-            "second-factor" => Users::reset_totp(service, viewer.ask(&form, user)).await,
-            "delete" => Users::delete(service, viewer.ask(&form, user)).await,
+            "second-factor" => Users::reset_totp(service, viewer.request(&form, user)).await,
+            "delete" => Users::delete(service, viewer.request(&form, user)).await,
             _ => Err(AdminError::new(Kind::NotFound, "unknown action")),
         }
     };

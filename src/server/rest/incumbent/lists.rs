@@ -133,7 +133,7 @@ pub async fn licenses(
     let account = client.view(&state).account(&account)?;
     let vas = read::virtual_accounts(&client, &state, account, &wanted.virtual_accounts)?;
     let (account, sort) = (format!("id:{}", account.id), "virtualAccount".to_owned());
-    let asked = app.ask(&client, ListLicensesRequest { account, sort, ..Default::default() });
+    let asked = app.request(&client, ListLicensesRequest { account, sort, ..Default::default() });
     let mut all = Licenses::list(&app.context.service, asked).await?.licenses;
     all.retain(|license| vas.iter().any(|va| va.id.0 == license.virtual_account_id));
     wanted.answer::<_, License>("licenses", all)
@@ -196,7 +196,7 @@ pub async fn alerts(
     let vas = read::virtual_accounts(&client, &state, account, &wanted.virtual_accounts)?;
     let places: Vec<String> = vas.iter().map(|va| format!("{}/{}/", account.name, va.name)).collect();
     let (account, sort) = (format!("id:{}", account.id), "messageType".to_owned());
-    let asked = app.ask(&client, ListAlertsRequest { account, sort, ..Default::default() });
+    let asked = app.request(&client, ListAlertsRequest { account, sort, ..Default::default() });
     let mut all = Alerts::list(&app.context.service, asked).await?.alerts;
     let here = |source: &str| places.iter().any(|place| source.starts_with(place));
     all.retain(|alert| wanted.virtual_accounts.is_empty() || here(&alert.source));

@@ -152,7 +152,7 @@ pub async fn list(
         reveal: true,
         ..Default::default()
     };
-    let found = Tokens::list(&app.context.service, app.ask(&client, wanted)).await?;
+    let found = Tokens::list(&app.context.service, app.request(&client, wanted)).await?;
     let tokens = found.tokens.into_iter().map(TokenInfo::from).collect();
     Ok(axum::Json(TokenList { status: "COMPLETE", status_message: String::new(), tokens, total_records: found.total }))
 }
@@ -180,9 +180,9 @@ pub async fn create(
         export_controlled: new.export_controlled,
         replaces: new.replaces,
     };
-    let made = Tokens::create(&app.context.service, app.ask(&client, asked)).await?;
+    let made = Tokens::create(&app.context.service, app.request(&client, asked)).await?;
     let asked = ListTokensRequest { account, virtual_account: va, id: made.id, ..Default::default() };
-    let token = Tokens::list(&app.context.service, app.ask(&client, asked)).await?.tokens.pop();
+    let token = Tokens::list(&app.context.service, app.request(&client, asked)).await?.tokens.pop();
     let token = token.ok_or_else(|| Problem::not_found("the token was removed in the meantime"))?;
     let token_info = Token { token: Some(made.token), ..token }.into();
     Ok(axum::Json(TokenMade { status: "SUCCESS", status_message: String::new(), token_info }))
@@ -204,7 +204,7 @@ pub async fn revoke(
         let (status, status_message) = match known {
             None => ("ERROR", "there is no such token in this virtual account".to_owned()),
             Some(known) => {
-                let revoke = app.ask(&client, TokenRef { id: known.id.0, ..Default::default() });
+                let revoke = app.request(&client, TokenRef { id: known.id.0, ..Default::default() });
                 Tokens::revoke(&app.context.service, revoke).await?;
                 ("COMPLETE", String::new())
             }

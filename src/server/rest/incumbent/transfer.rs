@@ -46,7 +46,7 @@ pub async fn transfer(
         let (account, from) = (account.clone(), from.clone());
         let asked = TransferLicenseRequest { account, license: license.clone(), from, to, quantity };
         if let Err(Problem { detail, .. }) =
-            Licenses::transfer(&app.context.service, app.ask(&client, asked)).await.map_err(Problem::from)
+            Licenses::transfer(&app.context.service, app.request(&client, asked)).await.map_err(Problem::from)
         {
             let status_message = format!("{license}: {detail}; {moved} before it were transferred");
             return Ok(axum::Json(Outcome { status: "ERROR", status_message }));

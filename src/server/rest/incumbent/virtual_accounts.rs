@@ -44,6 +44,6 @@ pub async fn create(
     Loose(New { name }): Loose<New>,
 ) -> Answer<Outcome> {
     let asked = CreateVirtualAccountRequest { account, name };
-    VirtualAccounts::create(&app.context.service, app.ask(&client, asked)).await?;
+    VirtualAccounts::create(&app.context.service, app.request(&client, asked)).await?;
     Ok(axum::Json(Outcome { status: "SUCCESS", status_message: String::new() }))
 }
