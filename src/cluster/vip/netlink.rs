@@ -32,7 +32,8 @@ pub struct Netlink {
 struct Bound {
     link: Link,
     arp: ArpSocket,
-    neighbours: NeighbourSocket,
+    /// An error on a host without IPv6. It matters only for an IPv6 address.
+    neighbours: io::Result<NeighbourSocket>,
 }
 
 impl Netlink {
@@ -93,7 +94,7 @@ impl Bound {
             _ => e,
         };
         let arp = ArpSocket::open(link.index, mac).map_err(raw)?;
-        let neighbours = NeighbourSocket::open(link.index, mac).map_err(raw)?;
+        let neighbours = NeighbourSocket::open(link.index, mac).map_err(raw);
         Ok(Self { link, arp, neighbours })
     }
 }
@@ -140,7 +141,10 @@ impl Driver for Netlink {
         for address in addresses {
             match address {
                 IpAddr::V4(address) => bound.arp.announce(*address)?,
-                IpAddr::V6(address) => bound.neighbours.announce(*address)?,
+                IpAddr::V6(address) => match &bound.neighbours {
+                    Ok(socket) => socket.announce(*address)?,
+                    Err(error) => return Err(io::Error::other(format!("{address} cannot be announced: {error}"))),
+                },
             }
         }
         self.probe(addresses)
