@@ -53,3 +53,19 @@ fn an_admin_identity_works_at_every_node_until_it_is_revoked() {
     }
     assert!(cluster.run(SECONDARY, &["audit", "export"]).contains("admin ops"));
 }
+
+#[test]
+fn sync_now_without_an_account_synchronizes_all() {
+    let mut cluster = Cluster::alone();
+    cluster.licensed();
+    cluster.account("TEST");
+    let numbers = |args: &[&str]| -> Vec<u64> {
+        cluster.json(PRIMARY, args).as_array().unwrap().iter().map(|row| row["number"].as_u64().unwrap()).collect()
+    };
+    let before = numbers(&["sync", "status"]);
+    let after = numbers(&["sync", "now"]);
+    assert!(
+        after.len() == 2 && before.iter().zip(&after).all(|(before, after)| after > before),
+        "{before:?} {after:?}"
+    );
+}

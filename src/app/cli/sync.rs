@@ -6,10 +6,11 @@ use super::output::{Format, Row, cell, print_list, print_one};
 use super::terminal::Spinner;
 use clap::Subcommand;
 use documents::MAX_DOCUMENT_BYTES;
+use proto::admin::accounts_client::AccountsClient;
 use proto::admin::sync_client::SyncClient;
 use proto::admin::{
-    AccountRef, ExportRequestReply, ImportResponseRequest, ListSynchronizationsRequest, ScheduleRequest, SyncEvery,
-    Synchronization,
+    AccountRef, AccountStatus, ExportRequestReply, ImportResponseRequest, ListAccountsRequest,
+    ListSynchronizationsRequest, ScheduleRequest, SyncEvery, Synchronization,
 };
 use std::fs::File;
 use std::io::{Read, Write};
@@ -30,8 +31,8 @@ pub struct Args {
 
 #[derive(Subcommand, Debug)]
 enum Verb {
-    /// Synchronize an account now and wait for the response.
-    #[command(after_help = "Examples:\n  licraft sync now --account TEST")]
+    /// Synchronize now and wait for the response. Without an account, all active ones are synchronized.
+    #[command(after_help = "Examples:\n  licraft sync now\n  licraft sync now --account TEST")]
     Now(Of),
     /// Show when each account was synchronized and when it is due.
     #[command(after_help = "Examples:\n  licraft sync status -o json")]
@@ -129,7 +130,7 @@ impl When {
 
 #[derive(clap::Args, Debug)]
 struct Of {
-    /// Name or id:ID of the account; only needed if there are several, and never for `status`.
+    /// Name or id:ID of the account; only needed if there are several, and never for `now` and `status`.
     #[arg(long, value_name = "ACCOUNT")]
     account: Option<String>,
 }
@@ -146,13 +147,7 @@ const CHANGES: &[&str] = &["license", "purchased", "purchasedAfter", "inUse", "b
 
 pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
     let (accounts, columns, changed) = match args.verb {
-        Verb::Now(of) => {
-            let client = context.client().await?;
-            let spinner = Spinner::new("synchronizing");
-            let done = client.call(AccountRef::from(of), |c, r| async move { SyncClient::new(c).now(r).await }).await;
-            drop(spinner);
-            (vec![done?], COLUMNS, true)
-        }
+        Verb::Now(of) => return now(of, context).await,
         Verb::Status(of) => (list(of, context).await?, COLUMNS, false),
         Verb::Schedule(when) => match when.request()? {
             None => (list(when.of, context).await?, SCHEDULE, false),
@@ -164,12 +159,48 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
         Verb::ExportRequest { file, of } => return export(&file, of, context).await,
         Verb::ImportResponse { file, dry_run } => return import(&file, dry_run, context).await,
     };
+    print(&accounts, columns, changed, context);
+    Ok(ExitCode::SUCCESS)
+}
+
+fn print(accounts: &[Synchronization], columns: &[&str], changed: bool, context: &Context) {
     let rows: Vec<Row> = accounts.iter().map(|account| Row::of(account, columns)).collect();
     match rows.as_slice() {
         [row] if changed && context.format == Format::Json => print_one(context.format, row),
         rows => print_list(context.format, "accounts", rows),
     }
-    Ok(ExitCode::SUCCESS)
+}
+
+/// An account that fails does not keep the others from their turn.
+async fn now(of: Of, context: &Context) -> Result<ExitCode, CliError> {
+    let mut accounts = Vec::new();
+    if of.account.is_none() {
+        let asked = ListAccountsRequest::default();
+        let all = context.call(asked, |c, r| async move { AccountsClient::new(c).list(r).await }).await?.accounts;
+        accounts.extend(all.into_iter().filter(|account| account.status() == AccountStatus::Active));
+    }
+    let client = context.client().await?;
+    let synchronize = async |of: Of| {
+        let _spinner = Spinner::new("synchronizing");
+        client.call(AccountRef::from(of), |c, r| async move { SyncClient::new(c).now(r).await }).await
+    };
+    if accounts.is_empty() {
+        print(&[synchronize(of).await?], COLUMNS, true, context);
+        return Ok(ExitCode::SUCCESS);
+    }
+    let (several, mut done, mut failed) = (accounts.len() > 1, Vec::new(), None);
+    for account in accounts {
+        match synchronize(Of { account: Some(format!("id:{}", account.id)) }).await {
+            Ok(row) => done.push(row),
+            Err(error) if several => {
+                eprintln!("{}: {error}", account.name);
+                failed = Some(CliError::failed("not all accounts were synchronized").hint("see the reasons above"));
+            }
+            Err(error) => return Err(error),
+        }
+    }
+    print(&done, COLUMNS, !several, context);
+    failed.map_or(Ok(ExitCode::SUCCESS), Err)
 }
 
 async fn list(of: Of, context: &Context) -> Result<Vec<Synchronization>, CliError> {
