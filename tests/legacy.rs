@@ -134,7 +134,14 @@ fn a_backup_verifies_and_restores() {
     // A restore keeps no history of the nodes, and no virtual address.
     expected["settings get"].as_array_mut().unwrap().retain(|row| row["setting"] != "vip");
     expected.as_object_mut().unwrap().remove("ha history");
-    shown::compare(&expected, Words::Then, |words| node.json(words));
+    // So the name in the certificate becomes the address of the node, and waits for central.
+    let mut settings = expected["settings get"].as_array_mut().unwrap().iter_mut();
+    settings.find(|row| row["setting"] == "host-common-name").unwrap()["value"] = json!("127.0.37.5");
+    shown::compare(&expected, Words::Then, |words| {
+        let mut shown = node.json(words);
+        shown.as_array_mut().into_iter().for_each(|rows| rows.retain(|row| row["kind"] != "common-name-pending"));
+        shown
+    });
     assert!(node.signs_in("ann"));
     node.agent(testkit::program(), "renew", "moved");
 

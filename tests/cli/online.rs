@@ -950,7 +950,7 @@ fn a_backup_is_saved_verified_and_restored() {
     for expected in [
         "Preparing the data...",
         "This node is now a stand-alone server. Its data: server 00ff",
-        "licraft central server readopt 00ff",
+        "run `licraft sync now`. Central refuses this copy, and the error has the command",
     ] {
         assert!(said.contains(expected), "no {expected:?} in\n{said}");
     }

@@ -250,12 +250,9 @@ async fn restore(args: RestoreArgs, context: &Context) -> Result<ExitCode, CliEr
     put(&format!("This node is now a stand-alone server. Its data: {}.\n", summary(&manifest)));
     put(said_of_version(&manifest));
     put(&said_of_lag(&manifest));
-    put(&format!(
-        "Next: stop all nodes of the original server. Central refuses this copy until the vendor runs\n  \
-         licraft central server readopt {}\n\
-         Then central refuses the original. To form a cluster, run `licraft ha generate-keys`.\n",
-        manifest.server_uid
-    ));
+    put("Next: stop all nodes of the original server, and run `licraft sync now`. Central refuses this copy, and the \
+         error has the command with which the vendor accepts it. Then central refuses the original. To form a cluster, \
+         run `licraft ha generate-keys`.\n");
     Ok(ExitCode::SUCCESS)
 }
 

@@ -23,7 +23,12 @@ impl State {
         };
         self.alerts = self.alerts.into_iter().filter(|(key, _)| !about_nodes(key.kind)).collect();
         self.role_changes.clear();
-        Arc::make_mut(&mut self.settings).vip.clear();
+        let settings = Arc::make_mut(&mut self.settings);
+        let mut addresses = settings.vip.iter().chain(self.members.values().map(|member| &member.public_address));
+        if addresses.any(|address| *address == settings.host_common_name) {
+            settings.host_common_name.clone_from(&member.public_address);
+        }
+        settings.vip.clear();
         let message = format!("This server was restored from a backup, on {}; later changes are missing.", member.name);
         self.members.clear();
         self.members.insert(member.node_id, Arc::new(Member { joined: now, ..member }));
