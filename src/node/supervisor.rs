@@ -186,6 +186,9 @@ fn exit_code(status: ExitStatus) -> ExitCode {
 /// When the supervisor has already ended, or there is no socket.
 pub fn socket() -> Result<Option<UnixStream>> {
     let Ok(parent) = std::env::var(SUPERVISOR) else { return Ok(None) };
+    // The kernel has named this process after `/proc/self/exe`.
+    std::fs::write("/proc/self/comm", "licraft")
+        .unwrap_or_else(|error| tracing::debug!(%error, "the process keeps its name"));
     set_parent_process_death_signal(Some(Signal::KILL))
         .context("asking the kernel to end this process with its supervisor")?;
     let now = getppid().map(|pid| pid.as_raw_nonzero().to_string());
