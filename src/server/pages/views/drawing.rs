@@ -1,7 +1,7 @@
 //! The data for SVG drawings:  the cluster, and the history of the active node.
 
 use super::availability::NodeView;
-use license::Millis;
+use license::{Millis, RoleChange};
 use web::view::minute;
 
 /// A node in the drawing of the cluster.
@@ -62,6 +62,7 @@ pub struct Span {
     pub width: u64,
     /// The position of the node's row.
     pub y: u64,
+    pub outage: bool,
     pub title: String,
 }
 
@@ -79,31 +80,48 @@ const NAMES: u64 = 160;
 const TIME: u64 = 620;
 const ROW: u64 = 28;
 
+/// The name of the row for the times without an active node.
+const NO_SERVICE: &str = "no service";
+/// Products repeat a request after a shorter gap, so it is not drawn.
+const OUTAGE_MS: u64 = 2_000;
+
 impl Timeline {
-    /// From the changes (time, node, cause), oldest first, until `now`. `None` without changes.
-    pub fn of(changes: &[(Millis, String, String)], now: Millis) -> Option<Self> {
-        let from = changes.first()?.0;
+    /// From the changes and the names of their nodes, oldest first, until `now`. `None` without changes.
+    pub fn of(changes: &[(&RoleChange, String)], now: Millis) -> Option<Self> {
+        let from = changes.first()?.0.at;
         let all = now.0.saturating_sub(from.0).max(1);
         let place = |at: Millis| NAMES + at.0.saturating_sub(from.0).min(all) * TIME / all;
-        let mut names: Vec<&String> = Vec::new();
-        changes.iter().for_each(|(_, name, _)| {
-            if !names.contains(&name) {
-                names.push(name);
-            }
-        });
-        let row = |name: &String| names.iter().position(|known| *known == name).unwrap_or(0) as u64 * ROW;
-        let ends = changes.iter().skip(1).map(|(at, ..)| *at).chain([now]);
-        let spans = changes.iter().zip(ends).map(|((at, name, cause), end)| Span {
-            x: place(*at),
+        let mut names: Vec<String> = Vec::new();
+        let mut span = |name: &str, start: Millis, end: Millis, title: String| {
+            let row = names.iter().position(|known| known == name).unwrap_or(names.len());
+            names.extend((row == names.len()).then(|| name.to_owned()));
             // Even the shortest period is visible.
-            width: (place(end) - place(*at)).max(2),
-            y: row(name),
-            title: format!("{name} active from {}: {cause}", minute(*at)),
-        });
-        let spans = spans.collect();
+            let width = place(end).saturating_sub(place(start)).max(2);
+            Span { x: place(start), width, y: row as u64 * ROW, outage: name == NO_SERVICE, title }
+        };
+        let (mut spans, mut outages) = (Vec::new(), Vec::new());
+        for (n, (change, name)) in changes.iter().enumerate() {
+            let (next, gap_ms) = changes.get(n + 1).map_or((now, 0), |(next, _)| (next.at, next.gap_ms));
+            let end = Millis(next.0.saturating_sub(gap_ms)).max(change.at);
+            spans.push(span(
+                name,
+                change.at,
+                end,
+                format!("{name} active from {}: {}", minute(change.at), change.cause),
+            ));
+            outages.extend((gap_ms >= OUTAGE_MS).then_some((end, next)));
+        }
+        for (start, end) in outages {
+            spans.push(span(
+                NO_SERVICE,
+                start,
+                end,
+                format!("No node was active from {} to {}", minute(start), minute(end)),
+            ));
+        }
         let height = names.len() as u64 * ROW;
         Some(Self {
-            rows: names.iter().map(|name| ((*name).clone(), row(name))).collect(),
+            rows: names.into_iter().zip((0..).map(|row| row * ROW)).collect(),
             spans,
             height,
             from: minute(from),
@@ -116,12 +134,21 @@ mod tests {
     use super::*;
 
     #[test]
-    fn spans_follow_each_other_and_end_now() {
-        let at = |ms: u64, name: &str| (Millis(ms), name.to_owned(), "start".to_owned());
+    fn spans_follow_each_other_and_an_outage_has_its_own_row() {
+        let at = |ms, gap_ms| RoleChange {
+            at: Millis(ms),
+            term: 1,
+            node_id: 1,
+            cause: "start".into(),
+            planned: true,
+            gap_ms,
+        };
         assert!(Timeline::of(&[], Millis(5)).is_none());
-        let line = Timeline::of(&[at(1_000, "a"), at(2_000, "b"), at(3_000, "a")], Millis(5_000)).unwrap();
-        assert_eq!((line.rows.len(), line.from.as_str()), (2, "1970-01-01 00:00 UTC"));
-        let places: Vec<_> = line.spans.iter().map(|s| (s.x, s.width, s.y)).collect();
-        assert_eq!(places, [(160, 155, 0), (315, 155, 28), (470, 310, 0)]);
+        let changes = [at(10_000, 0), at(20_000, 0), at(40_000, 10_000)];
+        let changes: Vec<_> = changes.iter().zip(["a", "b", "a"].map(String::from)).collect();
+        let line = Timeline::of(&changes, Millis(50_000)).unwrap();
+        assert_eq!((line.rows[2].0.as_str(), line.from.as_str()), (NO_SERVICE, "1970-01-01 00:00 UTC"));
+        let places: Vec<_> = line.spans.iter().map(|s| (s.x, s.width, s.y, s.outage)).collect();
+        assert_eq!(places, [(160, 155, 0, false), (315, 155, 28, false), (625, 155, 0, false), (470, 155, 56, true)]);
     }
 }
