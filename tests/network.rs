@@ -18,6 +18,7 @@ mod moved;
 mod planned;
 mod preflight;
 mod promotion;
+mod reach;
 mod removed;
 mod seats;
 mod set_up;

@@ -6,7 +6,7 @@ use calls::Progress;
 use ha::commands::internal;
 use ha::identity::{self, NodeFile, STOPPED};
 use ha::leave::step_aside;
-use ha::{epoch, set_aside, upgrade};
+use ha::{epoch, founder, set_aside, upgrade};
 use license::RESTORED_IDS;
 use net::AdminError;
 use raft::Leaving;
@@ -26,8 +26,10 @@ pub async fn begin(node: &Node) -> anyhow::Result<()> {
 
 /// As [`begin`], for an operation that already holds the lock.
 pub async fn resume(node: &Node) -> anyhow::Result<()> {
+    let _starting = node.starting.token();
     let data_dir = node.data_dir();
     *node.older.lock() = None;
+    founder::undo(data_dir, node.now())?;
     if let Some(name) = set_aside::finish_restore(data_dir, node.now())? {
         tracing::warn!(name, "set-aside data was restored");
         // A backup and converted data have their own new life already.
@@ -59,6 +61,7 @@ pub async fn resume(node: &Node) -> anyhow::Result<()> {
 
 /// `ha stop`.
 pub async fn stop(node: &Node, force: bool, progress: &Progress) -> Result<(), AdminError> {
+    ha::stop::note(&*node.need_member()?, false, progress).await;
     let aside = step_aside(&*node.need_member()?, Leaving::Stops, progress).await;
     match aside {
         Err(error) if force && node.member().is_some() => {
@@ -66,6 +69,19 @@ pub async fn stop(node: &Node, force: bool, progress: &Progress) -> Result<(), A
         }
         aside => aside?,
     }
+    stop_as_voter(node, progress).await
+}
+
+/// `ha stop --all`.
+pub async fn stop_all(node: &Node, force: bool, progress: &Progress) -> Result<(), AdminError> {
+    ha::stop::the_others(&*node.need_member()?, force, progress).await?;
+    stop_as_voter(node, progress).await?;
+    progress.step("Run `licraft ha start` on each node. Licenses are served as soon as a majority runs.");
+    Ok(())
+}
+
+/// Stops without a word to the others.
+pub async fn stop_as_voter(node: &Node, progress: &Progress) -> Result<(), AdminError> {
     let _changing = node.changing.lock().await;
     progress.step("Stopping Cluster (vip)...");
     std::fs::write(node.data_dir().join(STOPPED), b"").map_err(internal)?;

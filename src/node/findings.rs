@@ -89,7 +89,9 @@ mod tests {
         let taken = std::net::TcpListener::bind("127.93.0.1:7444").unwrap();
         assert!(format!("{:#}", node.start_running().await.unwrap_err()).contains("127.93.0.1:7444"));
         drop(taken);
-        node.start_running().await.unwrap();
+        let (started, meanwhile) = tokio::join!(node.start_running(), node.status());
+        started.unwrap();
+        assert_eq!(meanwhile.cluster, calls::ClusterState::Starting);
 
         // The status must not block while the holder of the address writes its report.
         let health = node.member().unwrap().health.clone();

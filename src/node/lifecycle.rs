@@ -16,7 +16,7 @@ use net::{AdminError, Kind};
 use parking_lot::Mutex;
 use raft::Leaving;
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
@@ -34,24 +34,30 @@ pub const HALTED: &str = "halted";
 
 pub struct Node {
     pub process: Process,
+    /// For work that must outlive its caller.
+    pub me: Weak<Self>,
     running: Mutex<Option<Running>>,
     member: watch::Sender<Option<Arc<LocalMember>>>,
     /// Ends the ports of a retired node, and their tasks.
     pub retired_ports: Mutex<Option<(CancellationToken, TaskTracker)>>,
     /// Set while the node waits with the data of an older version.
     pub older: Mutex<Option<Waiting>>,
+    /// Has a token while the node opens its data.
+    pub starting: TaskTracker,
     /// Only one operation at a time may change the mode of the node.
     pub changing: tokio::sync::Mutex<()>,
 }
 
 impl Node {
     pub fn new(process: Process) -> Arc<Self> {
-        Arc::new(Self {
+        Arc::new_cyclic(|me| Self {
             process,
+            me: me.clone(),
             running: Mutex::default(),
             member: watch::Sender::default(),
             retired_ports: Mutex::default(),
             older: Mutex::default(),
+            starting: TaskTracker::new(),
             changing: tokio::sync::Mutex::default(),
         })
     }
@@ -98,6 +104,7 @@ impl Node {
     }
 
     pub async fn start_running(&self) -> anyhow::Result<()> {
+        let _starting = self.starting.token();
         *self.older.lock() = None;
         let running = Running::start(&self.process).await?;
         let member = running.member.clone();
@@ -153,6 +160,10 @@ impl Node {
         self.idle_mode() == Mode::Stopped && self.halted().is_none() && self.waiting().is_none()
     }
 
+    pub fn is_starting(&self) -> bool {
+        !self.starting.is_empty()
+    }
+
     /// Whether this node is retired and can show its last data.
     pub fn shows_last_state(&self) -> bool {
         self.retired_ports.lock().is_some()
@@ -189,6 +200,9 @@ impl Node {
             Mode::Retired => AdminError::new(Kind::State, "this node is retired")
                 .hint("provision this node again")
                 .with("ha provision-standby --replace"),
+            _ if self.is_starting() => {
+                AdminError::new(Kind::NotRunning, "this node is starting").hint("try again in a moment")
+            }
             _ => AdminError::new(Kind::NotRunning, "cluster is not currently running on this node").run("ha start"),
         }
     }
@@ -202,7 +216,8 @@ impl Node {
                 .because(format!("{} is in use", self.data_dir().display()))
                 .hint("to set this data aside, add --replace to ")
                 .command("ha provision-standby")
-                .then(", `ha provision-witness` or `backup restore`")),
+                .then(", `ha provision-witness` or `backup restore`. If only the first password is lost, ")
+                .run("user passwd admin")),
         }
     }
 }

@@ -8,8 +8,9 @@ use calls::{
     ClusterControl, ClusterStatus, Deploy, Imported, Initialize, NodeDigest, Preflight, Progress, SyncControl,
 };
 use ha::commands::internal;
+use ha::status::Mode;
 use ha::{
-    certify, deploy, digests, drill, invite, leave, overview, preflight, restore, sealing, set_aside, status,
+    certify, deploy, digests, drill, invite, leave, moved, overview, preflight, restore, sealing, set_aside, status,
     switchover,
 };
 use license::{AccountId, Digest32};
@@ -28,7 +29,8 @@ impl ClusterControl for Node {
             None => {
                 let halted = self.halted().or_else(|| retired::why(self));
                 let older = self.waiting().map(|waiting| waiting.in_words());
-                overview::of_idle(self.idle_mode(), &self.config(), &self.state(), halted, older)
+                let mode = if self.is_starting() { Mode::Starting } else { self.idle_mode() };
+                overview::of_idle(mode, &self.config(), &self.state(), halted, older)
             }
         })
     }
@@ -67,6 +69,20 @@ impl ClusterControl for Node {
 
     async fn stop(&self, force: bool, progress: Progress) -> Result<(), AdminError> {
         boot::stop(self, force, &progress).await
+    }
+
+    async fn stop_all(&self, force: bool, progress: Progress) -> Result<(), AdminError> {
+        boot::stop_all(self, force, &progress).await
+    }
+
+    async fn stop_as_voter(&self, progress: Progress) -> Result<(), AdminError> {
+        self.need_member()?;
+        boot::stop_as_voter(self, &progress).await
+    }
+
+    async fn set_address(&self, node: String, address: String, progress: Progress) -> Result<(), AdminError> {
+        let member = self.need_member()?;
+        member.unless_ended(moved::set_address(&member.replica, &node, &address, &progress)).await
     }
 
     async fn start(&self, progress: Progress) -> Result<(), AdminError> {

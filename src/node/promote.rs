@@ -3,7 +3,7 @@
 use super::boot::resume;
 use super::lifecycle::Node;
 use calls::Progress;
-use ha::commands::internal;
+use ha::commands::{internal, note_operation};
 use ha::epoch::{Change, How};
 use ha::promote::{self, Resolution};
 use ha::upgrade;
@@ -30,7 +30,9 @@ pub async fn promote(
         return promote::stakes(&*node.need_member()?);
     }
     let why = format!("{} was promoted without a quorum", node.config().name);
-    go_alone(node, request.accept_data_loss, why, progress).await
+    let stakes = go_alone(node, request.accept_data_loss, why, progress).await?;
+    note_operation(&*node.need_member()?, progress, &format!("the promotion of {}", node.config().name)).await;
+    Ok(stakes)
 }
 
 /// Promotes this node for the reason `why`. The caller holds the lock.

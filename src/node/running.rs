@@ -13,6 +13,7 @@ use ha::digests::{self, Compare};
 use ha::fence::Fencer;
 use ha::finding::Reporter;
 use ha::member::LocalMember;
+use ha::outside::Prober;
 use ha::renewal::Renewal;
 use ha::{alerts, epoch, gray, keeper, leave, moved, probe, sealing, takeover};
 use pki::seal::Sealer;
@@ -40,6 +41,7 @@ impl Running {
     /// When the store cannot be opened, a port is in use, or the identity cannot be used. Then nothing runs.
     pub async fn start(process: &Process) -> Result<Self> {
         let tasks = TaskTracker::new();
+        let connector = probe::peer_connector()?;
         let Process { config, clock, host, ledger, .. } = process;
         let member =
             LocalMember::start(config.load_full(), clock.clone(), host.clone(), ledger.clone(), &tasks).await?;
@@ -53,13 +55,14 @@ impl Running {
             return Err(error);
         }
         running.run_member(process);
+        running.spawn(|m| async move { Prober::new(&m.replica, &m.health, &m.config, connector).run().await });
         Ok(running)
     }
 
     /// The tasks of every member, also of a witness.
     fn run_member(&self, process: &Process) {
         let reporter = || Reporter::new(self.member.identity.clone(), process.findings.clone());
-        self.spawn(|m| async move { gray::watch(&m.replica, &m.health, &m.failed, &m.clock).await });
+        self.spawn(|m| async move { gray::watch(&m.replica, &m.health, &m.failed, &m.sightings, &m.clock).await });
         self.spawn(|m| async move { moved::follow(&m.replica).await });
         self.spawn(|m| async move {
             let LocalMember { certificate, node_tls, replica, health, .. } = &*m;
@@ -103,7 +106,7 @@ impl Running {
             let LocalMember { replica, identity, config, clock, .. } = &*m;
             FollowSettings { identity, address: config.address, clock, ports, vip }.run(replica).await;
         });
-        self.spawn(|m| async move { probe::watch_own_port(&m.replica, &m.identity, &m.health, own).await });
+        self.spawn(|m| async move { probe::watch_own_port(&m.replica, &m.identity, &m.health, &m.config, own).await });
 
         // Becoming active.
         let promotion = epoch::life_to_begin(&config.data_dir);

@@ -18,17 +18,42 @@ use pki::pairing::PairingCode;
 use proto::admin::{InitializeReply, ProvisionRequest};
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
+use tokio_util::sync::CancellationToken;
 
+/// This file in the data directory has the hash of the pairing code with which the node has joined.
+const JOINED_WITH: &str = "joined-with";
+
+/// If the caller goes away, nobody learns the first password. Then the node is left without data.
 pub async fn initialize(node: &Node, request: Initialize) -> Result<InitializeReply, AdminError> {
-    let _changing = node.changing.lock().await;
-    node.uninitialised()?;
+    let node = node.me.upgrade().ok_or_else(|| internal("the node is ending"))?;
+    let gone = CancellationToken::new();
+    let _until_dropped = gone.clone().drop_guard();
+    let work = async move {
+        let _changing = node.changing.lock().await;
+        node.uninitialised()?;
+        let before = node.config();
+        let reply = found(&node, request).await.and_then(|reply| match gone.is_cancelled() {
+            true => Err(internal("the caller has gone")),
+            false => founder::finish(node.data_dir()).map(|()| reply).map_err(internal),
+        });
+        if reply.is_ok() {
+            return reply;
+        }
+        node.stop_running("`licraft init` did not finish; run it again").await;
+        node.process.config.store(before);
+        founder::undo(node.data_dir(), node.now()).map_err(internal).and(reply)
+    };
+    tokio::spawn(work).await.map_err(internal)?
+}
+
+async fn found(node: &Node, request: Initialize) -> Result<InitializeReply, AdminError> {
     let before = node.config();
     let name = request.node_name.as_deref().or(before.said_name()).unwrap_or(FIRST_NAME);
     let config = Arc::new(set_up(&before, name, NodeRole::Data)?);
     drop(open_ports(node, &config)?);
     node.process.config.store(config.clone());
     let identity = founder::fresh_identity(&config, node.now()).map_err(internal)?;
-    std::fs::create_dir_all(node.data_dir()).map_err(internal)?;
+    founder::begin(node.data_dir()).map_err(internal)?;
     identity.create(node.data_dir()).map_err(internal)?;
     node.start_running().await.map_err(internal)?;
     let server_uid = founder::found(&*node.need_member()?, request).await?;
@@ -38,7 +63,14 @@ pub async fn initialize(node: &Node, request: Initialize) -> Result<InitializeRe
 
 pub async fn provision(node: &Node, request: ProvisionRequest, progress: &Progress) -> Result<(), AdminError> {
     let _changing = node.changing.lock().await;
+    let joined_with = node.data_dir().join(JOINED_WITH);
+    let used = pki::sha256(request.code.as_bytes());
     if !request.replace {
+        // The first command goes on when its caller is killed.
+        if node.member().is_some() && std::fs::read(&joined_with).is_ok_and(|known| known == used) {
+            progress.step("This node has already joined with this code.");
+            return Ok(());
+        }
         node.uninitialised()?;
     }
     let config = node.config();
@@ -74,6 +106,7 @@ pub async fn provision(node: &Node, request: ProvisionRequest, progress: &Progre
         }
     }
     progress.step("Writing the keys...");
+    std::fs::write(joined_with, used).map_err(internal)?;
     identity.create(node.data_dir()).map_err(internal)?;
     node.process.config.store(Arc::new(set_up(&config, &identity.file.name, role)?));
     drop(ports);

@@ -33,6 +33,10 @@ pub enum Fault {
     MuteToOne,
     /// The link of its public interface is down.
     NoPublicLink,
+    /// Its public network is dead behind the switch. The link stays up.
+    DeadPublicNetwork,
+    /// Its firewall closes the port for products.
+    PortClosed,
     ClockOff,
     DiskSlow,
     DiskHangs,
@@ -48,7 +52,7 @@ pub enum Fault {
 use Fault::*;
 
 impl Fault {
-    const ALL: [Self; 17] = [
+    const ALL: [Self; 19] = [
         Killed,
         Crashed,
         PowerCut,
@@ -58,6 +62,8 @@ impl Fault {
         Mute,
         MuteToOne,
         NoPublicLink,
+        DeadPublicNetwork,
+        PortClosed,
         ClockOff,
         DiskSlow,
         DiskHangs,
@@ -138,6 +144,8 @@ impl Site {
         let fits = |fault: &&Fault| match fault {
             PowerCut | DiskSlow | DiskHangs | DiskFull | WritesFail | ReadsFail => self.disks.contains_key(node),
             NoPublicLink => node != WITNESS,
+            // Only other nodes can see these, and only by comparison with one that is well.
+            DeadPublicNetwork | PortClosed => node != WITNESS && self.faults.is_empty(),
             _ => true,
         };
         let faults: Vec<&Fault> = Fault::ALL.iter().filter(fits).collect();
@@ -162,6 +170,8 @@ impl Site {
                 host.mute_to(&self.cluster.host(others.choose(random).unwrap()));
             }
             NoPublicLink => self.cluster.lab.cable(&host, Net::Public, false),
+            DeadPublicNetwork => self.cluster.lab.connect(&host, Net::Public, false),
+            PortClosed => host.block("tcp dport 443"),
             ClockOff => {
                 let off = [-3_600_000, -15_000, 15_000, 18_000_000];
                 self.cluster.set_clock(node, *off.choose(random).unwrap());
@@ -186,6 +196,8 @@ impl Site {
             fault @ (Unplugged | CutOff) => self.plug(node, fault, true),
             Mute | MuteToOne => host.unmute(),
             NoPublicLink => self.cluster.lab.cable(&host, Net::Public, true),
+            DeadPublicNetwork => self.cluster.lab.connect(&host, Net::Public, true),
+            PortClosed => host.unblock(),
             ClockOff => self.cluster.set_clock(node, 0),
             DiskSlow | DiskHangs => self.disks.get_mut(node).unwrap().fix(),
             DiskFull | WritesFail | ReadsFail => {

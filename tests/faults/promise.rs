@@ -25,10 +25,14 @@ impl Promise {
         let verdict = status["verdict"].as_str().unwrap_or_default().to_owned();
         let nodes = status["nodes"].as_array().into_iter().flatten();
         let active = nodes.filter(|node| node["role"] == "active").find_map(|node| node["name"].as_str());
+        let doubted = |name: &str| {
+            let doubts = [format!("{name} has a problem: products cannot"), format!("products reach {name} cannot be")];
+            doubts.iter().any(|doubt| verdict.contains(doubt))
+        };
         Self {
             by: by.to_owned(),
             // Without a quorum, it serves no licenses.
-            active: active.filter(|_| status["cluster"] != "no-quorum").map(str::to_owned),
+            active: active.filter(|name| status["cluster"] != "no-quorum" && !doubted(name)).map(str::to_owned),
             tolerated: status["failure_tolerance"].as_u64().unwrap_or_default(),
             safe: safe(&verdict),
             verdict,

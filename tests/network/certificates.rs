@@ -146,9 +146,10 @@ fn certificates_and_keys_survive_failover_replacement_and_teardown() {
     let own = "10.77.0.5";
     until("an answer at the node's own address", || cluster.ready(own) == Some(200));
     let after = cluster.json(PRIMARY, &["cert", "show"]);
-    for member in ["signedBy", "browsers"] {
-        assert_eq!(after[member], before[member], "{member}");
+    for member in ["/signedBy", "/browsers/imported"] {
+        assert_eq!(after.pointer(member), before.pointer(member), "{member}");
     }
+    assert_eq!(after["browsers"]["notCovered"], own);
     new_list(&cluster, own, &account, &first);
     cluster.register_at("router-4", own);
     cluster.run(PRIMARY, &["cert", "rotate-keys", "--yes"]);

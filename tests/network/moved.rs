@@ -7,6 +7,8 @@ use testkit::lab::ip;
 trait Moving {
     /// Gives a host and its node file other addresses while the node is off: `10.77.0.10` becomes `10.77.0.110`.
     fn moves(&mut self, node: &str);
+    /// The same for a node that is already off.
+    fn comes_back_elsewhere(&mut self, node: &str);
     /// Waits until the cluster is normal and has the node at these addresses.
     fn found(&self, by: &str, node: &str, public: &str, cluster: &str);
 }
@@ -14,6 +16,10 @@ trait Moving {
 impl Moving for Cluster {
     fn moves(&mut self, node: &str) {
         self.terminate(node);
+        self.comes_back_elsewhere(node);
+    }
+
+    fn comes_back_elsewhere(&mut self, node: &str) {
         let host = self.host(node);
         let file = self.folder(node).join("node.toml");
         let mut text = std::fs::read_to_string(&file).unwrap();
@@ -66,6 +72,27 @@ fn either_of_two_nodes_alone_may_move() {
     cluster.found(PRIMARY, SECONDARY, "10.77.0.110", "10.78.0.110");
     cluster.moves(PRIMARY);
     cluster.found(SECONDARY, PRIMARY, "10.77.0.105", "10.78.0.105");
+}
+
+#[test]
+fn after_a_move_of_all_nodes_one_of_them_is_told_where_the_others_are() {
+    let mut cluster = Cluster::deployed(VIP);
+    cluster.run(PRIMARY, &["settings", "set", "message-of-the-day", "before the move"]);
+    let nodes = [WITNESS, SECONDARY, PRIMARY];
+    nodes.iter().for_each(|node| cluster.kill(node));
+    nodes.iter().for_each(|node| cluster.comes_back_elsewhere(node));
+    cluster.status(PRIMARY, "the command", |s| {
+        s["verdict"].as_str().unwrap().contains("`licraft ha set-address NODE ADDRESS`")
+    });
+    let wrong = cluster.refused(PRIMARY, &["ha", "set-address", SECONDARY, "10.78.0.115"]);
+    assert!(wrong.contains("secondary-node is not at 10.78.0.115:7441, so nothing was changed"), "{wrong}");
+    cluster.run(PRIMARY, &["ha", "set-address", SECONDARY, "10.78.0.110"]);
+    cluster.run(PRIMARY, &["ha", "set-address", WITNESS, "10.78.0.115:7441"]);
+    for (node, number) in [(PRIMARY, 105), (SECONDARY, 110), (WITNESS, 115)] {
+        cluster.found(SECONDARY, node, &format!("10.77.0.{number}"), &format!("10.78.0.{number}"));
+    }
+    assert!(cluster.run(SECONDARY, &["settings", "get", "message-of-the-day"]).contains("before the move"));
+    assert_eq!(cluster.ready(VIP), Some(200));
 }
 
 #[test]

@@ -90,3 +90,54 @@ fn a_node_that_fails_while_it_joins_blocks_no_planned_work() {
     let four = |s: &serde_json::Value| s["cluster"] == "normal" && s["nodes"].as_array().unwrap().len() == 4;
     cluster.status(SECONDARY, "four members", four);
 }
+
+#[test]
+fn any_two_nodes_start_a_cluster_that_was_stopped_as_a_whole() {
+    let mut cluster = Cluster::deployed(VIP);
+    cluster.run(PRIMARY, &["ha", "stop", "--all", "--yes"]);
+    for node in [PRIMARY, SECONDARY, WITNESS] {
+        cluster.status(node, "a stopped node", |s| s["cluster"] == "stopped");
+    }
+    cluster.terminate(PRIMARY);
+    cluster.run(WITNESS, &["ha", "start"]);
+    cluster.run(SECONDARY, &["ha", "start"]);
+    cluster.held_by(SECONDARY, SECONDARY);
+    cluster.event(SECONDARY, "uid 0 asked for a stop of all nodes.");
+    let refused = cluster.refused(SECONDARY, &["ha", "stop", "--all", "--yes"]);
+    assert!(refused.contains("primary-node does not answer"), "{refused}");
+    assert_eq!(cluster.ready(VIP), Some(200));
+}
+
+#[test]
+fn after_stops_one_by_one_the_status_names_the_node_that_ran_last() {
+    let mut cluster = Cluster::deployed(VIP);
+    for node in [WITNESS, SECONDARY, PRIMARY] {
+        cluster.terminate(node);
+    }
+    for node in [WITNESS, SECONDARY] {
+        cluster.start(node);
+    }
+    for node in [SECONDARY, WITNESS] {
+        cluster.status(node, "why it waits", |s| {
+            let verdict = s["verdict"].as_str().unwrap();
+            verdict.contains("primary-node") && verdict.contains("ran last and may have newer data")
+        });
+    }
+}
+
+#[test]
+fn events_name_who_has_asked_and_a_teardown_leaves_no_old_address() {
+    let cluster = Cluster::deployed(VIP);
+    for pid in cluster.processes(PRIMARY) {
+        assert_eq!(std::fs::read_to_string(format!("/proc/{pid}/comm")).unwrap(), "licraft\n");
+    }
+    cluster.run(PRIMARY, &["ha", "drill", "--yes"]);
+    cluster.event(PRIMARY, "uid 0 asked for a switchover to secondary-node.");
+    let audit = cluster.run(PRIMARY, &["audit", "export"]);
+    let mut entries = audit.lines().map(|line| serde_json::from_str::<serde_json::Value>(line).unwrap());
+    assert!(entries.any(|e| e["action"] == "drill-passed" && e["actor"] == "uid 0"), "{audit}");
+    cluster.run(SECONDARY, &["ha", "stop"]);
+    cluster.event(PRIMARY, "asked for a stop of secondary-node.");
+    cluster.run(PRIMARY, &["ha", "teardown", "--yes"]);
+    assert_eq!(cluster.json(PRIMARY, &["settings", "get", "host-common-name"])[0]["value"], "10.77.0.5");
+}

@@ -1,10 +1,13 @@
 //! Setting up nodes: one code for several nodes, names, and ports in use.
 
 use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
+use seccompiler::{
+    BpfProgram, SeccompAction, SeccompCmpArgLen, SeccompCmpOp, SeccompCondition, SeccompFilter, SeccompRule,
+};
 use std::fs::File;
 use std::net::TcpListener;
 use std::os::fd::AsFd;
-use testkit::cluster::{Cluster, PRIMARY, SECONDARY, THIRD, WITNESS, text};
+use testkit::cluster::{Cluster, PRIMARY, SECONDARY, THIRD, VIP, WITNESS, text, until};
 use testkit::lab::{Host, ip};
 use testkit::program;
 
@@ -50,10 +53,11 @@ fn one_code_admits_several_nodes_and_stays_valid_after_errors() {
 
     // After these errors, the code is still valid once for each of the two nodes, and then no longer.
     cluster.run(SECONDARY, &standby);
+    assert!(cluster.run_any(SECONDARY, &standby).contains("already joined with this code"));
     cluster.run(WITNESS, &["ha", "provision-witness", "--join", &join, "--code", &code]);
     let again = [&standby[..], &["--replace", "--yes"]].concat();
     assert!(cluster.refused(SECONDARY, &again).contains("the cluster refused this node"));
-    cluster.run(PRIMARY, &["ha", "deploy", "--vip", testkit::cluster::VIP]);
+    cluster.run(PRIMARY, &["ha", "deploy", "--vip", VIP]);
     cluster.normal();
 }
 
@@ -91,4 +95,51 @@ fn a_node_file_that_names_another_node_than_the_data_is_refused() {
     std::fs::write(&file, silent).unwrap();
     cluster.start(PRIMARY);
     cluster.status(PRIMARY, "the server alone again", |s| s["cluster"] == "standalone" && s["this_node"] == PRIMARY);
+}
+
+#[test]
+fn init_can_be_repeated_after_a_kill_of_the_node_or_of_the_command() {
+    let mut cluster = Cluster::alone();
+    cluster.enter(THIRD, "");
+    let data = cluster.folder(THIRD).join("data");
+    for (file, kills_node) in [("node.json", true), ("store.made", true), ("node.json", false)] {
+        let mut init = cluster.command(THIRD, &["init"]).spawn().unwrap();
+        let began = std::time::Instant::now();
+        while !data.join(file).exists() {
+            assert!(began.elapsed().as_secs() < 30, "no {file}");
+            std::thread::yield_now();
+        }
+        // Frozen, so that the work cannot end before the kill.
+        cluster.freeze(THIRD, true);
+        init.kill().unwrap();
+        init.wait().unwrap();
+        if kills_node {
+            cluster.kill(THIRD);
+            cluster.start(THIRD);
+        } else {
+            cluster.freeze(THIRD, false);
+        }
+        cluster.status(THIRD, "a node without data", |s| s["cluster"] == "uninitialised");
+    }
+    cluster.run(THIRD, &["init"]);
+    assert!(cluster.run(THIRD, &["user", "list"]).contains("admin"));
+    assert!(cluster.refused(THIRD, &["init"]).contains("already has the data"));
+}
+
+#[test]
+fn hosts_without_ipv6_deploy_an_ipv4_address() {
+    // A kernel that was booted with `ipv6.disable=1` gives this error. The nodes inherit the filter from this thread.
+    let is_ipv6 = SeccompCondition::new(0, SeccompCmpArgLen::Dword, SeccompCmpOp::Eq, libc::AF_INET6 as u64).unwrap();
+    let rules = [(libc::SYS_socket, vec![SeccompRule::new(vec![is_ipv6]).unwrap()])].into();
+    let (refuse, machine) =
+        (SeccompAction::Errno(libc::EAFNOSUPPORT as u32), std::env::consts::ARCH.try_into().unwrap());
+    let filter: BpfProgram =
+        SeccompFilter::new(rules, SeccompAction::Allow, refuse, machine).unwrap().try_into().unwrap();
+    seccompiler::apply_filter(&filter).unwrap();
+    assert!(TcpListener::bind("[::1]:0").is_err());
+
+    let mut cluster = Cluster::deployed(VIP);
+    cluster.kill(PRIMARY);
+    cluster.held_by(SECONDARY, SECONDARY);
+    until("a product is served", || cluster.ready(VIP) == Some(200));
 }

@@ -91,6 +91,17 @@ impl Host {
         self.nft("delete table inet mute");
     }
 
+    /// Drops the packets from other hosts that match an expression of nftables.
+    pub fn block(&self, which: &str) {
+        self.nft("add table inet firewall");
+        self.nft("add chain inet firewall in { type filter hook input priority 0; }");
+        self.nft(&format!("add rule inet firewall in iifname != lo {which} drop"));
+    }
+
+    pub fn unblock(&self) {
+        self.nft("delete table inet firewall");
+    }
+
     /// Its hardware address on the public network.
     pub fn hardware(&self) -> String {
         let shown = ip(&["-n", &self.space, "-o", "link", "show", "dev", "eth0"]);

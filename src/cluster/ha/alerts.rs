@@ -2,7 +2,9 @@
 //! there are no other commands.
 
 use super::epoch::Conflict;
-use super::facts::is_fresh;
+use super::facts::{is_fresh, look};
+use super::judge::{Facts, Member};
+use super::verdict::{CHECK_PRIVATE, CHECK_PUBLIC};
 use license::{Alert, AlertKey, AlertKind, Command, MAX_MESSAGE, Millis, Severity, State, UPKEEP};
 use parking_lot::Mutex;
 use pki::random;
@@ -59,6 +61,12 @@ pub struct CopiedNode {
 pub struct Sightings {
     pub stranger: Mutex<Option<Stranger>>,
     pub copy: Mutex<Option<CopiedNode>>,
+}
+
+impl Sightings {
+    pub(super) fn present_stranger(&self) -> Option<Stranger> {
+        self.stranger.lock().clone().filter(|stranger| stranger.at.elapsed() < STRANGER_GONE)
+    }
 }
 
 /// Checks the nodes while this one is active. `conflict` is the other node that has served at the same time.
@@ -121,12 +129,13 @@ impl Observer<'_> {
         let here = self.replica.disk_low().map(|free| disk(self.name, free));
         let lost = address_lost(state);
         let conflict = self.conflict.lock().as_ref().map(|conflict| conflict_alert(self.name, &conflict.name));
-        let stranger =
-            self.sightings.stranger.lock().as_ref().filter(|s| s.at.elapsed() < STRANGER_GONE).map(stranger_alert);
+        let stranger = self.sightings.present_stranger().as_ref().map(stranger_alert);
         let copy = self.sightings.copy.lock().as_ref().filter(|copy| copy.at.elapsed() < COPY_GONE).map(copy_alert);
         let moved = state.unconfirmed_moves().cloned();
         let here = here.into_iter().chain(lost).chain(conflict).chain(stranger).chain(copy).chain(moved);
-        peers.chain(here).map(|alert| (alert.key.clone(), alert)).collect()
+        let facts = look(self.replica);
+        let unreached = facts.members.iter().filter(|m| !m.retired).filter_map(|m| out_of_reach(&facts, m));
+        peers.chain(here).chain(unreached).map(|alert| (alert.key.clone(), alert)).collect()
     }
 }
 
@@ -192,6 +201,17 @@ fn of_peer(peer: &PeerStatus) -> Vec<Alert> {
     }
     let skewed = peer.clock_offset_ms.is_some_and(|ms| ms.unsigned_abs() > CLOCK_TOLERANCE_MS);
     skewed.then(|| clock(name)).into_iter().chain(peer.disk_low.map(|free| disk(name, free))).collect()
+}
+
+/// The alert about a node that answers the others, but that products or changes do not reach.
+fn out_of_reach(facts: &Facts, member: &Member) -> Option<Alert> {
+    let name = &member.name;
+    let (message, action) = match facts.unreached(member) {
+        Some(why) => (format!("The cluster is degraded: {name} has a problem: {why}."), CHECK_PUBLIC),
+        None if member.starves() => (format!("The cluster is degraded: changes do not reach {name}."), CHECK_PRIVATE),
+        None => return None,
+    };
+    Some(alert(AlertKind::ClusterDegraded, name, Severity::Major, message, action))
 }
 
 fn degraded(name: &str) -> Alert {

@@ -5,7 +5,7 @@ use super::commands::internal;
 use super::facts::is_here;
 use super::identity::NodeIdentity;
 use super::member::LocalMember;
-use super::moved::record_addresses;
+use super::moved::{is_expected_at, record_addresses};
 use super::pairing::{node_certificate, node_hosts, node_life};
 use license::{Member, Millis, State};
 use net::{AdminError, Kind};
@@ -23,6 +23,7 @@ pub async fn certify_member(
     let known = state.members().find(|member| !member.is_retired() && member.name == name);
     if let Some(known) = known.filter(|known| known.cluster_address != asked.cluster_address)
         && (name == local.identity.file.name || is_here(&local.replica, name))
+        && !is_expected_at(&local.replica, name, &asked.cluster_address)
     {
         let [place, other] = [&known.cluster_address, &asked.cluster_address];
         let copy = CopiedNode { name: name.to_owned(), places: [place.clone(), other.clone()], at: Instant::now() };

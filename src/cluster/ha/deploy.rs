@@ -3,7 +3,7 @@
 
 use super::commands::commit;
 use super::facts::look;
-use super::judge;
+use super::judge::{self, Reach};
 use super::member::LocalMember;
 use super::preflight::preflight;
 use license::{Command, Member, Settings};
@@ -19,6 +19,9 @@ const CATCH_UP: Duration = Duration::from_secs(600);
 const SILENT: Duration = Duration::from_secs(20);
 /// The timeout until the address answers after it was set.
 const RAISE: Duration = Duration::from_secs(10);
+
+/// Even a probe that fails has its result after this time.
+pub(super) const FIRST_PROBE: Duration = Duration::from_secs(4);
 
 /// Forms the cluster.
 ///
@@ -80,6 +83,12 @@ async fn taken_in(local: &LocalMember, joined: &[Member], progress: &Progress) -
         let ids = |m: &&judge::Member| joined.iter().any(|joined| joined.node_id == m.id);
         let waiting: Vec<&judge::Member> = facts.members.iter().filter(ids).filter(|m| !is_in(m)).collect();
         if waiting.is_empty() {
+            let checked = || {
+                let facts = look(&local.replica);
+                facts.members.iter().all(|m| facts.reach(m) != Reach::Pending).then_some(())
+            };
+            // So that the status after this command has the first probes.
+            local.wait_for(FIRST_PROBE, checked).await;
             return Ok(());
         }
         if waiting.iter().any(|m| m.here) {

@@ -1,16 +1,15 @@
 //! Drills: a switchover to another node and back, and a test of the fence command. Both check
 //! that everything is as before.
 
+use super::commands::note_operation;
 use super::facts::{is_fresh, look, whole_ms};
 use super::leave::STEP_ASIDE;
 use super::member::LocalMember;
 use super::{digests, fence, switchover};
-use license::{Command, DRILL_PASSED, NewEvent, Severity, UPKEEP};
+use license::{Command, DRILL_PASSED, NewEvent, Severity};
 use net::{AdminError, Kind};
 use operations::Progress;
-use proto::admin::cluster_client::ClusterClient;
-use proto::admin::switchover_reply::Reply;
-use proto::admin::{DrillReport, FenceDrillReport, SwitchoverReport, SwitchoverRequest};
+use proto::admin::{DrillReport, FenceDrillReport, SwitchoverRequest};
 use raft::{CAUGHT_UP_WITHIN, PeerStatus};
 use std::time::{Duration, Instant};
 
@@ -31,7 +30,7 @@ pub async fn switch_and_return(local: &LocalMember, progress: &Progress) -> Resu
     let there = switchover::switchover(local, &SwitchoverRequest::default(), progress).await?;
     let there = there.ok_or_else(|| AdminError::new(Kind::Internal, "the switchover gave no report"))?;
     progress.step(format!("{} is active; clients waited {} ms.", there.to, there.gap_ms));
-    let back = back(local, progress).await.map_err(|error| {
+    let back = switchover::ask_back(local, progress).await.map_err(|error| {
         let what = format!("{} took over, but did not switch back", there.to);
         AdminError::new(Kind::ClusterState, what)
             .because(error.to_string())
@@ -48,25 +47,8 @@ pub async fn switch_and_return(local: &LocalMember, progress: &Progress) -> Resu
         there.gap_ms, there.to, back.gap_ms
     );
     let event = NewEvent { severity: Severity::Informational, account: None, kind: DRILL_PASSED.to_owned(), message };
-    local.ledger().propose(0, UPKEEP, Command::NoteEvent { event }).await?;
+    local.ledger().propose(0, progress.actor(), Command::NoteEvent { event }).await?;
     Ok(DrillReport { other: there.to, there_ms: there.gap_ms, back_ms: back.gap_ms, digests })
-}
-
-async fn back(local: &LocalMember, progress: &Progress) -> Result<SwitchoverReport, AdminError> {
-    let refused = |status: tonic::Status| AdminError::new(Kind::ClusterState, status.message().to_owned());
-    let channel = local.active_node().ok_or_else(|| local.not_active())?;
-    let request = SwitchoverRequest { to: local.identity.file.name.clone(), dry_run: false };
-    let asked = ClusterClient::new(channel).switchover(operations::on_behalf(request, "drill")).await;
-    let mut replies = asked.map_err(refused)?.into_inner();
-    let mut report = None;
-    while let Some(reply) = replies.message().await.map_err(refused)? {
-        match reply.reply {
-            Some(Reply::Step(step)) => progress.step(step.text),
-            Some(Reply::Report(done)) => report = Some(done),
-            Some(Reply::Check(_)) | None => {}
-        }
-    }
-    report.ok_or_else(|| AdminError::new(Kind::Internal, "the switchover gave no report"))
 }
 
 /// Removes the vote of the other node, runs the fence command, checks that the other node is off, and waits until
@@ -105,6 +87,7 @@ async fn fence_other(local: &LocalMember, progress: &Progress) -> Result<(String
         .run("ha drill")
         .then(" without --fence"));
     }
+    note_operation(local, progress, &format!("a drill that fences {}", other.name)).await;
     let info = local.replica.membership().members().remove(&other.id).unwrap_or_default();
     progress.step(format!("Removing the vote of {}, so that the cluster works without it...", other.name));
     // When it is back, it receives its vote again.
@@ -151,6 +134,12 @@ async fn equal_digests(local: &LocalMember) -> Result<u64, AdminError> {
         return Err(AdminError::new(Kind::Internal, "the data of the nodes differs")
             .run("doctor")
             .then(", and do not switch over until it is fixed"));
+    }
+    if all.len() < 2 {
+        return Err(AdminError::new(Kind::ClusterState, "the drill has not passed: no data was compared")
+            .because("no other node has reported its data in time")
+            .hint("licenses are served; ")
+            .run("doctor"));
     }
     Ok(all.len() as u64)
 }

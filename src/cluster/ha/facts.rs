@@ -29,6 +29,10 @@ pub(super) fn look_since(replica: &Replica, present: Option<u64>) -> Facts {
         joined.map(|m| Member { id: m.node_id, name: m.name.clone(), witness: m.witness, ..Member::default() });
     members.extend(joined.collect::<Vec<_>>());
     members.sort_by_key(|member| member.id);
+    if !members.iter().any(|member| member.here && Some(member.id) == status.role.leader) {
+        // Nobody sends changes.
+        members.iter_mut().for_each(|member| member.late = None);
+    }
     let voters = replica.membership().voter_sets();
     let serves = |peer: &&PeerStatus| is_fresh(peer) && peer.serving;
     let other = || status.peers.iter().find(serves).map(|peer| peer.node_id);
@@ -54,11 +58,14 @@ fn this(replica: &Replica, status: &ReplicaStatus, state: &State, newest: u64, d
         stuck: status.stuck,
         seen: true,
         behind: newest.saturating_sub(status.last_log.unwrap_or(0)),
+        late: status.late,
         in_step: true,
         unconfirmed: false,
         trouble: status.trouble.clone(),
         differs,
         leaving: (options.leaving)(),
+        leader: status.role.leader,
+        probing: (options.probing)(),
         retired: state.member(me).is_some_and(license::Member::is_retired),
     }
 }
@@ -90,6 +97,9 @@ impl View<'_> {
             trouble: peer.own_trouble.clone(),
             differs: self.differing.contains(&peer.node_id),
             leaving: peer.leaving,
+            late: peer.late,
+            leader: peer.leader,
+            probing: peer.probing.clone(),
             retired: self.state.member(peer.node_id).is_some_and(license::Member::is_retired),
         }
     }

@@ -4,6 +4,7 @@ use super::commands::{commit, internal};
 use super::identity::{CLUSTER_CA_DAYS, ClusterCa, NodeFile, NodeIdentity};
 use super::member::LocalMember;
 use super::pairing::{node_certificate, node_hosts, node_life};
+use super::set_aside::set_some_aside;
 use arc_swap::ArcSwap;
 use config::Config;
 use license::{Command, Member, Millis, Role, Settings, User};
@@ -15,7 +16,41 @@ use pki::seal::Sealer;
 use pki::tls::Identity as TlsIdentity;
 use pki::{ca, passwords, random};
 use raft::Timings;
+use std::fs::File;
+use std::io;
+use std::path::Path;
 use std::sync::Arc;
+
+/// This file in the data directory exists from the start of `init` until it has succeeded.
+const UNFINISHED: &str = "init-unfinished";
+
+/// # Errors
+/// When the data directory cannot be written.
+pub fn begin(data_dir: &Path) -> io::Result<()> {
+    std::fs::create_dir_all(data_dir)?;
+    File::create(data_dir.join(UNFINISHED))?;
+    File::open(data_dir)?.sync_all()
+}
+
+/// # Errors
+/// See [`begin`].
+pub fn finish(data_dir: &Path) -> io::Result<()> {
+    std::fs::remove_file(data_dir.join(UNFINISHED))?;
+    File::open(data_dir)?.sync_all()
+}
+
+/// Sets aside what an unfinished `init` has left, so that it can be repeated. Nothing may run.
+///
+/// # Errors
+/// When something cannot be moved. The next call moves the rest.
+pub fn undo(data_dir: &Path, now: Millis) -> io::Result<()> {
+    if !data_dir.join(UNFINISHED).exists() {
+        return Ok(());
+    }
+    tracing::warn!("`licraft init` did not finish; run it again");
+    set_some_aside(data_dir, now, "init did not finish", |path| !path.ends_with(UNFINISHED))?;
+    finish(data_dir)
+}
 
 /// Creates the identity of the first node in a new cluster with the CA `ca`.
 pub fn identity(

@@ -1,15 +1,16 @@
 //! Gray failures: the leader runs, but cannot do its work, so it hands over to another node. It detects a disk that
-//! hangs, an interface that is down, and a listener that no longer answers.
+//! hangs, an interface that is down, a listener that no longer answers, and a public network that others find dead.
 
+use super::alerts::Sightings;
 use super::commands::event;
 use super::facts::look;
 use super::failed::Failed;
 use super::health::Health;
-use super::judge::Member;
+use super::judge::{Facts, Member, Reach};
 use license::{Millis, Severity};
 use machine::Clock;
 use operations::FailedAction;
-use raft::{Pace, Replica};
+use raft::{Outcome, Pace, Replica, Target};
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
@@ -19,41 +20,50 @@ const PATIENCE: Duration = Duration::from_millis(300);
 const RETRY: Duration = Duration::from_secs(3);
 /// How long a hand-over waits for its event to be recorded.
 const RECORD: Duration = Duration::from_millis(50);
+const SERVING: &str = "serving";
+
+/// The name of a node, what fails there, and why.
+type Problem = (String, &'static str, String);
+
 /// Watches for trouble and publishes it. Hands over when the trouble of this node lasts, or when this
 /// node will soon be offline.
-pub async fn watch(replica: &Replica, health: &Health, failed: &Failed, clock: &Clock) {
+pub async fn watch(replica: &Replica, health: &Health, failed: &Failed, sightings: &Sightings, clock: &Clock) {
     let name = &replica.options().info.name;
     let mut changes = replica.changes(Pace::Normal);
     let mut holding = health.holding.subscribe();
-    let mut since: BTreeMap<(String, String), (Millis, Instant)> = BTreeMap::new();
+    let mut since: BTreeMap<Problem, (Millis, Instant)> = BTreeMap::new();
     let mut tried: Option<Instant> = None;
     loop {
         let now = Instant::now();
         let trying_address = health.trying_address.try_lock().is_err();
         let facts = look(replica);
-        let troubled = facts.members.iter().filter(|m| m.here && !m.retired);
-        let all: Vec<_> = troubled.filter_map(|m| Some((m.name.clone(), m.trouble.clone()?))).collect();
-        since.retain(|trouble, _| all.contains(trouble));
-        for trouble in all {
-            since.entry(trouble).or_insert_with(|| (clock(), Instant::now()));
+        let unserved = facts.active.is_none().then(|| health.unserved_since.lock().unwrap_or_else(|| clock()));
+        *health.unserved_since.lock() = unserved;
+        let all = problems(&facts);
+        since.retain(|problem, _| all.contains(problem));
+        for problem in all {
+            since.entry(problem).or_insert_with(|| (clock(), Instant::now()));
         }
-        let actions = since.iter().map(|((node, why), (at, _))| FailedAction {
+        let actions = since.iter().map(|((node, what, why), (at, _))| FailedAction {
             at: *at,
             node: node.clone(),
-            what: "serving".into(),
+            what: (*what).into(),
             why: why.clone(),
         });
         failed.set("trouble", actions.collect());
-        let lasts = |why: &String| since.get(&(name.clone(), why.clone())).is_some_and(lasting);
-        let trouble = facts.this().and_then(|this| this.trouble.clone()).filter(lasts).filter(|_| !trying_address);
-        let leaves = facts.this().is_some_and(Member::leaves);
-        if facts.active == Some(facts.me)
-            && (leaves || trouble.is_some())
-            && tried.is_none_or(|at| at.elapsed() >= RETRY)
+        if let Some(this) =
+            facts.this().filter(|this| facts.active == Some(this.id) && tried.is_none_or(|at| at.elapsed() >= RETRY))
             && let Some(successor) = facts.successor()
         {
-            tried = Some(Instant::now());
-            hand_over(replica, trouble, successor, health).await;
+            let lasts = |why: &String| since.get(&(name.clone(), SERVING, why.clone())).is_some_and(lasting);
+            // Another machine that claims the address would claim it from the next node, too.
+            let helps = |_: &String| facts.reach(successor) == Reach::Reached && sightings.present_stranger().is_none();
+            let trouble = this.trouble.clone().filter(lasts).or_else(|| facts.unreached(this).filter(helps));
+            let trouble = trouble.filter(|_| !trying_address);
+            if this.leaves() || trouble.is_some() {
+                tried = Some(Instant::now());
+                hand_over(replica, trouble, successor, health).await;
+            }
         }
         let due = since.values().map(|(_, at)| *at + PATIENCE).chain(tried.map(|at| at + RETRY));
         tokio::select! {
@@ -61,6 +71,19 @@ pub async fn watch(replica: &Replica, health: &Health, failed: &Failed, clock: &
             Ok(()) = holding.changed() => {}
         }
     }
+}
+
+fn problems(facts: &Facts) -> Vec<Problem> {
+    let problem = |member: &Member| {
+        let (what, why) =
+            match (member.trouble.clone().or_else(|| facts.unreached(member)), facts.seen(member, Target::Admin)) {
+                (Some(why), _) => (SERVING, why),
+                (None, Some(Outcome::Fails(why))) => ("passing on commands", why),
+                (None, _) => return None,
+            };
+        Some((member.name.clone(), what, why))
+    };
+    facts.members.iter().filter(|m| m.here && !m.retired).filter_map(problem).collect()
 }
 
 fn lasting((_, at): &(Millis, Instant)) -> bool {

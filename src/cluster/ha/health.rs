@@ -1,7 +1,8 @@
 //! What a node knows about itself and reports to the others, beside what Raft and the store report.
 
+use license::Millis;
 use parking_lot::Mutex;
-use raft::Leaving;
+use raft::{Leaving, Probing, Replica};
 use std::time::Duration;
 use tokio::sync::watch;
 use vip::Holding;
@@ -20,6 +21,10 @@ pub struct Health {
     pub displaced: Mutex<Option<String>>,
     /// Whether this node will soon be offline, so that the others continue without it.
     pub leaving: Mutex<Leaving>,
+    /// See [`Self::publish`].
+    pub probing: Mutex<Probing>,
+    /// Since when this node has seen no active node.
+    pub unserved_since: Mutex<Option<Millis>>,
     /// Held while `ha deploy` tests an address. A problem with this address is then no reason to hand over.
     pub trying_address: tokio::sync::Mutex<()>,
 }
@@ -29,6 +34,16 @@ impl Health {
     pub(super) fn trouble(&self) -> Option<String> {
         let address = || self.holding.borrow().trouble.as_ref().map(|why| format!("virtual address: {why}"));
         self.displaced.lock().clone().or_else(address).or_else(|| self.silent.lock().clone())
+    }
+
+    /// Changes what this node reports about probes.
+    pub(super) fn publish(&self, replica: &Replica, change: impl FnOnce(&mut Probing)) {
+        let mut probing = self.probing.lock();
+        let before = probing.clone();
+        change(&mut probing);
+        if *probing != before {
+            replica.announce_change();
+        }
     }
 
     /// Waits until the holder has removed the address, as it does when this node stops serving.

@@ -9,13 +9,13 @@ use super::finding::{Finding, Reporter};
 use super::judge::{Facts, Member};
 use super::member::LocalMember;
 use super::sealing::settle_keys;
-use license::Command;
+use license::{Command, Settings};
 use net::{AdminError, Kind};
 use operations::{Progress, on_behalf};
 use proto::admin::LeaveRequest;
 use proto::admin::cluster_client::ClusterClient;
 use raft::{Leaving, Pace, PeerStatus, Replica};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use tonic::transport::Channel;
 
 /// Nodes report every half second. So after this time, an old problem of a node that has just
@@ -51,7 +51,8 @@ pub async fn step_aside(local: &LocalMember, how: Leaving, progress: &Progress) 
         progress.step(format!("Switching over to {}...", successor.name));
     }
     announce(how);
-    let gone = local.wait_for(STEP_ASIDE, || goes_on_without(&look(&local.replica)).then_some(())).await;
+    let announced = Instant::now();
+    let gone = local.wait_for(STEP_ASIDE, || goes_on_without(&local.replica, announced).then_some(())).await;
     if gone.is_none() && !local.ended.is_cancelled() {
         announce(Leaving::Stays);
         return Err(needed(format!("the other nodes did not continue without it within {} s", STEP_ASIDE.as_secs())));
@@ -98,6 +99,12 @@ pub async fn end_cluster(local: &LocalMember, actor: &str, progress: &Progress) 
     let others: Vec<&Member> = facts.others().collect();
     others.iter().for_each(|member| progress.step(format!("Retiring {}...", member.name)));
     progress.step("Removing the virtual address...");
+    let settings = local.state().settings().clone();
+    // Printed commands and certificates would otherwise keep an address at which nothing answers.
+    if settings.vip.contains(&settings.host_common_name) {
+        let settings = Settings { host_common_name: local.config.address.to_string(), ..settings };
+        commit(&*local.ledger(), actor, Command::SetSettings { settings }).await?;
+    }
     commit(&*local.ledger(), actor, Command::EndCluster { node_id: facts.me }).await?;
     voteless(local, &others, progress).await?;
     settle_keys(local).await;
@@ -149,10 +156,14 @@ fn needed(why: String) -> AdminError {
         .hint("start the other node first, or use --force to stop the service")
 }
 
-/// Whether another node serves, and will continue when this one is offline.
-fn goes_on_without(facts: &Facts) -> bool {
-    let mut rest = facts.able();
-    rest.remove(&facts.me);
+/// Whether another node serves, and will continue when this one is offline. A node that has just stopped still counts as
+/// able, so only those count that have answered `since`.
+fn goes_on_without(replica: &Replica, since: Instant) -> bool {
+    let peers = replica.status().peers.into_iter();
+    let heard = peers.filter(|peer| peer.last_contact.is_some_and(|age| age < since.elapsed()));
+    let facts = look(replica);
+    let stays = |id: &u64| facts.member(*id).is_some_and(|member| member.is_able() && !member.leaves());
+    let rest = heard.map(|peer| peer.node_id).filter(stays).collect();
     facts.active.is_some_and(|active| active != facts.me) && facts.quorum(&rest)
 }
 

@@ -16,7 +16,7 @@ use machine::{Clock, Host};
 use net::{AdminError, Kind};
 use parking_lot::Mutex;
 use pki::tls::{Expected, NodeTls};
-use raft::{Pace, Replica, ReplicaOptions, Role, StoreParts, Transport};
+use raft::{NodeReport, Pace, Replica, ReplicaOptions, Role, StoreParts, Transport};
 use std::net::{IpAddr, SocketAddr};
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
@@ -74,7 +74,12 @@ impl LocalMember {
         let me = identity.file.node_id;
         let started = Arc::<OnceLock<Weak<Replica>>>::default();
         let others = started.clone();
-        let keys = Arc::new(move |node| expected(&records.state(), me, node, &others));
+        let rejoining = epoch::rejoining(&config.data_dir);
+        let keys = Arc::new(move |node| {
+            let replica = others.get().and_then(Weak::upgrade);
+            let learning = replica.as_ref().map_or(rejoining, |replica| replica.learning());
+            expected(&records.state(), me, learning, node, || replica.map(|r| r.peer_reports()).unwrap_or_default())
+        });
         let node_tls = NodeTls::among(&identity.ca.load().certificate, &identity.shown(), keys)?;
         let health = Arc::default();
         let (store, replica) = start_replica(&config, &identity, node_tls.clone(), &health, host).await?;
@@ -207,15 +212,15 @@ pub(super) fn member_channel(config: &Config, replica: &Replica, tls: &NodeTls, 
 }
 
 /// The key by which `node` is known. The records of this node contain all members that joined before it. For nodes that
-/// joined while it was offline, it asks the members that it knows.
-fn expected(state: &State, me: u64, node: u64, others: &OnceLock<Weak<Replica>>) -> Expected {
+/// joined while it was offline, it asks the members that it knows. While it is `learning` the log again, its records
+/// are those of any earlier day, and the members of that day may all be gone. Then the cluster CA decides.
+fn expected(state: &State, me: u64, learning: bool, node: u64, reports: impl FnOnce() -> Vec<NodeReport>) -> Expected {
     let known = |id| state.member(id).filter(|member| !member.is_retired()).is_some();
     match state.member(node) {
         Some(member) => Expected::Key(member.key_hash),
-        None if state.member(me).is_none() => Expected::Any,
+        None if learning || state.member(me).is_none() => Expected::Any,
         None => {
-            let peers = others.get().and_then(Weak::upgrade).map(|replica| replica.peer_reports()).unwrap_or_default();
-            let keys = peers.into_iter().filter(|report| known(report.node_id)).flat_map(|report| report.keys);
+            let keys = reports().into_iter().filter(|report| known(report.node_id)).flat_map(|report| report.keys);
             keys.into_iter().find(|(id, _)| *id == node).map_or(Expected::Nobody, |(_, key)| Expected::Key(key))
         }
     }
@@ -246,6 +251,8 @@ async fn start_replica(
     options.trouble = Arc::new(move || troubled.trouble());
     let leaver = health.clone();
     options.leaving = Arc::new(move || *leaver.leaving.lock());
+    let prober = health.clone();
+    options.probing = Arc::new(move || Some(prober.probing.lock().clone()));
     options.resources = Arc::new(move || Some(host.load().resources));
     let listener = tokio::net::TcpListener::bind(config.raft.listen).await;
     let listener = listener.with_context(|| format!("listening for the other nodes on {}", config.raft.listen))?;
@@ -258,4 +265,19 @@ async fn start_replica(
     let transport = Transport::Grpc { listener, tls, local: Some(config.raft.listen.ip()) };
     let parts = StoreParts::new(log, machine, store.clone());
     Ok((store, Replica::start_apart(options, parts, transport).await.context("starting the replica")?))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::own_certificate::tests::{member, records};
+
+    #[test]
+    fn a_node_that_learns_the_log_again_accepts_a_leader_that_joined_after_it() {
+        // Its copy has stopped after its own record, and before that of node 4.
+        let state = records([member(2, "b", [2; 32]), member(3, "c", [3; 32])]);
+        assert!(expected(&state, 2, true, 4, Vec::new) == Expected::Any);
+        assert!(expected(&state, 2, true, 3, Vec::new) == Expected::Key([3; 32]));
+        assert!(expected(&state, 2, false, 4, Vec::new) == Expected::Nobody);
+    }
 }

@@ -3,14 +3,20 @@
 //! node, so an administrator must confirm each move before that node receives new keys.
 
 use super::alerts::moved_alert;
+use super::facts::is_here;
 use ledger::Ledger;
 use license::{Command, MAX_MESSAGE, Member, NewEvent, Outcome, Settings, Severity, State};
 use net::{AdminError, Kind};
+use operations::Progress;
 use pki::random;
 use raft::Pace;
 use raft::Replica;
 use std::net::{IpAddr, SocketAddr};
+use std::time::Duration;
 use store::NodeInfo;
+
+/// A connection attempt at the old address may have to time out first.
+const FOUND: Duration = Duration::from_secs(8);
 
 /// Whether the others still use an old address of this node.
 pub(super) fn has_moved(replica: &Replica) -> bool {
@@ -90,6 +96,64 @@ pub(super) async fn record_addresses(
         }
     }
     Ok(())
+}
+
+/// `ha set-address`. A node can report a move only to an active node at a known address, so after a move of all nodes
+/// there is none. This only says where to call. The key proves which node answers, and it then reports its move itself.
+///
+/// # Errors
+/// When the node does not answer there. Then nothing has changed.
+pub async fn set_address(replica: &Replica, name: &str, address: &str, progress: &Progress) -> Result<(), AdminError> {
+    let mut others = replica.membership().members().into_iter().filter(|(id, _)| *id != replica.options().node_id);
+    let (id, info) = others.find(|(_, info)| info.name == name).ok_or_else(|| {
+        AdminError::new(Kind::NotFound, format!("there is no other node called {name}"))
+            .command("ha status")
+            .then(" shows the nodes")
+    })?;
+    let same_port =
+        || Some(SocketAddr::new(address.parse().ok()?, info.cluster_address.parse::<SocketAddr>().ok()?.port()));
+    let address =
+        address.parse().ok().or_else(same_port).map(|address: SocketAddr| address.to_string()).ok_or_else(|| {
+            AdminError::new(Kind::Invalid, format!("`{address}` is not an IP address"))
+                .hint(format!("use `raft.listen` from the node file of {name}, or else its `address`"))
+        })?;
+    let before = replica.connect().redirected(id, &info);
+    if is_here(replica, name) {
+        let place = before.unwrap_or(info.cluster_address);
+        return match place == address {
+            true => {
+                progress.step(format!("{name} already answers at {address}."));
+                Ok(())
+            }
+            false => Err(AdminError::new(Kind::State, format!("{name} answers at {place}, so it has not moved"))
+                .hint("if that machine is a copy, stop it first")),
+        };
+    }
+    progress.step(format!("Calling {name} at {address}..."));
+    replica.connect().redirect(id, &info, Some(&address));
+    let mut why = "no answer in time".to_owned();
+    let found = async {
+        let mut changes = replica.changes(Pace::Normal);
+        while let Err(error) = replica.ask(id, &info).await {
+            why = error.to_string();
+            changes.next().await;
+        }
+    };
+    if tokio::time::timeout(FOUND, found).await.is_err() {
+        replica.connect().redirect(id, &info, before.as_deref());
+        return Err(AdminError::new(Kind::Unreachable, format!("{name} is not at {address}, so nothing was changed"))
+            .because(why)
+            .hint(format!("start {name}, and check the addresses in its node file")));
+    }
+    progress
+        .step(format!("{name} has proved its identity. The cluster records its new addresses when a node is active."));
+    Ok(())
+}
+
+/// Whether an operator has said that the member with this name is at `address`.
+pub(super) fn is_expected_at(replica: &Replica, name: &str, address: &str) -> bool {
+    let mut named = replica.membership().members().into_iter().filter(|(_, info)| info.name == name);
+    named.any(|(id, info)| replica.connect().redirected(id, &info).is_some_and(|to| to == address))
 }
 
 /// Copies the recorded addresses into the membership while this node is active.

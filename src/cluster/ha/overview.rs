@@ -12,6 +12,9 @@ use raft::{PeerStatus, REPORT_FRESH, Replica, ReplicaStatus};
 use std::collections::BTreeMap;
 use std::time::SystemTime;
 
+/// The roles change within this many milliseconds, even if the witness must lead first.
+const ELECTION: u64 = 5_000;
+
 /// The facts of a node that takes part in its cluster. This reads no file, because the disk may hang.
 pub fn of_member(member: &LocalMember, resources: Resources) -> Facts {
     let replica = &member.replica;
@@ -23,11 +26,15 @@ pub fn of_member(member: &LocalMember, resources: Resources) -> Facts {
     let vip_held = !member.health.holding.borrow().held.is_empty();
     let conflict = member.conflict.lock().as_ref().map(|conflict| (conflict.name.clone(), conflict.yields));
     let stranded = member.stranded.lock().clone();
+    let now = (member.clock)();
+    let changing_since = judged.active.is_none().then(|| member.health.unserved_since.lock().unwrap_or(now));
     Facts {
         epoch: member.identity.file.epoch_counter,
         details: details(replica, &state, resources),
         leader: role.leader,
-        changing_since: judged.active.is_none().then(|| millis(role.since)),
+        changing_since,
+        overdue: changing_since.is_some_and(|since| since.plus(ELECTION) < now),
+        moves: state.unconfirmed_moves().next().is_some(),
         judged,
         vip_held,
         failed_actions: member.failed.all(),
@@ -58,6 +65,8 @@ fn in_mode(mode: Mode, config: &Config, state: &State) -> Facts {
         details: BTreeMap::new(),
         leader: None,
         changing_since: None,
+        overdue: false,
+        moves: false,
         vip: state.settings().vip.clone(),
         vip_held: false,
         sync_enabled: !state.settings().central_url.is_empty(),

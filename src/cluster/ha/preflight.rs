@@ -2,6 +2,7 @@
 
 use super::facts::node_info;
 use super::member::LocalMember;
+use super::probe::{answers_as_a_product, peer_connector};
 use CheckResult::{Failed, Passed, Warning};
 use config::{Config, NodeRole, VipDriver};
 use license::Member;
@@ -66,7 +67,8 @@ pub(super) async fn preflight(local: &LocalMember, request: &Deploy, joined: &[M
         voter_checks(local, &here, member).await.into_iter().for_each(&mut tell);
     }
     let own = SocketAddr::new(local.config.address, local.config.admin.listen.port());
-    let there = Preflight { reach: vec![local.config.raft.listen, own], ..here };
+    let product = SocketAddr::new(local.config.address, local.config.https.product.port());
+    let there = Preflight { reach: vec![local.config.raft.listen, own, product], ..here };
     for member in joined {
         member_checks(local, &there, member).await.into_iter().for_each(&mut tell);
     }
@@ -135,10 +137,29 @@ async fn member_checks(local: &LocalMember, there: &Preflight, member: &Member) 
         found.push(check(format!("health of {name}"), Failed, trouble));
     }
     match ask_member(local, there, member).await {
-        Ok(more) => found.extend(more),
+        Ok(mut more) if more.len() >= there.reach.len() => {
+            // The checks come in the order of the addresses. The last one is the product port of this node.
+            let reaches_us = more.remove(there.reach.len() - 1).result() == Passed;
+            found.extend(more);
+            if let Some(address) = report.probing.and_then(|probing| probing.product) {
+                found.push(product_port(name, address, reaches_us).await);
+            }
+        }
+        Ok(_) => found.push(check(format!("ask {name}"), Failed, "its answer lacks checks")),
         Err(why) => found.push(check(format!("ask {name}"), Failed, why)),
     }
     found
+}
+
+/// Asks a data node as a product would. If it does not reach this node either, a firewall may separate only the nodes.
+async fn product_port(name: &str, address: SocketAddr, reaches_us: bool) -> Check {
+    let answer = async { answers_as_a_product(&peer_connector().map_err(|e| e.to_string())?, address, REACH).await };
+    let (result, detail) = match answer.await {
+        Ok(()) => (Passed, format!("{address} answers")),
+        Err(why) if reaches_us => (Failed, format!("{why}; open this port in the firewall of {name}")),
+        Err(why) => (Warning, format!("cannot be checked: {why}, and {name} does not reach this port here either")),
+    };
+    check(format!("products to {name}"), result, detail)
 }
 
 /// Whether a data node that already votes could take the address.

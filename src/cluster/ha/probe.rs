@@ -2,6 +2,7 @@
 
 use super::health::Health;
 use super::identity::NodeIdentity;
+use config::{Config, VipDriver};
 use license::State;
 use pki::{PkiError, tls};
 use raft::Replica;
@@ -11,7 +12,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::TcpSocket;
+use tokio::net::{TcpSocket, TcpStream};
 use tokio::runtime::Handle;
 use tokio_rustls::TlsConnector;
 
@@ -19,14 +20,43 @@ use tokio_rustls::TlsConnector;
 const PROBE_EVERY: Duration = Duration::from_secs(1);
 const PROBE_PATIENCE: Duration = Duration::from_secs(2);
 const PROBES: u32 = 3;
+/// The timeout for the probe of another node: three round trips to another continent.
+pub(super) const PEER_PATIENCE: Duration = Duration::from_millis(800);
+/// If a node needs this long to answer itself, probes of other nodes may time out.
+const SLOW: Duration = Duration::from_millis(300);
+/// It then counts as busy until their failures have left the reports.
+const BUSY_FOR: Duration = Duration::from_secs(5);
+
+/// How long the network may need to follow the virtual address. The API of a cloud is slow.
+pub(super) const fn time_to_move(config: &Config) -> Duration {
+    if matches!(config.vip.driver, VipDriver::Hook { .. }) { Duration::from_secs(30) } else { Duration::ZERO }
+}
 
 /// Checks this node's own port. On the virtual address, while it is held, it checks whether licenses are served.
 /// Otherwise it checks whether `own` answers, so that a standby that could not serve is known before it is needed.
-pub async fn watch_own_port(replica: &Replica, identity: &NodeIdentity, health: &Health, own: SocketAddr) {
+/// It also tells the other nodes where to probe this one.
+pub async fn watch_own_port(
+    replica: &Replica,
+    identity: &NodeIdentity,
+    health: &Health,
+    config: &Config,
+    own: SocketAddr,
+) {
     let held = || health.holding.borrow().held.first().copied();
+    let mut holding = health.holding.subscribe();
     let mut failures = 0;
+    let mut load = Load::begin();
+    let mut busy_at = None;
+    let mut held_since = None;
     loop {
         let vip = held();
+        let began = Instant::now();
+        held_since = vip.and(held_since.or(Some(began)));
+        let settled = held_since.is_some_and(|since| since.elapsed() >= time_to_move(config));
+        health.publish(replica, |probing| {
+            probing.product = Some(own).filter(|own| own.ip() == config.address);
+            probing.virtual_address = vip.filter(|_| settled).map(|vip| SocketAddr::new(vip, own.port()));
+        });
         let answers = match connector(identity, &replica.ledger().state()) {
             Ok(connector) => answers(&connector, own, vip).await,
             Err(error) => {
@@ -40,8 +70,50 @@ pub async fn watch_own_port(replica: &Replica, identity: &NodeIdentity, health: 
         if std::mem::replace(&mut *health.silent.lock(), trouble.clone()) != trouble {
             replica.announce_change();
         }
-        tokio::time::sleep(PROBE_EVERY).await;
+        if began.elapsed() > SLOW || (load.began.elapsed() >= PROBE_EVERY && load.is_high()) {
+            busy_at = Some(Instant::now());
+        }
+        health.publish(replica, |probing| probing.busy = busy_at.is_some_and(|at| at.elapsed() < BUSY_FOR));
+        load = Load::begin();
+        let moved = async { holding.wait_for(|holding| holding.held.first() != vip.as_ref()).await.is_ok() };
+        tokio::time::timeout(PROBE_EVERY, moved).await.unwrap_or_default();
     }
+}
+
+/// The client for the probes of other nodes. It checks no certificate: a witness does not know the issuer, and the
+/// certificate may name only the virtual address.
+///
+/// # Errors
+/// See [`tls::probe_client`].
+pub fn peer_connector() -> Result<TlsConnector, PkiError> {
+    Ok(TlsConnector::from(Arc::new(tls::probe_client()?)))
+}
+
+/// Whether a product port gives any answer over TLS. A standby answers too.
+pub(super) async fn answers_as_a_product(
+    connector: &TlsConnector,
+    address: SocketAddr,
+    patience: Duration,
+) -> Result<(), String> {
+    in_time(address, patience, ready(connector, address, None)).await
+}
+
+pub(super) async fn connects(address: SocketAddr) -> Result<(), String> {
+    in_time(address, PEER_PATIENCE, TcpStream::connect(address)).await
+}
+
+/// The reason has few forms, because each new one is a new failed action.
+async fn in_time<T>(
+    address: SocketAddr,
+    patience: Duration,
+    probe: impl Future<Output = std::io::Result<T>>,
+) -> Result<(), String> {
+    let what = match tokio::time::timeout(patience, probe).await {
+        Ok(Ok(_)) => return Ok(()),
+        Ok(Err(error)) if error.kind() == ErrorKind::ConnectionRefused => "refuses connections",
+        Ok(Err(_)) | Err(_) => "does not answer",
+    };
+    Err(format!("{} port {} {what}", address.ip(), address.port()))
 }
 
 async fn answers(connector: &TlsConnector, own: SocketAddr, held: Option<IpAddr>) -> bool {

@@ -44,7 +44,12 @@ pub fn set_aside(data_dir: &Path, now: Millis, why: &str) -> io::Result<Option<P
     set_some_aside(data_dir, now, why, |_| true)
 }
 
-fn set_some_aside(data_dir: &Path, now: Millis, why: &str, some: fn(&Path) -> bool) -> io::Result<Option<PathBuf>> {
+pub(super) fn set_some_aside(
+    data_dir: &Path,
+    now: Millis,
+    why: &str,
+    some: fn(&Path) -> bool,
+) -> io::Result<Option<PathBuf>> {
     let keep = data_dir.join(FOLDER);
     let unfinished = named(&keep, UNFINISHED)?;
     let entries: Vec<PathBuf> = entries(data_dir)?.into_iter().filter(|path| *path != keep && some(path)).collect();

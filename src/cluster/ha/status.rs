@@ -15,6 +15,7 @@ use std::collections::BTreeMap;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mode {
     Uninitialised,
+    Starting,
     Stopped,
     Retired,
     Running,
@@ -60,6 +61,10 @@ pub struct Facts {
     pub leader: Option<u64>,
     /// Since when no node serves.
     pub changing_since: Option<Millis>,
+    /// Whether that is longer than an election takes.
+    pub overdue: bool,
+    /// Whether a node has moved lately. Then others may have moved, too.
+    pub moves: bool,
     pub vip: Vec<String>,
     pub vip_held: bool,
     pub sync_enabled: bool,
@@ -101,7 +106,7 @@ pub fn derive(facts: &Facts) -> ClusterStatus {
         failed_actions: facts.failed_actions.clone(),
         nodes,
         daemons: daemons(facts),
-        changing_since: facts.changing_since.filter(|_| running && changing(judged)),
+        changing_since: facts.changing_since.filter(|_| running && changing(judged) && !facts.overdue),
         conflict: facts.conflict.iter().flat_map(|(other, _)| [facts.this_node.clone(), other.clone()]).collect(),
     };
     status.verdict = super::verdict::verdict(facts, &status);
@@ -117,6 +122,7 @@ fn cluster_state(facts: &Facts) -> ClusterState {
     let judged = &facts.judged;
     match facts.mode {
         Mode::Uninitialised => return ClusterState::Uninitialised,
+        Mode::Starting => return ClusterState::Starting,
         Mode::Stopped => return ClusterState::Stopped,
         Mode::Retired => return ClusterState::Retired,
         Mode::Running => {}
@@ -162,7 +168,7 @@ fn node_status(facts: &Facts, m: &judge::Member) -> NodeStatus {
         role,
         replication,
         state,
-        trouble: m.trouble.clone().filter(|_| m.here),
+        trouble: m.trouble.clone().filter(|_| m.here).or_else(|| judged.unreached(m)),
         version: report.version,
         last_contact_ms: m.here.then_some(report.contact_ms),
         log_term: report.term,

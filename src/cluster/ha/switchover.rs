@@ -1,19 +1,22 @@
 //! The planned change of the active node, and the measurement of the interruption for clients.
 
-use super::commands::internal;
+use super::commands::{internal, note_operation};
+use super::deploy::FIRST_PROBE;
 use super::facts::{look, whole_ms};
-use super::judge::{Facts, Member};
+use super::judge::{Facts, Member, Reach};
 use super::member::LocalMember;
-use super::probe::{connector, ready};
+use super::probe::{connector, ready, time_to_move};
 use net::{AdminError, Kind};
 use operations::Progress;
+use proto::admin::cluster_client::ClusterClient;
+use proto::admin::switchover_reply::Reply;
 use proto::admin::{Check, CheckResult, SwitchoverReport, SwitchoverRequest};
-use raft::Pace;
+use raft::{Outcome, Pace, Target};
 use std::net::{IpAddr, SocketAddr};
 use std::time::{Duration, Instant};
 
 /// The new active node answers within a second. After this timeout, there is a problem.
-const GAP_PATIENCE: Duration = Duration::from_secs(10);
+const GAP_PATIENCE: Duration = Duration::from_secs(5);
 /// The time between two checks of the virtual address, and so the precision of the measurement.
 const GAP_STEP: Duration = Duration::from_millis(2);
 /// The timeout of one check, because the address may accept connections without answering.
@@ -38,12 +41,13 @@ pub async fn switchover(
     if request.dry_run {
         return Ok(None);
     }
-    if let Some(why) = facts.unfit(&target) {
+    if let Some(why) = objection(&facts, &target) {
         return Err(AdminError::new(Kind::ClusterState, format!("{} cannot take over now", target.name))
             .because(format!("it {why}"))
             .hint("fix the problems that the checks show, then try again"));
     }
     progress.step(format!("Switching over to {}...", target.name));
+    note_operation(local, progress, &format!("a switchover to {}", target.name)).await;
     let began = Instant::now();
     let handed = local.replica.transfer_to(target.id, local.health.address_released()).await;
     let gap = handed.map_err(|e| {
@@ -52,18 +56,70 @@ pub async fn switchover(
             .command("ha status")
             .then(" shows the active node, and the state of that node")
     })?;
-    let gap = match clients_gap(local, began).await? {
-        Some(seen) => seen,
+    let gap = match virtual_address(local).filter(|_| can_check(&facts, &target)) {
         None => gap,
+        Some(address) => match clients_gap(local, address, began).await? {
+            Some(seen) => seen,
+            None => return Err(go_back(local, &target.name, address, progress).await),
+        },
     };
     let gap_ms = whole_ms(gap);
     Ok(Some(SwitchoverReport { from: local.identity.file.name.clone(), to: target.name, gap_ms }))
 }
 
+/// Why `target` must not take over. The text follows its name.
+fn objection(facts: &Facts, target: &Member) -> Option<String> {
+    facts.unfit(target).or_else(|| facts.doubt(target))
+}
+
+/// False if a firewall between the nodes hides the virtual address even now. Then silence after the switchover means
+/// nothing.
+fn can_check(facts: &Facts, target: &Member) -> bool {
+    let seen = facts.this().and_then(|this| facts.seen(this, Target::VirtualAddress));
+    matches!(seen, Some(Outcome::Answers | Outcome::Wavers)) || !matches!(facts.reach(target), Reach::Unknown(_))
+}
+
+/// Takes the service back from a node that does not answer products. Returns the error of the switchover.
+async fn go_back(local: &LocalMember, other: &str, address: SocketAddr, progress: &Progress) -> AdminError {
+    let name = &local.identity.file.name;
+    let silent = format!("{} port {} did not answer", address.ip(), address.port());
+    progress.step(format!("{silent}. Switching back to {name}..."));
+    // The other node may have noticed it first.
+    let asked = if local.replica.serves() { Ok(()) } else { ask_back(local, progress).await.map(drop) };
+    let error = |what: String| AdminError::new(Kind::ClusterState, what);
+    match asked {
+        Err(failed) if !local.replica.serves() => error(format!("{other} does not serve, and did not switch back"))
+            .because(format!("{silent}; {failed}"))
+            .run(format!("ha switchover --to {name}"))
+            .then(format!(" on {other}")),
+        _ => error(format!("{other} did not serve, so {name} is active again"))
+            .because(silent)
+            .hint(format!("check the public network and the firewall of {other}")),
+    }
+}
+
+/// Asks the active node to switch over to this one.
+pub(super) async fn ask_back(local: &LocalMember, progress: &Progress) -> Result<SwitchoverReport, AdminError> {
+    let refused = |status: tonic::Status| AdminError::new(Kind::ClusterState, status.message().to_owned());
+    let channel = local.active_node().ok_or_else(|| local.not_active())?;
+    let request = SwitchoverRequest { to: local.identity.file.name.clone(), dry_run: false };
+    let asked = ClusterClient::new(channel).switchover(operations::on_behalf(request, progress.actor())).await;
+    let mut replies = asked.map_err(refused)?.into_inner();
+    let mut report = None;
+    while let Some(reply) = replies.message().await.map_err(refused)? {
+        match reply.reply {
+            Some(Reply::Step(step)) => progress.step(step.text),
+            Some(Reply::Report(done)) => report = Some(done),
+            Some(Reply::Check(_)) | None => {}
+        }
+    }
+    report.ok_or_else(|| AdminError::new(Kind::Internal, "the switchover gave no report"))
+}
+
 /// The data node `wanted`, or the best other one. A node that has just come back gets a moment to
 /// report that it has no problem.
 pub(super) async fn settled(local: &LocalMember, wanted: Option<&str>) -> Result<(Facts, Member), AdminError> {
-    let deadline = Instant::now() + SETTLE;
+    let began = Instant::now();
     let mut changes = local.replica.changes(Pace::Prompt);
     loop {
         let facts = look(&local.replica);
@@ -74,13 +130,16 @@ pub(super) async fn settled(local: &LocalMember, wanted: Option<&str>) -> Result
                     .command("ha status")
                     .then(" shows the nodes")
             })?,
-            None => others.into_iter().min_by_key(|m| (facts.unfit(m).is_some(), m.behind, m.id)).ok_or_else(|| {
-                AdminError::new(Kind::ClusterState, "there is no other data node")
-                    .hint("add one")
-                    .with("ha generate-keys")
-            })?,
+            None => others.into_iter().min_by_key(|m| (objection(&facts, m).is_some(), m.behind, m.id)).ok_or_else(
+                || {
+                    AdminError::new(Kind::ClusterState, "there is no other data node")
+                        .hint("add one")
+                        .with("ha generate-keys")
+                },
+            )?,
         };
-        if facts.unfit(target).is_none() || Instant::now() >= deadline {
+        let deadline = began + if facts.reach(target) == Reach::Pending { FIRST_PROBE } else { SETTLE };
+        if objection(&facts, target).is_none() || Instant::now() >= deadline {
             let target = target.clone();
             return Ok((facts, target));
         }
@@ -110,26 +169,27 @@ fn checks(facts: &Facts, target: &Member) -> Vec<Check> {
     ];
     // Otherwise, the other checks have already given the reason.
     if votes && in_sync {
-        let why = facts.unfit(target);
+        let why = objection(facts, target);
         let problem = why.as_ref().map(|why| format!("{name} {why}")).unwrap_or_default();
         checks.push(check("healthy", why.is_none(), format!("{name} reports no problem"), problem));
     }
     checks
 }
 
-/// The time from `began` until the virtual address is ready again. `None` without a virtual address.
-async fn clients_gap(local: &LocalMember, began: Instant) -> Result<Option<Duration>, AdminError> {
-    let state = local.state();
-    let Some(vip) = state.settings().vip.first().and_then(|a| a.parse::<IpAddr>().ok()) else { return Ok(None) };
-    let address = SocketAddr::new(vip, local.config.https.product.port());
-    let connector = connector(&local.identity, &state).map_err(internal)?;
-    while began.elapsed() < GAP_PATIENCE {
-        if matches!(tokio::time::timeout(PROBE_TIMEOUT, ready(&connector, address, None)).await, Ok(Ok(true))) {
+fn virtual_address(local: &LocalMember) -> Option<SocketAddr> {
+    let vip: IpAddr = local.state().settings().vip.first()?.parse().ok()?;
+    Some(SocketAddr::new(vip, local.config.https.product.port()))
+}
+
+/// The time from `began` until another node serves at `address`. `None` if none does.
+async fn clients_gap(local: &LocalMember, address: SocketAddr, began: Instant) -> Result<Option<Duration>, AdminError> {
+    let connector = connector(&local.identity, &local.state()).map_err(internal)?;
+    while began.elapsed() < GAP_PATIENCE + time_to_move(&local.config) && !local.replica.serves() {
+        let answer = tokio::time::timeout(PROBE_TIMEOUT, ready(&connector, address, None)).await;
+        if matches!(answer, Ok(Ok(true))) && !local.replica.serves() {
             return Ok(Some(began.elapsed()));
         }
         tokio::time::sleep(GAP_STEP).await;
     }
-    Err(AdminError::new(Kind::ClusterState, "the new active node does not answer on the virtual address")
-        .hint("check ")
-        .command("ha status"))
+    Ok(None)
 }

@@ -1,10 +1,15 @@
 //! The verdict: one line that describes the status and the next step.
 
-use super::judge::{self, Member};
+use super::judge::{self, Member, Reach};
 use super::status::{Facts, changing};
 use machine::rfc3339;
 use operations::{ClusterState, ClusterStatus};
 use raft::Leaving;
+
+pub(super) const CHECK_PUBLIC: &str = "Check its public network, and that its firewall opens the port for products.";
+pub(super) const CHECK_PRIVATE: &str =
+    "Check the network between the cluster addresses: it may lose large packets (MTU), or be too slow.";
+const NEW_ADDRESS: &str = "If a node has a new address, run `licraft ha set-address NODE ADDRESS`.";
 
 pub(super) fn verdict(facts: &Facts, status: &ClusterStatus) -> String {
     let (judged, this) = (&facts.judged, &facts.this_node);
@@ -39,6 +44,7 @@ pub(super) fn verdict(facts: &Facts, status: &ClusterStatus) -> String {
         ClusterState::Stopped | ClusterState::Retired if facts.older.is_some() => {
             facts.older.clone().unwrap_or_default()
         }
+        ClusterState::Starting => "This node is starting. Check again in a moment.".into(),
         ClusterState::Stopped => match &facts.halted {
             Some(why) => format!(
                 "This node has stopped: {why}. Nothing is deleted. Run `licraft ha remove {this}` on the active node \
@@ -62,49 +68,61 @@ pub(super) fn verdict(facts: &Facts, status: &ClusterStatus) -> String {
         }
         ClusterState::NoQuorum => no_quorum(judged),
         _ if judged.active.is_none() => nobody_serves(facts),
-        ClusterState::Normal => format!("Cluster is normal. {}{}", tolerance(status), safe(judged)),
+        ClusterState::Normal => {
+            format!("Cluster is normal. {}{}{}", tolerance(status), safe(judged), unchecked(judged))
+        }
         ClusterState::Degraded => degraded(facts, status),
     }
 }
 
 fn no_quorum(judged: &judge::Facts) -> String {
     let voters = judged.members.iter().filter(|m| judged.votes(m.id));
-    let (here, off): (Vec<&Member>, Vec<&Member>) = voters.partition(|m| m.here && !m.stuck);
+    let (here, off): (Vec<&Member>, Vec<&Member>) = voters.partition(|m| m.is_able());
     let all = here.len() + off.len();
-    let stuck = off.iter().filter(|m| m.here);
-    let stuck: String = stuck.map(|m| format!(" {} {}.", m.name, what_is_wrong(judged, m))).collect();
-    let promote = match judged.this() {
-        Some(this) if !this.witness && this.replicates => {
-            " If they are lost, run `licraft ha promote` to continue without them."
-        }
-        _ => "",
-    };
-    format!(
-        "No quorum: {} of {all} voters answer and {} are needed, so no licenses are served.{stuck} Start or reconnect \
-         {}.{promote}",
-        here.len(),
-        all / 2 + 1,
-        names(&off)
-    )
+    let (unable, silent): (Vec<&Member>, Vec<&Member>) = off.iter().partition(|m| m.here);
+    let elsewhere = judged.quorum(&silent.iter().map(|m| m.id).collect());
+    let served = if elsewhere { "this node serves no licenses" } else { "no licenses are served" };
+    let mut said =
+        vec![format!("No quorum: {} of {all} voters answer and {} are needed, so {served}.", here.len(), all / 2 + 1)];
+    said.extend(unable.iter().map(|m| format!("{} {}.", m.name, what_is_wrong(judged, m))));
+    said.extend(unable.iter().any(|m| m.starves()).then(|| CHECK_PRIVATE.to_owned()));
+    if elsewhere {
+        said.push(format!("{} may serve without it: check the status there.", names(&silent)));
+    }
+    if !judged.votes(judged.me) && !silent.is_empty() {
+        said.push(format!("{} ran last and may have newer data, so this node cannot start alone.", names(&silent)));
+    }
+    said.extend((!silent.is_empty()).then(|| NEW_ADDRESS.to_owned()));
+    said.push(format!("Start or reconnect {}.", names(&off)));
+    if !silent.is_empty() && judged.this().is_some_and(|this| !this.witness && this.replicates) {
+        said.push("Only if they are off for good, run `licraft ha promote` to continue without them.".into());
+    }
+    said.join(" ")
 }
 
 /// The verdict with a quorum but without an active node.
 fn nobody_serves(facts: &Facts) -> String {
     let judged = &facts.judged;
-    if changing(judged) {
-        let since = facts.changing_since.map_or_else(String::new, |since| format!(" since {}", rfc3339(since)));
-        let silent: Vec<&Member> = judged.others().filter(|m| !m.witness && !m.here && judged.votes(m.id)).collect();
-        let hidden = match silent.is_empty() {
-            true => String::new(),
-            false => {
-                format!(" If this does not change, check whether {} serves: it does not answer here.", names(&silent))
-            }
-        };
-        return format!("Roles are changing: no node is active{since}. Check again in a second.{hidden}");
+    if !changing(judged) {
+        let data = judged.members.iter().filter(|m| !m.witness && !m.retired);
+        let why: Vec<String> = data.filter_map(|m| Some(format!("{} {}", m.name, judged.unfit(m)?))).collect();
+        return format!("No licenses are served, because no data node can serve: {}.", why.join("; "));
     }
-    let data = judged.members.iter().filter(|m| !m.witness && !m.retired);
-    let why: Vec<String> = data.filter_map(|m| Some(format!("{} {}", m.name, judged.unfit(m)?))).collect();
-    format!("No licenses are served, because no data node can serve: {}.", why.join("; "))
+    let since = facts.changing_since.map_or_else(String::new, |since| format!(" since {}", rfc3339(since)));
+    if !facts.overdue {
+        return format!("Roles are changing: no node is active{since}. Check again in a second.");
+    }
+    let silent: Vec<&Member> = judged.others().filter(|m| !m.witness && !m.here && judged.votes(m.id)).collect();
+    let followed = |m: &&&Member| judged.others().any(|other| other.here && other.leader == Some(m.id));
+    let cause = match silent.iter().find(followed) {
+        Some(leader) => format!(
+            "Another node follows {0}, which does not answer here: check the status there. If {0} is off, it ran last \
+             and may have newer data: start it.",
+            leader.name
+        ),
+        None => "Check that each node reaches each other one at its cluster address, in both directions.".to_owned(),
+    };
+    format!("This node has seen no active node{since}, although a majority answers. {cause} {NEW_ADDRESS}")
 }
 
 fn degraded(facts: &Facts, status: &ClusterStatus) -> String {
@@ -122,13 +140,15 @@ fn degraded(facts: &Facts, status: &ClusterStatus) -> String {
     let what: Vec<String> = unwell.iter().map(|m| format!("{} {}", m.name, what_is_wrong(judged, m))).collect();
     let mut todo: Vec<String> = unwell.iter().filter_map(|m| next_step(judged, m)).collect();
     todo.dedup();
+    todo.extend((facts.moves && unwell.iter().any(|m| !m.here)).then(|| NEW_ADDRESS.to_owned()));
     let todo = todo.iter().map(|step| format!(" {step}")).collect::<String>();
-    let active = judged.active.and_then(|id| judged.member(id)).filter(|active| active.trouble.is_some());
-    let served = active.map_or_else(
+    let active = judged.active.and_then(|id| judged.member(id));
+    let served = active.filter(|active| active.trouble.is_some() || judged.unreached(active).is_some()).map_or_else(
         || "licenses are served".to_owned(),
         |active| format!("{} stays active, because no other node can take over", active.name),
     );
-    format!("Cluster is degraded: {}; {served}. {}{}{todo}", what.join("; "), tolerance(status), safe(judged))
+    let promises = tolerance(status) + &safe(judged) + &unchecked(judged);
+    format!("Cluster is degraded: {}; {served}. {promises}{todo}", what.join("; "))
 }
 
 fn what_is_wrong(judged: &judge::Facts, m: &Member) -> String {
@@ -136,11 +156,11 @@ fn what_is_wrong(judged: &judge::Facts, m: &Member) -> String {
         _ if !m.replicates => "has joined".to_owned(),
         _ if !m.here && m.leaving == Leaving::Stops => "is stopped".to_owned(),
         _ if !m.here => "is offline".to_owned(),
-        _ if m.lags() => m.lag(),
         _ => match &m.trouble {
             Some(why) => format!("has a problem: {why}"),
+            None if m.lags() => m.lag(),
             None if !judged.votes_as_wanted(m.id) => "is catching up".to_owned(),
-            None => "is about to stop".to_owned(),
+            None => judged.doubt(m).unwrap_or_else(|| "is about to stop".to_owned()),
         },
     }
 }
@@ -149,6 +169,8 @@ fn what_is_wrong(judged: &judge::Facts, m: &Member) -> String {
 fn next_step(judged: &judge::Facts, m: &Member) -> Option<String> {
     match m {
         _ if !m.replicates && !judged.deployed => Some("Run `licraft ha deploy --vip ADDRESS`.".to_owned()),
+        _ if m.starves() => Some(CHECK_PRIVATE.to_owned()),
+        _ if m.trouble.is_none() && judged.unreached(m).is_some() => Some(format!("{}: {CHECK_PUBLIC}", m.name)),
         _ if m.here || !m.replicates => None,
         _ if m.leaving == Leaving::Stops => Some(format!("Run `licraft ha start` on {}.", m.name)),
         _ => Some(format!("Start {} again.", m.name)),
@@ -166,6 +188,14 @@ fn safe(judged: &judge::Facts) -> String {
     let safe: Vec<&Member> = judged.safe_to_promote().collect();
     let verb = if safe.len() == 1 { "is" } else { "are" };
     if safe.is_empty() { String::new() } else { format!(" {} {verb} in sync and safe to promote.", names(&safe)) }
+}
+
+fn unchecked(judged: &judge::Facts) -> String {
+    let unknown = |m: &Member| match judged.reach(m) {
+        Reach::Unknown(why) => Some(format!(" Whether products reach {} cannot be checked: {why}.", m.name)),
+        _ => None,
+    };
+    judged.members.iter().filter(|m| !m.retired).filter_map(unknown).collect()
 }
 
 fn names(members: &[&Member]) -> String {

@@ -33,6 +33,25 @@ pub fn on_behalf<T>(message: T, actor: &str) -> Request<T> {
     request
 }
 
+/// The event that says who has asked for an operation of the cluster.
+#[must_use]
+pub fn asked_for(actor: &str, what: &str) -> license::Command {
+    let severity = license::Severity::Informational;
+    let message = format!("{actor} asked for {what}.");
+    let event = license::NewEvent { severity, account: None, kind: "cluster-operation".into(), message };
+    license::Command::NoteEvent { event }
+}
+
+/// A stop, for [`asked_for`].
+#[must_use]
+pub fn a_stop_of(node: &str, all: bool) -> String {
+    format!("a stop of {}", if all { "all nodes" } else { node })
+}
+
+fn not_built() -> AdminError {
+    AdminError::new(net::Kind::NotBuilt, "this node does not have this operation")
+}
+
 /// The operations of the cluster. Each error contains the reason and the next step. Its [`net::Kind`] gives the exit
 /// code.
 #[async_trait]
@@ -68,6 +87,22 @@ pub trait ClusterControl: Send + Sync + 'static {
     /// Hands over, then stops this node. With `force`, it stops even if no other node can take over. Reports `Stopping
     /// Cluster (vip)...` and `Stopping Cluster (raft)...`. The node stays stopped after a restart.
     async fn stop(&self, force: bool, progress: Progress) -> Result<(), AdminError>;
+
+    /// Stops all nodes without a change of the voters, so that any majority can start the cluster again. With `force`,
+    /// nodes that do not answer are left out.
+    async fn stop_all(&self, _force: bool, _progress: Progress) -> Result<(), AdminError> {
+        Err(not_built())
+    }
+
+    /// The part of this node in [`Self::stop_all`].
+    async fn stop_as_voter(&self, _progress: Progress) -> Result<(), AdminError> {
+        Err(not_built())
+    }
+
+    /// Connects to a member at another cluster address, until the cluster has recorded its new addresses.
+    async fn set_address(&self, _node: String, _address: String, _progress: Progress) -> Result<(), AdminError> {
+        Err(not_built())
+    }
 
     /// Starts the node after [`Self::stop`]. Reports `Starting Cluster (raft)...` and `Starting Cluster (vip)...`.
     async fn start(&self, progress: Progress) -> Result<(), AdminError>;
@@ -169,7 +204,7 @@ pub struct NodeDigest {
 
 /// Reports the progress of an operation to the caller. The operation continues even if the caller disconnects.
 #[derive(Clone, Debug)]
-pub struct Progress(mpsc::UnboundedSender<Told>);
+pub struct Progress(mpsc::UnboundedSender<Told>, String);
 
 /// A progress report.
 #[derive(Clone, Debug)]
@@ -183,7 +218,18 @@ impl Progress {
     #[must_use]
     pub fn channel() -> (Self, mpsc::UnboundedReceiver<Told>) {
         let (tx, rx) = mpsc::unbounded_channel();
-        (Self(tx), rx)
+        (Self(tx, license::UPKEEP.to_owned()), rx)
+    }
+
+    /// Names the caller, for events.
+    #[must_use]
+    pub fn by(self, actor: impl Into<String>) -> Self {
+        Self(self.0, actor.into())
+    }
+
+    #[must_use]
+    pub fn actor(&self) -> &str {
+        &self.1
     }
 
     /// Reports the next step, in words for people: `Starting Cluster (raft)...`.

@@ -56,6 +56,8 @@ pub enum ClusterState {
     Standalone,
     Retired,
     Uninitialised,
+    /// The node opens its data, or changes to other data.
+    Starting,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]

@@ -11,6 +11,7 @@ impl From<ClusterStatus> for pb::ClusterStatus {
                 ClusterState::Normal => pb::ClusterState::Normal,
                 ClusterState::Degraded => pb::ClusterState::Degraded,
                 ClusterState::NoQuorum => pb::ClusterState::NoQuorum,
+                ClusterState::Starting => pb::ClusterState::Starting,
                 ClusterState::Stopped => pb::ClusterState::Stopped,
                 ClusterState::Standalone => pb::ClusterState::Standalone,
                 ClusterState::Retired => pb::ClusterState::Retired,
@@ -46,6 +47,7 @@ impl From<pb::ClusterStatus> for ClusterStatus {
                 // An unknown state from a newer node counts as degraded.
                 pb::ClusterState::Degraded | pb::ClusterState::Unspecified => ClusterState::Degraded,
                 pb::ClusterState::NoQuorum => ClusterState::NoQuorum,
+                pb::ClusterState::Starting => ClusterState::Starting,
                 pb::ClusterState::Stopped => ClusterState::Stopped,
                 pb::ClusterState::Standalone => ClusterState::Standalone,
                 pb::ClusterState::Retired => ClusterState::Retired,

@@ -47,6 +47,8 @@ pub struct GrpcConnect {
     /// The address of each node in the newest membership. openraft keeps its clients when an address changes, so they
     /// read it here whenever they connect.
     addresses: Mutex<HashMap<u64, Arc<Mutex<String>>>>,
+    /// See [`Connect::redirect`]. The keys are the nodes and their addresses in the membership.
+    redirects: Mutex<HashMap<(u64, String), String>>,
 }
 
 impl GrpcConnect {
@@ -59,6 +61,7 @@ impl GrpcConnect {
             runtime: Handle::current(),
             channels: Mutex::default(),
             addresses: Mutex::default(),
+            redirects: Mutex::default(),
         }
     }
 
@@ -89,11 +92,24 @@ impl GrpcConnect {
 
 impl Connect for GrpcConnect {
     fn peer(&self, id: u64, node: &NodeInfo, lane: Lane) -> Arc<dyn Peer> {
-        let channel = self.channel(id, &node.cluster_address, lane);
+        let channel = self.channel(id, self.redirected(id, node).as_ref().unwrap_or(&node.cluster_address), lane);
         let client = RaftClient::new(channel)
             .max_decoding_message_size(MAX_MESSAGE_BYTES)
             .max_encoding_message_size(MAX_MESSAGE_BYTES);
         Arc::new(GrpcPeer { client, header: Header { to: id, ..self.identity.clone() } })
+    }
+
+    fn redirect(&self, id: u64, node: &NodeInfo, to: Option<&str>) {
+        let key = (id, node.cluster_address.clone());
+        match to {
+            Some(to) => self.redirects.lock().insert(key, to.to_owned()),
+            None => self.redirects.lock().remove(&key),
+        };
+        self.channel(id, to.unwrap_or(&node.cluster_address), Lane::Main);
+    }
+
+    fn redirected(&self, id: u64, node: &NodeInfo) -> Option<String> {
+        self.redirects.lock().get(&(id, node.cluster_address.clone())).cloned()
     }
 }
 

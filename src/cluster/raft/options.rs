@@ -3,6 +3,7 @@
 use super::branch::Split;
 use super::config::Timings;
 use super::peer::{Connect, Header, Leaving};
+use super::probing::Probing;
 use license::BatchAuth;
 use machine::Resources;
 use machine::{Clock, wall_clock};
@@ -38,6 +39,8 @@ pub struct ReplicaOptions {
     pub leaving: Arc<dyn Fn() -> Leaving + Send + Sync>,
     /// The free resources of the machine. The other nodes show them on their pages.
     pub resources: Arc<dyn Fn() -> Option<Resources> + Send + Sync>,
+    /// Where this node can be probed, and what it has seen of the others.
+    pub probing: Arc<dyn Fn() -> Option<Probing> + Send + Sync>,
 }
 
 impl ReplicaOptions {
@@ -58,6 +61,7 @@ impl ReplicaOptions {
             trouble: Arc::new(|| None),
             leaving: Arc::new(Leaving::default),
             resources: Arc::new(|| None),
+            probing: Arc::new(|| None),
         }
     }
 

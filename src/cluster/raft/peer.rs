@@ -3,6 +3,7 @@
 use super::branch::Branch;
 use super::config::Timings;
 use super::fact::SealedFact;
+use super::probing::Probing;
 use super::removal::Removal;
 use license::Millis;
 use machine::Resources;
@@ -127,6 +128,8 @@ pub struct NodeReport {
     pub digests: Vec<(u64, [u8; 32])>,
     /// The keys with which the members have joined, from its records.
     pub keys: Vec<(u64, [u8; 32])>,
+    /// `None` from a version without probes.
+    pub probing: Option<Probing>,
 }
 
 #[async_trait::async_trait]
@@ -158,4 +161,10 @@ pub enum Lane {
 /// Creates peers. Calls never block. If a peer does not exist, its calls return errors.
 pub trait Connect: Send + Sync + 'static {
     fn peer(&self, id: u64, node: &NodeInfo, lane: Lane) -> Arc<dyn Peer>;
+    /// Connects to `to` instead, for as long as the membership has `node`. `None` ends this.
+    fn redirect(&self, _id: u64, _node: &NodeInfo, _to: Option<&str>) {}
+    /// The address that replaces the one of `node`.
+    fn redirected(&self, _id: u64, _node: &NodeInfo) -> Option<String> {
+        None
+    }
 }

@@ -5,6 +5,7 @@ use super::changes::{Changes, Pace};
 use super::clock::CLOCK_TOLERANCE_MS;
 use super::fact::SealedFact;
 use super::peer::{Connect, Lane, NodeReport, Peer, PeerError, Refusal};
+use super::probing::Probing;
 use super::removal::Removal;
 use arc_swap::ArcSwap;
 use license::Millis;
@@ -13,7 +14,7 @@ use parking_lot::RwLock;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
-use store::NodeInfo;
+use store::{LogId, NodeInfo};
 use tokio::sync::watch;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
@@ -25,6 +26,10 @@ const ASK_EVERY: Duration = Duration::from_millis(500);
 pub const REPORT_FRESH: Duration = Duration::from_millis(1_500);
 /// After this time without an answer, the clock of a peer no longer counts.
 const CLOCK_FRESH: Duration = Duration::from_secs(60);
+/// After this time, the reports that have arrived are announced without waiting for the others.
+const SLOW_ROUND: Duration = Duration::from_millis(100);
+/// A node that lacks an entry for this long is late. That is more than a stalled stream needs to start again.
+const LATE: Duration = Duration::from_secs(3);
 
 /// The last known data of a peer.
 #[derive(Clone, Debug)]
@@ -109,12 +114,14 @@ pub struct Peers {
     views: RwLock<BTreeMap<u64, PeerView>>,
     /// Stored separately, so that time stamps need no lock.
     clocks: ArcSwap<Vec<PeerClock>>,
+    /// For each node that is behind, this one too: an entry that it lacks, and since when.
+    lacking: RwLock<BTreeMap<u64, (Option<LogId>, Instant)>>,
     changes: watch::Sender<()>,
 }
 
 impl Peers {
     pub(super) fn new(changes: watch::Sender<()>) -> Arc<Self> {
-        Arc::new(Self { views: RwLock::default(), clocks: ArcSwap::default(), changes })
+        Arc::new(Self { views: RwLock::default(), clocks: ArcSwap::default(), lacking: RwLock::default(), changes })
     }
 
     /// A copy of the present data.
@@ -141,6 +148,30 @@ impl Peers {
         self.views.read().values().filter_map(PeerView::fresh).any(|report| report.serving)
     }
 
+    pub(super) fn probing_of_data_nodes(&self) -> Vec<(u64, Probing)> {
+        let views = self.views.read();
+        let data = views.iter().filter(|(_, view)| !view.info.witness);
+        data.filter_map(|(id, view)| Some((*id, view.fresh()?.probing.clone()?))).collect()
+    }
+
+    /// For how long a node that answers has lacked an entry that another one has, if this is too long.
+    pub(super) fn late(&self, node: u64) -> Option<Duration> {
+        self.lacking.read().get(&node).map(|(_, since)| since.elapsed()).filter(|lag| *lag >= LATE)
+    }
+
+    /// `own` is the id of this node and its last entry.
+    fn note_lags(&self, own: (u64, Option<LogId>)) {
+        let mut has: BTreeMap<_, _> =
+            self.views.read().iter().filter_map(|(id, view)| Some((*id, view.fresh()?.last_log))).collect();
+        has.extend([own]);
+        let newest = has.values().copied().max().flatten();
+        let mut lacking = self.lacking.write();
+        lacking.retain(|id, (entry, _)| *entry <= newest && has.get(id).is_none_or(|has| has < entry));
+        for (id, _) in has.into_iter().filter(|(_, has)| *has < newest) {
+            lacking.entry(id).or_insert((newest, Instant::now()));
+        }
+    }
+
     fn note_clocks(&self) {
         let views = self.views.read();
         let clock = |view: &PeerView| {
@@ -158,6 +189,7 @@ impl Peers {
         connect: Arc<dyn Connect>,
         clock: Clock,
         members: impl Fn() -> BTreeMap<u64, NodeInfo> + Send + Sync + 'static,
+        own: impl Fn() -> (u64, Option<LogId>) + Send + 'static,
         stop: CancellationToken,
     ) {
         let mut handles: BTreeMap<u64, (NodeInfo, Arc<dyn Peer>)> = BTreeMap::new();
@@ -169,10 +201,19 @@ impl Peers {
                 handles.entry(id).or_insert_with(|| (info.clone(), connect.peer(id, &info, Lane::Main)));
             }
             let questions = handles.iter().map(|(id, (info, peer))| self.ask_one(*id, info, peer, &clock));
+            // Each announcement wakes all tasks, so a quick round makes only one.
+            let meanwhile = async {
+                loop {
+                    tokio::time::sleep(SLOW_ROUND).await;
+                    self.changes.send_replace(());
+                }
+            };
             tokio::select! {
                 _ = futures::future::join_all(questions) => self.note_clocks(),
+                () = meanwhile => {}
                 () = stop.cancelled() => return,
             }
+            self.note_lags(own());
             self.changes.send_replace(());
             // Ask a new member at once.
             let joined = async {
@@ -227,7 +268,5 @@ impl Peers {
             }
             Err(_) => view.trouble = Some("no answer in time".to_owned()),
         }
-        // The round may still wait for a peer that does not answer.
-        self.changes.send_replace(());
     }
 }

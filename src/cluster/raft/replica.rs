@@ -16,6 +16,7 @@ use super::options::{ReplicaError, ReplicaOptions, Transport};
 use super::parts::{StoreParts, StoreView};
 use super::peer::{Connect, Lane, NodeReport, PeerError};
 use super::peers::{PeerView, Peers};
+use super::probing::Probing;
 use super::proposer::{Proposer, ProposerLedger, ProposerParts, ProposerStats};
 use super::removal::Removal;
 use super::role::{RoleState, watch_role};
@@ -212,7 +213,9 @@ impl Replica {
         let (proposer, peers) = (self.proposer.clone(), self.peers.clone());
         self.tasks.spawn(data_version::raise(proposer, peers, me, ids, self.stop.clone()));
         let clock = self.options.clock.clone();
-        let asking = self.peers.clone().ask(connect, clock, others, self.stop.clone());
+        let core = self.core.clone();
+        let own = move || (me, core.last_log());
+        let asking = self.peers.clone().ask(connect, clock, others, own, self.stop.clone());
         self.tasks.spawn(asking);
         let (core, timings, stop) = (self.core.clone(), self.options.timings, self.stop.clone());
         let learnt = until_learnt(self.core.clone()).map(|_| ());
@@ -319,6 +322,12 @@ impl Replica {
         Ok((answer.report, answer.clock_offset_ms))
     }
 
+    /// How this replica connects to the others.
+    #[must_use]
+    pub fn connect(&self) -> &dyn Connect {
+        &*self.connect
+    }
+
     /// The receiving side, for transports inside one process.
     #[must_use]
     pub fn inbound(&self) -> Arc<Inbound> {
@@ -374,6 +383,12 @@ impl Replica {
         self.peers.views().values().filter_map(PeerView::fresh).cloned().collect()
     }
 
+    /// What the other data nodes report now about probes.
+    #[must_use]
+    pub fn probing_of_data_nodes(&self) -> Vec<(u64, Probing)> {
+        self.peers.probing_of_data_nodes()
+    }
+
     /// The status of this replica and its peers.
     #[must_use]
     pub fn status(&self) -> ReplicaStatus {
@@ -393,6 +408,7 @@ impl Replica {
             serving: self.serves(),
             draining: self.guard.draining(),
             stuck: stalled(&self.guard).is_some(),
+            late: self.peers.late(me),
             trouble: trouble(&metrics, &self.guard, &self.options, &self.peers),
             peers: peer_statuses(&metrics, &self.peers, me),
         }
@@ -572,6 +588,7 @@ fn reporter(
             stuck: stalled(&guard).is_some(),
             trouble: trouble(&metrics, &guard, &options, &peers),
             digests: view.digests(),
+            probing: (options.probing)(),
             keys: view.state().members().filter(|m| !m.is_retired()).map(|m| (m.node_id, m.key_hash)).collect(),
         }
     })

@@ -3,10 +3,10 @@
 use super::core::Metrics;
 use super::peer::Leaving;
 use super::peers::{PeerView, Peers};
+use super::probing::Probing;
 use super::role::RoleState;
 use machine::Resources;
 use openraft::Instant as _;
-use std::collections::BTreeMap;
 use std::fmt;
 use std::time::{Duration, SystemTime};
 use store::{LogId, NodeInfo};
@@ -67,6 +67,12 @@ pub struct PeerStatus {
     /// The problem that it reports.
     pub own_trouble: Option<String>,
     pub digests: Vec<(u64, [u8; 32])>,
+    /// For how long it has lacked an entry, if this is too long.
+    pub late: Option<Duration>,
+    /// The leader that it follows.
+    pub leader: Option<u64>,
+    /// From a present report only.
+    pub probing: Option<Probing>,
 }
 
 /// The status of this replica.
@@ -86,6 +92,8 @@ pub struct ReplicaStatus {
     pub draining: bool,
     /// It acknowledges nothing, because its disk completes no sync.
     pub stuck: bool,
+    /// See [`PeerStatus::late`].
+    pub late: Option<Duration>,
     /// Why Raft or the store has stopped.
     pub trouble: Option<String>,
     pub peers: Vec<PeerStatus>,
@@ -95,17 +103,19 @@ pub(super) fn peer_statuses(metrics: &Metrics, peers: &Peers, me: u64) -> Vec<Pe
     let views = peers.views();
     let voters: Vec<u64> = metrics.membership_config.voter_ids().collect();
     let others = metrics.membership_config.nodes().filter(|(id, _)| **id != me);
-    others.map(|(id, info)| peer_status(metrics, &views, *id, info, voters.contains(id))).collect()
+    others
+        .map(|(id, info)| peer_status(metrics, views.get(id), *id, info, voters.contains(id), peers.late(*id)))
+        .collect()
 }
 
 fn peer_status(
     metrics: &Metrics,
-    views: &BTreeMap<u64, PeerView>,
+    view: Option<&PeerView>,
     node_id: u64,
     info: &NodeInfo,
     voter: bool,
+    late: Option<Duration>,
 ) -> PeerStatus {
-    let view = views.get(&node_id);
     let report = view.and_then(|v| v.report.as_ref());
     let matched = metrics.replication.as_ref().and_then(|r| r.get(&node_id).copied().flatten());
     let acked = metrics.heartbeat.as_ref().and_then(|h| h.get(&node_id).copied().flatten());
@@ -143,6 +153,9 @@ fn peer_status(
         resources: report.and_then(|(r, _)| r.resources),
         trouble: view.and_then(|v| v.trouble.clone()).or_else(|| own_trouble.clone()),
         own_trouble,
+        late,
+        leader: report.and_then(|(r, _)| r.leader),
+        probing: view.and_then(PeerView::fresh).and_then(|r| r.probing.clone()),
         digests: report.map(|(r, _)| r.digests.clone()).unwrap_or_default(),
     }
 }

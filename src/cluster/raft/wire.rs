@@ -241,6 +241,7 @@ pub(super) fn report_to_pb(report: NodeReport) -> pb::StatusReply {
             .collect(),
         keys: report.keys.into_iter().map(|(node, hash)| pb::MemberKey { node, hash: hash.to_vec().into() }).collect(),
         serving: report.serving,
+        probing: report.probing.map(Into::into),
         leaving: match report.leaving {
             Leaving::Stays => pb::Leaving::Stays,
             Leaving::Stops => pb::Leaving::Stops,
@@ -278,6 +279,7 @@ pub(super) fn report_from_pb(reply: pb::StatusReply) -> Result<NodeReport, PeerE
         voter: reply.voter,
         stuck: reply.stuck,
         serving: reply.serving,
+        probing: reply.probing.map(Into::into),
         leaving,
         trouble: (!reply.trouble.is_empty()).then_some(reply.trouble),
         digests: need(reply.digests.into_iter().map(digest).collect(), "a digest")?,

@@ -2,7 +2,7 @@
 
 use super::arp::{self, Mac};
 use super::probe;
-use super::rtnetlink::{Link, Rtnetlink};
+use super::rtnetlink::{Assigned, Link, Rtnetlink};
 use super::subnet::Subnet;
 use std::io;
 use std::net::IpAddr;
@@ -30,9 +30,7 @@ pub fn usable(wanted: Option<&str>, own: IpAddr, address: IpAddr, ours: bool) ->
     let link = find(&mut kernel, wanted, Some(own))?;
     is_up(&link).map_err(|e| io::Error::other(format!("{e}; bring it up, or set another as `vip.interface`")))?;
     let all = kernel.addresses()?;
-    let mut subnets: Vec<Subnet> = all.iter().filter(|a| a.index == link.index).filter_map(Subnet::of).collect();
-    subnets.dedup();
-    in_a_subnet(&link.name, &subnets, address)?;
+    in_a_subnet(&link, &all, address)?;
     let missing = missing_capabilities()?;
     if !missing.is_empty() {
         let what = format!("this process lacks {}", missing.join(" and "));
@@ -48,13 +46,34 @@ pub fn usable(wanted: Option<&str>, own: IpAddr, address: IpAddr, ours: bool) ->
     Ok(Usable { interface: link.name, taken_by })
 }
 
+/// Why products would not find `address` on this host. The interface is the same as in [`usable`].
+///
+/// # Errors
+/// When the interface is missing.
+pub fn misplaced(wanted: Option<&str>, own: IpAddr, address: IpAddr) -> io::Result<Option<String>> {
+    let mut kernel = Rtnetlink::open()?;
+    let link = find(&mut kernel, wanted, Some(own))?;
+    Ok(outside(&link.name, &subnets(&link, &kernel.addresses()?), address))
+}
+
+fn subnets(link: &Link, all: &[Assigned]) -> Vec<Subnet> {
+    let mut subnets: Vec<Subnet> = all.iter().filter(|a| a.index == link.index).filter_map(Subnet::of).collect();
+    subnets.dedup();
+    subnets
+}
+
+fn outside(interface: &str, subnets: &[Subnet], address: IpAddr) -> Option<String> {
+    let known: Vec<String> = subnets.iter().map(ToString::to_string).collect();
+    let known = if known.is_empty() { "none".to_owned() } else { known.join(", ") };
+    let inside = subnets.iter().any(|subnet| subnet.contains(address));
+    (!inside).then(|| format!("{address} is in no subnet of {interface}: it has {known}"))
+}
+
 /// # Errors
 /// When `address` is in none of the subnets, or is reserved there.
-fn in_a_subnet(interface: &str, subnets: &[Subnet], address: IpAddr) -> io::Result<()> {
-    if !subnets.iter().any(|subnet| subnet.contains(address)) {
-        let known: Vec<String> = subnets.iter().map(ToString::to_string).collect();
-        let known = if known.is_empty() { "it has none".to_owned() } else { format!("it has {}", known.join(", ")) };
-        let what = format!("{address} is in no subnet of {interface}: {known}");
+fn in_a_subnet(link: &Link, all: &[Assigned], address: IpAddr) -> io::Result<()> {
+    let (interface, subnets) = (&link.name, subnets(link, all));
+    if let Some(what) = outside(interface, &subnets, address) {
         return Err(io::Error::other(format!("{what}; choose an address that is, or set `vip.interface`")));
     }
     match subnets.iter().find_map(|subnet| Some((subnet, subnet.reserved(address)?))) {

@@ -11,6 +11,7 @@ mod driver;
 mod duplicate;
 mod hold;
 mod hook;
+mod hosts;
 mod interface;
 mod link;
 mod neighbour;
@@ -23,7 +24,8 @@ pub use bind::Bind;
 pub use driver::{Driver, Finding};
 pub use hold::{Holder, MARGIN, hold};
 pub use hook::Hook;
-pub use interface::{Usable, usable};
+pub use hosts::{any_answers, neighbours};
+pub use interface::{Usable, misplaced, usable};
 pub use link::cut_off;
 pub use netlink::Netlink;
 

@@ -34,7 +34,10 @@ pub(super) fn holder(link: &Link, address: IpAddr) -> io::Result<Option<Mac>> {
     }
 }
 
-fn ask(probe: impl Fn() -> io::Result<()>, answer: impl Fn() -> io::Result<Option<Mac>>) -> io::Result<Option<Mac>> {
+pub(super) fn ask(
+    probe: impl Fn() -> io::Result<()>,
+    answer: impl Fn() -> io::Result<Option<Mac>>,
+) -> io::Result<Option<Mac>> {
     for _ in 0..PROBES {
         probe()?;
         let sent = Instant::now();

@@ -9,6 +9,7 @@ mod power;
 mod promote;
 mod provision;
 mod render;
+mod set_address;
 mod set_aside;
 mod status;
 mod switchover;
@@ -43,6 +44,7 @@ enum Verb {
     Resolve(promote::ResolveArgs),
     Remove(depart::RemoveArgs),
     Teardown(depart::TeardownArgs),
+    SetAddress(set_address::Args),
     SetAside(set_aside::Args),
     Drill(drill::Args),
 }
@@ -62,6 +64,7 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
         Verb::Resolve(args) => promote::resolve(args, context).await,
         Verb::Remove(args) => depart::remove(args, context).await,
         Verb::Teardown(args) => depart::teardown(args, context).await,
+        Verb::SetAddress(args) => set_address::run(args, context).await,
         Verb::SetAside(args) => set_aside::run(args, context).await,
         Verb::Drill(args) => drill::run(args, context).await,
     }

@@ -12,11 +12,15 @@ use std::process::ExitCode;
 #[derive(clap::Args, Debug)]
 #[command(after_help = "Examples:
   licraft ha stop
+  licraft ha stop --all
   licraft ha stop --force --yes")]
 pub struct StopArgs {
     /// Stop even if no node can take over. Products then get no answers.
     #[arg(long)]
     force: bool,
+    /// Stop all nodes together, so that any two of three can start the cluster again.
+    #[arg(long)]
+    all: bool,
     #[command(flatten)]
     yes: Yes,
 }
@@ -28,10 +32,12 @@ pub struct StopArgs {
 pub struct StartArgs {}
 
 pub async fn stop(args: StopArgs, context: &Context) -> Result<ExitCode, CliError> {
-    if args.force {
+    if args.all {
+        args.yes.confirm("Products get no answers until the nodes are started again. Stop all nodes?")?;
+    } else if args.force {
         args.yes.confirm("If no node can take over, products get no answers. Stop anyway?")?;
     }
-    let request = StopRequest { force: args.force };
+    let request = StopRequest { force: args.force, all: args.all, as_voter: false };
     context.operate("stopping", request, |c, r| async move { ClusterClient::new(c).stop(r).await }).await?;
     Ok(ExitCode::SUCCESS)
 }

@@ -15,7 +15,7 @@ const DB_NOT_RUNNING: &str = "DB service not currently running.";
 pub fn render_status(status: &ClusterStatus) -> String {
     let body = match status.cluster {
         ClusterState::Normal | ClusterState::Degraded | ClusterState::NoQuorum => running(status),
-        ClusterState::Stopped | ClusterState::Uninitialised => not_running(DB_NOT_RUNNING),
+        ClusterState::Starting | ClusterState::Stopped | ClusterState::Uninitialised => not_running(DB_NOT_RUNNING),
         ClusterState::Standalone => not_running("HA is not enabled."),
         ClusterState::Retired => not_running("Database is read-only: this node was retired from the cluster."),
     };

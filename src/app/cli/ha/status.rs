@@ -35,9 +35,11 @@ pub async fn run(context: &Context) -> Result<ExitCode, CliError> {
     }
     Ok(match status.cluster {
         ClusterState::Normal | ClusterState::Degraded | ClusterState::NoQuorum => ExitCode::SUCCESS,
-        ClusterState::Stopped | ClusterState::Standalone | ClusterState::Retired | ClusterState::Uninitialised => {
-            ExitCode::from(CLUSTER_FORBIDS)
-        }
+        ClusterState::Starting
+        | ClusterState::Stopped
+        | ClusterState::Standalone
+        | ClusterState::Retired
+        | ClusterState::Uninitialised => ExitCode::from(CLUSTER_FORBIDS),
     })
 }
 

@@ -62,6 +62,7 @@ impl Is {
             differs: false,
             leaving: if leaving { Leaving::Stops } else { Leaving::Stays },
             retired: matches!(self, Self::Removed | Self::RemovedAway),
+            ..Member::default()
         }
     }
 }

@@ -1,7 +1,8 @@
 //! The facts on which the judge decides.
 
-use raft::Leaving;
+use raft::{Leaving, Probing};
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 /// A data node that lacks more entries than this is catching up. At full load, some hundred entries are in progress.
 pub const CATCH_UP_ENTRIES: u64 = 2_000;
@@ -37,6 +38,8 @@ pub struct Member {
     pub seen: bool,
     /// The number of entries that it lacks.
     pub behind: u64,
+    /// For how long it has lacked an entry, if this is too long.
+    pub late: Option<Duration>,
     /// Has acknowledged the log up to the present.
     pub in_step: bool,
     /// Has not acknowledged anything to this leader yet, because one of the two has just started.
@@ -49,6 +52,9 @@ pub struct Member {
     pub leaving: Leaving,
     /// Has been removed permanently.
     pub retired: bool,
+    /// The leader that it follows.
+    pub leader: Option<u64>,
+    pub probing: Option<Probing>,
 }
 
 impl Member {
@@ -60,15 +66,28 @@ impl Member {
 
     #[must_use]
     pub const fn lags(&self) -> bool {
-        self.unconfirmed || self.behind > CATCH_UP_ENTRIES
+        self.unconfirmed || self.behind > CATCH_UP_ENTRIES || self.late.is_some()
+    }
+
+    /// Whether it can acknowledge entries now.
+    #[must_use]
+    pub const fn is_able(&self) -> bool {
+        self.here && !self.stuck && self.late.is_none()
+    }
+
+    /// Whether a few changes do not arrive, although it answers and has no problem of its own.
+    #[must_use]
+    pub const fn starves(&self) -> bool {
+        self.here && self.late.is_some() && self.behind <= CATCH_UP_ENTRIES && self.trouble.is_none()
     }
 
     /// Describes how far it is behind. The text follows its name.
     #[must_use]
     pub fn lag(&self) -> String {
-        match self.unconfirmed {
-            true => "is catching up".to_owned(),
-            false => format!("is catching up, {} entries behind", self.behind),
+        match self.late {
+            Some(late) if self.starves() => format!("answers, but lacks changes that are {} s old", late.as_secs()),
+            _ if self.unconfirmed => "is catching up".to_owned(),
+            _ => format!("is catching up, {} entries behind", self.behind),
         }
     }
 }
@@ -98,7 +117,7 @@ impl Facts {
     /// The members that can acknowledge entries now.
     #[must_use]
     pub fn able(&self) -> BTreeSet<u64> {
-        self.members.iter().filter(|member| member.here && !member.stuck).map(|member| member.id).collect()
+        self.members.iter().filter(|member| member.is_able()).map(|member| member.id).collect()
     }
 
     /// The members that answer now.

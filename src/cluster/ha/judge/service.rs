@@ -1,6 +1,7 @@
 //! Decides which node serves, which nodes could serve, and how many may fail.
 
 use super::facts::{Facts, Member};
+use super::reach::Reach;
 use std::collections::BTreeSet;
 
 /// Whether the nodes in `alive` are a majority of `voters`.
@@ -43,7 +44,7 @@ impl Facts {
     #[must_use]
     pub fn is_well(&self, member: &Member) -> bool {
         let sound = member.here && member.replicates && member.trouble.is_none() && !member.lags();
-        sound && !member.leaves() && self.votes_as_wanted(member.id)
+        sound && !member.leaves() && self.doubt(member).is_none() && self.votes_as_wanted(member.id)
     }
 
     /// Whether licenses are served when only the nodes in `alive` run.
@@ -59,21 +60,33 @@ impl Facts {
         // There are only a few members, so check every combination of failures.
         let sets = 0..1_u32 << here.len().min(16);
         let rest = |failed: u32| here.iter().enumerate().filter(move |(n, _)| failed >> n.min(&31) & 1 == 0);
-        let fatal = sets.filter(|failed| !self.served_by(&rest(*failed).map(|(_, id)| *id).collect()));
+        let sure: Vec<u64> = self.members.iter().filter(|m| self.is_sure(m)).map(|m| m.id).collect();
+        let served = |alive: BTreeSet<u64>| self.quorum(&alive) && sure.iter().any(|id| alive.contains(id));
+        let fatal = sets.filter(|failed| !served(rest(*failed).map(|(_, id)| *id).collect()));
         fatal.map(u32::count_ones).min().unwrap_or_default().saturating_sub(1)
+    }
+
+    /// Whether a member could serve, and nothing says that products would not reach it.
+    fn is_sure(&self, member: &Member) -> bool {
+        self.unfit(member).is_none() && self.doubt(member).is_none()
     }
 
     /// The data nodes that can become active: they are in sync, have no problem, and have a vote. The
     /// active node is not included.
-    pub fn safe_to_promote(&self) -> impl Iterator<Item = &Member> {
+    fn standbys(&self) -> impl Iterator<Item = &Member> {
         let quorum = self.quorum(&self.able());
         self.members.iter().filter(move |m| quorum && Some(m.id) != self.active && self.unfit(m).is_none())
     }
 
-    /// The node that takes over from this one: the one that lacks the fewest entries.
+    pub fn safe_to_promote(&self) -> impl Iterator<Item = &Member> {
+        self.standbys().filter(|m| self.is_sure(m))
+    }
+
+    /// The node that takes over from this one: one that products reach, and that lacks the fewest entries.
     #[must_use]
     pub fn successor(&self) -> Option<&Member> {
-        self.safe_to_promote().filter(|m| m.id != self.me).min_by_key(|m| (m.behind, m.id))
+        let rank = |m: &&Member| (self.doubt(m).is_some(), self.reach(m) != Reach::Reached, m.behind, m.id);
+        self.standbys().filter(|m| m.id != self.me).min_by_key(rank)
     }
 
     /// Why no node would serve without the member `id`. `None` if another one would, or if no licenses are served now.

@@ -40,6 +40,8 @@ fn facts() -> Facts {
         details: (1..4).map(|id| (id, details(id))).collect(),
         leader: Some(1),
         changing_since: None,
+        overdue: false,
+        moves: false,
         vip: vec!["192.168.1.12".into()],
         vip_held: true,
         sync_enabled: true,
@@ -162,6 +164,21 @@ fn roles_are_changing_only_if_a_node_can_serve() {
     f.judged.members[..2].iter_mut().for_each(|m| m.trouble = Some("its disk is full".into()));
     let status = says(&f, "no data node can serve: primary-node has a problem: its disk is full; secondary-node has");
     assert_eq!(status.changing_since, None);
+}
+
+#[test]
+fn after_some_seconds_the_real_state_is_named_and_a_node_that_is_cut_off_claims_little() {
+    let mut f = facts();
+    (f.leader, f.judged.active, f.changing_since, f.overdue) = (None, None, Some(Millis(5)), true);
+    assert_eq!(
+        says(&f, "although a majority answers. Check that each node reaches each other one").changing_since,
+        None
+    );
+    (f.judged.members[1].here, f.judged.members[2].leader) = (false, Some(2));
+    says(&f, "Another node follows secondary-node, which does not answer here: check the status there.");
+    f.judged.members[2].here = false;
+    let status = says(&f, "this node serves no licenses. secondary-node and witness may serve without it");
+    assert!(status.verdict.contains("Only if they are off for good, run `licraft ha promote`"), "{}", status.verdict);
 }
 
 #[test]

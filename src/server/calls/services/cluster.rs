@@ -5,7 +5,7 @@ use crate::caller::{Caller, Peer};
 use crate::service::{Call, Service};
 use license::{Action, Place};
 use net::{AdminError, Kind};
-use operations::{ClusterControl, Deploy, Initialize, Preflight, Progress, Told};
+use operations::{ClusterControl, Deploy, Initialize, Preflight, Progress, Told, a_stop_of, asked_for};
 use proto::admin::*;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
@@ -68,10 +68,10 @@ impl proto::calls::Cluster for Service {
 
     async fn switchover(&self, request: Request<SwitchoverRequest>) -> Result<Replies<SwitchoverReply>, AdminError> {
         use switchover_reply::Reply;
-        let (cluster, _) = self.verbs(&request)?;
+        let (cluster, actor) = self.verbs(&request)?;
         let request = request.into_inner();
         Ok(stream_work(
-            |progress| async move { cluster.switchover(request, progress).await },
+            |progress| async move { cluster.switchover(request, progress.by(actor)).await },
             |told| {
                 let reply = match told {
                     Told::Step(text) => Reply::Step(Step { text }),
@@ -84,9 +84,29 @@ impl proto::calls::Cluster for Service {
     }
 
     async fn stop(&self, request: Request<StopRequest>) -> Result<Replies<Step>, AdminError> {
+        let (cluster, actor) = self.verbs(&request)?;
+        let StopRequest { force, all, as_voter } = request.into_inner();
+        let work = move |progress: Progress| async move {
+            match progress.by(actor) {
+                progress if all => cluster.stop_all(force, progress).await,
+                progress if as_voter => cluster.stop_as_voter(progress).await,
+                progress => cluster.stop(force, progress).await,
+            }
+        };
+        Ok(stream_work(work, step, |()| None))
+    }
+
+    async fn note_stop(&self, request: Request<StopRequest>) -> Result<(), AdminError> {
+        let (name, _) = member(&request)?;
+        let (call, asked) = Call::split(request)?;
+        let permit = call.permit(Action::Look, &self.state())?;
+        self.step(&call, &permit, asked_for(&call.caller.actor, &a_stop_of(&name, asked.all))).await.map(drop)
+    }
+
+    async fn set_address(&self, request: Request<SetAddressRequest>) -> Result<Replies<Step>, AdminError> {
         let (cluster, _) = self.verbs(&request)?;
-        let force = request.into_inner().force;
-        Ok(stream_work(|progress| async move { cluster.stop(force, progress).await }, step, |()| None))
+        let SetAddressRequest { node, address } = request.into_inner();
+        Ok(stream_work(|progress| async move { cluster.set_address(node, address, progress).await }, step, |()| None))
     }
 
     async fn start(&self, request: Request<StartRequest>) -> Result<Replies<Step>, AdminError> {
@@ -114,9 +134,10 @@ impl proto::calls::Cluster for Service {
 
     async fn drill(&self, request: Request<DrillRequest>) -> Result<Replies<DrillReply>, AdminError> {
         use drill_reply::Reply;
-        let (cluster, _) = self.verbs(&request)?;
+        let (cluster, actor) = self.verbs(&request)?;
         let fence = request.into_inner().fence;
-        let work = move |progress| async move {
+        let work = move |progress: Progress| async move {
+            let progress = progress.by(actor);
             Ok(match fence {
                 false => Reply::Report(cluster.drill(progress).await?),
                 true => Reply::Fenced(cluster.drill_fence(progress).await?),
@@ -128,10 +149,10 @@ impl proto::calls::Cluster for Service {
 
     async fn promote(&self, request: Request<PromoteRequest>) -> Result<Replies<PromoteReply>, AdminError> {
         use promote_reply::Reply;
-        let (cluster, _) = self.verbs(&request)?;
+        let (cluster, actor) = self.verbs(&request)?;
         let request = request.into_inner();
         Ok(stream_work(
-            |progress| async move { cluster.promote(request, progress).await },
+            |progress| async move { cluster.promote(request, progress.by(actor)).await },
             |told| PromoteReply { reply: Some(Reply::Step(step(told))) },
             |stakes| Some(PromoteReply { reply: Some(Reply::Stakes(stakes)) }),
         ))

@@ -56,9 +56,10 @@ impl Headline {
             ),
             ClusterState::Uninitialised => (Tone::Plain, "Uninitialised", "This node has no data yet.".into()),
             ClusterState::Retired => (Tone::Bad, "Retired", "This node is retired and read-only.".into()),
+            ClusterState::Starting => (Tone::Warn, "Starting", "This node is starting.".into()),
             ClusterState::Stopped => (Tone::Plain, "Stopped", "The cluster is stopped on this node.".into()),
             ClusterState::NoQuorum => {
-                (Tone::Bad, "No quorum", "Too few nodes answer each other, so no licenses are served.".into())
+                (Tone::Bad, "No quorum", "Too few nodes answer each other, so this node serves no licenses.".into())
             }
             _ if status.changing_since.is_some() => {
                 let since = status.changing_since.map(rfc3339).unwrap_or_default();
@@ -238,7 +239,7 @@ async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Re
     let status = app.context.service.cluster_status().await;
     let state = app.state();
     let name = |id| state.member(id).map_or_else(|| format!("node {id}"), |m| m.name.clone());
-    let changes: Vec<_> = state.role_changes().map(|r| (r.at, name(r.node_id), r.cause.clone())).collect();
+    let changes: Vec<_> = state.role_changes().map(|r| (r, name(r.node_id))).collect();
     let mut history: Vec<_> = state.role_changes().collect();
     history.reverse();
     history.truncate(HISTORY);
@@ -341,12 +342,13 @@ async fn begin(Of(app): Of<Arc<App>>, Path(word): Path<String>, Posted { viewer,
     }
     tracing::info!(user = viewer.user.name, word, "started from the pages");
     let cluster = app.context.service.cluster(&permit);
-    app.work.begin(&viewer.user.name, word.clone(), PAGE_LOADS, async move { work(&*cluster, &word).await })?;
+    let actor = viewer.user.name.clone();
+    app.work.begin(&viewer.user.name, word.clone(), PAGE_LOADS, async move { work(&*cluster, &word, actor).await })?;
     Ok(Done::WorkBegun.at(HREF))
 }
 
-async fn work(cluster: &dyn ClusterControl, word: &str) -> Result<String, AdminError> {
-    let (progress, _told) = Progress::channel();
+async fn work(cluster: &dyn ClusterControl, word: &str, actor: String) -> Result<String, AdminError> {
+    let progress = Progress::channel().0.by(actor);
     match word {
         "switchover" => {
             let report = cluster.switchover(SwitchoverRequest::default(), progress).await?;

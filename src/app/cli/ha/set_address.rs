@@ -1,0 +1,24 @@
+//! `licraft ha set-address`.
+
+use super::super::Context;
+use super::super::error::CliError;
+use proto::admin::SetAddressRequest;
+use proto::admin::cluster_client::ClusterClient;
+use std::process::ExitCode;
+
+/// Tell this node the new address of another one. Only needed if most nodes have moved at the same time.
+#[derive(clap::Args, Debug)]
+#[command(after_help = "Examples:
+  licraft ha set-address secondary-node 10.1.0.10")]
+pub struct Args {
+    /// Name of the other node.
+    node: String,
+    /// Its new cluster address: `raft.listen` in its node file, or else its `address`.
+    address: String,
+}
+
+pub async fn run(Args { node, address }: Args, context: &Context) -> Result<ExitCode, CliError> {
+    let request = SetAddressRequest { node, address };
+    context.operate("calling", request, |c, r| async move { ClusterClient::new(c).set_address(r).await }).await?;
+    Ok(ExitCode::SUCCESS)
+}

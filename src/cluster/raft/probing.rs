@@ -1,0 +1,99 @@
+//! The part of a report with which nodes probe each other from outside. `ha` makes and judges it.
+
+use super::proto as pb;
+use std::net::{Ipv4Addr, SocketAddr};
+
+/// Where a node can be probed, and what it has seen of the others.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Probing {
+    /// The product port at its own public address. `None` on a witness.
+    pub product: Option<SocketAddr>,
+    /// The product port at the preferred virtual address, while it holds it.
+    pub virtual_address: Option<SocketAddr>,
+    /// It is too busy to answer probes in time.
+    pub busy: bool,
+    /// Why the virtual address does not fit its network.
+    pub misplaced: Option<String>,
+    /// Hosts on its public link that are no nodes, while it does not reach another node there.
+    pub neighbours: Vec<Ipv4Addr>,
+    pub probes: Vec<Probe>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Probe {
+    pub node: u64,
+    pub target: Target,
+    pub outcome: Outcome,
+}
+
+/// What is probed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Target {
+    Product,
+    VirtualAddress,
+    /// The admin port at the public address. If it answers, the network works.
+    Admin,
+    /// The node itself asks its neighbours.
+    Neighbours,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Outcome {
+    Answers,
+    /// It has failed lately, but not for long enough to count.
+    Wavers,
+    Fails(String),
+}
+
+/// So many neighbours are asked.
+pub const MAX_NEIGHBOURS: usize = 3;
+
+impl From<Probing> for pb::Probing {
+    fn from(probing: Probing) -> Self {
+        let probe = |Probe { node, target, outcome }| pb::Probe {
+            node,
+            target: match target {
+                Target::Product => pb::Target::Product,
+                Target::VirtualAddress => pb::Target::VirtualAddress,
+                Target::Admin => pb::Target::Admin,
+                Target::Neighbours => pb::Target::Neighbours,
+            }
+            .into(),
+            wavers: outcome == Outcome::Wavers,
+            failure: if let Outcome::Fails(why) = outcome { Some(why) } else { None },
+        };
+        Self {
+            product: probing.product.map(|address| address.to_string()),
+            virtual_address: probing.virtual_address.map(|address| address.to_string()),
+            busy: probing.busy,
+            misplaced: probing.misplaced,
+            neighbours: probing.neighbours.into_iter().map(u32::from).collect(),
+            probes: probing.probes.into_iter().map(probe).collect(),
+        }
+    }
+}
+
+/// Leaves out what only a newer version knows.
+impl From<pb::Probing> for Probing {
+    fn from(probing: pb::Probing) -> Self {
+        let probe = |probe: pb::Probe| {
+            let target = match probe.target() {
+                pb::Target::Unspecified => return None,
+                pb::Target::Product => Target::Product,
+                pb::Target::VirtualAddress => Target::VirtualAddress,
+                pb::Target::Admin => Target::Admin,
+                pb::Target::Neighbours => Target::Neighbours,
+            };
+            let answers = if probe.wavers { Outcome::Wavers } else { Outcome::Answers };
+            Some(Probe { node: probe.node, target, outcome: probe.failure.map_or(answers, Outcome::Fails) })
+        };
+        Self {
+            product: probing.product.and_then(|address| address.parse().ok()),
+            virtual_address: probing.virtual_address.and_then(|address| address.parse().ok()),
+            busy: probing.busy,
+            misplaced: probing.misplaced,
+            neighbours: probing.neighbours.into_iter().take(MAX_NEIGHBOURS).map(Ipv4Addr::from).collect(),
+            probes: probing.probes.into_iter().filter_map(probe).collect(),
+        }
+    }
+}

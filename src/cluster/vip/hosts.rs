@@ -1,0 +1,64 @@
+//! The other hosts on the public link. If none of them answers, the link is dead, although it has a carrier.
+
+use super::arp::ArpSocket;
+use super::interface::{find, mac};
+use super::probe::ask;
+use super::rtnetlink::Rtnetlink;
+use std::io;
+use std::net::{IpAddr, Ipv4Addr};
+
+/// The routers and the other IPv4 hosts that the kernel knows on the interface `wanted`, or on the one with the
+/// address `own`. Routers come first.
+///
+/// # Errors
+/// When the interface is missing, or the tables of the kernel cannot be read.
+pub fn neighbours(wanted: Option<&str>, own: IpAddr) -> io::Result<Vec<Ipv4Addr>> {
+    let link = find(&mut Rtnetlink::open()?, wanted, Some(own))?;
+    let [routes, cache] = ["route", "arp"].map(|table| std::fs::read_to_string(format!("/proc/self/net/{table}")));
+    Ok(listed(&link.name, &routes?, &cache?))
+}
+
+fn listed(interface: &str, routes: &str, cache: &str) -> Vec<Ipv4Addr> {
+    let router = |line: &str| match line.split_whitespace().collect::<Vec<_>>()[..] {
+        [on, _, gateway, ..] if on == interface => Some(u32::from_str_radix(gateway, 16).ok()?.to_ne_bytes().into()),
+        _ => None,
+    };
+    // An entry without a hardware address has never answered.
+    let host = |line: &str| match line.split_whitespace().collect::<Vec<_>>()[..] {
+        [address, _, _, hardware, _, on] if on == interface && hardware != "00:00:00:00:00:00" => address.parse().ok(),
+        _ => None,
+    };
+    let mut hosts: Vec<Ipv4Addr> = Vec::new();
+    for host in routes.lines().filter_map(router).chain(cache.lines().filter_map(host)) {
+        if !hosts.contains(&host) && !host.is_unspecified() {
+            hosts.push(host);
+        }
+    }
+    hosts
+}
+
+/// Whether one of `hosts` answers an ARP probe, which no firewall filters. Blocks for up to 600 ms.
+///
+/// # Errors
+/// When the link cannot be used.
+pub fn any_answers(wanted: Option<&str>, own: IpAddr, hosts: &[Ipv4Addr]) -> io::Result<bool> {
+    let link = find(&mut Rtnetlink::open()?, wanted, Some(own))?;
+    let socket = ArpSocket::open(link.index, mac(&link)?)?;
+    let answer = || Ok(socket.claims()?.into_iter().find(|(host, _)| hosts.contains(host)).map(|(_, mac)| mac));
+    Ok(ask(|| hosts.iter().try_for_each(|host| socket.probe(*host)), answer)?.is_some())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    #[cfg(target_endian = "little")]
+    fn routers_come_first_and_hosts_that_never_answered_are_left_out() {
+        let routes = "Iface\tDestination\tGateway \tFlags\neth0\t00000000\t0100000A\t0003\n\
+                      eth0\t0000000A\t00000000\t0001\neth1\t00000000\t0101000A\t0003\n";
+        let cache = "IP address HW type Flags HW address Mask Device\n10.0.0.7 0x1 0x2 02:00:00:00:00:07 * eth0\n\
+                     10.0.0.8 0x1 0x0 00:00:00:00:00:00 * eth0\n10.0.0.1 0x1 0x2 02:00:00:00:00:01 * eth0\n";
+        assert_eq!(listed("eth0", routes, cache), [[10, 0, 0, 1], [10, 0, 0, 7]].map(Ipv4Addr::from));
+    }
+}
