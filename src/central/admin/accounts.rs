@@ -188,7 +188,7 @@ impl Service {
     pub(super) fn smart_account(&self, name: &str) -> Result<SmartAccount> {
         let unknown = || {
             let message = format!("there is no smart account {name:?}; see `licraft central account list`");
-            refused(RefusalReason::NotFound, message)
+            crate::refusal::Refusal { reason: RefusalReason::NotFound, message, field: "smart account" }.into()
         };
         self.store.get(&SmartAccount::key(name))?.ok_or_else(unknown)
     }

@@ -54,7 +54,7 @@ impl<'a> View<'a> {
             Some(id) => self.state.account(AccountId(id)),
             None => self.state.account_by_name(name),
         };
-        found.filter(seen).ok_or_else(|| missing("account", name, "account list"))
+        found.filter(seen).ok_or_else(|| missing("account", name, "account list").at("account"))
     }
 
     /// The account `name`, if the caller may do `action` there.

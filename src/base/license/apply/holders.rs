@@ -39,7 +39,8 @@ impl Apply<'_> {
                 return Err(refuse(
                     Reason::State,
                     format!("\"{}\" needs no reservation: every product receives it.", known.name),
-                ));
+                )
+                .at("license"));
             }
             let purchased = self.state.pool(va, license).map_or(0, |pool| pool.purchased);
             let reserved: u64 = rules.reservations().map(|(_, count)| count).sum();
@@ -47,7 +48,8 @@ impl Apply<'_> {
                 return Err(refuse(
                     Reason::Limit,
                     format!("{reserved} would be reserved, but only {purchased} are purchased; reserve fewer."),
-                ));
+                )
+                .at("count"));
             }
         }
         match rules.counts.is_empty() {

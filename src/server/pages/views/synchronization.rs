@@ -160,6 +160,7 @@ fn schedule_of(id: u64, form: &Form) -> Result<ScheduleRequest, AdminError> {
     let (AccountRef { account }, time) = (named(id), form.get("at"));
     let time =
         time.split_once(':').and_then(|(hour, minute)| Some((hour.parse::<u8>().ok()?, minute.parse::<u8>().ok()?)));
+    let time = time.filter(|(hour, minute)| *hour < 24 && *minute < 60);
     let (hour, minute) =
         time.ok_or_else(|| AdminError::new(Kind::Invalid, "the time must look like 03:30").at("at"))?;
     let minute = u64::from(hour) * 60 + u64::from(minute);
