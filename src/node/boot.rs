@@ -14,6 +14,8 @@ use std::path::Path;
 use std::sync::Arc;
 
 const WHY_STOPPED: &str = "the cluster is stopped on this node; run `licraft ha start`";
+/// The content of the file [`STOPPED`] after `ha stop --all`.
+const WITH_ALL: &str = "all";
 
 /// An uninitialised or stopped node starts nothing. Operations that arrive in the meantime wait.
 ///
@@ -69,7 +71,7 @@ pub async fn stop(node: &Node, force: bool, progress: &Progress) -> Result<(), A
         }
         aside => aside?,
     }
-    stop_as_voter(node, progress).await
+    stop_here(node, "", progress).await
 }
 
 /// `ha stop --all`.
@@ -82,9 +84,13 @@ pub async fn stop_all(node: &Node, force: bool, progress: &Progress) -> Result<(
 
 /// Stops without a word to the others.
 pub async fn stop_as_voter(node: &Node, progress: &Progress) -> Result<(), AdminError> {
+    stop_here(node, WITH_ALL, progress).await
+}
+
+async fn stop_here(node: &Node, how: &str, progress: &Progress) -> Result<(), AdminError> {
     let _changing = node.changing.lock().await;
     progress.step("Stopping Cluster (vip)...");
-    std::fs::write(node.data_dir().join(STOPPED), b"").map_err(internal)?;
+    std::fs::write(node.data_dir().join(STOPPED), how).map_err(internal)?;
     sync_folder(node.data_dir())?;
     progress.step("Stopping Cluster (raft)...");
     node.stop_running(WHY_STOPPED).await;
@@ -99,6 +105,8 @@ pub async fn start(node: &Node, progress: &Progress) -> Result<(), AdminError> {
     }
     progress.step("Starting Cluster (raft)...");
     node.start_running().await.map_err(internal)?;
+    let with_all = std::fs::read_to_string(node.data_dir().join(STOPPED)).is_ok_and(|how| how == WITH_ALL);
+    *node.need_member()?.health.stopped_with_all.lock() = with_all;
     progress.step("Starting Cluster (vip)...");
     identity::remove_leftover(&node.data_dir().join(STOPPED)).map_err(internal)?;
     sync_folder(node.data_dir())

@@ -101,7 +101,8 @@ fn any_two_nodes_start_a_cluster_that_was_stopped_as_a_whole() {
     cluster.terminate(PRIMARY);
     cluster.run(WITNESS, &["ha", "start"]);
     cluster.run(SECONDARY, &["ha", "start"]);
-    cluster.held_by(SECONDARY, SECONDARY);
+    let status = cluster.held_by(SECONDARY, SECONDARY);
+    assert!(status["verdict"].as_str().unwrap().contains("Run `licraft ha start` on primary-node."), "{status:#}");
     cluster.event(SECONDARY, "uid 0 asked for a stop of all nodes.");
     let refused = cluster.refused(SECONDARY, &["ha", "stop", "--all", "--yes"]);
     assert!(refused.contains("primary-node does not answer"), "{refused}");

@@ -25,6 +25,8 @@ pub struct Health {
     pub probing: Mutex<Probing>,
     /// Since when this node has seen no active node.
     pub unserved_since: Mutex<Option<Millis>>,
+    /// Whether this node was started after `ha stop --all`. No node has then reported that it stops.
+    pub stopped_with_all: Mutex<bool>,
     /// Held while `ha deploy` tests an address. A problem with this address is then no reason to hand over.
     pub trying_address: tokio::sync::Mutex<()>,
 }

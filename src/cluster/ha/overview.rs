@@ -8,7 +8,7 @@ use super::status::{Details, Facts, LastReport, Mode};
 use config::Config;
 use license::{Millis, State};
 use machine::Resources;
-use raft::{PeerStatus, REPORT_FRESH, Replica, ReplicaStatus};
+use raft::{Leaving, PeerStatus, REPORT_FRESH, Replica, ReplicaStatus};
 use std::collections::BTreeMap;
 use std::time::SystemTime;
 
@@ -20,7 +20,10 @@ pub fn of_member(member: &LocalMember, resources: Resources) -> Facts {
     let replica = &member.replica;
     let state = member.state();
     let role = replica.roles().borrow().clone();
-    let judged = look(replica);
+    let mut judged = look(replica);
+    if *member.health.stopped_with_all.lock() {
+        judged.members.iter_mut().filter(|m| m.replicates && !m.seen).for_each(|m| m.leaving = Leaving::Stops);
+    }
     // Not in the expression below: its guards live until its end, and `differing` reads `holding` again. With a writer
     // waiting in between, that blocks for ever.
     let vip_held = !member.health.holding.borrow().held.is_empty();

@@ -93,7 +93,10 @@ fn no_quorum(judged: &judge::Facts) -> String {
         said.push(format!("{} ran last and may have newer data, so this node cannot start alone.", names(&silent)));
     }
     said.extend((!silent.is_empty()).then(|| NEW_ADDRESS.to_owned()));
-    said.push(format!("Start or reconnect {}.", names(&off)));
+    said.push(match off.iter().all(|m| !m.here && m.leaving == Leaving::Stops) {
+        true => format!("Run `licraft ha start` on {}.", names(&off)),
+        false => format!("Start or reconnect {}.", names(&off)),
+    });
     if !silent.is_empty() && judged.this().is_some_and(|this| !this.witness && this.replicates) {
         said.push("Only if they are off for good, run `licraft ha promote` to continue without them.".into());
     }
