@@ -105,6 +105,15 @@ fn a_port_that_is_closed_between_all_nodes_moves_nothing_and_costs_no_failover()
 }
 
 #[test]
+fn a_switchover_stays_if_only_the_old_active_node_does_not_get_through() {
+    let cluster = Cluster::deployed(VIP);
+    cluster.host(SECONDARY).block("ip saddr 10.77.0.5 tcp dport 443");
+    cluster.run(PRIMARY, &["ha", "switchover"]);
+    cluster.held_by(PRIMARY, SECONDARY);
+    assert_eq!(cluster.ready(VIP), Some(200));
+}
+
+#[test]
 fn a_replacement_in_another_subnet_is_not_safe_to_promote() {
     let mut cluster = Cluster::deployed(VIP);
     cluster.kill(SECONDARY);

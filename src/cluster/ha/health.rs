@@ -23,6 +23,8 @@ pub struct Health {
     pub leaving: Mutex<Leaving>,
     /// See [`Self::publish`].
     pub probing: Mutex<Probing>,
+    /// Whether the virtual address has ever answered a probe of this node.
+    pub saw_virtual_address: Mutex<bool>,
     /// Since when this node has seen no active node.
     pub unserved_since: Mutex<Option<Millis>>,
     /// Whether this node was started after `ha stop --all`. No node has then reported that it stops.

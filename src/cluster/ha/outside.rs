@@ -155,6 +155,7 @@ impl<'a> Prober<'a> {
                     }
                     (_, worked) => worked,
                 };
+                *self.health.saw_virtual_address.lock() |= self.worked.is_some();
             }
             if target != Target::VirtualAddress || self.worked.is_some() {
                 probes.push(Probe { node, target, outcome });

@@ -56,10 +56,12 @@ pub async fn switchover(
             .command("ha status")
             .then(" shows the active node, and the state of that node")
     })?;
-    let gap = match virtual_address(local).filter(|_| can_check(&facts, &target)) {
+    let gap = match virtual_address(local).filter(|_| can_check(local, &facts, &target)) {
         None => gap,
         Some(address) => match clients_gap(local, address, began).await? {
             Some(seen) => seen,
+            // Only this node does not get through.
+            None if !local.replica.serves() && answers_at_the_address(&look(&local.replica), target.id) => gap,
             None => return Err(go_back(local, &target.name, address, progress).await),
         },
     };
@@ -72,11 +74,16 @@ fn objection(facts: &Facts, target: &Member) -> Option<String> {
     facts.unfit(target).or_else(|| facts.doubt(target))
 }
 
-/// False if a firewall between the nodes hides the virtual address even now. Then silence after the switchover means
-/// nothing.
-fn can_check(facts: &Facts, target: &Member) -> bool {
-    let seen = facts.this().and_then(|this| facts.seen(this, Target::VirtualAddress));
-    matches!(seen, Some(Outcome::Answers | Outcome::Wavers)) || !matches!(facts.reach(target), Reach::Unknown(_))
+/// False if a firewall between the nodes hides the virtual address anyway. Then silence after the switchover means
+/// nothing. A node that has just become active has no probes of its address yet, but has itself probed the former holder.
+fn can_check(local: &LocalMember, facts: &Facts, target: &Member) -> bool {
+    let seen_before = *local.health.saw_virtual_address.lock() || target.probing.is_none();
+    answers_at_the_address(facts, facts.me) || seen_before && !matches!(facts.reach(target), Reach::Unknown(_))
+}
+
+fn answers_at_the_address(facts: &Facts, holder: u64) -> bool {
+    let seen = facts.member(holder).and_then(|holder| facts.seen(holder, Target::VirtualAddress));
+    matches!(seen, Some(Outcome::Answers | Outcome::Wavers))
 }
 
 /// Takes the service back from a node that does not answer products. Returns the error of the switchover.
