@@ -69,7 +69,8 @@ impl<'a> Prober<'a> {
         for round in 0.. {
             let began = Instant::now();
             let rare = round % RARELY == 0;
-            if rare || self.placed != self.virtual_address() {
+            let misplaced = self.health.probing.lock().misplaced.is_some();
+            if rare || misplaced || self.placed != self.virtual_address() {
                 self.check_place().await;
             }
             let targets = self.targets();
