@@ -48,8 +48,9 @@ impl Keys {
     /// When a file already exists or cannot be written.
     pub fn create(dir: &Path, root_key: &Path, name: &str, now: Millis) -> Result<Self, PkiError> {
         let root = Authority::self_signed(&format!("{name} Vendor Root"), ROOT_DAYS, now)?;
-        write_secret(root_key, ca::key_pem(root.key_pkcs8()).as_bytes())?;
+        // The certificate first: after a crash, it tells whose key this is.
         write_cert(&dir.join(ROOT_CERT), root.cert_der())?;
+        write_secret(root_key, ca::key_pem(root.key_pkcs8()).as_bytes())?;
         Self::issue(dir, &root, Self::FIRST, name, now)
     }
 

@@ -3,6 +3,7 @@
 pub mod admin;
 mod admission;
 mod change;
+mod founding;
 mod keys;
 mod pages;
 mod records;

@@ -4,6 +4,7 @@
 use super::admin::Caller;
 use super::admission::{check_key, signer};
 use super::change::Change;
+use super::founding::{Founding, need_finished};
 use super::keys::{self, Keys};
 use super::records::*;
 use super::refusal::*;
@@ -49,9 +50,9 @@ impl Service {
     /// When the folder is not empty or cannot be written, or the file already exists.
     pub fn create(dir: &Path, name: &str, root_key: Option<&Path>, caller: &Caller, clock: Clock) -> Result<Self> {
         check_name("name", name)?;
-        make_private_folder(dir)?;
         let now = clock();
         let root_key = root_key.map_or_else(|| Keys::root_key_file(dir), Path::to_owned);
+        let founding = Founding::begin(dir, &root_key)?;
         let keys = Keys::create(dir, &root_key, name, now)?;
         let store = Store::create(dir)?;
         let meta = Meta {
@@ -76,6 +77,7 @@ impl Service {
             upgraded: None,
         };
         service.finish(change)?;
+        founding.finish()?;
         Ok(service)
     }
 
@@ -91,6 +93,7 @@ impl Service {
             #[serde(default)]
             issuing: u32,
         }
+        need_finished(dir)?;
         let store = Store::open(dir)?;
         let damaged = |why: &str| StoreError::Damaged { key: Meta::KEY.into(), why: why.into() };
         let meta = store.bytes(Meta::KEY)?.ok_or_else(|| damaged("it is missing"))?;
@@ -526,15 +529,4 @@ fn new_account(
         synchronized: None,
         closed: None,
     }
-}
-
-/// Creates a folder that only its owner can read, because it contains the vendor's keys.
-pub(super) fn make_private_folder(dir: &Path) -> Result<()> {
-    use std::os::unix::fs::DirBuilderExt;
-    let io = |source| StoreError::Io { what: format!("making {}", dir.display()), source };
-    std::fs::DirBuilder::new().recursive(true).mode(0o700).create(dir).map_err(io)?;
-    if std::fs::read_dir(dir).map_err(io)?.next().is_some() {
-        return Err(refused(RefusalReason::Exists, format!("{} is not empty; choose an empty folder", dir.display())));
-    }
-    Ok(())
 }

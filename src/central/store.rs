@@ -10,7 +10,7 @@ use std::fs::File;
 use std::path::{Path, PathBuf};
 
 /// The file name of the store in central's folder, and its name until it is complete.
-const FILE: &str = "store.redb";
+pub(super) const FILE: &str = "store.redb";
 const UNFINISHED: &str = "store.redb.new";
 const TABLE: TableDefinition<&str, &[u8]> = TableDefinition::new("records");
 /// Central has few records, so it does not need redb's default of 1 GiB.

@@ -1,9 +1,10 @@
 //! Copies central's folder while central runs.
 
 use super::AdminReply;
+use crate::founding::make_private_folder;
 use crate::records::{Meta, Registration};
 use crate::refusal::Result;
-use crate::service::{Service, make_private_folder};
+use crate::service::Service;
 use crate::store::{Batch, StoreError, is_store};
 use std::fs::{self, File};
 use std::path::Path;

@@ -1,0 +1,67 @@
+//! Makes `licraft central init` repeatable: until it has finished, a file marks the folder as one that nobody has used.
+
+use super::keys::Keys;
+use super::refusal::{Result, refused};
+use super::store::{self, StoreError};
+use documents::RefusalReason;
+use std::fs::{self, File};
+use std::io;
+use std::os::unix::fs::DirBuilderExt;
+use std::path::Path;
+
+const UNFINISHED: &str = "init-unfinished";
+
+/// Holds the lock of the folder.
+pub(super) struct Founding<'a> {
+    dir: &'a Path,
+    folder: File,
+}
+
+impl<'a> Founding<'a> {
+    /// `dir` must be new, empty, or left by an unfinished attempt.
+    pub fn begin(dir: &'a Path, root_key: &Path) -> Result<Self> {
+        if !dir.join(UNFINISHED).exists() {
+            make_private_folder(dir)?;
+        }
+        let folder = File::open(dir).map_err(making(dir))?;
+        folder.try_lock().map_err(|_| StoreError::Locked(dir.to_owned()))?;
+        match dir.join(UNFINISHED).exists() {
+            true => undo(dir, root_key).map_err(making(dir))?,
+            // Another command may have finished before the lock.
+            false => make_private_folder(dir)?,
+        }
+        File::create(dir.join(UNFINISHED)).and_then(|_| folder.sync_all()).map_err(making(dir))?;
+        Ok(Self { dir, folder })
+    }
+
+    pub fn finish(self) -> Result<()> {
+        Ok(fs::remove_file(self.dir.join(UNFINISHED))
+            .and_then(|()| self.folder.sync_all())
+            .map_err(making(self.dir))?)
+    }
+}
+
+pub(super) fn need_finished(dir: &Path) -> Result<()> {
+    if dir.join(UNFINISHED).exists() { Err(StoreError::Missing(dir.to_owned()).into()) } else { Ok(()) }
+}
+
+/// Removes what the next attempt would not replace. `root_key` may be the key of another central.
+fn undo(dir: &Path, root_key: &Path) -> io::Result<()> {
+    let is_empty = |key: &Path| fs::metadata(key).is_ok_and(|file| file.is_file() && file.len() == 0);
+    let keys = [root_key.to_owned(), Keys::root_key_file(dir)].into_iter();
+    let own = keys.filter(|key| is_empty(key) || Keys::root_authority(dir, key).is_ok());
+    own.chain([Keys::root_file(dir), dir.join(store::FILE)]).filter(|file| file.exists()).try_for_each(fs::remove_file)
+}
+
+/// Creates `dir` so that only its owner can use it. If it exists, it must be empty.
+pub(super) fn make_private_folder(dir: &Path) -> Result<()> {
+    fs::DirBuilder::new().recursive(true).mode(0o700).create(dir).map_err(making(dir))?;
+    if fs::read_dir(dir).map_err(making(dir))?.next().is_some() {
+        return Err(refused(RefusalReason::Exists, format!("{} is not empty; choose an empty folder", dir.display())));
+    }
+    Ok(())
+}
+
+fn making(dir: &Path) -> impl Fn(io::Error) -> StoreError {
+    move |source| StoreError::Io { what: format!("making {}", dir.display()), source }
+}
