@@ -132,13 +132,20 @@ fn events_name_who_has_asked_and_a_teardown_leaves_no_old_address() {
     for pid in cluster.processes(PRIMARY) {
         assert_eq!(std::fs::read_to_string(format!("/proc/{pid}/comm")).unwrap(), "licraft\n");
     }
-    cluster.run(PRIMARY, &["ha", "drill", "--yes"]);
+    let drill = cluster.json(PRIMARY, &["ha", "drill", "--yes"]);
+    let history = cluster.json(PRIMARY, &["ha", "history"]);
+    let [.., there, back] = &history.as_array().unwrap()[..] else { panic!("{history}") };
+    assert!(there["gapMs"].as_u64() > Some(0), "{history}");
+    assert_eq!([&there["gapMs"], &back["gapMs"]], [&drill["thereMs"], &drill["backMs"]], "{drill}");
     cluster.event(PRIMARY, "uid 0 asked for a switchover to secondary-node.");
-    let audit = cluster.run(PRIMARY, &["audit", "export"]);
-    let mut entries = audit.lines().map(|line| serde_json::from_str::<serde_json::Value>(line).unwrap());
-    assert!(entries.any(|e| e["action"] == "drill-passed" && e["actor"] == "uid 0"), "{audit}");
     cluster.run(SECONDARY, &["ha", "stop"]);
     cluster.event(PRIMARY, "asked for a stop of secondary-node.");
     cluster.run(PRIMARY, &["ha", "teardown", "--yes"]);
+    let audit = cluster.run(PRIMARY, &["audit", "export"]);
+    for what in ["a drill", "a switchover to secondary-node", "drill-passed", "a stop of secondary-node", "cluster-end"]
+    {
+        let entry = audit.lines().find(|line| line.contains(what)).unwrap_or_else(|| panic!("no {what} in {audit}"));
+        assert!(entry.contains(r#""actor":"uid 0"#), "{entry}");
+    }
     assert_eq!(cluster.json(PRIMARY, &["settings", "get", "host-common-name"])[0]["value"], "10.77.0.5");
 }

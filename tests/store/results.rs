@@ -25,6 +25,25 @@ fn random() -> Vec<Requests> {
     requests.collect()
 }
 
+/// A server with what is new in version 3, before and after it has this version.
+fn version_3() -> Vec<Requests> {
+    let mut requests: Requests = lively().past.into_iter().map(|(at, request)| (Millis(at), request)).collect();
+    let at = requests.last().unwrap().0;
+    for version in [2, 3] {
+        let (kind, message) = (CLUSTER_OPERATION.into(), "ann asked for a drill.".into());
+        let commands = [
+            Command::UseDataVersion { version },
+            Command::NoteEvent { event: NewEvent { severity: Severity::Informational, account: None, kind, message } },
+            Command::Resume { node_id: 1, term: version, cause: "test".into(), planned: true, gap_ms: 7 },
+            Command::NoteGap { term: version, gap_ms: 31 },
+            Command::NoteGap { term: 9, gap_ms: 31 },
+        ];
+        let known = commands.into_iter().filter(|command| command.data_version() <= version);
+        requests.extend(known.map(|command| (at, Request { id: None, actor: "ann".into(), command })));
+    }
+    vec![requests]
+}
+
 /// The digest of the state after each server's requests, with the outcomes.
 fn results(servers: &[Requests]) -> String {
     let mut results = String::new();
@@ -40,13 +59,17 @@ fn results(servers: &[Requests]) -> String {
 
 /// The pinned requests of a data version.
 pub fn pinned(version: u64) -> Vec<Requests> {
-    let make = if version == 1 { random } else { super::version_2::random };
+    let make = match version {
+        1 => random,
+        2 => super::version_2::random,
+        _ => version_3,
+    };
     codec::decode(&golden(&format!("commands-{version}.bin"), || codec::encode(&make()).unwrap())).unwrap()
 }
 
 #[test]
 fn commands_have_the_same_results_in_all_programs_with_their_data_version() {
-    for version in [1, 2] {
+    for version in 1..=DATA_VERSION {
         let mut servers = pinned(version);
         let expected = golden(&format!("results-{version}.txt"), || results(&servers).into_bytes());
         assert!(

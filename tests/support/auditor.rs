@@ -394,6 +394,7 @@ impl Auditor {
             | Command::SkipIds { .. }
             | Command::EndLeases { .. }
             | Command::FreeSeat { .. }
+            | Command::NoteGap { .. }
             | Command::SetReceiver { .. }
             | Command::DeleteReceiver { .. }
             | Command::NoteDelivery { .. }

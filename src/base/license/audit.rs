@@ -61,6 +61,7 @@ impl AuditEntry {
 /// Events that the audit log also has, because it keeps them longer.
 pub const BACKUP_SAVED: &str = "backup-saved";
 pub const DRILL_PASSED: &str = "drill-passed";
+pub const CLUSTER_OPERATION: &str = "cluster-operation";
 
 /// The audit text of a command: a stable name, and what it changes.
 pub type Line = (&'static str, String);
@@ -101,6 +102,9 @@ impl State {
                 change(&account(*id), &self.account(*id)?.sync.schedule.to_string(), &schedule.to_string()),
             ),
             Command::CreateUser { user } if old => ("user-create", format!("{}, {}", user.name, role_of(user))),
+            Command::NoteEvent { event } if event.kind == CLUSTER_OPERATION && self.data_version() >= 3 => {
+                (CLUSTER_OPERATION, event.message.clone())
+            }
             Command::NoteEvent { event } if old => {
                 ([BACKUP_SAVED, DRILL_PASSED].into_iter().find(|kind| *kind == event.kind)?, event.message.clone())
             }
@@ -227,6 +231,7 @@ impl State {
             Command::NoteUser { name, note } => ("user-note", format!("{name} {note}")),
             Command::AcceptClock { time } => ("clock-accept", format!("{} ms", time.0)),
             Command::Resume { .. }
+            | Command::NoteGap { .. }
             | Command::PassTime
             | Command::NoteDelivery { .. }
             | Command::EndLeases { .. }

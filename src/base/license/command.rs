@@ -459,6 +459,11 @@ pub enum Command {
     AdmitUser {
         user: User,
     },
+    /// Replaces [`RoleChange::gap_ms`] of the take-over in `term` with what another host has measured.
+    NoteGap {
+        term: u64,
+        gap_ms: u64,
+    },
     #[cfg(feature = "next")]
     NoteUser {
         name: String,

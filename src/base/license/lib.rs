@@ -36,7 +36,7 @@ mod version;
 
 pub use access::{Action, Place, Rights, Role};
 pub use apply::UPKEEP;
-pub use audit::{AuditEntry, BACKUP_SAVED, DRILL_PASSED};
+pub use audit::{AuditEntry, BACKUP_SAVED, CLUSTER_OPERATION, DRILL_PASSED};
 pub use browser_certificate::BrowserCertificate;
 pub use chain::{Chain, Link};
 pub use command::{

@@ -9,7 +9,7 @@
 use super::{Command, Reason, Refusal, Role, Sender, State, User, UserChange};
 
 /// The newest version of the data that this program supports.
-pub const DATA_VERSION: u64 = if cfg!(feature = "next") { 3 } else { 2 };
+pub const DATA_VERSION: u64 = if cfg!(feature = "next") { 4 } else { 3 };
 
 impl Command {
     /// The first version of the data that supports this command and its content.
@@ -17,7 +17,8 @@ impl Command {
     pub fn data_version(&self) -> u64 {
         match self {
             #[cfg(feature = "next")]
-            Self::NoteUser { .. } => 3,
+            Self::NoteUser { .. } => 4,
+            Self::NoteGap { .. } => 3,
             Self::ActivateAccount { entitlements, .. } | Self::CompleteSync { entitlements, .. }
                 if entitlements.iter().any(|entitlement| !entitlement.policy.is_default()) =>
             {

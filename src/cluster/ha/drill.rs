@@ -27,6 +27,7 @@ pub async fn switch_and_return(local: &LocalMember, progress: &Progress) -> Resu
             .because(format!("{name} has moved, and the alert about it is not acknowledged"))
             .hint("acknowledge it, then repeat the drill"));
     }
+    note_operation(local, progress, "a drill").await;
     let there = switchover::switchover(local, &SwitchoverRequest::default(), progress).await?;
     let there = there.ok_or_else(|| AdminError::new(Kind::Internal, "the switchover gave no report"))?;
     progress.step(format!("{} is active; clients waited {} ms.", there.to, there.gap_ms));

@@ -6,11 +6,12 @@ use super::facts::{look, whole_ms};
 use super::judge::{Facts, Member, Reach};
 use super::member::LocalMember;
 use super::probe::{connector, ready, time_to_move};
+use anyhow::Context;
 use net::{AdminError, Kind};
 use operations::Progress;
 use proto::admin::cluster_client::ClusterClient;
 use proto::admin::switchover_reply::Reply;
-use proto::admin::{Check, CheckResult, SwitchoverReport, SwitchoverRequest};
+use proto::admin::{Check, CheckResult, NoteGapRequest, SwitchoverReport, SwitchoverRequest};
 use raft::{Outcome, Pace, Target};
 use std::net::{IpAddr, SocketAddr};
 use std::time::{Duration, Instant};
@@ -19,11 +20,13 @@ use std::time::{Duration, Instant};
 const GAP_PATIENCE: Duration = Duration::from_secs(5);
 /// The time between two checks of the virtual address, and so the precision of the measurement.
 const GAP_STEP: Duration = Duration::from_millis(2);
-/// The timeout of one check, because the address may accept connections without answering.
+/// The first timeout of a check, because the address may accept connections without answering.
 const PROBE_TIMEOUT: Duration = Duration::from_millis(250);
 /// Nodes report every half second. So after this time, an old problem of a node that has just
 /// come back is no longer shown.
 const SETTLE: Duration = Duration::from_secs(2);
+/// The timeout for each step of recording the time without service.
+const RECORD: Duration = Duration::from_secs(2);
 
 /// Switches over to `request.to`, or to the best other data node. `dry_run` only checks.
 ///
@@ -66,7 +69,21 @@ pub async fn switchover(
         },
     };
     let gap_ms = whole_ms(gap);
+    if let Err(error) = record_gap(local, &target.name, gap_ms).await {
+        tracing::warn!(%error, "the history keeps the time without service that the new active node has estimated");
+    }
     Ok(Some(SwitchoverReport { from: local.identity.file.name.clone(), to: target.name, gap_ms }))
+}
+
+/// Puts the measured time into the history, so that the command and the pages show the same.
+async fn record_gap(local: &LocalMember, active: &str, gap_ms: u64) -> anyhow::Result<()> {
+    let term = local.replica.raft_metrics().borrow().current_term;
+    let recorded = || local.state().role_changes().any(|change| change.term == term).then_some(());
+    local.wait_for(RECORD, recorded).await.context("the switchover is not in the history yet")?;
+    let mut client = ClusterClient::new(local.admin_of(active).context("the active node has no address")?);
+    let request = operations::on_behalf(NoteGapRequest { term, gap_ms }, license::UPKEEP);
+    tokio::time::timeout(RECORD, client.note_gap(request)).await??;
+    Ok(())
 }
 
 /// Why `target` must not take over. The text follows its name.
@@ -191,10 +208,15 @@ fn virtual_address(local: &LocalMember) -> Option<SocketAddr> {
 /// The time from `began` until another node serves at `address`. `None` if none does.
 async fn clients_gap(local: &LocalMember, address: SocketAddr, began: Instant) -> Result<Option<Duration>, AdminError> {
     let connector = connector(&local.identity, &local.state()).map_err(internal)?;
+    let mut patience = PROBE_TIMEOUT;
     while began.elapsed() < GAP_PATIENCE + time_to_move(&local.config) && !local.replica.serves() {
-        let answer = tokio::time::timeout(PROBE_TIMEOUT, ready(&connector, address, None)).await;
+        let answer = tokio::time::timeout(patience, ready(&connector, address, None)).await;
         if matches!(answer, Ok(Ok(true))) && !local.replica.serves() {
             return Ok(Some(began.elapsed()));
+        }
+        if answer.is_err() {
+            // On a slow link, no check would ever succeed.
+            patience = (patience * 2).min(GAP_PATIENCE / 2);
         }
         tokio::time::sleep(GAP_STEP).await;
     }

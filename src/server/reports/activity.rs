@@ -2,8 +2,8 @@
 
 use super::Scope;
 use license::{
-    AccountId, Action, Alert, BACKUP_SAVED, DRILL_PASSED, Event, InstanceId, Millis, Place, RESERVED_ACTORS, Severity,
-    Subject,
+    AccountId, Action, Alert, BACKUP_SAVED, CLUSTER_OPERATION, DRILL_PASSED, Event, InstanceId, Millis, Place,
+    RESERVED_ACTORS, Severity, Subject,
 };
 use proto::folded;
 use std::borrow::Cow;
@@ -38,10 +38,11 @@ const KINDS: [(&str, &str, &[&str]); 13] = [
 ];
 
 /// The words before the details of audit entries that have no event of their own.
-const ACTIONS: [(&str, &str); 16] = [
+const ACTIONS: [(&str, &str); 17] = [
     ("settings-set", ""),
     (BACKUP_SAVED, ""),
     (DRILL_PASSED, ""),
+    (CLUSTER_OPERATION, ""),
     ("session-begin", "Signed in:"),
     ("sign-in-failed", "Sign-in failed:"),
     ("user-sign-out", "Signed out everywhere:"),

@@ -7,7 +7,7 @@ use proto::admin::HistoryRequest;
 use proto::admin::cluster_client::ClusterClient;
 use std::process::ExitCode;
 
-/// Show past changes of the active node with their causes.
+/// Show past changes of the active node with their causes, and the time without service.
 #[derive(clap::Args, Debug)]
 #[command(after_help = "Examples:
   licraft ha history
@@ -26,6 +26,7 @@ pub async fn run(context: &Context) -> Result<ExitCode, CliError> {
                 .with("activeNode", cell(change.node))
                 .with("term", cell(change.term))
                 .with("cause", cell(change.cause))
+                .with("gapMs", cell(change.gap_ms))
         })
         .collect();
     print_list(context.format, "changes of the active node yet", &rows);

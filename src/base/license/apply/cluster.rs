@@ -69,6 +69,15 @@ impl Apply<'_> {
         Ok(Outcome::Done)
     }
 
+    pub fn note_gap(&mut self, term: u64, gap_ms: u64) -> Done {
+        let Some(change) = self.state.role_changes().find(|change| change.term == term).cloned() else {
+            return Err(refuse(Reason::NotFound, format!("No node became active in term {term}.")));
+        };
+        self.changes.insert(RecordKey::RoleChange(change.at, term));
+        self.state.role_changes.insert((change.at, term), Arc::new(RoleChange { gap_ms, ..change }));
+        Ok(Outcome::Done)
+    }
+
     pub fn use_data_version(&mut self, version: u64) -> Done {
         if version > self.state.data_version() {
             self.state.meta.data_version = version;

@@ -80,7 +80,7 @@ impl State {
         apply.take_time(stamp);
         apply.actor = &request.actor;
         let outcome = apply.once(request);
-        let changes_nothing = matches!(request.command, Command::NoteAccess { .. });
+        let changes_nothing = matches!(request.command, Command::NoteAccess { .. } | Command::NoteGap { .. });
         if request.actor != UPKEEP && !changes_nothing && !matches!(outcome, Outcome::Refused(_)) {
             apply.state.meta.changed = now;
         }
@@ -152,6 +152,7 @@ impl<'a> Apply<'a> {
             Command::RaiseAlert { alert } => self.raise_alert(alert),
             Command::ClearAlert { key } => self.clear_alert(key),
             Command::AcknowledgeAlert { key } => self.acknowledge_alert(key),
+            Command::NoteGap { term, gap_ms } => self.note_gap(*term, *gap_ms),
             Command::NoteEvent { event } => self.note_event(event),
             Command::NoteAccess { access } => inputs::access(access).map(|()| Outcome::Done),
             Command::CreateUser { user } => self.create_user(user),

@@ -3,7 +3,7 @@
 use super::{Replies, backup, stream_work, users};
 use crate::caller::{Caller, Peer};
 use crate::service::{Call, Service};
-use license::{Action, Place};
+use license::{Action, Command, Place};
 use net::{AdminError, Kind};
 use operations::{ClusterControl, Deploy, Initialize, Preflight, Progress, Told, a_stop_of, asked_for};
 use proto::admin::*;
@@ -101,6 +101,13 @@ impl proto::calls::Cluster for Service {
         let (call, asked) = Call::split(request)?;
         let permit = call.permit(Action::Look, &self.state())?;
         self.step(&call, &permit, asked_for(&call.caller.actor, &a_stop_of(&name, asked.all))).await.map(drop)
+    }
+
+    async fn note_gap(&self, request: Request<NoteGapRequest>) -> Result<(), AdminError> {
+        member(&request)?;
+        let (call, NoteGapRequest { term, gap_ms }) = Call::split(request)?;
+        let permit = call.permit(Action::ManageCluster, &self.state())?;
+        self.step(&call, &permit, Command::NoteGap { term, gap_ms }).await.map(drop)
     }
 
     async fn set_address(&self, request: Request<SetAddressRequest>) -> Result<Replies<Step>, AdminError> {
@@ -235,6 +242,7 @@ impl proto::calls::Cluster for Service {
             term: change.term,
             node: state.member(change.node_id).map_or_else(|| format!("node {}", change.node_id), |m| m.name.clone()),
             cause: change.cause.clone(),
+            gap_ms: change.gap_ms,
         });
         Ok(HistoryReply { changes: changes.collect() })
     }
