@@ -4,6 +4,7 @@
 mod clock;
 mod history;
 mod sim;
+mod timing;
 
 use history::*;
 use licraft::license::{BatchAuth, Seal};

@@ -2,6 +2,7 @@
 
 use super::lifecycle::{Node, RETIRED};
 use super::retired;
+use super::set_up::PROVISIONED_AGAIN;
 use calls::Progress;
 use ha::commands::internal;
 use ha::identity::{self, NodeFile, STOPPED};
@@ -40,7 +41,7 @@ pub async fn resume(node: &Node) -> anyhow::Result<()> {
         }
     }
     if !identity::exists(data_dir) {
-        return Ok(());
+        return Ok(set_aside::finish(data_dir, node.now(), PROVISIONED_AGAIN)?);
     }
     let file = NodeFile::load(data_dir)?;
     node.process.config.store(Arc::new(node.config().set_up(&file.name, file.role())?));

@@ -42,6 +42,10 @@ pub async fn go_alone(
     why: String,
     progress: &Progress,
 ) -> Result<PromotionStakes, AdminError> {
+    promote::stakes(&*node.need_member()?)?;
+    // With a slow timing, a node that is only cut off still has the address when it counts as offline.
+    let lease = node.need_member()?.replica.lease_left();
+    tokio::time::sleep(lease).await;
     let (change, stakes) = promote::promotion(&*node.need_member()?, accept_data_loss, why)?;
     go_to(node, &change, progress).await.map(|()| stakes)
 }

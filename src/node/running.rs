@@ -15,7 +15,7 @@ use ha::finding::Reporter;
 use ha::member::LocalMember;
 use ha::outside::Prober;
 use ha::renewal::Renewal;
-use ha::{alerts, epoch, gray, keeper, leave, moved, probe, sealing, takeover};
+use ha::{alerts, epoch, gray, keeper, leave, moved, probe, sealing, takeover, timing};
 use pki::seal::Sealer;
 use product::ProductContext;
 use std::net::SocketAddr;
@@ -64,6 +64,7 @@ impl Running {
         let reporter = || Reporter::new(self.member.identity.clone(), process.findings.clone());
         self.spawn(|m| async move { gray::watch(&m.replica, &m.health, &m.failed, &m.sightings, &m.clock).await });
         self.spawn(|m| async move { moved::follow(&m.replica).await });
+        self.spawn(|m| async move { timing::follow(&m.config.data_dir, &m.replica).await });
         self.spawn(|m| async move {
             let LocalMember { certificate, node_tls, replica, health, .. } = &*m;
             Renewal { certificate, node_tls, replica, health }.run().await;

@@ -12,7 +12,7 @@ use ha::facts::look;
 use ha::join::{self, Joiner};
 use ha::pairing::PairingError;
 use ha::set_aside::{self, set_aside};
-use ha::{founder, restore};
+use ha::{founder, join_key, restore};
 use net::{AdminError, Kind};
 use pki::pairing::PairingCode;
 use proto::admin::{InitializeReply, ProvisionRequest};
@@ -22,6 +22,7 @@ use tokio_util::sync::CancellationToken;
 
 /// This file in the data directory has the hash of the pairing code with which the node has joined.
 const JOINED_WITH: &str = "joined-with";
+pub const PROVISIONED_AGAIN: &str = "provisioned again";
 
 /// If the caller goes away, nobody learns the first password. Then the node is left without data.
 pub async fn initialize(node: &Node, request: Initialize) -> Result<InitializeReply, AdminError> {
@@ -65,12 +66,12 @@ pub async fn provision(node: &Node, request: ProvisionRequest, progress: &Progre
     let _changing = node.changing.lock().await;
     let joined_with = node.data_dir().join(JOINED_WITH);
     let used = pki::sha256(request.code.as_bytes());
+    // The first command goes on when its caller is killed.
+    if node.member().is_some() && std::fs::read(&joined_with).is_ok_and(|known| known == used) {
+        progress.step("This node has already joined with this code.");
+        return Ok(());
+    }
     if !request.replace {
-        // The first command goes on when its caller is killed.
-        if node.member().is_some() && std::fs::read(&joined_with).is_ok_and(|known| known == used) {
-            progress.step("This node has already joined with this code.");
-            return Ok(());
-        }
         node.uninitialised()?;
     }
     let config = node.config();
@@ -97,11 +98,11 @@ pub async fn provision(node: &Node, request: ProvisionRequest, progress: &Progre
         Err(_) => request.join,
     };
     progress.step(format!("Joining the cluster at {at}..."));
-    let (identity, peer) = join::join(&at, &code, joiner).await.map_err(not_let_in)?;
-    std::fs::create_dir_all(node.data_dir()).map_err(internal)?;
+    let key = join_key::prepare(node.data_dir()).map_err(internal)?;
+    let (identity, peer) = join::join_with(&key, &at, &code, joiner).await.map_err(not_let_in)?;
     if request.replace {
         node.stop_running("this node is being provisioned again").await;
-        if let Some(kept) = set_aside(node.data_dir(), node.now(), "provisioned again").map_err(internal)? {
+        if let Some(kept) = set_aside(node.data_dir(), node.now(), PROVISIONED_AGAIN).map_err(internal)? {
             progress.step(format!("The old data of this node is now in {}.", kept.display()));
         }
     }

@@ -31,6 +31,8 @@ pub struct Net {
     rng: Mutex<StdRng>,
     loss_percent: AtomicU64,
     delay_ms: AtomicU64,
+    /// Added to the random delay of each message.
+    pub distance_ms: AtomicU64,
     healed: tokio::sync::Notify,
 }
 
@@ -42,6 +44,7 @@ impl Net {
             rng: Mutex::new(StdRng::seed_from_u64(seed)),
             loss_percent: AtomicU64::new(0),
             delay_ms: AtomicU64::new(0),
+            distance_ms: AtomicU64::new(0),
             healed: tokio::sync::Notify::new(),
         })
     }
@@ -82,6 +85,7 @@ impl Net {
             let lost = rng.random_range(0..100) < self.loss_percent.load(Ordering::Relaxed);
             (lost, rng.random_range(0..=self.delay_ms.load(Ordering::Relaxed)))
         };
+        let delay = delay + self.distance_ms.load(Ordering::Relaxed);
         if delay > 0 {
             tokio::time::sleep(Duration::from_millis(delay)).await;
         }
@@ -234,6 +238,8 @@ pub struct Sim {
     pub timings: Timings,
     /// The wall clock of each node, also after a restart.
     pub clocks: BTreeMap<u64, Arc<TestClock>>,
+    /// The factor of the timing that each node has saved.
+    pub stretches: Arc<Mutex<BTreeMap<u64, u32>>>,
     /// The guards of all running nodes, for the watcher.
     guards: Arc<Mutex<BTreeMap<u64, LeaseGuard>>>,
     pub two_serving: Arc<AtomicBool>,
@@ -286,6 +292,7 @@ impl Sim {
             witnesses: witnesses.iter().copied().collect(),
             timings,
             clocks: BTreeMap::new(),
+            stretches: Arc::default(),
             guards,
             two_serving,
             watcher: Some(watcher),
@@ -335,6 +342,7 @@ impl Sim {
         let clock = self.clock(id);
         options.clock = Arc::new(move || clock.read());
         options.timings = self.timings;
+        options.stretch = *self.stretches.lock().unwrap().entry(id).or_insert(1);
         let connect = Arc::new(Wire { net: self.net.clone(), me: id, timings: self.timings });
         let transport = Transport::InProcess { connect };
         let replica =

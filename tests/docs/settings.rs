@@ -28,6 +28,7 @@ fn server_settings() -> String {
         for setting in settings {
             let value = match setting.input {
                 Input::Text | Input::Elsewhere(_) => "text".into(),
+                Input::OneOf(names) => names.join(", "),
                 Input::Lines => "lines".into(),
                 Input::Number(unit, least, most) => format!("{least} to {most} {unit}"),
                 Input::Secret(_) => "secret".into(),

@@ -2,13 +2,11 @@
 
 use std::process::Command;
 use testkit::cluster::{Cluster, PRIMARY, SECONDARY, THIRD, VIP, WITNESS, until};
-use testkit::lab::ip;
+use testkit::lab::PUBLIC;
 
 trait Moving {
     /// Gives a host and its node file other addresses while the node is off: `10.77.0.10` becomes `10.77.0.110`.
     fn moves(&mut self, node: &str);
-    /// The same for a node that is already off.
-    fn comes_back_elsewhere(&mut self, node: &str);
     /// Waits until the cluster is normal and has the node at these addresses.
     fn found(&self, by: &str, node: &str, public: &str, cluster: &str);
 }
@@ -16,21 +14,7 @@ trait Moving {
 impl Moving for Cluster {
     fn moves(&mut self, node: &str) {
         self.terminate(node);
-        self.comes_back_elsewhere(node);
-    }
-
-    fn comes_back_elsewhere(&mut self, node: &str) {
-        let host = self.host(node);
-        let file = self.folder(node).join("node.toml");
-        let mut text = std::fs::read_to_string(&file).unwrap();
-        for (interface, old) in [("eth0", host.address()), ("eth1", host.private())] {
-            let new = old.to_string().replace(&format!(".0.{}", host.number), &format!(".0.{}", 100 + host.number));
-            ip(&["-n", &host.space, "addr", "del", &format!("{old}/24"), "dev", interface]);
-            ip(&["-n", &host.space, "addr", "add", &format!("{new}/24"), "dev", interface]);
-            text = text.replace(&format!("\"{old}"), &format!("\"{new}"));
-        }
-        std::fs::write(file, text).unwrap();
-        self.start(node);
+        self.start_at(node, PUBLIC, 100);
     }
 
     fn found(&self, by: &str, node: &str, public: &str, cluster: &str) {
@@ -80,7 +64,7 @@ fn after_a_move_of_all_nodes_one_of_them_is_told_where_the_others_are() {
     cluster.run(PRIMARY, &["settings", "set", "message-of-the-day", "before the move"]);
     let nodes = [WITNESS, SECONDARY, PRIMARY];
     nodes.iter().for_each(|node| cluster.kill(node));
-    nodes.iter().for_each(|node| cluster.comes_back_elsewhere(node));
+    nodes.iter().for_each(|node| cluster.start_at(node, PUBLIC, 100));
     cluster.status(PRIMARY, "the command", |s| {
         s["verdict"].as_str().unwrap().contains("`licraft ha set-address NODE ADDRESS`")
     });

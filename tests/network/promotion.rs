@@ -2,8 +2,8 @@
 
 use serde_json::{Value, json};
 use std::path::PathBuf;
-use testkit::cluster::{Cluster, PRIMARY, SECONDARY, VIP, WITNESS, until};
-use testkit::lab::Net;
+use testkit::cluster::{Cluster, PRIMARY, SECONDARY, THIRD, VIP, WITNESS, until};
+use testkit::lab::{Net, succeeded};
 
 const PROMOTE: [&str; 3] = ["ha", "promote", "--yes"];
 const ACCEPT: [&str; 4] = ["ha", "promote", "--yes", "--accept-data-loss"];
@@ -275,4 +275,28 @@ fn a_promoted_minority_yields_to_the_majority_that_continued() {
             instances.as_array().unwrap().iter().map(|row| row["id"].as_u64().unwrap()).collect();
         assert_eq!((instances.as_array().unwrap().len(), ids.len()), (3, 3), "{instances}");
     }
+}
+
+#[test]
+fn a_node_whose_copy_of_the_log_stops_before_the_record_of_the_leader_still_rejoins() {
+    let mut cluster = Cluster::two_alone();
+    cluster.licensed();
+    // Several appends lie between the records of the first and the third node.
+    let load = cluster.simulate(&["--instances", "1", "--connections", "1", "--requests", "1500"]);
+    succeeded("the load", load.wait_with_output().unwrap());
+    cluster.add(THIRD);
+    cluster.kill(SECONDARY);
+    cluster.kill(PRIMARY);
+    until("the promotion", || cluster.ends(THIRD, &ACCEPT).0 == Some(0));
+
+    let host = cluster.host(PRIMARY);
+    host.block("iifname eth1 meta length > 1300 quota over 150 kbytes");
+    cluster.start(PRIMARY);
+    cluster.status(PRIMARY, "a part of the log", |s| {
+        s["epoch"] == 2 && s["nodes"].as_array().unwrap().len() == 2 && s["vip"].to_string().contains(VIP)
+    });
+    cluster.terminate(PRIMARY);
+    host.unblock();
+    cluster.start(PRIMARY);
+    cluster.held_by(PRIMARY, THIRD);
 }

@@ -3,7 +3,7 @@
 use serde_json::Value;
 use std::time::Instant;
 use testkit::cluster::{Cluster, PRIMARY, SECONDARY, THIRD, Topology, VIP, WITNESS, until};
-use testkit::lab::{Net, ip};
+use testkit::lab::{FAR, Net, PUBLIC};
 
 fn says(cluster: &Cluster, node: &str, words: &str) -> Value {
     cluster.status(node, words, |status| verdict(status).contains(words))
@@ -118,17 +118,10 @@ fn a_replacement_in_another_subnet_is_not_safe_to_promote() {
     let mut cluster = Cluster::deployed(VIP);
     cluster.kill(SECONDARY);
     cluster.run(PRIMARY, &["ha", "remove", SECONDARY, "--yes"]);
-    let third = cluster.host(THIRD);
+    cluster.add_router();
     cluster.enter(THIRD, "");
     cluster.terminate(THIRD);
-    ip(&["-n", &third.space, "addr", "flush", "dev", "eth0"]);
-    ip(&["-n", &third.space, "addr", "add", "10.79.0.25/24", "dev", "eth0"]);
-    for (node, subnet) in [(THIRD, "10.77.0.0/24"), (PRIMARY, "10.79.0.0/24"), (WITNESS, "10.79.0.0/24")] {
-        ip(&["-n", &cluster.host(node).space, "route", "add", subnet, "dev", "eth0"]);
-    }
-    let file = cluster.folder(THIRD).join("node.toml");
-    std::fs::write(&file, std::fs::read_to_string(&file).unwrap().replace("10.77.0.25", "10.79.0.25")).unwrap();
-    cluster.start(THIRD);
+    cluster.start_at(THIRD, FAR, 0);
     cluster.join(THIRD, &[]);
     promises_nothing(&says(&cluster, PRIMARY, "10.77.0.12 is in no subnet of eth0: it has 10.79.0.0/24"));
 }
@@ -143,5 +136,28 @@ fn a_standby_that_gets_no_changes_is_not_in_sync() {
     promises_nothing(&status);
     assert!(verdict(&status).contains("large packets (MTU)"), "{status:#}");
     standby.unblock();
+    cluster.normal();
+}
+
+#[test]
+fn a_node_that_has_lost_its_default_route_hands_over() {
+    let mut cluster = Cluster::joined();
+    cluster.add_router();
+    cluster.run(PRIMARY, &["ha", "deploy", "--vip", VIP]);
+    cluster.normal();
+    cluster.host(PRIMARY).route_via(None);
+    until("a product behind the router is served", || cluster.ready(VIP) == Some(200));
+    promises_nothing(&says(&cluster, SECONDARY, "it has no default route, unlike secondary-node"));
+    cluster.host(PRIMARY).route_via(Some(PUBLIC));
+    cluster.normal();
+}
+
+#[test]
+fn no_failure_is_tolerated_if_the_standby_does_not_reach_the_witness() {
+    let cluster = Cluster::deployed(VIP);
+    cluster.host(WITNESS).block("ip saddr 10.78.0.10 tcp dport 7441");
+    promises_nothing(&says(&cluster, PRIMARY, "secondary-node does not reach witness at 10.78.0.15:7441"));
+    cluster.alerts(PRIMARY, &[("cluster-degraded", SECONDARY)]);
+    cluster.host(WITNESS).unblock();
     cluster.normal();
 }

@@ -55,10 +55,10 @@ fn one_code_admits_several_nodes_and_stays_valid_after_errors() {
     cluster.run(SECONDARY, &standby);
     assert!(cluster.run_any(SECONDARY, &standby).contains("already joined with this code"));
     cluster.run(WITNESS, &["ha", "provision-witness", "--join", &join, "--code", &code]);
-    let again = [&standby[..], &["--replace", "--yes"]].concat();
-    assert!(cluster.refused(SECONDARY, &again).contains("the cluster refused this node"));
     cluster.run(PRIMARY, &["ha", "deploy", "--vip", VIP]);
     cluster.normal();
+    cluster.enter(THIRD, "");
+    assert!(cluster.refused(THIRD, &standby).contains("there is no valid pairing code"));
 }
 
 #[test]
@@ -95,35 +95,6 @@ fn a_node_file_that_names_another_node_than_the_data_is_refused() {
     std::fs::write(&file, silent).unwrap();
     cluster.start(PRIMARY);
     cluster.status(PRIMARY, "the server alone again", |s| s["cluster"] == "standalone" && s["this_node"] == PRIMARY);
-}
-
-#[test]
-fn init_can_be_repeated_after_a_kill_of_the_node_or_of_the_command() {
-    let mut cluster = Cluster::alone();
-    cluster.enter(THIRD, "");
-    let data = cluster.folder(THIRD).join("data");
-    for (file, kills_node) in [("node.json", true), ("store.made", true), ("node.json", false)] {
-        let mut init = cluster.command(THIRD, &["init"]).spawn().unwrap();
-        let began = std::time::Instant::now();
-        while !data.join(file).exists() {
-            assert!(began.elapsed().as_secs() < 30, "no {file}");
-            std::thread::yield_now();
-        }
-        // Frozen, so that the work cannot end before the kill.
-        cluster.freeze(THIRD, true);
-        init.kill().unwrap();
-        init.wait().unwrap();
-        if kills_node {
-            cluster.kill(THIRD);
-            cluster.start(THIRD);
-        } else {
-            cluster.freeze(THIRD, false);
-        }
-        cluster.status(THIRD, "a node without data", |s| s["cluster"] == "uninitialised");
-    }
-    cluster.run(THIRD, &["init"]);
-    assert!(cluster.run(THIRD, &["user", "list"]).contains("admin"));
-    assert!(cluster.refused(THIRD, &["init"]).contains("already has the data"));
 }
 
 #[test]

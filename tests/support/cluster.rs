@@ -1,7 +1,7 @@
 //! A cluster of real processes on the hosts of a lab, driven by the operator's commands.
 
 use super::driver::Site;
-use super::lab::{Host, Lab, succeeded};
+use super::lab::{FAR, Host, Lab, Net, PRIVATE, succeeded};
 use crate::program;
 use licraft::ha::supervisor::{has_ended, node_process};
 use rustix::process::{Pid, Signal, kill_process};
@@ -56,6 +56,8 @@ pub struct Cluster {
     processes: Vec<(String, Child)>,
     pub lab: Lab,
     dir: tempfile::TempDir,
+    /// The program of the nodes.
+    program: String,
     /// The password of the first administrator, which must be changed at the first sign-in.
     pub first_password: String,
     /// The registration token for products.
@@ -143,10 +145,15 @@ impl Cluster {
 
     /// These nodes, joined but not deployed, with more lines in their node files.
     pub fn with(nodes: &[&str], lines: &str) -> Self {
+        Self::running(program(), nodes, lines)
+    }
+
+    /// As [`Self::with`]. The nodes run another program; commands and products use the present one.
+    pub fn running(program: &str, nodes: &[&str], lines: &str) -> Self {
         let hosts = [(PRIMARY, 5), (SECONDARY, 10), (WITNESS, 15), (THIRD, 25), (CENTRAL, 20), (CLIENT, 30)];
         let lab = Lab::new(&hosts);
         let (dir, (first_password, token)) = (tempfile::tempdir().unwrap(), Default::default());
-        let mut cluster = Self { processes: Vec::new(), lab, dir, first_password, token };
+        let mut cluster = Self { processes: Vec::new(), lab, dir, program: program.to_owned(), first_password, token };
         for node in nodes {
             cluster.write_config(node, lines);
             cluster.start(node);
@@ -199,6 +206,28 @@ impl Cluster {
         std::fs::write(self.folder(node).join("node.toml"), text).unwrap();
     }
 
+    /// Puts the products behind a router.
+    pub fn add_router(&mut self) {
+        self.lab.add_router();
+        let client = self.host(CLIENT);
+        self.lab.relocate(&client, &format!("{FAR}{}", client.number));
+    }
+
+    /// Starts a node that is off in this public subnet. Its addresses end with its usual number plus `offset`.
+    pub fn start_at(&mut self, node: &str, subnet: &str, offset: u8) {
+        let (host, file) = (self.host(node), self.folder(node).join("node.toml"));
+        let [public, private] = [subnet, PRIVATE].map(|subnet| format!("{subnet}{}", host.number + offset));
+        self.lab.relocate(&host, &public);
+        host.readdress(Net::Private, &private);
+        let line = |line: &str| match line.split(' ').next() {
+            Some("address") => format!("address = \"{public}\"\n"),
+            Some("listen") => format!("listen = \"{private}:7441\"\n"),
+            _ => format!("{line}\n"),
+        };
+        std::fs::write(&file, std::fs::read_to_string(&file).unwrap().lines().map(line).collect::<String>()).unwrap();
+        self.start(node);
+    }
+
     pub fn folder(&self, name: &str) -> PathBuf {
         self.dir.path().join(name)
     }
@@ -228,7 +257,7 @@ impl Cluster {
 
     /// Starts a node and waits until it answers.
     pub fn start(&mut self, node: &str) {
-        let command = self.lab.host(node).command(program());
+        let command = self.lab.host(node).command(&self.program);
         self.launch(node, command);
     }
 

@@ -9,6 +9,8 @@ use std::sync::atomic::{AtomicU32, Ordering};
 pub const PUBLIC: &str = "10.77.0.";
 pub const PUBLIC6: &str = "fd77::";
 pub const PRIVATE: &str = "10.78.0.";
+/// The network behind the router; see [`Lab::add_router`].
+pub const FAR: &str = "10.79.0.";
 
 /// The networks of a lab.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -102,6 +104,20 @@ impl Host {
         self.nft("delete table inet firewall");
     }
 
+    /// Replaces its IPv4 address on a network.
+    pub fn readdress(&self, net: Net, address: &str) {
+        ip(&["-n", &self.space, "-4", "addr", "flush", "dev", net.interface()]);
+        ip(&["-n", &self.space, "addr", "add", &format!("{address}/24"), "dev", net.interface()]);
+    }
+
+    /// Sets the default route to the router of a subnet, or removes it.
+    pub fn route_via(&self, subnet: Option<&str>) {
+        match subnet {
+            Some(subnet) => ip(&["-n", &self.space, "route", "replace", "default", "via", &format!("{subnet}1")]),
+            None => ip(&["-n", &self.space, "route", "flush", "exact", "0/0"]),
+        };
+    }
+
     /// Its hardware address on the public network.
     pub fn hardware(&self) -> String {
         let shown = ip(&["-n", &self.space, "-o", "link", "show", "dev", "eth0"]);
@@ -175,6 +191,26 @@ impl Lab {
         let six = format!("{PUBLIC6}{number}/64");
         ip(&["-n", &host.space, "addr", "add", &six, "dev", "eth0", "nodad"]);
         self.hosts.push(host);
+    }
+
+    /// Adds a router between the public network and a far one. It is the default route of all hosts.
+    pub fn add_router(&mut self) {
+        self.hosts.iter().for_each(|host| host.route_via(Some(PUBLIC)));
+        self.add("router", 1);
+        let (switch, router) = (self.switch(), self.host("router"));
+        ip(&["-n", &switch, "link", "add", "name", "far", "up", "type", "bridge"]);
+        ip(&["-n", &switch, "link", "set", &port(&router, Net::Private), "master", "far"]);
+        router.readdress(Net::Private, &format!("{FAR}1"));
+        let forward = router.command("sh").args(["-c", "echo 1 > /proc/sys/net/ipv4/ip_forward"]).output();
+        succeeded("forwarding", forward.unwrap());
+    }
+
+    /// Gives a host a public address in [`PUBLIC`] or [`FAR`], and plugs it in there.
+    pub fn relocate(&self, host: &Host, address: &str) {
+        let (subnet, bridge) = if address.starts_with(FAR) { (FAR, "far") } else { (PUBLIC, Net::Public.bridge()) };
+        ip(&["-n", &self.switch(), "link", "set", &port(host, Net::Public), "master", bridge]);
+        host.readdress(Net::Public, address);
+        host.route_via(self.hosts.iter().any(|host| host.name == "router").then_some(subnet));
     }
 
     pub fn host(&self, name: &str) -> Host {

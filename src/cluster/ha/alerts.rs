@@ -4,7 +4,7 @@
 use super::epoch::Conflict;
 use super::facts::{is_fresh, look};
 use super::judge::{Facts, Member};
-use super::verdict::{CHECK_PRIVATE, CHECK_PUBLIC};
+use super::verdict::{CHECK_LINKS, CHECK_PRIVATE, CHECK_PUBLIC};
 use license::{Alert, AlertKey, AlertKind, Command, MAX_MESSAGE, Millis, Severity, State, UPKEEP};
 use parking_lot::Mutex;
 use pki::random;
@@ -203,13 +203,13 @@ fn of_peer(peer: &PeerStatus) -> Vec<Alert> {
     skewed.then(|| clock(name)).into_iter().chain(peer.disk_low.map(|free| disk(name, free))).collect()
 }
 
-/// The alert about a node that answers the others, but that products or changes do not reach.
+/// The alert about a node that answers the others, but that products, changes or votes do not reach.
 fn out_of_reach(facts: &Facts, member: &Member) -> Option<Alert> {
     let name = &member.name;
     let (message, action) = match facts.unreached(member) {
         Some(why) => (format!("The cluster is degraded: {name} has a problem: {why}."), CHECK_PUBLIC),
         None if member.starves() => (format!("The cluster is degraded: changes do not reach {name}."), CHECK_PRIVATE),
-        None => return None,
+        None => (format!("The cluster is degraded: {}.", facts.broken_link(member)?), CHECK_LINKS),
     };
     Some(alert(AlertKind::ClusterDegraded, name, Severity::Major, message, action))
 }

@@ -120,7 +120,8 @@ impl Fencer<'_> {
 /// The only other node, if it is lost and this one can continue without losing data.
 fn lost(replica: &Replica) -> Option<NodeInfo> {
     let lost = look(replica).lost()?.id;
-    if replica.guard().barred() { None } else { replica.membership().members().remove(&lost) }
+    let waits = replica.guard().barred() || !replica.lease_left().is_zero();
+    if waits { None } else { replica.membership().members().remove(&lost) }
 }
 
 /// Runs the command. Exit code 0 means that the other node is off.

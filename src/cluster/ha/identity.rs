@@ -20,7 +20,7 @@ pub const NODE_CERTIFICATE_DAYS: u64 = 90;
 /// The cluster CA is valid for 20 years. It is replaced earlier, when keys are replaced or nodes are paired again.
 pub const CLUSTER_CA_DAYS: u64 = 20 * 365;
 
-const NODE_FILE: &str = "node.json";
+pub(super) const NODE_FILE: &str = "node.json";
 const SEALING_KEY: &str = "sealing.key";
 const CA_CERT: &str = "cluster-ca.pem";
 const CA_KEY: &str = "cluster-ca.key";
@@ -382,7 +382,7 @@ pub(super) fn replace_sealing_key(data_dir: &Path, sealer: &Sealer) -> Result<()
     replace(data_dir, SEALING_KEY, &sealer.to_bytes())
 }
 
-fn replace(data_dir: &Path, name: &str, content: &[u8]) -> Result<(), IdentityError> {
+pub(super) fn replace(data_dir: &Path, name: &str, content: &[u8]) -> Result<(), IdentityError> {
     let (temporary, path) = (data_dir.join(format!("{name}.new")), data_dir.join(name));
     remove_leftover(&temporary)?;
     write_secret(&temporary, content)?;

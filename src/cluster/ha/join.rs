@@ -138,8 +138,20 @@ pub struct Joiner {
 /// # Errors
 /// When the address does not answer, belongs to another cluster, or refuses the code.
 pub async fn join(address: &str, code: &PairingCode, joiner: Joiner) -> Result<(NodeIdentity, String), PairingError> {
-    let key = SigningKey::generate(Algorithm::Es256)?;
-    let csr = ca::csr(&key, SUBJECT)?;
+    join_with(&SigningKey::generate(Algorithm::Es256)?, address, code, joiner).await
+}
+
+/// As [`join`], with a key from [`super::join_key`].
+///
+/// # Errors
+/// See [`join`].
+pub async fn join_with(
+    key: &SigningKey,
+    address: &str,
+    code: &PairingCode,
+    joiner: Joiner,
+) -> Result<(NodeIdentity, String), PairingError> {
+    let csr = ca::csr(key, SUBJECT)?;
     let (stream, ca_cert) = connect(address, code).await?;
     let exporter = stream
         .get_ref()
@@ -162,7 +174,7 @@ pub async fn join(address: &str, code: &PairingCode, joiner: Joiner) -> Result<(
         return Err(PairingError::WrongCluster);
     }
     let response = JoinResponse::decode(response.message).map_err(|e| PairingError::Connection(e.to_string()))?;
-    accept(witness, ca_cert, &key, response)
+    accept(witness, ca_cert, key, response)
 }
 
 async fn connect(

@@ -49,7 +49,7 @@ impl Aside for JoinService {
     }
 
     fn take(&self, hello: StartHandshake<TcpStream>, place: Arc<Place>) {
-        if !self.codes.lock().is_open(&self.ledger.state()) {
+        if !self.codes.lock().allows_repeats(&self.ledger.state()) {
             tracing::info!("a pairing connection was refused: no code is open");
             return;
         }
@@ -78,19 +78,24 @@ impl join::Admission for JoinService {
     async fn admit(&self, proved: Proved, exporter: [u8; 32]) -> Result<Proved, Status> {
         let request = JoinRequest::decode(&*proved.message).map_err(|e| Status::invalid_argument(e.to_string()))?;
         let (public, cluster) = addresses(&request).map_err(Status::invalid_argument)?;
-        let check = || self.codes.lock().check(&proved, &exporter, &self.ledger.state());
+        let check = || self.codes.lock().check_repeat(&proved, &exporter, &self.ledger.state());
         let denied = |error: PairingError| Status::permission_denied(error.to_string());
         // Check the code first. A node without the right code must not delay others, and learns nothing.
         check().map_err(denied)?;
         let _turn = self.turn.lock().await;
         let code = check().map_err(denied)?;
+        let now = (self.clock)();
+        let key = ca::csr_public_key(&request.csr).map_err(|error| Status::invalid_argument(error.to_string()))?;
+        if let Some(known) = repeated(&self.ledger.state(), &request, key.hash())? {
+            let response = self.answer(&request, known.node_id, known.name, [public, cluster.ip()], now)?;
+            return Ok(prove(&code, ADMIT, &response, &exporter));
+        }
+        self.codes.lock().check(&proved, &exporter, &self.ledger.state()).map_err(denied)?;
         let name = self.name(&request)?;
         if let Some(why) = taken(&self.ledger.state(), &name, public, cluster) {
             return Err(Status::already_exists(why));
         }
         let node_id = self.fresh_id();
-        let now = (self.clock)();
-        let key = ca::csr_public_key(&request.csr).map_err(|error| Status::invalid_argument(error.to_string()))?;
         let member = Member {
             node_id,
             name: name.clone(),
@@ -180,6 +185,22 @@ impl JoinService {
             name,
         })
     }
+}
+
+/// The member that an earlier request with this key has made; see [`super::join_key`].
+fn repeated(state: &State, request: &JoinRequest, key_hash: [u8; 32]) -> Result<Option<Member>, Status> {
+    let Some(known) = state.members().find(|m| !m.is_retired() && m.key_hash == key_hash) else { return Ok(None) };
+    let same = known.witness == request.witness
+        && (request.name.is_empty() || request.name == known.name)
+        && (&known.public_address, &known.cluster_address) == (&request.public_address, &request.cluster_address);
+    if same {
+        return Ok(Some(known.clone()));
+    }
+    Err(Status::already_exists(format!(
+        "this node has begun to join as {0}, with another name, role or address; repeat that command, or first run \
+         `licraft ha remove {0}` on the active node",
+        known.name
+    )))
 }
 
 fn is_taken(state: &State, name: &str) -> bool {

@@ -67,6 +67,7 @@ impl LocalMember {
     ) -> Result<Self> {
         epoch::finish(&config.data_dir).await?;
         let identity = Arc::new(NodeIdentity::load(&config.data_dir)?);
+        super::join_key::forget(&config.data_dir, &identity)?;
         epoch::note_epoch(&config.data_dir, &identity.file)?;
         let conflict = Conflict::load(&config.data_dir)?;
         let certificate = OwnCertificate::new(config.clone(), clock.clone(), identity.clone());
@@ -244,6 +245,7 @@ async fn start_replica(
     let epoch = file.epoch().context("the epoch in node.json is not hexadecimal")?;
     let mut options = ReplicaOptions::new(file.node_id, file.cluster_id.clone(), epoch, info);
     options.timings = file.timings();
+    options.stretch = super::timing::saved(&config.data_dir)?;
     options.auth.clone_from(&auth);
     options.rejoining = epoch::rejoining(&config.data_dir);
     options.splits = epoch::splits(&config.data_dir)?;

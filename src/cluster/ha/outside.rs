@@ -5,7 +5,7 @@ use super::health::Health;
 use super::probe::{PEER_PATIENCE, answers_as_a_product, connects};
 use config::{Config, NodeRole, VipDriver};
 use futures::future::join_all;
-use raft::{MAX_NEIGHBOURS, Outcome, Pace, Probe, Replica, Target};
+use raft::{MAX_NEIGHBOURS, Outcome, Pace, Probe, Replica, Target, Timing};
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::time::{Duration, Instant};
@@ -33,11 +33,13 @@ struct Series {
 }
 
 impl Series {
-    fn outcome(&self) -> Option<Outcome> {
+    fn outcome(&self, timing: &Timing) -> Option<Outcome> {
         match (&self.failing, self.failed) {
-            (Some((since, why)), Some(last)) if last - *since >= FAILS_AFTER => Some(Outcome::Fails(why.clone())),
+            (Some((since, why)), Some(last)) if last - *since >= timing.extended(FAILS_AFTER) => {
+                Some(Outcome::Fails(why.clone()))
+            }
             (Some(_), _) => self.answered.map(|_| Outcome::Wavers),
-            (None, Some(last)) if last.elapsed() < STEADY_AFTER => Some(Outcome::Wavers),
+            (None, Some(last)) if last.elapsed() < timing.extended(STEADY_AFTER) => Some(Outcome::Wavers),
             (None, _) => self.answered.map(|_| Outcome::Answers),
         }
     }
@@ -56,12 +58,14 @@ pub struct Prober<'a> {
     worked: Option<(SocketAddr, Option<u64>)>,
     /// The virtual address that was last compared with the subnets of this host.
     placed: Option<IpAddr>,
+    /// See [`vip::is_routed`].
+    routed: Option<bool>,
 }
 
 impl<'a> Prober<'a> {
     #[must_use]
     pub fn new(replica: &'a Replica, health: &'a Health, config: &'a Config, connector: TlsConnector) -> Self {
-        Self { replica, health, config, connector, series: BTreeMap::new(), worked: None, placed: None }
+        Self { replica, health, config, connector, series: BTreeMap::new(), worked: None, placed: None, routed: None }
     }
 
     pub async fn run(mut self) {
@@ -73,6 +77,7 @@ impl<'a> Prober<'a> {
             if rare || misplaced || self.placed != self.virtual_address() {
                 self.check_place().await;
             }
+            self.check_route().await;
             let targets = self.targets();
             self.round(&targets, rare).await;
             let failing = self.series.values().any(|series| series.failing.is_some());
@@ -110,11 +115,11 @@ impl<'a> Prober<'a> {
         let due = targets.iter().filter(|((node, target), _)| {
             *target != Target::Admin || rare || fails((*node, Target::Product)) || fails((*node, Target::Admin))
         });
-        let connector = &self.connector;
+        let (connector, patience) = (&self.connector, self.replica.timing().extended(PEER_PATIENCE).min(FAILS_AFTER));
         let probes = join_all(due.map(|(key, address)| async move {
             let result = match key.1 {
                 Target::Admin => connects(*address).await,
-                _ => answers_as_a_product(connector, *address, PEER_PATIENCE).await,
+                _ => answers_as_a_product(connector, *address, patience).await,
             };
             (*key, *address, result)
         }));
@@ -145,9 +150,14 @@ impl<'a> Prober<'a> {
 
     fn outcomes(&mut self) -> Vec<Probe> {
         self.worked.take_if(|_| self.replica.serves());
-        let mut probes = Vec::new();
+        let route = self.routed.map(|routed| Probe {
+            node: self.replica.options().node_id,
+            target: Target::Route,
+            outcome: if routed { Outcome::Answers } else { Outcome::Fails("it has no default route".into()) },
+        });
+        let mut probes = Vec::from_iter(route);
         for (&(node, target), series) in &self.series {
-            let Some(outcome) = series.outcome() else { continue };
+            let Some(outcome) = series.outcome(self.replica.timing()) else { continue };
             if target == Target::VirtualAddress {
                 self.worked = match (&outcome, self.worked) {
                     _ if series.failing.is_none() => Some((series.address, None)),
@@ -202,6 +212,12 @@ impl<'a> Prober<'a> {
 
     fn virtual_address(&self) -> Option<IpAddr> {
         self.replica.ledger().state().settings().vip.first()?.parse().ok()
+    }
+
+    /// The other nodes are in the same subnet, so their probes pass no router.
+    async fn check_route(&mut self) {
+        let matters = self.link().is_some() && self.placed.is_some_and(|address| address.is_ipv4());
+        self.routed = if matters { blocking(vip::is_routed).await.flatten() } else { None };
     }
 
     /// The same check as in `ha deploy`, for nodes that have joined or moved since.

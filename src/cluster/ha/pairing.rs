@@ -85,6 +85,11 @@ impl PairingCodes {
     /// Whether there is a valid code.
     #[must_use]
     pub fn is_open(&self, state: &State) -> bool {
+        self.allows_repeats(state) && self.open.as_ref().is_some_and(|open| open.places > 0)
+    }
+
+    /// Whether there is a code that is valid, or only used up.
+    pub(super) fn allows_repeats(&self, state: &State) -> bool {
         self.open.as_ref().is_some_and(|open| open.is_good(state))
     }
 
@@ -94,6 +99,16 @@ impl PairingCodes {
     /// # Errors
     /// When there is no valid code, or the proof is wrong.
     pub fn check(&self, request: &Proved, exporter: &[u8], state: &State) -> Result<PairingCode, PairingError> {
+        if self.is_open(state) { self.check_repeat(request, exporter, state) } else { Err(PairingError::Closed) }
+    }
+
+    /// As [`Self::check`], for a node that already has its place.
+    pub(super) fn check_repeat(
+        &self,
+        request: &Proved,
+        exporter: &[u8],
+        state: &State,
+    ) -> Result<PairingCode, PairingError> {
         let open = self.open.as_ref().filter(|open| open.is_good(state)).ok_or(PairingError::Closed)?;
         match is_proved(&open.code, JOIN, request, exporter) {
             true => Ok(open.code.clone()),
@@ -101,13 +116,10 @@ impl PairingCodes {
         }
     }
 
-    /// Records that a node has joined with this code. The last one ends the code.
+    /// Records that a node has joined with this code.
     pub fn used(&mut self, code: &PairingCode) {
         let Some(open) = self.open.as_mut().filter(|open| open.code == *code) else { return };
-        open.places -= 1;
-        if open.places == 0 {
-            self.open = None;
-        }
+        open.places = open.places.saturating_sub(1);
     }
 }
 

@@ -44,6 +44,14 @@ pub fn set_aside(data_dir: &Path, now: Millis, why: &str) -> io::Result<Option<P
     set_some_aside(data_dir, now, why, |_| true)
 }
 
+/// Completes a [`set_aside`] that a crash has interrupted. The node must have no identity.
+///
+/// # Errors
+/// See [`set_aside`].
+pub fn finish(data_dir: &Path, now: Millis, why: &str) -> io::Result<()> {
+    named(&data_dir.join(FOLDER), UNFINISHED)?.map_or(Ok(()), |_| set_aside(data_dir, now, why).map(drop))
+}
+
 pub(super) fn set_some_aside(
     data_dir: &Path,
     now: Millis,
@@ -52,7 +60,9 @@ pub(super) fn set_some_aside(
 ) -> io::Result<Option<PathBuf>> {
     let keep = data_dir.join(FOLDER);
     let unfinished = named(&keep, UNFINISHED)?;
-    let entries: Vec<PathBuf> = entries(data_dir)?.into_iter().filter(|path| *path != keep && some(path)).collect();
+    let mut entries: Vec<PathBuf> = entries(data_dir)?.into_iter().filter(|path| *path != keep && some(path)).collect();
+    // After a crash, the rest must not look like a node.
+    entries.sort_by_key(|path| !path.ends_with(identity::NODE_FILE));
     if entries.is_empty() && unfinished.is_none() {
         return Ok(None);
     }

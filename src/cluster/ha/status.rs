@@ -168,7 +168,7 @@ fn node_status(facts: &Facts, m: &judge::Member) -> NodeStatus {
         role,
         replication,
         state,
-        trouble: m.trouble.clone().filter(|_| m.here).or_else(|| judged.unreached(m)),
+        trouble: m.trouble.clone().filter(|_| m.here).or_else(|| judged.unreached(m)).or_else(|| judged.broken_link(m)),
         version: report.version,
         last_contact_ms: m.here.then_some(report.contact_ms),
         log_term: report.term,

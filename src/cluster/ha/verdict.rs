@@ -9,6 +9,8 @@ use raft::Leaving;
 pub(super) const CHECK_PUBLIC: &str = "Check its public network, and that its firewall opens the port for products.";
 pub(super) const CHECK_PRIVATE: &str =
     "Check the network between the cluster addresses: it may lose large packets (MTU), or be too slow.";
+pub(super) const CHECK_LINKS: &str =
+    "Check that each node reaches each other one at its cluster address, in both directions.";
 const NEW_ADDRESS: &str = "If a node has a new address, run `licraft ha set-address NODE ADDRESS`.";
 
 pub(super) fn verdict(facts: &Facts, status: &ClusterStatus) -> String {
@@ -123,7 +125,7 @@ fn nobody_serves(facts: &Facts) -> String {
              and may have newer data: start it.",
             leader.name
         ),
-        None => "Check that each node reaches each other one at its cluster address, in both directions.".to_owned(),
+        None => CHECK_LINKS.to_owned(),
     };
     format!("This node has seen no active node{since}, although a majority answers. {cause} {NEW_ADDRESS}")
 }
@@ -174,6 +176,7 @@ fn next_step(judged: &judge::Facts, m: &Member) -> Option<String> {
         _ if !m.replicates && !judged.deployed => Some("Run `licraft ha deploy --vip ADDRESS`.".to_owned()),
         _ if m.starves() => Some(CHECK_PRIVATE.to_owned()),
         _ if m.trouble.is_none() && judged.unreached(m).is_some() => Some(format!("{}: {CHECK_PUBLIC}", m.name)),
+        _ if judged.broken_link(m).is_some() => Some(CHECK_LINKS.to_owned()),
         _ if m.here || !m.replicates => None,
         _ if m.leaving == Leaving::Stops => Some(format!("Run `licraft ha start` on {}.", m.name)),
         _ => Some(format!("Start {} again.", m.name)),

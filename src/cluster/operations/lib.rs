@@ -2,9 +2,11 @@
 //! administration depend on no replication.
 
 mod status;
+mod timing;
 mod wire;
 
 pub use status::*;
+pub use timing::FailoverTiming;
 
 use async_trait::async_trait;
 use backup::Backup;
@@ -38,7 +40,7 @@ pub fn on_behalf<T>(message: T, actor: &str) -> Request<T> {
 pub fn asked_for(actor: &str, what: &str) -> license::Command {
     let severity = license::Severity::Informational;
     let message = format!("{actor} asked for {what}.");
-    let event = license::NewEvent { severity, account: None, kind: "cluster-operation".into(), message };
+    let event = license::NewEvent { severity, account: None, kind: license::CLUSTER_OPERATION.into(), message };
     license::Command::NoteEvent { event }
 }
 

@@ -47,8 +47,8 @@ pub const AFTER_REFUSAL: Duration = Duration::from_millis(50);
 /// The timeout for sending and installing a whole snapshot. A slower peer starts again.
 pub const SNAPSHOT_TIMEOUT: Duration = Duration::from_secs(120);
 
-/// The timing of Raft. All voters must have the same, and a node with another timing is refused: a lease is safe only
-/// if no voter has a shorter election timeout.
+/// The shortest timing of Raft, which [`super::Timing`] can stretch. A node with another one is refused: a lease is
+/// safe only if no voter has a shorter election timeout.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Timings {
     pub heartbeat_ms: u64,

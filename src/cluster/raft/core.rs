@@ -13,7 +13,7 @@ use openraft::{ChangeMembers, Raft, RaftMetrics, ReadPolicy, Snapshot};
 use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
-use store::{Callback, Envelope, LeaderId, LogId, NodeInfo, SnapshotMeta, TypeConfig, Vote};
+use store::{Callback, Envelope, LeaderId, LogId, NodeInfo, SnapshotMeta, Stretch, TypeConfig, Vote};
 
 /// The metrics of openraft for one node.
 pub type Metrics = RaftMetrics<TypeConfig>;
@@ -88,6 +88,7 @@ pub(super) trait Core: Send + Sync + 'static {
     async fn change(&self, members: Members, retain: bool) -> Result<LogId, String>;
     /// Starts an election. With `pre_vote`, only asks whether this node could win.
     async fn elect(&self, pre_vote: bool) -> Result<(), String>;
+    async fn heartbeat(&self) -> Result<(), String>;
     async fn transfer_to(&self, node_id: u64) -> Result<(), String>;
     async fn take_snapshot(&self) -> Result<(), String>;
     /// The newest snapshot.
@@ -101,6 +102,7 @@ pub(super) trait Core: Send + Sync + 'static {
 pub(super) struct Engine<M: RaftStateMachine<TypeConfig>> {
     pub raft: Raft<TypeConfig, M>,
     pub snapshots: Arc<dyn SnapshotBytes<M::SnapshotData>>,
+    pub stretch: Arc<Stretch>,
 }
 
 impl<M: RaftStateMachine<TypeConfig>> Engine<M> {
@@ -179,7 +181,7 @@ impl<M: RaftStateMachine<TypeConfig>> Core for Engine<M> {
     }
 
     async fn transfer(&self, transfer: Transfer) -> Result<TransferReply, PeerError> {
-        self.raft.handle_transfer_leader(transfer).await.map_err(|e| stopped(&e))
+        self.stretch.scope(self.raft.handle_transfer_leader(transfer)).await.map_err(|e| stopped(&e))
     }
 
     async fn snapshot(&self, vote: Vote, meta: SnapshotMeta, data: SnapshotReader) -> Result<Vote, PeerError> {
@@ -202,6 +204,10 @@ impl<M: RaftStateMachine<TypeConfig>> Core for Engine<M> {
 
     async fn elect(&self, pre_vote: bool) -> Result<(), String> {
         self.raft.trigger().elect(pre_vote).await.map_err(|e| e.to_string())
+    }
+
+    async fn heartbeat(&self) -> Result<(), String> {
+        self.raft.trigger().heartbeat().await.map_err(|e| e.to_string())
     }
 
     async fn transfer_to(&self, node_id: u64) -> Result<(), String> {

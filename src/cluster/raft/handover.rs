@@ -57,7 +57,7 @@ impl Replica {
             (false, ..) => unfit("it is not a voter"),
             (_, true, ..) => unfit("a witness never serves"),
             (_, _, None, _) => unfit("there is no contact with it"),
-            (_, _, Some(age), _) if age > self.options.timings.lease() => unfit("there is no contact with it"),
+            (_, _, Some(age), _) if age > self.timing().lease() => unfit("there is no contact with it"),
             (_, _, _, None) => unfit("it has acknowledged nothing yet"),
             (_, _, _, Some(behind)) if behind > super::config::CAUGHT_UP_WITHIN * 10 => unfit("it is catching up"),
             _ => Ok(()),
@@ -68,7 +68,7 @@ impl Replica {
     where
         F: Future<Output = ()> + Send,
     {
-        let lease = self.options.timings.lease();
+        let lease = self.timing().lease();
         let started = Instant::now();
         while self.proposer.pending() > 0 && started.elapsed() < DRAIN_TIMEOUT {
             tokio::time::sleep(Duration::from_millis(1)).await;
@@ -92,7 +92,7 @@ impl Replica {
         }
         let mut metrics = self.core.metrics();
         let settled = metrics.wait_for(|m| m.current_leader.is_some_and(|l| l != me));
-        if tokio::time::timeout(lease * 4, settled).await.is_err() {
+        if tokio::time::timeout(self.timing().lease() * 4, settled).await.is_err() {
             tracing::error!("no voter took leadership; waiting for an election");
         }
         Err(TransferError::NotTaken(node_id))

@@ -197,6 +197,11 @@ impl Inbound {
         self.heard.lock().get(&leader).copied()
     }
 
+    /// Until when a leader may count on this node, if a lease has this length.
+    pub(super) fn bound_until(&self, lease: std::time::Duration) -> Instant {
+        self.heard.lock().values().map(|at| *at + lease).fold(self.hold_until, Instant::max)
+    }
+
     /// The node that has transferred its leadership to this node, if this node leads in `term`.
     #[must_use]
     pub fn handed_by(&self, term: u64) -> Option<u64> {

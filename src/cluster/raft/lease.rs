@@ -1,9 +1,8 @@
 //! Decides until when this node may serve. This depends on the acknowledgements of a quorum, not
 //! only on the role of leader.
 
-use super::config::Timings;
 use super::core::MetricsWatch;
-use openraft::Instant as _;
+use super::timing::Timing;
 use openraft::vote::RaftLeaderId as _;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -40,7 +39,7 @@ pub struct LeaseGuard {
     barred: Arc<AtomicBool>,
     /// Wakes the role when one of these two has changed.
     pub(super) switched: Arc<Notify>,
-    lease: Duration,
+    pub(super) timing: Arc<Timing>,
     me: u64,
     witness: bool,
 }
@@ -49,7 +48,7 @@ impl LeaseGuard {
     pub(super) fn new(
         metrics: MetricsWatch,
         store: Arc<dyn StoreCheck>,
-        timings: Timings,
+        timing: Arc<Timing>,
         me: u64,
         witness: bool,
     ) -> Self {
@@ -59,7 +58,7 @@ impl LeaseGuard {
             draining: Arc::default(),
             barred: Arc::default(),
             switched: Arc::default(),
-            lease: timings.lease(),
+            timing,
             me,
             witness,
         }
@@ -85,7 +84,6 @@ impl LeaseGuard {
     }
 
     pub(super) fn leading(&self) -> Option<Leading> {
-        // Read the clock before the age of the acknowledgement, so that the result can only be too early.
         let now = tokio::time::Instant::now().into_std();
         let metrics = self.metrics.borrow();
         let leader = metrics.vote.leader_id;
@@ -99,11 +97,18 @@ impl LeaseGuard {
         }
         let configs = metrics.membership_config.membership().get_joint_config();
         if configs.iter().all(|voters| voters.len() == 1 && voters.contains(&self.me)) {
-            let alive = self.store.failed().is_none() && self.store.stalled_for() < DISK_STALL;
-            return alive.then_some(Leading { leader, until: now + self.lease });
+            let alive = self.store.failed().is_none() && self.stalled().is_none();
+            return alive.then_some(Leading { leader, until: now + self.timing.lease() });
         }
-        let until = (now + self.lease).checked_sub(metrics.last_quorum_acked.as_ref()?.elapsed())?;
+        let others = configs.iter().flatten().filter(|id| **id != self.me);
+        let others = others.filter_map(|id| Some((*id, metrics.heartbeat.as_ref()?.get(id)?.as_ref()?.0)));
+        let until = self.timing.lease_end(metrics.last_quorum_acked?.0, others);
         (until > now).then_some(Leading { leader, until })
+    }
+
+    /// How long the disk has not completed a sync, if this is too long.
+    pub(super) fn stalled(&self) -> Option<Duration> {
+        Some(self.store.stalled_for()).filter(|waited| *waited >= self.timing.extended(DISK_STALL))
     }
 
     /// Stops or resumes serving, without a change of the leadership.

@@ -23,11 +23,13 @@ mod probing;
 mod proposer;
 mod removal;
 mod replica;
+mod report;
 mod role;
 mod server;
 mod source;
 mod status;
 mod thread;
+mod timing;
 mod transport;
 mod wire;
 /// Generated from `proto/raft.proto`.
@@ -62,3 +64,4 @@ pub use replica::Replica;
 pub use role::{Role, RoleState};
 pub use source::SnapshotSource;
 pub use status::{LogPosition, PeerStatus, ReplicaStatus};
+pub use timing::Timing;

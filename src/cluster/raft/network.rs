@@ -19,7 +19,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::task::{Context, Poll};
 use std::time::{Duration, Instant};
-use store::{LogId, NodeInfo, TypeConfig, Vote};
+use store::{LogId, NodeInfo, Stretch, TypeConfig, Vote};
 
 type C = TypeConfig;
 
@@ -111,7 +111,7 @@ impl<S: Send + 'static> RaftNetworkV2<C> for Client<S> {
         option: RPCOption,
     ) -> Result<AppendEntriesResponse<C>, RPCError<C>> {
         let call = self.peer.append(request);
-        self.timed(RPCTypes::AppendEntries, option.hard_ttl(), call).await.map(Into::into)
+        self.timed(RPCTypes::AppendEntries, Stretch::timeout(option.hard_ttl()), call).await.map(Into::into)
     }
 
     fn stream_append<'s, I>(
@@ -149,11 +149,11 @@ impl<S: Send + 'static> RaftNetworkV2<C> for Client<S> {
     }
 
     async fn vote(&mut self, ballot: VoteRequest<C>, option: RPCOption) -> Result<VoteResponse<C>, RPCError<C>> {
-        self.timed(RPCTypes::Vote, option.hard_ttl(), self.peer.vote(ballot)).await
+        self.timed(RPCTypes::Vote, Stretch::timeout(option.hard_ttl()), self.peer.vote(ballot)).await
     }
 
     async fn pre_vote(&mut self, ballot: VoteRequest<C>, option: RPCOption) -> Result<VoteResponse<C>, RPCError<C>> {
-        self.timed(RPCTypes::Vote, option.hard_ttl(), self.peer.pre_vote(ballot)).await
+        self.timed(RPCTypes::Vote, Stretch::timeout(option.hard_ttl()), self.peer.pre_vote(ballot)).await
     }
 
     async fn full_snapshot(
@@ -180,7 +180,7 @@ impl<S: Send + 'static> RaftNetworkV2<C> for Client<S> {
         request: TransferLeaderRequest<C>,
         option: RPCOption,
     ) -> Result<TransferLeaderResponse<C>, RPCError<C>> {
-        self.timed(RPCTypes::TransferLeader, option.hard_ttl(), self.peer.transfer(request)).await
+        self.timed(RPCTypes::TransferLeader, Stretch::timeout(option.hard_ttl()), self.peer.transfer(request)).await
     }
 }
 

@@ -24,6 +24,8 @@ pub struct ReplicaOptions {
     /// Must be equal to the entry of this node in the membership. `witness` decides the role.
     pub info: NodeInfo,
     pub timings: Timings,
+    /// The factor that [`super::Timing::change`] has saved last.
+    pub stretch: u32,
     /// Adds a MAC to batches. `None` on a witness.
     pub auth: Option<Arc<dyn BatchAuth>>,
     pub clock: Clock,
@@ -54,6 +56,7 @@ impl ReplicaOptions {
             splits: Vec::new(),
             info,
             timings: Timings::default(),
+            stretch: 1,
             auth: None,
             clock: wall_clock(),
             rejoining: false,

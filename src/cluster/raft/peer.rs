@@ -130,6 +130,8 @@ pub struct NodeReport {
     pub keys: Vec<(u64, [u8; 32])>,
     /// `None` from a version without probes.
     pub probing: Option<Probing>,
+    /// See [`super::Timing::promised`].
+    pub stretch: u32,
 }
 
 #[async_trait::async_trait]

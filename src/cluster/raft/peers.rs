@@ -5,8 +5,9 @@ use super::changes::{Changes, Pace};
 use super::clock::CLOCK_TOLERANCE_MS;
 use super::fact::SealedFact;
 use super::peer::{Connect, Lane, NodeReport, Peer, PeerError, Refusal};
-use super::probing::Probing;
+use super::probing::{Outcome, Probe, Probing, Target};
 use super::removal::Removal;
+use super::timing::Timing;
 use arc_swap::ArcSwap;
 use license::Millis;
 use machine::Clock;
@@ -117,11 +118,18 @@ pub struct Peers {
     /// For each node that is behind, this one too: an entry that it lacks, and since when.
     lacking: RwLock<BTreeMap<u64, (Option<LogId>, Instant)>>,
     changes: watch::Sender<()>,
+    timing: Arc<Timing>,
 }
 
 impl Peers {
-    pub(super) fn new(changes: watch::Sender<()>) -> Arc<Self> {
-        Arc::new(Self { views: RwLock::default(), clocks: ArcSwap::default(), lacking: RwLock::default(), changes })
+    pub(super) fn new(changes: watch::Sender<()>, timing: Arc<Timing>) -> Arc<Self> {
+        Arc::new(Self {
+            views: RwLock::default(),
+            clocks: ArcSwap::default(),
+            lacking: RwLock::default(),
+            changes,
+            timing,
+        })
     }
 
     /// A copy of the present data.
@@ -152,6 +160,17 @@ impl Peers {
         let views = self.views.read();
         let data = views.iter().filter(|(_, view)| !view.info.witness);
         data.filter_map(|(id, view)| Some((*id, view.fresh()?.probing.clone()?))).collect()
+    }
+
+    /// Adds the peers that send no reports.
+    pub(super) fn with_silent(&self, mut probing: Probing) -> Probing {
+        let views = self.views.read();
+        probing.probes.extend(views.iter().filter(|(_, view)| view.fresh().is_none()).map(|(node, view)| Probe {
+            node: *node,
+            target: Target::Raft,
+            outcome: Outcome::Fails(view.info.cluster_address.clone()),
+        }));
+        probing
     }
 
     /// For how long a node that answers has lacked an entry that another one has, if this is too long.
@@ -230,6 +249,7 @@ impl Peers {
     }
 
     async fn ask_one(&self, id: u64, info: &NodeInfo, peer: &Arc<dyn Peer>, clock: &Clock) {
+        let asked = Instant::now().into_std();
         let answer = tokio::time::timeout(ASK_EVERY, ask(&**peer, clock)).await;
         let mut views = self.views.write();
         let view = views.entry(id).or_insert_with(|| PeerView {
@@ -250,7 +270,9 @@ impl Peers {
                 }
                 view.clock_offset_ms = clock_offset_ms;
                 view.round_trip = round_trip;
-                view.report = Some((report, Instant::now().into_std()));
+                let arrived = Instant::now().into_std();
+                self.timing.note_promise(id, report.stretch, asked..arrived);
+                view.report = Some((report, arrived));
                 (view.trouble, view.removal, view.branch) = (None, None, None);
             }
             Ok(Err(error)) => {

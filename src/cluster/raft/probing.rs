@@ -35,6 +35,10 @@ pub enum Target {
     Admin,
     /// The node itself asks its neighbours.
     Neighbours,
+    /// The node itself has a default route, or no route at all beyond its subnets.
+    Route,
+    /// The cluster address. Only failures are reported.
+    Raft,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -57,6 +61,8 @@ impl From<Probing> for pb::Probing {
                 Target::VirtualAddress => pb::Target::VirtualAddress,
                 Target::Admin => pb::Target::Admin,
                 Target::Neighbours => pb::Target::Neighbours,
+                Target::Route => pb::Target::Route,
+                Target::Raft => pb::Target::Raft,
             }
             .into(),
             wavers: outcome == Outcome::Wavers,
@@ -83,6 +89,8 @@ impl From<pb::Probing> for Probing {
                 pb::Target::VirtualAddress => Target::VirtualAddress,
                 pb::Target::Admin => Target::Admin,
                 pb::Target::Neighbours => Target::Neighbours,
+                pb::Target::Route => Target::Route,
+                pb::Target::Raft => Target::Raft,
             };
             let answers = if probe.wavers { Outcome::Wavers } else { Outcome::Answers };
             Some(Probe { node: probe.node, target, outcome: probe.failure.map_or(answers, Outcome::Fails) })

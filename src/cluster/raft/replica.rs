@@ -9,7 +9,7 @@ use super::core::{Core, Engine, Metrics, MetricsWatch};
 use super::fact::SealedFact;
 use super::grpc::GrpcConnect;
 use super::inbound::{Inbound, InboundParts};
-use super::lease::{DISK_STALL, LeaseGuard};
+use super::lease::LeaseGuard;
 use super::membership::Membership;
 use super::network::Network;
 use super::options::{ReplicaError, ReplicaOptions, Transport};
@@ -19,13 +19,14 @@ use super::peers::{PeerView, Peers};
 use super::probing::Probing;
 use super::proposer::{Proposer, ProposerLedger, ProposerParts, ProposerStats};
 use super::removal::Removal;
+use super::report::{brancher, reporter, trouble};
 use super::role::{RoleState, watch_role};
 use super::source::SnapshotSource;
 use super::status::{PeerStatus, ReplicaStatus, peer_statuses};
 use super::thread::RaftThread;
+use super::timing::Timing;
 use super::{Ledger, data_version, peers, server, witness};
 use futures::{FutureExt, future};
-use license::DATA_VERSION;
 use openraft::Raft;
 use openraft::storage::{RaftLogStorage, RaftStateMachine};
 use pki::tls::NodeTls;
@@ -121,17 +122,18 @@ impl Replica {
         };
         let config = openraft_config(&options.cluster_id, options.timings)?;
         let network = Network { me, connect: connect.clone(), snapshots: snapshots.clone(), standby: Arc::default() };
-        let raft =
-            Raft::new(me, config, network, log, machine).await.map_err(|e| ReplicaError::Start(e.to_string()))?;
-        let core: Arc<dyn Core> = Arc::new(Engine { raft, snapshots });
-        let guard = LeaseGuard::new(core.metrics(), view.clone(), options.timings, me, is_witness);
+        let timing = Timing::new(options.timings, options.stretch);
+        let raft = timing.stretch.scope(Raft::new(me, config, network, log, machine)).await;
+        let raft = raft.map_err(|e| ReplicaError::Start(e.to_string()))?;
+        let core: Arc<dyn Core> = Arc::new(Engine { raft, snapshots, stretch: timing.stretch.clone() });
+        let guard = LeaseGuard::new(core.metrics(), view.clone(), timing.clone(), me, is_witness);
         let stop = CancellationToken::new();
         if is_witness {
             let (metrics, connect, stop) = (core.metrics(), connect.clone(), stop.clone());
             view.take_snapshots_from(SnapshotSource { metrics, connect, stop });
         }
         let changes = watch::channel(()).0;
-        let peers = Peers::new(changes.clone());
+        let peers = Peers::new(changes.clone(), timing.clone());
         let watch = Watch::new(options.clock.clone());
         let proposer = Proposer::new(ProposerParts {
             core: core.clone(),
@@ -143,7 +145,7 @@ impl Replica {
             state: view.clone(),
             active_name: active_name(&core, me),
         });
-        let hold_until = Instant::now() + options.timings.lease();
+        let hold_until = Instant::now() + timing.lease();
         let (shorter_tx, shorter_log) = mpsc::channel(1);
         let branch = brancher(&options, &core, &view);
         let report = reporter(&options, &core, &guard, &view, &peers, watch);
@@ -217,7 +219,8 @@ impl Replica {
         let own = move || (me, core.last_log());
         let asking = self.peers.clone().ask(connect, clock, others, own, self.stop.clone());
         self.tasks.spawn(asking);
-        let (core, timings, stop) = (self.core.clone(), self.options.timings, self.stop.clone());
+        let (core, timing, stop) = (self.core.clone(), self.guard.timing.clone(), self.stop.clone());
+        self.tasks.spawn(stop.clone().run_until_cancelled_owned(timing.clone().keep_heartbeats(core.clone())));
         let learnt = until_learnt(self.core.clone()).map(|_| ());
         let learnt = if self.options.rejoining { learnt.boxed() } else { future::ready(()).boxed() };
         self.tasks.spawn(async move {
@@ -226,7 +229,7 @@ impl Replica {
                 () = stop.cancelled() => return,
             }
             if is_witness {
-                witness::play(core, me, timings, hold_until, shorter_log, stop).await;
+                witness::play(core, me, &timing, hold_until, shorter_log, stop).await;
             } else {
                 hold_elections(core, me, hold_until, stop).await;
             }
@@ -249,6 +252,18 @@ impl Replica {
     #[must_use]
     pub fn serves(&self) -> bool {
         self.guard.serving_until().is_some()
+    }
+
+    #[must_use]
+    pub fn timing(&self) -> &Timing {
+        &self.guard.timing
+    }
+
+    /// How long a lease of this node, or one that it has acknowledged, may still run.
+    #[must_use]
+    pub fn lease_left(&self) -> Duration {
+        let bound = self.inbound.bound_until(self.timing().lease());
+        self.guard.valid_until().map_or(bound, Instant::from_std) - Instant::now()
     }
 
     /// The changes from now on.
@@ -407,7 +422,7 @@ impl Replica {
             quorum_ack_age: metrics.last_quorum_acked.map(|at| openraft::Instant::elapsed(&*at)),
             serving: self.serves(),
             draining: self.guard.draining(),
-            stuck: stalled(&self.guard).is_some(),
+            stuck: self.guard.stalled().is_some(),
             late: self.peers.late(me),
             trouble: trouble(&metrics, &self.guard, &self.options, &self.peers),
             peers: peer_statuses(&metrics, &self.peers, me),
@@ -516,80 +531,5 @@ fn active_name(core: &Arc<dyn Core>, me: u64) -> Arc<dyn Fn() -> Option<String> 
         let metrics = metrics.borrow();
         let leader = metrics.current_leader.filter(|leader| *leader != me)?;
         metrics.membership_config.get_node(&leader).filter(|info| !info.witness).map(|info| info.name.clone())
-    })
-}
-
-/// How long the disk has not completed a sync, if this is too long.
-fn stalled(guard: &LeaseGuard) -> Option<Duration> {
-    Some(guard.store().stalled_for()).filter(|waited| *waited >= DISK_STALL)
-}
-
-/// The problem that prevents this node from serving well.
-fn trouble(metrics: &Metrics, guard: &LeaseGuard, options: &ReplicaOptions, peers: &Peers) -> Option<String> {
-    let store = guard.store();
-    let stalled = || stalled(guard).map(|waited| format!("the disk has completed no sync for {} s", waited.as_secs()));
-    let raft = metrics.running_state.as_ref().err().map(ToString::to_string);
-    let clock = || {
-        let clocks = peers.clocks((options.clock)());
-        // If it is unclear which clock is wrong, the node that serves continues, and the others do not take over.
-        let yields = || clocks.disputed() && guard.serving_until().is_none() && peers.somebody_serves();
-        clocks.disagreement().or_else(|| yields().then(|| clocks.describe()))
-    };
-    let here = raft.or_else(|| store.failed()).or_else(|| store.refuses()).or_else(stalled);
-    here.or_else(|| (options.trouble)()).or_else(clock)
-}
-
-fn brancher(
-    options: &ReplicaOptions,
-    core: &Arc<dyn Core>,
-    view: &Arc<dyn StoreView>,
-) -> Arc<dyn Fn() -> Branch + Send + Sync> {
-    let (metrics, view) = (core.metrics(), view.clone());
-    let (node, epoch, splits) = (options.node_id, options.epoch, options.splits.clone());
-    Arc::new(move || Branch {
-        node,
-        epoch,
-        splits: splits.clone(),
-        last: metrics.borrow().last_applied.map_or(0, |id| id.index),
-        changed: view.state().meta().changed,
-    })
-}
-
-fn reporter(
-    options: &ReplicaOptions,
-    core: &Arc<dyn Core>,
-    guard: &LeaseGuard,
-    view: &Arc<dyn StoreView>,
-    peers: &Arc<Peers>,
-    watch: Arc<Watch>,
-) -> Arc<dyn Fn() -> NodeReport + Send + Sync> {
-    let (metrics, core, guard, view) = (core.metrics(), core.clone(), guard.clone(), view.clone());
-    let (me, options, peers) = (options.node_id, options.clone(), peers.clone());
-    Arc::new(move || {
-        let serving = guard.serving_until().is_some();
-        let reading = watch.read(&view.state());
-        // Copy the metrics: the code below reads them again, and two reads at the same time may block forever.
-        let metrics = metrics.borrow().clone();
-        NodeReport {
-            node_id: me,
-            version: options.version.clone(),
-            data_version: DATA_VERSION,
-            wall: reading.wall,
-            steady: reading.steady,
-            disk_low: view.disk_low(),
-            resources: (options.resources)(),
-            term: metrics.current_term,
-            leader: metrics.current_leader,
-            last_log: core.last_log(),
-            last_applied: metrics.last_applied,
-            voter: metrics.membership_config.voter_ids().any(|id| id == me),
-            serving,
-            leaving: (options.leaving)(),
-            stuck: stalled(&guard).is_some(),
-            trouble: trouble(&metrics, &guard, &options, &peers),
-            digests: view.digests(),
-            probing: (options.probing)(),
-            keys: view.state().members().filter(|m| !m.is_retired()).map(|m| (m.node_id, m.key_hash)).collect(),
-        }
     })
 }

@@ -241,6 +241,7 @@ pub(super) fn report_to_pb(report: NodeReport) -> pb::StatusReply {
             .collect(),
         keys: report.keys.into_iter().map(|(node, hash)| pb::MemberKey { node, hash: hash.to_vec().into() }).collect(),
         serving: report.serving,
+        stretch: report.stretch,
         probing: report.probing.map(Into::into),
         leaving: match report.leaving {
             Leaving::Stays => pb::Leaving::Stays,
@@ -279,6 +280,7 @@ pub(super) fn report_from_pb(reply: pb::StatusReply) -> Result<NodeReport, PeerE
         voter: reply.voter,
         stuck: reply.stuck,
         serving: reply.serving,
+        stretch: reply.stretch.max(1),
         probing: reply.probing.map(Into::into),
         leaving,
         trouble: (!reply.trouble.is_empty()).then_some(reply.trouble),

@@ -3,8 +3,8 @@
 //! It may have the longest log, because it has acknowledged entries that the other data node has not received. Then
 //! only the witness can win an election. It must start one, bring the data node up to date, and hand leadership to it.
 
-use super::config::Timings;
 use super::core::{Core, Metrics};
+use super::timing::Timing;
 use openraft::Instant as _;
 use std::sync::Arc;
 use std::time::Duration;
@@ -22,16 +22,16 @@ const HAND_OVER_LEASES: u32 = 2;
 pub(super) async fn play(
     core: Arc<dyn Core>,
     me: u64,
-    timings: Timings,
+    timing: &Timing,
     hold_until: Instant,
     mut shorter_log: mpsc::Receiver<()>,
     stop: CancellationToken,
 ) {
     let mut metrics = core.metrics();
-    let lease = timings.lease();
     let mut leaderless_since = hold_until;
     let mut last_heard = None;
     loop {
+        let lease = timing.lease();
         let leader = metrics.borrow().current_leader;
         if leader == Some(me) {
             hand_over(&*core, me, lease, &stop).await;

@@ -14,6 +14,7 @@ mod log;
 mod machine;
 mod metrics;
 mod open;
+mod runtime;
 mod snapshot;
 mod types;
 
@@ -28,6 +29,7 @@ pub use log::{LogReader, LogReport, LogStore};
 pub use machine::{FetchSnapshot, Machine, SnapshotBuilder, StateDigest};
 pub use metrics::{BARRIER_BUCKETS_US, GROUP_BUCKETS, StoreMetrics};
 pub use open::{Store, StoreHandle, StoreOptions};
+pub use runtime::{RaftInstant, RaftRuntime, Stretch};
 pub use snapshot::{
     MAX_SNAPSHOT_BYTES, SnapshotFile, SnapshotReceiver, check as check_snapshot, read as read_snapshot, state_digest,
     write as write_snapshot,

@@ -11,7 +11,6 @@ use std::fmt;
 pub struct TypeConfig;
 
 // Written by hand, because the macro of openraft does not support our own responder.
-#[allow(deprecated)] // The new path of TokioRuntime is in a crate that openraft does not re-export.
 impl openraft::RaftTypeConfig for TypeConfig {
     type D = Envelope;
     type R = Outcomes;
@@ -22,7 +21,7 @@ impl openraft::RaftTypeConfig for TypeConfig {
     type Vote = openraft::impls::Vote<Self::LeaderId>;
     type Payload = openraft::EntryPayload<Envelope, u64, NodeInfo>;
     type Entry = openraft::Entry<Self::LeaderId, Self::Payload>;
-    type AsyncRuntime = openraft::impls::TokioRuntime;
+    type AsyncRuntime = super::RaftRuntime;
     type Responder<T>
         = Callback<T>
     where

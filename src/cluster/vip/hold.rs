@@ -1,6 +1,7 @@
 //! The holder: a thread that decides many times a second whether the addresses must be on this host.
 
 use super::driver::{Driver, Finding};
+use super::netlink::LIFETIME;
 use super::{Guard, Holding, Stage};
 use machine::make_urgent;
 use std::io;
@@ -149,7 +150,8 @@ impl Loop {
     fn keep(&mut self, lease: Instant) -> io::Result<()> {
         let Some(open) = &mut self.open else { return Ok(()) };
         let age = open.since.elapsed();
-        if open.renewed.elapsed() >= RENEW && lease > open.lease {
+        let outlasts = lease > open.renewed + Duration::from_secs(LIFETIME.into());
+        if open.renewed.elapsed() >= RENEW && (lease != open.lease || outlasts) {
             self.driver.renew(&open.addresses)?;
             open.renewed = Instant::now();
             open.lease = lease;

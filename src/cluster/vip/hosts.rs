@@ -37,6 +37,24 @@ fn listed(interface: &str, routes: &str, cache: &str) -> Vec<Ipv4Addr> {
     hosts
 }
 
+/// True with a default route for IPv4, false without any router, and `None` with routes to only some networks.
+///
+/// # Errors
+/// When the table of the kernel cannot be read.
+pub fn is_routed() -> io::Result<Option<bool>> {
+    const NONE: &str = "00000000";
+    let mut routed = Some(false);
+    for line in std::fs::read_to_string("/proc/self/net/route")?.lines().skip(1) {
+        // Interface, destination, gateway.
+        match line.split_whitespace().collect::<Vec<_>>()[..] {
+            [_, NONE, ..] => return Ok(Some(true)),
+            [_, _, NONE, ..] => {}
+            _ => routed = None,
+        }
+    }
+    Ok(routed)
+}
+
 /// Whether one of `hosts` answers an ARP probe, which no firewall filters. Blocks for up to 600 ms.
 ///
 /// # Errors

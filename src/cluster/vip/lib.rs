@@ -24,7 +24,7 @@ pub use bind::Bind;
 pub use driver::{Driver, Finding};
 pub use hold::{Holder, MARGIN, hold};
 pub use hook::Hook;
-pub use hosts::{any_answers, neighbours};
+pub use hosts::{any_answers, is_routed, neighbours};
 pub use interface::{Usable, misplaced, usable};
 pub use link::cut_off;
 pub use netlink::Netlink;

@@ -10,7 +10,7 @@ use std::io;
 use std::net::IpAddr;
 
 /// The lifetime of an address in seconds. The kernel accepts only whole seconds.
-const LIFETIME: u32 = 1;
+pub(super) const LIFETIME: u32 = 1;
 /// The driver looks for other hosts with the address after this many renewals, which is every ten seconds.
 const PROBE_EVERY: u32 = 50;
 

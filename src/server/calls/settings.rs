@@ -2,6 +2,7 @@
 
 use connectors::Trust;
 use license::{Settings, State};
+use operations::FailoverTiming;
 use upstream::VendorRoot;
 
 /// The kind of value that a setting has.
@@ -18,6 +19,7 @@ pub enum Input {
     Certificates,
     /// Changed on another page, which explains the consequences.
     Elsewhere(&'static str),
+    OneOf(&'static [&'static str]),
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -42,7 +44,7 @@ const fn setting(
 /// The settings by group.
 #[rustfmt::skip]
 pub const GROUPS: [(&str, &[Setting]); 10] = {
-    use Input::{Certificates, Elsewhere, Lines, Number, Secret, Text};
+    use Input::{Certificates, Elsewhere, Lines, Number, OneOf, Secret, Text};
     [
         ("Central", &[
             setting("central-url", "Address of central", Text, "", "URL of central; empty if you only exchange files"),
@@ -109,6 +111,9 @@ pub const GROUPS: [(&str, &[Setting]); 10] = {
             setting("backup-keep", "Keep", Number("backups", 1, 365), "14", "older automatic backups are deleted"),
         ]),
         ("Advanced", &[
+            setting(FailoverTiming::SETTING, "Failover timing", OneOf(&FailoverTiming::NAMES), FailoverTiming::NAMES[0],
+                "how long a node may be silent before it is replaced: fast 0.6 s, moderate 2.4 s, slow 6 s; choose a \
+                 slower one for overloaded machines or slow links"),
             setting("directory-check-seconds", "Check signed-in users every", Number("seconds", 1, 3_600), "300",
                 "a person who has left the directory or a group loses access at the next check"),
             setting("notice-retry-seconds", "Repeat a failed notice after at most", Number("seconds", 1, 3_600), "60",
@@ -196,6 +201,9 @@ impl Setting {
                 &format!("a number from {least} to {most} ({unit})"),
             )?;
         }
+        if let Input::OneOf(names) = self.input {
+            must(text.is_empty() || names.contains(&text), &format!("one of {}", names.join(", ")))?;
+        }
         let url = url::Url::parse(text).ok().filter(url::Url::has_host);
         let is = |scheme: &str| url.is_some() && text.starts_with(scheme);
         match self.key {
@@ -203,6 +211,9 @@ impl Setting {
                 return VendorRoot::from_pem(text.as_bytes()).map(|root| root.pem()).map_err(|error| error.to_string());
             }
             _ if text.is_empty() => {}
+            FailoverTiming::SETTING if state.data_version() < 3 => {
+                must(text == self.default, "fast until all nodes are updated to this version of licraft")?;
+            }
             "trusted-ca" => {
                 // Only the certificates: the file may also contain a key.
                 let all = pki::ca::certificates_from_pem(text.as_bytes()).map_err(|error| error.to_string())?;

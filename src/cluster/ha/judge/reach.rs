@@ -18,12 +18,26 @@ pub enum Reach {
     Unreached(String),
 }
 
+impl Member {
+    fn probe(&self, node: u64, target: Target) -> Option<&Outcome> {
+        let mut probes = self.probing.as_ref()?.probes.iter();
+        probes.find(|probe| probe.node == node && probe.target == target).map(|probe| &probe.outcome)
+    }
+
+    fn failure(&self, node: u64, target: Target) -> Option<&str> {
+        if let Outcome::Fails(why) = self.probe(node, target)? { Some(why) } else { None }
+    }
+}
+
 impl Facts {
     #[must_use]
     pub fn reach(&self, member: &Member) -> Reach {
         let Some(own) = member.probing.as_ref().filter(|_| member.here && !member.witness) else {
             return Reach::Unprobed;
         };
+        if let Some(why) = self.lacks_route(member) {
+            return Reach::Unreached(why);
+        }
         let held = self.seen(member, Target::VirtualAddress).filter(|_| self.active == Some(member.id));
         let reach = match (held, &own.misplaced, self.seen(member, Target::Product)) {
             (Some(Outcome::Answers | Outcome::Wavers), ..) => Reach::Reached,
@@ -42,6 +56,26 @@ impl Facts {
             Reach::Unreached(_) if own.busy => Reach::Unknown("it is too busy to answer probes".into()),
             reach => reach,
         }
+    }
+
+    /// A site may have no router, so this counts only beside a data node that has one.
+    fn lacks_route(&self, member: &Member) -> Option<String> {
+        let why = member.failure(member.id, Target::Route)?;
+        let is_routed = |m: &&Member| m.here && !m.witness && m.probe(m.id, Target::Route) == Some(&Outcome::Answers);
+        Some(format!("{why}, unlike {}", self.members.iter().find(is_routed)?.name))
+    }
+
+    /// Why a data node and another voter, which both answer here, could not elect one of them.
+    #[must_use]
+    pub fn broken_link(&self, member: &Member) -> Option<String> {
+        let counts = |m: &&Member| m.here && !m.leaves() && self.votes(m.id);
+        let member = Some(member).filter(|m| counts(m) && !m.witness)?;
+        let fails = |from: &Member, to: &Member| {
+            Some(format!("{} does not reach {} at {}", from.name, to.name, from.failure(to.id, Target::Raft)?))
+        };
+        // Between two data nodes, only the caller is blamed.
+        let either = |other: &Member| fails(member, other).or_else(|| fails(other, member).filter(|_| other.witness));
+        self.members.iter().filter(counts).find_map(either)
     }
 
     /// No other node gets an answer from the product port of `member`.
@@ -71,8 +105,7 @@ impl Facts {
         let mut by = Vec::new();
         let may_tell = |m: &&Member| m.here && !m.retired && (m.id == member.id) == (target == Target::Neighbours);
         for observer in self.members.iter().filter(may_tell) {
-            let mut probes = observer.probing.iter().flat_map(|probing| &probing.probes);
-            match probes.find(|probe| probe.node == member.id && probe.target == target).map(|probe| &probe.outcome) {
+            match observer.probe(member.id, target) {
                 Some(Outcome::Answers) => return Some(Outcome::Answers),
                 Some(Outcome::Wavers) => wavers = true,
                 // Its own problem may be the cause.
@@ -99,7 +132,8 @@ impl Facts {
     #[must_use]
     pub fn doubt(&self, member: &Member) -> Option<String> {
         let pending = || (self.reach(member) == Reach::Pending).then(|| "is being checked".to_owned());
-        self.unreached(member).map(|why| format!("has a problem: {why}")).or_else(pending)
+        let problem = self.unreached(member).or_else(|| self.broken_link(member));
+        problem.map(|why| format!("has a problem: {why}")).or_else(pending)
     }
 }
 

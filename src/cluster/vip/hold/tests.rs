@@ -138,14 +138,13 @@ async fn the_address_follows_the_lease_and_ends_with_the_holder() {
 }
 
 #[tokio::test]
-async fn a_lifetime_is_renewed_only_on_a_newer_lease() {
+async fn a_lifetime_is_renewed_only_on_a_newer_lease_or_one_that_outlasts_it() {
     let held = Held::start();
-    held.lease(60_000);
-    // These announcements take longer than several renewals.
-    held.until("announced for half a second", |host| host.announced >= 6).await;
+    held.lease(990);
+    held.until("held until the end of the lease", |host| host.raised > 0 && host.on.is_empty()).await;
     assert_eq!(held.node.0.lock().renewed, 0, "renewed without a new acknowledgement");
     held.lease(60_000);
-    held.until("renewed", |host| host.renewed == 1).await;
+    held.until("renewed", |host| host.renewed >= 2).await;
 }
 
 #[tokio::test]

@@ -3,15 +3,17 @@
 use crate::build_info::Build;
 use crate::caller::Permit;
 use crate::service::{Call, Service};
-use license::{Action, Millis};
+use license::{Action, Millis, State};
 use net::{AdminError, Kind};
-use operations::ClusterState;
-use operations::NodeDigest;
+use operations::{ClusterState, FailoverTiming, NodeDigest};
 use proto::admin::{BundleReply, Check, CheckResult, DoctorReply};
 use tonic::Request;
 
 /// How many findings a check names. It only counts the others.
 const SHOWN: usize = 10;
+
+/// One or two lost leases in a day may be real failures. More suggest that the timing is too fast.
+const LOST_LEASES: usize = 3;
 
 /// The result of a check, and what it has found.
 type Found = (CheckResult, String);
@@ -47,6 +49,7 @@ impl Service {
             ("replicas", digests(self.cluster(permit).digests().await)),
             ("cluster", (cluster(status.cluster), status.verdict)),
             ("failed actions", failed_actions(status.failed_actions.len())),
+            ("failover timing", timing(&state, self.now())),
             ("clock", clock(state.meta().clock_ahead)),
             ("alerts", alerts(state.alerts().filter(|a| a.acknowledged.is_none()).count())),
         ];
@@ -109,6 +112,27 @@ fn failed_actions(count: usize) -> Found {
         0 => (CheckResult::Passed, "none".to_owned()),
         n => (CheckResult::Warning, format!("{n}: see `licraft ha status`")),
     }
+}
+
+fn timing(state: &State, now: Millis) -> Found {
+    let (timing, key) = (FailoverTiming::of(state.settings()), FailoverTiming::SETTING);
+    // What happened with another timing says nothing about this one.
+    let changes = state.audit(0).filter(|entry| entry.action == "settings-set" && entry.detail.starts_with(key));
+    let since = changes.map(|entry| entry.at).fold(Millis(now.0.saturating_sub(Millis::DAY)), Millis::max);
+    let lost = state.role_changes().filter(|change| !change.planned && change.at > since).count();
+    if lost < LOST_LEASES {
+        return (CheckResult::Passed, timing.name().to_owned());
+    }
+    let remedy = timing.slower().map_or_else(
+        || "there is no slower timing".to_owned(),
+        |slower| format!("run `licraft settings set {key} {}`", slower.name()),
+    );
+    let detail = format!(
+        "{}; the active node lost its lease {lost} times in the last 24 hours (`licraft ha history`). If no node has \
+         failed, a machine is overloaded or a link is slow: {remedy}",
+        timing.name()
+    );
+    (CheckResult::Warning, detail)
 }
 
 fn clock(ahead: u64) -> Found {

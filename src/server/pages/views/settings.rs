@@ -45,6 +45,7 @@ fn field_of(setting: &Setting, state: &Records, changed: Option<&license::AuditE
     let plain = field(setting.key, setting.title).hint(prose(&about));
     let field = match setting.input {
         Input::Text => plain.value(value),
+        Input::OneOf(names) => plain.select(names.iter().map(|name| (name, name))).value(value),
         Input::Lines => plain.kind("textarea").value(value),
         Input::Number(unit, least, most) => plain.number(least, most, unit).value(value).required(),
         Input::Secret(_) => plain
