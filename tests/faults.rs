@@ -83,6 +83,9 @@ impl Campaign {
     /// Checks that everything is in order again, or soon will be. Sometimes an observer then runs until the next check.
     fn look(&mut self) {
         self.report.step("everything must be in order".to_owned());
+        if let Some(promise) = self.site.promise(&mut self.random).filter(|_| self.random.random_bool(0.25)) {
+            self.put_to_the_test(&promise);
+        }
         self.site.whole(&mut self.traffic);
         if let Some(watch) = self.watch.take() {
             watch.end(&self.site);
@@ -123,9 +126,28 @@ impl Campaign {
         if covered {
             self.traffic.served(&self.site.cluster);
         }
+        if !fault.is_latent()
+            && let Some(promise) = self.site.lasting_promise()
+        {
+            self.put_to_the_test(&promise);
+        }
         if fault.shows() {
             self.site.noticed(node, fault);
         }
+    }
+
+    /// A product must be served, and if a failure is tolerated, also without the active node.
+    fn put_to_the_test(&mut self, promise: &Promise) {
+        self.report.step(format!("{} says: {}", promise.by, promise.verdict));
+        self.traffic.served(&self.site.cluster);
+        let Some(active) = promise.active.as_ref().filter(|_| promise.tolerated > 0) else { return };
+        self.report.kill(active);
+        if let Some(watch) = &mut self.watch {
+            watch.leftover = true;
+        }
+        self.site.cluster.kill(active);
+        self.traffic.served(&self.site.cluster);
+        self.site.cluster.start(active);
     }
 
     /// Commands must never interrupt service.

@@ -6,9 +6,9 @@ use std::collections::BTreeMap;
 use std::process::Command;
 use std::sync::mpsc::{Sender, channel};
 use std::sync::{Arc, Mutex};
-use testkit::cluster::{Cluster, SECONDARY, THIRD, Topology, WITNESS};
+use testkit::cluster::{Cluster, PRIMARY, SECONDARY, THIRD, Topology, VIP, WITNESS, until};
 use testkit::disk::Disk;
-use testkit::lab::{Net, succeeded};
+use testkit::lab::{FAR, Net, PUBLIC, succeeded};
 use testkit::mount::{BackgroundSession, mount};
 
 pub type Node = &'static str;
@@ -37,6 +37,17 @@ pub enum Fault {
     DeadPublicNetwork,
     /// Its firewall closes the port for products.
     PortClosed,
+    AdminPortClosed,
+    /// It can call the other nodes, but they cannot call it.
+    RaftPortClosed,
+    /// The private network drops the large packets to it, and there is a large change.
+    LargePacketsLost,
+    /// It has lost its route to the products.
+    NoRoute,
+    /// It comes back with new addresses.
+    Moved,
+    /// It comes back behind the router.
+    OtherSubnet,
     ClockOff,
     DiskSlow,
     DiskHangs,
@@ -52,7 +63,7 @@ pub enum Fault {
 use Fault::*;
 
 impl Fault {
-    const ALL: [Self; 19] = [
+    const ALL: [Self; 25] = [
         Killed,
         Crashed,
         PowerCut,
@@ -64,6 +75,12 @@ impl Fault {
         NoPublicLink,
         DeadPublicNetwork,
         PortClosed,
+        AdminPortClosed,
+        RaftPortClosed,
+        LargePacketsLost,
+        NoRoute,
+        Moved,
+        OtherSubnet,
         ClockOff,
         DiskSlow,
         DiskHangs,
@@ -76,12 +93,22 @@ impl Fault {
 
     /// Whether all other nodes notice it. Their promises then include it.
     pub const fn shows(self) -> bool {
-        !matches!(self, MuteToOne | DiskSlow | DiskFull | WritesFail | ReadsFail)
+        !matches!(self, MuteToOne | DiskSlow) && !self.is_latent() && !self.comes_alone()
+    }
+
+    /// Whether even the node notices it only when it next uses that part of its disk.
+    pub const fn is_latent(self) -> bool {
+        matches!(self, DiskFull | WritesFail | ReadsFail)
+    }
+
+    /// Whether it needs a cluster that is well otherwise.
+    const fn comes_alone(self) -> bool {
+        matches!(self, AdminPortClosed | RaftPortClosed | LargePacketsLost | NoRoute | Moved | OtherSubnet)
     }
 
     /// Whether the node leaves in order. Then the others continue, even if another node is offline.
     pub const fn is_planned(self) -> bool {
-        matches!(self, Stopped | Terminated)
+        matches!(self, Stopped | Terminated | Moved | OtherSubnet)
     }
 
     /// Whether no process is left that could remove the address. Then the kernel removes it within a second.
@@ -122,7 +149,10 @@ impl Drop for Site {
 
 impl Site {
     pub fn of(topology: Topology) -> Self {
-        let mut cluster = Cluster::of(topology);
+        let mut cluster = Cluster::with(topology.nodes(), "");
+        cluster.add_router();
+        cluster.run(PRIMARY, &["ha", "deploy", "--vip", VIP]);
+        cluster.normal();
         cluster.licensed();
         let nodes = topology.nodes();
         // The test itself reads files of the primary, so it needs a normal disk.
@@ -145,10 +175,13 @@ impl Site {
             PowerCut | DiskSlow | DiskHangs | DiskFull | WritesFail | ReadsFail => self.disks.contains_key(node),
             NoPublicLink => node != WITNESS,
             // Only other nodes can see these, and only by comparison with one that is well.
-            DeadPublicNetwork | PortClosed => node != WITNESS && self.faults.is_empty(),
-            _ => true,
+            DeadPublicNetwork | PortClosed | NoRoute => node != WITNESS && self.faults.is_empty(),
+            _ => self.faults.is_empty() || !fault.comes_alone(),
         };
-        let faults: Vec<&Fault> = Fault::ALL.iter().filter(fits).collect();
+        let only = std::env::var("LICRAFT_FAULTS_ONLY").ok();
+        let wanted =
+            |fault: &&Fault| only.as_ref().is_none_or(|only| only.split(',').any(|name| name == format!("{fault:?}")));
+        let faults: Vec<&Fault> = Fault::ALL.iter().filter(fits).filter(wanted).collect();
         Some((node, **faults.choose(random)?))
     }
 
@@ -172,6 +205,18 @@ impl Site {
             NoPublicLink => self.cluster.lab.cable(&host, Net::Public, false),
             DeadPublicNetwork => self.cluster.lab.connect(&host, Net::Public, false),
             PortClosed => host.block("tcp dport 443"),
+            AdminPortClosed => host.block("tcp dport 7440"),
+            RaftPortClosed => host.block("tcp dport 7441"),
+            LargePacketsLost => {
+                host.block("iifname eth1 meta length > 1300");
+                let [large, small] = ["\u{1f511}".repeat(500), String::new()];
+                for message in [large, small] {
+                    self.cluster.run_any(&self.cluster.active(), &["settings", "set", "message-of-the-day", &message]);
+                }
+            }
+            NoRoute => host.route_via(None),
+            Moved => self.relocate(node, PUBLIC, 100),
+            OtherSubnet => self.relocate(node, FAR, 0),
             ClockOff => {
                 let off = [-3_600_000, -15_000, 15_000, 18_000_000];
                 self.cluster.set_clock(node, *off.choose(random).unwrap());
@@ -197,7 +242,9 @@ impl Site {
             Mute | MuteToOne => host.unmute(),
             NoPublicLink => self.cluster.lab.cable(&host, Net::Public, true),
             DeadPublicNetwork => self.cluster.lab.connect(&host, Net::Public, true),
-            PortClosed => host.unblock(),
+            PortClosed | AdminPortClosed | RaftPortClosed | LargePacketsLost => host.unblock(),
+            NoRoute => host.route_via(Some(PUBLIC)),
+            Moved | OtherSubnet => self.relocate(node, PUBLIC, 0),
             ClockOff => self.cluster.set_clock(node, 0),
             DiskSlow | DiskHangs => self.disks.get_mut(node).unwrap().fix(),
             DiskFull | WritesFail | ReadsFail => {
@@ -208,6 +255,19 @@ impl Site {
             }
             Stopped => drop(self.cluster.run_any(node, &["ha", "start"])),
         }
+    }
+
+    /// Moves a node, and confirms that as its administrator would.
+    fn relocate(&mut self, node: Node, subnet: &str, offset: u8) {
+        assert_eq!(self.cluster.terminate(node), Some(0), "the exit code of {node}");
+        self.cluster.start_at(node, subnet, offset);
+        let confirm = || self.cluster.ends(&self.cluster.active(), &["alert", "ack", "node-moved", node]).0 == Some(0);
+        let other = self.sound().into_iter().find(|other| *other != node).unwrap();
+        let address = format!("{subnet}{}", self.cluster.host(node).number + offset);
+        self.cluster.status(other, &format!("{node} at {address}"), |status| {
+            status["nodes"].as_array().unwrap().iter().any(|n| n["public_address"] == address && n["state"] == "online")
+        });
+        until(&format!("the confirmation of the move of {node}"), confirm);
     }
 
     fn plug(&self, node: Node, fault: Fault, plugged: bool) {

@@ -5,8 +5,12 @@ use super::traffic::Traffic;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
 use serde_json::Value;
+use std::time::{Duration, Instant};
 use testkit::cluster::until;
 use testkit::observer::Observer;
+
+/// The status may need this long to learn of a fault.
+const GRACE: Duration = Duration::from_secs(8);
 
 /// The promises of `ha status` on a node.
 #[derive(Clone, Debug, Default)]
@@ -37,6 +41,10 @@ impl Promise {
             safe: safe(&verdict),
             verdict,
         }
+    }
+
+    pub fn is_normal(&self) -> bool {
+        self.verdict.starts_with("Cluster is normal.")
     }
 
     /// Whether licenses must still be served after this fault of a node.
@@ -75,6 +83,22 @@ impl Site {
             !self.faults.is_empty() || promise.tolerated > 0 || !promise.safe.is_empty()
         });
         Some(promise)
+    }
+
+    /// A promise of a normal cluster or of a tolerated failure that a data node still makes after [`GRACE`].
+    pub fn lasting_promise(&self) -> Option<Promise> {
+        let began = Instant::now();
+        let runs = |node: &Node| self.faults.get(node).is_none_or(|fault| *fault != Fault::Frozen);
+        let mut promise = None;
+        until("the end of the grace", || {
+            let nodes = self.cluster.data_nodes().into_iter().filter(runs);
+            let mut promises = nodes.filter_map(|by| Some(Promise::of(by, &self.cluster.look(by)?)));
+            promise = promises.find(|promise| promise.tolerated > 0 || promise.is_normal());
+            // After a move, the promise comes back only with the first probes.
+            let moved = self.faults.values().any(|fault| matches!(fault, Fault::Moved | Fault::OtherSubnet));
+            (promise.is_none() && !moved) || began.elapsed() > GRACE
+        });
+        promise
     }
 
     /// Waits until all data nodes without a fault report the fault of a node.

@@ -16,13 +16,15 @@ pub struct Report {
     kinds: BTreeMap<String, usize>,
     /// The number of faults that the status had promised to tolerate.
     promised: usize,
+    /// How often the active node was killed to test a promise. This is not counted as a fault.
+    kills: usize,
     promise: Promise,
 }
 
 impl Report {
     pub fn new(topology: Topology, seed: u64) -> Self {
         let (began, promise) = (Instant::now(), Promise::default());
-        Self { topology, seed, began, steps: Vec::new(), kinds: BTreeMap::new(), promised: 0, promise }
+        Self { topology, seed, began, steps: Vec::new(), kinds: BTreeMap::new(), promised: 0, kills: 0, promise }
     }
 
     /// The number of faults and commands so far.
@@ -39,6 +41,11 @@ impl Report {
         self.step(format!("{}. {what} at {at}{but}", self.count()));
     }
 
+    pub fn kill(&mut self, active: &str) {
+        self.kills += 1;
+        self.step(format!("{active} is killed"));
+    }
+
     pub fn step(&mut self, what: String) {
         self.steps.push(format!("{:6.1} s  {what}", self.began.elapsed().as_secs_f64()));
     }
@@ -46,7 +53,7 @@ impl Report {
 
 impl Drop for Report {
     fn drop(&mut self) {
-        let Self { topology, seed, steps, promise, .. } = &*self;
+        let Self { topology, seed, steps, promise, kills, .. } = &*self;
         if std::thread::panicking() {
             let last = steps[steps.len().saturating_sub(LAST)..].join("\n");
             let (count, Promise { by, verdict, .. }) = (self.count(), promise);
@@ -55,7 +62,8 @@ impl Drop for Report {
         let kinds: Vec<String> = self.kinds.iter().map(|(kind, count)| format!("{kind} {count}")).collect();
         let (count, promised, seconds) = (self.count(), self.promised, self.began.elapsed().as_secs());
         println!(
-            "{topology:?}, seed {seed}: {count} faults in {seconds} s, {promised} of them covered by the status ({})",
+            "{topology:?}, seed {seed}: {count} faults in {seconds} s, {promised} of them covered by the status, and \
+             {kills} kills of the active node ({})",
             kinds.join(", ")
         );
     }

@@ -39,7 +39,7 @@ impl Site {
                 Some(successor) if active.is_some() => self.give(at, true, &["ha", "switchover", "--to", successor]),
                 _ => self.give(at, false, &["ha", "switchover"]),
             },
-            Deploy => self.give(at, promise.verdict.starts_with("Cluster is normal."), &["ha", "deploy", "--vip", VIP]),
+            Deploy => self.give(at, promise.is_normal(), &["ha", "deploy", "--vip", VIP]),
             Backup => self.back_up(by, active.is_some()),
             Promote => self.promote(promise),
             Replace => self.replace(promise, random),
