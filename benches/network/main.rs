@@ -13,18 +13,22 @@
 //! In each trial, a product requests a license in a tight loop through the virtual address, and repeats a request
 //! without an answer after 15 ms. Measured is the longest time without a grant, and how long the kernel of a dead or
 //! frozen node keeps the address, behind which no process answers. `--quick` makes few trials.
+//!
+//! `-- compare A B` makes the same trials in turns, on clusters of these two programs.
 
 #![allow(clippy::unwrap_used)] // The lab of the tests; a failed trial ends the measurement.
 
 #[allow(dead_code, reason = "`cluster` uses more of it")]
 #[path = "../cluster/report.rs"]
 mod report;
+#[path = "../cluster/turns.rs"]
+mod turns;
 
 use report::{Row, Runs, number};
 use std::collections::BTreeMap;
 use std::process::{Child, Command};
 use std::time::{Duration, Instant};
-use testkit::cluster::{Cluster, PRIMARY, SECONDARY, VIP, until};
+use testkit::cluster::{Cluster, PRIMARY, SECONDARY, Topology, VIP, until};
 use testkit::lab::{Net, succeeded};
 
 const PARTS: [(&str, &str, &str); 6] = [
@@ -47,6 +51,11 @@ fn main() {
     let args: Vec<String> = std::env::args().skip(1).filter(|arg| arg != "--bench").collect();
     let quick = args.iter().any(|arg| arg == "--quick");
     let named: Vec<&String> = args.iter().filter(|arg| *arg != "--quick").collect();
+    if let [verb, a, b] = named[..]
+        && verb == "compare"
+    {
+        return compare([a.as_str(), b.as_str()], if quick { 3 } else { 8 });
+    }
     if let Some(unknown) =
         named.iter().find(|name| **name != "overload" && !PARTS.iter().any(|(part, ..)| part == **name))
     {
@@ -94,6 +103,24 @@ fn main() {
     let in_use = cluster.in_use(&cluster.active());
     println!("Licenses acknowledged: {granted}; in use on the active node: {in_use}.");
     assert_eq!(granted, in_use, "an acknowledged license is lost");
+}
+
+fn compare(programs: [&str; 2], rounds: usize) {
+    let mut clusters = programs.map(|program| {
+        let mut cluster = Cluster::running(program, Topology::WithWitness.nodes(), "");
+        cluster.run(PRIMARY, &["ha", "deploy", "--vip", VIP]);
+        cluster.licensed();
+        cluster
+    });
+    let rows = turns::measure(&mut clusters, rounds, |cluster, round| {
+        let figures = PARTS.map(|(part, what, _)| {
+            let (report, _) = one_trial(cluster, part, &format!("{part}-{round}-"));
+            turns::Figure::new(what, "ms", report["longestGapMs"].as_f64().unwrap())
+        });
+        cluster.normal();
+        Ok(figures.into())
+    });
+    turns::print("Without a license granted", &rows.unwrap());
 }
 
 fn one_trial(cluster: &mut Cluster, part: &str, prefix: &str) -> (serde_json::Value, Option<Duration>) {
