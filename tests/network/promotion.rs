@@ -292,11 +292,23 @@ fn a_node_whose_copy_of_the_log_stops_before_the_record_of_the_leader_still_rejo
     let host = cluster.host(PRIMARY);
     host.block("iifname eth1 meta length > 1300 quota over 150 kbytes");
     cluster.start(PRIMARY);
-    cluster.status(PRIMARY, "a part of the log", |s| {
-        s["epoch"] == 2 && s["nodes"].as_array().unwrap().len() == 2 && s["vip"].to_string().contains(VIP)
-    });
-    cluster.terminate(PRIMARY);
+    let has_a_part =
+        |s: &Value| s["epoch"] == 2 && s["nodes"].as_array().unwrap().len() == 2 && s["vip"].to_string().contains(VIP);
+    cluster.status(PRIMARY, "a part of the log", has_a_part);
+    host.block("iifname eth1");
+    let open = || {
+        succeeded(
+            "ss",
+            cluster
+                .host(THIRD)
+                .command("ss")
+                .args(["-Ht", "state", "established", "dst", "10.78.0.5:7441"])
+                .output()
+                .unwrap(),
+        )
+    };
+    until("the end of the leader's connections", || open().is_empty());
+    cluster.status(PRIMARY, "still only a part", has_a_part);
     host.unblock();
-    cluster.start(PRIMARY);
     cluster.held_by(PRIMARY, THIRD);
 }
