@@ -48,7 +48,7 @@ use std::path::Path;
 use std::process::ExitCode;
 use std::sync::Arc;
 use telemetry::LogFormat;
-use tokio::signal::unix::{SignalKind, signal};
+use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 
@@ -99,6 +99,8 @@ fn log_build() {
 
 /// What runs as long as the process.
 async fn serve(config: Config) -> Result<ExitCode> {
+    // A signal during the start waits for its end, so that the node stops in order.
+    let signals = [signal(SignalKind::terminate())?, signal(SignalKind::interrupt())?];
     log_build();
     let (findings, found) = mpsc::unbounded_channel();
     let (sites, opened) = mpsc::unbounded_channel();
@@ -121,7 +123,7 @@ async fn serve(config: Config) -> Result<ExitCode> {
     service_manager::ready();
     tokio::spawn(service_manager::keep_told(node.clone(), stop.child_token()));
 
-    let why = wait_for_end(&node.process).await?;
+    let why = wait_for_end(&node.process, signals).await;
     service_manager::stopping();
     node.shutdown().await;
     stop.cancel();
@@ -154,12 +156,11 @@ fn service(node: &Arc<Node>) -> Service {
 }
 
 /// Waits for a signal, or for an error that ends the node. Returns the error.
-async fn wait_for_end(process: &Process) -> Result<Option<String>> {
+async fn wait_for_end(process: &Process, [mut terminate, mut interrupt]: [Signal; 2]) -> Option<String> {
     let mut fatal = process.fatal.subscribe();
-    let (mut terminate, mut interrupt) = (signal(SignalKind::terminate())?, signal(SignalKind::interrupt())?);
     tokio::select! {
-        _ = terminate.recv() => Ok(None),
-        _ = interrupt.recv() => Ok(None),
-        why = fatal.wait_for(Option::is_some) => Ok(why.ok().and_then(|w| w.clone())),
+        _ = terminate.recv() => None,
+        _ = interrupt.recv() => None,
+        why = fatal.wait_for(Option::is_some) => why.ok().and_then(|w| w.clone()),
     }
 }

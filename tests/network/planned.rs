@@ -149,3 +149,12 @@ fn events_name_who_has_asked_and_a_teardown_leaves_no_old_address() {
     }
     assert_eq!(cluster.json(PRIMARY, &["settings", "get", "host-common-name"])[0]["value"], "10.77.0.5");
 }
+
+#[test]
+fn a_node_that_is_terminated_while_it_starts_ends_in_order() {
+    let mut cluster = Cluster::alone();
+    for _ in 0..5 {
+        assert_eq!(cluster.terminate(PRIMARY), Some(0));
+        cluster.start(PRIMARY);
+    }
+}
