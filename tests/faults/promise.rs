@@ -110,7 +110,11 @@ impl Site {
                 let mut nodes = status["nodes"].as_array().unwrap().iter();
                 let away = nodes.any(|n| n["name"] == node && n["state"] != "online");
                 let verdict = status["verdict"].as_str().unwrap();
-                away || verdict.contains(&blamed) || verdict.starts_with("No quorum: ")
+                // An active node that knows only two clocks goes on, with an alert.
+                let disputed = fault == Fault::ClockOff && self.faults.len() > 1;
+                let alert =
+                    || disputed && self.cluster.run_any(by, &["alert", "list", "-o", "json"]).contains("clock-skew");
+                away || alert() || verdict.contains(&blamed) || verdict.starts_with("No quorum: ")
             });
         }
     }
