@@ -41,10 +41,11 @@ fn pairing_refuses_mistakes_and_changes_nothing() {
     let status = cluster.status(PRIMARY, "a server alone", |s| s["cluster"] == "standalone");
     assert_eq!(status["nodes"].as_array().unwrap().len(), 1, "{status}");
 
-    // The right code works once.
+    // The right code works once. A repeat changes nothing.
     cluster.run(SECONDARY, &["ha", "provision-standby", "--join", &join, "--code", &code, "--yes"]);
     let again = ["ha", "provision-standby", "--join", &join, "--code", &code, "--replace", "--yes"];
-    refused(SECONDARY, &again, "the cluster refused this node");
+    assert!(cluster.run_any(SECONDARY, &again).contains("already joined with this code"));
+    assert_eq!(cluster.json(SECONDARY, &["ha", "set-aside", "list"]), serde_json::json!([]));
     // A machine that lost its data has a name that the cluster already knows.
     cluster.kill(SECONDARY);
     std::fs::remove_dir_all(cluster.folder(SECONDARY).join("data")).unwrap();
