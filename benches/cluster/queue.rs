@@ -13,11 +13,13 @@ use std::time::{Duration, Instant};
 /// The lease in seconds. A run takes a third of it, in which each holder renews once.
 const LEASE: u64 = 60;
 const HAND_OVERS: usize = 40;
+/// The jobs of a burst, their seats, and how long each one works.
+const BURST: (u32, u32, Duration) = (200, 10, Duration::from_millis(250));
 
 pub fn measure(runs: usize, quick: bool) -> Result<Vec<Row>> {
     licraft::net::raise_file_limit();
     let (mut system, many) = (System::build()?, if quick { 100 } else { 5_000 });
-    for (tag, quantity) in [("ONE", 1), ("MANY", many)] {
+    for (tag, quantity) in [("ONE", 1), ("FEW", BURST.1 as usize), ("MANY", many)] {
         let what =
             format!("entitle --license {tag} --name {tag} --quantity {quantity} --over-use refuse --lease {LEASE}");
         let to = ["--smart-account", "Example Corp", "--virtual-account", "Headquarters"];
@@ -41,6 +43,7 @@ pub fn measure(runs: usize, quick: bool) -> Result<Vec<Row>> {
         Ok(job)
     };
     let [alone, handed] = hand_overs(job()?, job()?, runs * HAND_OVERS)?;
+    let bursts = (0..runs).map(|_| burst(&job)).collect::<Result<_>>()?;
     let node = system.pid(&system.active()?)?;
     let (holders, waiters) = (idle(node, &job, ("MANY", many, 0), runs)?, idle(node, &job, ("ONE", 1, many), runs)?);
     let ratio = |ours: &Runs, other: &Runs, target| Row {
@@ -52,6 +55,7 @@ pub fn measure(runs: usize, quick: bool) -> Result<Vec<Row>> {
         row("one authorization", "ms", alone.0),
         row("from the call that frees a seat until the next waiter has it", "ms", handed.0),
         speed,
+        row("a burst of short jobs, against its time if no seat were ever idle", "×", bursts),
         row(&format!("{many} holders: share of one core of the active node"), "%", holders.0),
         row(&format!("{many} waiters"), "%", waiters.0),
         cost,
@@ -91,6 +95,22 @@ fn hand_overs(holder: Client, waiter: Client, count: usize) -> Result<[Runs; 2]>
     Ok([alone, handed])
 }
 
+fn burst(job: &dyn Fn() -> Result<Client>) -> Result<f64> {
+    let (count, seats, work) = BURST;
+    let run = |job: Client| {
+        job.wait(one("FEW"), Duration::MAX)?;
+        ensure!(job.status().count("FEW") == 1, "a job has no seat");
+        thread::sleep(work);
+        Ok(job.call(Call::Deregister)?)
+    };
+    let (jobs, begun) = ((0..count).map(|_| job()).collect::<Result<Vec<_>>>()?, Instant::now());
+    thread::scope(|scope| {
+        let threads = Vec::from_iter(jobs.into_iter().map(|job| scope.spawn(move || run(job))));
+        threads.into_iter().try_for_each(joined)
+    })?;
+    Ok(begun.elapsed().div_duration_f64(work * count / seats))
+}
+
 /// The node's share of one core, in percent. Each job has its own thread and connection.
 fn idle(
     node: u32,
@@ -117,6 +137,8 @@ fn idle(
                     Ok(job.call(Call::Deregister)?)
                 }));
             }
+            // The node is idle only when the arrivals are over.
+            thread::sleep(time);
             let share = |_| {
                 let before = processor_seconds(node)?;
                 thread::sleep(time);

@@ -4,6 +4,7 @@
 use super::Code;
 use super::context::{ProductContext, Serving};
 use super::copies::Copies;
+use super::queue::Pace;
 use license::{Command, InstanceId, LEASES_PER_COMMAND, Millis, Seat, Silent, State, UPKEEP};
 use net::Problem;
 use parking_lot::Mutex;
@@ -38,11 +39,12 @@ struct Holder {
     renewal: (u64, u64),
     /// A command that frees its seats has no outcome yet.
     freeing: bool,
+    pace: Pace,
 }
 
 impl Holder {
     fn new() -> Self {
-        Self { heard: Instant::now(), renewal: (0, 0), freeing: false }
+        Self { heard: Instant::now(), renewal: (0, 0), freeing: false, pace: Pace::default() }
     }
 }
 
@@ -79,6 +81,11 @@ impl Leases {
         let mut holders = self.holders.lock();
         let last = &mut holders.entry(id).or_insert_with(Holder::new).renewal;
         std::mem::replace(last, renewal.max(*last)) < renewal
+    }
+
+    /// How long a waiter pauses before it asks for its place again.
+    pub(super) fn pause_ms(&self, id: InstanceId, place: u64, longest: u64) -> u64 {
+        self.holders.lock().entry(id).or_insert_with(Holder::new).pace.pause_ms(place, longest)
     }
 
     /// Frees the seats of silent holders while this node is active. Never returns.
