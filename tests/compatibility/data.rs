@@ -87,12 +87,11 @@ pub fn assert_has_all_tables(site: &Site) {
     // The error names the unknown variant and all known ones.
     let kinds = serde_json::from_str::<Record>("\"?\"").unwrap_err().to_string().matches('`').count() / 2 - 1;
     let filled: Vec<_> = tables(&state(site, NODES[0])).into_keys().map(usize::from).collect();
-    // These fill only after 10,000 events, or with the queue and the leases of seats. The commands of version 4 pin
-    // them (`store/results.rs`).
-    let elsewhere = [34, 35, 37, 38, 39];
+    // These fill only after 10,000 events. The commands of version 4 pin them (`store/results.rs`).
+    let overflow = [34, 35, 37];
     assert_eq!(
         filled,
-        (1..=kinds).filter(|table| !elsewhere.contains(table)).collect::<Vec<_>>(),
+        (1..=kinds).filter(|table| !overflow.contains(table)).collect::<Vec<_>>(),
         "story.txt must leave a record in each table"
     );
     assert!(central(site).iter().all(|(_, count)| *count > 0), "{:?}", central(site));

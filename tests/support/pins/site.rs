@@ -136,6 +136,7 @@ impl Site {
     /// - `any [@NODE] COMMAND`: it may end with any code.
     /// - `until MEMBER=VALUE [@NODE] COMMAND`: repeats it until its JSON has this value.
     /// - `start NAME…`, `stop NAME…`: nodes, or `central`.
+    /// - `spawn NAME COMMAND`, `kill NAME`: a command that runs beside the next lines.
     /// - `write FILE TEXT`
     /// - `carry ACCOUNT NAME`: an exchange with central, as the files `NAME.request` and `NAME.response`.
     /// - `readopt ACCOUNT`: central refuses a restored server, and the vendor does what the refusal says.
@@ -145,6 +146,14 @@ impl Site {
             match line.split_whitespace().collect::<Vec<_>>()[..] {
                 ["start", ref names @ ..] => self.start(names),
                 ["stop", ref names @ ..] => names.iter().for_each(|name| self.stop(name)),
+                ["spawn", name, ref command @ ..] => {
+                    let child = self.runner(&self.program)().args(command).spawn().unwrap();
+                    self.processes.insert(name.into(), child);
+                }
+                ["kill", name] => {
+                    let mut child = self.processes.remove(name).unwrap();
+                    child.kill().and_then(|()| child.wait()).unwrap();
+                }
                 ["write", file, ..] => fs::write(self.path(file), line.splitn(3, ' ').last().unwrap()).unwrap(),
                 ["readopt", account] => self.readopt(account),
                 ["carry", account, name] => self.play(&format!(
