@@ -168,6 +168,7 @@ fn a_command_gets_its_signals_and_gives_its_exit_code_and_its_seat() {
         ("", "kill -9 $$", 137),
         ("-- ./missing", "", 127),
         ("--license BASE=1 --wait", "", 1),
+        ("--license BASE=0", "", 2),
     ] {
         assert_eq!(farm.start("short", options, script).code(), Some(code), "{}", farm.read("short.said"));
     }
@@ -179,7 +180,8 @@ fn a_command_gets_its_signals_and_gives_its_exit_code_and_its_seat() {
     farm.until("log", "+ first");
     assert_eq!(["", "--wait 1"].map(|options| farm.start("late", options, WORK).code()), [Some(75); 2]);
     farm.until("late.said", "the time of --wait is over");
-    let greedy = "! licraft agent run --url $LICRAFT_URL --ca $LICRAFT_CA --license SOLVER=2 --wait -- true 2>&1";
+    let greedy =
+        "licraft agent run --url $LICRAFT_URL --ca $LICRAFT_CA --license SOLVER=2 --wait -- true 2>&1 || test $? = 1";
     assert!(farm.prints(greedy).contains("more than it could ever have"));
     let mut cancelled = farm.start("cancelled", "--wait", WORK);
     farm.until("cancelled.said", "at place 1");
@@ -213,6 +215,14 @@ fn a_command_gets_its_signals_and_gives_its_exit_code_and_its_seat() {
     assert_eq!((farm.start("own", "--dir own --wait", "exit 3").code(), farm.names("seat list").len()), (Some(3), 0));
     let status: Value = serde_json::from_str(&farm.prints("licraft agent status --dir own -o json")).unwrap();
     assert_eq!(status["licenses"][0]["count"], 2, "the product has lost its other license: {status}");
+
+    let read_only = |license| {
+        let run = format!("licraft agent run --dir own --license {license} -- echo works 2>&1");
+        farm.prints(&format!("unshare --mount sh -c 'mount --bind -o ro own own; {run}; echo $?'"))
+    };
+    let (held, more) = (read_only("BASE=2"), read_only("BASE=3"));
+    assert!(held.contains("works\n") && held.contains("Read-only") && held.ends_with("\n0\n"), "{held}");
+    assert!(more.contains("read-only") && more.ends_with("\n1\n"), "{more}");
 }
 
 #[test]

@@ -70,6 +70,9 @@ fn say(line: impl std::fmt::Display) {
 }
 
 pub(super) async fn run(mut args: Args) -> Result<ExitCode, CliError> {
+    if let Some(LicenseCount { tag, .. }) = args.licenses.iter().find(|wanted| wanted.count == 0) {
+        return Err(CliError::usage(format!("the count of {tag} is 0; ask for at least 1")));
+    }
     args.token = args.token.filter(|_| args.connection.dir.as_os_str() == FOLDER).map(secret).transpose()?;
     let (agent, mut signals) = (args.agent()?, Signals::catch().context("catching signals")?);
     let limit = args.wait.map(|limit| limit.map_or(Duration::MAX, Duration::from_secs));
@@ -114,7 +117,11 @@ fn refused(status: &Status, left: Option<Duration>) -> Result<u8, CliError> {
     let why = match left {
         None => "add --wait to join the queue",
         Some(left) if left < LOOK => "the time of --wait is over",
-        Some(_) => "it cannot wait, because it needs more than it could ever have, or the queue is full",
+        Some(_) => {
+            return Err(CliError::failed("the command cannot wait for its seats")
+                .because("it needs more than it could ever have, or the queue is full")
+                .hint("ask for fewer, or ask an administrator (`licraft seat rules`, `licraft seat queue`)"));
+        }
     };
     say(format!("the command was not started; {why}"));
     Ok(NO_SEAT)
@@ -128,7 +135,8 @@ impl Args {
             let agent = open(&self.connection, None).map_err(|error| error.hint(JOB))?;
             // The first command to end would give back the seats of both.
             let shared = || CliError::failed("the folder is read-only, or another agent uses it").hint(JOB);
-            return if agent.status().reads_only { Err(shared()) } else { Ok(agent) };
+            let status = agent.status();
+            return if status.reads_only && !self.granted_without_lease(&status) { Err(shared()) } else { Ok(agent) };
         }
         let product = Product {
             pid: "licraft-agent".into(),
@@ -142,6 +150,11 @@ impl Args {
 
     fn granted(&self, status: &Status) -> bool {
         self.licenses.iter().all(|wanted| status.count(&wanted.tag) >= wanted.count)
+    }
+
+    fn granted_without_lease(&self, status: &Status) -> bool {
+        let mut seats = status.licenses.iter().filter(|held| held.lease_seconds_left.is_some());
+        self.granted(status) && seats.all(|seat| self.licenses.iter().all(|named| named.tag != seat.tag))
     }
 
     /// A request releases what it does not name. A registered product keeps all but its seats.
@@ -164,7 +177,11 @@ impl Args {
                 other => other?,
             }
         }
-        let wanted = self.wanted(agent.status());
+        let status = agent.status();
+        if (status.reads_only || status.storage_failure.is_some()) && self.granted_without_lease(&status) {
+            return Ok(());
+        }
+        let wanted = self.wanted(status);
         if limit.is_none() {
             return agent.request(wanted).await;
         }
@@ -183,6 +200,8 @@ impl Args {
             }
         };
         tokio::select! {
+            // A short program must hear of a bad disk, too.
+            biased;
             never = self.keep(agent.clone()) => match never {},
             code = self.watch(&mut program, agent, signals) => Ok(code.context("watching the command")?),
         }
