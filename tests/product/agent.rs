@@ -295,6 +295,27 @@ async fn products_that_a_restored_server_does_not_know_return_with_their_certifi
 }
 
 #[tokio::test]
+async fn a_job_does_not_return_to_a_restored_server_as_a_lasting_product() {
+    let site = Site::new();
+    let node = site.serve().await;
+    let command = site.token_command(site.va, "for-jobs", 0, 30, false).into();
+    assert!(matches!(site.ledger.apply(Command::ForJobs { command }), Outcome::Created(_)));
+    for renews_id in [false, true] {
+        let (backup, dir) = (site.ledger.state(), tempfile::tempdir().unwrap());
+        let mut job = Agent::open(dir.path(), settings(&site, &[&node]), Some(product("JOB"))).unwrap();
+        job.register("for-jobs").await.unwrap();
+        if renews_id {
+            job.renew_id(true).await.unwrap();
+        }
+        site.restore(&backup);
+        let error = job.request(want(&[(BASE, 1)])).await.unwrap_err();
+        assert!(error.to_string().contains("register with a token"), "{error}");
+        assert_eq!((site.instances(), site.in_use(BASE)), (0, 0));
+    }
+    node.stop().await;
+}
+
+#[tokio::test]
 async fn the_next_address_is_tried_when_one_is_standby_or_dead() {
     let site = Site::new();
     let (first, second) = (site.serve().await, site.serve().await);

@@ -192,7 +192,19 @@ impl Site {
         expires_days: u64,
         export_controlled: bool,
     ) {
-        let command = Command::CreateToken {
+        let command = self.token_command(va, token, max_uses, expires_days, export_controlled);
+        assert!(matches!(self.ledger.apply(command), Outcome::Created(_)));
+    }
+
+    pub fn token_command(
+        &self,
+        va: VirtualAccountId,
+        token: &str,
+        max_uses: u64,
+        expires_days: u64,
+        export_controlled: bool,
+    ) -> Command {
+        Command::CreateToken {
             va,
             hash: token_hash(token),
             sealed: self.sealer.seal("token", token.as_bytes()),
@@ -201,8 +213,7 @@ impl Site {
             max_uses,
             export_controlled,
             replaces: None,
-        };
-        assert!(matches!(self.ledger.apply(command), Outcome::Created(_)));
+        }
     }
 
     /// The vendor sets the policy of BASE.

@@ -16,6 +16,8 @@ use std::sync::Arc;
 
 /// The prefix of the URI name in an ID certificate that names the instance.
 pub const INSTANCE_URI: &str = "licraft:instance:";
+/// A further URI name of a job. A restored server has no other way to tell it from a lasting product.
+const JOB_URI: &str = "licraft:job";
 
 /// The decrypted keys of one account.
 pub(super) struct AccountSigner {
@@ -101,6 +103,7 @@ impl AccountSigner {
     pub(super) fn issue(
         &self,
         instance: InstanceId,
+        job: bool,
         key: &PublicKey,
         record: &IdCertificate,
         crl: Option<String>,
@@ -109,7 +112,7 @@ impl AccountSigner {
             common_name: format!("instance {instance}"),
             purpose: Purpose::Client,
             hosts: Vec::new(),
-            uris: vec![format!("{INSTANCE_URI}{instance}")],
+            uris: [format!("{INSTANCE_URI}{instance}")].into_iter().chain(job.then(|| JOB_URI.into())).collect(),
             crl,
             serial: record.serial,
             not_before: record.not_before,
@@ -124,9 +127,9 @@ impl AccountSigner {
     }
 }
 
-/// The instance that an ID certificate names.
+/// The instance that an ID certificate names, unless it is a job.
 fn instance_of(certificate: &[u8]) -> Option<InstanceId> {
-    let uris = uris(certificate).ok()?;
+    let uris = uris(certificate).ok().filter(|uris| uris.iter().all(|uri| uri != JOB_URI))?;
     uris.iter().find_map(|uri| uri.strip_prefix(INSTANCE_URI))?.parse().ok().map(InstanceId)
 }
 
@@ -164,7 +167,7 @@ impl Keyring {
         Ok(Some(signer))
     }
 
-    /// The active account that issued an ID certificate which is valid at `at`, its signer, and the instance
+    /// The active account that issued an ID certificate which is valid at `at`, its signer, and the lasting instance
     /// that the certificate names.
     pub(super) fn issued(
         &self,

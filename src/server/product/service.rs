@@ -225,7 +225,8 @@ impl Service {
         let state = self.context.ledger.state();
         let names = names(&state, done.va);
         let crl = crl_url(&state, done.va);
-        let certificate = ask.signer.issue(done.instance, key, &done.certificate, crl).map_err(internal)?;
+        let job = state.instance(done.instance).is_some_and(|known| known.ephemeral);
+        let certificate = ask.signer.issue(done.instance, job, key, &done.certificate, crl).map_err(internal)?;
         ask.answer_with_chain(AnswerBody::Registered(RegisteredAnswer {
             instance: done.instance.to_string().into(),
             repeated: done.repeated,
@@ -249,7 +250,8 @@ impl Service {
         let state = self.context.ledger.state();
         let issued = self.keyring.issued(&state, &old, (self.context.clock)()).map_err(internal)?;
         let Some((account, signer, former)) = issued else {
-            let detail = "the certificate is not valid, or no active account here has issued it; register with a token";
+            let detail = "the certificate is not valid, is that of a job, or no active account here has issued it; \
+                          register with a token";
             return Err(Problem::new(Code::Refused(Reason::InstanceUnknown), detail));
         };
         drop(state);
@@ -367,7 +369,7 @@ impl Service {
                 // A later request may have replaced the certificate in the meantime. Then this answer would contain a
                 // certificate that is no longer valid.
                 let known = state.instance(id).filter(|i| i.certificate.key_hash == key.hash());
-                let Some(Instance { certificate: record, va, .. }) = known else {
+                let Some(Instance { certificate: record, va, ephemeral, .. }) = known else {
                     return ask.refuse(
                         Code::Refused(Reason::State),
                         "a later request replaced this certificate already",
@@ -375,7 +377,7 @@ impl Service {
                     );
                 };
                 let crl = crl_url(&state, *va);
-                let certificate = ask.signer.issue(id, &key, record, crl).map_err(internal)?;
+                let certificate = ask.signer.issue(id, *ephemeral, &key, record, crl).map_err(internal)?;
                 let certificate = STANDARD.encode(certificate).into();
                 ask.answer(AnswerBody::IdRenewed(IdRenewedAnswer { instance: instance.into(), number, certificate }))
             }
