@@ -74,6 +74,13 @@ impl State {
         place.filter(|_| self.must_wait(instance, &waiter.counts, now))
     }
 
+    /// When a waiter renews its authorization of `at`. Unlike a refused product, it need not ask after each lease.
+    #[must_use]
+    pub fn next_contact_in_queue(&self, instance: &Instance, at: Millis) -> Millis {
+        // It lacks licenses, as a product does that is out of compliance.
+        self.authorization_of(instance, at, 1, None, &[]).next_contact
+    }
+
     /// The instances that lose a seat, a place or their existence by silence, sorted by id, each with its shortest
     /// lease in seconds.
     pub fn leases(&self) -> impl Iterator<Item = (InstanceId, u64)> + Send + '_ {

@@ -360,6 +360,9 @@ impl Service {
                         && known.usage.iter().map(|(_, count)| *count).eq(counts())
                 });
                 let key = same.and_then(|same| ask.signer.seat_key(&state, same));
+                if let Some(waiter) = same.filter(|_| state.waiter(id).is_some()) {
+                    authorization.next_contact = state.next_contact_in_queue(waiter, authorization.at);
+                }
                 let used = known.filter(|_| ask.wants_proofs).into_iter().flat_map(|known| known.usage.iter());
                 ask.answer(refusing(authorized(&instance, number, &authorization, names, key), withheld))?
                     .with_proofs(used.filter_map(|(license, _)| state.license(*license)))
