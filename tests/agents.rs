@@ -6,6 +6,7 @@ mod orders;
 mod pins;
 mod systems;
 mod toolchains;
+mod waits;
 
 use serde_json::{Value, json};
 use std::io::{BufRead, BufReader, Lines, Write};

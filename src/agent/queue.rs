@@ -40,6 +40,14 @@ impl Core {
         Ok(Next::Attempt(Round::new(self, job)))
     }
 
+    /// Ends a wait with the next [`crate::Call::Maintain`]. From then on, the product wants only `kept`.
+    #[doc(hidden)]
+    pub fn cancel_wait(&mut self, kept: Vec<LicenseCount>) {
+        if let Some(queue) = &mut self.record.queue {
+            (queue.until, self.record.wanted, self.schedule.unasked) = (0, Some(kept), true);
+        }
+    }
+
     /// Takes the place in a signed answer.
     pub(super) fn placed(&mut self, place: Option<u64>) {
         self.record.in_doubt |= place.is_some() && self.record.queue.is_none();

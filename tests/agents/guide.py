@@ -1,6 +1,7 @@
-"""Runs the Python blocks of the guide against the demo, and then both forms of `run`."""
+"""Runs the Python blocks of the guides against the demo, and then both forms of `run`."""
 
 import asyncio
+import json
 import os
 import subprocess
 import sys
@@ -11,11 +12,11 @@ from pathlib import Path
 import licraft
 
 work, slept = Path(os.environ["WORK"]), 0
+socket = next(work.glob("primary-node/**/*.sock"))
 
 
 def carry_to_the_server(request):
     (work / "request.json").write_bytes(request)
-    socket = next(work.glob("primary-node/**/*.sock"))
     subprocess.run([sys.argv[1], "--socket", socket, "instance", "answer", work / "request.json"], check=True)
     return (work / "request.answer.json").read_bytes()
 
@@ -44,6 +45,12 @@ agent = licraft.Agent(
 )
 agent.register(os.environ["TOKEN"])
 exec((work / "guide.py").read_text())
+
+create = [sys.argv[1], "--socket", socket, "token", "create", "--account", "TEST", "--ephemeral", "-o", "json"]
+solved = threading.Event()
+names = {"licraft": licraft, "threading": threading, "solve": solved.set} | json.loads(subprocess.check_output(create))
+exec(Path("docs/jobs.md").read_text().split("```python")[1].split("```")[0], names)
+assert solved.is_set()
 
 lose_the_seat()
 stop = threading.Event()

@@ -135,6 +135,26 @@ async fn holders_come_back_to_a_restored_server_before_anybody_else() {
 }
 
 #[tokio::test]
+async fn a_dropped_wait_leaves_the_queue_and_takes_no_seat() {
+    let (site, node) = two_seats(600).await;
+    let (_a, mut holder) = asking(&site, &node, "A").await;
+    let (_b, mut waiter) = asking(&site, &node, "B").await;
+    let waiters = || site.ledger.state().waiters().count();
+    tokio::select! {
+        ended = waiter.wait(want(&[(BASE, 2), (LIFECYCLE, 1)]), Duration::MAX) => panic!("{ended:?}"),
+        () = until(|| waiters() == 1) => {}
+    }
+    holder.deregister().await.unwrap();
+    let stop = CancellationToken::new();
+    tokio::select! {
+        () = waiter.run(&stop, |_, _| {}) => {}
+        () = until(|| waiters() == 0) => {}
+    }
+    waiter.renew().await.unwrap();
+    assert_eq!((seats(&waiter), site.in_use(BASE), site.in_use(LIFECYCLE)), (1, 1, 1));
+}
+
+#[tokio::test]
 async fn a_copied_folder_is_noticed_while_both_only_renew_their_seat() {
     let (site, node) = two_seats(600).await;
     let (dir, mut original) = asking(&site, &node, "A").await;

@@ -150,7 +150,7 @@ func (a *Agent) licensesDue() int64 {
 
 func (a *Agent) contactDue() int64 {
 	s, now := &a.state, a.now()
-	if s.AskAgain {
+	if s.AskAgain || a.forgotPlace() {
 		return 0
 	} else if s.ContactAt == 0 {
 		return never

@@ -82,8 +82,7 @@ func validateCount(tag string, count int64) error {
 func (a *Agent) submit(ctx context.Context, r *request) error {
 	return a.inTurn(ctx, func() error {
 		err := a.takeOver()
-		// Each process of a product makes the same request at its start.
-		a.renews = r.Type == "authorize" && r.BorrowDays == nil && a.state.Instance != "" && reflect.DeepEqual(r.wish, a.state.wish())
+		a.renews = a.repeats(r)
 		switch {
 		case err == nil:
 			a.queue = queue{}
@@ -93,6 +92,11 @@ func (a *Agent) submit(ctx context.Context, r *request) error {
 		}
 		return err
 	})
+}
+
+// repeats tells whether the product has asked for r already. Each of its processes makes the same request at its start.
+func (a *Agent) repeats(r *request) bool {
+	return r.Type == "authorize" && r.BorrowDays == nil && a.state.Instance != "" && reflect.DeepEqual(r.wish, a.state.wish())
 }
 
 func (a *Agent) carryOut(ctx context.Context, r *request) error {

@@ -1,11 +1,12 @@
 //! The client for programs with tokio.
 
 use crate::folder::write_new;
+use crate::sharing::LOOK_FOR_SEATS;
 use crate::{Client, Clock, LONGEST_SLEEP};
 use agent::{Action, AgentError, Call, Event, Failure, LicenseCount, Product, Settings, Setup, Status};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use tokio_util::sync::CancellationToken;
 
 /// A [`Client`] whose calls can be awaited. A call that is dropped leaves its request open, and [`Agent::run`] repeats it.
@@ -16,6 +17,21 @@ pub struct Agent {
     turn: Arc<tokio::sync::Mutex<()>>,
     /// The next request is written there instead of sent.
     file: Option<PathBuf>,
+}
+
+/// Cancels a wait whose future is dropped.
+struct Waiting {
+    client: Arc<Client>,
+    /// What the product had of the licenses before. `None`: the wait is over.
+    kept: Option<Vec<LicenseCount>>,
+}
+
+impl Drop for Waiting {
+    fn drop(&mut self) {
+        if let Some(kept) = self.kept.take() {
+            self.client.core.lock().cancel_wait(kept);
+        }
+    }
 }
 
 impl From<Client> for Agent {
@@ -112,12 +128,28 @@ impl Agent {
         }
     }
 
-    /// As [`Client::wait`].
+    /// As [`Client::wait`]. If it is dropped, [`Agent::run`] gives the place back, and does not take the seats.
     ///
     /// # Errors
     /// As [`Client::wait`].
     pub async fn wait(&mut self, licenses: Vec<LicenseCount>, limit: Duration) -> Result<(), AgentError> {
-        let mut last = self.queue(licenses, limit).await;
+        let before = self.status();
+        let had = |one: &LicenseCount| LicenseCount { count: one.count.min(before.count(&one.tag)), ..one.clone() };
+        let kept = Some(licenses.iter().map(had).filter(|one| one.count > 0).collect());
+        let mut waiting = Waiting { client: self.client.clone(), kept };
+        let result = self.wait_to_the_end(licenses, limit).await;
+        waiting.kept.take();
+        result
+    }
+
+    async fn wait_to_the_end(&mut self, licenses: Vec<LicenseCount>, limit: Duration) -> Result<(), AgentError> {
+        let begun = Instant::now();
+        let left = || limit.saturating_sub(begun.elapsed());
+        while self.client.waits_as_reader(&licenses) && !left().is_zero() {
+            self.queue(licenses.clone(), left()).await?;
+            tokio::time::sleep(LOOK_FOR_SEATS.min(left())).await;
+        }
+        let mut last = self.queue(licenses, left()).await;
         while self.status().place.is_some() {
             tokio::time::sleep(self.client.due_in().min(LONGEST_SLEEP)).await;
             last = self.call(Call::Maintain).await;

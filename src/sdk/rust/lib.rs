@@ -18,10 +18,10 @@ pub use asynchronous::Agent;
 
 use folder::{Folder, Lock};
 use parking_lot::Mutex;
-use sharing::Reader;
+use sharing::{LOOK_FOR_SEATS, Reader};
 use std::path::Path;
 use std::sync::{Arc, LazyLock};
-use std::time::{Duration, UNIX_EPOCH};
+use std::time::{Duration, Instant, UNIX_EPOCH};
 use transport::Transport;
 
 /// Timers stop while the machine sleeps, but leases do not.
@@ -156,7 +156,13 @@ impl Client {
     /// # Errors
     /// As [`Client::call`], if the product gets no place or loses it.
     pub fn wait(&self, licenses: Vec<LicenseCount>, limit: Duration) -> Result<(), AgentError> {
-        let mut last = self.queue(licenses, limit);
+        let begun = Instant::now();
+        let left = || limit.saturating_sub(begun.elapsed());
+        while self.waits_as_reader(&licenses) && !left().is_zero() {
+            self.queue(licenses.clone(), left())?;
+            std::thread::sleep(LOOK_FOR_SEATS.min(left()));
+        }
+        let mut last = self.queue(licenses, left());
         while self.status().place.is_some() {
             std::thread::sleep(self.due_in().min(LONGEST_SLEEP));
             last = self.call(Call::Maintain);

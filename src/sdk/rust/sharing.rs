@@ -2,12 +2,16 @@
 
 use crate::Client;
 use crate::transport::Transport;
-use agent::{AgentError, Call, Core, Event, Leases, Setup};
+use agent::{AgentError, Call, Core, Event, Leases, LicenseCount, Setup};
+use std::time::Duration;
 
 /// How often a reader tries to take over, in milliseconds. The shortest lease leaves time for several attempts.
 const LOOK_EVERY: u64 = 1_000;
 /// How often [`Call::Maintain`] tells of a folder that stays unusable.
 const REMIND_EVERY: u64 = 60_000;
+
+/// How often a reader that waits looks for the seats.
+pub(super) const LOOK_FOR_SEATS: Duration = Duration::from_millis(200);
 
 /// A process without the lock. It sends nothing, because two senders would look like copies of the product.
 #[derive(Default)]
@@ -78,10 +82,16 @@ impl Client {
             }
             // The process that renews still needs the seats.
             (Event::Call(Call::Maintain | Call::ReturnSeats), _) => Ok(()),
-            (Event::Call(call), _) if !waits && self.core.lock().wants(call) => Ok(()),
+            (Event::Call(call), failure) if !(waits && failure.is_some()) && self.core.lock().wants(call) => Ok(()),
             (_, Some(why)) => Err(AgentError::State(why)),
             (_, None) => Err(AgentError::Locked { path: self.folder.path.clone() }),
         })
+    }
+
+    /// Whether a wait depends on the process that has the folder.
+    pub(super) fn waits_as_reader(&self, licenses: &[LicenseCount]) -> bool {
+        let status = self.status();
+        status.reads_only && licenses.iter().any(|wanted| status.count(&wanted.tag) < wanted.count)
     }
 
     /// Shows the readers each change of the seats.

@@ -15,6 +15,8 @@ pub(super) const RULES: &[Rule] = &[
         "A waiter learns its place, keeps it through a failover, and takes the seats in its turn.",
     ),
     rule("queue.leave", leave, "A waiter leaves the queue at its limit, and when the product stops."),
+    rule("queue.quiet", quiet, "A long wait needs no signed requests. A product that starts again asks at once."),
+    rule("queue.processes", processes, "A second process can wait for the same seats, and takes over the place."),
 ];
 
 fn as_job(run: &mut Run) -> Result<()> {
@@ -109,5 +111,42 @@ fn leave(run: &mut Run) -> Result<()> {
         run.ok(command)?;
         waiting(run, 0)?;
     }
+    Ok(())
+}
+
+fn processes(run: &mut Run) -> Result<()> {
+    let tickets = |run: &Run| Vec::from_iter(run.server.state().waiters().map(|waiter| waiter.ticket));
+    run.licensed("SEAT=2")?;
+    run.switch(2);
+    run.ok("wait 600000 SEAT=2")?;
+    run.fails("wait 600000 SEAT=3", "locked")?;
+    run.switch(1);
+    as_job(run)?;
+    run.ok("request SEAT=8")?;
+    run.switch(0);
+    run.ok("queue 600000 SEAT=3")?;
+    let before = tickets(run);
+    run.kill();
+    run.switch(2);
+    run.ok("queue 600000 SEAT=3")?;
+    ensure!(tickets(run) == before, "the product has lost its place");
+    run.says("place", "1")
+}
+
+fn quiet(run: &mut Run) -> Result<()> {
+    run.licensed("SEAT=8")?;
+    run.switch(1);
+    std::fs::create_dir(run.path("other"))?;
+    run.set("folder", &run.path("other").display().to_string());
+    run.set("sn", "OTHER");
+    run.register()?;
+    run.ok(&format!("queue {} SEAT=3", 3 * LEASE))?;
+    run.pass(2 * LEASE)?;
+    run.ok("maintain")?;
+    ensure!(run.saw("authorize").is_err(), "it did not only renew its place");
+    run.says("place", "1")?;
+    run.kill();
+    run.settle()?;
+    ensure!(run.server.state().waiters().count() == 0, "after a start, it keeps a place that it does not use");
     Ok(())
 }

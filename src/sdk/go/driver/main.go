@@ -102,6 +102,10 @@ func run(ctx context.Context, agent *licraft.Agent, line string) (any, error) {
 	case "run": // Not part of the conformance run.
 		go agent.Run(ctx)
 		return "", nil
+	case "cancel": // Nor is this: a wait that is cancelled after this time.
+		short, cancel := context.WithTimeout(ctx, time.Duration(number(first))*time.Millisecond)
+		defer cancel()
+		return agent.Wait(short, time.Hour, counts(others)) != nil, nil
 	case "due":
 		return agent.Due().Milliseconds(), nil
 	case "count":

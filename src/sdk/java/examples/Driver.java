@@ -16,6 +16,8 @@ import java.util.HashMap;
 import java.util.Locale;
 import java.util.Map;
 import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeUnit;
 import licraft.Agent;
 import licraft.Clocks;
 import licraft.Device;
@@ -65,6 +67,7 @@ public final class Driver {
             return switch (words[0]) {
                 case "due" -> "ok " + agent.due().toMillis();
                 case "place" -> "ok " + agent.place();
+                case "cancel" -> "ok " + cancel(agent, Long.parseLong(words[1]), counts(words, 2));
                 case "count" -> "ok " + agent.count(words[1]);
                 case "state" -> "ok " + agent.status().state().name().toLowerCase(Locale.ROOT).replace('_', '-');
                 case "reads-only" -> "ok " + agent.readsOnly();
@@ -81,6 +84,17 @@ public final class Driver {
             return "error " + e.commonCode() + " " + e.getMessage();
         } catch (IllegalArgumentException e) {
             return "error invalid " + e.getMessage();
+        }
+    }
+
+    /** Not part of the conformance run: a wait that is interrupted after this time. */
+    private static boolean cancel(Agent agent, long ms, Map<String, Long> counts) throws LicenseException {
+        CompletableFuture.delayedExecutor(ms, TimeUnit.MILLISECONDS).execute(Thread.currentThread()::interrupt);
+        try {
+            agent.await(Duration.ofHours(1), counts);
+            return false;
+        } catch (InterruptedException e) {
+            return true;
         }
     }
 

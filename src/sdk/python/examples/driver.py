@@ -31,6 +31,12 @@ async def command(agent: licraft.AsyncAgent, words: list[str]) -> object:
             await agent.queue(counts, int(ms) / 1000)
         case ["wait", ms, *_]:
             await agent.wait(counts, int(ms) / 1000)
+        case ["cancel", ms, *_]:  # Not part of the conformance run.
+            waiting = asyncio.create_task(agent.wait(counts, 3600))
+            await asyncio.wait([waiting], timeout=int(ms) / 1000)
+            waiting.cancel()
+            await asyncio.wait([waiting])
+            return str(waiting.cancelled()).lower()
         case ["place"]:
             return agent.status().place or 0
         case ["return-seats"]:

@@ -4,7 +4,7 @@ import os
 import threading
 import time
 import weakref
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from ctypes import c_char_p, create_string_buffer, string_at
 from typing import Any, Self
 
@@ -116,14 +116,20 @@ class Agent:
 
         It returns at once with a `status().place`, and `run` takes the seats. Another request ends the wait.
         """
-        self._call("queue", *counts(licenses), number(int(min(seconds * 1000, 1 << 53))))
+        self._call("queue", *counts(licenses), int(min(max(seconds, 0) * 1000, 1 << 53)))
 
     def wait(self, licenses: Mapping[str, int], seconds: float) -> None:
-        """As `queue`, but returns when the wait is over. `count` then tells whether the seats have come."""
-        self.queue(licenses, seconds)
-        while self.status().place:
-            time.sleep(min(self.due(), 1))
-            self._keep_place()
+        """As `queue`, but returns when the wait is over. `count` then tells whether the seats have come.
+
+        After Ctrl-C, the product leaves the queue, and keeps no more than it had before.
+        """
+        before = self._part_held(licenses)
+        try:
+            for pause in self._waiting(licenses, seconds):
+                time.sleep(pause)
+        except (KeyboardInterrupt, SystemExit):
+            self._leave(before)
+            raise
 
     def borrow(self, licenses: Mapping[str, int], days: int) -> None:
         """As `request`, for use without a network. With 0 days, it only gives back."""
@@ -173,12 +179,31 @@ class Agent:
         """Takes the answer to an exported request."""
         self._call("import", file, len(file))
 
-    def _keep_place(self) -> None:
+    def _part_held(self, licenses: Mapping[str, int]) -> dict[str, int]:
+        return {tag: min(count, self.count(tag)) for tag, count in licenses.items()}
+
+    def _waiting(self, licenses: Mapping[str, int], seconds: float) -> Iterator[float]:
+        """Makes the calls of a wait, and yields the pauses between them."""
+        end = time.monotonic() + seconds
+        # A reader has no place. It waits for the process that has the folder, or takes over.
+        while self.status().reads_only and self._part_held(licenses) != licenses and time.monotonic() < end:
+            self.queue(licenses, end - time.monotonic())
+            yield 0.2
+        self.queue(licenses, end - time.monotonic())
+        while self.status().place:
+            yield min(self.due(), 1)
+            try:
+                self.maintain()
+            except Error as error:
+                if not self.status().place:
+                    raise
+                log.warning("%s", error)
+
+    def _leave(self, kept: Mapping[str, int]) -> None:
         try:
-            self.maintain()
+            if not self.status().reads_only:
+                self.request(kept)
         except Error as error:
-            if not self.status().place:
-                raise
             log.warning("%s", error)
 
     def _maintain_and_log(self) -> None:

@@ -34,7 +34,7 @@ class AsyncAgent:
         self.export_report = self._awaitable(agent.export_report)
         self.import_answer = self._awaitable(agent.import_answer)
         self.close = self._awaitable(agent.close)
-        self._keep_place = self._awaitable(agent._keep_place)
+        self._agent = agent
         self._maintain_and_log = self._awaitable(agent._maintain_and_log)
 
     async def __aenter__(self) -> Self:
@@ -44,11 +44,15 @@ class AsyncAgent:
         await self.close()
 
     async def wait(self, licenses: Mapping[str, int], seconds: float) -> None:
-        """As `queue`, but returns when the wait is over. `count` then tells whether the seats have come."""
-        await self.queue(licenses, seconds)
-        while self.status().place:
-            await asyncio.sleep(min(self.due(), 1))
-            await self._keep_place()
+        """As `Agent.wait`. If it is cancelled, the product leaves the queue before its next call."""
+        before, pauses = self._agent._part_held(licenses), self._agent._waiting(licenses, seconds)
+        step = self._awaitable(lambda: next(pauses, None))
+        try:
+            while (pause := await step()) is not None:
+                await asyncio.sleep(pause)
+        except asyncio.CancelledError:
+            self._worker.submit(self._agent._leave, before)
+            raise
 
     async def run(self) -> NoReturn:
         """Does all that is due until its task is cancelled. Failures are logged, and tried again."""

@@ -92,13 +92,44 @@ public final class Agent implements AutoCloseable {
             throws LicenseException, InterruptedException {
         List<Json> licenses = licenses(counts);
         long until = store.boot() + Math.min(State.NEVER, TimeUnit.MILLISECONDS.convert(limit));
-        return online(() -> engine.send("authorize", s -> rules.queue(s, licenses, until)));
+        return inTurn(() -> {
+            if (!store.takeOver() && rules.wants(store.get(), licenses)) store.check();
+            else online(() -> engine.send("authorize", s -> rules.queue(s, licenses, until)));
+        });
     }
 
-    /** Like {@link #queue}, but returns when the wait is over. {@link #count} tells whether the seats have come. */
+    /**
+     * Like {@link #queue}, but returns when the wait is over. {@link #count} tells whether the seats have come. If it
+     * is interrupted, the product leaves the queue, and keeps no more than it had before.
+     */
     public Status await(Duration limit, Map<String, ? extends Number> counts)
             throws LicenseException, InterruptedException {
-        queue(limit, counts);
+        var before = new TreeMap<String, Long>();
+        counts.forEach((tag, wanted) -> before.put(tag, Math.min(wanted.longValue(), count(tag))));
+        try {
+            return awaitEnd(limit, counts);
+        } catch (InterruptedException interrupted) {
+            try {
+                if (!readsOnly()) request(before);
+            } catch (LicenseException e) {
+                interrupted.addSuppressed(e);
+            }
+            throw interrupted;
+        }
+    }
+
+    private Status awaitEnd(Duration limit, Map<String, ? extends Number> counts)
+            throws LicenseException, InterruptedException {
+        long begun = store.boot();
+        Duration left = limit;
+        // A reader has no place. It waits for the process that has the folder, or takes over.
+        while (readsOnly() && !left.isNegative()
+                && counts.entrySet().stream().anyMatch(one -> count(one.getKey()) < one.getValue().longValue())) {
+            queue(left, counts);
+            Thread.sleep(200);
+            left = limit.minusMillis(store.boot() - begun);
+        }
+        queue(left, counts);
         while (place() > 0) {
             Thread.sleep(Math.min(due().toMillis(), 1000));
             try {

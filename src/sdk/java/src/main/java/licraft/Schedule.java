@@ -80,6 +80,9 @@ final class Schedule {
 
     private long authorization(State s) {
         if (s.askAgain || s.shortestLease() != NEVER && s.seatKey == null) return 0;
+        // An earlier process has ended while it waited.
+        var refused = s.authorization.objects("refused");
+        if (s.queue == null && refused.stream().anyMatch(one -> one.is("code", "queued"))) return 0;
         long borrowed = Math.min(s.limit, s.lowest("borrowed_until")) - store.now();
         return Math.min(s.contactAt - store.time(), Math.min(borrowed, s.seatKey == null ? NEVER : leases(s, 1)));
     }

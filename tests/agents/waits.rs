@@ -1,0 +1,39 @@
+//! Waits that block, with real time and a real server. C has no such call.
+
+use super::need_sdks;
+use super::pins::{AGENTS, all_ok, driver};
+use std::time::{Duration, Instant};
+use testkit::pins::{FIRST_DAY, Site};
+
+#[test]
+fn a_cancelled_wait_takes_nothing_and_a_second_process_waits_with_the_first() {
+    need_sdks();
+    let mut site = Site::new(testkit::program().as_ref());
+    site.play(FIRST_DAY);
+    let (register, mut holder) = (site.fill("register $token.token"), driver(&site, "holder", super::C, 0));
+    all_ok(&mut holder, &register);
+    for (name, program) in AGENTS.into_iter().filter(|(name, _)| *name != "c") {
+        all_ok(&mut holder, "request SEAT=19");
+        let mut first = driver(&site, name, program, 0);
+        all_ok(&mut first, &format!("{register}, request SEAT=1"));
+        let mut second = driver(&site, name, program, 0);
+        // The blocking client of Rust cannot be cancelled.
+        if name != "rust" {
+            assert_eq!(["cancel 1500 SEAT=2", "maintain"].map(|line| first.ask(line)), ["ok true", "ok"], "{name}");
+            assert_eq!(site.json("seat queue").as_array().unwrap().len(), 0, "{name}");
+            // A reader can only repeat what the product wants.
+            assert_eq!([second.ask("request SEAT=1"), first.ask("count SEAT")], ["ok", "ok 1"], "{name}");
+        }
+        all_ok(&mut first, "queue 600000 SEAT=2");
+        assert_eq!(second.ask("reads-only"), "ok true");
+        let begun = Instant::now();
+        assert_eq!(["wait 600 SEAT=2", "count SEAT"].map(|line| second.ask(line)), ["ok", "ok 1"], "{name}");
+        assert!(begun.elapsed() >= Duration::from_millis(500), "{name} has not waited");
+        std::thread::scope(|scope| {
+            scope.spawn(|| all_ok(&mut second, "wait 60000 SEAT=2"));
+            all_ok(&mut holder, "request");
+            drop(first);
+        });
+        assert_eq!(["count SEAT", "request"].map(|line| second.ask(line)), ["ok 2", "ok"], "{name}");
+    }
+}
