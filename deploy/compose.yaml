@@ -11,7 +11,7 @@ x-confined: &confined
 
 x-node: &node
   <<: *confined
-  image: ${LICRAFT_IMAGE:-localhost/licraft:0.1.0}
+  image: ${LICRAFT_IMAGE:?set it to the image that deploy/image has built, or use the file that deploy/containers writes}
   # The active node first hands over.
   stop_grace_period: 30s
   secrets: [join]

@@ -1,6 +1,8 @@
 //! The Debian package, the RPM, a release, and `cargo install`.
 
 mod release;
+mod targets;
+mod versions;
 
 use std::ffi::OsStr;
 use std::path::Path;
@@ -34,6 +36,24 @@ fn refusal(command: &mut Command) -> String {
     let done = command.output().unwrap();
     assert_eq!(done.status.code(), Some(1), "{command:?}: {done:?}");
     String::from_utf8(done.stderr).unwrap()
+}
+
+/// Tests that use the compilers of a release take turns, because both C libraries are compiled to the same path.
+fn release_lock() -> std::fs::File {
+    if command("micromamba").arg("--version").output().is_err() {
+        testkit::cannot_run("micromamba is missing, which installs the compilers of a release");
+    }
+    let lock = std::fs::File::create(testkit::target().join("portable.lock")).unwrap();
+    lock.lock().unwrap();
+    lock
+}
+
+fn need_cross_tools() {
+    testkit::need_program("rpmbuild", "rpm");
+    let output = command("deploy/linux/need-cross").arg("aarch64").output().unwrap();
+    if !output.status.success() {
+        testkit::cannot_run(&String::from_utf8_lossy(&output.stderr));
+    }
 }
 
 /// A folder with an older package in `2`, and a newer one in `10`.
@@ -93,7 +113,7 @@ fn the_rpm_is_installed_upgraded_and_removed() {
     let files = query("--list");
     let has_page = |program: &str| files.contains(&format!("/man1/{program}.1.gz\n"));
     let findings = findings.filter(|line| !line.strip_prefix("W: no-manual-page-for-binary ").is_some_and(has_page));
-    // The project has no home page and no key.
+    // The project has no home page, and only `deploy/sign` adds a signature.
     assert_eq!(findings.collect::<Vec<_>>(), ["W: no-url-tag", "E: no-signature"], "{report}");
 
     on_a_fresh_host("tests/package/rpm", folder.path());

@@ -1,6 +1,6 @@
 apiVersion: v2
 name: licraft
 description: On-premises license manager, as a cluster of three data nodes
-version: 0.1.0
-appVersion: 0.1.0
+# deploy/containers writes a copy with the version and appVersion of a build. Publish that copy.
+version: 0.0.0
 kubeVersion: ">=1.27.0-0"

@@ -1,7 +1,7 @@
 image:
   # Required: where you have pushed the image.
   repository: ""
-  # Default: the chart's appVersion.
+  # Default: the chart's appVersion. In a checkout: the image that deploy/image has built last.
   tag: ""
   pullPolicy: IfNotPresent
 imagePullSecrets: []

@@ -10,9 +10,9 @@ fn licensed(ways: &[(&str, usize)]) {
     let mut site = Site::new(testkit::program().as_ref());
     site.play(FIRST_DAY);
     let server = site.fill("URL=$token.url CA=$token.ca TOKEN=$token.token");
-    let (state, version) = (site.path("products"), env!("CARGO_PKG_VERSION"));
+    let state = site.path("products");
     for (way, products) in ways {
-        let said = sh(&format!("{server} STATE='{}' VERSION={version} tests/agents/install {way}", state.display()));
+        let said = sh(&format!("{server} STATE='{}' tests/agents/install {way}", state.display()));
         assert_eq!(said.matches("BASE: 1\n").count(), *products, "{way}: {said}");
     }
 }

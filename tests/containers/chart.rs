@@ -1,6 +1,6 @@
 //! The Helm chart on a real API server, with the real controllers and kube-proxy. `kubelet.py` runs its pods.
 
-use super::engine::{Engine, IMAGE, SYSTEM_PATH, attach, run, source};
+use super::engine::{Engine, SYSTEM_PATH, attach, run, source};
 use serde_json::{Value, json};
 use std::fs::File;
 use std::process::Command;
@@ -31,7 +31,6 @@ impl Kubernetes {
         for (name, pod) in PODS.into_iter().chain([PRIMARY, SECONDARY]).zip(PODS.iter().cycle()) {
             attach(&this.cluster, name, &folder.join("volumes").join(pod).join("run"));
         }
-        std::os::unix::fs::symlink(source("deploy/helm"), folder.join("chart")).unwrap();
         this.install();
         this.cluster.licensed();
         this.cluster.register("router");
@@ -40,7 +39,7 @@ impl Kubernetes {
 
     fn install(&self) {
         let values = format!("image.repository=localhost/licraft,service.type=LoadBalancer,names={{{VIP}}}");
-        self.run(&format!("helm install licraft ./chart --set {values}"));
+        self.run(&format!("helm install licraft ./helm --set {values}"));
         // As a cloud does.
         let address = json!({"status": {"loadBalancer": {"ingress": [{"ip": VIP}]}}});
         self.run(&format!("kubectl patch service licraft --subresource status --patch {address}"));
@@ -91,11 +90,12 @@ impl Kubernetes {
         std::fs::read_to_string(self.engine.folder.join("events")).unwrap()
     }
 
-    /// Replaces all pods, while a product asks for licenses. Returns what happened to the pods.
+    /// Upgrades to the next commit, while a product asks for licenses. Returns what happened to the pods.
     fn upgrade(&self) -> String {
         let before = self.events().len();
-        self.engine.podman(&["tag", IMAGE, "localhost/licraft:next"]);
-        self.run("helm upgrade licraft ./chart --reuse-values --set image.tag=next");
+        run(Command::new(source("tests/containers/next-commit")).arg(testkit::program()).arg(&self.engine.folder));
+        self.engine.podman(&["load", "--input", "image.tar"]);
+        self.run("helm upgrade licraft ./helm --reuse-values");
         let mut count = 0;
         for event in PODS.iter().rev().flat_map(|pod| ["alive", "named", "ready"].map(|event| format!("{pod} {event}")))
         {
@@ -114,10 +114,10 @@ impl Kubernetes {
 #[test]
 fn the_service_follows_the_active_pod_and_the_budget_keeps_the_quorum() {
     let kubernetes = Kubernetes::start();
-    kubernetes.run("helm lint --strict ./chart --set image.repository=localhost/licraft");
+    kubernetes.run("helm lint --strict ./helm --set image.repository=localhost/licraft");
     let secrets = kubernetes.get("secret licraft")["data"].clone();
     assert!(secrets["join"].is_string() && secrets["password"].is_string());
-    kubernetes.run("helm upgrade licraft ./chart --reuse-values");
+    kubernetes.run("helm upgrade licraft ./helm --reuse-values");
     assert_eq!(kubernetes.get("secret licraft")["data"], secrets);
 
     let active = kubernetes.cluster.active();

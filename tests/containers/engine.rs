@@ -7,7 +7,6 @@ use testkit::cluster::{Cluster, THIRD, VIP, path};
 use testkit::lab::{Net, succeeded};
 use testkit::wait::until;
 
-pub const IMAGE: &str = concat!("localhost/licraft:", env!("CARGO_PKG_VERSION"));
 pub const SYSTEM_PATH: &str = "/usr/sbin:/usr/bin:/sbin:/bin";
 
 pub struct Engine {
@@ -15,6 +14,7 @@ pub struct Engine {
     parent: Child,
     /// Their first process.
     first: u32,
+    /// It has the Compose file and the chart for the image.
     pub folder: PathBuf,
 }
 
@@ -42,6 +42,7 @@ impl Engine {
         let mut engine = Self { parent, first: 0, folder };
         let archive = path(&engine.folder.join("image.tar"));
         run(Command::new(source("deploy/image")).args([testkit::program(), &archive]));
+        run(Command::new(source("deploy/containers")).arg(&engine.folder).arg(testkit::program()));
         until("podman's socket", || engine.folder.join("podman.sock").exists());
         let children = std::fs::read_to_string(format!("/proc/{0}/task/{0}/children", engine.parent.id()));
         engine.first = children.unwrap().trim().parse().unwrap();

@@ -26,7 +26,6 @@ impl Stack {
         let cluster = Cluster::empty(testkit::program());
         let engine = Engine::start(&cluster);
         run(engine.command("sh").args(["-c", HAPROXY]));
-        run(engine.command("cp").args(["deploy/compose.yaml", "deploy/haproxy.cfg"].map(source)).arg("."));
         let guide = std::fs::read_to_string(source("docs/containers.md")).unwrap();
         let preparation = guide.split("```").find(|block| block.contains("mkdir -m 700 secrets")).unwrap();
         run(engine.command("sh").args(["-ec", &preparation.replace("licenses.example.com", VIP)]));

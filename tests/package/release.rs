@@ -1,6 +1,6 @@
-//! What a release is made of: versions, the systems that run it, the SBOM, and `deploy/release` itself.
+//! What a release is made of: the systems that run it, the SBOM, signatures, and `deploy/release` itself.
 
-use super::{command, refusal, said, top};
+use super::{command, need_cross_tools, refusal, release_lock, said, top};
 use serde_json::Value;
 use std::path::Path;
 
@@ -21,25 +21,8 @@ print(JsonStrictValidator(SchemaVersion.V1_5).validate_str(open(sys.argv[1]).rea
 }
 
 #[test]
-fn the_version_rises_with_each_commit() {
-    let folder = tempfile::tempdir().unwrap();
-    let git = |words: &str| said(command("git").current_dir(&folder).args(words.split(' ')));
-    git("init");
-    // The package of release 0.1.
-    let mut older = "0.1.0-1".to_owned();
-    for _ in 0..11 {
-        git("-c user.name=test -c user.email=test@example.com commit --allow-empty --no-gpg-sign -m next");
-        let newer = format!("0.1.0-{}", said(script("linux/revision").current_dir(&folder)).trim());
-        said(command("dpkg").args(["--compare-versions", &older, "lt", &newer]));
-        older = newer;
-    }
-    git("clone --no-local --depth=1 . shallow");
-    assert!(refusal(script("linux/revision").current_dir(folder.path().join("shallow"))).contains("--unshallow"));
-}
-
-#[test]
 fn the_program_needs_no_more_than_rhel_9_has() {
-    said(script("linux/check-symbols").arg(testkit::program()));
+    said(script("linux/check-symbols").args(["--glibc", "2.34", testkit::program()]));
 }
 
 #[test]
@@ -47,11 +30,10 @@ fn newer_symbols_and_other_libraries_are_found() {
     let folder = tempfile::tempdir().unwrap();
     let (source, program) = (folder.path().join("new.c"), folder.path().join("new"));
     std::fs::write(&source, "#include <stdlib.h>\nint main(void) { return arc4random(); }").unwrap();
-    said(
-        command("cc").arg(source).args(["-Wl,-z,pack-relative-relocs,--no-as-needed", "-lresolv", "-o"]).arg(&program),
-    );
+    let flags = ["-Wl,-z,pack-relative-relocs,--no-as-needed,-rpath,/opt/build", "-lresolv", "-o"];
+    said(command("cc").arg(source).args(flags).arg(&program));
     let found = refusal(script("linux/check-symbols").arg(program));
-    for need in ["GLIBC_2.36", "for arc4random", "GLIBC_ABI_DT_RELR", "libresolv.so"] {
+    for need in ["GLIBC_2.34", "GLIBC_2.36", "for arc4random", "GLIBC_ABI_DT_RELR", "libresolv.so", "/opt/build"] {
         assert!(found.contains(need), "{found}");
     }
 }
@@ -79,6 +61,7 @@ fn the_sbom_is_valid_and_lists_what_is_linked() {
 #[test]
 #[ignore = "long: builds a release"]
 fn one_command_builds_a_release() {
+    let _lock = release_lock();
     let folder = tempfile::tempdir().unwrap();
     let out = folder.path().join("release");
     let mut release = script("release");
@@ -95,7 +78,10 @@ fn one_command_builds_a_release() {
 
     let using = "for archive in release/*.tar.gz; do tar -xf $archive; done
         licraft-[0-9]*/licraft version
-        tar -tf release/licraft-image-*.tar manifest.json
+        image=$(tar -xOf release/licraft-image-*.tar manifest.json | grep -o 'localhost/[a-z0-9:.-]*')
+        grep -F $image} licraft-containers-*/compose.yaml
+        grep -x appVersion:.${image#*:} licraft-containers-*/helm/Chart.yaml
+        ls release/licraft_agent-$(licraft-source-*/deploy/version --strict numeric)-*-manylinux_2_28_*.whl
         (cd licraft-c-* && cc examples/product.c -I. -L. -llicraft && ./install ../prefix)
         ls licraft-repositories-*/goproxy/*/agent/@v/*.zip licraft-repositories-*/maven/licraft/*/*/*.pom
         (cd licraft-go-* && go vet ./example)
@@ -104,4 +90,14 @@ fn one_command_builds_a_release() {
         venv/bin/pip install --no-index release/*.whl
         venv/bin/python -c 'import licraft'";
     said(command("sh").args(["-exc", using]).current_dir(&folder));
+}
+
+#[test]
+#[ignore = "long: builds a release for both architectures"]
+fn gpg_rpm_and_debsig_verify_a_signed_release() {
+    need_cross_tools();
+    testkit::need_program("gpg-agent", "gnupg");
+    testkit::need_program("debsig-verify", "debsig-verify");
+    let _lock = release_lock();
+    said(&mut command("tests/package/signing"));
 }

@@ -36,7 +36,9 @@ spec:
       containers:
         - name: licraft
           {{- $repository := required "image.repository is missing: push the image to your registry, and name it there" .Values.image.repository }}
-          image: "{{ $repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
+          {{- $tag := coalesce .Values.image.tag .Chart.AppVersion (.Files.Get "image-tag" | trim) }}
+          {{- $tag = required "image.tag is missing, and this checkout has built no image: run deploy/image, or set image.tag" $tag }}
+          image: "{{ $repository }}:{{ $tag }}"
           imagePullPolicy: {{ .Values.image.pullPolicy }}
           args: [node]
           env:

@@ -3,7 +3,7 @@
   <modelVersion>4.0.0</modelVersion>
   <groupId>licraft</groupId>
   <artifactId>licraft-agent</artifactId>
-  <version>0.1.0</version>
+  <version>${revision}</version>
   <name>licraft-agent</name>
   <description>Gets the licenses of a product from a licraft server</description>
   <licenses>
@@ -12,6 +12,8 @@
     </license>
   </licenses>
   <properties>
+    <!-- Maven cannot ask git for the version: pass -Drevision=$(deploy/version). -->
+    <revision>0-SNAPSHOT</revision>
     <maven.compiler.release>17</maven.compiler.release>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
     <!-- The tests are programs, which the script "test" runs. -->

@@ -16,10 +16,39 @@ from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
 TOP = HERE / "../../.."
+# By the field e_machine of the ELF header.
+MACHINES = {b"\x28\0": "armv7l", b"\x3e\0": "x86_64", b"\xb7\0": "aarch64"}
 
 
 class UnsupportedOperation(Exception):
     """Tells a tool to build the wheel directly."""
+
+
+def output(*command: str) -> bytes:
+    done = subprocess.run(command, cwd=TOP, stdout=subprocess.PIPE, check=False)
+    if done.returncode:
+        sys.exit(f"`{' '.join(command)}` failed: fix the error above, or install a wheel of a release")
+    return done.stdout
+
+
+def version() -> str:
+    if shutil.which("sh"):
+        return output("sh", "deploy/version", "numeric").decode().strip()
+    if not shutil.which("git"):
+        sys.exit("the version comes from a shell script, and sh is missing: install Git for Windows, which has one")
+    # Git for Windows keeps its shell out of the PATH, but runs aliases with it.
+    script = (TOP / "deploy/version").resolve().as_posix()
+    return output("git", "-c", "alias.run-sh=!sh", "run-sh", script, "numeric").decode().strip()
+
+
+def notices(library: Path) -> bytes:
+    """The license texts of the crates in the library. A release has them beside it."""
+    beside = library.with_name("third-party.txt")
+    if beside.exists():
+        return beside.read_bytes()
+    if not shutil.which("cargo"):
+        sys.exit(f"the wheel needs the third-party notices: install Rust, or copy them from a release to {beside}")
+    return output(sys.executable, "-X", "utf8", "deploy/sbom", "--licenses", "licraft-c")
 
 
 def compile_library() -> Path:
@@ -44,10 +73,11 @@ def compile_library() -> Path:
 
 def platform_tag(library: bytes) -> str:
     """The oldest system that can load the library. PyPI refuses a plain `linux`."""
-    machine = sysconfig.get_platform().rpartition("-")[2]
+    machine = MACHINES.get(library[18:20]) or sysconfig.get_platform().rpartition("-")[2]
     if platform.system() == "Linux":
         glibc = [int(minor) for minor in re.findall(rb"\0GLIBC_2\.(\d+)", library)]
-        return f"manylinux_2_{max(glibc)}_{machine}" if glibc else f"musllinux_1_2_{machine}"
+        # Rust supports nothing older than 2.17.
+        return f"manylinux_2_{max(17, *glibc)}_{machine}" if glibc else f"musllinux_1_2_{machine}"
     if platform.system() == "Darwin":
         oldest = int(os.environ.get("MACOSX_DEPLOYMENT_TARGET", "11").partition(".")[0])
         return f"macosx_{max(oldest, 11)}_0_{platform.machine()}"
@@ -63,18 +93,20 @@ def build_wheel(wheel_directory: str, config_settings: object = None, metadata_d
     if not (TOP / "Cargo.toml").exists():
         sys.exit("this folder is only a part of the sources: install from the whole repository, or a wheel")
     project = tomllib.loads((HERE / "pyproject.toml").read_text("utf-8"))["project"]
+    project["version"] = version()
     library = Path(os.environ.get("LICRAFT_LIBRARY") or compile_library())
     name, tag = f"licraft_agent-{project['version']}", f"py3-none-{platform_tag(library.read_bytes())}"
     info, wheel = f"{name}.dist-info", f"{name}-{tag}.whl"
     metadata = (
         "Metadata-Version: 2.4\nName: {name}\nVersion: {version}\nSummary: {description}\n"
-        "License-Expression: {license}\nLicense-File: LICENSE\nRequires-Python: {requires-python}\n"
-        "Description-Content-Type: text/markdown\n\n"
+        "License-Expression: {license}\nLicense-File: LICENSE\nLicense-File: third-party.txt\n"
+        "Requires-Python: {requires-python}\nDescription-Content-Type: text/markdown\n\n"
     ).format_map(project)
     files = {f"licraft/{file.name}": file.read_bytes() for file in sorted(HERE.glob("licraft/*.py"))} | {
         "licraft/py.typed": b"",
         f"licraft/liblicraft{library.suffix}": library.read_bytes(),
         f"{info}/licenses/LICENSE": (TOP / "LICENSE").read_bytes(),
+        f"{info}/licenses/third-party.txt": notices(library),
         f"{info}/METADATA": metadata.encode() + (HERE / project["readme"]).read_bytes(),
         f"{info}/WHEEL": f"Wheel-Version: 1.0\nGenerator: licraft\nRoot-Is-Purelib: false\nTag: {tag}\n".encode(),
     }
