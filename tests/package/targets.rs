@@ -7,7 +7,7 @@ fn with_server(arguments: &str) {
     let _lock = release_lock();
     let mut site = Site::new(testkit::program().as_ref());
     site.play(FIRST_DAY);
-    site.play("jobs = token create --account TEST --ephemeral");
+    site.play("jobs = token create --account TEST --virtual-account Default --ephemeral");
     let server = site.fill("URL=$token.url CA=$token.ca TOKEN=$token.token JOB_TOKEN=$jobs.token");
     said(command("sh").args(["-c", &format!("{server} tests/package/targets {arguments}")]));
 }
