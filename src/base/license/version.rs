@@ -14,12 +14,14 @@ pub const DATA_VERSION: u64 = if cfg!(feature = "next") { 5 } else { 4 };
 impl Command {
     /// The first version of the data that supports this command and its content.
     #[must_use]
+    // A wildcard would declare a forgotten new command safe for old nodes.
+    #[deny(clippy::wildcard_enum_match_arm, clippy::match_wildcard_for_single_variants)]
     pub fn data_version(&self) -> u64 {
         match self {
             #[cfg(feature = "next")]
             Self::NoteUser { .. } => 5,
-            Self::WithProofs { .. } | Self::TransferTerms { .. } | Self::ForJobs { .. } => 4,
-            Self::CorrectAccount { .. } | Self::FailRegistration { .. } => 4,
+            Self::WithProofs { command, .. } | Self::ForJobs { command } => command.data_version().max(4),
+            Self::TransferTerms { .. } | Self::CorrectAccount { .. } | Self::FailRegistration { .. } => 4,
             Self::Numbered { sender, .. } if sender.waits => 4,
             Self::Numbered { sender, .. } if !sender.software_version.is_empty() || !sender.release_date.is_empty() => {
                 4
@@ -57,7 +59,74 @@ impl Command {
             | Self::EndLeases { .. }
             | Self::FreeSeat { .. } => 2,
             Self::IfUnchanged { command, .. } => command.data_version(),
-            _ => 1,
+            Self::Initialize { .. }
+            | Self::SetSettings { .. }
+            | Self::Resume { .. }
+            | Self::DigestMark { .. }
+            | Self::RaiseIncarnation
+            | Self::PutMember { .. }
+            | Self::RetireMember { .. }
+            | Self::RaiseAlert { .. }
+            | Self::ClearAlert { .. }
+            | Self::AcknowledgeAlert { .. }
+            | Self::NoteEvent { .. }
+            | Self::CreateUser { .. }
+            | Self::RequestAccount(_)
+            | Self::ApproveAccount { .. }
+            | Self::RejectAccount { .. }
+            | Self::ActivateAccount { .. }
+            | Self::DeactivateAccount { .. }
+            | Self::ReactivateAccount { .. }
+            | Self::DeleteAccount { .. }
+            | Self::CreateVirtualAccount { .. }
+            | Self::RenameVirtualAccount { .. }
+            | Self::DeleteVirtualAccount { .. }
+            | Self::TransferLicense { .. }
+            | Self::CreateToken { .. }
+            | Self::RevokeToken { .. }
+            | Self::BeginSync { .. }
+            | Self::CompleteSync { .. }
+            | Self::FailSync { .. }
+            | Self::Register { .. }
+            | Self::Numbered { .. }
+            | Self::RemoveInstance { .. }
+            | Self::TransferInstance { .. }
+            | Self::SetSyncSchedule { .. }
+            | Self::ChangeUser { .. }
+            | Self::DeleteUser { .. }
+            | Self::BeginSession { .. }
+            | Self::TouchSession { .. }
+            | Self::EndSession { .. }
+            | Self::CreateApiClient { .. }
+            | Self::RevokeApiClient { .. }
+            | Self::Readmit { .. }
+            | Self::WantServerCertificate { .. }
+            | Self::KeepServerKey { .. }
+            | Self::CloseAccount { .. }
+            | Self::AbandonAccount { .. }
+            | Self::PassTime
+            | Self::AcceptClock { .. }
+            | Self::IssueRevocationList { .. }
+            | Self::SetBrowserCertificate { .. }
+            | Self::RenewAccountKeys { .. }
+            | Self::WantNewKeys
+            | Self::BeginResealing { .. }
+            | Self::Reseal { .. }
+            | Self::EndResealing { .. }
+            | Self::EnrolTotp { .. }
+            | Self::UseTotp { .. }
+            | Self::ResetTotp { .. }
+            | Self::EndSessions { .. }
+            | Self::LabelLicense { .. }
+            | Self::CreateAdminIdentity { .. }
+            | Self::RevokeAdminIdentity { .. }
+            | Self::SetPreferences { .. }
+            | Self::EndCluster { .. }
+            | Self::SkipIds { .. }
+            | Self::NoteAccess { .. }
+            | Self::UseDataVersion { .. }
+            | Self::SetContact { .. }
+            | Self::SetLocation { .. } => 1,
         }
     }
 }
