@@ -9,6 +9,7 @@ use super::sync::UpstreamKeeper;
 use super::{address, certificates, kubernetes, news, supervisor};
 use anyhow::{Context, Result};
 use config::NodeRole;
+use futures::future::BoxFuture;
 use ha::digests::{self, Compare};
 use ha::fence::Fencer;
 use ha::finding::Reporter;
@@ -168,7 +169,9 @@ impl Running {
 
     /// Runs a task until the member ends. It is then dropped, so each of its steps must be safe to repeat.
     fn spawn<F: Future<Output = ()> + Send + 'static>(&self, task: impl FnOnce(Arc<LocalMember>) -> F) {
-        self.tasks.spawn(self.member.ended.clone().run_until_cancelled_owned(task(self.member.clone())));
+        // One type for all tasks, so that tokio's code for a task is compiled once.
+        let task: BoxFuture<'static, ()> = Box::pin(task(self.member.clone()));
+        self.tasks.spawn(self.member.ended.clone().run_until_cancelled_owned(task));
     }
 
     fn spawn_with<T, F: Future<Output = ()> + Send + 'static>(

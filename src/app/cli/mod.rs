@@ -48,6 +48,7 @@ mod virtual_account;
 
 use clap::{CommandFactory, Parser, Subcommand};
 use error::CliError;
+use futures::future::LocalBoxFuture;
 use output::{Format, Row, print_list, print_one, put};
 use prost::{Message, Name};
 use proto::admin::Step;
@@ -226,43 +227,41 @@ fn is_check(args: &[OsString]) -> bool {
 
 fn dispatch(cli: Cli) -> Result<ExitCode, CliError> {
     let context = Context { format: cli.output, connect: cli.connect };
-    match cli.command {
-        Command::Demo(args) => demo::run(args),
-        Command::Node(args) => node::run(&args),
-        Command::Agent(args) => agent::run(*args, context.format),
-        Command::Central(args) => central::run(args, &context),
-        Command::Completion(args) => Ok(completion::run(&args)),
-        Command::Version(_) => version::run(context.format),
-        Command::Man(args) => completion::write_man(&args),
-        Command::Init(args) => block_on(init::run(args, &context)),
-        Command::Ha(args) => block_on(ha::run(args, &context)),
-        Command::Account(args) => block_on(account::run(args, &context)),
-        Command::VirtualAccount(args) => block_on(virtual_account::run(args, &context)),
-        Command::Token(args) => block_on(token::run(args, &context)),
-        Command::License(args) => block_on(license::run(args, &context)),
-        Command::Instance(args) => block_on(instance::run(args, &context)),
-        Command::Seat(args) => block_on(seat::run(args, &context)),
-        Command::Report(args) => block_on(report::run(args, &context)),
-        Command::Conversion(args) => block_on(conversion::run(args, &context)),
-        Command::Sync(args) => block_on(sync::run(args, &context)),
-        Command::Event(args) => block_on(event::run(args, &context)),
-        Command::Alert(args) => block_on(alert::run(args, &context)),
-        Command::Notice(args) => block_on(notice::run(args, &context)),
-        Command::Settings(args) => block_on(settings::run(args, &context)),
-        Command::Doctor(args) => block_on(doctor::run(args, &context)),
-        Command::Check(_) => block_on(async { Ok(check::run(&context).await) }),
-        Command::Health(args) => block_on(health::run(args, &context)),
-        Command::Cert(args) => block_on(cert::run(args, &context)),
-        Command::User(args) => block_on(user::run(args, &context)),
-        Command::ApiClient(args) => block_on(api_client::run(args, &context)),
-        Command::AdminIdentity(args) => block_on(admin_identity::run(args, &context)),
-        Command::Audit(args) => block_on(audit::run(args, &context)),
-        Command::Clock(args) => block_on(clock::run(args, &context)),
-        Command::Backup(args) => block_on(backup::run(args, &context)),
-    }
-}
-
-fn block_on(command: impl Future<Output = Result<ExitCode, CliError>>) -> Result<ExitCode, CliError> {
+    // One type for all commands, so that the runtime is compiled once.
+    let command: LocalBoxFuture<'_, Result<ExitCode, CliError>> = match cli.command {
+        Command::Demo(args) => return demo::run(args),
+        Command::Node(args) => return node::run(&args),
+        Command::Agent(args) => return agent::run(*args, context.format),
+        Command::Central(args) => return central::run(args, &context),
+        Command::Completion(args) => return Ok(completion::run(&args)),
+        Command::Version(_) => return version::run(context.format),
+        Command::Man(args) => return completion::write_man(&args),
+        Command::Init(args) => Box::pin(init::run(args, &context)),
+        Command::Ha(args) => Box::pin(ha::run(args, &context)),
+        Command::Account(args) => Box::pin(account::run(args, &context)),
+        Command::VirtualAccount(args) => Box::pin(virtual_account::run(args, &context)),
+        Command::Token(args) => Box::pin(token::run(args, &context)),
+        Command::License(args) => Box::pin(license::run(args, &context)),
+        Command::Instance(args) => Box::pin(instance::run(args, &context)),
+        Command::Seat(args) => Box::pin(seat::run(args, &context)),
+        Command::Report(args) => Box::pin(report::run(args, &context)),
+        Command::Conversion(args) => Box::pin(conversion::run(args, &context)),
+        Command::Sync(args) => Box::pin(sync::run(args, &context)),
+        Command::Event(args) => Box::pin(event::run(args, &context)),
+        Command::Alert(args) => Box::pin(alert::run(args, &context)),
+        Command::Notice(args) => Box::pin(notice::run(args, &context)),
+        Command::Settings(args) => Box::pin(settings::run(args, &context)),
+        Command::Doctor(args) => Box::pin(doctor::run(args, &context)),
+        Command::Check(_) => Box::pin(async { Ok(check::run(&context).await) }),
+        Command::Health(args) => Box::pin(health::run(args, &context)),
+        Command::Cert(args) => Box::pin(cert::run(args, &context)),
+        Command::User(args) => Box::pin(user::run(args, &context)),
+        Command::ApiClient(args) => Box::pin(api_client::run(args, &context)),
+        Command::AdminIdentity(args) => Box::pin(admin_identity::run(args, &context)),
+        Command::Audit(args) => Box::pin(audit::run(args, &context)),
+        Command::Clock(args) => Box::pin(clock::run(args, &context)),
+        Command::Backup(args) => Box::pin(backup::run(args, &context)),
+    };
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let runtime = runtime.map_err(|e| CliError::failed("the program cannot start").because(e.to_string()))?;
     runtime.block_on(command)
