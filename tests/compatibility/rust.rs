@@ -1,36 +1,23 @@
 //! The public names of the agent for Rust, and what the root crate exports.
 
-use quote::ToTokens;
-use std::path::Path;
-use syn::{Attribute, Fields, FnArg, ImplItem, Item, Signature, UseTree, Visibility};
-use testkit::pins::{Facts, assert_breaks, assert_grows, check};
+mod api;
+mod callers;
+mod exports;
+mod items;
+mod modules;
+mod normalize;
 
-/// The exports of release 0.1, and their methods that are not generic.
-#[allow(unused, reason = "it is enough that this compiles")]
-fn exports() {
-    use licraft::agent;
-    include!("../golden/0.1/exports.rs");
-}
+use items::{describe, implemented, is_public, is_shown};
+use modules::Read;
+use std::path::Path;
+use syn::{Item, ItemStruct, UseTree};
+use testkit::pins::{Facts, assert_breaks, assert_grows, check};
 
 /// Products write these as literals, so a new field breaks them.
 const LITERALS: [&str; 4] = ["Product", "Now", "LicenseCount", "DeviceMember"];
 
-type Read<'a> = &'a dyn Fn(&Path) -> String;
-
-fn text(tokens: impl ToTokens) -> String {
-    let text = tokens.to_token_stream().to_string();
-    let tight = [(" :: ", "::"), (" < ", "<"), (" >", ">"), (" ,", ","), ("& ", "&")];
-    tight.iter().fold(text, |text, (from, to)| text.replace(from, to))
-}
-
-/// For all users: not hidden, and not only for tests or for our load generator.
-fn is_shown(attributes: &[Attribute]) -> bool {
-    let lists = attributes.iter().filter_map(|attribute| attribute.meta.require_list().ok());
-    !lists.map(|list| text(&list.tokens)).any(|list| ["hidden", "test", "feature = \"simulation\""].contains(&&*list))
-}
-
-fn is_public(visibility: &Visibility, attributes: &[Attribute]) -> bool {
-    matches!(visibility, Visibility::Public(_)) && is_shown(attributes)
+fn is_literal(of: &ItemStruct) -> bool {
+    LITERALS.iter().any(|name| of.ident == name)
 }
 
 /// The items of a module and of those in it, with the path at which users find each, unless it is private.
@@ -59,73 +46,6 @@ fn used(tree: &UseTree) -> Vec<String> {
     }
 }
 
-/// Without the names of the parameters, which callers do not see.
-fn signature(of: &Signature) -> String {
-    let inputs = of.inputs.iter().map(|input| match input {
-        FnArg::Receiver(receiver) => text(&receiver.ty),
-        FnArg::Typed(typed) => text(&typed.ty),
-    });
-    let inputs = inputs.collect::<Vec<_>>().join(", ");
-    format!("{} fn{}({inputs}) {}", text(of.asyncness), text(&of.generics), text(&of.output)).trim().to_owned()
-}
-
-fn derived(attributes: &[Attribute]) -> Vec<String> {
-    let lists = attributes.iter().filter(|attribute| attribute.path().is_ident("derive"));
-    let lists: Vec<_> = lists.map(|list| text(&list.meta.require_list().unwrap().tokens)).collect();
-    lists.iter().flat_map(|list| list.split(", ")).map(|name| format!(": is {name}")).collect()
-}
-
-fn fields(of: &Fields, variant: bool, closed: bool) -> Vec<String> {
-    let mut found = vec![String::new()];
-    for (n, field) in of.iter().enumerate() {
-        let name = field.ident.as_ref().map_or(n.to_string(), ToString::to_string);
-        found.extend((variant || is_public(&field.vis, &field.attrs)).then(|| format!(".{name}: {}", text(&field.ty))));
-        found.extend(closed.then(|| format!(" needs {name}")));
-    }
-    found
-}
-
-/// The name of a public item, and the facts that follow it.
-fn describe(item: &Item) -> Option<(String, Vec<String>)> {
-    let (visibility, attributes, name, mut facts) = match item {
-        Item::Fn(of) => (&of.vis, &of.attrs, &of.sig.ident, vec![format!(": {}", signature(&of.sig))]),
-        Item::Const(of) => (&of.vis, &of.attrs, &of.ident, vec![format!(": {}", text(&of.ty))]),
-        Item::Type(of) => (&of.vis, &of.attrs, &of.ident, vec![format!(" = {}", text(&of.ty))]),
-        Item::Trait(of) => (&of.vis, &of.attrs, &of.ident, vec![String::new()]),
-        Item::Struct(of) => {
-            (&of.vis, &of.attrs, &of.ident, fields(&of.fields, false, LITERALS.iter().any(|name| of.ident == name)))
-        }
-        Item::Enum(of) => {
-            let variants = of.variants.iter().flat_map(|variant| {
-                fields(&variant.fields, true, true).into_iter().map(|fact| format!("::{}{fact}", variant.ident))
-            });
-            (&of.vis, &of.attrs, &of.ident, variants.collect())
-        }
-        _ => return None,
-    };
-    facts.extend(derived(attributes));
-    is_public(visibility, attributes).then(|| (name.to_string(), facts))
-}
-
-/// What the blocks `impl` add to a type.
-fn implemented(item: &Item, name: &str) -> Vec<String> {
-    let Item::Impl(block) = item else { return Vec::new() };
-    if text(&block.self_ty).split('<').next() != Some(name) || !is_shown(&block.attrs) {
-        return Vec::new();
-    }
-    if let Some((_, of, _)) = &block.trait_ {
-        return vec![format!(": is {}", text(of.segments.last()))];
-    }
-    let inner = block.items.iter().filter_map(|inner| match inner {
-        ImplItem::Fn(of) if is_public(&of.vis, &of.attrs) => {
-            Some(format!("::{}: {}", of.sig.ident, signature(&of.sig)))
-        }
-        ImplItem::Const(of) if is_public(&of.vis, &of.attrs) => Some(format!("::{}: {}", of.ident, text(&of.ty))),
-        _ => None,
-    });
-    inner.collect()
-}
-
 fn facts(read: Read) -> Facts {
     let mut facts = Facts::new();
     for (krate, folder) in [("agent::", Path::new("src/agent")), ("client::", Path::new("src/sdk/rust"))] {
@@ -139,7 +59,7 @@ fn facts(read: Read) -> Facts {
             }
         }
         facts.extend(exported.iter().map(|(path, name)| format!("{path}{name}")));
-        for (path, (name, mut own)) in all.iter().filter_map(|(path, item)| Some((path, describe(item)?))) {
+        for (path, (name, mut own)) in all.iter().filter_map(|(path, item)| Some((path, describe(item, is_literal)?))) {
             own.extend(all.iter().flat_map(|(_, item)| implemented(item, &name)));
             let again = exported.iter().find(|(_, other)| *other == name).map(|(path, _)| *path);
             if let Some(path) = path.as_ref().or(again) {

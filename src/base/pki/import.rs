@@ -89,6 +89,12 @@ pub enum ImportError {
     Chain(String),
     #[error("{0} is not for servers; request a certificate with the extended key usage \"server authentication\"")]
     Purpose(String),
+    /// No longer returned, because the import sorts the chain.
+    #[error("the private key is that of certificate {place}, {name}; put the server's certificate first")]
+    LeafNotFirst { place: usize, name: String },
+    /// No longer returned, because the import sorts the chain.
+    #[error("certificate {place}, {issuer}, has not issued the one before it, {name}")]
+    Order { place: usize, name: String, issuer: String },
 }
 
 impl ImportError {

@@ -24,6 +24,7 @@ pub enum Finding {
 pub type Found = (Arc<NodeIdentity>, Finding);
 
 /// Reports the findings of one member.
+#[derive(Clone)]
 pub struct Reporter {
     identity: Arc<NodeIdentity>,
     to: UnboundedSender<Found>,
@@ -38,5 +39,10 @@ impl Reporter {
     pub fn report(&self, finding: Finding) {
         // When the process ends, the receiver is closed, and no change is needed.
         let _ = self.to.send((self.identity.clone(), finding));
+    }
+
+    /// [`Self::report`], under its name in release 0.1.
+    pub fn tell(&self, finding: Finding) {
+        self.report(finding);
     }
 }

@@ -90,6 +90,12 @@ pub struct Service {
 /// The largest response of central, with the same limit as in REST. A larger one is refused with the reason.
 const MAX_IMPORT: usize = 2 * MAX_DOCUMENT_BYTES + 1024;
 
+impl From<Parts> for Service {
+    fn from(parts: Parts) -> Self {
+        Self::new(parts)
+    }
+}
+
 impl Service {
     #[must_use]
     pub fn new(parts: Parts) -> Self {

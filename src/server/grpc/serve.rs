@@ -14,10 +14,11 @@ const MAX_STREAMS: u32 = 32;
 /// # Errors
 /// When the transport fails completely. Errors of single connections are only logged.
 pub async fn serve(
-    service: Service,
+    service: impl Into<Service>,
     incoming: Incoming,
     stop: impl Future<Output = ()>,
 ) -> Result<(), tonic::transport::Error> {
+    let service: Service = service.into();
     let routes = observed(service.routes().into_axum_router(), service.metrics(), "admin");
     Server::builder()
         .max_concurrent_streams(MAX_STREAMS)

@@ -5,6 +5,7 @@ use crate::caller::Permit;
 use crate::service::{Call, Service};
 use axum::body::Bytes;
 use backup::{Backup, BackupError, Manifest, check_passphrase};
+use futures::stream::BoxStream;
 use futures::{Stream, StreamExt};
 use license::{Action, Command, Millis, NewEvent, Severity};
 use machine::seconds;
@@ -60,14 +61,16 @@ pub(super) async fn save(
 }
 
 /// The bytes of a new backup. An error if it could not be written completely.
-pub fn backup_data(replies: Replies<SaveBackupReply>) -> impl Stream<Item = io::Result<Bytes>> + Send + 'static {
+pub fn backup_data<E: Into<AdminError> + 'static>(
+    replies: BoxStream<'static, Result<SaveBackupReply, E>>,
+) -> impl Stream<Item = io::Result<Bytes>> + Send + 'static {
     use save_backup_reply::Part;
     replies.filter_map(|reply| {
         let part = match reply.map(|reply| reply.part) {
             Ok(Some(Part::Data(data))) => Some(Ok(data)),
             // This is the manifest, which is also in the file.
             Ok(_) => None,
-            Err(error) => Some(Err(io::Error::other(error))),
+            Err(error) => Some(Err(io::Error::other(error.into()))),
         };
         std::future::ready(part)
     })

@@ -1,0 +1,104 @@
+//! The exports of the root crate keep their names, signatures, fields and variants.
+
+use super::modules::{ROOT, Read, Workspace};
+use super::{api, source};
+use std::path::Path;
+use testkit::pins::{self, Facts, RELEASES, assert_breaks, assert_grows, broken, changed};
+
+const PIN: &str = "exports.txt";
+
+/// Changed so that they also serve callers of an older release. `callers.rs` calls them as each release did.
+const WIDENED: [&str; 4] = [
+    "gone: calls::backup_data: ",
+    "gone: grpc::serve: ",
+    "new: pki::import::ImportError needs LeafNotFirst",
+    "new: pki::import::ImportError needs Order",
+];
+
+fn facts(read: Read) -> Facts {
+    api::facts(&Workspace::read(Path::new(""), read))
+}
+
+fn breaks(pinned: &Facts, today: &Facts) -> Vec<String> {
+    broken(pinned, today).into_iter().filter(|line| !WIDENED.iter().any(|start| line.starts_with(start))).collect()
+}
+
+#[test]
+fn the_exports_only_grow() {
+    let today = facts(&source);
+    for release in &RELEASES[1..] {
+        release.pin(PIN, |directory| pins::write(&directory.join(PIN), &today));
+        assert_eq!(breaks(&release.facts(PIN), &today).join("\n"), "", "this breaks {}", release.file(PIN).display());
+    }
+}
+
+/// These changes were released before signatures were pinned, so undoing them would break later programs.
+#[test]
+fn the_upgrade_guide_lists_each_change_since_release_0_1() {
+    let guide = source("docs/upgrade.md".as_ref());
+    let section = guide.split_once("\n## Rust programs").unwrap().1;
+    let listed: Vec<_> = section.split('`').skip(1).step_by(2).filter(|code| code.contains("::")).collect();
+    let is_listed = |fact: &str| {
+        let mut rests = listed.iter().filter_map(|path| fact.strip_prefix(path));
+        rests.any(|rest| rest.is_empty() || rest.starts_with([':', '.', ' ']))
+    };
+    let mut missing = breaks(&RELEASES[0].facts(PIN), &facts(&source));
+    missing.retain(|line| {
+        let fact = line.split_once(": ").unwrap().1;
+        let has_no_public_name = fact.starts_with("_::") || fact.ends_with("From<EntitleArgs>");
+        !has_no_public_name && !is_listed(fact)
+    });
+    assert_eq!(missing.join("\n"), "");
+}
+
+#[test]
+fn only_generated_modules_are_exported_whole() {
+    let workspace = Workspace::read(Path::new(""), &source);
+    let mut whole = api::paths(&workspace);
+    whole.retain(|_, definition| definition[0] != ROOT && workspace.modules.contains_key(definition));
+    assert_eq!(Vec::from_iter(whole.keys()), ["proto::admin", "proto::calls", "proto::pairing", "raft::proto"]);
+    for (path, module) in workspace.modules.iter().filter(|(path, _)| path[0] == ROOT) {
+        assert!(!module.bindings.iter().any(|binding| binding.public && binding.name == "*"), "{path:?}");
+    }
+}
+
+#[test]
+fn changed_exports_are_noticed() {
+    const INNER: &str = "use std::io::Error;
+        type Reply<T> = Result<T, Error>;
+        pub fn open(options: Options) -> Reply<Handle> {}
+        pub struct Options { pub size: u8 }
+        pub struct Handle(u8);
+        impl Handle { pub fn close<T>(self) where T: Send {} }
+        pub enum Mode { Fast, Slow(u8) }
+        #[derive(Deserialize)] pub struct Stored { pub old: u8 }
+        pub trait Port { fn send(&self); }";
+    let with = |inner: &str| {
+        facts(&|file| match file.to_str().unwrap() {
+            "Cargo.toml" => "[lib]\npath = \"lib.rs\"\ninner = { package = \"i\", path = \"src/inner\" }".into(),
+            "lib.rs" => "pub use inner::{Mode, Options, Port, Stored, open};".into(),
+            _ => inner.into(),
+        })
+    };
+    let before = with(INNER);
+    let after = |from, to| with(&changed(INNER, from, to));
+    for (from, to, report) in [
+        ("options: Options", "options: &Options", "gone: open: fn"),
+        ("std::io::Error", "std::fmt::Error", "gone: open: fn"),
+        ("size: u8", "size: u16", "gone: Options.size"),
+        ("size: u8", "size: u8, pub more: u8", "new: Options needs more"),
+        ("size: u8", "size: u8, private: u8", "gone: Options: has literals"),
+        ("T: Send", "T: Send + Sync", "gone: _::Handle::close"),
+        ("Fast, ", "", "gone: Mode::Fast"),
+        ("Slow(u8)", "Slow", "gone: Mode::Slow.0"),
+        ("Slow(u8)", "Slow(u8), Off", "new: Mode needs Off"),
+        ("pub enum", "#[non_exhaustive] pub enum", "gone: Mode: is exhaustive"),
+        ("fn send(&self);", "fn send(&self); fn flush(&self);", "new: Port needs flush"),
+    ] {
+        assert_breaks(&before, &after(from, to), report);
+    }
+    assert_grows(&before, &after("old: u8", "old: u8, pub new: u8"));
+    assert_grows(&before, &after("fn send(&self);", "fn send(&self); fn flush(&self) {}"));
+    assert_eq!(before, after("Reply<Handle>", "Result<Handle, std::io::Error>"));
+    assert_eq!(before, after("pub fn open", "pub fn internal() {} pub fn open"));
+}
