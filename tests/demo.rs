@@ -21,8 +21,7 @@ fn the_demo_continues_after_its_active_node_was_killed() {
     for expected in ["took over", "registered during the outage", "switched back", "totals are exact"] {
         assert!(said.contains(expected), "the demo does not print {expected:?}:\n{said}");
     }
-    let left = Command::new("pgrep").arg("-f").arg(dir.path()).output().unwrap();
-    assert!(left.stdout.is_empty(), "processes run longer than the demo: {}", String::from_utf8_lossy(&left.stdout));
+    assert!(!testkit::wait::is_used(dir.path()).unwrap(), "processes run longer than the demo");
 }
 
 /// The different values of a member in a list.

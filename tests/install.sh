@@ -4,14 +4,17 @@
 tools=$(realpath -m "${CARGO_TARGET_DIR:-target}/tools")
 export PATH="$tools/bin:$PATH"
 
-# debian_packages TIER
-debian_packages() {
+# missing_packages TIER: prints the Debian packages that the tier needs and this machine lacks.
+missing_packages() {
     # Each package is found by one of its programs.
-    local -A package=([cc]=build-essential [curl]=curl [git]=git [npm]=npm [openssl]=openssl [pgrep]=procps
-        [shellcheck]=shellcheck)
-    local missing=() program sudo=()
-    python3 -c 'import ensurepip, venv' 2>/dev/null || missing+=(python3-venv)
-    if [ "$1" != fast ]; then
+    local -A package=([cc]=build-essential [git]=git [openssl]=openssl [python3]=python3)
+    local missing=() program
+    if [ "$1" != main ]; then
+        package+=([npm]=npm [shellcheck]=shellcheck)
+        python3 -c 'import ensurepip, venv' 2>/dev/null || missing+=(python3-venv)
+    fi
+    if [[ $1 == system || $1 == all ]]; then
+        package+=([curl]=curl [dpkg-shlibdeps]=dpkg-dev [pgrep]=procps)
         package+=([fusermount3]=fuse3 [ip]=iproute2 [nft]=nftables [strip]=binutils [setpriv]=util-linux
             [chromium]=chromium [chromedriver]=chromium-driver [certutil]=libnss3-tools [promtool]=prometheus
             [go]=golang-go [javac]=default-jdk-headless [strace]=strace [valgrind]=valgrind [/usr/sbin/slapd]=slapd
@@ -30,7 +33,9 @@ debian_packages() {
         compgen -G '/usr/lib/*/rsyslog/lmnsd_ossl.so' >/dev/null || missing+=(rsyslog-openssl)
     fi
     [ "$1" != all ] || package+=([systemd-nspawn]=systemd-container [mmdebstrap]=mmdebstrap [lintian]=lintian
-        [rpmbuild]=rpm [rpmlint]=rpmlint [wine]=wine [mvn]=maven)
+        [rpmbuild]=rpm [rpmlint]=rpmlint [wine]=wine [mvn]=maven [gpg]=gnupg [gpgv]=gpgv [debsig-verify]=debsig-verify
+        [qemu-aarch64]=qemu-user [aarch64-linux-gnu-strip]=binutils-aarch64-linux-gnu)
+    [[ $1 != all || -e /usr/aarch64-linux-gnu/lib/libgcc_s.so.1 ]] || missing+=(libgcc-s1-arm64-cross)
     for program in compiler install jar resources source surefire; do
         [ "$1" != all ] || [ -d /usr/share/maven-repo/org/apache/maven/plugins/maven-$program-plugin ] ||
             missing+=("$([ $program = surefire ] && echo libsurefire-java || echo libmaven-$program-plugin-java)")
@@ -38,13 +43,42 @@ debian_packages() {
     for program in "${!package[@]}"; do
         command -v "$program" >/dev/null || missing+=("${package[$program]}")
     done
-    [ ${#missing[@]} -gt 0 ] || return 0
-    echo "tests/run: installing ${missing[*]}"
-    [ "$(id -u)" = 0 ] || sudo=(sudo -n)
-    if ! "${sudo[@]}" apt-get update -qq ||
-        ! "${sudo[@]}" env DEBIAN_FRONTEND=noninteractive apt-get install -y -qq "${missing[@]}" >/dev/null; then
-        cannot_run "could not install ${missing[*]}"
+    [ ${#missing[@]} = 0 ] || printf '%s\n' "${missing[@]}" | sort -u
+}
+
+refuse() {
+    echo "tests/run: $*" >&2
+    return 1
+}
+
+consents() {
+    local reply
+    [ -z "${CI:-}" ] || return 0
+    printf 'Install them? [y/N] '
+    read -r reply || echo
+    [[ ${reply,,} == y || ${reply,,} == yes ]]
+}
+
+# prepare_machine TIER: fails if the tier cannot run here. The main tier never installs a package.
+prepare_machine() {
+    local missing sudo=()
+    mapfile -t missing < <(missing_packages "$1")
+    if [ "$1" = main ]; then
+        [ ${#missing[@]} = 0 ] || refuse "prerequisites are missing. On Debian: apt-get install ${missing[*]}"
+        return
     fi
+    echo "tests/run: this tier downloads tools from PyPI, npm and conda-forge into $tools."
+    if [ ${#missing[@]} -gt 0 ]; then
+        echo "It also installs these Debian packages and their dependencies, with all services stopped and disabled:"
+        fold -s <<<"${missing[*]}"
+    fi
+    [[ $EUID == 0 || $1 == fast ]] ||
+        refuse "nothing was installed: --$1 needs root for network namespaces. Run it as root, in a virtual machine." || return
+    [ ${#missing[@]} -gt 0 ] || return 0
+    consents || refuse "nothing was installed. Answer yes, or set CI=1 to install without a question." || return
+    [ $EUID = 0 ] || sudo=(sudo)
+    { "${sudo[@]}" apt-get update -qq && "${sudo[@]}" tests/install-packages "${missing[@]}"; } ||
+        refuse "the packages could not be installed. Fix the error above, or use a fresh Debian 12."
 }
 
 # prebuilt NAME VERSION: from conda-forge, if this machine has micromamba. That saves minutes of compiling.

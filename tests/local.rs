@@ -17,5 +17,6 @@ mod product;
 mod raft_grpc;
 mod rest;
 mod store;
+mod tiers;
 mod versions;
 mod years;

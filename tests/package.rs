@@ -119,6 +119,12 @@ fn the_rpm_is_installed_upgraded_and_removed() {
     on_a_fresh_host("tests/package/rpm", folder.path());
 }
 
+#[test]
+#[ignore = "long: boots a system"]
+fn the_test_command_leaves_no_service_enabled_or_running() {
+    on_a_fresh_host("tests/package/services", tempfile::tempdir().unwrap().path());
+}
+
 /// Installs the last commit: changes that are not committed are not tested.
 #[test]
 #[ignore = "long: builds the optimized program"]

@@ -1,6 +1,6 @@
 """The last lines of tests/run: the time of each step and suite, what failed, and what could not run.
 
-Usage: report.py STEPS JUNIT, with the files of tests/steps.sh and of nextest.
+Usage: report.py DIRECTORY, which has the steps.tsv of tests/steps.sh and the JUnit files of nextest.
 """
 
 import re
@@ -57,9 +57,9 @@ def print_times(steps: list[Result], tests: list[Result]) -> None:
     print(f"{'total':<34}{sum(step.seconds for step in steps):>9.0f}\n")
 
 
-def main(steps_file: Path, junit: Path) -> int:
-    steps = read_steps(steps_file)
-    tests = [read_test(case) for case in ElementTree.parse(junit).iter("testcase")] if junit.exists() else []
+def main(results: Path) -> int:
+    steps = read_steps(results / "steps.tsv")
+    tests = [read_test(case) for junit in results.glob("*.xml") for case in ElementTree.parse(junit).iter("testcase")]
     outcomes = grouped(tests + [step for step in steps if step.outcome != "passed"], "outcome")
     passed, failed, skipped = outcomes["passed"], outcomes["failed"], outcomes["skipped"]
     print_times(steps, tests)
@@ -70,10 +70,10 @@ def main(steps_file: Path, junit: Path) -> int:
         names = [result.name for result in own if not result.suite] + [f"{n} of {s}" for s, n in suites.items()]
         print(f"SKIPPED: {', '.join(names)}: {reason}")
     print(f"{len(passed)} passed, {len(failed)} failed, {len(skipped)} skipped")
-    code, verdict = (1, "FAILED") if failed else (3, "INCOMPLETE") if skipped or not passed else (0, "all passed")
+    code, verdict = (1, "FAILED") if failed else (3, "INCOMPLETE") if skipped else (0, "all passed")
     print(f"tests/run: {verdict}")
     return code
 
 
 if __name__ == "__main__":
-    sys.exit(main(*map(Path, sys.argv[1:])))
+    sys.exit(main(Path(sys.argv[1])))

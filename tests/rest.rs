@@ -867,6 +867,7 @@ print(license.license_, license.balance)
 "#;
 
 #[test]
+#[cfg_attr(not(feature = "system-tests"), ignore = "needs PyPI or npm: tests/run --system")]
 fn other_tools_read_the_description_and_generate_a_client() {
     let api = Api::new();
     let token = api.token(&["--server", "--role", "system-administrator"]);

@@ -1,9 +1,9 @@
 # shellcheck shell=bash
 # The steps of tests/run. Each leaves a line for tests/report.py: name, seconds, result, reason.
 
-steps=target/test-steps.tsv
-mkdir -p target
-: >"$steps"
+results=$(mktemp -d)
+steps=$results/steps.tsv
+trap 'rm -rf "$results"' EXIT
 
 # step NAME COMMAND...
 step() {

@@ -1,4 +1,4 @@
-# The three tiers of tests/run; see docs/testing.md.
+# The tiers of tests/run; see docs/testing.md.
 name: tests
 
 on:
@@ -15,11 +15,16 @@ jobs:
   tests:
     name: tests/run ${{ matrix.tier }}
     runs-on: ubuntu-latest
-    timeout-minutes: 300
+    timeout-minutes: 120
     strategy:
       fail-fast: false
       matrix:
-        tier: ${{ fromJSON(contains(fromJSON('["push", "pull_request"]'), github.event_name) && '["--fast", ""]' || '["--all"]') }}
+        tier: >-
+          ${{ fromJSON(contains(fromJSON('["push", "pull_request"]'), github.event_name) && '["", "--system"]' ||
+          '["--all checks local", "--all upgrades", "--all toolchains", "--all agents", "--all browser", "--all network",
+          "--all faults", "--all containers", "--all release", "--all package"]') }}
+    env:
+      CARGO_INCREMENTAL: 0
     # Debian, for its packages. Privileged, for network namespaces and FUSE.
     container:
       image: rust:1.95-bookworm
@@ -34,4 +39,16 @@ jobs:
           init-shell: none
           micromamba-binary-path: /usr/local/bin/micromamba
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE" && rustup component add clippy rustfmt
-      - run: tests/run ${{ matrix.tier }}
+      - if: matrix.tier == ''
+        name: tests/run and cargo test, without root
+        run: |
+          useradd --create-home tester && chown -R tester . "$CARGO_HOME"
+          setpriv --reuid tester --regid tester --clear-groups env -u MAMBA_ROOT_PREFIX -u CONDARC HOME=/home/tester \
+            sh -c 'tests/run && cargo test --workspace --locked'
+      - if: matrix.tier != ''
+        uses: actions/cache@v4
+        with:
+          path: ~/.cache/licraft/releases
+          key: releases ${{ matrix.tier }} ${{ hashFiles('tests/build-release', 'tests/support/pins.rs') }}
+      - if: matrix.tier != ''
+        run: tests/run ${{ matrix.tier }}

@@ -1,12 +1,11 @@
 //! Administration with clicks: a second factor, a backup, the message of the day.
 
-use licraft::license::{Millis, Totp};
-use licraft::pki::seal::Sealer;
-use licraft::pki::totp::Seed;
+use licraft::license::Millis;
 use serde_json::json;
 use testkit::demo::{Lab, PASSWORD, PRIMARY, until};
 use testkit::driver::{Browser, Driver};
 use testkit::pages::faults_here;
+use testkit::totp::seed;
 
 const PASSPHRASE: &str = "correct horse battery staple";
 /// The code changes every 30 seconds.
@@ -24,14 +23,6 @@ fn signed_in(driver: &Driver, lab: &Lab) -> Browser {
 fn sign_out(browser: &Browser) {
     browser.click(".person form button");
     browser.until_says("User name");
-}
-
-/// Reads the secret as an authenticator does after it was typed in.
-pub fn seed(groups: &str) -> Seed {
-    let secret: String = groups.split_whitespace().collect();
-    let bytes = data_encoding::BASE32_NOPAD.decode(secret.as_bytes()).unwrap();
-    let sealer = Sealer::generate();
-    Seed::open(&sealer, &sealer.seal(Totp::SEED_CONTEXT, &bytes)).unwrap()
 }
 
 pub fn step() -> u64 {

@@ -31,6 +31,7 @@ trait Company {
     fn shell(&self, line: &str);
     fn set(&self, key: &str, value: &str);
     fn listening(&self, args: &[&str], offset: u16) -> Program;
+    fn rsyslog(&self, config: &str) -> Program;
     /// Makes the company's authority, and a certificate for this address.
     fn certify(&self, address: &str);
     fn company(&self) -> Program;
@@ -71,6 +72,12 @@ impl Company for Lab {
         let program = self.program(args);
         until(args[0], || std::net::TcpStream::connect(("127.0.0.1", port(offset))).is_ok());
         program
+    }
+
+    fn rsyslog(&self, config: &str) -> Program {
+        // Ubuntu's AppArmor profile confines this path, even in a container, and would hide the files of the test.
+        self.shell("cp -f /usr/sbin/rsyslogd rsyslogd");
+        self.listening(&["./rsyslogd", "-n", "-iNONE", "-f", &self.write("rsyslog.conf", config)], SYSLOG)
     }
 
     fn certify(&self, address: &str) {
@@ -140,8 +147,7 @@ fn an_alert_reaches_mail_webhook_and_syslog_with_one_id_across_a_failover() {
         action(type="omfile" file="{dir}syslog" template="parsed")"#,
         port(SYSLOG)
     );
-    let _syslog =
-        lab.listening(&["/usr/sbin/rsyslogd", "-n", "-iNONE", "-f", &lab.write("rsyslog.conf", &config)], SYSLOG);
+    let _syslog = lab.rsyslog(&config);
     let notice = |args: &[&str]| lab.run(PRIMARY, &[&["notice"], args].concat());
     notice(&["set", "siem", &format!("syslog://127.0.0.1:{}", port(SYSLOG))]);
     notice(&[

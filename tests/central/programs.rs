@@ -162,6 +162,7 @@ print(account.purchased["BASE"], list_events.sync(client=client, after=1).events
 "#;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[cfg_attr(not(feature = "system-tests"), ignore = "needs PyPI or npm: tests/run --system")]
 async fn other_tools_read_the_description_and_generate_a_client() {
     let central = Central::start().await;
     let rest = Rest::new(&central, &[]);

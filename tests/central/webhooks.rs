@@ -57,6 +57,7 @@ impl Drop for Receiver {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[cfg_attr(not(feature = "system-tests"), ignore = "needs PyPI or npm: tests/run --system")]
 async fn other_tools_check_events_that_arrive_in_order_through_failures_and_a_kill() {
     let (mut central, shop) = (Central::start().await, Receiver::start());
     let (rest, home) = (Rest::new(&central, &[]), central.home());

@@ -48,6 +48,23 @@ pub fn printed(site: &Site) -> Facts {
     site.printed.iter().flat_map(|(line, answer)| names(&of(line), answer)).collect()
 }
 
+/// A new command must be part of the story before it is released.
+pub fn assert_has_all_commands(site: &Site) {
+    const WITHOUT_JSON: [&str; 6] = ["central serve", "check", "completion", "demo", "man", "node"];
+    let root = licraft::cli::definition();
+    let printed = printed(site);
+    let mut pending = vec![(String::new(), &root)];
+    let mut missing = Facts::new();
+    while let Some((name, command)) = pending.pop() {
+        pending.extend(command.get_subcommands().map(|inner| (format!("{name} {}", inner.get_name()), inner)));
+        let has_json = ["object", "list"].iter().any(|kind| printed.contains(&format!("{} : {kind}", name.trim())));
+        if !command.has_subcommands() && !has_json {
+            missing.insert(name.trim().to_owned());
+        }
+    }
+    assert_eq!(Vec::from_iter(missing), WITHOUT_JSON, "story.txt must run each command that prints JSON");
+}
+
 /// The values in an answer.
 pub fn values(of: &str, answer: &Value) -> Facts {
     let row = |row: &Value| {

@@ -11,10 +11,13 @@ use testkit::pins::{Facts, NODES, RELEASES, Release, Site, assert_breaks};
 /// The folders of central and of the nodes, a backup, files of synchronizations, and some products.
 pub const SITE: &str = "site.tar.gz";
 pub const RECORDS: &str = "records.txt";
+/// The parts of the story whose values are pinned. The queue comes first, because a waiter that was killed expires.
+pub const SHOWN_PARTS: [&str; 5] = ["jobs", "node", "cluster", "central", "sales"];
 
 /// The first parts of the keys in the store of central.
 const CENTRAL: &str = "smart-account virtual-account registration entitlement server tls-issuer account closed \
-    registration-response usage sync-response event order audit user token old-license device-sum meter";
+    registration-response usage sync-response event order audit user token old-license device-sum meter catalog order-book \
+    webhook";
 
 fn open(release: &Release) -> Site {
     Site::unpack(testkit::program().as_ref(), &story::pinned(release))
@@ -113,8 +116,11 @@ fn the_folders_of_a_release_show_the_same_and_go_on() {
         let mut site = open(release);
         release.holds(RECORDS, &records(&site));
         story::start(&mut site);
-        for part in ["node", "cluster", "central"] {
-            release.holds(&format!("shown-{part}.txt"), &shown(&mut site, part));
+        for part in SHOWN_PARTS {
+            let pin = format!("shown-{part}.txt");
+            if release.has(&pin) {
+                release.holds(&pin, &shown(&mut site, part));
+            }
         }
         story::sign_in(&site);
         // Central answers a request that it has answered before with the same bytes.
@@ -152,6 +158,20 @@ fn the_backup_of_a_release_restores_and_goes_on() {
         release.holds(SHOWN, &shown(&mut site, "node"));
         site.play(&story::part("after a restore"));
         story::sign_in(&site);
+    }
+}
+
+#[test]
+fn the_backup_of_central_restores_and_goes_on() {
+    const SHOWN: &str = "shown-sales.txt";
+    for release in RELEASES.iter().filter(|release| release.has(SHOWN)) {
+        let mut site = open(release);
+        std::fs::remove_dir_all(site.path("central")).unwrap();
+        site.play("central restore central.backup --passphrase-file password.txt");
+        story::start(&mut site);
+        release.holds(SHOWN, &shown(&mut site, "sales"));
+        story::sign_in(&site);
+        go_on(&mut site);
     }
 }
 

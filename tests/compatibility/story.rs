@@ -99,7 +99,7 @@ fn write_browser_certificate(site: &Site) {
 }
 
 /// Writes the pins of data into `folder`. Returns the interfaces, with the names of their pins.
-fn play(program: &Path, folder: &Path) -> [(&'static str, Facts); 4] {
+fn play(program: &Path, folder: &Path) -> [(&'static str, Facts); 6] {
     let mut site = Site::new(program);
     write_browser_certificate(&site);
     site.play(FIRST_DAY);
@@ -108,7 +108,7 @@ fn play(program: &Path, folder: &Path) -> [(&'static str, Facts); 4] {
     start(&mut site);
     sign_in(&site);
     site.play(&part("next day"));
-    for (name, facts) in ["node", "cluster", "central"].map(|name| (name, data::shown(&mut site, name))) {
+    for (name, facts) in data::SHOWN_PARTS.map(|name| (name, data::shown(&mut site, name))) {
         pins::write(&folder.join(format!("shown-{name}.txt")), &facts);
     }
     site.pack(&folder.join(data::SITE));
@@ -123,8 +123,15 @@ fn play(program: &Path, folder: &Path) -> [(&'static str, Facts); 4] {
     schemas::assert_sharp(&openapi);
     let lists = ["accounts", "orders", "usage", "old-licenses", "registrations", "servers", "events", "audit"];
     let central = lists.iter().flat_map(|path| answers::names(path, &central_rest(&site, path))).collect();
+    let central_openapi = schemas::openapi(&central_rest(&site, "openapi.json"));
+    let central_metrics = get(&site, "https://$host.central:$port.central/metrics", Some("$central-token.token"));
+    let code = testkit::totp::seed(&site.fill("$totp.secret")).code(site.time().unsigned_abs() / 30);
+    site.play(&format!("user totp confirm ann {code}"));
     site.play(&part("other commands"));
+    answers::assert_has_all_commands(&site);
     [
+        ("central-openapi.txt", central_openapi),
+        ("central-metrics.txt", answers::metrics(&central_metrics)),
         ("json.txt", answers::printed(&site)),
         ("metrics.txt", metrics),
         ("openapi.txt", schemas::openapi(&openapi)),
@@ -146,6 +153,6 @@ fn json_rest_and_metrics_only_grow() {
     let today = play(testkit::program().as_ref(), tempfile::tempdir().unwrap().path());
     for release in RELEASES {
         pinned(release);
-        today.iter().for_each(|(name, facts)| release.holds(name, facts));
+        today.iter().filter(|(name, _)| release.has(name)).for_each(|(name, facts)| release.holds(name, facts));
     }
 }

@@ -1,9 +1,9 @@
-//! One cluster of the real program of the last release and today's.
+//! One cluster of the real program of each release and today's.
 
 use super::story;
 use std::path::Path;
 use std::sync::mpsc::{TryRecvError, channel};
-use testkit::pins::{NODES, RELEASES, Site};
+use testkit::pins::{NODES, RELEASES, Release, Site};
 
 /// Makes changes through both data nodes and by a product, with each data node as the active one.
 fn work(site: &mut Site, round: &mut u64) {
@@ -48,9 +48,12 @@ fn replace(site: &mut Site, node: &str, program: &Path, product: &Path) {
 }
 
 #[test]
-#[ignore = "long: builds the last release from git"]
-fn a_cluster_of_the_last_release_is_updated_node_by_node() {
-    let release = RELEASES.last().unwrap();
+#[ignore = "long: builds each release from git"]
+fn a_cluster_of_each_release_is_updated_node_by_node() {
+    RELEASES.iter().for_each(update);
+}
+
+fn update(release: &Release) {
     let [old, new] =
         [testkit::release(release.commit), testkit::program().into()].map(|path| path.canonicalize().unwrap());
     let (mut site, mut round) = (Site::unpack(&old, &story::pinned(release)), 0);

@@ -7,8 +7,8 @@ use std::ffi::OsStr;
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command};
-use std::sync::atomic::{AtomicU16, Ordering::Relaxed};
-use testkit::ports::port;
+use testkit::clock::ShiftedClock;
+use testkit::ports::Block;
 use testkit::wait::until;
 
 /// The addresses are those in the certificates of the data. The ports are this test's own.
@@ -31,21 +31,19 @@ pub struct Site {
     pub shown: Value,
     /// Pages, products, Raft, administration, metrics and central.
     ports: [u16; 6],
+    _block: Block,
+    clock: ShiftedClock,
 }
 
 impl Site {
     /// The committed data. The clocks of its programs start a minute after it was made, so it never gets older.
     pub fn committed() -> Self {
-        if !cfg!(feature = "test-clock") {
-            panic!("these tests need `--features test-clock`");
-        }
-        let site = Self::of(&golden("data.tar.gz"));
-        let shift = site.shown["made"].as_i64().unwrap() + 60_000 - jiff::Timestamp::now().as_millisecond();
-        fs::write(site.path("clock"), shift.to_string()).unwrap();
+        let mut site = Self::of(&golden("data.tar.gz"));
+        site.clock.seconds = site.shown["made"].as_i64().unwrap() / 1_000 + 60 - jiff::Timestamp::now().as_second();
         site
     }
 
-    /// The same data, made now by the old `program`. TLS between nodes and to central needs the real time.
+    /// The same data, made now by the old `program`.
     pub fn made_by(program: &Path) -> Self {
         let file = tempfile::NamedTempFile::new().unwrap();
         assert!(Command::new("python3").args([&golden("make.py"), program, file.path()]).status().unwrap().success());
@@ -57,9 +55,9 @@ impl Site {
         assert!(Command::new("tar").arg("-xzf").arg(archive).current_dir(&dir).status().unwrap().success());
         let shown: Value = serde_json::from_slice(&fs::read(dir.path().join("shown.json")).unwrap()).unwrap();
         fs::write(dir.path().join("password"), shown["password"].as_str().unwrap()).unwrap();
-        // `cargo test` runs several tests in one process, and a process has a hundred ports.
-        static PORTS: AtomicU16 = AtomicU16::new(0);
-        Self { dir, shown, ports: [(); 6].map(|()| port(PORTS.fetch_add(1, Relaxed) % 100)) }
+        let block = Block::claim();
+        let clock = ShiftedClock::new(dir.path(), 0);
+        Self { dir, shown, ports: [0, 1, 2, 3, 4, 5].map(|offset| block.port(offset)), _block: block, clock }
     }
 
     pub fn path(&self, name: &str) -> PathBuf {
@@ -96,7 +94,7 @@ impl Site {
         // It ends with the test, even if the test is killed.
         let mut command = Command::new("setpriv");
         command.args(["--pdeathsig", "KILL"]).arg(program).args(words.split_whitespace());
-        command.current_dir(&self.dir).env("LICRAFT_TEST_CLOCK", self.path("clock"));
+        command.current_dir(&self.dir).envs(self.clock.environment());
         command
     }
 

@@ -23,9 +23,7 @@ fn scanned(html: &str) -> String {
 
 /// The seed in the secret of an otpauth URI.
 fn seed_in(uri: &str) -> Seed {
-    let secret = uri.split_once("secret=").unwrap().1.split('&').next().unwrap();
-    let seed = data_encoding::BASE32_NOPAD.decode(secret.as_bytes()).unwrap();
-    Seed::open(&sealer(), &sealer().seal(Totp::SEED_CONTEXT, &seed)).unwrap()
+    testkit::totp::seed(uri.split_once("secret=").unwrap().1.split('&').next().unwrap())
 }
 
 const HREF: &str = "/two-factor";

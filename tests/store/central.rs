@@ -139,6 +139,7 @@ fn run(store: &Store, seed: u64, commits: u64) -> Result<i32, StoreError> {
 }
 
 #[test]
+#[cfg_attr(not(feature = "system-tests"), ignore = "needs FUSE: tests/run --system")]
 fn a_power_cut_loses_no_acknowledged_commit_of_central() {
     for promises in cut_power_for_all_seeds(CENTRAL) {
         assert!(promises.acknowledged > Some(100), "too little was tested: {promises:?}");
@@ -146,6 +147,7 @@ fn a_power_cut_loses_no_acknowledged_commit_of_central() {
 }
 
 #[test]
+#[cfg_attr(not(feature = "system-tests"), ignore = "needs FUSE: tests/run --system")]
 fn without_barriers_the_power_cut_test_of_central_fails() {
     let result = cut_power(CENTRAL, 25, 1, true);
     let lost = result.expect_err("nothing was lost on a disk that ignores fsync: this test proves nothing");

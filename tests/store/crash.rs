@@ -118,6 +118,7 @@ pub fn cut_power(start: Start, rounds: u64, seed: u64, lies: bool) -> Result<Pro
 }
 
 #[test]
+#[cfg_attr(not(feature = "system-tests"), ignore = "needs FUSE: tests/run --system")]
 fn a_power_cut_loses_nothing_acknowledged() {
     for promises in cut_power_for_all_seeds(NODE) {
         assert!(promises.acknowledged > Some(100) && promises.vote > 0, "too little was tested: {promises:?}");
@@ -125,6 +126,7 @@ fn a_power_cut_loses_nothing_acknowledged() {
 }
 
 #[test]
+#[cfg_attr(not(feature = "system-tests"), ignore = "needs FUSE: tests/run --system")]
 fn without_barriers_the_power_cut_test_fails() {
     let result = cut_power(NODE, 25, 1, true);
     let lost = result.expect_err("nothing was lost on a disk that ignores fsync: this test proves nothing");
@@ -132,6 +134,7 @@ fn without_barriers_the_power_cut_test_fails() {
 }
 
 #[test]
+#[cfg_attr(not(feature = "system-tests"), ignore = "needs FUSE: tests/run --system")]
 fn a_full_disk_refuses_work_early_and_heals() {
     let at = tempfile::tempdir().unwrap();
     let shared = Arc::new(Mutex::new(Disk::default()));
@@ -166,6 +169,7 @@ fn a_full_disk_refuses_work_early_and_heals() {
 }
 
 #[test]
+#[cfg_attr(not(feature = "system-tests"), ignore = "needs FUSE: tests/run --system")]
 fn an_io_error_is_fatal_and_a_restart_heals() {
     let at = tempfile::tempdir().unwrap();
     let shared = Arc::new(Mutex::new(Disk::default()));

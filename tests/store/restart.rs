@@ -96,6 +96,7 @@ fn starts_twice(from: Moment, random: &mut StdRng) -> Result<(), String> {
 }
 
 #[test]
+#[cfg_attr(not(feature = "system-tests"), ignore = "needs FUSE: tests/run --system")]
 fn after_a_power_cut_at_any_moment_the_store_starts_twice() {
     /// A power cut during the first write to a segment can leave any of its sectors.
     const TEARS: usize = 4;
@@ -119,6 +120,7 @@ fn after_a_power_cut_at_any_moment_the_store_starts_twice() {
 
 /// A killed process may leave new names that it did not sync. The next process builds on them.
 #[test]
+#[cfg_attr(not(feature = "system-tests"), ignore = "needs FUSE: tests/run --system")]
 fn a_power_cut_loses_nothing_that_was_built_on_files_of_a_killed_process() {
     let ran = start(Moment::new(), 1, 20);
     let mut random = StdRng::seed_from_u64(1);
@@ -171,6 +173,7 @@ async fn replace_tail(dir: &Path, disk: &Mutex<Disk>, made: &str) {
 }
 
 #[test]
+#[cfg_attr(not(feature = "system-tests"), ignore = "needs FUSE: tests/run --system")]
 fn images_and_snapshots_are_never_ahead_of_the_log() {
     let mut random = StdRng::seed_from_u64(1);
     for made in ["image", "snapshot", "installed snapshot"] {
@@ -194,6 +197,7 @@ fn images_and_snapshots_are_never_ahead_of_the_log() {
 }
 
 #[test]
+#[cfg_attr(not(feature = "system-tests"), ignore = "needs FUSE: tests/run --system")]
 fn one_read_error_stops_the_store() {
     let disk = Arc::new(Mutex::new(Disk::default()));
     let at = tempfile::tempdir().unwrap();

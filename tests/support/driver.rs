@@ -85,7 +85,9 @@ pub struct Driver {
 impl Driver {
     /// Starts the driver, for browsers that trust the certificates of `site`.
     pub fn new(site: &impl Site) -> Self {
-        PROGRAMS.into_iter().for_each(|(program, package)| crate::need_program(program, package));
+        for (program, package) in PROGRAMS {
+            crate::need_program(program, package);
+        }
         let home = tempfile::Builder::new().prefix("licraft-chromium-").tempdir().unwrap();
         // Chromium reads the trusted authorities of its user from here.
         let trusted = home.path().join(".pki/nssdb");

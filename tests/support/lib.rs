@@ -4,6 +4,7 @@
 #![allow(clippy::new_without_default, reason = "a fixture is built on purpose, never by default")]
 
 pub mod auditor;
+pub mod clock;
 pub mod json_files;
 mod needs;
 pub mod ports;
@@ -41,6 +42,8 @@ pub mod proxy;
 pub mod response;
 #[cfg(feature = "system")]
 pub mod site;
+#[cfg(feature = "system")]
+pub mod totp;
 
 pub use needs::{cannot_run, need_program, need_root};
 pub use programs::{program, release, target};

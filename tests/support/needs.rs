@@ -2,6 +2,7 @@
 //! skipped, with the reason.
 
 use std::os::unix::fs::MetadataExt;
+use std::path::PathBuf;
 
 /// Ends a test that cannot run here. `tests/report.py` looks for the first words.
 #[track_caller]
@@ -17,10 +18,12 @@ pub fn need_root() {
     }
 }
 
+/// Returns the path of the program.
 #[track_caller]
-pub fn need_program(program: &str, debian_package: &str) {
+pub fn need_program(program: &str, debian_package: &str) -> PathBuf {
     let path = std::env::var_os("PATH").unwrap_or_default();
-    if !std::env::split_paths(&path).any(|folder| folder.join(program).exists()) {
-        cannot_run(&format!("{program} is missing (Debian: {debian_package})"));
+    match std::env::split_paths(&path).map(|folder| folder.join(program)).find(|file| file.exists()) {
+        Some(file) => file,
+        None => cannot_run(&format!("{program} is missing (Debian: {debian_package})")),
     }
 }

@@ -19,10 +19,19 @@ use std::path::{Path, PathBuf};
 pub struct Release {
     pub name: &'static str,
     pub commit: &'static str,
+    /// Pins that only later releases have.
+    lacks: &'static [&'static str],
 }
 
-/// Oldest first.
-pub const RELEASES: &[Release] = &[Release { name: "0.1", commit: "2a76b35" }];
+/// Oldest first. `tests/run` reads the commits from here.
+pub const RELEASES: &[Release] = &[
+    Release {
+        name: "0.1",
+        commit: "2a76b35",
+        lacks: &["central-metrics.txt", "central-openapi.txt", "shown-jobs.txt", "shown-sales.txt"],
+    },
+    Release { name: "ac8f484f", commit: "ac8f484f", lacks: &[] },
+];
 
 pub type Facts = BTreeSet<String>;
 
@@ -34,6 +43,10 @@ const AND: &str = " & ";
 impl Release {
     pub fn file(&self, name: &str) -> PathBuf {
         Path::new("tests/golden").join(self.name).join(name)
+    }
+
+    pub fn has(&self, pin: &str) -> bool {
+        !self.lacks.contains(&pin)
     }
 
     /// The pin `name`. If it is missing and may be written, `make` writes it into a folder, and others that go with it.

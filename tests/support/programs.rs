@@ -1,6 +1,5 @@
 //! The programs under test: the present one, and older releases.
 
-use crate::tools::{made_once, run};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::LazyLock;
@@ -23,24 +22,12 @@ pub fn program() -> &'static str {
 
 /// The `licraft` of an older commit. The first call builds it from git, which takes minutes.
 pub fn release(commit: &str) -> PathBuf {
-    let releases = target().join("releases");
-    let program = releases.join(commit).join("licraft");
-    made_once(&program, || {
-        let (source, built) = (releases.join(commit).join("source"), releases.join(commit).join("target"));
-        std::fs::create_dir_all(&source).unwrap();
-        let archive = source.with_extension("tar");
-        let mut git = Command::new("git");
-        git.current_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("../.."));
-        if let Err(why) = run(git.args(["archive", commit, "--output"]).arg(&archive)) {
-            crate::cannot_run(&format!("this clone lacks the commit {commit} (git fetch --unshallow): {why}"));
-        }
-        run(Command::new("tar").arg("-xf").arg(&archive).current_dir(&source)).unwrap();
-        let mut cargo = Command::new(env!("CARGO"));
-        // Today's lints are not for old code.
-        cargo.env_remove("RUSTC_WORKSPACE_WRAPPER").env("CARGO_TARGET_DIR", &built).current_dir(&source);
-        run(cargo.args(["build", "--locked", "--all-features", "--bin", "licraft"])).unwrap();
-        std::fs::rename(built.join("debug/licraft"), &program).unwrap();
-        std::fs::remove_dir_all(built).unwrap();
-    });
-    program
+    let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("../build-release");
+    let output = Command::new(script).arg(commit).env("CARGO_TARGET_DIR", target()).output().unwrap();
+    let errors = String::from_utf8_lossy(&output.stderr);
+    match output.status.code() {
+        Some(0) => String::from_utf8(output.stdout).unwrap().trim_end().into(),
+        Some(3) => crate::cannot_run(&errors),
+        _ => panic!("{commit} could not be built: {errors}"),
+    }
 }

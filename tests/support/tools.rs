@@ -47,7 +47,7 @@ fn installed(package: &str, install: impl FnOnce(&Path) -> Result<(), String>) -
 }
 
 /// Calls `make` unless `file` exists. Tests that want the same file wait for each other.
-pub(crate) fn made_once(file: &Path, make: impl FnOnce()) {
+fn made_once(file: &Path, make: impl FnOnce()) {
     std::fs::create_dir_all(file.parent().unwrap()).unwrap();
     let lock = File::create(file.with_extension("lock")).unwrap();
     lock.lock().unwrap();

@@ -16,15 +16,20 @@ pub fn until(what: &str, mut is: impl FnMut() -> bool) {
     }
 }
 
-/// Waits until no process has the folder in its command line, so that it can be removed.
-pub fn gone(folder: &Path) -> std::io::Result<()> {
+/// Whether a process has the folder in its command line.
+pub fn is_used(folder: &Path) -> std::io::Result<bool> {
     let name = folder.as_os_str().as_encoded_bytes();
     let names = |process: &std::fs::DirEntry| {
         let line = std::fs::read(process.path().join("cmdline")).unwrap_or_default();
         line.windows(name.len()).any(|part| part == name)
     };
+    Ok(std::fs::read_dir("/proc")?.flatten().any(|process| names(&process)))
+}
+
+/// Waits until no process uses the folder, so that it can be removed.
+pub fn gone(folder: &Path) -> std::io::Result<()> {
     let deadline = Instant::now() + PATIENCE;
-    while std::fs::read_dir("/proc")?.flatten().any(|process| names(&process)) && Instant::now() < deadline {
+    while is_used(folder)? && Instant::now() < deadline {
         std::thread::sleep(Duration::from_millis(20));
     }
     Ok(())

@@ -1,8 +1,9 @@
 //! Who gets into central: users and tokens from its pages, the second factor, and both kinds of directory.
 
 use super::*;
-use crate::browser::administration::{seed, step};
+use crate::browser::administration::step;
 use testkit::driver::Browser;
+use testkit::totp::seed;
 
 fn anew(browser: &Browser, lab: &Lab, path: &str) {
     browser.devtools("Network.clearBrowserCookies", json!({}));

@@ -161,8 +161,7 @@ fn syslog(lab: &Lab) {
     );
     works(lab, &format!("notice set siem syslog+udp://127.0.0.1:{plain}"));
     fails(lab, "notice test siem", "refused");
-    let _syslog =
-        lab.listening(&["/usr/sbin/rsyslogd", "-n", "-iNONE", "-f", &lab.write("rsyslog.conf", &config)], SYSLOG);
+    let _syslog = lab.rsyslog(&config);
     works(lab, &format!("notice set siem syslog://127.0.0.1:{tls}"));
     fails(lab, "notice test siem", "not delivered");
     lab.write("word", "word");

@@ -1,5 +1,5 @@
-//! The steps of `docs/upgrade.md` with the real program of release 0.1. A link stands for the package, and the test for
-//! systemd.
+//! The steps of `docs/upgrade.md` with the real programs of older releases. A link stands for the package, and the test
+//! for systemd.
 
 use super::rig::{ALL, Products, Programs, cluster_of, install, runs};
 use super::{UPGRADE, says};
@@ -81,6 +81,20 @@ fn measure(cluster: &mut Cluster, what: &str, seconds: &str, work: impl FnOnce(&
         report["maxMs"].as_f64().unwrap(),
         report["requests"]
     );
+}
+
+#[test]
+fn the_last_release_is_upgraded_and_rolled_back_while_products_work() {
+    let old = testkit::release(testkit::pins::RELEASES.last().unwrap().commit);
+    let mut cluster = cluster_of(&old, ALL);
+    let products = Products::start(&mut cluster, &old);
+    for program in [Path::new(testkit::program()), &old] {
+        follow(&mut cluster, "Upgrade a cluster", program, |_| ());
+        runs(&cluster, ALL, program);
+        cluster.run(PRIMARY, SYNC);
+        cluster.equal(PRIMARY);
+    }
+    products.end(&cluster);
 }
 
 #[test]

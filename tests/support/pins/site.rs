@@ -1,6 +1,7 @@
 //! Central and up to three nodes of any release, as processes in one folder, on a day in the past. A site can be packed
 //! and opened again at the time when it stopped, so its certificates, terms and leases never end.
 
+use crate::clock::ShiftedClock;
 use crate::wait::{PATIENCE, gone};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
@@ -40,7 +41,7 @@ pub struct Site {
     pub printed: Vec<(String, Value)>,
     /// What `$NAME.MEMBER` stands for in a script. It is packed with the site.
     values: Value,
-    shift: i64,
+    clock: ShiftedClock,
     processes: BTreeMap<String, Child>,
     folder: tempfile::TempDir,
     _addresses: Sender<()>,
@@ -75,14 +76,11 @@ impl Site {
     }
 
     fn with(program: &Path, folder: tempfile::TempDir, _addresses: Sender<()>, values: Value, time: i64) -> Self {
-        let (program, shift) = (std::path::absolute(program).unwrap(), time - real_time());
-        let site = Self { program, printed: Vec::new(), values, shift, processes: BTreeMap::new(), folder, _addresses };
-        fs::create_dir(site.path("run")).unwrap();
-        fs::write(site.path("run/clock.c"), include_str!("clock.c")).unwrap();
-        succeed(
-            Command::new("cc").args(["-shared", "-fPIC", "clock.c", "-o", "clock.so"]).current_dir(site.path("run")),
-        );
-        site
+        let program = std::path::absolute(program).unwrap();
+        let run = folder.path().join("run");
+        fs::create_dir(&run).unwrap();
+        let clock = ShiftedClock::new(&run, time - real_time());
+        Self { program, printed: Vec::new(), values, clock, processes: BTreeMap::new(), folder, _addresses }
     }
 
     /// Stops all, and writes the files of the site.
@@ -99,7 +97,7 @@ impl Site {
     /// Stops all, and sets the clock to the next day.
     pub fn pass_a_day(&mut self) {
         self.stop_all();
-        self.shift += 24 * 3_600;
+        self.clock.seconds += 24 * 3_600;
     }
 
     fn stop_all(&mut self) {
@@ -112,11 +110,11 @@ impl Site {
 
     /// The time of the site, and how far it is from the real one, in seconds.
     pub fn time(&self) -> i64 {
-        real_time() + self.shift
+        real_time() + self.clock.seconds
     }
 
     pub fn shift(&self) -> i64 {
-        self.shift
+        self.clock.seconds
     }
 
     /// Replaces each `$NAME.MEMBER.MEMBER` with its value.
@@ -137,7 +135,10 @@ impl Site {
     /// - `until MEMBER=VALUE [@NODE] COMMAND`: repeats it until its JSON has this value.
     /// - `start NAME…`, `stop NAME…`: nodes, or `central`.
     /// - `spawn NAME COMMAND`, `kill NAME`: a command that runs beside the next lines.
-    /// - `write FILE TEXT`
+    /// - `retry [@NODE] COMMAND`: repeats it until it succeeds.
+    /// - `first COMMAND`: a command that does not end by itself. It is killed after its first line.
+    /// - `write FILE TEXT`: `\n` is a line break.
+    /// - `fetch DIRECTORY FILE`: waits for a daily backup in the directory, and copies it.
     /// - `carry ACCOUNT NAME`: an exchange with central, as the files `NAME.request` and `NAME.response`.
     /// - `readopt ACCOUNT`: central refuses a restored server, and the vendor does what the refusal says.
     pub fn play(&mut self, script: &str) {
@@ -154,7 +155,12 @@ impl Site {
                     let mut child = self.processes.remove(name).unwrap();
                     child.kill().and_then(|()| child.wait()).unwrap();
                 }
-                ["write", file, ..] => fs::write(self.path(file), line.splitn(3, ' ').last().unwrap()).unwrap(),
+                ["write", file, ..] => {
+                    fs::write(self.path(file), line.splitn(3, ' ').last().unwrap().replace("\\n", "\n")).unwrap();
+                }
+                ["fetch", directory, file] => self.fetch_backup(directory, file),
+                ["first", ref command @ ..] => self.first_line(command),
+                ["retry", ref command @ ..] => self.repeat(&command.join(" "), "success", |_, success| success),
                 ["readopt", account] => self.readopt(account),
                 ["carry", account, name] => self.play(&format!(
                     "sync export-request {name}.request --account {account}
@@ -198,27 +204,52 @@ impl Site {
         self.json(&format!("{} --yes", refusal.split('`').nth(1).unwrap().trim_start_matches("licraft ")));
     }
 
-    fn until(&mut self, wanted: &str, line: &str) {
-        let ((path, wanted), deadline) = (wanted.split_once('=').unwrap(), Instant::now() + PATIENCE);
+    fn fetch_backup(&self, directory: &str, to: &str) {
+        crate::wait::until("a daily backup", || {
+            let mut files = fs::read_dir(self.path(directory)).unwrap().map(|entry| entry.unwrap().path());
+            let backup = files.find(|file| file.extension().is_some_and(|extension| extension == "backup"));
+            backup.map(|backup| fs::copy(backup, self.path(to)).unwrap()).is_some()
+        });
+    }
+
+    fn first_line(&mut self, words: &[&str]) {
+        let file = self.path("run/first.json");
+        let mut command = self.runner(&self.program)();
+        command.args(["-o", "json"]).args(words).stdout(File::create(&file).unwrap());
+        self.processes.insert("first".into(), command.spawn().unwrap());
+        crate::wait::until("a line of output", || fs::read(&file).unwrap().contains(&b'\n'));
+        self.play("kill first");
+        let output = fs::read_to_string(&file).unwrap();
+        self.printed.push((words.join(" "), serde_json::from_str(output.lines().next().unwrap()).unwrap()));
+    }
+
+    fn until(&mut self, condition: &str, line: &str) {
+        let (path, wanted) = condition.split_once('=').unwrap();
+        self.repeat(line, condition, |value, _| member(value, path).is_some_and(|found| found == wanted));
+    }
+
+    /// `is_reached` gets the JSON of the command, and whether it has succeeded.
+    fn repeat(&mut self, line: &str, goal: &str, is_reached: impl Fn(&Value, bool) -> bool) {
+        let deadline = Instant::now() + PATIENCE;
         loop {
             let (value, failure) = self.attempt(line);
-            if member(&value, path).is_some_and(|found| found == wanted) {
+            if is_reached(&value, failure.is_none()) {
                 return;
             }
             // What it has printed on the way depends on timing.
             self.printed.pop();
-            assert!(Instant::now() < deadline, "`{line}` has no {path}={wanted}: {value} {failure:?}");
+            assert!(Instant::now() < deadline, "`{line}` has no {goal}: {value} {failure:?}");
             std::thread::sleep(Duration::from_millis(100));
         }
     }
 
     /// Makes commands for `program` in the folder and at the time of the site, also on another thread.
     pub fn runner(&self, program: &Path) -> impl Fn() -> Command + use<> {
-        let (program, folder, shift) = (program.to_owned(), self.path(""), self.shift.to_string());
+        let (program, folder, clock) = (program.to_owned(), self.path(""), self.clock.clone());
         move || {
             let mut command = Command::new(&program);
             command.current_dir(&folder).stdin(Stdio::null()).env_clear().env("LICRAFT_CENTRAL_DIR", "central");
-            command.env("LD_PRELOAD", folder.join("run/clock.so")).env("CLOCK_SHIFT", &shift);
+            command.envs(clock.environment());
             command
         }
     }
