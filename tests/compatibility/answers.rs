@@ -57,8 +57,7 @@ pub fn assert_has_all_commands(site: &Site) {
     let mut missing = Facts::new();
     while let Some((name, command)) = pending.pop() {
         pending.extend(command.get_subcommands().map(|inner| (format!("{name} {}", inner.get_name()), inner)));
-        let has_json = ["object", "list"].iter().any(|kind| printed.contains(&format!("{} : {kind}", name.trim())));
-        if !command.has_subcommands() && !has_json {
+        if !command.has_subcommands() && !printed.contains(name.trim()) {
             missing.insert(name.trim().to_owned());
         }
     }

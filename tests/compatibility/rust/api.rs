@@ -13,7 +13,7 @@ pub fn paths(workspace: &Workspace) -> BTreeMap<String, ItemPath> {
     let mut modules = vec![(String::new(), vec![ROOT.to_owned()])];
     while let Some((prefix, module)) = modules.pop() {
         for (name, definition) in workspace.exports(&module) {
-            if workspace.modules.contains_key(&definition) {
+            if workspace.is_public_module(&definition) {
                 modules.push((format!("{prefix}{name}::"), definition.clone()));
             }
             paths.insert(format!("{prefix}{name}"), definition);

@@ -55,7 +55,7 @@ fn the_upgrade_guide_lists_each_change_since_release_0_1() {
 fn only_generated_modules_are_exported_whole() {
     let workspace = Workspace::read(Path::new(""), &source);
     let mut whole = api::paths(&workspace);
-    whole.retain(|_, definition| definition[0] != ROOT && workspace.modules.contains_key(definition));
+    whole.retain(|_, definition| definition[0] != ROOT && workspace.is_public_module(definition));
     assert_eq!(Vec::from_iter(whole.keys()), ["proto::admin", "proto::calls", "proto::pairing", "raft::proto"]);
     for (path, module) in workspace.modules.iter().filter(|(path, _)| path[0] == ROOT) {
         assert!(!module.bindings.iter().any(|binding| binding.public && binding.name == "*"), "{path:?}");

@@ -145,6 +145,13 @@ impl Workspace {
         globbed
     }
 
+    /// A private module can have the name of an exported macro.
+    pub fn is_public_module(&self, path: &[String]) -> bool {
+        let (name, parent) = path.split_last().unwrap();
+        let declares = |parent: &Module| parent.bindings.iter().any(|binding| binding.public && binding.name == *name);
+        self.modules.contains_key(path) && self.modules.get(parent).is_none_or(declares)
+    }
+
     /// The item that is defined at `path`, unless a macro or a dependency defines it.
     pub fn item(&self, path: &[String]) -> Option<&Item> {
         let (name, module) = path.split_last()?;
