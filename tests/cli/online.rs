@@ -713,7 +713,8 @@ fn a_clock_in_doubt_is_shown_and_accepted_and_its_alert_is_cleared() {
     let past = json(&node, &["alert", "list", "--history"]);
     let kinds: Vec<&str> = past.as_array().unwrap().iter().map(|a| a["kind"].as_str().unwrap()).collect();
     assert_eq!(kinds, ["clock-skew", "account-pending"]);
-    assert!(past[0]["cleared"].is_string() && past[0]["clearedBy"] == "uid 0", "{past}");
+    let caller = format!("uid {}", rustix::process::geteuid().as_raw());
+    assert!(past[0]["cleared"].is_string() && past[0]["clearedBy"] == caller, "{past}");
     let found =
         |args: &[&str]| json(&node, &[&["alert", "list", "--history"], args].concat()).as_array().unwrap().len();
     assert_eq!(

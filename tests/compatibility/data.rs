@@ -37,7 +37,9 @@ pub fn shown(site: &mut Site, part: &str) -> Facts {
         };
         facts.extend(answers::values(&name.join(" "), &answer).into_iter().filter(is_data));
     }
-    facts
+    // Root made the pins, and they include the audit entry that a restore writes anew.
+    let caller = format!("\"uid {}\"", rustix::process::geteuid().as_raw());
+    facts.iter().map(|fact| fact.replace(&caller, "\"uid 0\"")).collect()
 }
 
 /// The state of a stopped data node. Opening a store writes to it, so this uses a copy.
