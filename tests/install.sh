@@ -15,7 +15,7 @@ missing_packages() {
     fi
     if [[ $1 == system || $1 == all ]]; then
         package+=([curl]=curl [dpkg-shlibdeps]=dpkg-dev [pgrep]=procps)
-        package+=([fusermount3]=fuse3 [ip]=iproute2 [nft]=nftables [strip]=binutils [setpriv]=util-linux
+        package+=([fusermount3]=fuse3 [ip]=iproute2 [/usr/sbin/nft]=nftables [strip]=binutils [setpriv]=util-linux
             [chromium]=chromium [chromedriver]=chromium-driver [certutil]=libnss3-tools [promtool]=prometheus
             [go]=golang-go [javac]=default-jdk-headless [strace]=strace [valgrind]=valgrind [/usr/sbin/slapd]=slapd
             [/usr/sbin/haproxy]=haproxy [/usr/sbin/dnsmasq]=dnsmasq-base
