@@ -86,7 +86,8 @@ async fn a_backup_is_saved_and_checked() {
     let whole = gui.verify(&cookie, PASSPHRASE, &file).await;
     assert_eq!(whole.status(), StatusCode::OK, "{}", whole.text());
     whole.says("The backup is valid From this server Server 5eed As of 2026-11-23 02:13 UTC");
-    whole.says("on primary-node, version 0.1.0 Missing data none: saved on the active node Accounts 1");
+    let version = env!("CARGO_PKG_VERSION");
+    whole.says(&format!("on primary-node, version {version} Missing data none: saved on the active node Accounts 1"));
     whole.says("Product instances 2 Licenses in use 34 Users 1");
     let mut changed = file.clone();
     changed[500] ^= 1;
