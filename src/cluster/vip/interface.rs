@@ -31,6 +31,9 @@ pub fn usable(wanted: Option<&str>, own: IpAddr, address: IpAddr, ours: bool) ->
     is_up(&link).map_err(|e| io::Error::other(format!("{e}; bring it up, or set another as `vip.interface`")))?;
     let all = kernel.addresses()?;
     in_a_subnet(&link, &all, address)?;
+    if !ours && all.iter().any(|a| a.address == address) {
+        return Err(io::Error::other(format!("{address} is an address of this host already; choose a free one")));
+    }
     let missing = missing_capabilities()?;
     if !missing.is_empty() {
         let what = format!("this process lacks {}", missing.join(" and "));
@@ -38,9 +41,6 @@ pub fn usable(wanted: Option<&str>, own: IpAddr, address: IpAddr, ours: bool) ->
     }
     if ours {
         return Ok(Usable { interface: link.name, taken_by: None });
-    }
-    if all.iter().any(|a| a.address == address) {
-        return Err(io::Error::other(format!("{address} is an address of this host already; choose a free one")));
     }
     let taken_by = probe::holder(&link, address)?.map(arp::text);
     Ok(Usable { interface: link.name, taken_by })
