@@ -208,10 +208,12 @@ impl Site {
             AdminPortClosed => host.block("tcp dport 7440"),
             RaftPortClosed => host.block("tcp dport 7441"),
             LargePacketsLost => {
+                // Afterwards, two nodes without a witness have no active one.
+                let active = self.cluster.active();
                 host.block("iifname eth1 meta length > 1300");
                 let [large, small] = ["\u{1f511}".repeat(500), String::new()];
                 for message in [large, small] {
-                    self.cluster.run_any(&self.cluster.active(), &["settings", "set", "message-of-the-day", &message]);
+                    self.cluster.run_any(&active, &["settings", "set", "message-of-the-day", &message]);
                 }
             }
             NoRoute => host.route_via(None),
