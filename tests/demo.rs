@@ -10,9 +10,15 @@ use testkit::ports::port;
 #[test]
 fn the_demo_continues_after_its_active_node_was_killed() {
     let dir = tempfile::tempdir().unwrap();
+    proves_the_failover(dir.path());
+    // The resumed demo has one more product than a new one.
+    proves_the_failover(dir.path());
+}
+
+fn proves_the_failover(dir: &std::path::Path) {
     let output = Command::new(env!("CARGO_BIN_EXE_licraft"))
         .args(["demo", "--non-interactive", "--port-base", &port(30).to_string(), "--dir"])
-        .arg(dir.path().join("demo"))
+        .arg(dir.join("demo"))
         .output()
         .unwrap();
     let said = String::from_utf8_lossy(&output.stdout);
@@ -21,7 +27,7 @@ fn the_demo_continues_after_its_active_node_was_killed() {
     for expected in ["took over", "registered during the outage", "switched back", "totals are exact"] {
         assert!(said.contains(expected), "the demo does not print {expected:?}:\n{said}");
     }
-    assert!(!testkit::wait::is_used(dir.path()).unwrap(), "processes run longer than the demo");
+    assert!(!testkit::wait::is_used(dir).unwrap(), "processes run longer than the demo");
 }
 
 /// The different values of a member in a list.

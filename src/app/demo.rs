@@ -7,6 +7,7 @@ mod plan;
 mod processes;
 mod scene;
 mod setup;
+mod totals;
 mod vendor;
 
 pub use processes::end_with_parent;
@@ -88,7 +89,7 @@ async fn play(start: Start, args: DemoArgs) -> Result<ExitCode> {
     let mut scene = if old { setup::resume(plan).await? } else { setup::build(plan, start).await? };
     if args.non_interactive {
         failover::prove(&mut scene).await?;
-        scene.end().await?;
+        scene.end()?;
         if fresh {
             std::fs::remove_dir_all(&scene.plan.dir).context("removing the demo's folder")?;
         }

@@ -2,22 +2,26 @@
 //! the node comes back, the roles are switched back, and no data is lost.
 
 use super::plan::{NODES, Node};
-use super::scene::{AT_START, PATIENCE, PRODUCTS, Scene, node, path};
+use super::scene::{PATIENCE, PRODUCTS, Product, Scene, node, path};
 use super::setup::done;
+use super::totals::Totals;
 use anyhow::{Context, Result, bail};
 use serde_json::Value;
 use std::time::{Duration, Instant};
-
-/// The number of products after one more has registered during the outage.
-const AFTER: usize = PRODUCTS.len();
 
 /// Runs all steps and checks each result.
 ///
 /// # Errors
 /// With the check that failed.
 pub async fn prove(scene: &mut Scene) -> Result<()> {
-    println!("\nKilling the active node:");
+    // A resumed demo may still be starting, and has the products and requests of its earlier runs.
+    let normal = |status: &Value| status["cluster"] == "normal";
+    scene.until(&NODES[0], &["ha", "status"], "a normal cluster", normal).await?;
+    scene.request(&PRODUCTS[0]).await?;
     let first = scene.active().await?;
+    let before = Totals::read(scene, node(&first)?).await?;
+
+    println!("\nKilling the active node:");
     let other = NODES.iter().find(|n| !n.witness && n.name != first).context("there is no other data node")?;
     let killed = Instant::now();
     scene.kill(&first).await?;
@@ -28,14 +32,12 @@ pub async fn prove(scene: &mut Scene) -> Result<()> {
         other.name,
         gap.as_millis()
     ));
-    scene.check_totals(other, AT_START).await?;
-    scene.bring_in(&PRODUCTS[AFTER - 1]).await?;
-    done(&format!("{} registered during the outage, through the same address", PRODUCTS[AFTER - 1].host));
+    before.check(scene, other).await?;
+    let after = add_product(scene, before).await?;
 
     scene.start(&first)?;
     let first = node(&first)?;
-    let back = |s: &Value| s["cluster"] == "normal";
-    scene.until(first, &["ha", "status"], "the node's return", back).await.context("after starting the dead node")?;
+    scene.until(first, &["ha", "status"], "the node's return", normal).await.context("after starting the dead node")?;
     done(&format!("{} came back as standby", first.name));
 
     let socket = path(scene.plan.socket(other));
@@ -45,11 +47,28 @@ pub async fn prove(scene: &mut Scene) -> Result<()> {
     done(&format!("switched back to {}: {gap_ms} ms without service", first.name));
 
     for asked in [first, other] {
-        scene.check_totals(asked, AFTER).await?;
+        after.check(scene, asked).await?;
     }
     doctor(scene, first).await?;
-    done("nothing was lost: five instances, the totals are exact, and all replicas have equal digests");
+    let count = after.instances;
+    done(&format!("nothing was lost: {count} instances, the totals are exact, and all replicas have equal digests"));
     Ok(())
+}
+
+/// Registers a product that no earlier run has used, and adds it to the totals.
+async fn add_product(scene: &Scene, totals: Totals) -> Result<Totals> {
+    let mut run = 0;
+    loop {
+        let host = format!("calls-{}", 3 + run);
+        let licenses = &[("BASIC", 1), ("ESSENTIAL", 2)];
+        let product = Product { number: 1000 * run + 5, host: &host, product_type: "Call Manager", licenses };
+        if !scene.agent_dir(&product).exists() {
+            scene.bring_in(&product).await?;
+            done(&format!("{host} registered during the outage, through the same address"));
+            return Ok(totals.with(&product));
+        }
+        run += 1;
+    }
 }
 
 /// Requests the licenses of the first product until they are granted again. Returns the time since `killed`.

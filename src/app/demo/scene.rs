@@ -2,7 +2,6 @@
 
 use super::plan::{NODES, Node, Plan};
 use super::processes::Program;
-use super::vendor::LICENSES;
 use anyhow::{Context, Result, bail};
 use node::supervisor::{has_ended, node_process};
 use rustix::process::{Pid, Signal, kill_process};
@@ -17,19 +16,17 @@ pub const CENTRAL: &str = "central";
 /// The timeout for each step of the demo. It is long enough for a slow machine and a debug build.
 pub const PATIENCE: Duration = Duration::from_secs(60);
 pub const ACCOUNT: &str = "TEST";
-/// So many of [`PRODUCTS`] run from the start.
-pub const AT_START: usize = 4;
 
 /// A product of the demo, and the licenses that it requests.
-pub struct Product {
+pub struct Product<'a> {
     /// The end of its serial number.
     pub number: u32,
-    pub host: &'static str,
+    pub host: &'a str,
     pub product_type: &'static str,
     pub licenses: &'static [(&'static str, u64)],
 }
 
-impl Product {
+impl Product<'_> {
     pub fn identity(&self) -> agent::Product {
         agent::Product {
             pid: "DEMO-SW".into(),
@@ -42,8 +39,8 @@ impl Product {
     }
 }
 
-/// The products of a typical site: two instances of a network management program, and three call managers.
-pub static PRODUCTS: [Product; 5] = [
+/// The products of a typical site: two instances of a network management program, and two call managers.
+pub static PRODUCTS: [Product; 4] = [
     Product {
         number: 1,
         host: "infra-1",
@@ -68,8 +65,6 @@ pub static PRODUCTS: [Product; 5] = [
         product_type: "Call Manager",
         licenses: &[("BASIC", 2), ("ENHANCED", 44), ("ESSENTIAL", 4)],
     },
-    // Registers only after the active node was killed.
-    Product { number: 5, host: "calls-3", product_type: "Call Manager", licenses: &[("BASIC", 1), ("ESSENTIAL", 2)] },
 ];
 
 /// The products of the second virtual account, which the bare demo does not have.
@@ -150,12 +145,12 @@ impl Scene {
     ///
     /// # Errors
     /// When one cannot be ended.
-    pub async fn end(&mut self) -> Result<()> {
+    pub fn end(&mut self) -> Result<()> {
         for (name, mut child) in std::mem::take(&mut self.processes) {
             let node = child.id().and_then(node_process);
-            child.kill().await.with_context(|| format!("ending {name}"))?;
-            while node.is_some_and(|pid| !has_ended(pid)) {
-                tokio::time::sleep(Duration::from_millis(5)).await;
+            child.start_kill().with_context(|| format!("ending {name}"))?;
+            while child.try_wait()?.is_none() || node.is_some_and(|pid| !has_ended(pid)) {
+                std::thread::sleep(Duration::from_millis(5));
             }
         }
         Ok(())
@@ -235,7 +230,7 @@ impl Scene {
     }
 
     #[must_use]
-    pub fn agent_dir(&self, product: &Product) -> PathBuf {
+    pub fn agent_dir(&self, product: &Product<'_>) -> PathBuf {
         self.plan.dir.join("products").join(product.host)
     }
 
@@ -243,7 +238,7 @@ impl Scene {
     ///
     /// # Errors
     /// When it is refused.
-    pub async fn bring_in(&self, product: &Product) -> Result<()> {
+    pub async fn bring_in(&self, product: &Product<'_>) -> Result<()> {
         let (agent::Product { pid, sn, .. }, url) = (product.identity(), self.plan.product_url());
         let device = ["--pid", &pid, "--sn", &sn, "--host-name", product.host, "--product-type", product.product_type];
         self.agent(product, &[&["register", "--url", &url, "--token", &self.token][..], &device].concat()).await?;
@@ -254,7 +249,7 @@ impl Scene {
     ///
     /// # Errors
     /// When it is refused.
-    pub async fn request(&self, product: &Product) -> Result<()> {
+    pub async fn request(&self, product: &Product<'_>) -> Result<()> {
         let licenses: Vec<String> = product.licenses.iter().map(|(tag, count)| format!("{tag}={count}")).collect();
         let mut request = vec!["request"];
         for license in &licenses {
@@ -263,41 +258,19 @@ impl Scene {
         self.agent(product, &request).await
     }
 
-    async fn agent(&self, product: &Product, args: &[&str]) -> Result<()> {
+    async fn agent(&self, product: &Product<'_>, args: &[&str]) -> Result<()> {
         let (dir, ca, root) = (path(self.agent_dir(product)), path(self.ca_file()), path(self.vendor_root()));
         let connection = ["--dir", &dir, "--ca", &ca, "--root", &root, "--timeout", "60"];
         self.program.run(&[&["agent"][..], args, &connection].concat()).await.map(drop)
     }
+}
 
-    /// Checks that the default virtual account uses exactly the licenses of the first `products` products.
-    ///
-    /// # Errors
-    /// With the totals that are wrong.
-    pub async fn check_totals(&self, node: &Node, products: usize) -> Result<()> {
-        let mut expected: BTreeMap<String, u64> = BTreeMap::new();
-        for product in &PRODUCTS[..products] {
-            for (tag, count) in product.licenses {
-                let (_, name, _) = LICENSES.iter().find(|e| e.0 == *tag).context("a license not in the catalog")?;
-                *expected.entry((*name).to_owned()).or_default() += count;
-            }
+/// After an error or Ctrl-C, the next demo must find the ports free too.
+impl Drop for Scene {
+    fn drop(&mut self) {
+        if let Err(error) = self.end() {
+            eprintln!("Warning: {error:#}");
         }
-        let list = |what| [what, "list", "--account", ACCOUNT, "--virtual-account", "Default"];
-        let listed = self.on(node, &list("license")).await?;
-        let rows = listed.as_array().context("`license list` did not print a list")?;
-        let found: BTreeMap<String, u64> = rows
-            .iter()
-            .filter_map(|row| Some((row["license"].as_str()?.to_owned(), row["inUse"].as_u64()?)))
-            .filter(|(_, in_use)| *in_use > 0)
-            .collect();
-        if found != expected {
-            bail!("the totals are wrong: expected {expected:?}, found {found:?}");
-        }
-        let instances = self.on(node, &list("instance")).await?;
-        let count = instances.as_array().map_or(0, Vec::len);
-        if count != products {
-            bail!("{products} product instances were registered, {count} are listed");
-        }
-        Ok(())
     }
 }
 

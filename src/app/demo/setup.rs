@@ -2,7 +2,8 @@
 
 use super::past::{self, BRANCH, DAYS};
 use super::plan::{NODES, Plan, VIP};
-use super::scene::{ACCOUNT, AT_BRANCH, AT_START, CENTRAL, PRODUCTS, Scene, path};
+use super::scene::{ACCOUNT, AT_BRANCH, CENTRAL, PRODUCTS, Scene, path};
+use super::totals::Totals;
 use super::vendor::{SMART_ACCOUNT, VIRTUAL_ACCOUNT, Vendor};
 use anyhow::{Context, Result};
 use central::admin::Caller;
@@ -40,7 +41,7 @@ pub async fn build(plan: Plan, start: Start) -> Result<Scene> {
     nodes(&mut scene, start).await.context("setting up the nodes")?;
     account(&mut scene, start).await.context("setting up the account")?;
     products(&scene, start).await.context("bringing in the products")?;
-    scene.check_totals(&NODES[0], AT_START).await?;
+    PRODUCTS.iter().fold(Totals::default(), Totals::with).check(&scene, &NODES[0]).await?;
     let kept = serde_json::json!({ "password": scene.password, "token": scene.token });
     write_private(&scene.plan.dir.join(DONE), kept.to_string().as_bytes())?;
     Ok(scene)
@@ -155,7 +156,7 @@ async fn register(scene: &Scene) -> Result<()> {
 }
 
 async fn products(scene: &Scene, start: Start) -> Result<()> {
-    for product in &PRODUCTS[..AT_START] {
+    for product in &PRODUCTS {
         match start {
             Start::Bare => scene.bring_in(product).await?,
             Start::WithPast => scene.request(product).await?,

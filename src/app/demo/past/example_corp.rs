@@ -4,7 +4,7 @@
 use super::server::{ADMINISTRATOR, Server, commit, create};
 use super::{DAYS, Past, grown};
 use crate::demo::plan::{NODES, Plan, VIP};
-use crate::demo::scene::{ACCOUNT, AT_BRANCH, AT_START, PRODUCTS, Product, Scene};
+use crate::demo::scene::{ACCOUNT, AT_BRANCH, PRODUCTS, Product, Scene};
 use crate::demo::vendor::SMART_ACCOUNT;
 use agent::{Core, LicenseCount};
 use anyhow::{Context, Result};
@@ -43,7 +43,7 @@ pub struct ExampleCorp {
     branch: VirtualAccountId,
     /// For the default virtual account, and for the branch.
     tokens: [String; 2],
-    products: Vec<(&'static Product, Core)>,
+    products: Vec<(&'static Product<'static>, Core)>,
     password: String,
     config: Config,
     identity: NodeIdentity,
@@ -91,8 +91,8 @@ impl ExampleCorp {
             commit(&*server.ledger, ADMINISTRATOR, Command::AcknowledgeAlert { key: alert.key.clone() }).await?;
         }
         if ago == DAYS {
-            for (n, product) in PRODUCTS[..AT_START].iter().chain(&AT_BRANCH).enumerate() {
-                let token = &self.tokens[usize::from(n >= AT_START)];
+            for (n, product) in PRODUCTS.iter().chain(&AT_BRANCH).enumerate() {
+                let token = &self.tokens[usize::from(n >= PRODUCTS.len())];
                 self.products.push((product, server.register(past, product.identity(), token).await?));
             }
         }
