@@ -12,9 +12,8 @@ use config::{Config, NodeRole};
 use ha::identity::NodeIdentity;
 use pki::tls::NodeTls;
 use raft::{CrashNotice, CrashNotifier, Pace, Replica};
-use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::io::Errno;
-use rustix::process::{Pid, PidfdFlags, Signal, getppid, kill_process, pidfd_open, set_parent_process_death_signal};
+use rustix::process::{Pid, Signal, getppid, kill_process, set_parent_process_death_signal};
 use serde::{Deserialize, Serialize};
 use std::net::IpAddr;
 use std::os::fd::{AsFd, OwnedFd};
@@ -272,13 +271,14 @@ pub fn supervised() -> bool {
 /// Whether a process has ended and released everything. It may still be a zombie.
 #[must_use]
 pub fn has_ended(pid: u32) -> bool {
-    let Some(pid) = i32::try_from(pid).ok().and_then(Pid::from_raw) else { return true };
-    // The state in /proc describes only its first thread. This descriptor is readable when the last thread has ended.
-    let process = match pidfd_open(pid, PidfdFlags::empty()) {
-        Ok(process) => process,
-        Err(error) => return error == Errno::SRCH,
-    };
-    poll(&mut [PollFd::new(&process, PollFlags::IN)], Some(&Timespec::default())).is_ok_and(|ready| ready == 1)
+    // Not `pidfd_open`, which needs Linux 5.3. The state describes only the first thread, so the others are counted.
+    match std::fs::read(format!("/proc/{pid}/status")) {
+        Ok(status) => {
+            let status = String::from_utf8_lossy(&status);
+            status.contains("\nState:\tZ") && status.contains("\nThreads:\t1\n")
+        }
+        Err(error) => matches!(Errno::from_io_error(&error), Some(Errno::NOENT | Errno::SRCH)),
+    }
 }
 
 /// The process of the node that `supervisor` has started, if it runs.
