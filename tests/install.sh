@@ -53,7 +53,8 @@ refuse() {
 
 consents() {
     local reply
-    [ -z "${CI:-}" ] || return 0
+    local ci=${CI:-false}
+    [[ ${ci,,} =~ ^(0|false|no|off)$ ]] || return 0
     printf 'Install them? [y/N] '
     read -r reply || echo
     [[ ${reply,,} == y || ${reply,,} == yes ]]

@@ -22,7 +22,8 @@ fn on_a_bare_machine(args: &[&str]) -> (Option<i32>, String) {
     }
     symlink(env!("CARGO"), programs.path().join("cargo")).unwrap();
     let mut command = Command::new("tests/run");
-    let output = command.args(args).env_clear().env("PATH", programs.path()).stdin(Stdio::null()).output().unwrap();
+    command.args(args).env_clear().env("PATH", programs.path()).env("CI", "false");
+    let output = command.stdin(Stdio::null()).output().unwrap();
     let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
     assert!(!text.contains("not found"), "it tried to run another program: {text}");
     (output.status.code(), text)
