@@ -20,6 +20,15 @@
     <maven.test.skip>true</maven.test.skip>
   </properties>
   <build>
+    <resources>
+      <resource>
+        <directory>../../..</directory>
+        <includes>
+          <include>LICENSE</include>
+        </includes>
+        <targetPath>META-INF</targetPath>
+      </resource>
+    </resources>
     <plugins>
       <plugin>
         <artifactId>maven-compiler-plugin</artifactId>
