@@ -101,3 +101,12 @@ fn gpg_rpm_and_debsig_verify_a_signed_release() {
     let _lock = release_lock();
     said(&mut command("tests/package/signing"));
 }
+
+#[test]
+#[ignore = "long: generates keys, and needs rpm and debsig-verify"]
+fn subkeys_and_old_keys_sign_verifiably_or_are_refused() {
+    testkit::need_program("rpmsign", "rpm");
+    testkit::need_program("gpg-agent", "gnupg");
+    testkit::need_program("debsig-verify", "debsig-verify");
+    said(&mut command("tests/package/keys"));
+}
