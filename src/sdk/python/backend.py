@@ -55,7 +55,7 @@ def compile_library() -> Path:
     if not shutil.which("cargo"):
         sys.exit("licraft-agent has a library in Rust, and cargo is missing: install Rust, or a wheel of a release")
     command = "cargo rustc --locked -p licraft-c --profile small --crate-type cdylib"
-    # For size, as in ../c/build.
+    # For size, as in ../c/flags.sh.
     small = {"AWS_LC_SYS_NO_JITTER_ENTROPY": "1"}
     if os.name == "posix":
         flags = "-fno-asynchronous-unwind-tables -DMY_ASSEMBLER_IS_TOO_OLD_FOR_AVX"
