@@ -115,7 +115,7 @@ fn the_high_availability_page_follows_the_cluster() {
     lab.signal(SECONDARY, Signal::STOP);
     page.until("Reconnecting…", RECONNECTING);
     own.open(&lab.own(PRIMARY, "/"));
-    own.until_says("No quorum Too few nodes answer each other, so no licenses are served.");
+    own.until_says("No quorum Too few nodes answer each other, so this node serves no licenses.");
     own.says("primary-node does not serve now");
     lab.signal(SECONDARY, Signal::CONT);
     lab.signal(WITNESS, Signal::CONT);
