@@ -10,7 +10,7 @@ use rand::{RngExt, SeedableRng};
 use std::path::Path;
 use std::sync::{Arc, Mutex};
 use testkit::disk::Disk;
-use testkit::mount::mount;
+use testkit::mount::{mount, unmount};
 
 fn number(name: &str, default: u64) -> u64 {
     std::env::var(name).ok().map_or(default, |value| value.parse().unwrap())
@@ -96,7 +96,7 @@ pub fn cut_power(start: Start, rounds: u64, seed: u64, lies: bool) -> Result<Pro
         let mut worker = start(&at.path().join("data"), random.random(), u64::MAX);
         let ended = listen(&mut worker, &mut promises);
         drop(worker);
-        session.umount_and_join().unwrap();
+        unmount(session, at.path());
         disk = std::mem::take(&mut *shared.lock().unwrap());
         let cut = disk.cut_at;
         let at_cut = disk.is_dead();
@@ -113,7 +113,7 @@ pub fn cut_power(start: Start, rounds: u64, seed: u64, lies: bool) -> Result<Pro
     let shared = Arc::new(Mutex::new(disk));
     let session = mount(&shared, at.path());
     let settled = settle(start, &at.path().join("data"), &mut promises);
-    session.umount_and_join().unwrap();
+    unmount(session, at.path());
     settled.map(|()| promises)
 }
 
@@ -165,7 +165,7 @@ fn a_full_disk_refuses_work_early_and_heals() {
 
     shared.lock().unwrap().capacity = 1 << 30;
     settle(NODE, &data, &mut promises).unwrap();
-    session.umount_and_join().unwrap();
+    unmount(session, at.path());
 }
 
 #[test]
@@ -188,5 +188,5 @@ fn an_io_error_is_fatal_and_a_restart_heals() {
         shared.lock().unwrap().fails = false;
         settle(NODE, &data, &mut promises).unwrap();
     }
-    session.umount_and_join().unwrap();
+    unmount(session, at.path());
 }

@@ -32,7 +32,8 @@ pub fn mount(disk: &Arc<Mutex<Disk>>, at: &Path) -> BackgroundSession {
 
 /// Unmounts a disk that this process has used. Threads of sled may have a file open for a moment longer.
 pub fn unmount(session: BackgroundSession, at: &Path) {
-    if session.umount_and_join().is_err() {
+    // Linux aborts a request that the session reads during the unmount, which has succeeded all the same.
+    if session.umount_and_join().is_err_and(|error| error.kind() != std::io::ErrorKind::ConnectionAborted) {
         let detached = std::process::Command::new("umount").arg("--lazy").arg(at).status().unwrap();
         assert!(detached.success(), "{} cannot be unmounted", at.display());
     }
