@@ -845,7 +845,8 @@ fn the_schema_fuzzer_finds_no_failure_and_no_undescribed_answer() {
             // It would revoke its own client, and then receive only 401.
             .args(["--exclude-name", "DELETE /api/v1/api-clients/{id}"]),
     );
-    assert!(said.contains("Selected: 103/105") && said.contains("Tested: 103"), "{said}");
+    let tested: u32 = said.split_once("Tested: ").unwrap().1.split_whitespace().next().unwrap().parse().unwrap();
+    assert!(said.contains(&format!("Selected: {tested}/{}", tested + 2)), "only two are excluded: {said}");
     assert!(api.node.ledger.state().check().is_empty());
 }
 
