@@ -45,12 +45,12 @@ pub mod backup {
 /// The administration service.
 pub mod calls {
     pub use ::calls::{
-        ACTOR_KEY, Build, Called, Caller, ClusterControl, ClusterState, ClusterStatus, Daemon, Deploy, Expected,
-        FailedAction, FailoverTiming, Forwarder, Heartbeat, Imported, Initialize, NodeDigest, NodeRole, NodeState,
-        NodeStatus, Parts, Peer, Permit, Preflight, Progress, REPORT_PERIODS, REQUEST_ID_KEY, ROLE_KEY, Replication,
-        Route, Service, SyncControl, Told, Upgrade, View, VipStatus, a_stop_of, api_client_message, asked_for,
-        backup_data, backup_name, client_certificate, event_message, manifest_message, on_behalf, policy,
-        refused_recipients, user_message, virtual_account_message,
+        ACTOR_KEY, Advice, AdvisedStatus, Build, Called, Caller, ClusterControl, ClusterState, ClusterStatus, Daemon,
+        Deploy, Expected, FailedAction, FailoverTiming, Forwarder, Heartbeat, Imported, Initialize, NodeDigest,
+        NodeRole, NodeState, NodeStatus, Parts, Peer, Permit, Preflight, Progress, REPORT_PERIODS, REQUEST_ID_KEY,
+        ROLE_KEY, Remedy, Replication, Route, Service, SyncControl, Told, Upgrade, View, VipStatus, a_stop_of,
+        api_client_message, asked_for, backup_data, backup_name, client_certificate, event_message, manifest_message,
+        on_behalf, policy, refused_recipients, user_message, virtual_account_message,
     };
 
     pub mod settings {

@@ -5,13 +5,14 @@ use super::{boot, promote, restart, retired, set_up};
 use async_trait::async_trait;
 use backup::Backup;
 use calls::{
-    ClusterControl, ClusterStatus, Deploy, Imported, Initialize, NodeDigest, Preflight, Progress, SyncControl,
+    AdvisedStatus, ClusterControl, ClusterStatus, Deploy, Imported, Initialize, NodeDigest, Preflight, Progress,
+    SyncControl,
 };
 use ha::commands::internal;
 use ha::status::Mode;
 use ha::{
-    certify, deploy, digests, drill, invite, leave, moved, outside, overview, preflight, restore, sealing, set_aside,
-    status, switchover, upgrade,
+    advice, certify, deploy, digests, drill, invite, leave, moved, outside, overview, preflight, restore, sealing,
+    set_aside, status, switchover, upgrade,
 };
 use license::{AccountId, Digest32};
 use net::AdminError;
@@ -24,7 +25,11 @@ use upstream::Asked;
 #[async_trait]
 impl ClusterControl for Node {
     async fn status(&self) -> ClusterStatus {
-        let mut status = status::derive(&match self.member() {
+        self.advised_status().await.status
+    }
+
+    async fn advised_status(&self) -> AdvisedStatus {
+        let facts = match self.member() {
             Some(member) => overview::of_member(&member, self.process.host.load().resources),
             None => {
                 let halted = self.halted().or_else(|| retired::why(self));
@@ -32,7 +37,8 @@ impl ClusterControl for Node {
                 let mode = if self.is_starting() { Mode::Starting } else { self.idle_mode() };
                 overview::of_idle(mode, &self.config(), &self.state(), halted, older)
             }
-        });
+        };
+        let mut status = status::derive(&facts);
         if let Some(member) = self.member() {
             upgrade::describe(&member.replica, &mut status);
         }
@@ -40,7 +46,8 @@ impl ClusterControl for Node {
             let first = if self.uninitialised().is_ok() { "This node has no data yet." } else { &status.verdict };
             status.verdict = format!("{first} {waits}");
         }
-        status
+        let advice = advice::advise(&facts, status.cluster);
+        AdvisedStatus::new(status, advice)
     }
 
     async fn initialize(&self, request: Initialize) -> Result<InitializeReply, AdminError> {

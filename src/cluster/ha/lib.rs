@@ -1,6 +1,7 @@
 //! How the cluster stays up: the judge, membership, epochs, keys and pairing. `node` decides when each part runs. A
 //! task gets the few things that it needs, and an operation gets the [`member::LocalMember`].
 
+pub mod advice;
 pub mod alerts;
 pub mod certify;
 pub mod commands;

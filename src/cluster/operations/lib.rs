@@ -1,11 +1,13 @@
 //! What the server may ask of the cluster: its operations and its status. `node` implements them, so the services for
 //! administration depend on no replication.
 
+mod advice;
 mod status;
 mod timing;
 mod upgrade;
 mod wire;
 
+pub use advice::{Advice, AdvisedStatus, Remedy};
 pub use status::*;
 pub use timing::FailoverTiming;
 pub use upgrade::Upgrade;
@@ -62,6 +64,11 @@ fn not_built() -> AdminError {
 pub trait ClusterControl: Send + Sync + 'static {
     /// Always works, also without a quorum, and on a stopped, retired or uninitialised node.
     async fn status(&self) -> ClusterStatus;
+
+    /// The status, and the next steps for an administrator.
+    async fn advised_status(&self) -> AdvisedStatus {
+        AdvisedStatus::new(self.status().await, Vec::new())
+    }
 
     /// Makes an uninitialised node a stand-alone server, with a sealing key, an identity and the first administrator.
     async fn initialize(&self, request: Initialize) -> Result<InitializeReply, AdminError>;

@@ -37,6 +37,7 @@ impl From<ClusterStatus> for pb::ClusterStatus {
             daemons: s.daemons,
             upgrade: s.upgrade.map(Into::into),
             changing_since_ms: some_ms(s.changing_since),
+            advice: Vec::new(),
             conflict: s.conflict,
         }
     }

@@ -7,7 +7,7 @@ use super::{Answer, Api, App};
 use axum::Router;
 use axum::response::Response;
 use axum::routing::{get, post};
-use calls::{ClusterStatus, backup_data, backup_name};
+use calls::{AdvisedStatus, backup_data, backup_name};
 use net::Problem;
 use proto::admin::{SaveBackupRequest, StatusRequest};
 use proto::calls::{Cluster, Doctor};
@@ -54,7 +54,7 @@ pub fn describe(document: &mut Value) {
     status["example"] = json!({
         "cluster": "normal", "this_node": "primary-node", "version": env!("CARGO_PKG_VERSION"), "epoch": 1,
         "vip": { "addresses": ["10.0.0.12"], "holder": "primary-node" }, "names": [], "heartbeat": "connected",
-        "failure_tolerance": 1, "verdict": "Cluster is normal.", "failed_actions": [], "upgrade": null,
+        "failure_tolerance": 1, "verdict": "Cluster is normal.", "failed_actions": [], "upgrade": null, "advice": [],
         "nodes": [{
             "name": "primary-node", "public_address": "10.0.0.5", "cluster_address": "10.0.0.5:7441",
             "role": "active", "replication": "master", "state": "online", "version": env!("CARGO_PKG_VERSION"),
@@ -64,7 +64,7 @@ pub fn describe(document: &mut Value) {
     });
 }
 
-async fn cluster(app: Api, client: Client) -> Answer<ClusterStatus> {
+async fn cluster(app: Api, client: Client) -> Answer<AdvisedStatus> {
     let asked = app.request(&client, StatusRequest {});
     Ok(axum::Json(Cluster::status(&app.context.service, asked).await?.into()))
 }

@@ -4,7 +4,7 @@ use super::super::Context;
 use super::super::error::{CLUSTER_FORBIDS, CliError};
 use super::super::output::{Format, Row, cell, print_json, print_list, put, text_or_none};
 use super::render::{render_status, render_unreachable};
-use calls::{ClusterState, ClusterStatus, NodeStatus};
+use calls::{AdvisedStatus, ClusterState, NodeStatus};
 use proto::admin::StatusRequest;
 use proto::admin::cluster_client::ClusterClient;
 use std::process::ExitCode;
@@ -27,10 +27,11 @@ pub async fn run(context: &Context) -> Result<ExitCode, CliError> {
         client => client?,
     };
     let reply = client.direct(StatusRequest {}, |c, r| async move { ClusterClient::new(c).status(r).await }).await?;
-    let status = ClusterStatus::from(reply);
+    let advised = AdvisedStatus::from(reply);
+    let status = &advised.status;
     match context.format {
-        Format::Table => put(&render_status(&status)),
-        Format::Json => print_json(&status),
+        Format::Table => put(&render_status(status)),
+        Format::Json => print_json(&advised),
         Format::Plain => print_list(Format::Plain, "nodes", &status.nodes.iter().map(row).collect::<Vec<_>>()),
     }
     Ok(match status.cluster {

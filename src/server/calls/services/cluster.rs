@@ -16,8 +16,8 @@ const MAX_REACH: usize = 4;
 
 impl proto::calls::Cluster for Service {
     async fn status(&self, request: Request<StatusRequest>) -> Result<ClusterStatus, AdminError> {
-        Caller::behind(&request)?.permit(Action::Look, Place::Server, &self.state())?;
-        Ok(self.cluster_status().await.into())
+        let permit = Caller::behind(&request)?.permit(Action::Look, Place::Server, &self.state())?;
+        Ok(self.cluster(&permit).advised_status().await.into())
     }
 
     async fn initialize(&self, request: Request<InitializeRequest>) -> Result<InitializeReply, AdminError> {
