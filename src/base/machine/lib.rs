@@ -2,12 +2,14 @@
 
 mod clock;
 mod host;
+mod limits;
 mod program;
 mod urgent;
 mod zones;
 
 pub use clock::{Clock, date, now, parse_date, rfc3339, seconds, since_boot, wall_clock};
 pub use host::{Host, Interface, Load, Resources};
+pub use limits::limit;
 pub use program::{Installed, Program, release};
 pub use urgent::make_urgent;
 pub use zones::{time_zone, time_zones};

@@ -273,7 +273,7 @@ async fn start_replica(
     host.change_program(|program| program.upgraded = upgraded);
     let transport = Transport::Grpc { listener, tls, local: Some(config.raft.listen.ip()) };
     let parts = StoreParts::new(log, machine, store.clone());
-    Ok((store, Replica::start_apart(options, parts, transport).await.context("starting the replica")?))
+    Ok((store, raft::start_with_store(options, parts, transport).await.context("starting the replica")?))
 }
 
 #[cfg(test)]

@@ -59,7 +59,7 @@ pub use peers::{PeerView, Peers, REPORT_FRESH};
 pub use probing::{MAX_NEIGHBOURS, Outcome, Probe, Probing, Target};
 pub use proposer::{MAX_BATCH, MAX_IN_FLIGHT, MAX_WAITING, PROPOSE_TIMEOUT, Proposer, ProposerStats, StateSource};
 pub use removal::Removal;
-pub use replica::Replica;
+pub use replica::{Replica, start_with_store};
 pub use role::{Role, RoleState};
 pub use source::SnapshotSource;
 pub use status::{LogPosition, PeerStatus, ReplicaStatus};

@@ -62,6 +62,15 @@ pub struct Replica {
     _thread: Option<RaftThread>,
 }
 
+/// [`Replica::start_apart`] with the real store. This is not generic, so that openraft is compiled in this crate.
+pub fn start_with_store(
+    options: ReplicaOptions,
+    store: StoreParts<store::LogStore, store::Machine>,
+    transport: Transport,
+) -> future::BoxFuture<'static, Result<Arc<Replica>, ReplicaError>> {
+    Box::pin(Replica::start_apart(options, store, transport))
+}
+
 impl Replica {
     /// As [`Self::start`], but on its own thread, which ends with the replica.
     ///

@@ -52,8 +52,8 @@ impl Default for StoreOptions {
     fn default() -> Self {
         Self {
             auth: None,
-            segment_bytes: SEGMENT_BYTES,
-            log_cache_bytes: CACHE_BYTES,
+            segment_bytes: machine::limit(SEGMENT_BYTES, 32 << 10),
+            log_cache_bytes: machine::limit(CACHE_BYTES, 1 << 10),
             // A longer interval combines more changes. At full load, the number of commands decides.
             image_interval: Duration::from_secs(5),
             // The replay takes less than a second.

@@ -1,0 +1,231 @@
+//! A run is a series of episodes. Each begins with a normal cluster, and the operator must make it normal again.
+
+use crate::faults::{Fault, PARTITION, impair, routes};
+use crate::node::{Node, Outage};
+use crate::operator::Operator;
+use crate::products::Products;
+use crate::world::{PRIVATE_NETWORK, SECOND, World, control, note, spawn};
+use crate::{Options, history, setup};
+use anyhow::{Context, Result};
+use clap::ValueEnum;
+use futures::future::try_join_all;
+use simulator::protocol::Control;
+use std::path::Path;
+use std::time::{Duration, Instant};
+use tokio::time::sleep;
+
+/// For a failover without an operator, with the slowest timing that the simulation sets.
+const FAILOVER_LIMIT: Duration = Duration::from_secs(20);
+/// How long the status may take to notice a fault.
+const DETECTION: Duration = Duration::from_secs(10);
+
+#[derive(Clone, Copy, Debug, ValueEnum)]
+pub enum Episode {
+    /// Overlapping faults and commands; then some nodes stay dead
+    Storm,
+    /// A lasting fault; if the status then tolerates a failure, a node fails
+    Tolerance,
+    /// SIGTERM to all nodes; of three, any two must serve again
+    Shutdown,
+    /// The nodes stop one by one, and the last one is lost
+    LastNodeLost,
+    /// A switchover whose messages are delayed
+    SlowSwitchover,
+    /// A node restarts from an older copy of its disk
+    RevertedDisk,
+    /// A node that is only cut off is promoted
+    SplitBrain,
+    /// All disks are lost, and a backup is restored
+    Restore,
+}
+
+pub async fn run(options: &Options) -> Result<()> {
+    let world = setup::start_nodes(options)?;
+    let mut faults = world.shuffled(Fault::value_variants().iter().copied());
+    faults.truncate(world.pick(2..=10));
+    let token = setup::deploy(world).await?;
+    Operator::new(world).restore_cluster().await?;
+    let products = Products::start(world, &token).await?;
+    world.data_nodes().for_each(|node| spawn(history::administer(world, node)));
+    for _ in 0..options.episodes {
+        let any = if world.chance(0.5) { Episode::Storm } else { *world.pick(Episode::value_variants()) };
+        let episode = options.episode.unwrap_or(any);
+        note(format!("episode {episode:?}"));
+        sleep(world.millis(1, 2_000)).await;
+        match episode {
+            Episode::Storm => storm(world, &faults).await?,
+            Episode::Tolerance => tolerance(world).await?,
+            Episode::Shutdown => shutdown(world).await?,
+            Episode::LastNodeLost => last_node_lost(world).await?,
+            Episode::SlowSwitchover => slow_switchover(world).await?,
+            Episode::RevertedDisk => reverted_disk(world).await?,
+            Episode::SplitBrain => split_brain(world).await,
+            Episode::Restore => restore(world).await?,
+        }
+        Operator::new(world).restore_cluster().await?;
+    }
+    let since = Instant::now();
+    world
+        .eventually("each product gets its license", 180 * SECOND, async || Ok(products.all_granted_since(since)))
+        .await
+}
+
+async fn storm(world: &World, faults: &[Fault]) -> Result<()> {
+    let mut start = Duration::ZERO;
+    let mut injections = Vec::new();
+    while start < 20 * SECOND {
+        let fault = *world.pick(faults);
+        let duration = world.millis(100, 15_000);
+        injections.push(async move {
+            sleep(start).await;
+            fault.inject(world, duration).await
+        });
+        start += world.millis(10, 8_000);
+    }
+    try_join_all(injections).await?;
+    let survivor = world.pick(world.data_nodes().filter(|node| !node.discarded.get()));
+    recover_without(world, world.others(survivor).filter(|_| world.chance(0.35)).map(Node::power_off).collect()).await
+}
+
+/// Restores the service while these nodes are dead. They then come back, with or without their disks.
+async fn recover_without(world: &World, dead: Vec<Outage<'_>>) -> Result<()> {
+    let mut operator = Operator::new(world);
+    operator.restore_service().await?;
+    if dead.is_empty() {
+        return fail_if_tolerated(world).await;
+    }
+    sleep(world.millis(100, 10_000)).await;
+    for Outage(node) in &dead {
+        if world.chance(0.4) {
+            node.lose_disk()?;
+        } else if operator.accepted_data_loss {
+            world.history.allow_split_brain();
+        }
+    }
+    Ok(())
+}
+
+async fn fail_if_tolerated(world: &World) -> Result<()> {
+    let Some((active, status)) = world.active().await.filter(|(_, status)| status.failure_tolerance > 0) else {
+        return Ok(());
+    };
+    note(format!("status of {active}: {}", status.verdict));
+    let victim = world.pick(world.nodes.iter().chain([active]));
+    let _outage = if world.chance(0.5) { victim.crash() } else { victim.power_off() };
+    world.eventually("the failure is tolerated", FAILOVER_LIMIT, async || Ok(world.serves().await)).await
+}
+
+async fn tolerance(world: &World) -> Result<()> {
+    use Fault::{ClockDrift, ClockJump, Crash, Freeze, FullDisk, Partition, PublicOutage, SlowDisk};
+    let fault = world.pick([ClockDrift, ClockJump, Crash, Freeze, FullDisk, Partition, PublicOutage, SlowDisk]);
+    let failure = async {
+        sleep(DETECTION).await;
+        fail_if_tolerated(world).await
+    };
+    tokio::try_join!(fault.inject(world, DETECTION + FAILOVER_LIMIT + 5 * SECOND), failure).map(drop)
+}
+
+async fn shutdown(world: &World) -> Result<()> {
+    let stops = world.shuffled(&world.nodes).into_iter().map(async |node| {
+        sleep(world.millis(1, 10_000)).await;
+        node.terminate().await
+    });
+    let mut outages = try_join_all(stops).await?;
+    outages.drain(..2);
+    world.eventually("two nodes serve after a shutdown", FAILOVER_LIMIT, async || Ok(world.serves().await)).await
+}
+
+async fn last_node_lost(world: &World) -> Result<()> {
+    let (last, _) = world.active().await.context("no node is active")?;
+    let mut outages = Vec::new();
+    for node in world.shuffled(world.others(last)) {
+        if world.chance(0.5) {
+            outages.push(node.terminate().await?);
+        } else {
+            node.attempt("ha stop --yes").await;
+        }
+        sleep(world.millis(100, 5_000)).await;
+    }
+    let dead = last.terminate().await?;
+    drop(outages);
+    recover_without(world, vec![dead]).await
+}
+
+/// The successor stalls somewhere in its election, and continues when another node may lead.
+async fn slow_switchover(world: &World) -> Result<()> {
+    let (active, _) = world.active().await.context("no node is active")?;
+    let successor = world.pick(world.others(active).filter(|node| !node.is_witness()));
+    let command = format!("ha switchover --yes --to {successor}");
+    let stall = async {
+        sleep(world.millis(3, 20)).await;
+        let duration = world.millis(500, 4_000);
+        note(format!("{successor} is frozen for {duration:?}"));
+        control(Control::Freeze(successor.host, true));
+        sleep(duration).await;
+        control(Control::Freeze(successor.host, false));
+        let leader = world.pick(world.others(successor));
+        impair(
+            &routes(PRIVATE_NETWORK, leader.host, world.others(leader).map(|node| node.host)),
+            PARTITION,
+            2 * SECOND,
+        )
+        .await;
+    };
+    tokio::join!(active.attempt(&command), stall);
+    Ok(())
+}
+
+/// No other node fails meanwhile: until this one has caught up, its vote could elect a leader that lacks entries.
+async fn reverted_disk(world: &World) -> Result<()> {
+    let node = world.pick(&world.nodes);
+    let copy = Path::new("disk-copy");
+    copy_directory(&node.data_directory(), copy)?;
+    sleep(world.millis(500, 20_000)).await;
+    let _outage = node.power_off();
+    note(format!("revert the disk of {node}"));
+    std::fs::remove_dir_all(node.data_directory())?;
+    std::fs::rename(copy, node.data_directory())?;
+    sleep(world.millis(10, 5_000)).await;
+    Ok(())
+}
+
+/// No other thread runs meanwhile, so this is a point-in-time snapshot.
+fn copy_directory(from: &Path, to: &Path) -> Result<()> {
+    std::fs::create_dir(to)?;
+    for entry in from.read_dir()? {
+        let entry = entry?;
+        if entry.file_type()?.is_dir() {
+            copy_directory(&entry.path(), &to.join(entry.file_name()))?;
+        } else {
+            std::fs::copy(entry.path(), to.join(entry.file_name()))?;
+        }
+    }
+    Ok(())
+}
+
+async fn split_brain(world: &World) {
+    let node = world.pick(world.data_nodes());
+    let routes = routes(PRIVATE_NETWORK, node.host, world.others(node).map(|other| other.host));
+    world.history.allow_split_brain();
+    let promotions = async {
+        sleep(3 * SECOND).await;
+        for promoted in world.data_nodes().filter(|other| other.host == node.host || world.chance(0.5)) {
+            promoted.attempt("ha promote --accept-data-loss --yes").await;
+        }
+    };
+    tokio::join!(impair(&routes, PARTITION, world.millis(3_000, 15_000)), promotions);
+}
+
+async fn restore(world: &World) -> Result<()> {
+    let (active, _) = world.active().await.context("no node is active")?;
+    let saved = world.history.durable();
+    std::fs::write("passphrase", "a passphrase for a simulated backup")?;
+    active.run("backup save backup --passphrase-file passphrase").await?;
+    sleep(world.millis(100, 10_000)).await;
+    world.nodes.iter().try_for_each(|node| node.lose_disk().map(drop))?;
+    world.history.accept_data_loss(saved);
+    let node = world.pick(world.data_nodes());
+    world.eventually("a new machine runs", FAILOVER_LIMIT, async || Ok(node.status().await.is_some())).await?;
+    node.run("backup restore backup --passphrase-file passphrase --yes").await?;
+    Ok(std::fs::remove_file("backup")?)
+}

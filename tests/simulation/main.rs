@@ -1,0 +1,70 @@
+//! Runs real `licraft` processes in the simulator; see `docs/simulation.md`.
+//!
+//! This binary has two roles. Outside the simulator it is the `runner`, which starts it again inside as the scenario.
+
+mod episodes;
+mod faults;
+mod history;
+mod node;
+mod operator;
+mod products;
+mod runner;
+mod setup;
+mod world;
+
+use clap::{Parser, ValueEnum};
+use std::path::PathBuf;
+use std::process::ExitCode;
+
+/// Simulate a cluster under random faults. A seed repeats its run exactly, with the same binary.
+#[derive(Clone, Parser)]
+struct Options {
+    /// The first seed
+    seed: u64,
+    /// The number of seeds
+    #[arg(long, default_value_t = 1)]
+    seeds: u64,
+    /// The number of episodes for each seed
+    #[arg(long, default_value_t = 3)]
+    episodes: u32,
+    /// Run only this kind of episode
+    #[arg(long)]
+    episode: Option<episodes::Episode>,
+    /// Use only this topology
+    #[arg(long)]
+    topology: Option<setup::Topology>,
+    /// Run each seed twice, and fail if its trace or its thread schedule differs
+    #[arg(long)]
+    twice: bool,
+    /// Print the whole trace, with the logs of the nodes. LICRAFT_LOG sets their level
+    #[arg(long)]
+    trace: bool,
+    /// The binary under test. Default: the one beside this program
+    #[arg(long)]
+    binary: Option<PathBuf>,
+}
+
+impl Options {
+    /// The arguments that replay one seed.
+    fn arguments(&self, seed: u64) -> Vec<String> {
+        let mut arguments = vec![seed.to_string(), format!("--episodes={}", self.episodes)];
+        let episode = self.episode.and_then(|episode| episode.to_possible_value());
+        let topology = self.topology.and_then(|topology| topology.to_possible_value());
+        arguments.extend(episode.map(|value| format!("--episode={}", value.get_name())));
+        arguments.extend(topology.map(|value| format!("--topology={}", value.get_name())));
+        arguments
+    }
+}
+
+fn main() -> anyhow::Result<ExitCode> {
+    let options = Options::parse();
+    if std::env::var_os(simulator::protocol::HOST_VARIABLE).is_none() {
+        return runner::run(&options);
+    }
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    tokio::task::LocalSet::new().block_on(&runtime, async {
+        world::or_fail(episodes::run(&options).await);
+        // The simulator ends all other processes.
+        std::process::exit(0)
+    })
+}

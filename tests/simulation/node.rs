@@ -1,0 +1,178 @@
+//! One machine of the cluster: its files, its service manager, and its admin socket.
+
+use crate::world::{LOG_MARK, PRIVATE_NETWORK, PUBLIC_NETWORK, SECOND, command, control, licraft, note};
+use anyhow::{Context, Result, ensure};
+use proto::admin::cluster_client::ClusterClient;
+use proto::admin::{ClusterStatus, StatusRequest};
+use rustix::process::{Pid, Signal, kill_process};
+use simulator::protocol::{Control, HOST_VARIABLE, HostId};
+use std::cell::Cell;
+use std::os::unix::process::ExitStatusExt;
+use std::path::PathBuf;
+use std::process::Stdio;
+use std::time::Duration;
+use tokio::io::{AsyncBufReadExt, BufReader};
+use tokio::sync::watch;
+use tokio::time::{sleep, timeout};
+use tonic::transport::Channel;
+
+pub const WITNESS: &str = "witness";
+/// Log lines that no fault excuses.
+const ALARMS: [&str; 3] = ["the replicas differ", "most nodes have a different state", "ignored a log entry"];
+/// Longer than a freeze, and the timeouts of an orderly stop after it.
+const STOP_TIMEOUT: Duration = Duration::from_secs(90);
+
+pub struct Node {
+    pub name: &'static str,
+    pub host: HostId,
+    pub admin: Channel,
+    /// The number of [`Outage`]s.
+    outages: watch::Sender<u32>,
+    pid: watch::Sender<Option<Pid>>,
+    pub disk_full: Cell<bool>,
+    /// Whether the disk has been full since the process started, so that it may exit with an error.
+    pub may_fail: Cell<bool>,
+    /// Whether it has lost its disk or may have been removed, since the cluster was last normal.
+    pub discarded: Cell<bool>,
+}
+
+/// Keeps the service manager from starting the node until this is dropped.
+pub struct Outage<'a>(pub &'a Node);
+
+impl Drop for Outage<'_> {
+    fn drop(&mut self) {
+        self.0.outages.send_modify(|count| *count -= 1);
+    }
+}
+
+impl std::fmt::Display for Node {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(self.name)
+    }
+}
+
+impl Node {
+    pub fn new(name: &'static str, host: HostId) -> Result<Self> {
+        let role = if name == WITNESS { "witness" } else { "data" };
+        let public = format!("10.{PUBLIC_NETWORK}.0.{host}");
+        let configuration = format!(
+            "name = '{name}'
+             role = '{role}'
+             address = '{public}'
+             data_dir = '/proc/self/cwd/{name}'
+             admin.socket = '/proc/self/cwd/{name}.sock'
+             raft.listen = '10.{PRIVATE_NETWORK}.0.{host}:7441'
+             metrics.listen = '{public}:9440'
+             vip.driver = 'bind'"
+        );
+        std::fs::write(format!("{name}.toml"), configuration)?;
+        std::fs::create_dir(name)?;
+        Ok(Self {
+            name,
+            host,
+            admin: net::socket_channel(format!("{name}.sock").into()),
+            outages: watch::Sender::default(),
+            pid: watch::Sender::default(),
+            disk_full: Cell::default(),
+            may_fail: Cell::default(),
+            discarded: Cell::default(),
+        })
+    }
+
+    pub fn is_witness(&self) -> bool {
+        self.name == WITNESS
+    }
+
+    pub fn is_down(&self) -> bool {
+        *self.outages.borrow() > 0
+    }
+
+    pub fn data_directory(&self) -> PathBuf {
+        self.name.into()
+    }
+
+    /// The service manager. It fails if the node panics, or exits without a cause.
+    pub async fn keep_running(&self, environment: Vec<(&str, &str)>) -> Result<()> {
+        loop {
+            self.outages.subscribe().wait_for(|count| *count == 0).await?;
+            note(format!("start {self}"));
+            self.may_fail.set(self.disk_full.get());
+            let mut command = command(&format!("node --config {self}.toml"));
+            command.env(HOST_VARIABLE, self.host.to_string()).envs(environment.clone()).stderr(Stdio::piped());
+            let mut child = command.spawn()?;
+            self.pid.send_replace(child.id().and_then(|id| Pid::from_raw(id.cast_signed())));
+            let mut log = BufReader::new(child.stderr.take().context("no log")?).lines();
+            while let Some(line) = log.next_line().await? {
+                let message = line.split_once("Z ").map_or(&*line, |(_time, message)| message.trim_start());
+                note(format!("{self}{LOG_MARK}{message}"));
+                ensure!(!ALARMS.iter().any(|alarm| message.contains(alarm)), "{self}: {message}");
+                if let Some((_, place)) = message.split_once("panicked at") {
+                    anyhow::bail!("{self} panicked at{place} {}", log.next_line().await?.unwrap_or_default());
+                }
+            }
+            let status = child.wait().await?;
+            self.pid.send_replace(None);
+            let signalled = [libc::SIGKILL, libc::SIGTERM]
+                .into_iter()
+                .any(|signal| status.signal() == Some(signal) || status.code() == Some(128 + signal));
+            if !signalled && !status.success() {
+                ensure!(self.may_fail.get(), "{self} ended with {status}");
+                sleep(2 * SECOND).await;
+            }
+        }
+    }
+
+    fn outage(&self, cause: &str) -> Outage<'_> {
+        note(format!("{cause} {self}"));
+        self.outages.send_modify(|count| *count += 1);
+        Outage(self)
+    }
+
+    /// Kills the node's process, but not its supervisor.
+    pub fn crash(&self) -> Outage<'_> {
+        control(Control::Crash(self.host));
+        self.outage("kill -9")
+    }
+
+    pub fn power_off(&self) -> Outage<'_> {
+        control(Control::PowerOff(self.host));
+        self.outage("power off")
+    }
+
+    /// Sends SIGTERM, and waits for the exit.
+    pub async fn terminate(&self) -> Result<Outage<'_>> {
+        let outage = self.outage("SIGTERM");
+        let mut pid = self.pid.subscribe();
+        pid.borrow().map(|pid| kill_process(pid, Signal::TERM)).transpose()?;
+        timeout(STOP_TIMEOUT, pid.wait_for(Option::is_none))
+            .await
+            .with_context(|| format!("{self} does not stop"))??;
+        Ok(outage)
+    }
+
+    pub fn lose_disk(&self) -> Result<Outage<'_>> {
+        control(Control::PowerOff(self.host));
+        self.discarded.set(true);
+        std::fs::remove_dir_all(self.data_directory())?;
+        std::fs::create_dir(self.data_directory())?;
+        Ok(self.outage("erase the disk of"))
+    }
+
+    pub async fn status(&self) -> Option<ClusterStatus> {
+        let mut client = ClusterClient::new(self.admin.clone());
+        Some(timeout(SECOND / 4, client.status(StatusRequest {})).await.ok()?.ok()?.into_inner())
+    }
+
+    /// Runs a command on this node.
+    pub async fn run(&self, arguments: &str) -> Result<String> {
+        note(format!("{self}$ licraft {arguments}"));
+        licraft(&format!("--socket {self}.sock {arguments}")).await.with_context(|| format!("`{arguments}` on {self}"))
+    }
+
+    /// Runs a command that other faults may cause to fail.
+    pub async fn attempt(&self, arguments: &str) {
+        if let Err(error) = self.run(arguments).await {
+            note(format!("refused: {error:#}"));
+        }
+    }
+}

@@ -1,0 +1,138 @@
+//! An operator who does only what `ha status` advises, and knows only which machines are lost.
+
+use crate::node::Node;
+use crate::world::{VIP, World, field};
+use anyhow::{Context, Result, ensure};
+use proto::admin::doctor_client::DoctorClient;
+use proto::admin::{Advice, CheckResult, ClusterState, ClusterStatus, Remedy};
+use std::collections::{BTreeSet, VecDeque};
+use std::time::Duration;
+use tokio::time::sleep;
+
+const RECOVERY_LIMIT: Duration = Duration::from_secs(120);
+/// Advice counts once it has stood for this many checks, a second apart. People do not type faster.
+const CHECKS: usize = 3;
+
+type Statuses<'a> = [(&'a Node, ClusterStatus)];
+
+pub struct Operator<'a> {
+    world: &'a World,
+    recent_advice: VecDeque<Vec<Advice>>,
+    pub accepted_data_loss: bool,
+}
+
+impl<'a> Operator<'a> {
+    pub fn new(world: &'a World) -> Self {
+        Self { world, recent_advice: VecDeque::new(), accepted_data_loss: false }
+    }
+
+    /// Works without the nodes that are down.
+    pub async fn restore_service(&mut self) -> Result<()> {
+        let world = self.world;
+        let step = async || {
+            let serves = world.serves().await;
+            if !serves {
+                self.follow_advice(&world.statuses().await).await?;
+            }
+            Ok(serves)
+        };
+        world.eventually("the advice restores the service", RECOVERY_LIMIT, step).await
+    }
+
+    /// All machines must run. At the end, it checks the data of all nodes.
+    pub async fn restore_cluster(&mut self) -> Result<()> {
+        let world = self.world;
+        let size = world.nodes.len();
+        let step = async || {
+            let statuses = world.statuses().await;
+            let is_normal =
+                |status: &ClusterStatus| status.cluster() == ClusterState::Normal && status.nodes.len() == size;
+            if statuses.iter().filter(|(_, status)| is_normal(status)).count() < size {
+                return self.follow_advice(&statuses).await.map(|()| false);
+            }
+            Ok(world.serves().await && check_data(world).await?)
+        };
+        world.eventually("the cluster is normal", RECOVERY_LIMIT, step).await?;
+        world.nodes.iter().for_each(|node| node.discarded.set(false));
+        world.history.forbid_split_brain();
+        Ok(())
+    }
+
+    async fn follow_advice(&mut self, statuses: &Statuses<'_>) -> Result<()> {
+        let current: Vec<Advice> = statuses.iter().flat_map(|(_, status)| status.advice.clone()).collect();
+        self.recent_advice.push_front(current.clone());
+        self.recent_advice.truncate(CHECKS);
+        let is_lost = |name: &String| {
+            let needs_set_up =
+                current.iter().any(|advice| advice.node == *name && advice.action() == Remedy::Provision);
+            needs_set_up || self.world.node(name).is_ok_and(Node::is_down)
+        };
+        let applies = |advice: &&Advice| {
+            let stands = self.recent_advice.iter().filter(|earlier| earlier.contains(advice)).count() == CHECKS;
+            let can_act = advice.action() == Remedy::Provision || !is_lost(&advice.node);
+            stands && can_act && advice.only_if_lost.iter().all(is_lost)
+        };
+        for advice in self.world.shuffled(current.iter().filter(applies)) {
+            if self.follow(advice).await.context("an advised command was refused")? {
+                self.recent_advice.clear();
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns whether there was something to do.
+    async fn follow(&mut self, advice: &Advice) -> Result<bool> {
+        let world = self.world;
+        let node = world.node(&advice.node)?;
+        let command = match advice.action() {
+            Remedy::Provision => {
+                let is_member = |status: &ClusterStatus| status.nodes.iter().any(|member| member.name == node.name);
+                let Some((active, _)) = world.active().await.filter(|(_, status)| !is_member(status)) else {
+                    return Ok(false);
+                };
+                return provision(node, active).await.map(|()| true);
+            }
+            Remedy::Deploy => format!("ha deploy --yes --vip {}", VIP.ip()),
+            _ if advice.command.is_empty() => return Ok(false),
+            Remedy::StartCluster => advice.command.join(" "),
+            _ => format!("{} --yes", advice.command.join(" ")),
+        };
+        if command.contains("--accept-data-loss") {
+            world.history.accept_data_loss(BTreeSet::new());
+            self.accepted_data_loss = true;
+        }
+        if advice.action() == Remedy::Remove {
+            world.node(advice.command.last().context("no node to remove")?)?.discarded.set(true);
+        }
+        if world.chance(0.15) {
+            let interruption = async {
+                sleep(world.millis(2, 200)).await;
+                drop(node.power_off());
+            };
+            tokio::join!(node.attempt(&command), interruption);
+        } else {
+            node.run(&command).await?;
+        }
+        Ok(true)
+    }
+}
+
+pub async fn provision(node: &Node, active: &Node) -> Result<()> {
+    let invitation = active.run("ha generate-keys -o json").await?;
+    let role = if node.is_witness() { "witness" } else { "standby" };
+    let address = field(&invitation, "joinAddress")?;
+    let code = field(&invitation, "code")?;
+    node.run(&format!("ha provision-{role} --replace --yes --join {address} --code {code}")).await.map(drop)
+}
+
+/// Recounts the totals, compares the digests of all replicas, and looks for lost writes. Returns whether it could.
+async fn check_data(world: &World) -> Result<bool> {
+    let Some((active, _)) = world.active().await else { return Ok(false) };
+    let Ok(report) = DoctorClient::new(active.admin.clone()).check(()).await else { return Ok(false) };
+    for check in report.into_inner().checks {
+        ensure!(check.result() != CheckResult::Failed, "doctor: {}: {}", check.name, check.detail);
+    }
+    active.discarded.set(false);
+    world.history.read(active).await
+}

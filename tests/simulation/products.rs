@@ -1,0 +1,172 @@
+//! Products with the real agent core, which compete for licenses with hard limits.
+
+use crate::setup::VENDOR_ROOT;
+use crate::world::{SECOND, VIP, World, note, spawn};
+use agent::{Action, AgentError, Call, Core, Event, Failure, LicenseCount, Now, Request, Setup};
+use anyhow::{Result, ensure};
+use std::cell::{Cell, RefCell};
+use std::time::{Duration, Instant, UNIX_EPOCH};
+use tokio::time::sleep;
+
+#[derive(Clone, Copy, PartialEq)]
+pub struct License {
+    pub tag: &'static str,
+    pub quantity: u64,
+}
+
+pub const COUNTED: License = License { tag: "COUNTED", quantity: 3 };
+pub const SEATS: License = License { tag: "SEAT", quantity: 3 };
+const QUEUE_LIMIT_MS: u64 = 60_000;
+
+struct Product {
+    license: License,
+    core: RefCell<Core>,
+    /// A product stops using a license before it asks to release it.
+    wanted: Cell<u64>,
+    /// The generation of the history in which it has last made a request.
+    generation: Cell<Option<u32>>,
+    last_granted: Cell<Option<Instant>>,
+}
+
+pub struct Products {
+    world: &'static World,
+    all: Vec<Product>,
+}
+
+impl Products {
+    pub async fn start(world: &'static World, token: &str) -> Result<&'static Self> {
+        let all =
+            [COUNTED, COUNTED, SEATS, SEATS, SEATS].into_iter().enumerate().map(Product::new).collect::<Result<_>>()?;
+        let products = &*Box::leak(Box::new(Self { world, all }));
+        for product in &products.all {
+            products.call(product, Call::Register { token: token.to_owned(), new_key: false }, None).await??;
+            spawn(products.work(product));
+        }
+        Ok(products)
+    }
+
+    pub fn all_granted_since(&self, since: Instant) -> bool {
+        self.all.iter().all(|product| product.last_granted.get() > Some(since))
+    }
+
+    async fn work(&self, product: &Product) -> Result<()> {
+        loop {
+            let generation = self.world.history.generation();
+            let count = if product.wanted.get() > 0 { 0 } else { rand::random_range(1..=2) };
+            product.wanted.set(count);
+            let licenses = (count > 0).then(|| LicenseCount { tag: product.license.tag.into(), count });
+            let queues = product.license == SEATS && count > 0 && rand::random_bool(0.8);
+            let request = Call::Request(Vec::from_iter(licenses));
+            let result = self.call(product, request, queues.then_some(QUEUE_LIMIT_MS)).await?;
+            if let Some(error) = result.as_ref().err().filter(|error| error.code() != "unreachable") {
+                note(format!("a request for {count} {} failed: {error}", product.license.tag));
+            }
+            // An agent repeats an open request, whose response may be from an earlier generation.
+            if result.is_ok() && count == 0 {
+                product.generation.set(generation);
+            }
+            while product.core.borrow().status(now()).place.is_some() {
+                self.maintain(product, SECOND).await?;
+            }
+            let granted = product.in_use() > 0;
+            if granted {
+                product.last_granted.set(Some(Instant::now()));
+            }
+            let longest = if granted { 8.0 } else { 2.0 };
+            self.maintain(product, SECOND.mul_f64(rand::random_range(0.0..longest))).await?;
+        }
+    }
+
+    async fn maintain(&self, product: &Product, duration: Duration) -> Result<()> {
+        let end = Instant::now() + duration;
+        while Instant::now() < end {
+            let due = Duration::from_millis(product.core.borrow().due_in(now()));
+            sleep(due.min(end - Instant::now())).await;
+            if due.is_zero() && self.call(product, Call::Maintain, None).await?.is_err() {
+                // After a long outage, the agent's back-off would outlast the run.
+                sleep(SECOND).await;
+                product.core.borrow_mut().resume();
+            }
+        }
+        Ok(())
+    }
+
+    /// The outer error is a violated limit.
+    async fn call(&self, product: &Product, call: Call, wait_ms: Option<u64>) -> Result<Result<(), AgentError>> {
+        let mut event = Event::Call(call);
+        loop {
+            let action = product.core.borrow_mut().step_waiting(event, wait_ms, now());
+            event = match action {
+                Action::Save | Action::Write(_) => Event::Saved,
+                Action::Send(request) => self.send(request).await,
+                Action::Wait(ms) => {
+                    sleep(Duration::from_millis(ms)).await;
+                    Event::Waited
+                }
+                Action::Done(result) => return self.check_limit(product.license).map(|()| result),
+            };
+        }
+    }
+
+    fn check_limit(&self, license: License) -> Result<()> {
+        let counts =
+            |product: &&Product| product.license == license && self.world.history.is_current(product.generation.get());
+        let in_use: Vec<u64> = self.all.iter().filter(counts).map(Product::in_use).collect();
+        ensure!(
+            in_use.iter().sum::<u64>() <= license.quantity,
+            "products use {in_use:?} of {} {}",
+            license.quantity,
+            license.tag
+        );
+        Ok(())
+    }
+
+    /// Some requests arrive a second time, later.
+    async fn send(&self, request: Request) -> Event {
+        let post = self.world.https.post(request.url).header("content-type", agent::message::JOSE_JSON);
+        let post = post.body(request.body).timeout(Duration::from_millis(request.timeout_ms));
+        if let Some(duplicate) = post.try_clone().filter(|_| rand::random_bool(0.1)) {
+            tokio::task::spawn_local(async {
+                sleep(SECOND.mul_f64(rand::random_range(0.0..5.0))).await;
+                duplicate.send().await
+            });
+        }
+        let exchange = async {
+            let response = post.send().await?;
+            reqwest::Result::Ok(Event::Answer {
+                status: response.status().as_u16(),
+                body: response.bytes().await?.into(),
+            })
+        };
+        exchange.await.unwrap_or_else(|error| Event::Failed(Failure::Network, error.to_string()))
+    }
+}
+
+impl Product {
+    fn new((serial, license): (usize, License)) -> Result<Self> {
+        let own = [
+            format!("url=https://{VIP}/SmartTransport"),
+            format!("root={}", std::fs::read_to_string(VENDOR_ROOT)?),
+            format!("sn={serial}"),
+        ];
+        let common = ["pid=SIM", "product_type=Solver", "software_version=1", "timeout_ms=5000"];
+        let core = Core::open_with(None, Setup::parse(own.iter().map(String::as_str).chain(common))?, now())?;
+        Ok(Self {
+            license,
+            core: core.into(),
+            wanted: Cell::new(0),
+            generation: Cell::new(Some(0)),
+            last_granted: Cell::new(None),
+        })
+    }
+
+    fn in_use(&self) -> u64 {
+        self.core.borrow().status(now()).count(self.license.tag).min(self.wanted.get())
+    }
+}
+
+/// The products' host has the true time.
+fn now() -> Now {
+    let wall = UNIX_EPOCH.elapsed().unwrap_or_default().as_millis() as u64;
+    Now { wall, uptime: wall, boot: 1 }
+}

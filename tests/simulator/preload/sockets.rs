@@ -1,0 +1,132 @@
+//! Turns non-blocking TCP sockets into Unix sockets that lead to the simulator. Nothing reaches a real network.
+
+use crate::connection::{HOST, NAMESPACE, call, or_exit};
+use crate::fail;
+use libc::{c_int, c_void, sockaddr, sockaddr_in, sockaddr_un, socklen_t};
+use rustix::net::sockopt::set_socket_send_buffer_size;
+use simulator::protocol::{CONNECT_PADDING, Call, SEND_BUFFER};
+use std::net::SocketAddrV4;
+use std::os::fd::BorrowedFd;
+
+#[unsafe(no_mangle)]
+unsafe extern "C" fn socket(family: c_int, kind: c_int, _protocol: c_int) -> c_int {
+    let is_tcp = family == libc::AF_INET && kind & !(libc::SOCK_NONBLOCK | libc::SOCK_CLOEXEC) == libc::SOCK_STREAM;
+    if is_tcp || family == libc::AF_UNIX { real!(socket(libc::AF_UNIX, kind, 0)) } else { fail(libc::EAFNOSUPPORT) }
+}
+
+#[unsafe(no_mangle)]
+extern "C" fn getaddrinfo(
+    _node: *const c_void,
+    _service: *const c_void,
+    _hints: *const c_void,
+    _list: *mut c_void,
+) -> c_int {
+    libc::EAI_NONAME
+}
+
+#[unsafe(no_mangle)]
+unsafe extern "C" fn getifaddrs(list: *mut *mut c_void) -> c_int {
+    list.write(std::ptr::null_mut());
+    0
+}
+
+#[unsafe(no_mangle)]
+unsafe extern "C" fn bind(fd: c_int, address: *const sockaddr, length: socklen_t) -> c_int {
+    let Some(address) = internet(address) else { return real!(bind(fd, address, length)) };
+    // The simulator chooses the source address of a connection.
+    if address.port() == 0 {
+        return 0;
+    }
+    if let Err(error) = rustix::net::bind(BorrowedFd::borrow_raw(fd), &or_exit(NAMESPACE.tcp(*HOST, address))) {
+        return fail(error.raw_os_error());
+    }
+    call(Call::Listen(address));
+    0
+}
+
+#[unsafe(no_mangle)]
+unsafe extern "C" fn connect(fd: c_int, address: *const sockaddr, length: socklen_t) -> c_int {
+    let Some(address) = internet(address) else { return real!(connect(fd, address, length)) };
+    let socket = BorrowedFd::borrow_raw(fd);
+    or_exit(rustix::net::connect(socket, &or_exit(NAMESPACE.switch())));
+    or_exit(set_socket_send_buffer_size(socket, CONNECT_PADDING));
+    or_exit(rustix::io::write(socket, &[0; CONNECT_PADDING]));
+    call(Call::Connect(address));
+    fail(libc::EINPROGRESS)
+}
+
+/// A caller reads `SO_ERROR` to complete its `connect`.
+#[unsafe(no_mangle)]
+unsafe extern "C" fn getsockopt(
+    fd: c_int,
+    level: c_int,
+    name: c_int,
+    value: *mut c_int,
+    length: *mut socklen_t,
+) -> c_int {
+    let result = real!(getsockopt(fd, level, name, value, length));
+    if result == 0 && level == libc::SOL_SOCKET && name == libc::SO_ERROR {
+        or_exit(set_socket_send_buffer_size(BorrowedFd::borrow_raw(fd), SEND_BUFFER));
+        // The simulator has closed its end without reading the padding.
+        if *value == libc::ECONNRESET {
+            *value = libc::ECONNREFUSED;
+        }
+    }
+    result
+}
+
+#[unsafe(no_mangle)]
+unsafe extern "C" fn setsockopt(
+    fd: c_int,
+    level: c_int,
+    name: c_int,
+    value: *const c_void,
+    length: socklen_t,
+) -> c_int {
+    if level == libc::SOL_SOCKET { real!(setsockopt(fd, level, name, value, length)) } else { 0 }
+}
+
+#[unsafe(no_mangle)]
+unsafe extern "C" fn accept4(fd: c_int, address: *mut sockaddr, length: *mut socklen_t, flags: c_int) -> c_int {
+    let accepted = with_internet_name(address, length, || real!(accept4(fd, address, length, flags)));
+    if accepted >= 0 {
+        or_exit(set_socket_send_buffer_size(BorrowedFd::borrow_raw(accepted), SEND_BUFFER));
+    }
+    accepted
+}
+
+#[unsafe(no_mangle)]
+unsafe extern "C" fn getsockname(fd: c_int, address: *mut sockaddr, length: *mut socklen_t) -> c_int {
+    with_internet_name(address, length, || real!(getsockname(fd, address, length)))
+}
+
+#[unsafe(no_mangle)]
+unsafe extern "C" fn getpeername(fd: c_int, address: *mut sockaddr, length: *mut socklen_t) -> c_int {
+    with_internet_name(address, length, || real!(getpeername(fd, address, length)))
+}
+
+unsafe fn internet(address: *const sockaddr) -> Option<SocketAddrV4> {
+    let address = (c_int::from((*address).sa_family) == libc::AF_INET).then(|| *address.cast::<sockaddr_in>())?;
+    Some(SocketAddrV4::new(u32::from_be(address.sin_addr.s_addr).into(), u16::from_be(address.sin_port)))
+}
+
+/// Runs a call that writes a socket's name, and replaces the name of a simulated socket with its TCP address.
+unsafe fn with_internet_name(address: *mut sockaddr, length: *mut socklen_t, call: impl FnOnce() -> c_int) -> c_int {
+    const NAME_OFFSET: usize = std::mem::offset_of!(sockaddr_un, sun_path) + 1;
+    let has_room = !address.is_null() && *length as usize > size_of::<sockaddr_un>();
+    let result = call();
+    if result >= 0
+        && has_room
+        && let Some(name) = std::slice::from_raw_parts(address.cast::<u8>(), *length as usize).get(NAME_OFFSET..)
+        && let Some(simulated) = NAMESPACE.tcp_address(name)
+    {
+        address.cast::<sockaddr_in>().write(sockaddr_in {
+            sin_family: libc::AF_INET as libc::sa_family_t,
+            sin_port: simulated.port().to_be(),
+            sin_addr: libc::in_addr { s_addr: simulated.ip().to_bits().to_be() },
+            sin_zero: [0; 8],
+        });
+        *length = size_of::<sockaddr_in>() as socklen_t;
+    }
+    result
+}
