@@ -112,6 +112,7 @@ impl Change {
         }
         let older = splits.len().saturating_sub(MOST_SPLITS);
         write_whole(data_dir, SPLITS, &splits[older..].to_vec())?;
+        debug_assert!(file.epoch_counter <= self.epoch_counter, "epochs never go back");
         file.epoch_counter = self.epoch_counter;
         file.epoch_id.clone_from(&self.epoch_id);
         file.save(data_dir)?;

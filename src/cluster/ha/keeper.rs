@@ -47,6 +47,11 @@ pub async fn keep(replica: &Replica, excused: &Excused) {
             let out = excused.0.lock().clone();
             facts.members.iter_mut().filter(|m| out.contains(&m.id)).for_each(|m| m.leaving = Leaving::Ends);
             if let Some(step) = facts.step() {
+                if let Step::Vote(voters) = &step {
+                    let has_data = |id: &u64| facts.member(*id).is_some_and(|member| !member.witness);
+                    debug_assert!(voters.iter().any(has_data), "no data node among {voters:?}");
+                    debug_assert!(!facts.votes(facts.me) || voters.contains(&facts.me), "the leader drops its vote");
+                }
                 tracing::info!(?step, "changing the membership");
                 if let Err(error) = take(replica, step).await {
                     tracing::warn!(%error, "the membership could not be changed yet");

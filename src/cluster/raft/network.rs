@@ -129,7 +129,12 @@ impl<S: Send + 'static> RaftNetworkV2<C> for Client<S> {
             let sent = Arc::new(AtomicU64::new(0));
             let counter = sent.clone();
             let paced = Paced::new(input, self.witness.then(|| self.standby.clone()));
-            let counted = LazyCommits::new(paced).inspect(move |_: &Append| {
+            let counted = LazyCommits::new(paced).inspect(move |request: &Append| {
+                let next = request.prev_log_id.map_or(0, |id| id.index + 1);
+                debug_assert!(
+                    request.entries.first().is_none_or(|entry| entry.log_id.index == next),
+                    "a gap in an append"
+                );
                 counter.fetch_add(1, Ordering::Relaxed);
             });
             let (requests, revoke) = Revocable::new(Box::pin(counted));

@@ -82,6 +82,7 @@ impl Queue {
 
     fn take_batch(&mut self) -> Vec<Waiting> {
         let count = self.waiting.len().min(MAX_BATCH);
+        debug_assert!(count > 0 && self.in_flight < MAX_IN_FLIGHT, "no room for a batch of {count}");
         self.in_flight += 1;
         self.in_flight_commands += count;
         // The estimate follows a load that falls slowly.
@@ -294,6 +295,8 @@ impl Proposer {
             Ok(stamp) => stamp,
             Err(why) => return (requests, Err(SealError::Clock(why))),
         };
+        debug_assert!(stamp.at >= state.now(), "the time of the state never goes back");
+        debug_assert_eq!(leading.leader.node_id, self.parts.me, "only the leader proposes");
         let batch = Batch {
             epoch: self.parts.epoch,
             term: leading.leader.term,

@@ -108,6 +108,8 @@ impl Imager {
         // the log could contradict it, and the node would not start.
         block_on(self.log.sync()).map_err(StoreError::io("write the log before", &self.dir.image()))?;
         let image = self.image.as_mut().expect("only `replace` takes it, and puts one back or ends the thread");
+        let index = |position: &Position| position.applied.map(|id| id.index);
+        debug_assert!(index(&position) >= index(&self.written), "only a snapshot moves the image back");
         let started = Instant::now();
         self.metrics.image_begins();
         let records = image.write(&state, &changes, &position)?;

@@ -146,6 +146,7 @@ impl Writer {
             done.into_iter().for_each(|done| done.tell(Err(copy(&error))));
             return Err(error);
         }
+        debug_assert!(done.is_empty() || self.synced == self.end, "acknowledging what is not durable");
         self.publish(&places, &done);
         if done.is_empty() {
             self.shared.metrics.skipped(works);
@@ -292,6 +293,7 @@ impl Writer {
         if self.buffer.is_empty() {
             return Ok(());
         }
+        debug_assert!(self.synced <= self.end, "overwriting durable records");
         self.active.file.write_all_at(&self.buffer, self.end as u64)?;
         self.end += self.buffer.len();
         self.shared.metrics.log_bytes.fetch_add(self.buffer.len() as u64, Ordering::Relaxed);
