@@ -3,10 +3,9 @@
 use super::process::Process;
 use super::running::Running;
 use super::sync::UpstreamKeeper;
-use calls::Progress;
 use config::Config;
 use ha::identity::{self, read_whole};
-use ha::leave::step_aside;
+use ha::leave::prepare_exit;
 use ha::legacy_folder::Waiting;
 use ha::member::LocalMember;
 use ha::status::Mode;
@@ -14,7 +13,6 @@ use ledger::Ledger;
 use license::{Millis, State};
 use net::{AdminError, Kind};
 use parking_lot::Mutex;
-use raft::Leaving;
 use std::path::Path;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -139,10 +137,8 @@ impl Node {
 
     /// Stops in order, for the end of the process.
     pub async fn shutdown(&self) {
-        if let Some(member) = self.member()
-            && let Err(error) = step_aside(&member, Leaving::Ends, &Progress::channel().0).await
-        {
-            tracing::warn!(%error, why = error.why, "ending, although no node takes over");
+        if let Some(member) = self.member() {
+            prepare_exit(&member).await;
         }
         // An operation that continues must not prevent the process from ending.
         let _changing = tokio::time::timeout(OPERATION_AT_END, self.changing.lock()).await;

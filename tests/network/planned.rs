@@ -111,12 +111,12 @@ fn any_two_nodes_start_a_cluster_that_was_stopped_as_a_whole() {
 
 #[test]
 fn after_stops_one_by_one_the_status_names_the_node_that_ran_last() {
-    let mut cluster = Cluster::deployed(VIP);
+    let cluster = Cluster::deployed(VIP);
     for node in [WITNESS, SECONDARY, PRIMARY] {
-        cluster.terminate(node);
+        cluster.run(node, &["ha", "stop", "--force", "--yes"]);
     }
     for node in [WITNESS, SECONDARY] {
-        cluster.start(node);
+        cluster.run(node, &["ha", "start"]);
     }
     for node in [SECONDARY, WITNESS] {
         cluster.status(node, "why it waits", |s| {

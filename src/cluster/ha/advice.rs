@@ -27,6 +27,9 @@ pub fn advise(facts: &Facts, state: ClusterState) -> Vec<Advice> {
         }
         ClusterState::NoQuorum if judged.voters.is_empty() => vec![on_this_node(Remedy::Wait)],
         ClusterState::NoQuorum => member_steps(judged).chain(promotion(judged)).collect(),
+        ClusterState::Degraded if !judged.ran_last().is_empty() => {
+            member_steps(judged).chain(promotion(judged)).collect()
+        }
         ClusterState::Degraded if changing(judged) => {
             let action = if facts.overdue { Remedy::CheckNetwork } else { Remedy::Wait };
             std::iter::once(on_this_node(action)).chain(member_steps(judged)).collect()
@@ -55,6 +58,7 @@ fn member_step(judged: &judge::Facts, member: &Member) -> Advice {
     let network_fails = member.starves() || judged.unreached(member).is_some() || judged.broken_link(member).is_some();
     match member {
         Member { replicates: false, .. } => match active(judged).filter(|_| !judged.deployed) {
+            Some(active) if judged.others().all(|other| other.witness) => Advice::new(Remedy::Repair, &active.name),
             Some(active) => Advice::new(Remedy::Deploy, &active.name),
             None => step(Remedy::Wait),
         },
@@ -66,9 +70,9 @@ fn member_step(judged: &judge::Facts, member: &Member) -> Advice {
     }
 }
 
-/// The promotion of this node, if `ha promote` would accept it.
+/// The promotion of this node, if `ha promote` would accept it and no other node is a better choice.
 pub(super) fn promotion(judged: &judge::Facts) -> Option<Advice> {
-    let stakes = judged.stakes().ok()?;
+    let stakes = judged.stakes().ok().filter(|_| judged.better_candidate().is_none())?;
     let command = if stakes.lacks.is_some() { "ha promote --accept-data-loss" } else { "ha promote" };
     let offline = judged.others().filter(|member| !member.here).map(|member| member.name.clone());
     Some(Advice::new(Remedy::Promote, &judged.this()?.name).run(command).if_lost(offline.collect()))

@@ -2,9 +2,14 @@
 
 use super::judge::{Facts, Member};
 use license::State;
-use raft::{Agreement, PeerStatus, REPORT_FRESH, Replica, ReplicaStatus};
+use raft::{Agreement, Leaving, PeerStatus, REPORT_FRESH, Replica, ReplicaStatus};
 use std::time::Duration;
 use store::NodeInfo;
+
+/// Nodes that signals end within this time count as one shutdown. A UPS or a hypervisor stops its machines one by one.
+const SHUTDOWN_WINDOW: Duration = Duration::from_mins(5);
+/// An election ends within this many leases, even if the witness must lead first.
+const ELECTION_LEASES: u32 = 8;
 
 /// The cluster as `replica` knows it, for the judge.
 pub fn look(replica: &Replica) -> Facts {
@@ -44,6 +49,7 @@ pub(super) fn look_since(replica: &Replica, present: Option<u64>) -> Facts {
         voters,
         active: if status.serving { Some(me) } else { other() },
         learning: replica.learning(),
+        left_behind: status.late > Some(replica.timing().lease() * ELECTION_LEASES),
     }
 }
 
@@ -96,7 +102,10 @@ impl View<'_> {
             unconfirmed: self.leads && peer.matched.is_none(),
             trouble: peer.own_trouble.clone(),
             differs: self.differing.contains(&peer.node_id),
-            leaving: peer.leaving,
+            leaving: match peer.leaving {
+                Leaving::Ends if peer.last_contact > Some(SHUTDOWN_WINDOW) => Leaving::Stays,
+                leaving => leaving,
+            },
             late: peer.late,
             leader: peer.leader,
             probing: peer.probing.clone(),

@@ -28,6 +28,8 @@ pub(super) const STEP_ASIDE: Duration = Duration::from_secs(10);
 const REMOVED: Duration = Duration::from_secs(15);
 /// A connected member learns of its removal within this time.
 const LEARNS: Duration = Duration::from_millis(500);
+/// Each other node fetches this node's report within this time.
+const REPORTED: Duration = Duration::from_millis(800);
 
 /// Makes the others continue without this node, and waits for it.
 ///
@@ -43,21 +45,37 @@ pub async fn step_aside(local: &LocalMember, how: Leaving, progress: &Progress) 
         let why = look(&local.replica).needed(facts.me);
         return Err(needed(why.unwrap_or_default()));
     }
-    let announce = |leaving| {
-        *local.health.leaving.lock() = leaving;
-        local.replica.announce_change();
-    };
     if let Some(successor) = facts.successor().filter(|_| facts.active == Some(facts.me)) {
         progress.step(format!("Switching over to {}...", successor.name));
     }
-    announce(how);
+    announce(local, how);
     let announced = Instant::now();
-    let gone = local.wait_for(STEP_ASIDE, || goes_on_without(&local.replica, announced).then_some(())).await;
+    let shuts_down = || how == Leaving::Ends && look(&local.replica).shuts_down();
+    let gone =
+        local.wait_for(STEP_ASIDE, || (goes_on_without(&local.replica, announced) || shuts_down()).then_some(())).await;
     if gone.is_none() && !local.ended.is_cancelled() {
-        announce(Leaving::Stays);
+        announce(local, Leaving::Stays);
         return Err(needed(format!("the other nodes did not continue without it within {} s", STEP_ASIDE.as_secs())));
     }
     Ok(())
+}
+
+/// Steps aside for the end of the process. The others must learn that this is no crash, so that they recognize a
+/// shutdown of the whole cluster.
+pub async fn prepare_exit(local: &LocalMember) {
+    if let Err(error) = step_aside(local, Leaving::Ends, &Progress::channel().0).await {
+        tracing::warn!(%error, why = error.why, "ending, although no node takes over");
+    }
+    announce(local, Leaving::Ends);
+    let facts = look(&local.replica);
+    if facts.votes(facts.me) && facts.others().any(|member| member.here) {
+        local.ended.run_until_cancelled(tokio::time::sleep(REPORTED)).await;
+    }
+}
+
+fn announce(local: &LocalMember, leaving: Leaving) {
+    *local.health.leaving.lock() = leaving;
+    local.replica.announce_change();
 }
 
 /// Removes the member with this name permanently. It is retired, and its id is never used again.

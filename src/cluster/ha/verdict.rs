@@ -99,15 +99,29 @@ fn no_quorum(judged: &judge::Facts) -> String {
         true => format!("Run `licraft ha start` on {}.", names(&off)),
         false => format!("Start or reconnect {}.", names(&off)),
     });
-    if !silent.is_empty() && judged.this().is_some_and(|this| !this.witness && this.replicates) {
-        said.push("Only if they are off for good, run `licraft ha promote` to continue without them.".into());
-    }
+    said.extend(last_resort(judged));
     said.join(" ")
+}
+
+fn last_resort(judged: &judge::Facts) -> Option<String> {
+    if let Some(better) = judged.better_candidate() {
+        return Some(format!("{} has newer data than this node: check the status there.", better.name));
+    }
+    let command = super::advice::promotion(judged)?.command.join(" ");
+    Some(format!("Only if they are off for good, run `licraft {command}` to continue without them."))
 }
 
 /// The verdict with a quorum but without an active node.
 fn nobody_serves(facts: &Facts) -> String {
     let judged = &facts.judged;
+    let ran_last = names(&judged.ran_last());
+    if !ran_last.is_empty() {
+        let cause = format!(
+            "No licenses are served: {ran_last} ran last and may have newer data, so the other nodes cannot elect an \
+             active node. {NEW_ADDRESS} Start or reconnect the offline nodes."
+        );
+        return Vec::from_iter(std::iter::once(cause).chain(last_resort(judged))).join(" ");
+    }
     if !changing(judged) {
         let data = judged.members.iter().filter(|m| !m.witness && !m.retired);
         let why: Vec<String> = data.filter_map(|m| Some(format!("{} {}", m.name, judged.unfit(m)?))).collect();
@@ -173,6 +187,9 @@ fn what_is_wrong(judged: &judge::Facts, m: &Member) -> String {
 /// The next step for an administrator, if there is one.
 fn next_step(judged: &judge::Facts, m: &Member) -> Option<String> {
     match m {
+        _ if !m.replicates && !judged.deployed && judged.others().all(|other| other.witness) => {
+            Some("A witness needs two data nodes: run `licraft ha generate-keys`, and provision a standby.".to_owned())
+        }
         _ if !m.replicates && !judged.deployed => {
             Some("Run `licraft ha deploy --vip ADDRESS`, or with --name HOST.".to_owned())
         }

@@ -2,6 +2,7 @@
 
 use super::facts::{Facts, Member};
 use net::{AdminError, Kind};
+use raft::Target;
 use std::collections::BTreeSet;
 
 /// The risks of promoting this node.
@@ -34,7 +35,7 @@ impl Facts {
                 .hint("provision this node again"));
         }
         let here = self.here();
-        if self.quorum(&here) {
+        if self.quorum(&here) && self.ran_last().is_empty() {
             let all: BTreeSet<u64> = self.voters.iter().flatten().copied().collect();
             let there = all.intersection(&here).count();
             return Err(AdminError::new(Kind::State, "a quorum answers, so there is nothing to promote")
@@ -45,6 +46,26 @@ impl Facts {
                 .run("ha switchover"));
         }
         Ok(Stakes { others: self.others().map(|m| m.name.clone()).collect(), lacks: self.lacks(this) })
+    }
+
+    /// The offline data nodes without which no election can succeed, although a majority seems to answer. The voters
+    /// have then changed while this node was off: a node with the newer log refuses its vote, and cannot win itself.
+    #[must_use]
+    pub fn ran_last(&self) -> Vec<&Member> {
+        let offline: Vec<&Member> = self.others().filter(|m| !m.witness && !m.here).collect();
+        let misses_all = |peer: &Member| {
+            let unknown_leader = peer.leader.filter(|id| self.member(*id).is_none());
+            offline.iter().map(|m| m.id).chain(unknown_leader).all(|id| peer.failure(id, Target::Raft).is_some())
+        };
+        let deadlocked = self.active.is_none() && self.left_behind && self.others().filter(|m| m.here).all(misses_all);
+        if deadlocked { offline } else { Vec::new() }
+    }
+
+    /// A running data node with more data than this one, which would lose less in a promotion.
+    #[must_use]
+    pub fn better_candidate(&self) -> Option<&Member> {
+        let behind = self.this()?.behind;
+        self.others().filter(|m| m.here && !m.witness && m.behind < behind).min_by_key(|m| m.behind)
     }
 
     /// Checks that this node may start again as a separate server.

@@ -102,7 +102,7 @@ impl World {
             voters: self.voters.clone(),
             active: self.active,
             deployed: true,
-            learning: false,
+            ..Facts::default()
         }
     }
 

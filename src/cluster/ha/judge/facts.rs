@@ -21,6 +21,8 @@ pub struct Facts {
     pub deployed: bool,
     /// Whether this node learns the log again. Then its data may be old.
     pub learning: bool,
+    /// Whether this node has lacked an entry of another one for longer than an election takes.
+    pub left_behind: bool,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -24,7 +24,7 @@ impl Member {
         probes.find(|probe| probe.node == node && probe.target == target).map(|probe| &probe.outcome)
     }
 
-    fn failure(&self, node: u64, target: Target) -> Option<&str> {
+    pub(super) fn failure(&self, node: u64, target: Target) -> Option<&str> {
         if let Outcome::Fails(why) = self.probe(node, target)? { Some(why) } else { None }
     }
 }
@@ -173,7 +173,7 @@ mod tests {
         };
         let ids = 1..=probes.iter().fold(2, |most, (by, ..)| most.max(*by));
         let (members, voters) = (ids.clone().map(member).collect(), vec![ids.collect()]);
-        Facts { me: 1, members, voters, active: Some(1), deployed: true, learning: false }
+        Facts { me: 1, members, voters, active: Some(1), deployed: true, ..Facts::default() }
     }
 
     fn words(facts: &Facts) -> [String; 2] {

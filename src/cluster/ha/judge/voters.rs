@@ -2,6 +2,7 @@
 
 use super::facts::{Facts, Member};
 use super::service::majority;
+use raft::Leaving;
 use std::collections::BTreeSet;
 
 /// The next step of the leader. Every step can be repeated, also by a later leader.
@@ -38,7 +39,8 @@ impl Facts {
 
     /// The members that must vote instead of `voters`. A member that was offline receives its vote again as soon as it
     /// has the whole log. A removed member loses its vote. A member that leaves keeps its vote if the others have a
-    /// majority without it. If not, offline members lose their votes first, and then the one that leaves.
+    /// majority without it. If not, offline members lose their votes first, and then the one that leaves. All keep
+    /// their votes while the cluster [shuts down](Self::shuts_down).
     fn wanted_voters(&self, voters: &BTreeSet<u64>) -> BTreeSet<u64> {
         let here = self.able();
         let ids = |is: &dyn Fn(&Member) -> bool| -> BTreeSet<u64> {
@@ -54,7 +56,7 @@ impl Facts {
             wanted.retain(|id| self.member(*id).is_some_and(|m| !m.witness));
         }
         let stay: BTreeSet<u64> = here.difference(&leaving).copied().collect();
-        let somebody_leaves = leaving.iter().any(|id| voters.contains(id) && here.contains(id));
+        let somebody_leaves = !self.shuts_down() && leaving.iter().any(|id| voters.contains(id) && here.contains(id));
         if somebody_leaves && !majority(&wanted, &stay) {
             wanted.retain(|id| here.contains(id));
         }
@@ -64,6 +66,15 @@ impl Facts {
         // Without a data node, no node could serve. Then change nothing.
         let serves = |id: &u64| self.member(*id).is_some_and(|m| !m.witness && m.here);
         if wanted.iter().any(serves) { wanted } else { voters.clone() }
+    }
+
+    /// Whether signals have ended several voters, and the others are no majority. The rest is then likely to follow. If
+    /// it went on alone, no other node could start the cluster again.
+    #[must_use]
+    pub fn shuts_down(&self) -> bool {
+        let signalled = self.members.iter().filter(|m| m.leaving == Leaving::Ends && self.votes(m.id));
+        let others = self.members.iter().filter(|m| m.leaving != Leaving::Ends).map(|m| m.id).collect();
+        signalled.count() > 1 && !self.quorum(&others)
     }
 
     /// Whether a member has the vote that it should have.

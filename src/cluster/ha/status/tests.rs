@@ -92,7 +92,11 @@ fn a_lost_peer_a_lost_witness_and_no_quorum_have_different_texts() {
     (f.judged.active, f.leader) = (None, None);
     let status = says(&f, "1 of 3 voters answer and 2 are needed");
     assert_eq!((status.cluster, status.vip.holder), (ClusterState::NoQuorum, None));
-    assert!(status.verdict.ends_with("run `licraft ha promote` to continue without them."), "{}", status.verdict);
+    assert!(
+        status.verdict.ends_with("run `licraft ha promote --accept-data-loss` to continue without them."),
+        "{}",
+        status.verdict
+    );
     f.judged.me = 3;
     (f.judged.members[0].here, f.judged.members[2].here) = (false, true);
     assert!(derive(&f).verdict.ends_with("Start or reconnect primary-node and secondary-node."), "for a witness");
@@ -183,7 +187,11 @@ fn after_some_seconds_the_real_state_is_named_and_a_node_that_is_cut_off_claims_
     says(&f, "Another node follows secondary-node, which does not answer here: check the status there.");
     f.judged.members[2].here = false;
     let status = says(&f, "this node serves no licenses. secondary-node and witness may serve without it");
-    assert!(status.verdict.contains("Only if they are off for good, run `licraft ha promote`"), "{}", status.verdict);
+    assert!(
+        status.verdict.contains("Only if they are off for good, run `licraft ha promote --accept-data-loss`"),
+        "{}",
+        status.verdict
+    );
 }
 
 #[test]
