@@ -1,7 +1,7 @@
 //! A run is a series of episodes. Each begins with a normal cluster, and the operator must make it normal again.
 
 use crate::faults::{Fault, PARTITION, impair, routes};
-use crate::node::{Node, Outage};
+use crate::node::{LOGGED, Node, Outage};
 use crate::operator::Operator;
 use crate::products::Products;
 use crate::world::{PRIVATE_NETWORK, SECOND, World, control, note, spawn};
@@ -9,10 +9,11 @@ use crate::{Options, history, setup};
 use anyhow::{Context, Result};
 use clap::ValueEnum;
 use futures::future::try_join_all;
-use simulator::protocol::Control;
+use simulator::protocol::{Control, Link, Route};
 use std::path::Path;
 use std::time::{Duration, Instant};
-use tokio::time::sleep;
+use tokio::task::JoinSet;
+use tokio::time::{sleep, timeout};
 
 /// For a failover without an operator, with the slowest timing that the simulation sets.
 const FAILOVER_LIMIT: Duration = Duration::from_secs(20);
@@ -70,21 +71,28 @@ pub async fn run(options: &Options) -> Result<()> {
         .await
 }
 
-async fn storm(world: &World, faults: &[Fault]) -> Result<()> {
-    let mut start = Duration::ZERO;
-    let mut injections = Vec::new();
-    while start < 20 * SECOND {
-        let fault = *world.pick(faults);
-        let duration = world.millis(100, 15_000);
-        injections.push(async move {
-            sleep(start).await;
-            fault.inject(world, duration).await
-        });
-        start += world.millis(10, 8_000);
+async fn storm(world: &'static World, faults: &[Fault]) -> Result<()> {
+    let end = Instant::now() + 20 * SECOND;
+    let mut injections = JoinSet::new();
+    while Instant::now() < end {
+        injections.spawn_local(world.pick(faults).inject(world, world.millis(100, 15_000)));
+        pause(world).await;
     }
-    try_join_all(injections).await?;
     let survivor = world.pick(world.data_nodes().filter(|node| !node.discarded.get()));
-    recover_without(world, world.others(survivor).filter(|_| world.chance(0.35)).map(Node::power_off).collect()).await
+    let dead = world.others(survivor).filter(|_| world.chance(0.35)).map(Node::power_off).collect();
+    injections.join_all().await.into_iter().collect::<Result<()>>()?;
+    recover_without(world, dead).await
+}
+
+/// Half of the pauses end just after a node has logged something, when it is in the middle of a change.
+async fn pause(world: &World) {
+    let longest = world.millis(200, 8_000);
+    if world.chance(0.5) {
+        timeout(longest, LOGGED.notified()).await.unwrap_or_default();
+        sleep(world.millis(1, 20) / 2).await;
+    } else {
+        sleep(longest).await;
+    }
 }
 
 /// Restores the service while these nodes are dead. They then come back, with or without their disks.
@@ -181,12 +189,20 @@ async fn reverted_disk(world: &World) -> Result<()> {
     let copy = Path::new("disk-copy");
     copy_directory(&node.data_directory(), copy)?;
     sleep(world.millis(500, 20_000)).await;
-    let _outage = node.power_off();
-    note(format!("revert the disk of {node}"));
-    std::fs::remove_dir_all(node.data_directory())?;
-    std::fs::rename(copy, node.data_directory())?;
-    sleep(world.millis(10, 5_000)).await;
-    Ok(())
+    let reversion = async {
+        sleep(2 * SECOND).await;
+        let _outage = node.crash();
+        note(format!("revert the disk of {node}"));
+        std::fs::remove_dir_all(node.data_directory())?;
+        std::fs::rename(copy, node.data_directory())?;
+        sleep(world.millis(10, 5_000)).await;
+        Ok(())
+    };
+    // A follower's acknowledgements arrive after it has lost their entries.
+    let (active, _) = world.active().await.context("no node is active")?;
+    let route = [Route { network: PRIVATE_NETWORK, from: node.host, to: active.host }];
+    let slow = Link { delay: world.millis(1, 250), ..Link::default() };
+    tokio::join!(reversion, impair(&route, slow, 2 * SECOND)).0
 }
 
 /// No other thread runs meanwhile, so this is a point-in-time snapshot.

@@ -12,7 +12,7 @@ use std::path::PathBuf;
 use std::process::Stdio;
 use std::time::Duration;
 use tokio::io::{AsyncBufReadExt, BufReader};
-use tokio::sync::watch;
+use tokio::sync::{Notify, watch};
 use tokio::time::{sleep, timeout};
 use tonic::transport::Channel;
 
@@ -21,6 +21,9 @@ pub const WITNESS: &str = "witness";
 const ALARMS: [&str; 3] = ["the replicas differ", "most nodes have a different state", "ignored a log entry"];
 /// Longer than a freeze, and the timeouts of an orderly stop after it.
 const STOP_TIMEOUT: Duration = Duration::from_secs(90);
+
+/// Signals each log line of any node.
+pub static LOGGED: Notify = Notify::const_new();
 
 pub struct Node {
     pub name: &'static str,
@@ -105,6 +108,7 @@ impl Node {
             while let Some(line) = log.next_line().await? {
                 let message = line.split_once("Z ").map_or(&*line, |(_time, message)| message.trim_start());
                 note(format!("{self}{LOG_MARK}{message}"));
+                LOGGED.notify_waiters();
                 ensure!(!ALARMS.iter().any(|alarm| message.contains(alarm)), "{self}: {message}");
                 if let Some((_, place)) = message.split_once("panicked at") {
                     anyhow::bail!("{self} panicked at{place} {}", log.next_line().await?.unwrap_or_default());
