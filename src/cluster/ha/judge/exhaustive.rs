@@ -192,6 +192,17 @@ fn with_a_voter_whose_disk_hangs_the_active_node_stays_active_but_commits_nothin
 }
 
 #[test]
+fn a_leader_whose_disk_begins_to_hang_keeps_its_vote() {
+    each(|mut world| {
+        let Some(active) = world.active else { return };
+        world.set(active, Is::Stuck);
+        if let Some(Step::Vote(voters)) = world.facts().step() {
+            assert!(voters.contains(&active), "{world:?}");
+        }
+    });
+}
+
+#[test]
 fn the_steps_of_the_leader_end_and_never_interrupt_service() {
     each(|mut world| {
         if world.active.is_none() {

@@ -22,8 +22,8 @@ impl Facts {
     /// The next step towards the membership that results from the records and the reports of the nodes.
     #[must_use]
     pub fn step(&self) -> Option<Step> {
-        // A leader that leaves hands over first. The next leader does the rest.
-        if self.this().is_none_or(Member::leaves) {
+        // A leader that leaves, or whose disk hangs, hands over first. The next leader does the rest.
+        if self.this().is_none_or(|this| this.leaves() || !this.is_able()) {
             return None;
         }
         let [voters] = self.voters.as_slice() else { return (!self.voters.is_empty()).then_some(Step::Settle) };
