@@ -538,6 +538,32 @@ async fn an_entry_with_a_replaced_key_counts_as_empty_and_one_with_an_unknown_ke
     assert_eq!(digests[0], digests[1]);
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_start_does_not_replay_entries_whose_key_is_missing() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut node = Node::open(dir.path(), options()).unwrap();
+    node.append(vec![Entry { log_id: log_id(1, 0), payload: EntryPayload::Blank }, entry(1, 1)]).await.unwrap();
+    node.log.save_committed(Some(log_id(1, 1))).await.unwrap();
+    node.close();
+    let auth = std::sync::Arc::new(Sealer::generate());
+    let mut node = Node::open(dir.path(), StoreOptions { auth: Some(auth), ..options() }).unwrap();
+    assert_eq!(node.log.read_committed().await.unwrap(), Some(log_id(1, 0)));
+    assert_eq!(node.last_index().await, 1);
+    node.close();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_replication_stream_gets_no_later_entries_in_place_of_purged_ones() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut node = Node::open(dir.path(), options()).unwrap();
+    node.write((0..4).map(|index| entry(1, index)).collect()).await.unwrap();
+    node.log.purge(log_id(1, 1)).await.unwrap();
+    let mut reader = node.log.get_log_reader().await;
+    assert_eq!(reader.limited_get_log_entries(1, 4).await.unwrap().len(), 0);
+    assert_eq!(reader.limited_get_log_entries(2, 4).await.unwrap().len(), 2);
+    node.close();
+}
+
 fn segments(dir: &Path) -> Vec<PathBuf> {
     let mut paths: Vec<_> = std::fs::read_dir(dir.join("log")).unwrap().map(|entry| entry.unwrap().path()).collect();
     paths.retain(|path| path.extension().is_some_and(|extension| extension == "wal"));

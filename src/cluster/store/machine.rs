@@ -149,8 +149,7 @@ impl Machine {
     /// Whether `entry` needs the current sealing key, and this node does not have it.
     fn lacks_key(&self, entry: &Entry) -> bool {
         let (EntryPayload::Normal(envelope), Some(auth)) = (&entry.payload, &self.auth) else { return false };
-        let is_known = |seal| auth.verify(&[], &seal).is_some();
-        self.state.sealing().is_some() && !self.is_outdated(envelope) && !envelope.seal_of().is_none_or(is_known)
+        self.state.sealing().is_some() && !self.is_outdated(envelope) && has_unknown_key(entry, &**auth)
     }
 
     /// Calculates the digest in another thread, so that applies continue.
@@ -274,6 +273,11 @@ impl Machine {
         self.publish(&mut Vec::new());
         Ok(())
     }
+}
+
+pub(super) fn has_unknown_key(entry: &Entry, auth: &dyn BatchAuth) -> bool {
+    let EntryPayload::Normal(envelope) = &entry.payload else { return false };
+    envelope.seal_of().is_some_and(|seal| auth.verify(&[], &seal).is_none())
 }
 
 impl RaftStateMachine<TypeConfig> for Machine {

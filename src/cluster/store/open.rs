@@ -6,7 +6,7 @@ use super::health::{Health, StoreHealth};
 use super::image::{Image, ImageError, Position, set_aside};
 use super::imager::{Imager, Order, Pending};
 use super::log::{CACHE_BYTES, LogOptions, LogStore, SEGMENT_BYTES};
-use super::machine::{FetchSnapshot, Machine, Shared, StateDigest};
+use super::machine::{FetchSnapshot, Machine, Shared, StateDigest, has_unknown_key};
 use super::metrics::StoreMetrics;
 use super::snapshot::{SnapshotReceiver, Snapshots};
 use super::types::{LogId, SnapshotMeta};
@@ -105,6 +105,11 @@ impl Store {
         let (image, position, state) = open_image(&dir, options.image_cache_bytes, &snapshots, &log)?;
         if let Some(applied) = &position.applied {
             log.covered(applied.index);
+        }
+        // openraft replays the log before it starts, and a missing key can only be fetched after that.
+        if let Some(auth) = &options.auth {
+            let limited = log.limit_replay(position.applied, |entry| has_unknown_key(entry, &**auth));
+            limited.map_err(StoreError::io("read the log in", dir.root()))?;
         }
         let published = Arc::new(state.clone());
         let pending = Pending {

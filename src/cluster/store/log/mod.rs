@@ -147,6 +147,28 @@ impl LogStore {
         self.shared.index.lock().purged
     }
 
+    /// Lowers the committed id so that the replay after `applied` ends before the first entry that `blocks`. A leader
+    /// commits the rest again.
+    pub(super) fn limit_replay(&self, applied: Option<LogId>, blocks: impl Fn(&Entry) -> bool) -> io::Result<()> {
+        let next = |id: Option<LogId>| id.map_or(0, |id| id.index + 1);
+        let mut index = self.shared.index.lock();
+        let end = next(index.known_committed());
+        let mut last = applied;
+        loop {
+            let entries = collect(index.find(next(last)..end, READ_BYTES), READ_BYTES)?;
+            if entries.is_empty() {
+                return Ok(());
+            }
+            for entry in entries {
+                if blocks(&entry) {
+                    index.committed = last;
+                    return Ok(());
+                }
+                last = Some(entry.log_id);
+            }
+        }
+    }
+
     /// Tells the log that the image is durable up to `index`, so that purged segments before it can be deleted.
     pub(super) fn covered(&self, index: u64) {
         self.send(Op::Covered(index));
@@ -364,7 +386,9 @@ impl RaftLogReader<TypeConfig> for LogReader {
     }
 
     async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> Result<Vec<Entry>, io::Error> {
-        self.read(start..end, READ_BYTES).await
+        // openraft may purge what a closed stream still reads. Later entries would leave a gap in the follower's log.
+        let entries = self.read(start..end, READ_BYTES).await?;
+        Ok(if entries.first().is_some_and(|first| first.log_id.index == start) { entries } else { Vec::new() })
     }
 
     async fn entries_stream<RB>(&mut self, range: RB) -> impl Stream<Item = io::Result<Entry>> + OptionalSend
