@@ -96,6 +96,10 @@ impl LeaseGuard {
             return None;
         }
         let configs = metrics.membership_config.membership().get_joint_config();
+        // A remaining sole voter elects itself without waiting for any lease.
+        if !configs.iter().any(|voters| voters.contains(&self.me)) {
+            return None;
+        }
         if configs.iter().all(|voters| voters.len() == 1 && voters.contains(&self.me)) {
             let alive = self.store.failed().is_none() && self.stalled().is_none();
             return alive.then_some(Leading { leader, until: now + self.timing.lease() });

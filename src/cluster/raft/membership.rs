@@ -166,18 +166,21 @@ impl Membership {
         if self.voters() == BTreeSet::from([node_id]) { Err(MembershipError::LastVoter(node_id)) } else { Ok(()) }
     }
 
-    /// Waits until the newest membership is committed, and completes a change that another leader has started.
+    /// Waits until the newest membership is committed, and completes a change that another leader has started. A
+    /// change that would take the vote of this leader is undone.
     async fn settle(&self) -> Result<(), MembershipError> {
         let mut metrics = self.core.metrics();
         let settled = metrics.wait_for(|m| {
             m.current_leader != Some(self.me) || m.membership_config.log_id() == m.committed_membership_config.log_id()
         });
-        let joint = match tokio::time::timeout(CHANGE_TIMEOUT, settled).await {
-            Ok(Ok(m)) if m.current_leader == Some(self.me) => m.membership_config.get_joint_config().len() > 1,
+        let sets = match tokio::time::timeout(CHANGE_TIMEOUT, settled).await {
+            Ok(Ok(m)) if m.current_leader == Some(self.me) => m.membership_config.get_joint_config().clone(),
             Ok(_) => return Err(MembershipError::NotLeader),
             Err(_) => return Err(MembershipError::NotConfirmed),
         };
-        if joint { self.change(Members::AddVoterIds(BTreeSet::new()), true).await } else { Ok(()) }
+        let [before, after] = sets.as_slice() else { return Ok(()) };
+        let voters = if after.contains(&self.me) { after } else { before };
+        self.change(Members::ReplaceAllVoters(voters.clone()), true).await
     }
 
     async fn learner(&self, node_id: u64, info: NodeInfo) -> Result<(), MembershipError> {
