@@ -4,7 +4,6 @@
 
 mod central;
 mod cli;
-mod cluster_sim;
 mod compatibility;
 mod demo;
 mod docs;
@@ -15,6 +14,7 @@ mod listing;
 mod pages;
 mod product;
 mod raft_grpc;
+mod replicas;
 mod rest;
 mod store;
 mod tiers;

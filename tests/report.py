@@ -27,7 +27,9 @@ def read_steps(file: Path) -> list[Result]:
 
 def read_test(case: ElementTree.Element) -> Result:
     name, program = case.attrib["name"], case.attrib["classname"].partition("::")[2]
-    suite = name.partition("::")[0] if program in ("local", "system") else "license" if program == "license" else "unit"
+    suite = program if program in ("license", "simulation") else "unit"
+    if program in ("local", "system"):
+        suite = name.partition("::")[0]
     result = Result(name, float(case.attrib["time"]), "passed", suite=suite)
     if case.find("failure") is not None or case.find("error") is not None:
         output = case.findtext("system-out", "") + case.findtext("system-err", "")

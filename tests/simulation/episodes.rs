@@ -6,7 +6,7 @@ use crate::operator::Operator;
 use crate::products::Products;
 use crate::world::{PRIVATE_NETWORK, SECOND, World, control, note, spawn};
 use crate::{Options, history, setup};
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
 use clap::ValueEnum;
 use futures::future::try_join_all;
 use simulator::protocol::{Control, Link, Route};
@@ -24,8 +24,10 @@ const DETECTION: Duration = Duration::from_secs(10);
 pub enum Episode {
     /// Overlapping faults and commands; then some nodes stay dead
     Storm,
-    /// A lasting fault; if the status then tolerates a failure, a node fails
+    /// A lasting fault, which three nodes must tolerate; if the status then tolerates a failure, a node fails
     Tolerance,
+    /// A node is stopped, and the service continues, even if another one of three is dead
+    PlannedStop,
     /// SIGTERM to all nodes; of three, any two must serve again
     Shutdown,
     /// The nodes stop one by one, and the last one is lost
@@ -56,6 +58,7 @@ pub async fn run(options: &Options) -> Result<()> {
         match episode {
             Episode::Storm => storm(world, &faults).await?,
             Episode::Tolerance => tolerance(world).await?,
+            Episode::PlannedStop => planned_stop(world).await?,
             Episode::Shutdown => shutdown(world).await?,
             Episode::LastNodeLost => last_node_lost(world).await?,
             Episode::SlowSwitchover => slow_switchover(world).await?,
@@ -75,7 +78,7 @@ async fn storm(world: &'static World, faults: &[Fault]) -> Result<()> {
     let end = Instant::now() + 20 * SECOND;
     let mut injections = JoinSet::new();
     while Instant::now() < end {
-        injections.spawn_local(world.pick(faults).inject(world, world.millis(100, 15_000)));
+        injections.spawn_local(world.pick(faults).inject(world, world.pick(&world.nodes), world.millis(100, 15_000)));
         pause(world).await;
     }
     let survivor = world.pick(world.data_nodes().filter(|node| !node.discarded.get()));
@@ -126,11 +129,34 @@ async fn fail_if_tolerated(world: &World) -> Result<()> {
 async fn tolerance(world: &World) -> Result<()> {
     use Fault::{ClockDrift, ClockJump, Crash, Freeze, FullDisk, Partition, PublicOutage, SlowDisk};
     let fault = world.pick([ClockDrift, ClockJump, Crash, Freeze, FullDisk, Partition, PublicOutage, SlowDisk]);
+    let node = world.pick(&world.nodes);
+    let (before, status) = world.active().await.context("no node is active")?;
     let failure = async {
         sleep(DETECTION).await;
+        if status.failure_tolerance > 0 {
+            world.eventually("the fault is tolerated", DETECTION, async || Ok(world.serves().await)).await?;
+        }
+        let keeps_its_lease = matches!(fault, SlowDisk) || status.failure_tolerance > 0;
+        if node.host != before.host && keeps_its_lease {
+            let stayed = world.active().await.is_some_and(|(active, _)| active.host == before.host);
+            ensure!(stayed, "a fault of {node} has cost {before} its role");
+        }
         fail_if_tolerated(world).await
     };
-    tokio::try_join!(fault.inject(world, DETECTION + FAILOVER_LIMIT + 5 * SECOND), failure).map(drop)
+    tokio::try_join!(fault.inject(world, node, 2 * DETECTION + FAILOVER_LIMIT), failure).map(drop)
+}
+
+async fn planned_stop(world: &World) -> Result<()> {
+    let survivor = world.pick(world.data_nodes());
+    let others = world.shuffled(world.others(survivor));
+    let mut outages = Vec::from_iter(others.get(1).filter(|_| world.chance(0.7)).map(|node| node.power_off()));
+    sleep(DETECTION).await;
+    if world.chance(0.5) {
+        outages.push(others[0].terminate().await?);
+    } else {
+        others[0].run("ha stop --yes").await?;
+    }
+    world.eventually("the service continues", 2 * SECOND, async || Ok(world.serves().await)).await
 }
 
 async fn shutdown(world: &World) -> Result<()> {

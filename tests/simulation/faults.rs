@@ -37,8 +37,7 @@ pub enum Fault {
 }
 
 impl Fault {
-    pub async fn inject(self, world: &World, duration: Duration) -> Result<()> {
-        let node = world.pick(&world.nodes);
+    pub async fn inject(self, world: &World, node: &Node, duration: Duration) -> Result<()> {
         let host = node.host;
         let toggle = async |on: Control, off: Control| {
             note(format!("{node}: {on:?} for {duration:?}"));

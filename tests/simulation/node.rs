@@ -107,11 +107,15 @@ impl Node {
             let mut log = BufReader::new(child.stderr.take().context("no log")?).lines();
             while let Some(line) = log.next_line().await? {
                 let message = line.split_once("Z ").map_or(&*line, |(_time, message)| message.trim_start());
+                // A panic message begins with the real thread id.
+                let message = message.find("panicked at").map_or(message, |start| &message[start..]);
                 note(format!("{self}{LOG_MARK}{message}"));
                 LOGGED.notify_waiters();
                 ensure!(!ALARMS.iter().any(|alarm| message.contains(alarm)), "{self}: {message}");
-                if let Some((_, place)) = message.split_once("panicked at") {
-                    anyhow::bail!("{self} panicked at{place} {}", log.next_line().await?.unwrap_or_default());
+                // sled panics if it cannot sync a file that it closes.
+                let excused = self.may_fail.get() && message.contains("/sled-");
+                if message.starts_with("panicked at") && !excused {
+                    anyhow::bail!("{self} {message} {}", log.next_line().await?.unwrap_or_default());
                 }
             }
             let status = child.wait().await?;

@@ -13,8 +13,8 @@ use std::time::Instant;
 /// The short trace of a failure has this many of the last events, and of the last log lines.
 const LAST_EVENTS: usize = 25;
 const LAST_LOG_LINES: usize = 12;
-/// The usual filter, without a line for each license.
-const LOG_FILTER: &str = "info,openraft=off,sled=warn,licraft_telemetry::news=off";
+/// The usual filter, without a line for each license, or about central, which runs only during the set-up.
+const LOG_FILTER: &str = "info,openraft=off,sled=warn,licraft_telemetry::news=off,licraft_node::sync=error";
 
 #[derive(Default)]
 struct Totals {

@@ -1,1 +1,57 @@
+//! The seeds that CI runs. They need the `licraft` of the same build, so run them with `--workspace`.
 
+#![allow(clippy::unwrap_used)]
+
+use std::process::Command;
+
+/// Returns the number of simulated seconds.
+fn simulate(arguments: &str) -> u64 {
+    let output = Command::new(env!("CARGO_BIN_EXE_simulate")).args(arguments.split(' ')).output().unwrap();
+    let report = String::from_utf8_lossy(&output.stdout);
+    assert!(output.status.success(), "{report}{}", String::from_utf8_lossy(&output.stderr));
+    print!("{report}");
+    report.split(' ').next().unwrap().parse().unwrap()
+}
+
+mod simulation {
+    use super::simulate;
+
+    #[test]
+    fn two_nodes_with_a_witness_stay_safe_and_recover() {
+        assert!(simulate("1000 --seeds=22 --episodes=5 --topology=witness") > 2_500);
+    }
+
+    #[test]
+    fn two_nodes_stay_safe_and_recover() {
+        assert!(simulate("2000 --seeds=12 --episodes=5 --topology=two") > 1_300);
+    }
+
+    #[test]
+    fn three_nodes_stay_safe_and_recover() {
+        assert!(simulate("3000 --seeds=10 --episodes=5 --topology=three") > 1_100);
+    }
+
+    #[test]
+    fn any_two_nodes_serve_after_a_shutdown_by_signals() {
+        simulate("4 --seeds=4 --episode=shutdown --topology=witness");
+    }
+
+    #[test]
+    fn the_service_returns_without_the_node_that_ran_last() {
+        simulate("1 --seeds=4 --episodes=1 --episode=last-node-lost --topology=witness");
+    }
+
+    #[test]
+    fn a_seed_repeats_its_trace() {
+        simulate("1 --seeds=2 --episodes=1 --episode=storm --twice");
+    }
+
+    /// Each of these has found a bug, which also has a direct test: the run of a seed changes with the code.
+    #[test]
+    #[ignore = "long: more seeds"]
+    fn seeds_that_have_failed() {
+        for seed in ["3", "13", "110 --episode=storm", "130", "200 --episode=storm"] {
+            simulate(seed);
+        }
+    }
+}

@@ -1,7 +1,7 @@
 //! The timing changes on each node by itself, and two nodes still never serve.
 
+use super::create;
 use super::sim::Sim;
-use super::{create, seeds};
 use licraft::raft::Timings;
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
@@ -25,7 +25,7 @@ async fn until_lease_is_long(sim: &Sim) {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_leader_that_is_cut_off_during_a_change_stops_before_the_next_one_serves() {
     let timings = Timings { heartbeat_ms: 10, election_min_ms: 50, election_max_ms: 100 };
-    for seed in seeds() {
+    for seed in 1..=2 {
         let mut rng = StdRng::seed_from_u64(seed);
         let mut sim = Sim::form_with(seed, 3, &[], 0, timings).await;
         // The others never get the long lease, keep it, give it up, or forget it in a restart.

@@ -431,17 +431,3 @@ fn initialize() -> Command {
         User::new("admin".into(), licraft::license::Role::SystemAdministrator, licraft::license::Sealed(vec![1]), true);
     Command::Initialize { server_uid: "00112233445566778899aabbccddeeff".into(), administrator }
 }
-
-/// Proposes with the same request ID until the outcome is known.
-pub async fn surely(replicas: &[Arc<Replica>], id: u128, command: Command, until: Instant) -> Option<Outcome> {
-    let mut turn = 0;
-    while Instant::now() < until {
-        let ledger = replicas[turn % replicas.len()].ledger();
-        match ledger.propose(id, "tester", command.clone()).await {
-            Ok(outcome) => return Some(outcome),
-            Err(_) => turn += 1,
-        }
-        tokio::time::sleep(Duration::from_millis(3)).await;
-    }
-    None
-}

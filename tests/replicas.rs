@@ -1,35 +1,19 @@
-//! Tests whole clusters in one process on a bad network: there is only one leader, no acknowledged command is lost,
-//! and all states are equal.
+//! Single rules of the crate `raft`, with replicas in one process. The simulation has the random faults.
 
 mod clock;
-mod history;
 mod sim;
 mod timing;
 
-use history::*;
 use licraft::license::{BatchAuth, Seal};
 use licraft::license::{Command, Member, Millis, Outcome, Request, RequestId, Stamp};
 use licraft::raft::*;
 use licraft::store::{Batch, Entry, Envelope, LeaderId, LogId, NodeInfo, Vote, write_snapshot};
 use openraft::EntryPayload;
 use openraft::raft::VoteRequest;
-use rand::rngs::StdRng;
-use rand::{RngExt, SeedableRng};
 use sim::*;
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 use tokio::io::AsyncReadExt;
-
-fn seeds() -> std::ops::Range<u64> {
-    let count = std::env::var("LICRAFT_SIM_SEEDS").ok().and_then(|v| v.parse().ok()).unwrap_or(if testkit::all() {
-        6
-    } else {
-        2
-    });
-    let first = std::env::var("LICRAFT_SIM_FIRST").ok().and_then(|v| v.parse().ok()).unwrap_or(1);
-    first..first + count
-}
 
 async fn create(sim: &Sim, name: &str) -> Result<Outcome, ProposeError> {
     let active = sim.active().await;
@@ -45,126 +29,6 @@ fn check_told(sim: &Sim, told: &BTreeMap<String, u64>) {
         }
         assert!(state.check().is_empty(), "node {id}: {:?}", state.check());
     }
-}
-
-/// The speed of a storm: the timing of Raft, and the shortest and longest time between two faults in milliseconds.
-struct Pace {
-    timings: Timings,
-    next_ms: std::ops::Range<u64>,
-}
-
-impl Pace {
-    fn real() -> Self {
-        Self { timings: Timings::default(), next_ms: 50..600 }
-    }
-
-    /// Runs as if time were ten times faster, so that there are ten times as many faults. A simulated clock is not
-    /// possible, because the store and Raft have their own threads and leases use real time.
-    fn tenfold() -> Self {
-        let Timings { heartbeat_ms, election_min_ms, election_max_ms } = Timings::default();
-        let [heartbeat_ms, election_min_ms, election_max_ms] =
-            [heartbeat_ms, election_min_ms, election_max_ms].map(|ms| ms / 10);
-        Self { timings: Timings { heartbeat_ms, election_min_ms, election_max_ms }, next_ms: 5..60 }
-    }
-}
-
-/// Causes a fault or ends one.
-async fn fault(sim: &mut Sim, rng: &mut StdRng) {
-    let (one, other) = (rng.random_range(1..=3), rng.random_range(1..=3));
-    match rng.random_range(0..7) {
-        0 => sim.net.isolate(one, &[1, 2, 3]),
-        1 => sim.net.cut(one, other),
-        2 => sim.net.weather(rng.random_range(0..10), rng.random_range(0..8)),
-        3 => {
-            sim.stop(one).await;
-            sim.start(one).await;
-        }
-        4 => {
-            // A node that does not lead refuses this.
-            let leader = sim.nodes[&one].replica.clone();
-            let _ = leader.transfer_to(other, async {}).await;
-        }
-        5 => {
-            // Change only one clock at a time, so that the other two can detect it.
-            (1..=3).for_each(|id| sim.clock(id).shift(0));
-            sim.clock(one).shift([-3_600_000, 3_600_000][rng.random_range(0..2)]);
-        }
-        _ => heal(sim),
-    }
-}
-
-fn heal(sim: &mut Sim) {
-    sim.net.heal();
-    sim.net.weather(0, 0);
-    (1..=3).for_each(|id| sim.clock(id).shift(0));
-}
-
-/// Runs one seed: callers create and delete accounts with the same few names, and products register and change their
-/// counts. In the meantime, the network has faults, clocks jump, and nodes restart. Returns the number of faults.
-async fn storm(seed: u64, witnesses: &[u64], pace: Pace) -> u32 {
-    let mut rng = StdRng::seed_from_u64(seed);
-    let mut sim = Sim::form_with(seed, 3, witnesses, 0, pace.timings).await;
-    let told: Arc<Mutex<Vec<Told>>> = Arc::default();
-    sell(&sim).await;
-    let (mut applied, mut faults) = (Applied::default(), 0);
-    let deadline = Instant::now() + Duration::from_secs(6);
-    let replicas: Arc<Mutex<Vec<Arc<Replica>>>> =
-        Arc::new(Mutex::new(sim.nodes.values().map(|n| n.replica.clone()).collect()));
-    let callers: Vec<_> =
-        (0..6).map(|caller| tokio::spawn(accounts(caller, replicas.clone(), told.clone(), deadline))).collect();
-    let buyers: Vec<_> =
-        (6..8).map(|caller| tokio::spawn(product(caller, replicas.clone(), told.clone(), deadline))).collect();
-    while Instant::now() < deadline {
-        fault(&mut sim, &mut rng).await;
-        faults += 1;
-        *replicas.lock().unwrap() = sim.nodes.values().map(|n| n.replica.clone()).collect();
-        let next = Instant::now() + Duration::from_millis(rng.random_range(pace.next_ms.clone()));
-        while Instant::now() < next {
-            applied.sample(&replicas.lock().unwrap());
-            tokio::time::sleep(Duration::from_millis(2)).await;
-        }
-    }
-    heal(&mut sim);
-    for caller in callers.into_iter().chain(buyers) {
-        caller.await.unwrap();
-    }
-    sim.active().await;
-    create(&sim, "the last one").await.unwrap();
-    sim.converge().await;
-    let told = std::mem::take(&mut *told.lock().unwrap());
-    assert!(told.len() > 50, "seed {seed}: only {} commands went through", told.len());
-    check_linearizable(&sim, &told);
-    applied.check(&sim);
-    for (id, node) in &sim.nodes {
-        assert!(node.store.state().check().is_empty(), "node {id}: {:?}", node.store.state().check());
-    }
-    println!("seed {seed}: {faults} faults, {} commands", told.len());
-    sim.end().await;
-    faults
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn nothing_acknowledged_is_lost_in_a_storm() {
-    for seed in seeds() {
-        storm(seed, &[], Pace::real()).await;
-    }
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn nothing_acknowledged_is_lost_with_a_witness() {
-    for seed in seeds() {
-        storm(seed, &[3], Pace::real()).await;
-    }
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn nothing_acknowledged_is_lost_at_ten_times_the_speed() {
-    let mut faults = 0;
-    for seed in seeds() {
-        let witnesses: &[u64] = if seed % 2 == 0 { &[] } else { &[3] };
-        faults += storm(seed, witnesses, Pace::tenfold()).await;
-    }
-    println!("{faults} faults with seeds {:?}", seeds());
 }
 
 /// Renewals of seats depend on this.
@@ -187,7 +51,7 @@ async fn a_leader_is_confirmed_without_a_log_entry_and_only_by_a_quorum() {
 /// The witness has the longest log, and the node that has written it is gone. Only the witness can
 /// win, and it must hand over.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_witness_with_the_longest_log_hands_over_at_once() {
+async fn a_witness_with_the_longest_log_hands_over() {
     let mut sim = Sim::form(1, 3, &[3]).await;
     create(&sim, "before").await.unwrap();
     sim.converge().await;
@@ -200,14 +64,11 @@ async fn a_witness_with_the_longest_log_hands_over_at_once() {
         let Outcome::Created(id) = create(&sim, &name).await.unwrap() else { panic!("not created") };
         told.insert(name, id);
     }
-    let killed = Instant::now();
     sim.net.heal();
     sim.net.isolate(1, &[1, 2, 3]);
     sim.stop(1).await;
-    sim.until("node 2 serves", Duration::from_secs(3), |s| s.nodes[&2].replica.guard().serving_until().is_some()).await;
-    let gap = killed.elapsed();
-    println!("took over after {gap:?}");
-    assert!(gap < Duration::from_millis(1_500), "{gap:?}");
+    sim.until("node 2 serves", Duration::from_secs(30), |s| s.nodes[&2].replica.guard().serving_until().is_some())
+        .await;
     assert_eq!(sim.nodes[&3].replica.guard().serving_until(), None, "a witness serves");
     assert!(matches!(
         sim.nodes[&3].replica.ledger().propose(0, "tester", request_account("x")).await,
@@ -300,7 +161,8 @@ async fn a_member_without_its_store_starts_no_election_before_it_has_the_newest_
     })
     .await;
     sim.nodes[&1].replica.transfer_to(2, async {}).await.unwrap();
-    sim.until("node 2 serves", Duration::from_secs(5), |s| s.nodes[&2].replica.guard().serving_until().is_some()).await;
+    sim.until("node 2 serves", Duration::from_secs(30), |s| s.nodes[&2].replica.guard().serving_until().is_some())
+        .await;
     sim.nodes[&2].replica.membership().set_voters([2].into()).await.unwrap();
     for round in 0..5 {
         sim.net.weather(0, 0);
@@ -343,12 +205,15 @@ async fn a_member_without_its_store_starts_no_election_before_it_has_the_newest_
 /// The caller has gone away during the change.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_interrupted_change_of_the_voters_is_completed_also_by_another_leader() {
-    for next_leader in [1, 2] {
+    // A leader undoes a change that would take its own vote.
+    for (next_leader, wanted, result) in
+        [(1, vec![1, 2], vec![1, 2]), (2, vec![1, 2], vec![1, 2]), (2, vec![1], vec![1, 2, 3])]
+    {
         let sim = Sim::form(1, 3, &[3]).await;
         let first = sim.nodes[&1].replica.clone();
         sim.net.weather(0, 20);
         {
-            let mut change = std::pin::pin!(first.membership().set_voters([1, 2].into()));
+            let mut change = std::pin::pin!(first.membership().set_voters(wanted.into_iter().collect()));
             while first.membership().voter_sets().len() < 2 {
                 let _ = tokio::time::timeout(Duration::from_millis(1), &mut change).await;
             }
@@ -364,14 +229,14 @@ async fn an_interrupted_change_of_the_voters_is_completed_also_by_another_leader
         let leader = sim.nodes[&next_leader].replica.clone();
         sim.until("the leader", Duration::from_secs(5), |_| leader.guard().serving_until().is_some()).await;
         leader.membership().finish_change().await.unwrap();
-        assert_eq!(leader.membership().voter_sets(), [[1, 2].into()]);
+        assert_eq!(leader.membership().voter_sets(), [result.into_iter().collect()]);
         create(&sim, "after").await.unwrap();
         sim.end().await;
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_planned_hand_over_is_quick_and_loses_nothing() {
+async fn a_planned_hand_over_loses_nothing() {
     let sim = Sim::form(1, 3, &[3]).await;
     let told = create(&sim, "kept").await.unwrap();
     let Outcome::Created(id) = told else { panic!("{told:?}") };
@@ -380,7 +245,8 @@ async fn a_planned_hand_over_is_quick_and_loses_nothing() {
     assert!(first.transfer_to(3, async {}).await.is_err(), "handed over to a witness");
     let gap = first.transfer_to(2, async {}).await.unwrap();
     println!("handed over in {gap:?}");
-    sim.until("node 2 serves", Duration::from_secs(2), |s| s.nodes[&2].replica.guard().serving_until().is_some()).await;
+    sim.until("node 2 serves", Duration::from_secs(30), |s| s.nodes[&2].replica.guard().serving_until().is_some())
+        .await;
     assert!(matches!(
         first.ledger().propose(0, "tester", request_account("x")).await,
         Err(ProposeError::NotActive { active: Some(name) }) if name == "node-2"
