@@ -8,6 +8,7 @@ fn whole(cluster: &Cluster) {
 }
 
 #[test]
+#[ignore = "long: the simulation covers it in CI"]
 fn a_node_that_leaves_while_the_witness_is_off_hands_over_the_service() {
     let mut cluster = Cluster::deployed(VIP);
     cluster.licensed();
@@ -44,6 +45,7 @@ fn a_node_that_leaves_while_the_witness_is_off_hands_over_the_service() {
 }
 
 #[test]
+#[ignore = "long: the simulation covers it in CI"]
 fn of_three_nodes_two_may_leave_one_after_the_other() {
     let mut cluster = Cluster::of(Topology::Three);
     cluster.licensed();
