@@ -71,7 +71,7 @@ fn member_step(judged: &judge::Facts, member: &Member) -> Advice {
 }
 
 /// The promotion of this node, if `ha promote` would accept it and no other node is a better choice.
-pub(super) fn promotion(judged: &judge::Facts) -> Option<Advice> {
+fn promotion(judged: &judge::Facts) -> Option<Advice> {
     let stakes = judged.stakes().ok().filter(|_| judged.better_candidate().is_none())?;
     let command = if stakes.lacks.is_some() { "ha promote --accept-data-loss" } else { "ha promote" };
     let offline = judged.others().filter(|member| !member.here).map(|member| member.name.clone());

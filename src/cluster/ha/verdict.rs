@@ -107,8 +107,11 @@ fn last_resort(judged: &judge::Facts) -> Option<String> {
     if let Some(better) = judged.better_candidate() {
         return Some(format!("{} has newer data than this node: check the status there.", better.name));
     }
-    let command = super::advice::promotion(judged)?.command.join(" ");
-    Some(format!("Only if they are off for good, run `licraft {command}` to continue without them."))
+    let command = match judged.stakes().ok()?.lacks {
+        Some(_) => "`licraft ha promote --accept-data-loss`",
+        None => "`licraft ha promote`",
+    };
+    Some(format!("Only if they are off for good, run {command} to continue without them."))
 }
 
 /// The verdict with a quorum but without an active node.

@@ -20,7 +20,10 @@ fn facts(read: Read) -> Facts {
 }
 
 fn breaks(pinned: &Facts, today: &Facts) -> Vec<String> {
-    broken(pinned, today).into_iter().filter(|line| !WIDENED.iter().any(|start| line.starts_with(start))).collect()
+    // Callers cannot name the judge's `Facts`, so they have no literal of it that a new field would break.
+    let harmless =
+        |line: &str| WIDENED.iter().any(|start| line.starts_with(start)) || line.starts_with("new: _::Facts needs ");
+    broken(pinned, today).into_iter().filter(|line| !harmless(line)).collect()
 }
 
 #[test]
