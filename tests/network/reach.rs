@@ -153,7 +153,6 @@ fn a_node_that_has_lost_its_default_route_hands_over() {
 }
 
 #[test]
-#[ignore = "long: the simulation covers it in CI"]
 fn no_failure_is_tolerated_if_the_standby_does_not_reach_the_witness() {
     let cluster = Cluster::deployed(VIP);
     cluster.host(WITNESS).block("ip saddr 10.78.0.10 tcp dport 7441");
