@@ -22,7 +22,7 @@ fn facts(read: Read) -> Facts {
 fn breaks(pinned: &Facts, today: &Facts) -> Vec<String> {
     // Callers cannot name the judge's `Facts`, so they have no literal of it that a new field would break.
     let harmless =
-        |line: &str| WIDENED.iter().any(|start| line.starts_with(start)) || line.starts_with("new: _::Facts needs ");
+        |line: &str| WIDENED.iter().any(|start| line.starts_with(start)) || line == "new: _::Facts needs left_behind";
     broken(pinned, today).into_iter().filter(|line| !harmless(line)).collect()
 }
 
