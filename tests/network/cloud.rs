@@ -64,6 +64,14 @@ impl Dns {
         });
     }
 
+    /// Adds an AAAA record, and keeps the A record.
+    pub fn add_ipv6(&mut self, cluster: &Cluster, name: &str, address: &str) {
+        if let Some(ipv4) = self.entries.remove(name) {
+            self.entries.insert(format!("{name} A"), ipv4);
+        }
+        self.set(cluster, name, address);
+    }
+
     pub fn signal(&self, signal: Signal) {
         kill_process(Pid::from_child(&self.server.0), signal).unwrap();
     }
@@ -130,16 +138,25 @@ impl Cloud {
 
     /// Starts HAProxy anew, while the secondary node is the standby.
     pub fn balance(&mut self, configuration: &str) {
+        self.start_balancer(configuration, [&host_name(PRIMARY), &host_name(SECONDARY)]);
+        until("the first check of the standby", || self.balancer_log().contains("pages/b is DOWN"));
+        self.serves();
+    }
+
+    /// Starts HAProxy anew with these names of the data nodes, and does not wait for it.
+    pub fn start_balancer(&mut self, configuration: &str, [node_a, node_b]: [&str; 2]) {
         testkit::need_program("/usr/sbin/haproxy", "haproxy");
         self.balancer = None;
         let (file, log) = (self.cluster.folder("haproxy.cfg"), self.cluster.folder("haproxy.log"));
         std::fs::write(&file, configuration).unwrap();
         let mut command = self.cluster.host(THIRD).command("/usr/sbin/haproxy");
-        command.args(["-db", "-f"]).arg(file).env("NODE_A", host_name(PRIMARY)).env("NODE_B", host_name(SECONDARY));
+        command.args(["-db", "-f"]).arg(file).env("NODE_A", node_a).env("NODE_B", node_b);
         command.stdout(Stdio::null()).stderr(std::fs::File::create(&log).unwrap());
         self.balancer = Some(Daemon(command.spawn().unwrap()));
-        until("the first check of the standby", || std::fs::read_to_string(&log).unwrap().contains("pages/b is DOWN"));
-        self.serves();
+    }
+
+    pub fn balancer_log(&self) -> String {
+        std::fs::read_to_string(self.cluster.folder("haproxy.log")).unwrap()
     }
 
     pub fn serves(&self) {
