@@ -5,6 +5,12 @@ image:
   tag: ""
   pullPolicy: IfNotPresent
 imagePullSecrets: []
+# amd64 or arm64: run only on hosts with the image's architecture. Empty: on any host.
+architecture: ""
+
+# true: let OpenShift assign the user and group ids, and grant `endpointslices/restricted`.
+# auto detects OpenShift, which `helm template` cannot do.
+openshift: auto
 
 # The DNS names at which products reach the Service, the preferred one first. Its name inside Kubernetes is added.
 # They count only at the first start.
@@ -17,6 +23,9 @@ existingSecret: ""
 
 service:
   type: ClusterIP
+  # For LoadBalancer and NodePort. Local preserves the client's address for rate limits and the audit log, but a failover
+  # waits for the load balancer's health check. Cluster does not wait, and hides the address.
+  externalTrafficPolicy: Local
   annotations: {}
 
 # For each node. Kubernetes allows no later change here.
@@ -40,6 +49,7 @@ env: {}
 
 podSecurityContext:
   runAsNonRoot: true
+  # On OpenShift, each id that is 65532 is omitted.
   runAsUser: 65532
   runAsGroup: 65532
   fsGroup: 65532

@@ -111,6 +111,57 @@ impl Kubernetes {
     }
 }
 
+/// The manifests for these options of `helm template`, or its error message.
+fn render(options: &str) -> Result<String, String> {
+    let mut helm = Command::new(conda(TOOLS[0]).join("bin/helm"));
+    helm.args(["template", "licraft"]).arg(source("deploy/helm"));
+    helm.args(["--set", "image.repository=licraft,image.tag=1,existingSecret=own,service.type=LoadBalancer"]);
+    let output = helm.args(options.split_whitespace()).output().unwrap();
+    if output.status.success() {
+        Ok(String::from_utf8(output.stdout).unwrap())
+    } else {
+        Err(String::from_utf8(output.stderr).unwrap())
+    }
+}
+
+#[test]
+fn on_openshift_the_pods_have_no_fixed_ids_and_may_publish_their_address() {
+    let detected = "--api-versions security.openshift.io/v1";
+    for (options, openshift) in [
+        ("", false),
+        ("--set openshift=true", true),
+        (detected, true),
+        (&format!("{detected} --set openshift=null"), true),
+        (&format!("{detected} --set openshift=false"), false),
+    ] {
+        let manifests = render(options).unwrap();
+        assert_eq!(manifests.contains("endpointslices/restricted"), openshift, "{options}");
+        for id in ["runAsUser", "runAsGroup", "fsGroup"] {
+            assert_eq!(manifests.contains(&format!("\"{id}\":")), !openshift, "{id} with {options}");
+        }
+        assert!(manifests.contains(r#""runAsNonRoot":true"#), "{options}");
+    }
+    let own_id = render("--set openshift=true,podSecurityContext.runAsUser=1000680001").unwrap();
+    assert!(own_id.contains(r#""runAsUser":1000680001"#), "{own_id}");
+}
+
+#[test]
+fn the_traffic_policy_and_the_architecture_are_optional_values() {
+    let defaults = render("").unwrap();
+    assert!(defaults.contains("externalTrafficPolicy: Local") && defaults.contains("nodeSelector: {}"), "{defaults}");
+    // As after `helm upgrade --reuse-values` from a chart without them.
+    assert_eq!(render("--set openshift=null,architecture=null,service.externalTrafficPolicy=null").unwrap(), defaults);
+
+    let chosen = render("--set service.externalTrafficPolicy=Cluster,architecture=arm64,nodeSelector.pool=a").unwrap();
+    assert!(chosen.contains("externalTrafficPolicy: Cluster"), "{chosen}");
+    assert!(chosen.contains(r#"nodeSelector: {"kubernetes.io/arch":"arm64","pool":"a"}"#), "{chosen}");
+    assert!(!render("--set service.type=ClusterIP").unwrap().contains("externalTrafficPolicy"));
+    for value in ["openshift", "architecture", "service.externalTrafficPolicy"] {
+        let error = render(&format!("--set {value}=typo")).unwrap_err();
+        assert!(error.contains(&format!("{value} must be")), "{error}");
+    }
+}
+
 #[test]
 fn the_service_follows_the_active_pod_and_the_budget_keeps_the_quorum() {
     let kubernetes = Kubernetes::start();

@@ -21,9 +21,9 @@ spec:
       serviceAccountName: {{ $name }}
       # The variables for Services would begin with LICRAFT_, as settings do.
       enableServiceLinks: false
-      securityContext: {{ toJson .Values.podSecurityContext }}
+      securityContext: {{ include "licraft.podSecurityContext" . }}
       imagePullSecrets: {{ toJson .Values.imagePullSecrets }}
-      nodeSelector: {{ toJson .Values.nodeSelector }}
+      nodeSelector: {{ include "licraft.nodeSelector" . }}
       tolerations: {{ toJson .Values.tolerations }}
       {{- with .Values.spreadBy }}
       affinity:

@@ -20,6 +20,13 @@ rules:
     resources: [endpointslices]
     resourceNames: [{{ $name }}]
     verbs: [create, patch]
+  {{- if include "licraft.openshift" . }}
+  # OpenShift requires this for each write of a pod's address into a slice.
+  - apiGroups: [discovery.k8s.io]
+    resources: [endpointslices/restricted]
+    resourceNames: [{{ $name }}]
+    verbs: [create]
+  {{- end }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding

@@ -8,8 +8,11 @@ metadata:
 spec:
   type: {{ .Values.service.type }}
   {{- if ne .Values.service.type "ClusterIP" }}
-  # Limits and the audit log need the client's own address.
-  externalTrafficPolicy: Local
+  {{- $policy := .Values.service.externalTrafficPolicy | default "Local" }}
+  {{- if not (has $policy (list "Local" "Cluster")) }}
+  {{- fail "service.externalTrafficPolicy must be Local or Cluster" }}
+  {{- end }}
+  externalTrafficPolicy: {{ $policy }}
   {{- end }}
   ports:
     - {name: products, port: 443}
