@@ -21,7 +21,7 @@ impl Core {
             Some((job, _)) => {
                 // If the round fails, a later one still asks for them.
                 if let Call::Request(licenses) = &call {
-                    self.record.keep_seats(licenses);
+                    self.record.keep_only(licenses);
                     (self.record.wanted, self.record.in_doubt, self.unsaved) = (Some(licenses.clone()), true, true);
                 }
                 Ok(Next::Attempt(Round::new(self, job).then(call, wait_ms)))
@@ -145,10 +145,10 @@ impl Core {
         self.record.registration()?;
         match &wanted {
             Wanted::Authorize { licenses, .. } => {
-                self.record.keep_seats(licenses);
+                self.record.keep_only(licenses);
                 self.schedule.unasked = false;
             }
-            Wanted::Deregister => self.record.keep_seats(&[]),
+            Wanted::Deregister => self.record.keep_only(&[]),
             Wanted::RenewId { new_key: true } => self.begin_key()?,
             Wanted::RenewAuthorization | Wanted::RenewId { .. } => {}
         }

@@ -94,7 +94,7 @@ impl Policy {
     }
 
     /// The over-use that is tolerated, in percent. `None`: any. A kind that this agent does not know tolerates none.
-    fn tolerance(&self) -> Option<u64> {
+    pub(super) fn tolerance(&self) -> Option<u64> {
         let limited = !self.over_use.is_null() && self.over_use != "allow";
         limited.then(|| self.over_use["tolerate"].as_u64().unwrap_or(0))
     }

@@ -42,17 +42,30 @@ impl Record {
         left.filter(|left| *left > 0).min().unwrap_or(u64::MAX)
     }
 
-    /// Stops using the seats and borrowed licenses that a request gives back. Another product can have them before the
-    /// answer arrives.
+    /// Stops using the licenses that a request gives back, if they are seats, borrowed, or have a hard limit. Another
+    /// product can have them before the response arrives.
+    pub(super) fn keep_only(&mut self, kept: &[LicenseCount]) {
+        let tags = self.licenses().iter().map(|license| license.tag.to_string());
+        let limited: Vec<String> =
+            tags.filter(|tag| self.proof(tag).is_some_and(|proof| proof.policy.tolerance().is_some())).collect();
+        self.reduce(kept, |license| is_seat(license) || limited.iter().any(|tag| *tag == license.tag));
+    }
+
+    /// As [`Self::keep_only`], only for seats and borrowed licenses.
     pub(super) fn keep_seats(&mut self, kept: &[LicenseCount]) {
+        self.reduce(kept, is_seat);
+    }
+
+    fn reduce(&mut self, kept: &[LicenseCount], applies: impl Fn(&LicenseAnswer<'_>) -> bool) {
         let Some(authorization) = &mut self.authorization else { return };
-        for seat in authorization
-            .licenses
-            .iter_mut()
-            .filter(|license| license.lease_seconds.or(license.borrowed_until).is_some())
-        {
-            seat.count = kept.iter().find(|kept| kept.tag == seat.tag).map_or(0, |kept| kept.count.min(seat.count));
+        for license in authorization.licenses.iter_mut().filter(|license| applies(license)) {
+            license.count =
+                kept.iter().find(|kept| kept.tag == license.tag).map_or(0, |kept| kept.count.min(license.count));
         }
         authorization.licenses.retain(|license| license.count > 0);
     }
+}
+
+fn is_seat(license: &LicenseAnswer<'_>) -> bool {
+    license.lease_seconds.or(license.borrowed_until).is_some()
 }
