@@ -110,7 +110,7 @@ impl Connect {
         let name = ServerName::try_from(host.trim_matches(['[', ']']).to_owned())
             .map_err(|_| CliError::usage(format!("`{host}` is neither a host name nor an address")))?;
         let address = format!("{host}:{port}");
-        tokio::net::TcpStream::connect(&address).await.map_err(|e| {
+        net::dial(&address, tokio::net::TcpStream::connect).await.map_err(|e| {
             CliError::cluster(format!("{address} does not answer"))
                 .because(e.to_string())
                 .hint("add other nodes, separated by commas: any node forwards commands to the active one")

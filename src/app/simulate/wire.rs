@@ -30,9 +30,9 @@ impl Target {
         let host = url.host_str().ok_or("the URL has no host")?;
         let port = url.port_or_known_default().ok_or("the URL has no port")?;
         let bare = host.trim_start_matches('[').trim_end_matches(']');
-        let mut found = tokio::net::lookup_host((bare, port)).await.map_err(|e| format!("{host}: {e}"))?;
+        let found = net::resolve(bare).await.map_err(|e| e.to_string())?;
         Ok(Self {
-            address: found.next().ok_or_else(|| format!("{host} has no address"))?,
+            address: (*found.first().ok_or_else(|| format!("{host} has no address"))?, port).into(),
             tls,
             server: ServerName::try_from(bare.to_owned()).map_err(|e| format!("{host}: {e}"))?,
             host: HeaderValue::from_str(&format!("{host}:{port}")).map_err(|e| e.to_string())?,

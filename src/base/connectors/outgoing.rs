@@ -11,7 +11,7 @@ use reqwest::{RequestBuilder, Response, StatusCode};
 use rustls::client::WantsClientCert;
 use rustls::{ClientConfig, ConfigBuilder, RootCertStore};
 use serde_json::Value;
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -125,11 +125,14 @@ impl Outgoing {
     /// A connection for another protocol than HTTP. Most proxies allow only port 443, so it is direct if the proxy
     /// does not open it.
     pub(crate) async fn connect(&self, url: &Url, usual_port: u16) -> Result<TcpStream> {
-        let place = format!("{}:{}", url.host_str().unwrap_or_default(), url.port().unwrap_or(usual_port));
-        let Some(proxy) = self.proxy_for(url) else { return direct(&place).await };
+        let port = url.port().unwrap_or(usual_port);
+        let place = format!("{}:{port}", url.host_str().unwrap_or_default());
+        let Some(proxy) = self.proxy_for(url) else { return direct(host(url), port).await };
         match within(CONNECT_TIMEOUT, self.tunnel(proxy, &place)).await {
             Ok(stream) => Ok(stream),
-            Err(why) => direct(&place).await.with_context(|| format!("through the proxy: {why:#}; without it")),
+            Err(why) => {
+                direct(host(url), port).await.with_context(|| format!("through the proxy: {why:#}; without it"))
+            }
         }
     }
 
@@ -140,7 +143,7 @@ impl Outgoing {
 
     /// RFC 9110, 9.3.6.
     async fn tunnel(&self, proxy: &Url, place: &str) -> Result<TcpStream> {
-        let mut stream = TcpStream::connect((host(proxy), proxy.port().unwrap_or(80))).await?;
+        let mut stream = direct(host(proxy), proxy.port().unwrap_or(80)).await?;
         let login = match self.login.as_str() {
             "" => String::new(),
             login => format!("Proxy-Authorization: Basic {}\r\n", STANDARD.encode(login)),
@@ -159,10 +162,10 @@ impl Outgoing {
     }
 }
 
-async fn direct(place: &str) -> Result<TcpStream> {
-    let mut failure = anyhow!("{place} has no address");
-    for address in within(TIMEOUT, tokio::net::lookup_host(place)).await? {
-        match within(CONNECT_TIMEOUT, TcpStream::connect(address)).await {
+async fn direct(host: &str, port: u16) -> Result<TcpStream> {
+    let mut failure = anyhow!("{host} has no address");
+    for address in within(TIMEOUT, net::resolve_current(host)).await? {
+        match within(CONNECT_TIMEOUT, TcpStream::connect((address, port))).await {
             Ok(stream) => return Ok(stream),
             Err(error) => failure = error,
         }
@@ -170,10 +173,22 @@ async fn direct(place: &str) -> Result<TcpStream> {
     Err(failure)
 }
 
+/// The resolver of `net`, for HTTP clients.
+struct Resolver;
+
+impl reqwest::dns::Resolve for Resolver {
+    fn resolve(&self, name: reqwest::dns::Name) -> reqwest::dns::Resolving {
+        Box::pin(async move {
+            let addresses = net::resolve_current(name.as_str()).await?;
+            Ok(Box::new(addresses.into_iter().map(|address| SocketAddr::new(address, 0))) as reqwest::dns::Addrs)
+        })
+    }
+}
+
 /// It takes no proxy from the environment, which can differ between nodes.
 pub(crate) fn http_with(tls: ClientConfig) -> reqwest::ClientBuilder {
     let builder = reqwest::Client::builder().tls_backend_preconfigured(tls).https_only(true).no_proxy();
-    builder.redirect(reqwest::redirect::Policy::none()).timeout(TIMEOUT).user_agent("licraft")
+    builder.dns_resolver(Resolver).redirect(reqwest::redirect::Policy::none()).timeout(TIMEOUT).user_agent("licraft")
 }
 
 /// An error with its causes, and with the next step if a certificate is the cause.

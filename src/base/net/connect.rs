@@ -29,14 +29,15 @@ pub fn channel(address: String, name: ServerName<'static>, tls: Arc<rustls::Clie
         let (address, name, connector) = (address.clone(), name.clone(), TlsConnector::from(tls.clone()));
         async move {
             let (name, connector) = (&name, &connector);
-            let connect = crate::dial(&address, |address| async move {
+            let connect = crate::dial_within(CONNECT_TIMEOUT, &address, |address| async move {
                 let tcp = TcpStream::connect(address).await?;
                 tcp.set_nodelay(true)?;
                 connector.connect(name.clone(), tcp).await
             });
-            let stream = tokio::time::timeout(CONNECT_TIMEOUT, connect)
-                .await
-                .map_err(|_| io::Error::new(io::ErrorKind::TimedOut, format!("{address} does not answer")))??;
+            let stream = connect.await.map_err(|error| match error.kind() {
+                io::ErrorKind::TimedOut => io::Error::new(error.kind(), format!("{address} does not answer")),
+                _ => error,
+            })?;
             io::Result::Ok(TokioIo::new(stream))
         }
     }))

@@ -14,7 +14,7 @@ use pki::tls::ServerTls;
 use std::convert::Infallible;
 use std::future::Future;
 use std::io;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
@@ -97,7 +97,7 @@ pub async fn serve_plain(listener: impl Into<Port>, router: Router, limits: Limi
 }
 
 async fn serve(
-    Port { socket, is_proxy }: Port,
+    Port { socket, is_proxy, on_unlisted }: Port,
     tls: Option<ServerTls>,
     router: Router,
     limits: Limits,
@@ -114,11 +114,12 @@ async fn serve(
         let place = Arc::new(place);
         let routed = Routed { router: router.clone(), peer: Peer(peer), place: place.clone(), close: shutdown.clone() };
         let proxied = is_proxy(peer.ip());
+        let on_unlisted = on_unlisted.clone();
         tracker.spawn(async move {
             tokio::select! {
                 () = cut.cancelled() => {}
                 () = place.over(limits.idle) => tracing::debug!(%peer, "closed an idle connection"),
-                result = connection(stream, proxied, tls.as_ref(), routed, &limits, &shutdown) => {
+                result = connection(stream, proxied, &*on_unlisted, tls.as_ref(), routed, &limits, &shutdown) => {
                     if let Err(error) = result {
                         tracing::debug!(%peer, %error, "connection ended");
                     }
@@ -211,6 +212,7 @@ impl HttpBody for Answer {
 async fn connection(
     mut stream: TcpStream,
     proxied: bool,
+    on_unlisted: &(dyn Fn(IpAddr) + Send + Sync),
     tls: Option<&ServerTls>,
     mut routed: Routed,
     limits: &Limits,
@@ -222,7 +224,14 @@ async fn connection(
     }
     let Some(tls) = tls else { return serve_connection(stream, false, routed, shutdown).await };
     let handshake = async {
-        if speaks_plain_http(&stream).await? {
+        let mut start = [0; proxy::SIGNATURE];
+        stream.peek(&mut start).await?;
+        if !proxied && proxy::is_header(&start) {
+            on_unlisted(routed.peer.0.ip());
+            return Ok(None);
+        }
+        // An HTTP method. A TLS record starts with 22, which is not a letter.
+        if start[0].is_ascii_uppercase() {
             return answer_plain_http(stream).await.map(|()| None);
         }
         TlsAcceptor::from(tls.current()).accept(stream).await.map(Some)
@@ -280,13 +289,6 @@ where
         () = shutdown.cancelled() => begin_shutdown(connection.as_mut()),
     }
     connection.await.map_err(io::Error::other)
-}
-
-/// Whether the first byte belongs to an HTTP method. A TLS record starts with 22, which is not a letter.
-async fn speaks_plain_http(stream: &TcpStream) -> io::Result<bool> {
-    let mut first = [0];
-    stream.peek(&mut first).await?;
-    Ok(first[0].is_ascii_uppercase())
 }
 
 /// Answers in plain HTTP with the right URL.

@@ -2,6 +2,7 @@
 
 mod connect;
 mod error;
+mod host_cache;
 mod http;
 mod limiter;
 mod listener;
@@ -13,10 +14,11 @@ mod source;
 
 pub use connect::{channel, socket_channel};
 pub use error::{AdminError, EXIT_KEY, KIND_KEY, Kind, Next, causes};
+pub use host_cache::HostCache;
 pub use http::{Closing, Limits, Peer, serve_plain, serve_tls};
 pub use limiter::{Limiter, Quota};
 pub use listener::{Aside, Listener, raise_file_limit};
 pub use places::{Place, Working, recognise, waiting};
 pub use problem::{PROBLEM_JSON, Problem, ProblemType};
 pub use proxy::Port;
-pub use resolve::{dial, last_known, resolve};
+pub use resolve::{dial, dial_within, last_known, lookup_error, resolve, resolve_current, set_own_name};

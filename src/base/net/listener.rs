@@ -35,6 +35,8 @@ impl Listener {
             let accepted = self.socket.accept().await.and_then(|(stream, from)| {
                 prepare(&stream)?;
                 let this_host = stream.local_addr()?.ip() == from.ip();
+                // A dual-stack socket reports IPv4 clients as ::ffff:a.b.c.d.
+                let from = SocketAddr::new(from.ip().to_canonical(), from.port());
                 Ok((self.places.take(from.ip().into(), this_host), stream, from))
             });
             match accepted {

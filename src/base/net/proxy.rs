@@ -20,11 +20,18 @@ const REST: Duration = Duration::from_millis(20);
 pub struct Port {
     pub(super) socket: TcpListener,
     pub(super) is_proxy: Arc<dyn Fn(IpAddr) -> bool + Send + Sync>,
+    pub(super) on_unlisted: Arc<dyn Fn(IpAddr) + Send + Sync>,
 }
 
 impl Port {
     pub fn behind(socket: TcpListener, is_proxy: impl Fn(IpAddr) -> bool + Send + Sync + 'static) -> Self {
-        Self { socket, is_proxy: Arc::new(is_proxy) }
+        Self { socket, is_proxy: Arc::new(is_proxy), on_unlisted: Arc::new(drop) }
+    }
+
+    /// Reports each other source that sends a PROXY header to a TLS port.
+    #[must_use]
+    pub fn on_unlisted_proxy(self, report: impl Fn(IpAddr) + Send + Sync + 'static) -> Self {
+        Self { on_unlisted: Arc::new(report), ..self }
     }
 }
 
@@ -47,6 +54,13 @@ pub(super) async fn client(stream: &mut TcpStream) -> io::Result<Option<SocketAd
             _ => return Ok(None),
         }
     }
+}
+
+/// The number of bytes that [`is_header`] needs.
+pub(super) const SIGNATURE: usize = V2.len();
+
+pub(super) fn is_header(start: &[u8]) -> bool {
+    start.starts_with(V1) || start.starts_with(V2)
 }
 
 fn malformed() -> io::Error {

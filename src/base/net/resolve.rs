@@ -1,6 +1,7 @@
 //! Finds the addresses of a host at each connection. While the resolver is slow or fails, its last answer is used, so
 //! that it cannot take a cluster down. An old address does no harm, because TLS proves who answers.
 
+use crate::host_cache;
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::io;
@@ -18,6 +19,9 @@ const WATCHED: Duration = Duration::from_secs(2);
 /// How long one address may take while there are others to try, also new ones.
 const ONE_OF_SEVERAL: Duration = Duration::from_secs(1);
 
+/// How long [`resolve_current`] waits before it uses the last answer. libc tries the next server after five seconds.
+const SLOW_ANSWER: Duration = Duration::from_secs(6);
+
 /// It stays small: only administrators and members choose the names.
 static HOSTS: Mutex<BTreeMap<String, watch::Sender<Host>>> = Mutex::new(BTreeMap::new());
 
@@ -29,6 +33,8 @@ struct Host {
     asked: Option<Instant>,
     waiting: bool,
     error: Option<String>,
+    /// The address of this machine, if the name is its own.
+    own: Option<IpAddr>,
 }
 
 impl Host {
@@ -36,6 +42,9 @@ impl Host {
         self.waiting = false;
         match answer {
             Ok(mut addresses) => {
+                if let Some(own) = self.own.filter(|_| addresses.iter().any(IpAddr::is_loopback)) {
+                    addresses = vec![own];
+                }
                 addresses.sort_by_key(|new| self.addresses.iter().position(|old| old == new).unwrap_or(usize::MAX));
                 (self.addresses, self.error) = (addresses, None);
             }
@@ -49,9 +58,36 @@ impl Host {
     }
 }
 
+fn entry(name: &str) -> watch::Sender<Host> {
+    HOSTS.lock().entry(name.to_owned()).or_default().clone()
+}
+
+/// Declares a name of this machine. Debian and cloud-init map it to 127.0.1.1, where a node does not listen.
+pub fn set_own_name(name: &str, address: IpAddr) {
+    entry(name).send_modify(|host| host.own = Some(address));
+}
+
+/// Sets the addresses to use until the first answer.
+pub(crate) fn preload(name: &str, addresses: Vec<IpAddr>) {
+    entry(name).send_modify(|host| {
+        if host.addresses.is_empty() {
+            host.addresses = addresses;
+        }
+    });
+}
+
+/// The last answer for each name.
+pub(crate) fn answers() -> host_cache::Answers {
+    let hosts = HOSTS.lock();
+    let all = hosts.iter().map(|(name, host)| (name.clone(), host.borrow().addresses.iter().copied().collect()));
+    let mut answers: host_cache::Answers = all.collect();
+    answers.retain(|_, addresses| !addresses.is_empty());
+    answers
+}
+
 /// Starts a lookup, unless one runs or has started within `recent`.
 fn look_up(name: &str, recent: Duration) -> watch::Receiver<Host> {
-    let host = HOSTS.lock().entry(name.to_owned()).or_default().clone();
+    let host = entry(name);
     let begins = host.send_if_modified(|host| {
         let due = !host.waiting && host.asked.is_none_or(|at| at.elapsed() >= recent);
         if due {
@@ -65,6 +101,7 @@ fn look_up(name: &str, recent: Duration) -> watch::Receiver<Host> {
         let thread = std::thread::Builder::new().name("resolve".to_owned()).spawn(move || {
             let answer = (asked.as_str(), 0).to_socket_addrs().map(|all| all.map(|one| one.ip()).collect());
             told.send_modify(|host| host.answered(&asked, answer));
+            host_cache::save();
         });
         if let Err(error) = thread {
             host.send_modify(|host| host.answered(name, Err(error)));
@@ -76,8 +113,35 @@ fn look_up(name: &str, recent: Duration) -> watch::Receiver<Host> {
 /// The addresses of a DNS name or an IP address. There is at least one.
 ///
 /// # Errors
-/// When the name has never resolved in this process.
+/// When the name has never resolved.
 pub async fn resolve(name: &str) -> io::Result<Vec<IpAddr>> {
+    resolve_within(name, PATIENCE).await
+}
+
+/// As [`resolve`], for other services than nodes. It waits for a slow answer, and does not use a deleted name.
+///
+/// # Errors
+/// When the name does not exist, or has never resolved.
+pub async fn resolve_current(name: &str) -> io::Result<Vec<IpAddr>> {
+    let addresses = resolve_within(name, SLOW_ANSWER).await?;
+    // The standard library keeps only the text of EAI_AGAIN, here from glibc and musl.
+    let is_outage =
+        |error: &io::Error| ["Temporary failure", "Try again"].iter().any(|text| error.to_string().contains(text));
+    lookup_error(name).filter(|error| !is_outage(error)).map_or(Ok(addresses), Err)
+}
+
+/// The error of the last lookup, even if an earlier answer is still in use.
+#[must_use]
+pub fn lookup_error(name: &str) -> Option<io::Error> {
+    HOSTS.lock().get(name)?.borrow().error.as_deref().map(|why| unresolved(name, why))
+}
+
+fn unresolved(name: &str, why: &str) -> io::Error {
+    let why = why.trim_start_matches("failed to lookup address information: ");
+    io::Error::new(io::ErrorKind::NotFound, format!("{name} does not resolve: {why}"))
+}
+
+async fn resolve_within(name: &str, patience: Duration) -> io::Result<Vec<IpAddr>> {
     if let Ok(address) = name.parse() {
         return Ok(vec![address]);
     }
@@ -85,13 +149,12 @@ pub async fn resolve(name: &str) -> io::Result<Vec<IpAddr>> {
     let known_since = Some(host.borrow()).filter(|host| !host.addresses.is_empty()).and_then(|host| host.asked);
     let answered = async { drop(host.wait_for(|host| !host.waiting).await) };
     match known_since {
-        Some(asked) => timeout_at((asked + PATIENCE).into(), answered).await.unwrap_or_default(),
+        Some(asked) => timeout_at((asked + patience).into(), answered).await.unwrap_or_default(),
         None => answered.await,
     }
     let host = host.borrow();
     if host.addresses.is_empty() {
-        let why = host.error.as_deref().unwrap_or("it has no address");
-        return Err(io::Error::new(io::ErrorKind::NotFound, format!("{name} does not resolve: {why}")));
+        return Err(unresolved(name, host.error.as_deref().unwrap_or("it has no address")));
     }
     Ok(host.addresses.clone())
 }
@@ -100,6 +163,22 @@ pub async fn resolve(name: &str) -> io::Result<Vec<IpAddr>> {
 #[must_use]
 pub fn last_known(name: &str) -> Vec<IpAddr> {
     name.parse().map_or_else(|_| look_up(name, WATCHED).borrow().addresses.clone(), |address| vec![address])
+}
+
+/// As [`dial`], for a single attempt. The `limit` begins after the lookup, so a slow resolver does not use it up.
+///
+/// # Errors
+/// See [`dial`].
+pub async fn dial_within<T, F: Future<Output = io::Result<T>>>(
+    limit: Duration,
+    place: &str,
+    connect: impl Fn(SocketAddr) -> F,
+) -> io::Result<T> {
+    let mut other_addresses = 0;
+    if let Some((name, _)) = place.rsplit_once(':').filter(|_| place.parse::<SocketAddr>().is_err()) {
+        other_addresses = u32::try_from(resolve(name).await?.len() - 1).unwrap_or_default();
+    }
+    tokio::time::timeout(limit + ONE_OF_SEVERAL * other_addresses, dial(place, connect)).await?
 }
 
 /// Calls `connect` with the addresses of `HOST:PORT` until it succeeds.
@@ -148,7 +227,8 @@ mod tests {
     #[tokio::test]
     async fn while_a_lookup_hangs_the_last_answer_is_used_and_the_working_address_comes_first() {
         let [silent, works] = [1, 2].map(|last| IpAddr::from([127, 0, 0, last]));
-        let hanging = Host { addresses: vec![silent, works], asked: Some(Instant::now()), waiting: true, error: None };
+        let hanging =
+            Host { addresses: vec![silent, works], asked: Some(Instant::now()), waiting: true, ..Host::default() };
         let host = watch::Sender::new(hanging);
         HOSTS.lock().insert("a.test".to_owned(), host.clone());
         let connect =
@@ -157,6 +237,16 @@ mod tests {
         for answer in [Err(io::Error::other("no server")), Ok(vec![silent, works])] {
             host.send_modify(|host| host.answered("a.test", answer));
             assert_eq!(host.borrow().addresses, [works, silent]);
+        }
+    }
+
+    #[test]
+    fn the_own_name_never_leads_to_loopback() {
+        let [own, outside, debian] = [[10, 0, 0, 5], [192, 0, 2, 5], [127, 0, 1, 1]].map(IpAddr::from);
+        let mut host = Host { own: Some(own), ..Host::default() };
+        for (answer, expected) in [(debian, own), (outside, outside)] {
+            host.answered("own.test", Ok(vec![answer]));
+            assert_eq!(host.addresses, [expected]);
         }
     }
 }

@@ -209,8 +209,8 @@ async fn connect(
         .with_custom_certificate_verifier(verifier)
         .with_no_client_auth();
     config.alpn_protocols = vec![ALPN.to_vec()];
+    let tcp = net::dial_within(JOIN_TIMEOUT, address, TcpStream::connect).await.map_err(failed)?;
     let connecting = async {
-        let tcp = TcpStream::connect(address).await.map_err(failed)?;
         let name = ServerName::try_from(NO_NAME).expect("a constant and valid DNS name");
         TlsConnector::from(Arc::new(config)).connect(name, tcp).await.map_err(|e| match e.get_ref() {
             Some(inner) if inner.to_string().contains(WRONG_CLUSTER) => PairingError::WrongCluster,

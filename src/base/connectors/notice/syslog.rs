@@ -66,8 +66,8 @@ impl Syslog {
 
     async fn by_udp(&self, line: &str) -> Result<()> {
         let mut failure = anyhow!("{} has no address", host(&self.url));
-        for address in tokio::net::lookup_host((host(&self.url), self.url.port().unwrap_or(PLAIN_PORT))).await? {
-            match datagram(address, line).await {
+        for address in net::resolve_current(host(&self.url)).await? {
+            match datagram(SocketAddr::new(address, self.url.port().unwrap_or(PLAIN_PORT)), line).await {
                 Ok(()) => return Ok(()),
                 Err(error) => failure = error.into(),
             }
