@@ -184,6 +184,32 @@ fn member(cert_der: &[u8], keys: &MemberKeys) -> Result<(u64, String, bool), Pki
     Err(PkiError::Untrusted(why))
 }
 
+/// The node that a refused certificate claims to be. Nothing proves the claim, so it serves only for diagnosis.
+#[derive(Debug, thiserror::Error)]
+#[error("{why}")]
+#[non_exhaustive]
+pub struct UntrustedNode {
+    pub node: u64,
+    pub cluster: String,
+    why: String,
+}
+
+impl UntrustedNode {
+    /// Finds it in the error of a handshake.
+    #[must_use]
+    pub fn in_error(error: &std::io::Error) -> Option<&Self> {
+        let rustls::Error::Other(other) = error.get_ref()?.downcast_ref()? else { return None };
+        other.0.downcast_ref()
+    }
+}
+
+/// Whether the other end has refused the handshake, as a node does for a key that it does not know.
+#[must_use]
+pub fn is_rejection(error: &std::io::Error) -> bool {
+    let tls = error.get_ref().and_then(|inner| inner.downcast_ref());
+    matches!(tls, Some(rustls::Error::AlertReceived(rustls::AlertDescription::HandshakeFailure)))
+}
+
 /// The certificates of the other end.
 struct Shown<'a> {
     leaf: &'a CertificateDer<'a>,
@@ -230,7 +256,13 @@ impl Verifier {
         now: UnixTime,
     ) -> Result<(), rustls::Error> {
         let shown = Shown { leaf, above, host, now: Millis(now.as_secs() * 1_000) };
-        (self.0)(&shown).map_err(|error| rustls::Error::General(error.to_string()))
+        (self.0)(&shown).map_err(|error| match node_of_certificate(leaf) {
+            Ok((node, cluster)) => {
+                let untrusted = UntrustedNode { node, cluster, why: error.to_string() };
+                rustls::Error::Other(rustls::OtherError(Arc::new(untrusted)))
+            }
+            Err(_) => rustls::Error::General(error.to_string()),
+        })
     }
 }
 

@@ -1,6 +1,7 @@
 //! The client side of `proto/raft.proto`.
 
 use super::config::{MAX_MESSAGE_BYTES, SNAPSHOT_PART_BYTES};
+use super::failure::Failure;
 use super::peer::{Append, Appended, Ballot, BallotReply, Connect, Header, Lane, NodeReport, Peer, PeerError};
 use super::peer::{SnapshotReader, Transfer, TransferReply};
 use super::proto as pb;
@@ -49,6 +50,7 @@ pub struct GrpcConnect {
     addresses: Mutex<HashMap<u64, Arc<Mutex<String>>>>,
     /// See [`Connect::redirect`]. The keys are the nodes and their addresses in the membership.
     redirects: Mutex<HashMap<(u64, String), String>>,
+    failures: Arc<Mutex<HashMap<u64, Failure>>>,
 }
 
 impl GrpcConnect {
@@ -62,6 +64,7 @@ impl GrpcConnect {
             channels: Mutex::default(),
             addresses: Mutex::default(),
             redirects: Mutex::default(),
+            failures: Arc::default(),
         }
     }
 
@@ -75,7 +78,8 @@ impl GrpcConnect {
         }
         let expected = Certified { node: id, cluster: self.identity.cluster.to_string() };
         let (tls, address) = (self.tls.clone(), newest);
-        let dialer = Dialer { tls, local: self.local, expected, address, dialled: Arc::default() };
+        let failures = self.failures.clone();
+        let dialer = Dialer { tls, local: self.local, expected, address, dialled: Arc::default(), failures };
         let _runtime = self.runtime.enter();
         // The dialer knows the real address. HTTP/2 only needs a name here.
         let channel = Endpoint::from_static("http://licraft.node")
@@ -106,6 +110,10 @@ impl Connect for GrpcConnect {
             None => self.redirects.lock().remove(&key),
         };
         self.channel(id, to.unwrap_or(&node.cluster_address), Lane::Main);
+    }
+
+    fn dial_failure(&self, id: u64) -> Option<Failure> {
+        self.failures.lock().get(&id).cloned()
     }
 
     fn redirected(&self, id: u64, node: &NodeInfo) -> Option<String> {

@@ -3,6 +3,7 @@
 use super::branch::Branch;
 use super::config::Timings;
 use super::fact::SealedFact;
+use super::failure::Failure;
 use super::probing::Probing;
 use super::removal::Removal;
 use license::Millis;
@@ -166,6 +167,11 @@ pub trait Connect: Send + Sync + 'static {
     fn peer(&self, id: u64, node: &NodeInfo, lane: Lane) -> Arc<dyn Peer>;
     /// Connects to `to` instead, for as long as the membership has `node`. `None` ends this.
     fn redirect(&self, _id: u64, _node: &NodeInfo, _to: Option<&str>) {}
+    /// Why the last attempt to connect has failed.
+    fn dial_failure(&self, _id: u64) -> Option<Failure> {
+        None
+    }
+
     /// The address that replaces the one of `node`.
     fn redirected(&self, _id: u64, _node: &NodeInfo) -> Option<String> {
         None

@@ -4,6 +4,7 @@ use super::branch::Branch;
 use super::changes::{Changes, Pace};
 use super::clock::CLOCK_TOLERANCE_MS;
 use super::fact::SealedFact;
+use super::failure::Failure;
 use super::peer::{Connect, Lane, NodeReport, Peer, PeerError, Refusal};
 use super::probing::{Outcome, Probe, Probing, Target};
 use super::removal::Removal;
@@ -117,6 +118,8 @@ pub struct Peers {
     clocks: ArcSwap<Vec<PeerClock>>,
     /// For each node that is behind, this one too: an entry that it lacks, and since when.
     lacking: RwLock<BTreeMap<u64, (Option<LogId>, Instant)>>,
+    /// For each peer whose last report is missing: why, and since when.
+    failures: RwLock<BTreeMap<u64, (Failure, Instant)>>,
     changes: watch::Sender<()>,
     timing: Arc<Timing>,
 }
@@ -127,6 +130,7 @@ impl Peers {
             views: RwLock::default(),
             clocks: ArcSwap::default(),
             lacking: RwLock::default(),
+            failures: RwLock::default(),
             changes,
             timing,
         })
@@ -145,6 +149,16 @@ impl Peers {
         let steady = agree.iter().filter(|clock| clock.steady).count();
         let with = |clock: &&PeerClock| others.iter().filter(|other| other.agrees(clock.now())).count();
         Clocks { known: clocks.len(), agree: agree.len(), steady, against: others.iter().map(with).max().unwrap_or(0) }
+    }
+
+    pub(super) fn failure(&self, node: u64) -> Option<(Failure, Duration)> {
+        self.failures.read().get(&node).map(|(failure, since)| (failure.clone(), since.elapsed()))
+    }
+
+    fn note_failure(&self, node: u64, error: Option<&PeerError>) {
+        let mut failures = self.failures.write();
+        let since = failures.remove(&node).map_or_else(Instant::now, |(_, since)| since);
+        failures.extend(error.map(|error| (node, (Failure::of_call(error), since))));
     }
 
     pub(super) fn fresh_reports(&self) -> usize {
@@ -250,7 +264,8 @@ impl Peers {
 
     async fn ask_one(&self, id: u64, info: &NodeInfo, peer: &Arc<dyn Peer>, clock: &Clock) {
         let asked = Instant::now().into_std();
-        let answer = tokio::time::timeout(ASK_EVERY, ask(&**peer, clock)).await;
+        let answer = tokio::time::timeout(ASK_EVERY, ask(&**peer, clock)).await.unwrap_or(Err(PeerError::Timeout));
+        self.note_failure(id, answer.as_ref().err());
         let mut views = self.views.write();
         let view = views.entry(id).or_insert_with(|| PeerView {
             info: info.clone(),
@@ -264,7 +279,7 @@ impl Peers {
         });
         view.info.clone_from(info);
         match answer {
-            Ok(Ok(TimedReport { report, clock_offset_ms, round_trip })) => {
+            Ok(TimedReport { report, clock_offset_ms, round_trip }) => {
                 if view.fresh().is_none() {
                     view.since = std::time::SystemTime::now();
                 }
@@ -275,7 +290,7 @@ impl Peers {
                 view.report = Some((report, arrived));
                 (view.trouble, view.removal, view.branch) = (None, None, None);
             }
-            Ok(Err(error)) => {
+            Err(error) => {
                 let trouble = Some(error.to_string());
                 // This node may not learn that it must give up its data. Log it once, not after each request.
                 if matches!(error, PeerError::Refused(Refusal::Unreadable { .. })) && view.trouble != trouble {
@@ -288,7 +303,6 @@ impl Peers {
                     _ => (None, None),
                 };
             }
-            Err(_) => view.trouble = Some("no answer in time".to_owned()),
         }
     }
 }

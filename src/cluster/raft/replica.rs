@@ -7,6 +7,7 @@ use super::clock::{Stamper, Watch};
 use super::config::openraft_config;
 use super::core::{Core, Engine, Metrics, MetricsWatch};
 use super::fact::SealedFact;
+use super::failure::Failure;
 use super::grpc::GrpcConnect;
 use super::inbound::{Inbound, InboundParts};
 use super::lease::LeaseGuard;
@@ -340,6 +341,13 @@ impl Replica {
         let peer = self.connect.peer(id, info, Lane::Main);
         let answer = peers::ask(&*peer, &self.options.clock).await?;
         Ok((answer.report, answer.clock_offset_ms))
+    }
+
+    /// Why a peer does not answer, and for how long it has not.
+    #[must_use]
+    pub fn failure(&self, node: u64) -> Option<(Failure, Duration)> {
+        let (of_call, age) = self.peers.failure(node)?;
+        Some((self.connect.dial_failure(node).unwrap_or(of_call), age))
     }
 
     /// How this replica connects to the others.

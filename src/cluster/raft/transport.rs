@@ -1,5 +1,6 @@
 //! TCP and TLS for gRPC between nodes.
 
+use super::failure::{Failure, WrongNode};
 use hyper_util::rt::TokioIo;
 use net::{Listener, Place, Working};
 use parking_lot::Mutex;
@@ -12,7 +13,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::{Duration, Instant};
-use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::sync::mpsc;
 use tokio_rustls::{TlsAcceptor, TlsConnector, TlsStream};
@@ -195,8 +196,10 @@ pub(super) struct Dialer {
     pub expected: Certified,
     /// `host:port`. It may change.
     pub address: Arc<Mutex<String>>,
-    /// The time of the last attempt. A peer refuses the certificate of this node only after the handshake.
+    /// The time of the last attempt.
     pub dialled: Arc<Mutex<Option<Instant>>>,
+    /// By node, for those whose last attempt has failed.
+    pub failures: Arc<Mutex<HashMap<u64, Failure>>>,
 }
 
 impl tower::Service<Uri> for Dialer {
@@ -219,12 +222,20 @@ impl tower::Service<Uri> for Dialer {
             let dialled = tokio::time::timeout(HANDSHAKE_TIMEOUT, dialer.dial()).await;
             let dialled = dialled.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()));
             *dialer.dialled.lock() = Some(Instant::now());
+            dialer.note(dialled.as_ref().err());
             dialled.map(TokioIo::new)
         })
     }
 }
 
 impl Dialer {
+    fn note(&self, error: Option<&io::Error>) {
+        match error.map(|error| Failure::of_dial(error, &self.address.lock(), &self.expected)) {
+            Some(failure) => self.failures.lock().insert(self.expected.node, failure),
+            None => self.failures.lock().remove(&self.expected.node),
+        };
+    }
+
     async fn dial(&self) -> io::Result<TlsStream<TcpStream>> {
         let place = self.address.lock().clone();
         net::dial(&place, |address| self.dial_one(&place, address)).await
@@ -242,14 +253,18 @@ impl Dialer {
         let host = place.rsplit_once(':').map_or(place, |(host, _)| host);
         let name = host.trim_matches(['[', ']']).to_owned();
         let name = rustls_pki_types::ServerName::try_from(name).map_err(io::Error::other)?;
-        let stream: TlsStream<TcpStream> = TlsConnector::from(self.tls.client()).connect(name, stream).await?.into();
+        let mut stream: TlsStream<TcpStream> =
+            TlsConnector::from(self.tls.client()).connect(name, stream).await?.into();
         let (found, _) = peer_of(&stream, &self.tls)?;
         if found != self.expected {
-            return Err(io::Error::other(format!(
-                "{address} is node {} of cluster {}, not node {} of cluster {}; check the cluster addresses",
-                found.node, found.cluster, self.expected.node, self.expected.cluster
-            )));
+            return Err(io::Error::other(WrongNode {
+                place: address.to_string(),
+                found,
+                expected: self.expected.clone(),
+            }));
         }
+        // In TLS 1.3, a server refuses our certificate only after the handshake. Otherwise it sends its HTTP/2 settings.
+        stream.fill_buf().await?;
         Ok(stream)
     }
 }
