@@ -1,5 +1,6 @@
-//! One backup a day, into a folder of the active node.
+//! One backup a day, and one after each change of the keys, into a directory of the active node.
 
+use super::backup_keys::{LastBackup, keys_note};
 use crate::Caller;
 use crate::service::Service;
 use crate::settings::{number, value};
@@ -26,38 +27,67 @@ impl Service {
     }
 
     pub(super) async fn back_up_daily(&self) {
-        let mut last: Option<(Instant, Settings)> = None;
+        let mut last_backup = LastBackup::default();
+        let mut last_attempt: Option<(Instant, _)> = None;
         loop {
             self.next_turn().await;
-            let settings = self.state().settings().clone();
-            if last.as_ref().is_some_and(|(at, then)| at.elapsed() < Daily::AGAIN && *then == settings) {
+            let inputs = (self.state().settings().clone(), last_backup.lacks_keys(&self.state()));
+            if last_attempt.as_ref().is_some_and(|(at, then)| at.elapsed() < Daily::AGAIN && *then == inputs) {
                 continue;
             }
-            let failed = self.back_up(&settings).await.err().map(|error| Alert {
-                key: AlertKey { kind: AlertKind::BackupFailed, source: "automatic backups".to_owned() },
-                severity: Severity::Major,
-                account: None,
-                raised: self.now(),
-                due: None,
-                message: format!("The backup could not be saved: {:.120}.", error.to_string()),
-                action: "Check that the folder exists on each data node, and that licraft may write there.".to_owned(),
-                acknowledged: None,
-            });
-            self.keep_alerts(AlertKind::BackupFailed, failed.into_iter().collect()).await;
-            last = Some((Instant::now(), settings));
+            let (settings, new_keys) = &inputs;
+            let failed = self.back_up(settings, new_keys.is_some()).await.err().map(|error| self.failure_alert(&error));
+            let outdated = last_backup.lacks_keys(&self.state()).map(|_| self.outdated_alert());
+            self.keep_alerts(AlertKind::BackupFailed, failed.into_iter().chain(outdated).collect()).await;
+            last_attempt = Some((Instant::now(), inputs));
         }
     }
 
-    async fn back_up(&self, settings: &Settings) -> Result<()> {
+    fn failure_alert(&self, error: &anyhow::Error) -> Alert {
+        let message = format!("The backup could not be saved: {:.120}.", error.to_string());
+        let action = "Check that the folder exists on each data node, and that licraft may write there.";
+        self.backup_alert("automatic backups", Severity::Major, message, action)
+    }
+
+    fn outdated_alert(&self) -> Alert {
+        let message = "The server keys have changed since the last backup. After a restore of that backup, products that \
+                       register from now on would need new tokens.";
+        let action = "Run `licraft backup save FILE` on the active node, or turn on daily backups.";
+        self.backup_alert("server keys", Severity::Minor, message.to_owned(), action)
+    }
+
+    fn backup_alert(&self, source: &str, severity: Severity, message: String, action: &str) -> Alert {
+        let key = AlertKey { kind: AlertKind::BackupFailed, source: source.to_owned() };
+        Alert {
+            key,
+            severity,
+            account: None,
+            raised: self.now(),
+            due: None,
+            message,
+            action: action.to_owned(),
+            acknowledged: None,
+        }
+    }
+
+    async fn back_up(&self, settings: &Settings, has_new_keys: bool) -> Result<()> {
         let prefix = format!("licraft-daily-{:.8}-", self.state().meta().server_uid);
         let (folder, day) = (value(settings, "backup-folder"), machine::date(self.state().time(self.now())));
-        let daily = Daily::new(folder, prefix, day);
-        if folder.is_empty() || tokio::fs::try_exists(&daily.file).await? {
+        if folder.is_empty() {
             return Ok(());
+        }
+        let mut daily = Daily::new(folder, prefix.clone(), &day);
+        if tokio::fs::try_exists(&daily.file).await? {
+            if !has_new_keys {
+                return Ok(());
+            }
+            // The first backup of the day stays, because it may predate a mistake.
+            daily = Daily::new(folder, prefix, format!("{day}_new-keys"));
         }
         let node = Caller::new(UPKEEP.to_owned(), Rights::on_server(Role::SystemAdministrator));
         let backup = self.cluster(&node.permit(Action::ManageCluster, Place::Server, &self.state())?).backup().await?;
-        let message = format!("{} was saved on {}.", daily.file.display(), backup.manifest.node);
+        let message =
+            format!("{} was saved on {}.{}", daily.file.display(), backup.manifest.node, keys_note(&backup.state));
         let (passphrase, keep) = (self.secret(settings, "backup-passphrase")?, number(settings, "backup-keep"));
         let keep = usize::try_from(keep)?;
         tokio::task::spawn_blocking(move || daily.save(keep, |file| backup.write(&passphrase, file))).await??;

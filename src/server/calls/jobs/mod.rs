@@ -1,9 +1,12 @@
 //! What the active node does by itself: notices, thresholds, automatic backups, and checks in the directory. Each job
 //! finds its work in the state, so another node continues it after a failover.
 
+mod backup_keys;
 mod backups;
 pub(crate) mod notices;
 mod thresholds;
+
+pub(crate) use backup_keys::keys_note;
 
 use crate::service::Service;
 use crate::settings::number;

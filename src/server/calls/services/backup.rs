@@ -35,7 +35,7 @@ pub(super) async fn save(
     let permit = call.permit(Action::ManageCluster, &service.state())?;
     check_passphrase(&passphrase).map_err(unusable_passphrase)?;
     let backup = service.cluster(&permit).backup().await?;
-    note(service, call, &permit, &backup.manifest).await;
+    note(service, call, &permit, &backup).await;
     let manifest = backup.manifest.clone();
     let (input, output) = duplex(WAITING_BYTES);
     let writing = tokio::task::spawn_blocking(move || backup.write(&passphrase, SyncIoBridge::new(output)));
@@ -83,8 +83,9 @@ pub fn backup_name(now: Millis) -> String {
 }
 
 /// Records who has saved a backup, because it has all keys. Only the active node can add an event; others log it.
-async fn note(service: &Service, call: &Call, permit: &Permit, manifest: &Manifest) {
-    let message = format!("{} saved a backup on {}.", call.caller.actor, manifest.node);
+async fn note(service: &Service, call: &Call, permit: &Permit, Backup { manifest, state, .. }: &Backup) {
+    let message =
+        format!("{} saved a backup on {}.{}", call.caller.actor, manifest.node, crate::jobs::keys_note(state));
     tracing::info!(actor = call.caller.actor, "a backup is saved");
     if manifest.lag.is_none() {
         let kind = license::BACKUP_SAVED.to_owned();

@@ -1,0 +1,43 @@
+//! Whether the last backup has the current keys. A restore without them cannot recognize the products that have
+//! registered since.
+
+use license::{BACKUP_SAVED, Millis, State};
+
+const MARK: &str = " Keys: ";
+
+/// The end of the event about a backup of `state`. Empty until the keys are first replaced.
+pub fn keys_note(state: &State) -> String {
+    let Some(sealing) = state.sealing() else { return String::new() };
+    // The accounts get their new keys later, each with its next synchronization.
+    let accounts = state.accounts().filter_map(|account| account.keys.as_ref());
+    let all: Vec<u8> = accounts.flat_map(|keys| &keys.signer_cert).chain(&sealing.key).copied().collect();
+    format!("{MARK}{}.", hex::encode(&pki::sha256(&all)[..4]))
+}
+
+/// Follows the backups in the audit log.
+#[derive(Default)]
+pub struct LastBackup {
+    /// The incarnation of the server, and the last entry that was read in it.
+    position: (u64, u64),
+    entry: Option<(Millis, String)>,
+}
+
+impl LastBackup {
+    /// The current [`keys_note`], if there is a backup and it has other keys.
+    pub fn lacks_keys(&mut self, state: &State) -> Option<String> {
+        let sealing = state.sealing().filter(|sealing| sealing.previous.is_none())?;
+        let meta = state.meta();
+        if self.position.0 != meta.incarnation {
+            *self = Self::default();
+        }
+        if let Some(entry) = state.audit(self.position.1).filter(|entry| entry.action == BACKUP_SAVED).last() {
+            self.entry = Some((entry.at, entry.detail.clone()));
+        }
+        self.position = (meta.incarnation, meta.last_audit);
+        let (at, detail) = self.entry.as_ref()?;
+        let note = keys_note(state);
+        // An older release wrote no note.
+        let is_current = if detail.contains(MARK) { detail.ends_with(&note) } else { *at > sealing.since };
+        (!is_current).then_some(note)
+    }
+}
