@@ -12,6 +12,7 @@ use raft::{Pace, Replica};
 use std::net::IpAddr;
 use std::sync::Arc;
 use tokio::sync::watch;
+use tokio_util::sync::{CancellationToken, DropGuard};
 
 /// The data on which the certificates of the ports depend. When it changes, new certificates are made.
 #[derive(Debug, PartialEq, Eq)]
@@ -50,6 +51,7 @@ pub(super) struct FollowSettings<'a> {
 impl FollowSettings<'_> {
     pub(super) async fn run(self, replica: &Replica) {
         let mut seen: Option<Seen> = None;
+        let mut wildcards: Option<DropGuard> = None;
         let mut changes = replica.changes(Pace::Normal);
         loop {
             let state = replica.ledger().state();
@@ -58,11 +60,19 @@ impl FollowSettings<'_> {
             let now = state.time((self.clock)());
             let new = Seen::of(&state, self.identity.ca.load().chain(), now);
             if seen.as_ref() != Some(&new) {
+                wildcards =
+                    state.settings().vip.is_empty().then(|| wildcards.take().unwrap_or_else(|| self.open_wildcards()));
                 self.apply(&state);
                 seen = Some(new);
             }
             changes.next().await;
         }
+    }
+
+    fn open_wildcards(&self) -> DropGuard {
+        let until = CancellationToken::new();
+        self.ports.open_wildcards(&until);
+        until.drop_guard()
     }
 
     fn apply(&self, state: &State) {

@@ -32,9 +32,11 @@ mod site;
 pub mod supervisor;
 pub mod switch;
 mod sync;
+mod twins;
 mod unattended;
 
 pub use admin::identify;
+pub use kubernetes::POINT_SERVICE;
 pub use metrics::of_replica;
 pub use news::tell as tell_news;
 pub use unattended::problems as set_up_problems;
@@ -108,6 +110,8 @@ async fn serve(config: Config, installation: Installation) -> Result<ExitCode> {
     // A signal during the start waits for its end, so that the node stops in order.
     let mut signals = [signal(SignalKind::terminate())?, signal(SignalKind::interrupt())?];
     log_build();
+    net::set_own_name(&config.cluster_host(), config.raft.listen.ip());
+    net::set_own_name(&config.public_address(), config.address);
     let (findings, found) = mpsc::unbounded_channel();
     let (sites, opened) = mpsc::unbounded_channel();
     let supervisor = supervisor::socket()?;
@@ -126,6 +130,7 @@ async fn serve(config: Config, installation: Installation) -> Result<ExitCode> {
     let admin_socket = tokio::spawn(grpc::serve(service.clone(), incoming, stop.clone().cancelled_owned()));
     boot::begin(&node).await.context("starting this node's part in the cluster")?;
     tokio::spawn(findings::follow(node.clone(), found));
+    tokio::spawn(twins::follow_decisions(node.clone()));
     let discovery = unattended::discovery(&node);
     let admin_port = tokio::spawn(admin::serve(node.clone(), service, discovery.clone(), stop.child_token()));
     let setting_up = discovery.map(|discovery| tokio::spawn(unattended::run(node.clone(), discovery)));

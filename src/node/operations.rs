@@ -11,7 +11,7 @@ use calls::{
 use ha::commands::internal;
 use ha::status::Mode;
 use ha::{
-    advice, certify, deploy, digests, drill, invite, leave, moved, outside, overview, preflight, restore, sealing,
+    advice, certify, deploy, digests, drill, invite, leave, outside, overview, preflight, redirects, restore, sealing,
     set_aside, status, switchover, upgrade,
 };
 use license::{AccountId, Digest32};
@@ -46,8 +46,7 @@ impl ClusterControl for Node {
             let first = if self.uninitialised().is_ok() { "This node has no data yet." } else { &status.verdict };
             status.verdict = format!("{first} {waits}");
         }
-        let advice = advice::advise(&facts, status.cluster);
-        AdvisedStatus::new(status, advice)
+        advice::complete(&facts, status)
     }
 
     async fn initialize(&self, request: Initialize) -> Result<InitializeReply, AdminError> {
@@ -97,7 +96,7 @@ impl ClusterControl for Node {
 
     async fn set_address(&self, node: String, address: String, progress: Progress) -> Result<(), AdminError> {
         let member = self.need_member()?;
-        member.unless_ended(moved::set_address(&member.replica, &node, &address, &progress)).await
+        member.unless_ended(redirects::set_address(&member, &node, &address, &progress)).await
     }
 
     async fn start(&self, progress: Progress) -> Result<(), AdminError> {

@@ -16,7 +16,7 @@ type Port = (&'static str, SocketAddr);
 pub(super) fn open_ports(node: &Node, config: &Config) -> Result<Vec<TcpListener>, AdminError> {
     let ours = ports_in_use(node);
     let needed = ports(config).into_iter().filter(|port| !ours.contains(port));
-    needed.map(|port| listen(port.1).map_err(|error| refused(port, &error))).collect()
+    needed.map(|port| listen(config, port.1).map_err(|error| refused(port, &error))).collect()
 }
 
 fn ports_in_use(node: &Node) -> Vec<Port> {

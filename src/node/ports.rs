@@ -1,16 +1,19 @@
 //! The HTTPS ports of a data node. They are open on its own address while it runs, and on the virtual
-//! address while it holds it.
+//! address while it holds it. Without a virtual IP, a wildcard opens them on all addresses.
 
 use super::site::Site;
 use axum::Router;
-use config::Network;
+use config::{Config, Network};
+use ha::ingress::Ingress;
 use net::{Limits, Port, serve_plain, serve_tls};
 use pki::PkiError;
 use pki::tls::{Identity as TlsIdentity, ServerTls};
 use socket2::{Domain, Protocol, Socket, Type};
 use std::io;
-use std::net::{IpAddr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::sync::Arc;
 use std::time::Duration;
+use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 use vip::Stage;
 
@@ -38,7 +41,8 @@ pub struct Ports {
     pub(super) site: Site,
     pub product_tls: ServerTls,
     pub gui_tls: ServerTls,
-    pub(super) proxy_from: Vec<Network>,
+    pub(super) config: Arc<Config>,
+    pub(super) ingress: Arc<Ingress>,
 }
 
 impl Ports {
@@ -54,54 +58,75 @@ impl Ports {
         self.product_tls.renew(products, ALPN)?;
         self.gui_tls.renew(pages, ALPN)
     }
+
+    /// Opens the wildcard ports on all other addresses of both families. A passthrough load balancer keeps its own
+    /// address as the destination.
+    pub(super) fn open_wildcards(&self, until: &CancellationToken) {
+        for &port in self.config.wildcard_ports() {
+            let dual_stack = listen(&self.config, (Ipv6Addr::UNSPECIFIED, port).into());
+            match dual_stack.or_else(|_| listen(&self.config, (Ipv4Addr::UNSPECIFIED, port).into())) {
+                Ok(listener) => self.serve(port, listener, until.clone()),
+                Err(error) => tracing::warn!(%error, "port {port} is open only on this node's own address"),
+            }
+        }
+    }
+
+    fn serve(&self, port: u16, listener: TcpListener, until: CancellationToken) {
+        let ingress = self.ingress.clone();
+        let listener = behind(self.config.proxy_from(), listener)
+            .on_unlisted_proxy(move |source| ingress.note_unlisted_proxy(source));
+        if port == self.product {
+            let router = self.product_router.clone();
+            tokio::spawn(serve_tls(listener, self.product_tls.clone(), router, Limits::default(), until));
+        } else if port == self.gui {
+            self.site.serve(listener, self.gui_tls.clone(), until);
+        } else {
+            tokio::spawn(serve_plain(listener, self.crl_router.clone(), LISTS, until));
+        }
+    }
 }
 
 impl Stage for Ports {
     fn open(&self, addresses: &[IpAddr], until: CancellationToken) -> io::Result<()> {
-        let listen_all = |port: u16| -> io::Result<Vec<_>> {
-            addresses
-                .iter()
-                .map(|address| Ok(behind(&self.proxy_from, listen(SocketAddr::new(*address, port))?)))
-                .collect()
-        };
         // All ports open, or none.
-        let products = listen_all(self.product)?;
-        let pages = listen_all(self.gui)?;
-        for listener in self.crl.map(listen_all).transpose()?.unwrap_or_default() {
-            tokio::spawn(serve_plain(listener, self.crl_router.clone(), LISTS, until.clone()));
+        let mut listeners = Vec::new();
+        for port in [self.product, self.gui].into_iter().chain(self.crl) {
+            for address in addresses {
+                listeners.push((port, listen(&self.config, SocketAddr::new(*address, port))?));
+            }
         }
-        for listener in products {
-            let router = self.product_router.clone();
-            tokio::spawn(serve_tls(listener, self.product_tls.clone(), router, Limits::default(), until.clone()));
-        }
-        for listener in pages {
-            self.site.serve(listener, self.gui_tls.clone(), until.clone());
+        for (port, listener) in listeners {
+            self.serve(port, listener, until.clone());
         }
         Ok(())
     }
 }
 
 /// A port on which these sources may use the PROXY protocol.
-pub(super) fn behind(proxies: &[Network], listener: tokio::net::TcpListener) -> Port {
+pub(super) fn behind(proxies: &[Network], listener: TcpListener) -> Port {
     let proxies = proxies.to_vec();
     Port::behind(listener, move |source| proxies.iter().any(|network| network.contains(source)))
 }
 
-/// A wildcard in the node file means the node's own address. The virtual address is opened separately when it is held.
+/// The address on which a port is always open. The virtual IP and wildcards have listeners of their own.
 pub(super) fn own_address(listen: IpAddr, address: IpAddr) -> IpAddr {
     if listen.is_unspecified() { address } else { listen }
 }
 
-pub(super) fn listen(address: SocketAddr) -> io::Result<tokio::net::TcpListener> {
+pub(super) fn listen(config: &Config, address: SocketAddr) -> io::Result<TcpListener> {
     let with_address = |e: io::Error| io::Error::new(e.kind(), format!("listening on {address}: {e}"));
     let socket = Socket::new(Domain::for_address(address), Type::STREAM, Some(Protocol::TCP)).map_err(with_address)?;
-    // So a new holder can listen while old connections still exist. Two listeners on one address are still impossible.
+    // So a new holder can listen while old connections still exist.
     socket.set_reuse_address(true)?;
+    if config.wildcard_ports().contains(&address.port()) {
+        // So the wildcard can open and close beside the specific addresses.
+        socket.set_reuse_port(true)?;
+    }
     if address.is_ipv6() {
         socket.set_only_v6(false)?;
     }
     socket.set_nonblocking(true)?;
     socket.bind(&address.into()).map_err(with_address)?;
     socket.listen(BACKLOG).map_err(with_address)?;
-    tokio::net::TcpListener::from_std(socket.into())
+    TcpListener::from_std(socket.into())
 }

@@ -7,6 +7,7 @@ use ha::commands::{internal, note_operation};
 use ha::epoch::{Change, How};
 use ha::legacy_folder;
 use ha::promote::{self, Resolution};
+use ha::twins;
 use net::AdminError;
 use proto::admin::{PromoteRequest, PromotionStakes};
 use raft::Branch;
@@ -53,6 +54,12 @@ pub async fn go_alone(
 /// `ha resolve`.
 pub async fn resolve(node: &Node, keep: &str, progress: &Progress) -> Result<(), AdminError> {
     let _changing = node.changing.lock().await;
+    let between_twins = twins::resolve(&*node.need_member()?, keep, progress).await?;
+    match between_twins {
+        twins::Resolution::NoTwin => {}
+        twins::Resolution::Done => return Ok(()),
+        twins::Resolution::DiscardThisNode => return super::twins::discard(node, progress).await,
+    }
     let resolution = promote::resolution(&*node.need_member()?, keep)?;
     match resolution {
         Resolution::Here(change) => go_to(node, &change, progress).await,

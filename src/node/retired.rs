@@ -117,8 +117,8 @@ async fn serve(node: &Node, cert: &TlsIdentity) -> Result<(CancellationToken, Ta
         },
     ));
     let own = |port: SocketAddr| SocketAddr::new(own_address(port.ip(), config.address), port.port());
-    let product_port = behind(config.proxy_from(), listen_when_free(own(config.https.product)).await?);
-    let gui_port = behind(config.proxy_from(), listen_when_free(own(config.https.gui)).await?);
+    let product_port = behind(config.proxy_from(), listen_when_free(&config, own(config.https.product)).await?);
+    let gui_port = behind(config.proxy_from(), listen_when_free(&config, own(config.https.gui)).await?);
     let stop = CancellationToken::new();
     let site = Site::open(&node.process.sites, None);
     site.tasks.spawn(serve_tls(product_port, tls.clone(), products, Limits::default(), stop.child_token()));
@@ -127,10 +127,10 @@ async fn serve(node: &Node, cert: &TlsIdentity) -> Result<(CancellationToken, Ta
 }
 
 /// The running part has only just closed its ports.
-async fn listen_when_free(address: SocketAddr) -> std::io::Result<TcpListener> {
+async fn listen_when_free(config: &Config, address: SocketAddr) -> std::io::Result<TcpListener> {
     let until = Instant::now() + CLOSE;
     loop {
-        match listen(address) {
+        match listen(config, address) {
             Err(error) if error.kind() == std::io::ErrorKind::AddrInUse && Instant::now() < until => {
                 tokio::time::sleep(BIND_AGAIN).await;
             }

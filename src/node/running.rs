@@ -16,7 +16,9 @@ use ha::finding::Reporter;
 use ha::member::LocalMember;
 use ha::outside::Prober;
 use ha::renewal::Renewal;
-use ha::{alerts, epoch, gray, keeper, leave, moved, probe, sealing, takeover, timing, upgrade};
+use ha::{
+    alerts, epoch, gray, ingress, keeper, leave, moved, probe, redirects, sealing, takeover, timing, twins, upgrade,
+};
 use pki::seal::Sealer;
 use product::ProductContext;
 use std::net::SocketAddr;
@@ -65,6 +67,7 @@ impl Running {
         let reporter = || Reporter::new(self.member.identity.clone(), process.findings.clone());
         self.spawn(|m| async move { gray::watch(&m.replica, &m.health, &m.failed, &m.sightings, &m.clock).await });
         self.spawn(|m| async move { moved::follow(&m.replica).await });
+        self.spawn(|m| async move { redirects::keep(&m).await });
         self.spawn(|m| async move { timing::follow(&m.config.data_dir, &m.replica).await });
         self.spawn_with(process.host.clone(), |m, host| async move {
             upgrade::period::keep(&m.config.data_dir, &m.replica, &host).await;
@@ -92,7 +95,7 @@ impl Running {
         let member = self.member.clone();
         let config = &member.config;
         let sealer = member.identity.sealer.clone().context("a data node without its sealing key")?;
-        let served = Served::new(&member.replica);
+        let served = Served::new(&member);
         // The first call starts the record for `news`. It must come before the first command.
         drop(member.store.own_changes());
 
@@ -113,6 +116,9 @@ impl Running {
         });
         self.spawn(|m| async move { probe::watch_own_port(&m.replica, &m.identity, &m.health, &m.config, own).await });
 
+        self.spawn(|m| async move { ingress::watch(&m).await });
+        self.spawn(|m| async move { twins::watch(&m).await });
+
         // Becoming active.
         let promotion = epoch::life_to_begin(&config.data_dir);
         self.spawn_with(process.metrics.clone(), |m, metrics| async move {
@@ -131,7 +137,7 @@ impl Running {
         // The work of the active node.
         self.spawn(|m| async move { keeper::keep(&m.replica, &m.excused).await });
         self.spawn(|m| async move { sealing::keep(&m.certificate, &m.node_tls, &m.replica, &m.store).await });
-        self.spawn(|m| async move { alerts::keep(&m.replica, &m.conflict, &m.sightings).await });
+        self.spawn(|m| async move { alerts::watch(&m).await });
         self.spawn(|m| async move { digests::mark(&m.replica, &m.store).await });
         self.spawn(|m| async move { upgrade::finish_when_due(&m.replica).await });
         self.spawn(|m| async move { certificates::keep_revocation_list(&m.replica, &m.clock).await });
@@ -156,14 +162,15 @@ impl Running {
         self.spawn(|_| routers.leases.watch());
         Ok(Ports {
             product: config.https.product.port(),
-            product_router: routers.product,
+            product_router: super::twins::with_route(routers.product, &self.member),
             product_tls: Ports::tls(&certificates::for_products(identity, config, &state, now)?)?,
             gui: config.https.gui.port(),
             site: Site::open(&process.sites, Some(served.clone())),
             gui_tls: Ports::tls(&certificates::for_browsers(identity, config, &state, now)?)?,
             crl: config.https.crl.map(|listen| listen.port()),
             crl_router: routers.crl,
-            proxy_from: config.proxy_from().to_vec(),
+            config: config.clone(),
+            ingress: self.member.ingress.clone(),
         })
     }
 

@@ -1,8 +1,16 @@
 //! Whether clients are served: the lease of the replica, as the address, the products and the pages ask for it.
 
+use connectors::kubernetes::Service;
 use ha::facts::active_name;
+use ha::ingress::{CLUSTER_HEADER, Ingress, PROBE_AGENT, cluster_tag};
+use ha::member::LocalMember;
+use ha::twins::Twins;
+use http::header::{HOST, USER_AGENT};
+use http::{HeaderMap, HeaderName, HeaderValue, Uri};
+use license::Settings;
 use product::{Serving, ServingGuard};
 use raft::{LeaseGuard, Replica};
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant;
@@ -12,13 +20,33 @@ use vip::Guard;
 pub struct Served {
     guard: LeaseGuard,
     replica: Arc<Replica>,
+    ingress: Arc<Ingress>,
+    twins: Arc<Twins>,
     /// False until a new life of this server has started; see [`ha::epoch::conclude`].
     pub ready: Arc<AtomicBool>,
 }
 
 impl Served {
-    pub fn new(replica: &Arc<Replica>) -> Self {
-        Self { guard: replica.guard(), replica: replica.clone(), ready: Arc::default() }
+    pub fn new(member: &LocalMember) -> Self {
+        Self {
+            guard: member.replica.guard(),
+            replica: member.replica.clone(),
+            ingress: member.ingress.clone(),
+            twins: member.twins.clone(),
+            ready: Arc::default(),
+        }
+    }
+
+    /// A load balancer addresses its checks to a node. Monitoring that comes through it names the cluster.
+    fn is_health_check(&self, uri: &Uri, headers: &HeaderMap) -> bool {
+        if headers.get(USER_AGENT).is_some_and(|agent| agent == PROBE_AGENT) || Service::of_this_pod().is_some() {
+            return false;
+        }
+        let Some(host) = uri.host().or_else(|| headers.get(HOST)?.to_str().ok()).map(Settings::host_of) else {
+            return true;
+        };
+        let is_shared = self.replica.ledger().state().settings().shared_hosts().iter().any(|shared| shared == host);
+        !is_shared && (host.parse::<IpAddr>().is_ok() || host == self.replica.options().info.public_address)
     }
 
     pub fn now(&self) -> bool {
@@ -28,11 +56,19 @@ impl Served {
 
 impl Guard for Served {
     fn serving_until(&self) -> Option<Instant> {
-        self.guard.serving_until().filter(|_| self.ready.load(Ordering::Acquire))
+        self.guard.serving_until().filter(|_| self.ready.load(Ordering::Acquire) && !self.twins.yields())
     }
 }
 
 impl ServingGuard for Served {
+    fn readiness_checked(&self, uri: &Uri, headers: &HeaderMap) -> HeaderMap {
+        if self.is_health_check(uri, headers) {
+            self.ingress.note_health_check();
+        }
+        let tag = HeaderValue::try_from(cluster_tag(&self.replica.options().cluster_id));
+        tag.into_iter().map(|tag| (HeaderName::from_static(CLUSTER_HEADER), tag)).collect()
+    }
+
     fn serving(&self) -> Serving {
         if self.now() { Serving::Active } else { Serving::Standby { active: active_name(&self.replica) } }
     }

@@ -10,7 +10,7 @@ use futures::future::join_all;
 use ha::discovery::{ACTOR, Discovery, Standing, join_secret, resolve};
 use ha::formation::{self, Step};
 use ha::member::LocalMember;
-use ha::{deploy, identity, join_key};
+use ha::{deploy, identity, join_key, set_aside, twins};
 use license::MIN_PASSWORD_BYTES;
 use net::AdminError;
 use pki::passwords::Passwords;
@@ -85,6 +85,9 @@ async fn get_data(node: &Node, discovery: &Discovery, failures: &mut u32) -> Res
     };
     let done = match step {
         Step::Wait(why) => bail!(why),
+        Step::Found if set_aside::list(node.data_dir())?.iter().any(|kept| kept.why == twins::DISCARDED) => {
+            bail!("{}, so this node founds no new cluster; add that server to `cluster.peers`", twins::DISCARDED)
+        }
         Step::Found => {
             let (administrator, password_hash) = (ADMINISTRATOR.into(), first_password(&discovery.cluster).await?);
             let request = Initialize { administrator, password_hash, must_change: false, node_name: None };

@@ -53,5 +53,8 @@ fn lack(status: &ClusterStatus) -> Option<&'static str> {
     if !runs || !status.nodes.iter().any(|node| node.role == NodeRole::Active) {
         return Some("is in no cluster that serves");
     }
+    if status.failed_actions.iter().any(|action| action.what.starts_with(node::POINT_SERVICE)) {
+        return Some("cannot update the EndpointSlice of its Service");
+    }
     status.this().is_none_or(|node| node.state != NodeState::Online).then_some("is not in step with the others")
 }

@@ -125,6 +125,7 @@ impl File {
                 role: self.role,
                 host: self.host,
                 raft_host: self.raft.host,
+                wildcard_ports: self.https.wildcard_ports(address),
                 proxy_from: self.https.proxy_from,
             },
             address,
@@ -133,6 +134,20 @@ impl File {
             cluster: Some(self.cluster).filter(|cluster| *cluster != Cluster::default()),
         };
         (config, problems)
+    }
+}
+
+impl HttpsFile {
+    /// A default never widens a node that was limited to loopback, or to the address in `product`.
+    fn wildcard_ports(&self, address: IpAddr) -> Vec<u16> {
+        let is_wildcard = |listen: SocketAddr| listen.ip().is_unspecified();
+        let by_default = !address.is_loopback() && self.product.is_none_or(is_wildcard);
+        let port = |listen: Option<SocketAddr>, default: Option<u16>| match listen {
+            Some(listen) => is_wildcard(listen).then_some(listen.port()),
+            None => default.filter(|_| by_default),
+        };
+        let ports = [port(self.product, Some(PRODUCT_PORT)), port(self.gui, Some(GUI_PORT)), port(self.crl, None)];
+        ports.into_iter().flatten().collect()
     }
 }
 

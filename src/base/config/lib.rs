@@ -97,6 +97,7 @@ struct Said {
     host: Option<String>,
     raft_host: Option<String>,
     proxy_from: Vec<Network>,
+    wildcard_ports: Vec<u16>,
 }
 
 /// The node file has another name or role than the set-up.
@@ -218,6 +219,12 @@ impl Config {
     #[must_use]
     pub fn proxy_from(&self) -> &[Network] {
         &self.said.proxy_from
+    }
+
+    /// The ports of [`Https`] that listen on all addresses while the cluster has no virtual IP.
+    #[must_use]
+    pub fn wildcard_ports(&self) -> &[u16] {
+        &self.said.wildcard_ports
     }
 
     /// This configuration, with the name and role that the set-up has given to this node.

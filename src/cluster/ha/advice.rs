@@ -1,9 +1,20 @@
-//! The next steps for an administrator, as data. `verdict` puts the same cases into words.
+//! The next steps for an administrator, as data. The step for each member also has its words for `verdict`.
 
 use super::judge::{self, Member};
 use super::status::{Facts, changing};
-use operations::{Advice, ClusterState, Remedy};
+use super::verdict::{CHECK_BALANCER, CHECK_LINKS, CHECK_PRIVATE, CHECK_PUBLIC};
+use operations::{Advice, AdvisedStatus, ClusterState, ClusterStatus, Remedy};
 use raft::Leaving;
+
+/// Adds the advice and its causes to a status.
+#[must_use]
+pub fn complete(facts: &Facts, status: ClusterStatus) -> AdvisedStatus {
+    let advice = advise(facts, status.cluster);
+    let mut advised = AdvisedStatus::new(status, advice);
+    advised.peer_errors = facts.absent.values().map(|diagnosis| diagnosis.error.clone()).collect();
+    advised.name_checks.clone_from(&facts.name_checks);
+    advised
+}
 
 /// The advice for a cluster in the state that [`super::status::derive`] has found.
 #[must_use]
@@ -14,11 +25,17 @@ pub fn advise(facts: &Facts, state: ClusterState) -> Vec<Advice> {
     if let Some((other, yields)) = &facts.conflict {
         return resolutions(facts, other, *yields);
     }
+    if let Some(twin) = &facts.twin {
+        let resolve = |side| on_this_node(Remedy::Resolve).run(&format!("ha resolve --keep {side}"));
+        let choices: Vec<Advice> = twin.choices().into_iter().map(resolve).collect();
+        return if choices.is_empty() { vec![on_this_node(Remedy::Wait)] } else { choices };
+    }
     if let Some(later) = &facts.stranded {
         return vec![removal(later, this), on_this_node(Remedy::Provision)];
     }
+    let name_step = judged.failing_names().next().map(|_| on_this_node(Remedy::CheckLoadBalancer));
     match state {
-        ClusterState::Normal | ClusterState::Standalone => Vec::new(),
+        ClusterState::Normal | ClusterState::Standalone => Vec::from_iter(name_step),
         ClusterState::Starting => vec![on_this_node(Remedy::Wait)],
         _ if facts.older.is_some() => vec![on_this_node(Remedy::Repair)],
         ClusterState::Stopped if facts.halted.is_none() => vec![on_this_node(Remedy::StartCluster).run("ha start")],
@@ -26,15 +43,15 @@ pub fn advise(facts: &Facts, state: ClusterState) -> Vec<Advice> {
             vec![on_this_node(Remedy::Provision)]
         }
         ClusterState::NoQuorum if judged.voters.is_empty() => vec![on_this_node(Remedy::Wait)],
-        ClusterState::NoQuorum => member_steps(judged).chain(promotion(judged)).collect(),
+        ClusterState::NoQuorum => member_steps(facts).chain(promotion(facts)).collect(),
         ClusterState::Degraded if !judged.ran_last().is_empty() => {
-            member_steps(judged).chain(promotion(judged)).collect()
+            member_steps(facts).chain(promotion(facts)).collect()
         }
         ClusterState::Degraded if changing(judged) => {
             let action = if facts.overdue { Remedy::CheckNetwork } else { Remedy::Wait };
-            std::iter::once(on_this_node(action)).chain(member_steps(judged)).collect()
+            std::iter::once(on_this_node(action)).chain(member_steps(facts)).collect()
         }
-        ClusterState::Degraded => member_steps(judged).chain(removals(judged)).collect(),
+        ClusterState::Degraded => name_step.into_iter().chain(member_steps(facts)).chain(removals(facts)).collect(),
     }
 }
 
@@ -48,38 +65,73 @@ fn resolutions(facts: &Facts, other: &str, yields: bool) -> Vec<Advice> {
     candidates.map(|keep| Advice::new(Remedy::Resolve, this).run(&format!("ha resolve --keep {keep}"))).into()
 }
 
-fn member_steps(judged: &judge::Facts) -> impl Iterator<Item = Advice> {
+fn member_steps(facts: &Facts) -> impl Iterator<Item = Advice> {
+    let judged = &facts.judged;
     let unwell = judged.members.iter().filter(|member| !member.retired && (member.differs || !judged.is_well(member)));
-    unwell.map(|member| member_step(judged, member))
+    unwell.map(|member| member_step(facts, member).0)
 }
 
-fn member_step(judged: &judge::Facts, member: &Member) -> Advice {
-    let step = |action| Advice::new(action, &member.name);
-    let network_fails = member.starves() || judged.unreached(member).is_some() || judged.broken_link(member).is_some();
-    match member {
+/// The step for a member that is not well, and its words unless the problem says it all.
+pub(super) fn member_step(facts: &Facts, member: &Member) -> (Advice, Option<String>) {
+    let judged = &facts.judged;
+    let name = &member.name;
+    let step = |action| Advice::new(action, name);
+    let diagnosed =
+        facts.absent.get(&member.id).and_then(|found| Some((found.advice.clone(), found.instruction.clone()?)));
+    let (advice, words) = match member {
         Member { replicates: false, .. } => match active(judged).filter(|_| !judged.deployed) {
-            Some(active) if judged.others().all(|other| other.witness) => Advice::new(Remedy::Repair, &active.name),
-            Some(active) => Advice::new(Remedy::Deploy, &active.name),
-            None => step(Remedy::Wait),
+            Some(active) if judged.others().all(|other| other.witness) => (
+                Advice::new(Remedy::Repair, &active.name),
+                "A witness needs two data nodes: run `licraft ha generate-keys`, and provision a standby.".into(),
+            ),
+            Some(active) => (
+                Advice::new(Remedy::Deploy, &active.name),
+                "Run `licraft ha deploy --vip ADDRESS`, or with --name HOST.".into(),
+            ),
+            None => return (step(Remedy::Wait), None),
         },
-        Member { here: false, leaving: Leaving::Stops, .. } => step(Remedy::StartCluster).run("ha start"),
-        Member { here: false, .. } => step(Remedy::StartNode),
-        Member { trouble: Some(_), .. } | Member { differs: true, .. } => step(Remedy::Repair),
-        _ if network_fails => step(Remedy::CheckNetwork),
-        _ => step(Remedy::Wait),
+        Member { here: false, leaving: Leaving::Stops, .. } => diagnosed.unwrap_or_else(|| {
+            (step(Remedy::StartCluster).run("ha start"), format!("Run `licraft ha start` on {name}."))
+        }),
+        Member { here: false, .. } => {
+            diagnosed.unwrap_or_else(|| (step(Remedy::StartNode), format!("Start {name} again.")))
+        }
+        Member { trouble: Some(_), .. } | Member { differs: true, .. } => return (step(Remedy::Repair), None),
+        _ if member.starves() => (step(Remedy::CheckNetwork), CHECK_PRIVATE.into()),
+        _ if judged.unreached(member).is_some() => {
+            let (action, words) = way_to_products(judged, member, !facts.vip.is_empty());
+            (step(action), format!("{name}: {words}"))
+        }
+        _ if judged.broken_link(member).is_some() => (step(Remedy::CheckNetwork), CHECK_LINKS.into()),
+        _ => return (step(Remedy::Wait), None),
+    };
+    (advice, Some(words))
+}
+
+/// The step for a member that products cannot reach.
+pub(super) fn way_to_products(judged: &judge::Facts, member: &Member, has_vip: bool) -> (Remedy, &'static str) {
+    if judged.unbalanced(member).is_some() {
+        (Remedy::CheckLoadBalancer, CHECK_BALANCER)
+    } else if !has_vip && member.probing.as_ref().is_some_and(|own| own.misplaced.is_some()) {
+        (Remedy::Repair, "Check the chart's Role, and that pods may reach the API server.")
+    } else {
+        (Remedy::CheckNetwork, CHECK_PUBLIC)
     }
 }
 
 /// The promotion of this node, if `ha promote` would accept it and no other node is a better choice.
-fn promotion(judged: &judge::Facts) -> Option<Advice> {
+fn promotion(facts: &Facts) -> Option<Advice> {
+    let judged = Some(&facts.judged).filter(|_| !facts.absent.values().any(|diagnosis| diagnosis.runs))?;
     let stakes = judged.stakes().ok().filter(|_| judged.better_candidate().is_none())?;
     let command = if stakes.lacks.is_some() { "ha promote --accept-data-loss" } else { "ha promote" };
     let offline = judged.others().filter(|member| !member.here).map(|member| member.name.clone());
     Some(Advice::new(Remedy::Promote, &judged.this()?.name).run(command).if_lost(offline.collect()))
 }
 
-fn removals(judged: &judge::Facts) -> impl Iterator<Item = Advice> {
-    let offline = judged.others().filter(|member| member.replicates && !member.here);
+fn removals(facts: &Facts) -> impl Iterator<Item = Advice> {
+    let judged = &facts.judged;
+    let runs = |member: &Member| facts.absent.get(&member.id).is_some_and(|diagnosis| diagnosis.runs);
+    let offline = judged.others().filter(move |member| member.replicates && !member.here && !runs(member));
     offline.filter_map(|member| Some(removal(&active(judged)?.name, &member.name).if_lost(vec![member.name.clone()])))
 }
 

@@ -1,13 +1,18 @@
 //! Alerts about nodes. The active node raises and clears them. It also lets the state time pass when
 //! there are no other commands.
 
+use super::advice::way_to_products;
 use super::epoch::Conflict;
 use super::facts::{is_fresh, look};
 use super::judge::{Facts, Member};
-use super::verdict::{CHECK_LINKS, CHECK_PRIVATE, CHECK_PUBLIC};
-use license::{Alert, AlertKey, AlertKind, Command, MAX_MESSAGE, Millis, Severity, State, UPKEEP};
+use super::member::LocalMember;
+use super::peer_errors::{self, Diagnosis};
+use super::twins::Twins;
+use super::verdict::{CHECK_LINKS, CHECK_NAME, CHECK_PRIVATE};
+use license::{Alert, AlertKey, AlertKind, Command, MAX_MESSAGE, Millis, Settings, Severity, State, UPKEEP};
 use parking_lot::Mutex;
 use pki::random;
+use proto::admin::PeerCause;
 use raft::Pace;
 use raft::{CLOCK_TOLERANCE_MS, PeerStatus, Replica};
 use std::collections::BTreeMap;
@@ -28,6 +33,8 @@ const COPY_GONE: Duration = Duration::from_mins(2);
 /// Free space is reported in steps of this many MiB, so that not every change is a new message.
 const SPACE_STEP: u64 = 64;
 const MIB: u64 = 1 << 20;
+/// Precedes the name of a replaced node in the source of its alert.
+const REPLACED: &str = "replaced/";
 /// These kinds are raised only here.
 const KINDS: [AlertKind; 6] = [
     AlertKind::ClusterDegraded,
@@ -71,9 +78,18 @@ impl Sightings {
 
 /// Checks the nodes while this one is active. `conflict` is the other node that has served at the same time.
 pub async fn keep(replica: &Replica, conflict: &Mutex<Option<Conflict>>, sightings: &Sightings) {
+    observe(replica, conflict, sightings, &Twins::default()).await;
+}
+
+/// As [`keep`], with the alert about a twin.
+pub async fn watch(local: &LocalMember) {
+    observe(&local.replica, &local.conflict, &local.sightings, &local.twins).await;
+}
+
+async fn observe(replica: &Replica, conflict: &Mutex<Option<Conflict>>, sightings: &Sightings, twins: &Twins) {
     let name = &replica.options().info.name;
     let time = (Millis(0), Instant::now());
-    let mut observer = Observer { name, replica, conflict, sightings, since: BTreeMap::new(), time };
+    let mut observer = Observer { name, replica, conflict, sightings, twins, since: BTreeMap::new(), time };
     let mut changes = replica.changes(Pace::Slow);
     loop {
         match replica.serves() {
@@ -89,6 +105,7 @@ struct Observer<'a> {
     replica: &'a Replica,
     conflict: &'a Mutex<Option<Conflict>>,
     sightings: &'a Sightings,
+    twins: &'a Twins,
     /// Since when each alert is needed.
     since: BTreeMap<AlertKey, Instant>,
     /// The state time, and since when it has this value.
@@ -125,17 +142,38 @@ impl Observer<'_> {
     fn wanted(&self, state: &State) -> BTreeMap<AlertKey, Alert> {
         let member = |peer: &&PeerStatus| state.member(peer.node_id).is_some_and(|member| !member.is_retired());
         let status = self.replica.status();
-        let peers = status.peers.iter().filter(member).flat_map(of_peer);
+        let facts = look(self.replica);
+        let absent = peer_errors::of(self.replica, &facts);
+        let peers = status
+            .peers
+            .iter()
+            .filter(member)
+            .flat_map(|peer| of_peer(peer).into_iter().map(|alert| with_cause(alert, absent.get(&peer.node_id))));
         let here = self.replica.disk_low().map(|free| disk(self.name, free));
         let lost = address_lost(state);
         let conflict = self.conflict.lock().as_ref().map(|conflict| conflict_alert(self.name, &conflict.name));
         let stranger = self.sightings.present_stranger().as_ref().map(stranger_alert);
         let copy = self.sightings.copy.lock().as_ref().filter(|copy| copy.at.elapsed() < COPY_GONE).map(copy_alert);
-        let moved = state.unconfirmed_moves().cloned();
+        let replaced = state.alerts().filter(|alert| {
+            alert.key.kind == AlertKind::NodeMoved
+                && alert.key.source.starts_with(REPLACED)
+                && alert.acknowledged.is_none()
+        });
+        let moved = state.unconfirmed_moves().chain(replaced).cloned();
+        let twin = self
+            .twins
+            .current()
+            .map(|twin| alert(AlertKind::Conflict, "restore", Severity::Major, twin.describe(), &twin.instruction()));
+        let names = state.settings().names();
+        let failing = facts.failing_names().filter_map(|(index, why)| Some(name_alert(names.get(index)?, why)));
         let here = here.into_iter().chain(lost).chain(conflict).chain(stranger).chain(copy).chain(moved);
-        let facts = look(self.replica);
-        let unreached = facts.members.iter().filter(|m| !m.retired).filter_map(|m| out_of_reach(&facts, m));
-        peers.chain(here).chain(unreached).map(|alert| (alert.key.clone(), alert)).collect()
+
+        let unreached = facts
+            .members
+            .iter()
+            .filter(|m| !m.retired)
+            .filter_map(|m| out_of_reach(&facts, m, !state.settings().vip.is_empty()));
+        peers.chain(here).chain(twin).chain(failing).chain(unreached).map(|alert| (alert.key.clone(), alert)).collect()
     }
 }
 
@@ -144,6 +182,37 @@ pub(super) fn moved_alert(name: &str, message: String) -> Alert {
     let action = "If you moved the node yourself, acknowledge this alert. If not, another machine has all data and the \
                   key of the node: remove the node. This replaces all keys.";
     alert(AlertKind::NodeMoved, name, Severity::Minor, message, action)
+}
+
+/// The alert for a member that an unattended set-up replaces. It stays until it is acknowledged.
+pub(super) fn replaced_alert(member: &license::Member) -> Alert {
+    let license::Member { name, public_address, witness, .. } = member;
+    let message =
+        format!("{name} was replaced automatically, because a node without data answered at {public_address}.");
+    let backup =
+        if *witness { "" } else { "This replaces the server keys: save a new backup, unless daily backups are on. " };
+    let action = format!(
+        "{backup}If you expected the replacement, acknowledge this alert. If not, remove the node and change the join \
+         secret."
+    );
+    alert(AlertKind::NodeMoved, &format!("{REPLACED}{name}"), Severity::Minor, message, &action)
+}
+
+fn name_alert(name: &str, why: &str) -> Alert {
+    let message = format!("The name for products has stopped working: {why}.");
+    alert(AlertKind::ClusterDegraded, Settings::host_of(name), Severity::Major, message, CHECK_NAME)
+}
+
+/// Adds the cause to the alert about an offline node, if starting the node is not the remedy.
+fn with_cause(plain: Alert, diagnosis: Option<&Diagnosis>) -> Alert {
+    let Some(Diagnosis { error, advice, instruction: Some(instruction), .. }) = diagnosis else { return plain };
+    // A node that returns looks like this for a moment, and the plain alert names the network too.
+    if advice.action == operations::Remedy::CheckNetwork {
+        return plain;
+    }
+    // The text of a broken connection changes all the time, and each new message is a command.
+    let cause = if error.cause() == PeerCause::ConnectionBroken { "its connections break" } else { &error.detail };
+    alert(plain.key.kind, &plain.key.source, plain.severity, format!("{} Cause: {cause}.", plain.message), instruction)
 }
 
 /// The alert for a virtual address that was lost several times within [`LOSSES_WITHIN`], without a planned change.
@@ -206,10 +275,13 @@ fn of_peer(peer: &PeerStatus) -> Vec<Alert> {
 }
 
 /// The alert about a node that answers the others, but that products, changes or votes do not reach.
-fn out_of_reach(facts: &Facts, member: &Member) -> Option<Alert> {
+fn out_of_reach(facts: &Facts, member: &Member, has_vip: bool) -> Option<Alert> {
     let name = &member.name;
     let (message, action) = match facts.unreached(member) {
-        Some(why) => (format!("The cluster is degraded: {name} has a problem: {why}."), CHECK_PUBLIC),
+        Some(why) => (
+            format!("The cluster is degraded: {name} has a problem: {why}."),
+            way_to_products(facts, member, has_vip).1,
+        ),
         None if member.starves() => (format!("The cluster is degraded: changes do not reach {name}."), CHECK_PRIVATE),
         None => (format!("The cluster is degraded: {}.", facts.broken_link(member)?), CHECK_LINKS),
     };
@@ -259,8 +331,8 @@ fn clock(name: &str) -> Alert {
     alert(AlertKind::ClockSkew, name, Severity::Minor, message, action)
 }
 
-fn alert(kind: AlertKind, name: &str, severity: Severity, message: String, action: &str) -> Alert {
-    debug_assert!(message.len() <= MAX_MESSAGE);
+fn alert(kind: AlertKind, name: &str, severity: Severity, mut message: String, action: &str) -> Alert {
+    message.truncate(message.floor_char_boundary(MAX_MESSAGE));
     Alert {
         key: AlertKey { kind, source: name.to_owned() },
         severity,

@@ -40,7 +40,7 @@ pub async fn certify_member(
             "stop the copy. A node that has moved is accepted when nothing answers at its old address any more",
         ));
     }
-    record_addresses(&*local.ledger(), name, &asked.public_address, &asked.cluster_address).await?;
+    record_addresses(&local.replica, name, &asked.public_address, &asked.cluster_address).await?;
     certify(&local.identity, &local.state(), name, &asked.csr, (local.clock)())
 }
 

@@ -1,6 +1,8 @@
 //! How nodes with `[cluster]` in their node files greet each other. Both sides prove the join secret for their TLS
 //! connection, as in [`super::pairing`]. The active node answers a peer without data with a pairing code for it alone.
 
+use super::alerts::replaced_alert;
+use super::commands::commit;
 use super::facts::is_here;
 use super::join::{self, MAX_MESSAGE};
 use super::leave::remove_member;
@@ -9,7 +11,7 @@ use super::pairing::{ALPN, CODE_LIFE, is_proved, prove};
 use super::sealing::settle_keys;
 use anyhow::{Context, Result, anyhow, bail, ensure};
 use config::{Cluster, Config, NodeRole};
-use license::DATA_VERSION;
+use license::{Command, DATA_VERSION};
 use operations::Progress;
 use parking_lot::Mutex;
 use pki::pairing::PairingCode;
@@ -22,14 +24,14 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
-use tokio::net::{TcpStream, lookup_host};
+use tokio::net::TcpStream;
 use tokio::time::timeout;
 use tokio_rustls::TlsConnector;
 use tonic::{Request, Response, Status};
 
 /// Whoever poses as a peer gets a proof, and can then try secrets offline.
 const MIN_SECRET_BYTES: usize = 16;
-/// For a name to resolve, and for a peer to complete the handshake.
+/// For a peer to accept a connection, and to complete the handshake.
 const CONNECT: Duration = Duration::from_secs(5);
 /// The purposes of the proofs.
 const GREET: &str = "greet";
@@ -86,14 +88,14 @@ impl Discovery {
     /// A sentence that names the peer and the cause.
     pub async fn greet(&self, peer: &str, wants_code: bool) -> Result<Greeting> {
         let (secret, port) = (join_secret(&self.cluster)?, self.config.admin.listen.port());
-        let addresses = resolve(peer, port).await?;
+        resolve(peer, port).await?;
         // The proof in the answer authenticates the peer, not its certificate.
         let mut client = tls::probe_client()?;
         client.alpn_protocols = vec![ALPN.to_vec()];
         let silent = || format!("{peer} does not answer on port {port}");
+        let tcp = net::dial_within(CONNECT, &config::with_port(peer, port), TcpStream::connect).await;
+        let tcp = tcp.map_err(|error| anyhow!("{} ({})", silent(), error.kind()))?;
         let connecting = async {
-            let tcp =
-                TcpStream::connect(&*addresses).await.map_err(|error| anyhow!("{} ({})", silent(), error.kind()))?;
             let stream = TlsConnector::from(Arc::new(client)).connect(ServerName::try_from(join::NO_NAME)?, tcp).await;
             stream.map_err(|error| anyhow!("{peer} is no node with `[cluster]` in its node file ({error})"))
         };
@@ -151,6 +153,7 @@ impl Discovery {
         );
         if let Some(old) = same().find(|member| !member.is_retired()) {
             ensure!(!is_here(&local.replica, &old.name), "{}, which this node would replace, still answers", old.name);
+            commit(&*local.ledger(), ACTOR, Command::RaiseAlert { alert: replaced_alert(old) }).await?;
             remove_member(local, &old.name, ACTOR, &Progress::channel().0).await?;
         }
         settle_keys(local).await;
@@ -181,9 +184,9 @@ impl discovery_server::Discovery for Discovery {
 /// # Errors
 /// When the name has no address.
 pub async fn resolve(peer: &str, port: u16) -> Result<Vec<SocketAddr>> {
-    match timeout(CONNECT, lookup_host((peer, port))).await {
-        Ok(Ok(addresses)) => Ok(addresses.collect()),
-        Ok(Err(_)) | Err(_) => bail!("the name {peer} does not resolve; correct `cluster.peers`, or add it to DNS"),
+    match net::resolve(peer).await {
+        Ok(addresses) => Ok(addresses.into_iter().map(|address| SocketAddr::new(address, port)).collect()),
+        Err(_) => bail!("the name {peer} does not resolve; correct `cluster.peers`, or add it to DNS"),
     }
 }
 

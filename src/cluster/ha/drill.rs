@@ -17,6 +17,10 @@ use std::time::{Duration, Instant};
 const OFF: Duration = Duration::from_secs(10);
 /// How long a machine may take to start again.
 const BACK: Duration = Duration::from_mins(10);
+/// How long a product waits for a machine that has died, which a drill does not show.
+const HANGING_REQUEST_SECONDS: u64 = 10;
+/// Marks a step that the CLI shows in every output format.
+pub const WARNING: &str = "WARNING: ";
 
 /// Switches over to the best other data node and back. If the way back fails, the other node stays active.
 pub async fn switch_and_return(local: &LocalMember, progress: &Progress) -> Result<DrillReport, AdminError> {
@@ -28,6 +32,8 @@ pub async fn switch_and_return(local: &LocalMember, progress: &Progress) -> Resu
             .hint("acknowledge it, then repeat the drill"));
     }
     note_operation(local, progress, "a drill").await;
+    // Before the drill, which may cost those seats.
+    let shortest_lease = local.state().seat_holders().map(|(_, seconds)| seconds).min();
     let there = switchover::switchover(local, &SwitchoverRequest::default(), progress).await?;
     let there = there.ok_or_else(|| AdminError::new(Kind::Internal, "the switchover gave no report"))?;
     progress.step(format!("{} is active; clients waited {} ms.", there.to, there.gap_ms));
@@ -43,13 +49,29 @@ pub async fn switch_and_return(local: &LocalMember, progress: &Progress) -> Resu
     local.until_active().await?;
     progress.step(format!("{} is active again; clients waited {} ms.", back.to, back.gap_ms));
     let digests = equal_digests(local).await?;
+    let warning = shortest_lease.and_then(|seconds| lease_warning(there.gap_ms.max(back.gap_ms), seconds));
     let message = format!(
         "The drill passed: {} ms without service on the way to {}, {} ms on the way back.",
         there.gap_ms, there.to, back.gap_ms
     );
     let event = NewEvent { severity: Severity::Informational, account: None, kind: DRILL_PASSED.to_owned(), message };
     local.ledger().propose(0, progress.actor(), Command::NoteEvent { event }).await?;
+    if let Some(warning) = warning {
+        progress.step(format!("{WARNING}{warning}"));
+        super::commands::event(&*local.ledger(), Severity::Minor, "failed-action", warning).await;
+    }
     Ok(DrillReport { other: there.to, there_ms: there.gap_ms, back_ms: back.gap_ms, digests })
+}
+
+/// A product renews after a third of its lease and retries within a sixth, so it survives a gap of half a lease.
+fn lease_warning(gap_ms: u64, lease_seconds: u64) -> Option<String> {
+    let needed = 2 * (gap_ms.div_ceil(1_000) + HANGING_REQUEST_SECONDS);
+    (2 * gap_ms >= lease_seconds * 1_000).then(|| {
+        format!(
+            "Seats with a lease of {lease_seconds} s are in use, and a gap of {gap_ms} ms can end their jobs. Shorten \
+             the health checks of the load balancer, or ask the vendor for a lease of at least {needed} s."
+        )
+    })
 }
 
 /// Removes the vote of the other node, runs the fence command, checks that the other node is off, and waits until

@@ -374,6 +374,16 @@ pub fn write_whole(data_dir: &Path, name: &str, content: &impl Serialize) -> Res
     replace(data_dir, name, &json)
 }
 
+/// As [`write_whole`], without blocking the runtime on a disk that hangs.
+pub(super) async fn write_in_background(
+    data_dir: &Path,
+    name: &'static str,
+    content: impl Serialize + Send + 'static,
+) -> anyhow::Result<()> {
+    let data_dir = data_dir.to_owned();
+    Ok(tokio::task::spawn_blocking(move || write_whole(&data_dir, name, &content)).await??)
+}
+
 /// Replaces the key file with the present keys of `sealer`.
 ///
 /// # Errors

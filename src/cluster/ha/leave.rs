@@ -36,6 +36,16 @@ const REPORTED: Duration = Duration::from_millis(800);
 /// # Errors
 /// When no node could serve then. This node stays.
 pub async fn step_aside(local: &LocalMember, how: Leaving, progress: &Progress) -> Result<(), AdminError> {
+    step_aside_unless(local, how, progress, || false).await
+}
+
+/// As [`step_aside`], but it stops waiting when that has become `pointless`.
+async fn step_aside_unless(
+    local: &LocalMember,
+    how: Leaving,
+    progress: &Progress,
+    pointless: impl Fn() -> bool,
+) -> Result<(), AdminError> {
     let facts = look(&local.replica);
     if facts.active.is_none() {
         return Ok(());
@@ -50,9 +60,8 @@ pub async fn step_aside(local: &LocalMember, how: Leaving, progress: &Progress) 
     }
     announce(local, how);
     let announced = Instant::now();
-    let shuts_down = || how == Leaving::Ends && look(&local.replica).shuts_down();
     let gone =
-        local.wait_for(STEP_ASIDE, || (goes_on_without(&local.replica, announced) || shuts_down()).then_some(())).await;
+        local.wait_for(STEP_ASIDE, || (goes_on_without(&local.replica, announced) || pointless()).then_some(())).await;
     if gone.is_none() && !local.ended.is_cancelled() {
         announce(local, Leaving::Stays);
         return Err(needed(format!("the other nodes did not continue without it within {} s", STEP_ASIDE.as_secs())));
@@ -63,7 +72,8 @@ pub async fn step_aside(local: &LocalMember, how: Leaving, progress: &Progress) 
 /// Steps aside for the end of the process. The others must learn that this is no crash, so that they recognize a
 /// shutdown of the whole cluster.
 pub async fn prepare_exit(local: &LocalMember) {
-    if let Err(error) = step_aside(local, Leaving::Ends, &Progress::channel().0).await {
+    let shuts_down = || look(&local.replica).shuts_down();
+    if let Err(error) = step_aside_unless(local, Leaving::Ends, &Progress::channel().0, shuts_down).await {
         tracing::warn!(%error, why = error.why, "ending, although no node takes over");
     }
     announce(local, Leaving::Ends);

@@ -6,14 +6,17 @@ use super::facts::{active_name, look};
 use super::failed::Failed;
 use super::health::Health;
 use super::identity::NodeIdentity;
+use super::ingress::Ingress;
 use super::keeper::Excused;
 use super::own_certificate::OwnCertificate;
+use super::redirects::Redirects;
+use super::twins::Twins;
 use anyhow::{Context, Result};
 use config::Config;
 use ledger::Ledger;
 use license::{BatchAuth, State};
 use machine::{Clock, Host};
-use net::{AdminError, Kind};
+use net::{AdminError, HostCache, Kind};
 use parking_lot::Mutex;
 use pki::tls::{Expected, NodeTls};
 use raft::{NodeReport, Pace, Replica, ReplicaOptions, Role, StoreParts, Transport};
@@ -27,6 +30,8 @@ use tonic::transport::Channel;
 
 /// A new sole voter elects itself within one election timeout, which is much shorter.
 const FIRST_ELECTION: Duration = Duration::from_secs(10);
+/// This file in the data directory has the last answers of DNS.
+const HOST_CACHE: &str = "hosts.json";
 
 /// `ha stop` waits until nobody holds it. So wait only with [`Self::unless_ended`] or [`Self::wait_for`].
 pub struct LocalMember {
@@ -48,6 +53,10 @@ pub struct LocalMember {
     pub stranded: Mutex<Option<String>>,
     /// Cancelled when the member ends.
     pub ended: CancellationToken,
+    pub ingress: Arc<Ingress>,
+    pub twins: Arc<Twins>,
+    pub(super) redirects: Redirects,
+    _host_cache: Arc<HostCache>,
     _held: TaskTrackerToken,
 }
 
@@ -82,7 +91,11 @@ impl LocalMember {
         });
         let node_tls = NodeTls::among(&identity.ca.load().certificate, &identity.shown(), keys)?;
         let health = Arc::default();
-        let (store, replica) = start_replica(&config, &identity, node_tls.clone(), &health, host).await?;
+        let ingress = Arc::<Ingress>::default();
+        let host_cache = HostCache::open(config.data_dir.join(HOST_CACHE));
+        let (store, replica) =
+            start_replica(&config, &identity, node_tls.clone(), &health, ingress.clone(), host).await?;
+        let redirects = Redirects::load(&config.data_dir, &replica);
         started.get_or_init(|| Arc::downgrade(&replica));
         if conflict.as_ref().is_some_and(|conflict| conflict.yields) {
             replica.guard().bar();
@@ -102,6 +115,10 @@ impl LocalMember {
             conflict: Mutex::new(conflict),
             stranded: Mutex::default(),
             ended: CancellationToken::new(),
+            ingress,
+            twins: Arc::default(),
+            redirects,
+            _host_cache: host_cache,
             _held: holders.token(),
         })
     }
@@ -177,11 +194,17 @@ impl LocalMember {
             }
             None if look(&self.replica).stands_still() => {
                 AdminError::new(Kind::NoQuorum, "there is no quorum, so nothing can be changed")
+                    .because(self.peer_errors())
                     .command("ha status")
                     .then(" shows which node is missing")
             }
             None => AdminError::new(Kind::NoActiveNode, "no node is active now").hint("check ").command("ha status"),
         }
+    }
+
+    fn peer_errors(&self) -> String {
+        let all = super::peer_errors::of(&self.replica, &look(&self.replica)).into_values();
+        Vec::from_iter(all.map(|diagnosis| format!("{}: {}", diagnosis.error.node, diagnosis.error.detail))).join("; ")
     }
 
     /// The connection to the admin service of the active node, if it is another one.
@@ -233,6 +256,7 @@ async fn start_replica(
     identity: &NodeIdentity,
     tls: NodeTls,
     health: &Arc<Health>,
+    ingress: Arc<Ingress>,
     host: Arc<Host>,
 ) -> Result<(StoreHandle, Arc<Replica>)> {
     let file = &identity.file;
@@ -257,7 +281,8 @@ async fn start_replica(
     health.probing.lock().public_address = Some(config.public_address());
     health.probing.lock().cluster_address = Some(config.cluster_address());
     let prober = health.clone();
-    options.probing = Arc::new(move || Some(prober.probing.lock().clone()));
+    let me = file.node_id;
+    options.probing = Arc::new(move || Some(ingress.add_to(prober.probing.lock().clone(), me)));
     let (measured, installed) = (host.clone(), host.clone());
     options.resources = Arc::new(move || Some(measured.load().resources));
     options.program = Arc::new(move || installed.program());

@@ -7,13 +7,11 @@ use super::deploy::is_deployed;
 use super::facts::is_here;
 use super::names;
 use config::{is_host, split_port, with_port};
-use ledger::Ledger;
 use license::{Command, MAX_MESSAGE, Member, NewEvent, Outcome, Settings, Severity, State};
 use net::{AdminError, Kind};
 use operations::Progress;
 use pki::random;
-use raft::Pace;
-use raft::Replica;
+use raft::{Failure, Pace, Replica};
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 use store::NodeInfo;
@@ -41,6 +39,17 @@ fn is_name(host: &str) -> bool {
 /// `name` is the name of the member.
 #[must_use]
 pub(super) fn taken(state: &State, name: &str, public: &str, cluster: &str) -> Option<String> {
+    taken_unless(state, name, public, cluster, |_| false)
+}
+
+/// As [`taken`]. The recorded addresses of a member that `has_left` them are free, so that nodes can swap addresses.
+fn taken_unless(
+    state: &State,
+    name: &str,
+    public: &str,
+    cluster: &str,
+    has_left: impl Fn(&Member) -> bool,
+) -> Option<String> {
     let Some(private) = cluster_host(cluster).filter(|_| is_host(public)) else {
         return Some("these addresses are not valid".to_owned());
     };
@@ -53,7 +62,9 @@ pub(super) fn taken(state: &State, name: &str, public: &str, cluster: &str) -> O
     let change =
         format!("set another `{}` in the node file of this node", if is_name(public) { "host" } else { "address" });
     let others = || state.members().filter(|m| !m.is_retired() && m.name != name);
-    if let Some(other) = others().find(|m| own(&m.public_address) || m.cluster_address == cluster) {
+    if let Some(other) =
+        others().filter(|m| !has_left(m)).find(|m| own(&m.public_address) || m.cluster_address == cluster)
+    {
         return Some(format!(
             "{} already uses {}; {change}, or first remove the other node",
             other.name, other.public_address
@@ -71,9 +82,37 @@ pub(super) fn taken(state: &State, name: &str, public: &str, cluster: &str) -> O
 }
 
 /// Why one of the addresses leads nowhere. A typing mistake must not cut off a node that still answers at its old one.
-async fn unresolved(public: &str, cluster: &str) -> Option<String> {
+pub(super) async fn unresolved(public: &str, cluster: &str) -> Option<String> {
     let private = cluster_host(cluster)?;
     tokio::try_join!(net::resolve(public), net::resolve(&private)).err().map(|error| error.to_string())
+}
+
+/// The public and the cluster address that a member reports, if they are not the recorded ones.
+fn new_addresses(replica: &Replica, member: &Member) -> Option<(String, String)> {
+    let probing = match member.node_id == replica.options().node_id {
+        true => (replica.options().probing)(),
+        false => replica.peer_reports().into_iter().find(|report| report.node_id == member.node_id)?.probing,
+    }?;
+    let reported = probing.public_address.zip(probing.cluster_address);
+    reported.filter(|(public, cluster)| *public != member.public_address || *cluster != member.cluster_address)
+}
+
+fn has_left(replica: &Replica, member: &Member) -> bool {
+    new_addresses(replica, member).is_some()
+        || matches!(replica.failure(member.node_id), Some((Failure::OtherNode(_), _)))
+}
+
+/// Records the moves that an operator has announced. Such a node may not know where to report its move.
+async fn record_expected(replica: &Replica) {
+    let state = replica.ledger().state();
+    for member in state.members().filter(|member| !member.is_retired()) {
+        if let Some((public, cluster)) = new_addresses(replica, member)
+            && is_expected_at(replica, &member.name, &cluster)
+            && let Err(error) = record_addresses(replica, &member.name, &public, &cluster).await
+        {
+            tracing::debug!(%error, why = error.why, "a move is not recorded; the moved node logs the reason");
+        }
+    }
 }
 
 /// Records the addresses of the member with this name, which has proved its identity with its key. Does nothing if they
@@ -82,11 +121,12 @@ async fn unresolved(public: &str, cluster: &str) -> Option<String> {
 /// # Errors
 /// When the addresses are not valid, or cannot be recorded.
 pub(super) async fn record_addresses(
-    ledger: &dyn Ledger,
+    replica: &Replica,
     name: &str,
     public: &str,
     cluster: &str,
 ) -> Result<(), AdminError> {
+    let ledger = replica.ledger();
     let elsewhere = |state: &State| {
         let known = state.members().find(|member| !member.is_retired() && member.name == name);
         known.filter(|known| known.public_address != public || known.cluster_address != cluster).cloned()
@@ -98,7 +138,7 @@ pub(super) async fn record_addresses(
     // After the lookups, which may take long.
     let state = ledger.state();
     let Some(known) = elsewhere(&state) else { return Ok(()) };
-    let why = taken(&state, name, public, cluster).or(unresolved);
+    let why = taken_unless(&state, name, public, cluster, |member| has_left(replica, member)).or(unresolved);
     if let Some(why) = why {
         return Err(AdminError::new(Kind::Invalid, format!("{name} cannot be at `{public}` and `{cluster}`"))
             .because(why)
@@ -199,6 +239,7 @@ pub async fn follow(replica: &Replica) {
     let mut changes = replica.changes(Pace::Slow);
     loop {
         if replica.serves() {
+            record_expected(replica).await;
             update(replica).await;
         }
         changes.next().await;

@@ -1,23 +1,25 @@
 //! The names in the URL of the products, which a load balancer or DNS leads to the active node.
 
+use super::ingress::{CLUSTER_HEADER, cluster_tag};
 use super::member::LocalMember;
-use super::probe::{connector, peer_connector, ready_by_name};
+use super::probe::{READY, Response, connector, peer_connector, request_by_name};
 use config::{PRODUCT_PORT, split_port, with_port};
 use futures::future::join_all;
 use license::{Settings, State};
 use net::{AdminError, Kind};
 use pki::PkiError;
 use proto::admin::{Check, CheckResult};
+use std::io::ErrorKind;
 use std::net::IpAddr;
 use std::time::Duration;
 use tokio_rustls::TlsConnector;
 
 /// With the nodes and the virtual addresses, so many fit into [`license::MAX_SERVER_HOSTS`].
-const MAX_NAMES: usize = 12;
+pub(super) const MAX_NAMES: usize = 12;
 /// An older node takes a cluster with only a name for one that is not deployed, and cannot call a node by its name.
 const SINCE_DATA_VERSION: u64 = 4;
 const OLDER: &str = "a node runs an older version of licraft that knows no names, or the upgrade is not finished";
-/// The timeout for one question to a name, with its lookup.
+/// The timeout for one question to a name, after its lookup.
 const ANSWER: Duration = Duration::from_secs(2);
 
 /// The names in their stored spelling, which is that of a URL.
@@ -67,15 +69,55 @@ pub fn too_old() -> AdminError {
         .run("ha upgrade --finish")
 }
 
-/// Whether licenses are served at `name`.
-pub(super) async fn serves(connector: &TlsConnector, name: &str) -> Result<(), String> {
-    match tokio::time::timeout(ANSWER, ready_by_name(connector, name)).await {
-        Ok(Ok(true)) => Ok(()),
-        Ok(Ok(false)) => Err(format!("{name} does not lead to the active node")),
-        Ok(Err(error)) if error.kind() == std::io::ErrorKind::NotFound => Err(error.to_string()),
-        Ok(Err(error)) => Err(format!("{name} does not answer: {error}")),
-        Err(_) => Err(format!("{name} does not answer within {ANSWER:?}")),
+/// Why a name does not lead to the active node.
+#[derive(Clone, Debug, thiserror::Error)]
+pub(super) enum NameError {
+    #[error("{0} does not answer within {ANSWER:?}")]
+    TimedOut(String),
+    #[error("{0} leads to another server")]
+    OtherServer(String),
+    #[error("{0}")]
+    Other(String),
+}
+
+/// Checks that `name` leads to the active node of this cluster, with a certificate that products accept.
+pub(super) async fn verify(local: &LocalMember, name: &str) -> Result<(), NameError> {
+    // A node of an older version sends no such header.
+    let is_foreign = |response: &Response| {
+        response.header(CLUSTER_HEADER).is_some_and(|tag| tag != cluster_tag(&local.identity.file.cluster_id))
+    };
+    let result = serves(connector(&local.identity, &local.state()), name).await;
+    if is_foreign(&result?) { Err(NameError::OtherServer(name.to_owned())) } else { Ok(()) }
+}
+
+async fn serves(connector: Result<TlsConnector, PkiError>, name: &str) -> Result<Response, NameError> {
+    let connector = connector.map_err(|error| NameError::Other(error.to_string()))?;
+    // Products have no saved answer.
+    let host = Settings::host_of(name);
+    if let Some(error) = net::resolve(host).await.err().or_else(|| net::lookup_error(host)) {
+        return Err(NameError::Other(error.to_string()));
     }
+    match tokio::time::timeout(ANSWER, request_by_name(&connector, name, READY, &[])).await {
+        Ok(Ok(response)) if response.is_ok() => Ok(response),
+        Ok(Ok(_)) => Err(NameError::Other(format!("{name} does not lead to the active node"))),
+        Ok(Err(error)) if has_other_issuer(&error) => Err(NameError::OtherServer(name.to_owned())),
+        Ok(Err(error))
+            if matches!(
+                error.kind(),
+                ErrorKind::UnexpectedEof | ErrorKind::ConnectionReset | ErrorKind::BrokenPipe
+            ) =>
+        {
+            Err(NameError::Other(format!("{name} does not answer: the connection was closed")))
+        }
+        Ok(Err(error)) => Err(NameError::Other(format!("{name} does not answer: {error}"))),
+        Err(_) => Err(NameError::TimedOut(name.to_owned())),
+    }
+}
+
+fn has_other_issuer(error: &std::io::Error) -> bool {
+    use rustls::CertificateError::{BadSignature, UnknownIssuer};
+    let tls = error.get_ref().and_then(|inner| inner.downcast_ref());
+    matches!(tls, Some(rustls::Error::InvalidCertificate(UnknownIssuer | BadSignature)))
 }
 
 /// Whether DNS leads `name` straight to this node, without a load balancer.
@@ -88,32 +130,27 @@ pub(super) fn leads_here(local: &LocalMember, name: &str) -> bool {
 
 /// The checks of `doctor`.
 pub async fn check_present(local: &LocalMember) -> Vec<Check> {
-    let state = local.state();
-    check(connector(&local.identity, &state), &state.settings().names()).await
+    let names = local.state().settings().names();
+    join_all(names.iter().map(|name| async move { check(name, verify(local, name).await) })).await
 }
 
 /// The checks of `ha deploy`, before the certificate has the names.
 pub(super) async fn check_wanted(names: &[String]) -> Vec<Check> {
-    check(peer_connector(), names).await
+    join_all(names.iter().map(|name| async move { check(name, serves(peer_connector(), name).await.map(drop)) })).await
 }
 
 /// A silent name is only a warning: the balancer may come later, and many nodes cannot reach their own.
-async fn check(connector: Result<TlsConnector, PkiError>, names: &[String]) -> Vec<Check> {
-    let connector = &connector;
-    join_all(names.iter().map(|name| async move {
-        let answer = async { serves(connector.as_ref().map_err(ToString::to_string)?, name).await };
-        let (result, detail) = match answer.await {
-            Ok(()) => (CheckResult::Passed, format!("{name} answers")),
-            Err(why) => (
-                CheckResult::Warning,
-                format!(
-                    "{why}; if products do not get through either, check DNS, the load balancer and `https.proxy_from`"
-                ),
+fn check(name: &str, result: Result<(), NameError>) -> Check {
+    let (result, detail) = match result {
+        Ok(()) => (CheckResult::Passed, format!("{name} answers")),
+        Err(why) => (
+            CheckResult::Warning,
+            format!(
+                "{why}; if products do not get through either, check DNS, the load balancer and `https.proxy_from`"
             ),
-        };
-        Check { name: "name".into(), result: result.into(), detail }
-    }))
-    .await
+        ),
+    };
+    Check { name: "name".into(), result: result.into(), detail }
 }
 
 #[cfg(test)]

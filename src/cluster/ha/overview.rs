@@ -8,7 +8,8 @@ use super::status::{Details, Facts, LastReport, Mode};
 use config::Config;
 use license::{Millis, State};
 use machine::Resources;
-use raft::{Leaving, PeerStatus, REPORT_FRESH, Replica, ReplicaStatus};
+use proto::admin::{NameCheck, NameState};
+use raft::{Leaving, Outcome, PeerStatus, REPORT_FRESH, Replica, ReplicaStatus};
 use std::collections::BTreeMap;
 use std::time::SystemTime;
 
@@ -31,7 +32,14 @@ pub fn of_member(member: &LocalMember, resources: Resources) -> Facts {
     let stranded = member.stranded.lock().clone();
     let now = (member.clock)();
     let changing_since = judged.active.is_none().then(|| member.health.unserved_since.lock().unwrap_or(now));
+    let absent = super::peer_errors::of(replica, &judged);
+    let name_checks = name_checks(member, &judged, state.settings().names());
+    let twin = member.twins.current().map(|twin| twin.given(judged.active.is_some()));
+    judged.active.take_if(|_| member.twins.yields());
     Facts {
+        absent,
+        name_checks,
+        twin,
         epoch: member.identity.file.epoch_counter,
         details: details(replica, &state, resources),
         leader: role.leader,
@@ -46,6 +54,21 @@ pub fn of_member(member: &LocalMember, resources: Resources) -> Facts {
         stranded,
         ..in_mode(Mode::Running, &member.config, &state)
     }
+}
+
+fn name_checks(member: &LocalMember, judged: &judge::Facts, names: Vec<String>) -> Vec<NameCheck> {
+    let check = |(index, name): (usize, String)| {
+        let (state, detail) = match judged.name_outcome(index) {
+            Some(Outcome::Fails(why)) => (NameState::Failing, why.clone()),
+            Some(_) => (NameState::Verified, String::new()),
+            None => (
+                NameState::Unverified,
+                member.ingress.name_error(&name).unwrap_or_else(|| "no node has reached it yet".into()),
+            ),
+        };
+        NameCheck { name, state: state.into(), detail }
+    };
+    names.into_iter().enumerate().map(check).collect()
 }
 
 /// The facts of a node on which nothing runs. `halted` and `older` are those of [`Facts`].
@@ -80,6 +103,9 @@ fn in_mode(mode: Mode, config: &Config, state: &State) -> Facts {
         stranded: None,
         halted: None,
         older: None,
+        absent: BTreeMap::new(),
+        name_checks: Vec::new(),
+        twin: None,
     }
 }
 

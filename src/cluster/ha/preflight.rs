@@ -134,6 +134,10 @@ fn nodes(joined: &[Member], voters: usize, request: &Deploy) -> Check {
 async fn member_checks(local: &LocalMember, there: &Preflight, member: &Member) -> Vec<Check> {
     let (name, address) = (&member.name, &member.cluster_address);
     let reach = format!("reach {name}");
+    // A slow first lookup must not count against the node.
+    if let Some(why) = super::moved::unresolved(&member.public_address, address).await {
+        return vec![check(reach, Failed, why)];
+    }
     let info = node_info(member);
     let ask = || local.replica.ask(member.node_id, &info);
     let answer = async {
@@ -220,10 +224,9 @@ pub async fn at_this_end(config: &Config, request: Preflight) -> Vec<Check> {
     let mut found = Vec::new();
     let addresses: Vec<String> = request.reach.iter().map(ToString::to_string).chain(request.reach_hosts).collect();
     for address in addresses {
-        let (result, detail) = match tokio::time::timeout(REACH, net::dial(&address, TcpStream::connect)).await {
-            Ok(Ok(_)) => (Passed, format!("{address} answers")),
-            Ok(Err(error)) => (Failed, format!("{address} does not answer: {error}")),
-            Err(_) => (Failed, format!("{address} does not answer within {REACH:?}")),
+        let (result, detail) = match net::dial_within(REACH, &address, TcpStream::connect).await {
+            Ok(_) => (Passed, format!("{address} answers")),
+            Err(error) => (Failed, format!("{address} does not answer: {error}")),
         };
         found.push(check("reach the active node", result, detail));
     }

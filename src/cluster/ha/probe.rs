@@ -2,11 +2,11 @@
 
 use super::health::Health;
 use super::identity::NodeIdentity;
+use super::ingress::PROBE_AGENT;
 use config::{Config, PRODUCT_PORT, VipDriver, split_port, with_port};
 use license::{Settings, State};
 use pki::{PkiError, tls};
 use raft::{Probing, Replica};
-use rustls_pki_types::ServerName;
 use std::io::ErrorKind;
 use std::net::{IpAddr, SocketAddr};
 use std::pin::pin;
@@ -16,6 +16,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpSocket, TcpStream};
 use tokio::runtime::Handle;
 use tokio_rustls::TlsConnector;
+use tokio_rustls::client::TlsStream;
 
 /// How often a node requests its own `/readyz`, the timeout, and how many failures mean trouble.
 const PROBE_EVERY: Duration = Duration::from_secs(1);
@@ -27,6 +28,10 @@ pub(super) const PEER_PATIENCE: Duration = Duration::from_millis(800);
 const SLOW: Duration = Duration::from_millis(300);
 /// It then counts as busy until their failures have left the reports.
 const BUSY_FOR: Duration = Duration::from_secs(5);
+
+pub(super) const READY: &str = "GET /readyz";
+/// No response to a probe is longer.
+const MAX_RESPONSE: u64 = 32 << 10;
 
 /// How long the network may need to follow the virtual address. The API of a cloud is slow.
 pub(super) const fn time_to_move(config: &Config) -> Duration {
@@ -165,28 +170,66 @@ pub(super) async fn ready(
     if let Some(from) = from {
         socket.bind(SocketAddr::new(from, 0))?;
     }
-    ask_ready(connector, socket.connect(address).await?, address.ip().into(), &address.to_string()).await
+    let stream = connector.connect(address.ip().into(), socket.connect(address).await?).await?;
+    Ok(exchange(stream, READY, &address.to_string(), &[]).await?.is_ok())
 }
 
-/// The same at one of [`Settings::names`]. If DNS lists several nodes, the first that accepts is asked.
+/// The same at one of [`Settings::names`].
 pub(super) async fn ready_by_name(connector: &TlsConnector, name: &str) -> std::io::Result<bool> {
+    Ok(request_by_name(connector, name, READY, &[]).await?.is_ok())
+}
+
+/// Sends a request to `HOST` or `HOST:PORT`. If DNS lists several addresses, the first that accepts is asked.
+pub(super) async fn request_by_name(
+    connector: &TlsConnector,
+    name: &str,
+    method_and_path: &str,
+    body: &[u8],
+) -> std::io::Result<Response> {
     let (host, port) = split_port(name).unwrap_or((Settings::host_of(name), PRODUCT_PORT));
     let stream = net::dial(&with_port(host, port), TcpStream::connect).await?;
-    ask_ready(connector, stream, host.to_owned().try_into().map_err(std::io::Error::other)?, name).await
+    let stream = connector.connect(host.to_owned().try_into().map_err(std::io::Error::other)?, stream).await?;
+    exchange(stream, method_and_path, name, body).await
 }
 
-async fn ask_ready(
-    connector: &TlsConnector,
-    stream: TcpStream,
-    name: ServerName<'static>,
-    address: &str,
-) -> std::io::Result<bool> {
-    let mut stream = connector.connect(name, stream).await?;
-    let request = format!("GET /readyz HTTP/1.1\r\nHost: {address}\r\nConnection: close\r\n\r\n");
-    stream.write_all(request.as_bytes()).await?;
-    let mut start = [0; 12];
-    stream.read_exact(&mut start).await?;
-    Ok(&start == b"HTTP/1.1 200")
+/// The HTTP response to a probe.
+pub(super) struct Response {
+    head: String,
+    pub body: Vec<u8>,
+}
+
+impl Response {
+    pub fn is_ok(&self) -> bool {
+        self.head.starts_with("HTTP/1.1 200")
+    }
+
+    pub fn header(&self, name: &str) -> Option<&str> {
+        self.head.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(": "))
+    }
+}
+
+async fn exchange(
+    mut stream: TlsStream<TcpStream>,
+    method_and_path: &str,
+    host: &str,
+    body: &[u8],
+) -> std::io::Result<Response> {
+    const END_OF_HEAD: &[u8] = b"\r\n\r\n";
+    let head = format!(
+        "{method_and_path} HTTP/1.1\r\nHost: {host}\r\nUser-Agent: {PROBE_AGENT}\r\nContent-Length: {}\r\nConnection: close",
+        body.len()
+    );
+    stream.write_all(&[head.as_bytes(), END_OF_HEAD, body].concat()).await?;
+    let mut bytes = Vec::new();
+    let read = stream.take(MAX_RESPONSE).read_to_end(&mut bytes).await;
+    // A load balancer may reset the connection after the response.
+    match bytes.windows(END_OF_HEAD.len()).position(|window| window == END_OF_HEAD) {
+        Some(end) => Ok(Response {
+            body: bytes.split_off(end + END_OF_HEAD.len()),
+            head: String::from_utf8_lossy(&bytes).into_owned(),
+        }),
+        None => Err(read.err().unwrap_or(ErrorKind::UnexpectedEof.into())),
+    }
 }
 
 /// Measures how busy this process is.

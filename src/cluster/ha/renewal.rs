@@ -86,7 +86,7 @@ impl Renewal<'_> {
         }
         if replica.serves() {
             let info = &replica.options().info;
-            record_addresses(&*replica.ledger(), &info.name, &info.public_address, &info.cluster_address).await?;
+            record_addresses(replica, &info.name, &info.public_address, &info.cluster_address).await?;
             return Ok(());
         }
         self.request_from_others().await

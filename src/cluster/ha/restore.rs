@@ -45,8 +45,9 @@ pub async fn stage_backup(config: &Config, now: Millis, backup: Backup) -> anyho
     let identity = founder::identity(config, now, 1, backup.ca, backup.sealer)?;
     let member = founder::first_member(config, &identity, now)?;
     let mark = random::u128() % u128::from(MAX_RESTORE_MARK) + 1;
-    let state = backup.state.restored(now, u64::try_from(mark)?, member.clone());
-    stage(&config.data_dir, set_aside::BACKUP, &identity, &member, state, backup.manifest.index).await.map(drop)
+    let state = backup.state.clone().restored(now, u64::try_from(mark)?, member.clone());
+    let staged = stage(&config.data_dir, set_aside::BACKUP, &identity, &member, state, backup.manifest.index).await?;
+    Ok(super::twins::remember_origin(&staged, config, &backup.state)?)
 }
 
 /// Prepares a new data directory with this `name` next to the present one. Its log starts after `index`.

@@ -2,12 +2,15 @@
 //! that every case has a test.
 
 use super::judge;
+use super::peer_errors::Diagnosis;
+use super::twins::Twin;
 use license::Millis;
 use machine::Resources;
 use operations::{
     ClusterState, ClusterStatus, Daemon, FailedAction, Heartbeat, NodeRole, NodeState, NodeStatus, Replication,
     VipStatus,
 };
+use proto::admin::NameCheck;
 use raft::Leaving;
 use std::collections::BTreeMap;
 
@@ -80,6 +83,10 @@ pub struct Facts {
     pub halted: Option<String>,
     /// Why this node waits with the data of an older version, and what to do.
     pub older: Option<String>,
+    /// For each member that does not answer, by node id.
+    pub(super) absent: BTreeMap<u64, Diagnosis>,
+    pub(super) name_checks: Vec<NameCheck>,
+    pub(super) twin: Option<Twin>,
 }
 
 /// The status of the cluster for the operator.
@@ -92,6 +99,7 @@ pub fn derive(facts: &Facts) -> ClusterStatus {
     let nodes: Vec<NodeStatus> = shown.map(|m| node_status(facts, m)).collect();
     let other_data = judged.others().any(|m| !m.witness && m.here);
     let holder = judged.active.filter(|_| running && !facts.vip.is_empty());
+    let rival = facts.conflict.as_ref().map(|(other, _)| other.as_str()).or(facts.twin.as_ref().map(Twin::node));
     let mut status = ClusterStatus {
         cluster,
         this_node: facts.this_node.clone(),
@@ -110,7 +118,7 @@ pub fn derive(facts: &Facts) -> ClusterStatus {
         upgrade: None,
         daemons: daemons(facts),
         changing_since: facts.changing_since.filter(|_| running && changing(judged) && !facts.overdue),
-        conflict: facts.conflict.iter().flat_map(|(other, _)| [facts.this_node.clone(), other.clone()]).collect(),
+        conflict: rival.into_iter().flat_map(|other| [facts.this_node.clone(), other.to_owned()]).collect(),
     };
     status.verdict = super::verdict::verdict(facts, &status);
     status
@@ -130,15 +138,16 @@ fn cluster_state(facts: &Facts) -> ClusterState {
         Mode::Retired => return ClusterState::Retired,
         Mode::Running => {}
     }
-    if facts.vip.is_empty() && judged.others().next().is_none() && judged.active.is_some() {
+    if facts.vip.is_empty() && judged.others().next().is_none() && judged.active.is_some() && facts.twin.is_none() {
         return ClusterState::Standalone;
     }
     if judged.stands_still() {
         return ClusterState::NoQuorum;
     }
     let well = judged.members.iter().filter(|m| !m.retired).all(|m| judged.is_well(m));
-    let agreed = facts.conflict.is_none() && facts.differing.is_empty();
-    if judged.active.is_some() && well && agreed { ClusterState::Normal } else { ClusterState::Degraded }
+    let agreed = facts.conflict.is_none() && facts.twin.is_none() && facts.differing.is_empty();
+    let reachable = judged.active.is_some() && judged.failing_names().next().is_none();
+    if reachable && well && agreed { ClusterState::Normal } else { ClusterState::Degraded }
 }
 
 fn node_status(facts: &Facts, m: &judge::Member) -> NodeStatus {

@@ -60,7 +60,7 @@ pub async fn switchover(
             .because(format!("it {why}"))
             .hint("fix the problems that the checks show, then try again"));
     }
-    let balancer = balancer(local, progress).await?;
+    let balancer = balancer(local, progress).await;
     progress.step(format!("Switching over to {}...", target.name));
     note_operation(local, progress, &format!("a switchover to {}", target.name)).await;
     let began = Instant::now();
@@ -231,18 +231,16 @@ fn virtual_address(local: &LocalMember) -> Option<SocketAddr> {
 
 /// The first name of a cluster without a virtual address, if it leads from here through a load balancer to this node.
 /// Otherwise silence after the switchover means nothing.
-async fn balancer(local: &LocalMember, progress: &Progress) -> Result<Option<Way>, AdminError> {
+async fn balancer(local: &LocalMember, progress: &Progress) -> Option<Way> {
     let state = local.state();
-    let Some(name) = state.settings().names().into_iter().next().filter(|_| state.settings().vip.is_empty()) else {
-        return Ok(None);
-    };
-    let why = match names::serves(&connector(&local.identity, &state).map_err(internal)?, &name).await {
+    let name = state.settings().names().into_iter().next().filter(|_| state.settings().vip.is_empty())?;
+    let why = match names::verify(local, &name).await {
         Ok(()) if names::leads_here(local, &name) => format!("DNS leads {name} to this node, and must follow"),
-        Ok(()) => return Ok(Some(Way::Balancer(name))),
-        Err(why) => why,
+        Ok(()) => return Some(Way::Balancer(name)),
+        Err(why) => why.to_string(),
     };
     progress.step(format!("Products may wait longer than this node can measure: {why}."));
-    Ok(None)
+    None
 }
 
 /// The time from `began` until another node serves by this `way`. `None` if none does.

@@ -1,6 +1,6 @@
 //! Gives the replica the failover timing of the settings.
 
-use super::identity::{IdentityError, read_whole, write_whole};
+use super::identity::{IdentityError, read_whole, write_in_background};
 use operations::FailoverTiming;
 use raft::{Pace, Replica};
 use std::path::Path;
@@ -20,9 +20,7 @@ pub async fn follow(data_dir: &Path, replica: &Replica) {
     let mut changes = replica.changes(Pace::Normal);
     loop {
         if let Some(factor) = wanted(replica).filter(|factor| Some(*factor) != saved) {
-            let dir = data_dir.to_owned();
-            let save =
-                async { anyhow::Ok(tokio::task::spawn_blocking(move || write_whole(&dir, STRETCH, &factor)).await??) };
+            let save = write_in_background(data_dir, STRETCH, factor);
             let changed = replica.timing().change(factor, save).await;
             saved = changed.is_ok().then_some(factor);
             match changed {

@@ -1,9 +1,12 @@
 //! The verdict: one line that describes the status and the next step.
 
+use super::advice::member_step;
 use super::judge::{self, Member, Reach};
+use super::peer_errors::Diagnosis;
 use super::status::{Facts, changing};
 use machine::rfc3339;
-use operations::{ClusterState, ClusterStatus};
+use operations::{ClusterState, ClusterStatus, Remedy};
+use proto::admin::NameState;
 use raft::Leaving;
 
 pub(super) const CHECK_PUBLIC: &str = "Check its public network, and that its firewall opens the port for products.";
@@ -11,6 +14,9 @@ pub(super) const CHECK_PRIVATE: &str =
     "Check the network between the cluster addresses: it may lose large packets (MTU), or be too slow.";
 pub(super) const CHECK_LINKS: &str =
     "Check that each node reaches each other one at its cluster address, in both directions.";
+pub(super) const CHECK_BALANCER: &str =
+    "Check that the load balancer lists it and reaches it, and check its `https.proxy_from`.";
+pub(super) const CHECK_NAME: &str = "Check DNS and the load balancer.";
 const NEW_ADDRESS: &str = "If a node has a new address, run `licraft ha set-address NODE ADDRESS`.";
 
 pub(super) fn verdict(facts: &Facts, status: &ClusterStatus) -> String {
@@ -28,6 +34,13 @@ pub(super) fn verdict(facts: &Facts, status: &ClusterStatus) -> String {
              In the meantime, {serves} serves licenses. Choose whose data to keep: run `licraft ha resolve --keep \
              NODE`."
         );
+    }
+    if let Some(twin) = &facts.twin {
+        if twin.choices().is_empty() {
+            return "Conflict: another copy of this server has just stopped answering. Check again in ten seconds."
+                .into();
+        }
+        return format!("Conflict: {} {}", twin.describe(), twin.instruction());
     }
     if let Some(later) = &facts.stranded {
         return format!(
@@ -59,8 +72,15 @@ pub(super) fn verdict(facts: &Facts, status: &ClusterStatus) -> String {
             format!("This node is retired and read-only{why}. To use it again, provision this node again.")
         }
         ClusterState::Standalone => {
-            "This is a stand-alone server. 0 failures tolerated. To add a standby, run `licraft ha generate-keys`."
-                .into()
+            let failing: String = judged
+                .failing_names()
+                .map(|(_, why)| format!("Its name has stopped working: {why}. {CHECK_NAME} "))
+                .collect();
+            format!(
+                "This is a stand-alone server. {failing}0 failures tolerated. To add a standby, run `licraft ha \
+                 generate-keys`.{}",
+                unchecked(facts)
+            )
         }
         // The log contains the members, and this node has not received it yet.
         ClusterState::NoQuorum if judged.voters.is_empty() => {
@@ -68,16 +88,17 @@ pub(super) fn verdict(facts: &Facts, status: &ClusterStatus) -> String {
              done that, check that the nodes can reach each other at their cluster addresses (`raft.listen`)."
                 .into()
         }
-        ClusterState::NoQuorum => no_quorum(judged),
+        ClusterState::NoQuorum => no_quorum(facts),
         _ if judged.active.is_none() => nobody_serves(facts),
         ClusterState::Normal => {
-            format!("Cluster is normal. {}{}{}", tolerance(status), safe(judged), unchecked(judged))
+            format!("Cluster is normal. {}{}{}", tolerance(status), safe(judged), unchecked(facts))
         }
         ClusterState::Degraded => degraded(facts, status),
     }
 }
 
-fn no_quorum(judged: &judge::Facts) -> String {
+fn no_quorum(facts: &Facts) -> String {
+    let judged = &facts.judged;
     let voters = judged.members.iter().filter(|m| judged.votes(m.id));
     let (here, off): (Vec<&Member>, Vec<&Member>) = voters.partition(|m| m.is_able());
     let all = here.len() + off.len();
@@ -94,6 +115,10 @@ fn no_quorum(judged: &judge::Facts) -> String {
     if !judged.votes(judged.me) && !silent.is_empty() {
         said.push(format!("{} ran last and may have newer data, so this node cannot start alone.", names(&silent)));
     }
+    said.extend(causes(facts));
+    if let Some(steps) = other_than_starting(facts) {
+        return format!("{} {steps}", said.join(" "));
+    }
     said.extend((!silent.is_empty()).then(|| NEW_ADDRESS.to_owned()));
     said.push(match off.iter().all(|m| !m.here && m.leaving == Leaving::Stops) {
         true => format!("Run `licraft ha start` on {}.", names(&off)),
@@ -101,6 +126,25 @@ fn no_quorum(judged: &judge::Facts) -> String {
     });
     said.extend(last_resort(judged));
     said.join(" ")
+}
+
+fn causes(facts: &Facts) -> impl Iterator<Item = String> {
+    let stopped = |id: u64| facts.judged.member(id).is_some_and(|member| member.leaving == Leaving::Stops);
+    let unexplained =
+        facts.absent.iter().filter(move |(id, diagnosis)| !stopped(**id) || diagnosis.instruction.is_some());
+    unexplained.map(|(_, diagnosis)| format!("{}: {}.", diagnosis.error.node, diagnosis.error.detail))
+}
+
+/// The steps for all absent members, if one of them may well be running. A promotion would then cause a split-brain.
+fn other_than_starting(facts: &Facts) -> Option<String> {
+    facts.absent.values().find(|diagnosis| diagnosis.instruction.is_some())?;
+    let absent = facts.judged.others().filter(|member| !member.here);
+    let mut steps: Vec<String> = absent.filter_map(|member| member_step(facts, member).1).collect();
+    steps.dedup();
+    if !facts.absent.values().any(|diagnosis| diagnosis.runs) {
+        steps.push("If nodes are permanently lost, see docs/disaster-recovery.md.".into());
+    }
+    Some(steps.join(" "))
 }
 
 fn last_resort(judged: &judge::Facts) -> Option<String> {
@@ -121,20 +165,27 @@ fn nobody_serves(facts: &Facts) -> String {
     if !ran_last.is_empty() {
         let cause = format!(
             "No licenses are served: {ran_last} ran last and may have newer data, so the other nodes cannot elect an \
-             active node. {NEW_ADDRESS} Start or reconnect the offline nodes."
+             active node."
         );
-        return Vec::from_iter(std::iter::once(cause).chain(last_resort(judged))).join(" ");
+        let start = || {
+            let start = format!("{NEW_ADDRESS} Start or reconnect the offline nodes.");
+            Vec::from_iter(std::iter::once(start).chain(last_resort(judged))).join(" ")
+        };
+        let steps = other_than_starting(facts).unwrap_or_else(start);
+        return Vec::from_iter(std::iter::once(cause).chain(causes(facts)).chain([steps])).join(" ");
     }
     if !changing(judged) {
         let data = judged.members.iter().filter(|m| !m.witness && !m.retired);
         let why: Vec<String> = data.filter_map(|m| Some(format!("{} {}", m.name, judged.unfit(m)?))).collect();
-        return format!("No licenses are served, because no data node can serve: {}.", why.join("; "));
+        let summary = format!("No licenses are served, because no data node can serve: {}.", why.join("; "));
+        return Vec::from_iter([summary].into_iter().chain(causes(facts)).chain(other_than_starting(facts))).join(" ");
     }
     let since = facts.changing_since.map_or_else(String::new, |since| format!(" since {}", rfc3339(since)));
     if !facts.overdue {
         return format!("Roles are changing: no node is active{since}. Check again in a second.");
     }
     let silent: Vec<&Member> = judged.others().filter(|m| !m.witness && !m.here && judged.votes(m.id)).collect();
+    let is_network = |diagnosis: &Diagnosis| diagnosis.advice.action == Remedy::CheckNetwork;
     let followed = |m: &&&Member| judged.others().any(|other| other.here && other.leader == Some(m.id));
     let cause = match silent.iter().find(followed) {
         Some(leader) => format!(
@@ -144,7 +195,11 @@ fn nobody_serves(facts: &Facts) -> String {
         ),
         None => CHECK_LINKS.to_owned(),
     };
-    format!("This node has seen no active node{since}, although a majority answers. {cause} {NEW_ADDRESS}")
+    let summary = format!("This node has seen no active node{since}, although a majority answers.");
+    let steps = other_than_starting(facts)
+        .filter(|_| !facts.absent.values().all(is_network))
+        .unwrap_or(format!("{cause} {NEW_ADDRESS}"));
+    Vec::from_iter([summary].into_iter().chain(causes(facts)).chain([steps])).join(" ")
 }
 
 fn degraded(facts: &Facts, status: &ClusterStatus) -> String {
@@ -159,17 +214,23 @@ fn degraded(facts: &Facts, status: &ClusterStatus) -> String {
         );
     }
     let unwell: Vec<&Member> = judged.members.iter().filter(|m| !m.retired && !judged.is_well(m)).collect();
-    let what: Vec<String> = unwell.iter().map(|m| format!("{} {}", m.name, what_is_wrong(judged, m))).collect();
-    let mut todo: Vec<String> = unwell.iter().filter_map(|m| next_step(judged, m)).collect();
+    let mut what: Vec<String> = unwell.iter().map(|m| format!("{} {}", m.name, what_is_wrong(judged, m))).collect();
+    what.extend(judged.failing_names().map(|(_, why)| why.clone()));
+    let name_fails = judged.failing_names().next().is_some();
+    let mut todo: Vec<String> = causes(facts).chain(unwell.iter().filter_map(|m| member_step(facts, m).1)).collect();
+    todo.extend(name_fails.then(|| CHECK_NAME.to_owned()));
     todo.dedup();
     todo.extend((facts.moves && unwell.iter().any(|m| !m.here)).then(|| NEW_ADDRESS.to_owned()));
     let todo = todo.iter().map(|step| format!(" {step}")).collect::<String>();
     let active = judged.active.and_then(|id| judged.member(id));
     let served = active.filter(|active| active.trouble.is_some() || judged.unreached(active).is_some()).map_or_else(
-        || "licenses are served".to_owned(),
+        || {
+            if name_fails { "products that use this name may get no licenses" } else { "licenses are served" }
+                .to_owned()
+        },
         |active| format!("{} stays active, because no other node can take over", active.name),
     );
-    let promises = tolerance(status) + &safe(judged) + &unchecked(judged);
+    let promises = tolerance(status) + &safe(judged) + &unchecked(facts);
     format!("Cluster is degraded: {}; {served}. {promises}{todo}", what.join("; "))
 }
 
@@ -187,24 +248,6 @@ fn what_is_wrong(judged: &judge::Facts, m: &Member) -> String {
     }
 }
 
-/// The next step for an administrator, if there is one.
-fn next_step(judged: &judge::Facts, m: &Member) -> Option<String> {
-    match m {
-        _ if !m.replicates && !judged.deployed && judged.others().all(|other| other.witness) => {
-            Some("A witness needs two data nodes: run `licraft ha generate-keys`, and provision a standby.".to_owned())
-        }
-        _ if !m.replicates && !judged.deployed => {
-            Some("Run `licraft ha deploy --vip ADDRESS`, or with --name HOST.".to_owned())
-        }
-        _ if m.starves() => Some(CHECK_PRIVATE.to_owned()),
-        _ if m.trouble.is_none() && judged.unreached(m).is_some() => Some(format!("{}: {CHECK_PUBLIC}", m.name)),
-        _ if judged.broken_link(m).is_some() => Some(CHECK_LINKS.to_owned()),
-        _ if m.here || !m.replicates => None,
-        _ if m.leaving == Leaving::Stops => Some(format!("Run `licraft ha start` on {}.", m.name)),
-        _ => Some(format!("Start {} again.", m.name)),
-    }
-}
-
 fn tolerance(status: &ClusterStatus) -> String {
     match status.failure_tolerance {
         1 => "1 failure tolerated.".to_owned(),
@@ -218,12 +261,15 @@ fn safe(judged: &judge::Facts) -> String {
     if safe.is_empty() { String::new() } else { format!(" {} {verb} in sync and safe to promote.", names(&safe)) }
 }
 
-fn unchecked(judged: &judge::Facts) -> String {
+fn unchecked(facts: &Facts) -> String {
+    let judged = &facts.judged;
+    let unverified = facts.name_checks.iter().filter(|check| check.state() == NameState::Unverified);
+    let names = unverified.map(|check| format!(" The name {} is unverified: {}.", check.name, check.detail));
     let unknown = |m: &Member| match judged.reach(m) {
         Reach::Unknown(why) => Some(format!(" Whether products reach {} cannot be checked: {why}.", m.name)),
         _ => None,
     };
-    judged.members.iter().filter(|m| !m.retired).filter_map(unknown).collect()
+    judged.members.iter().filter(|m| !m.retired).filter_map(unknown).chain(names).collect()
 }
 
 fn names(members: &[&Member]) -> String {

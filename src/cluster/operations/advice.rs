@@ -2,7 +2,8 @@
 
 use super::ClusterStatus;
 use proto::admin as pb;
-use serde::Serialize;
+use serde::{Serialize, Serializer};
+use std::collections::BTreeMap;
 
 /// A cluster status with its advice: the JSON of `licraft ha status`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -12,13 +13,35 @@ pub struct AdvisedStatus {
     pub status: ClusterStatus,
     /// The preferred step comes first. After each step, the status must be read again.
     pub advice: Vec<Advice>,
+    #[serde(serialize_with = "peer_errors")]
+    pub peer_errors: Vec<pb::PeerError>,
+    #[serde(serialize_with = "name_checks")]
+    pub name_checks: Vec<pb::NameCheck>,
 }
 
 impl AdvisedStatus {
     #[must_use]
     pub const fn new(status: ClusterStatus, advice: Vec<Advice>) -> Self {
-        Self { status, advice }
+        Self { status, advice, peer_errors: Vec::new(), name_checks: Vec::new() }
     }
+}
+
+fn peer_errors<S: Serializer>(errors: &[pb::PeerError], serializer: S) -> Result<S::Ok, S::Error> {
+    serializer.collect_seq(errors.iter().map(|error| {
+        let cause = kebab_case(error.cause().as_str_name(), "PEER_CAUSE_");
+        BTreeMap::from([("node", error.node.clone()), ("cause", cause), ("detail", error.detail.clone())])
+    }))
+}
+
+fn name_checks<S: Serializer>(checks: &[pb::NameCheck], serializer: S) -> Result<S::Ok, S::Error> {
+    serializer.collect_seq(checks.iter().map(|check| {
+        let state = kebab_case(check.state().as_str_name(), "NAME_STATE_");
+        BTreeMap::from([("name", check.name.clone()), ("state", state), ("detail", check.detail.clone())])
+    }))
+}
+
+fn kebab_case(value: &str, prefix: &str) -> String {
+    value.trim_start_matches(prefix).to_lowercase().replace('_', "-")
 }
 
 /// One step for an administrator.
@@ -67,18 +90,23 @@ pub enum Remedy {
     Resolve,
     Remove,
     Provision,
+    CheckDns,
+    SetAddress,
+    CheckLoadBalancer,
 }
 
 impl From<AdvisedStatus> for pb::ClusterStatus {
-    fn from(AdvisedStatus { status, advice }: AdvisedStatus) -> Self {
-        Self { advice: advice.into_iter().map(Into::into).collect(), ..status.into() }
+    fn from(AdvisedStatus { status, advice, peer_errors, name_checks }: AdvisedStatus) -> Self {
+        Self { advice: advice.into_iter().map(Into::into).collect(), peer_errors, name_checks, ..status.into() }
     }
 }
 
 impl From<pb::ClusterStatus> for AdvisedStatus {
     fn from(mut status: pb::ClusterStatus) -> Self {
         let advice = std::mem::take(&mut status.advice).into_iter().map(Into::into).collect();
-        Self { status: status.into(), advice }
+        let peer_errors = std::mem::take(&mut status.peer_errors);
+        let name_checks = std::mem::take(&mut status.name_checks);
+        Self { status: status.into(), advice, peer_errors, name_checks }
     }
 }
 
@@ -95,6 +123,9 @@ impl From<Advice> for pb::Advice {
             Remedy::Resolve => pb::Remedy::Resolve,
             Remedy::Remove => pb::Remedy::Remove,
             Remedy::Provision => pb::Remedy::Provision,
+            Remedy::CheckDns => pb::Remedy::CheckDns,
+            Remedy::SetAddress => pb::Remedy::SetAddress,
+            Remedy::CheckLoadBalancer => pb::Remedy::CheckLoadBalancer,
         };
         Self { action: action.into(), node, command, only_if_lost }
     }
@@ -114,6 +145,9 @@ impl From<pb::Advice> for Advice {
             pb::Remedy::Resolve => Remedy::Resolve,
             pb::Remedy::Remove => Remedy::Remove,
             pb::Remedy::Provision => Remedy::Provision,
+            pb::Remedy::CheckDns => Remedy::CheckDns,
+            pb::Remedy::SetAddress => Remedy::SetAddress,
+            pb::Remedy::CheckLoadBalancer => Remedy::CheckLoadBalancer,
         };
         Self { action, node: advice.node, command: advice.command, only_if_lost: advice.only_if_lost }
     }

@@ -38,6 +38,8 @@ impl From<ClusterStatus> for pb::ClusterStatus {
             upgrade: s.upgrade.map(Into::into),
             changing_since_ms: some_ms(s.changing_since),
             advice: Vec::new(),
+            peer_errors: Vec::new(),
+            name_checks: Vec::new(),
             conflict: s.conflict,
         }
     }

@@ -81,6 +81,9 @@ pub struct Caller {
 pub struct Permit(());
 
 const ASK: &str = "ask a system administrator for a role that allows it";
+const THROUGH_WITNESS: &str = "run this command on a data node; a witness cannot make changes";
+const THROUGH_MOVED_NODE: &str = "this node has moved: first acknowledge the alert about it in the web UI, or on the \
+                                  active node with `licraft alert ack node-moved NODE`";
 
 impl Caller {
     #[must_use]
@@ -107,6 +110,11 @@ impl Caller {
     /// When the caller may not do `action` in `place`.
     pub fn permit(&self, action: Action, place: Place, state: &State) -> Result<Permit, AdminError> {
         let Some(role) = self.rights.lacking(action, place, state) else { return Ok(Permit(())) };
+        if [THROUGH_WITNESS, THROUGH_MOVED_NODE].contains(&self.hint) {
+            // The node that has forwarded the call is the cause, not the caller's role.
+            return Err(AdminError::new(Kind::Denied, "the active node accepts no changes through this node")
+                .because(self.hint));
+        }
         let why = match role.may(action) {
             true => format!("the caller has the role {role} for other accounts only"),
             false => {
@@ -154,14 +162,8 @@ impl Caller {
                 match (caller, role) {
                     (Some(caller), Some(role)) => {
                         let (role, hint) = match role {
-                            _ if *witness => {
-                                (Role::ReadOnly, "run this command on a data node; a witness cannot make changes")
-                            }
-                            _ if state.unconfirmed_move(name).is_some() => (
-                                Role::ReadOnly,
-                                "this node has moved: first acknowledge the alert about it on the pages or on another \
-                                 node",
-                            ),
+                            _ if *witness => (Role::ReadOnly, THROUGH_WITNESS),
+                            _ if state.unconfirmed_move(name).is_some() => (Role::ReadOnly, THROUGH_MOVED_NODE),
                             role => (role, ASK),
                         };
                         let rights = Rights::on_server(role);

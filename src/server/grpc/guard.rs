@@ -113,10 +113,10 @@ fn admit(request: &mut Request, state: &State) -> Result<Way, AdminError> {
     request.extensions_mut().insert(called);
     let needs = proto::needs(request.uri().path());
     if matches!(peer, Peer::Founder { .. }) && needs != Needs::JoinedNode {
-        return Err(AdminError::new(Kind::Denied, format!("{} does not have permission to do this", caller.actor))
-            .because("this node has just joined and knows no members yet")
-            .run("ha deploy")
-            .then(" on the active node first"));
+        return Err(AdminError::new(Kind::Denied, "the called node has joined, but has received no data yet")
+            .because("the cluster is not deployed, or the active node does not reach its cluster address")
+            .command("ha status")
+            .then(" on the active node shows the cause"));
     }
     let passed_on = matches!(peer, Peer::Node { .. });
     let way = match needs {

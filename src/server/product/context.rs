@@ -1,5 +1,6 @@
 //! What the request handlers need from the node.
 
+use axum::http::{HeaderMap, Uri};
 use ledger::Ledger;
 use machine::Clock;
 use pki::seal::Sealer;
@@ -21,6 +22,11 @@ pub enum Serving {
 /// Returns [`Serving`] from memory. Each request calls it once.
 pub trait ServingGuard: Send + Sync + 'static {
     fn serving(&self) -> Serving;
+
+    /// Sees each request for `/readyz`, and returns headers for a successful response.
+    fn readiness_checked(&self, _uri: &Uri, _headers: &HeaderMap) -> HeaderMap {
+        HeaderMap::new()
+    }
 }
 
 #[derive(Clone)]

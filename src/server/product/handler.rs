@@ -143,12 +143,13 @@ fn url_of(request: &Request<Body>, path: &str) -> String {
     format!("https://{}{path}", host.unwrap_or("HOST:PORT"))
 }
 
-async fn ready(State(app): State<Arc<App>>) -> Response {
-    match (app.service.context.serving.serving(), app.service.check_serving()) {
-        (Serving::Active, _) => "serving\n".into_response(),
+async fn ready(State(app): State<Arc<App>>, request: Request<Body>) -> Response {
+    let guard = &app.service.context.serving;
+    let headers = guard.readiness_checked(request.uri(), request.headers());
+    match (guard.serving(), app.service.check_serving()) {
+        // It may become active between the two checks.
+        (Serving::Active, _) | (_, Ok(())) => (headers, "serving\n").into_response(),
         (_, Err(problem)) => problem.into_response(),
-        // It became active between the two checks.
-        (_, Ok(())) => "serving\n".into_response(),
     }
 }
 

@@ -39,6 +39,9 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
     let replies = client.direct(request, |c, r| async move { ClusterClient::new(c).drill(r).await }).await?;
     let mut done = None;
     stream::each(replies, "running the drill", |reply, spinner| match reply.reply {
+        Some(Reply::Step(step)) if step.text.starts_with(ha::drill::WARNING) => {
+            spinner.aside(|| eprintln!("{}", step.text))
+        }
         Some(Reply::Step(step)) => context.step(spinner, &step.text),
         reply => done = reply,
     })

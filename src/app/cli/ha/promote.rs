@@ -29,7 +29,7 @@ pub struct Args {
 #[command(after_help = "Examples:
   licraft ha resolve --keep primary-node")]
 pub struct ResolveArgs {
-    /// The node whose data to keep.
+    /// The node whose data to keep. After a restore beside the original: `original` or `restored`.
     #[arg(long, value_name = "NODE")]
     keep: String,
     #[command(flatten)]
@@ -78,12 +78,20 @@ fn warning(stakes: &PromotionStakes, accept_data_loss: bool) -> String {
 
 pub async fn resolve(args: ResolveArgs, context: &Context) -> Result<ExitCode, CliError> {
     let keep = args.keep;
+    let (kept, other, next) = match keep.as_str() {
+        "original" | "restored" => (
+            format!("The {keep} server"),
+            "server",
+            "Provision the nodes of the other server again, unless they are set up unattended.",
+        ),
+        _ => (keep.clone(), "node", "The other node joins again as its standby."),
+    };
     args.yes.insist(&format!(
-        "{keep} keeps its data. The other node sets its data aside, and licenses that only the other node has granted \
-         are lost. Enter 'yes' to continue: "
+        "{kept} keeps its data. The other {other} sets its data aside, and licenses that only the other {other} has \
+         granted are lost. Enter 'yes' to continue: "
     ))?;
-    let request = ResolveRequest { keep: keep.clone() };
+    let request = ResolveRequest { keep };
     context.operate("resolving", request, |c, r| async move { ClusterClient::new(c).resolve(r).await }).await?;
-    context.done(&format!("{keep} is active. The other node joins again as its standby."), &());
+    context.done(&format!("{kept} is active. {next}"), &());
     Ok(ExitCode::SUCCESS)
 }

@@ -2,6 +2,7 @@
 
 use super::super::Context;
 use super::super::error::CliError;
+use super::super::terminal::Yes;
 use proto::admin::SetAddressRequest;
 use proto::admin::cluster_client::ClusterClient;
 use std::process::ExitCode;
@@ -15,9 +16,11 @@ pub struct Args {
     node: String,
     /// Its new cluster address: the first of `raft.host`, `raft.listen`, `host` and `address` in its node file.
     address: String,
+    #[command(flatten)]
+    _yes: Yes,
 }
 
-pub async fn run(Args { node, address }: Args, context: &Context) -> Result<ExitCode, CliError> {
+pub async fn run(Args { node, address, .. }: Args, context: &Context) -> Result<ExitCode, CliError> {
     let request = SetAddressRequest { node, address };
     context.operate("calling", request, |c, r| async move { ClusterClient::new(c).set_address(r).await }).await?;
     Ok(ExitCode::SUCCESS)

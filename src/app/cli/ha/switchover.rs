@@ -5,6 +5,7 @@ use super::super::checks::Checks;
 use super::super::error::{CliError, FAILED};
 use super::super::output::{Format, Row, print_one, put};
 use super::super::stream;
+use super::super::terminal::Yes;
 use proto::admin::cluster_client::ClusterClient;
 use proto::admin::switchover_reply::Reply;
 use proto::admin::{SwitchoverReport, SwitchoverRequest};
@@ -22,6 +23,8 @@ pub struct Args {
     /// Only check if a switchover is possible.
     #[arg(long)]
     dry_run: bool,
+    #[command(flatten)]
+    _yes: Yes,
 }
 
 pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {

@@ -7,6 +7,7 @@
 
 mod alone;
 mod facts;
+mod ingress;
 mod reach;
 mod service;
 mod voters;
@@ -15,6 +16,7 @@ pub(super) use alone::Stakes;
 #[cfg(test)]
 pub(super) use facts::CATCH_UP_ENTRIES;
 pub(super) use facts::{Facts, Member};
+pub(super) use ingress::name_subject;
 pub(super) use reach::Reach;
 pub(super) use voters::Step;
 

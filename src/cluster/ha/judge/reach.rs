@@ -19,9 +19,17 @@ pub enum Reach {
 }
 
 impl Member {
-    fn probe(&self, node: u64, target: Target) -> Option<&Outcome> {
+    pub(super) fn probe(&self, node: u64, target: Target) -> Option<&Outcome> {
         let mut probes = self.probing.as_ref()?.probes.iter();
         probes.find(|probe| probe.node == node && probe.target == target).map(|probe| &probe.outcome)
+    }
+
+    /// Whether this member reports that it can call `node`.
+    #[must_use]
+    pub fn reaches(&self, node: u64) -> bool {
+        // A member that lags may not know the node at all.
+        let is_informed = self.here && self.probing.is_some() && self.behind == 0 && self.leader.is_some();
+        is_informed && self.failure(node, Target::Raft).is_none()
     }
 
     pub(super) fn failure(&self, node: u64, target: Target) -> Option<&str> {
@@ -35,7 +43,7 @@ impl Facts {
         let Some(own) = member.probing.as_ref().filter(|_| member.here && !member.witness) else {
             return Reach::Unprobed;
         };
-        if let Some(why) = self.lacks_route(member) {
+        if let Some(why) = self.lacks_route(member).or_else(|| self.unbalanced(member)) {
             return Reach::Unreached(why);
         }
         let held = self.seen(member, Target::VirtualAddress).filter(|_| self.active == Some(member.id));

@@ -48,6 +48,9 @@ fn facts() -> Facts {
         sync_enabled: true,
         failed_actions: vec![],
         differing: vec![],
+        absent: BTreeMap::new(),
+        name_checks: vec![],
+        twin: None,
         conflict: None,
         stranded: None,
         halted: None,
@@ -234,4 +237,36 @@ fn a_standby_that_the_active_node_cannot_call_is_not_online() {
     let probe = raft::Probe { node: 2, target: raft::Target::Raft, outcome: raft::Outcome::Fails("b:7441".into()) };
     f.judged.members[0].probing = Some(raft::Probing { probes: vec![probe], ..raft::Probing::default() });
     assert_eq!(says(&f, "does not reach secondary-node").nodes[1].state, NodeState::CatchingUp);
+}
+
+#[test]
+fn each_cause_of_an_absence_has_its_own_advice() {
+    use crate::peer_errors::{FailedCall, diagnose_all};
+    use operations::Remedy::{CheckDns, Provision, Repair, SetAddress, StartNode};
+    use raft::Failure;
+    for (failure, cause, remedy, words) in [
+        (Failure::ConnectionRefused, "connection-refused", StartNode, "refuses connections"),
+        (Failure::TimedOut, "timed-out", StartNode, "timed out"),
+        (Failure::Unreachable, "unreachable", StartNode, "no route"),
+        (Failure::Unresolved("b does not resolve".into()), "name-unresolved", CheckDns, "Check the DNS record"),
+        (Failure::OtherCluster, "other-cluster", Provision, "belongs to another cluster"),
+        (Failure::OtherNode(1), "other-node", SetAddress, "leads to primary-node"),
+        (Failure::OtherNode(9), "replaced", Repair, "was replaced"),
+        (Failure::UnknownKey, "unknown-key", Repair, "outdated or unknown key"),
+        (Failure::KeyRejected, "key-rejected", Provision, "ha remove primary-node"),
+        (Failure::Rejected("other timing".into()), "rejected", Repair, "other timing"),
+        (Failure::Broken("reset".into()), "connection-broken", Repair, "breaks: reset"),
+    ] {
+        let mut facts = facts();
+        facts.judged.active = None;
+        facts.judged.members[1..].iter_mut().for_each(|member| member.here = false);
+        let call = FailedCall { address: "10.0.0.2:7441".into(), failure, settled: true };
+        facts.absent = diagnose_all(&facts.judged, &[(2, call)].into());
+        let advised = crate::advice::complete(&facts, derive(&facts));
+        let verdict = &advised.status.verdict;
+        assert_eq!(serde_json::to_value(&advised).unwrap()["peer_errors"][0]["cause"], cause);
+        assert_eq!(advised.advice[0].action, remedy, "{verdict}");
+        assert!(verdict.contains(words), "{verdict}");
+        assert_eq!(verdict.contains("ha promote"), remedy == StartNode, "{verdict}");
+    }
 }

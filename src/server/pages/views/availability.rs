@@ -53,7 +53,7 @@ impl Headline {
                 Tone::Bad,
                 "Conflict",
                 format!(
-                    "{} were promoted separately. Choose whose data to keep with licraft ha resolve.",
+                    "{} have served separately. Choose whose data to keep with licraft ha resolve.",
                     status.conflict.join(" and ")
                 ),
             ),

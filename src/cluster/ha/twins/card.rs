@@ -1,0 +1,96 @@
+//! What twins tell each other, and which of them serves.
+
+use crate::member::LocalMember;
+use config::with_port;
+use license::{Millis, State};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
+
+/// A data node's description of itself and its cluster.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(super) struct Card {
+    pub cluster_id: String,
+    pub node: String,
+    pub public_address: String,
+    pub active: bool,
+    /// The time of `init`, or of the restore.
+    pub founded: Millis,
+    /// Whether central has accepted this server since then. A restored one needs the vendor's approval for that.
+    pub adopted: bool,
+    /// The names and addresses of the cluster and its nodes.
+    pub hosts: BTreeSet<String>,
+    /// The product ports of its data nodes.
+    pub places: Vec<String>,
+}
+
+impl Card {
+    pub fn of(local: &LocalMember) -> Self {
+        let state = local.state();
+        let founded = founded(&state);
+        let settings = state.settings();
+        let nodes = state.members().filter(|member| !member.is_retired()).map(|member| member.public_address.clone());
+        let hosts = nodes.chain(settings.shared_hosts()).chain([settings.host_common_name.clone()]);
+        Self {
+            cluster_id: local.identity.file.cluster_id.clone(),
+            node: local.identity.file.name.clone(),
+            public_address: local.config.public_address(),
+            active: local.replica.serves(),
+            founded,
+            adopted: state.accounts().any(|account| account.sync.last_success > Some(founded)),
+            hosts: hosts.filter(|host| !host.is_empty()).collect(),
+            places: places(&state, local.config.https.product.port()),
+        }
+    }
+
+    /// Whether products could reach either server. A copy with names and addresses of its own is a separate server.
+    pub fn competes_with(&self, other: &Self) -> bool {
+        self.cluster_id != other.cluster_id && !self.hosts.is_disjoint(&other.hosts)
+    }
+
+    pub fn is_younger_than(&self, other: &Self) -> bool {
+        (self.founded, &self.cluster_id) > (other.founded, &other.cluster_id)
+    }
+
+    /// Whether this server would stop for `other`. Removed nodes and old backups have replaced keys, so such a key can
+    /// stop only a restored server that central has not adopted.
+    pub fn trusts(&self, other: &Self, has_current_key: bool) -> bool {
+        has_current_key || self.is_younger_than(other) && !self.adopted
+    }
+
+    /// Whether this server stops serving while `other` is active. The original keeps serving until central has adopted the
+    /// restored one, so a trial restore cannot stop production.
+    pub fn yields_to(&self, other: &Self, trusts: bool, is_trusted: bool) -> bool {
+        let is_preferred = if self.is_younger_than(other) { self.adopted } else { !other.adopted };
+        trusts && !(is_preferred && is_trusted)
+    }
+}
+
+pub(super) fn founded(state: &State) -> Millis {
+    state.members().map(|member| member.joined).min().unwrap_or_default()
+}
+
+pub(super) fn places(state: &State, port: u16) -> Vec<String> {
+    let data_nodes = state.members().filter(|member| !member.is_retired() && !member.witness);
+    data_nodes.map(|member| with_port(&member.public_address, port)).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn exactly_one_yields_and_an_old_key_never_stops_the_original() {
+        for case in 0..8 {
+            let [adopted, original_rotated, restored_rotated] = [1, 2, 4].map(|bit| case & bit != 0);
+            let original = Card { founded: Millis(1), adopted: true, ..Card::default() };
+            let restored = Card { founded: Millis(2), adopted, ..Card::default() };
+            let original_trusts = original.trusts(&restored, !original_rotated);
+            let restored_trusts = restored.trusts(&original, !restored_rotated);
+            let original_yields = original.yields_to(&restored, original_trusts, restored_trusts);
+            let restored_yields = restored.yields_to(&original, restored_trusts, original_trusts);
+            assert_eq!(original_yields, adopted && !original_rotated);
+            let no_trust = adopted && original_rotated && restored_rotated;
+            assert_eq!(restored_yields, !original_yields && !no_trust);
+        }
+    }
+}

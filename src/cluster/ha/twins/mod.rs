@@ -1,0 +1,111 @@
+//! Twins: a cluster, and a server that was restored from its backup, running at the same time for the same products.
+//!
+//! They have different cluster ids, so Raft keeps them apart. They find each other on the product port, and know each
+//! other by the sealing key in the backup. One stops serving while the other one is active, until `ha resolve` discards
+//! either.
+
+mod card;
+mod discovery;
+mod resolution;
+
+pub(super) use discovery::remember_origin;
+pub use discovery::{MAX_MESSAGE, PATH, respond, watch};
+pub use resolution::{DISCARDED, Resolution, discard_members, resolve};
+
+use card::Card;
+use parking_lot::Mutex;
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Instant;
+use tokio::sync::watch::Sender;
+
+/// The values of `ha resolve --keep`. Node names can be the same on both sides.
+pub(super) const RESTORED: &str = "restored";
+pub(super) const ORIGINAL: &str = "original";
+
+/// What a data node knows about a twin of its cluster.
+#[derive(Default)]
+pub struct Twins {
+    current: Mutex<Option<Twin>>,
+    /// Each request of a product reads this.
+    yields: AtomicBool,
+    /// Product ports that a twin has named, and when.
+    leads: Mutex<BTreeMap<String, Instant>>,
+    /// The id of the twin's cluster, when an administrator there has chosen to keep it.
+    pub kept: Sender<Option<String>>,
+}
+
+impl Twins {
+    /// Whether products are left to the twin.
+    #[must_use]
+    pub fn yields(&self) -> bool {
+        self.yields.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn current(&self) -> Option<Twin> {
+        self.current.lock().clone()
+    }
+}
+
+/// The active node of a twin, as it was last seen.
+#[derive(Clone, Debug)]
+pub(super) struct Twin {
+    card: Card,
+    /// The product port at which it has answered.
+    place: String,
+    seen: Instant,
+    /// Whether it is the restored one of the two.
+    is_restored: bool,
+    /// Whether it accepts this node's decision.
+    trusts_us: bool,
+    we_yield: bool,
+    it_yields: bool,
+}
+
+impl Twin {
+    pub fn node(&self) -> &str {
+        &self.card.node
+    }
+
+    /// A cluster without an active node leaves the products to its twin in any case.
+    pub fn given(self, has_active_node: bool) -> Self {
+        Self { we_yield: self.we_yield || !has_active_node, ..self }
+    }
+
+    const fn sides(&self) -> (&'static str, &'static str) {
+        if self.is_restored { (ORIGINAL, RESTORED) } else { (RESTORED, ORIGINAL) }
+    }
+
+    /// The values of `--keep` that this node can carry out. The side that serves comes first.
+    pub fn choices(&self) -> Vec<&'static str> {
+        let (ours, theirs) = self.sides();
+        if self.seen.elapsed() > discovery::FRESH {
+            return Vec::new();
+        }
+        let all = if self.we_yield { [theirs, ours] } else { [ours, theirs] };
+        all.into_iter().filter(|side| *side == theirs || self.trusts_us).collect()
+    }
+
+    pub fn describe(&self) -> String {
+        let (ours, theirs) = self.sides();
+        let serving = match (self.we_yield, self.it_yields) {
+            (true, _) => format!("Only the {theirs} server serves licenses"),
+            (_, true) => format!("Only the {ours} server serves licenses"),
+            _ => "Both serve licenses".to_owned(),
+        };
+        let Card { node, public_address, .. } = &self.card;
+        format!(
+            "A restored backup and its original run at the same time. This is the {ours} server; the {theirs} one is \
+             {node} at {public_address}. {serving}."
+        )
+    }
+
+    pub fn instruction(&self) -> String {
+        let (ours, theirs) = self.sides();
+        let place = if self.trusts_us { String::new() } else { format!(" on {}", self.card.public_address) };
+        format!(
+            "Nothing is deleted. Choose whose data to keep: run `licraft ha resolve --keep {theirs}`, or run `licraft ha \
+             resolve --keep {ours}`{place}."
+        )
+    }
+}
