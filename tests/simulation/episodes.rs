@@ -4,8 +4,10 @@ use crate::faults::{Fault, PARTITION, impair, routes};
 use crate::node::{LOGGED, Node, Outage};
 use crate::operator::Operator;
 use crate::products::Products;
-use crate::world::{PRIVATE_NETWORK, SECOND, World, control, note, spawn};
-use crate::{Options, history, setup};
+use crate::setup::Access;
+use crate::story::Story;
+use crate::world::{FAILOVER_LIMIT, PRIVATE_NETWORK, SECOND, World, control, note, spawn};
+use crate::{Options, disasters, history, names, setup};
 use anyhow::{Context, Result, ensure};
 use clap::ValueEnum;
 use futures::future::try_join_all;
@@ -15,8 +17,6 @@ use std::time::{Duration, Instant};
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
-/// For a failover without an operator, with the slowest timing that the simulation sets.
-const FAILOVER_LIMIT: Duration = Duration::from_secs(20);
 /// How long the status may take to notice a fault.
 const DETECTION: Duration = Duration::from_secs(10);
 
@@ -38,20 +38,46 @@ pub enum Episode {
     RevertedDisk,
     /// A node that is only cut off is promoted
     SplitBrain,
-    /// All disks are lost, and a backup is restored
+    /// All data disks are lost, and a backup is restored
     Restore,
+    /// A backup is restored on one node while the others are off, and they come back
+    RestoreBesideOriginal,
+    /// Nodes restart with each other's addresses
+    SwappedAddresses,
+    /// The cluster's name stops working
+    NameFailure,
+    /// The load balancer cannot use one node
+    UnlistedNode,
+    /// All nodes restart while DNS is down
+    BootWithoutDns,
+}
+
+impl Episode {
+    /// The access that it needs.
+    pub fn access(self) -> Option<Access> {
+        matches!(self, Self::NameFailure | Self::UnlistedNode | Self::BootWithoutDns).then_some(Access::Balancer)
+    }
 }
 
 pub async fn run(options: &Options) -> Result<()> {
+    let story = Story::load()?;
+    let options = &story.as_ref().map_or(Ok(options.clone()), |story| story.options(options))?;
     let world = setup::start_nodes(options)?;
-    let mut faults = world.shuffled(Fault::value_variants().iter().copied());
+    let mut faults = world.shuffled(Fault::value_variants().iter().copied().filter(|fault| fault.fits(world.access)));
     faults.truncate(world.pick(2..=10));
     let token = setup::deploy(world).await?;
     Operator::new(world).restore_cluster().await?;
     let products = Products::start(world, &token).await?;
     world.data_nodes().for_each(|node| spawn(history::administer(world, node)));
+    if let Some(story) = story {
+        story.tell(world).await?;
+        Operator::new(world).restore_cluster().await?;
+    }
     for _ in 0..options.episodes {
-        let any = if world.chance(0.5) { Episode::Storm } else { *world.pick(Episode::value_variants()) };
+        let possible = Episode::value_variants()
+            .iter()
+            .filter(|episode| episode.access().is_none_or(|access| access == world.access));
+        let any = if world.chance(0.5) { Episode::Storm } else { *world.pick(possible) };
         let episode = options.episode.unwrap_or(any);
         note(format!("episode {episode:?}"));
         sleep(world.millis(1, 2_000)).await;
@@ -64,7 +90,12 @@ pub async fn run(options: &Options) -> Result<()> {
             Episode::SlowSwitchover => slow_switchover(world).await?,
             Episode::RevertedDisk => reverted_disk(world).await?,
             Episode::SplitBrain => split_brain(world).await,
-            Episode::Restore => restore(world).await?,
+            Episode::Restore => disasters::restore(world).await?,
+            Episode::RestoreBesideOriginal => disasters::restore_beside_original(world).await?,
+            Episode::SwappedAddresses => names::swapped_addresses(world).await?,
+            Episode::NameFailure => names::name_failure(world).await?,
+            Episode::UnlistedNode => names::unlisted_node(world).await?,
+            Episode::BootWithoutDns => names::boot_without_dns(world).await?,
         }
         Operator::new(world).restore_cluster().await?;
     }
@@ -123,12 +154,25 @@ async fn fail_if_tolerated(world: &World) -> Result<()> {
     note(format!("status of {active}: {}", status.verdict));
     let victim = world.pick(world.nodes.iter().chain([active]));
     let _outage = if world.chance(0.5) { victim.crash() } else { victim.power_off() };
-    world.eventually("the failure is tolerated", FAILOVER_LIMIT, async || Ok(world.serves().await)).await
+    world.until_served("the failure is tolerated").await
 }
 
 async fn tolerance(world: &World) -> Result<()> {
-    use Fault::{ClockDrift, ClockJump, Crash, Freeze, FullDisk, Partition, PublicOutage, SlowDisk};
-    let fault = world.pick([ClockDrift, ClockJump, Crash, Freeze, FullDisk, Partition, PublicOutage, SlowDisk]);
+    use Fault::{
+        BrokenLink, ClockDrift, ClockJump, Crash, Freeze, FullDisk, HungDisk, Partition, PublicOutage, SlowDisk,
+    };
+    let fault = world.pick([
+        BrokenLink,
+        HungDisk,
+        ClockDrift,
+        ClockJump,
+        Crash,
+        Freeze,
+        FullDisk,
+        Partition,
+        PublicOutage,
+        SlowDisk,
+    ]);
     let node = world.pick(&world.nodes);
     let (before, status) = world.active().await.context("no node is active")?;
     let failure = async {
@@ -136,7 +180,7 @@ async fn tolerance(world: &World) -> Result<()> {
         if status.failure_tolerance > 0 {
             world.eventually("the fault is tolerated", DETECTION, async || Ok(world.serves().await)).await?;
         }
-        let keeps_its_lease = matches!(fault, SlowDisk) || status.failure_tolerance > 0;
+        let keeps_its_lease = matches!(fault, SlowDisk | HungDisk) || status.failure_tolerance > 0;
         if node.host != before.host && keeps_its_lease {
             let stayed = world.active().await.is_some_and(|(active, _)| active.host == before.host);
             ensure!(stayed, "a fault of {node} has cost {before} its role");
@@ -166,7 +210,7 @@ async fn shutdown(world: &World) -> Result<()> {
     });
     let mut outages = try_join_all(stops).await?;
     outages.drain(..2);
-    world.eventually("two nodes serve after a shutdown", FAILOVER_LIMIT, async || Ok(world.serves().await)).await
+    world.until_served("two nodes serve after a shutdown").await
 }
 
 async fn last_node_lost(world: &World) -> Result<()> {
@@ -214,6 +258,9 @@ async fn reverted_disk(world: &World) -> Result<()> {
     let node = world.pick(&world.nodes);
     let copy = Path::new("disk-copy");
     copy_directory(&node.data_directory(), copy)?;
+    if world.chance(0.3) {
+        world.need_active().await?.run("cert rotate-keys --yes").await?;
+    }
     sleep(world.millis(500, 20_000)).await;
     let reversion = async {
         sleep(2 * SECOND).await;
@@ -256,18 +303,4 @@ async fn split_brain(world: &World) {
         }
     };
     tokio::join!(impair(&routes, PARTITION, world.millis(3_000, 15_000)), promotions);
-}
-
-async fn restore(world: &World) -> Result<()> {
-    let (active, _) = world.active().await.context("no node is active")?;
-    let saved = world.history.durable();
-    std::fs::write("passphrase", "a passphrase for a simulated backup")?;
-    active.run("backup save backup --passphrase-file passphrase").await?;
-    sleep(world.millis(100, 10_000)).await;
-    world.nodes.iter().try_for_each(|node| node.lose_disk().map(drop))?;
-    world.history.accept_data_loss(saved);
-    let node = world.pick(world.data_nodes());
-    world.eventually("a new machine runs", FAILOVER_LIMIT, async || Ok(node.status().await.is_some())).await?;
-    node.run("backup restore backup --passphrase-file passphrase --yes").await?;
-    Ok(std::fs::remove_file("backup")?)
 }

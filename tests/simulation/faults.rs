@@ -1,8 +1,9 @@
 //! Faults and operator commands that may overlap. Each fault ends after its duration.
 
+use crate::dns::{self, Resolver};
 use crate::node::Node;
 use crate::operator;
-use crate::setup::DISK_LATENCY;
+use crate::setup::{Access, DISK_LATENCY};
 use crate::world::{CLIENT_HOST, PRIVATE_NETWORK, PUBLIC_NETWORK, World, control, note};
 use anyhow::Result;
 use futures::future::try_join_all;
@@ -21,9 +22,11 @@ pub enum Fault {
     Freeze,
     BusyCpu,
     Partition,
+    BrokenLink,
     PublicOutage,
     FlakyLink,
     SlowDisk,
+    HungDisk,
     FullDisk,
     LostDisk,
     ClockDrift,
@@ -34,9 +37,18 @@ pub enum Fault {
     RotateKeys,
     ChangeTiming,
     CompareReplicas,
+    SlowDns,
+    DnsOutage,
+    LostDnsRecord,
+    Unlisted,
 }
 
 impl Fault {
+    pub fn fits(self, access: Access) -> bool {
+        access == Access::Balancer
+            || !matches!(self, Self::SlowDns | Self::DnsOutage | Self::LostDnsRecord | Self::Unlisted)
+    }
+
     pub async fn inject(self, world: &World, node: &Node, duration: Duration) -> Result<()> {
         let host = node.host;
         let toggle = async |on: Control, off: Control| {
@@ -57,6 +69,13 @@ impl Fault {
                 .await;
             }
             Self::Partition => impair(&some_routes(world, node), PARTITION, duration).await,
+            Self::BrokenLink => {
+                let other = world.pick(world.others(node)).host;
+                impair(&routes(PRIVATE_NETWORK, host, [other].into_iter()), PARTITION, duration).await;
+            }
+            Self::HungDisk => {
+                toggle(Control::DiskLatency(host, 100 * duration), Control::DiskLatency(host, DISK_LATENCY)).await
+            }
             Self::PublicOutage => {
                 let others = world.others(node).map(|other| other.host).chain([CLIENT_HOST]);
                 impair(&routes(PUBLIC_NETWORK, host, others), PARTITION, duration).await;
@@ -97,6 +116,25 @@ impl Fault {
                 on_active(world, &format!("settings set failover-timing {}", world.pick(["fast", "moderate"]))).await;
             }
             Self::CompareReplicas => on_active(world, "doctor").await,
+            Self::SlowDns | Self::DnsOutage => {
+                let resolver = if matches!(self, Self::SlowDns) { Resolver::Slow } else { Resolver::Down };
+                let victims: Vec<_> = world.others(node).filter(|_| world.chance(0.7)).chain([node]).collect();
+                victims.iter().try_for_each(|victim| dns::set_resolver(victim, resolver))?;
+                sleep(duration).await;
+                victims.iter().try_for_each(|victim| dns::set_resolver(victim, Resolver::Healthy))?;
+            }
+            Self::LostDnsRecord => {
+                note(format!("DNS lacks {node} for {duration:?}"));
+                node.announce(false)?;
+                sleep(duration).await;
+                node.announce(true)?;
+            }
+            Self::Unlisted => {
+                note(format!("the balancer lacks {node} for {duration:?}"));
+                world.balancer.unlisted.borrow_mut().insert(host);
+                sleep(duration).await;
+                world.balancer.unlisted.borrow_mut().remove(&host);
+            }
         }
         Ok(())
     }

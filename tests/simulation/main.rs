@@ -2,14 +2,19 @@
 //!
 //! This binary has two roles. Outside the simulator it is the `runner`, which starts it again inside as the scenario.
 
+mod balancer;
+mod disasters;
+mod dns;
 mod episodes;
 mod faults;
 mod history;
+mod names;
 mod node;
 mod operator;
 mod products;
 mod runner;
 mod setup;
+mod story;
 mod world;
 
 use clap::{Parser, ValueEnum};
@@ -30,9 +35,15 @@ struct Options {
     /// Run only this kind of episode
     #[arg(long)]
     episode: Option<episodes::Episode>,
+    /// Run these story files instead of episodes, each with every seed
+    #[arg(long, num_args = 1..)]
+    story: Vec<PathBuf>,
     /// Use only this topology
     #[arg(long)]
     topology: Option<setup::Topology>,
+    /// Use only this way to the active node
+    #[arg(long)]
+    access: Option<setup::Access>,
     /// Run each seed twice, and fail if its trace or its thread schedule differs
     #[arg(long)]
     twice: bool,
@@ -45,11 +56,17 @@ struct Options {
 }
 
 impl Options {
+    fn runs(&self) -> u64 {
+        self.seeds * self.story.len().max(1) as u64
+    }
+
     /// The arguments that replay one seed.
     fn arguments(&self, seed: u64) -> Vec<String> {
         let mut arguments = vec![seed.to_string(), format!("--episodes={}", self.episodes)];
         let episode = self.episode.and_then(|episode| episode.to_possible_value());
         let topology = self.topology.and_then(|topology| topology.to_possible_value());
+        let access = self.access.and_then(|access| access.to_possible_value());
+        arguments.extend(access.map(|value| format!("--access={}", value.get_name())));
         arguments.extend(episode.map(|value| format!("--episode={}", value.get_name())));
         arguments.extend(topology.map(|value| format!("--topology={}", value.get_name())));
         arguments

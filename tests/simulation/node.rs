@@ -1,9 +1,12 @@
 //! One machine of the cluster: its files, its service manager, and its admin socket.
 
+use crate::dns;
+use crate::setup::Access;
 use crate::world::{LOG_MARK, PRIVATE_NETWORK, PUBLIC_NETWORK, SECOND, command, control, licraft, note};
 use anyhow::{Context, Result, ensure};
+use proto::admin::alerts_client::AlertsClient;
 use proto::admin::cluster_client::ClusterClient;
-use proto::admin::{ClusterStatus, StatusRequest};
+use proto::admin::{Alert, ClusterStatus, ListAlertsRequest, StatusRequest};
 use rustix::process::{Pid, Signal, kill_process};
 use simulator::protocol::{Control, HOST_VARIABLE, HostId};
 use std::cell::Cell;
@@ -29,6 +32,9 @@ pub struct Node {
     pub name: &'static str,
     pub host: HostId,
     pub admin: Channel,
+    access: Access,
+    /// The last byte of its addresses.
+    pub number: Cell<u8>,
     /// The number of [`Outage`]s.
     outages: watch::Sender<u32>,
     pid: watch::Sender<Option<Pid>>,
@@ -55,31 +61,63 @@ impl std::fmt::Display for Node {
 }
 
 impl Node {
-    pub fn new(name: &'static str, host: HostId) -> Result<Self> {
-        let role = if name == WITNESS { "witness" } else { "data" };
-        let public = format!("10.{PUBLIC_NETWORK}.0.{host}");
-        let configuration = format!(
-            "name = '{name}'
-             role = '{role}'
-             address = '{public}'
-             data_dir = '/proc/self/cwd/{name}'
-             admin.socket = '/proc/self/cwd/{name}.sock'
-             raft.listen = '10.{PRIVATE_NETWORK}.0.{host}:7441'
-             metrics.listen = '{public}:9440'
-             vip.driver = 'bind'"
-        );
-        std::fs::write(format!("{name}.toml"), configuration)?;
+    pub fn new(name: &'static str, host: HostId, access: Access) -> Result<Self> {
         std::fs::create_dir(name)?;
-        Ok(Self {
+        let node = Self {
             name,
             host,
+            access,
+            number: Cell::default(),
             admin: net::socket_channel(format!("{name}.sock").into()),
             outages: watch::Sender::default(),
             pid: watch::Sender::default(),
             disk_full: Cell::default(),
             may_fail: Cell::default(),
             discarded: Cell::default(),
-        })
+        };
+        node.move_to(host)?;
+        node.announce(true)?;
+        Ok(node)
+    }
+
+    /// Takes effect at the next start.
+    pub fn move_to(&self, number: u8) -> Result<()> {
+        self.number.set(number);
+        let role = if self.is_witness() { "witness" } else { "data" };
+        let public = self.public_ip();
+        let names = match self.access {
+            Access::Vip => String::new(),
+            Access::Balancer => format!("host = '{self}.test'\nraft.host = '{self}.private'"),
+        };
+        let configuration = format!(
+            "name = '{self}'
+             role = '{role}'
+             address = '{public}'
+             data_dir = '/proc/self/cwd/{self}'
+             admin.socket = '/proc/self/cwd/{self}.sock'
+             raft.listen = '{}:7441'
+             metrics.listen = '{public}:9440'
+             vip.driver = 'bind'
+             {names}",
+            self.private_ip()
+        );
+        Ok(std::fs::write(format!("{self}.toml"), configuration)?)
+    }
+
+    /// Updates or deletes its DNS records.
+    pub fn announce(&self, exists: bool) -> Result<()> {
+        for (zone, address) in [("test", self.public_ip()), ("private", self.private_ip())] {
+            dns::set(&format!("{self}.{zone}"), if exists { &address } else { "" })?;
+        }
+        Ok(())
+    }
+
+    pub fn public_ip(&self) -> String {
+        format!("10.{PUBLIC_NETWORK}.0.{}", self.number.get())
+    }
+
+    pub fn private_ip(&self) -> String {
+        format!("10.{PRIVATE_NETWORK}.0.{}", self.number.get())
     }
 
     pub fn is_witness(&self) -> bool {
@@ -169,6 +207,18 @@ impl Node {
     pub async fn status(&self) -> Option<ClusterStatus> {
         let mut client = ClusterClient::new(self.admin.clone());
         Some(timeout(SECOND / 4, client.status(StatusRequest {})).await.ok()?.ok()?.into_inner())
+    }
+
+    pub async fn alerts(&self) -> Option<Vec<Alert>> {
+        let mut client = AlertsClient::new(self.admin.clone());
+        Some(timeout(SECOND, client.list(ListAlertsRequest::default())).await.ok()?.ok()?.into_inner().alerts)
+    }
+
+    /// Runs a command that must fail with this text.
+    pub async fn refuses(&self, arguments: &str, text: &str) -> Result<()> {
+        let result = self.run(arguments).await.map_err(|error| format!("{error:#}"));
+        ensure!(result.as_ref().is_err_and(|error| error.contains(text)), "expected `{text}`, got {result:?}");
+        Ok(())
     }
 
     /// Runs a command on this node.

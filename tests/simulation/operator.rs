@@ -1,10 +1,10 @@
 //! An operator who does only what `ha status` advises, and knows only which machines are lost.
 
 use crate::node::Node;
-use crate::world::{VIP, World, field};
+use crate::world::{World, field};
 use anyhow::{Context, Result, ensure};
 use proto::admin::doctor_client::DoctorClient;
-use proto::admin::{Advice, CheckResult, ClusterState, ClusterStatus, Remedy};
+use proto::admin::{Advice, CheckResult, ClusterState, ClusterStatus, PeerCause, Remedy};
 use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
 use tokio::time::sleep;
@@ -63,14 +63,20 @@ impl<'a> Operator<'a> {
         self.recent_advice.push_front(current.clone());
         self.recent_advice.truncate(CHECKS);
         let is_lost = |name: &String| {
-            let needs_set_up =
-                current.iter().any(|advice| advice.node == *name && advice.action() == Remedy::Provision);
+            let needs_set_up = current.iter().any(|advice| {
+                advice.node == *name && advice.action() == Remedy::Provision && advice.only_if_lost.is_empty()
+            });
             needs_set_up || self.world.node(name).is_ok_and(Node::is_down)
         };
         let applies = |advice: &&Advice| {
             let stands = self.recent_advice.iter().filter(|earlier| earlier.contains(advice)).count() == CHECKS;
             let can_act = advice.action() == Remedy::Provision || !is_lost(&advice.node);
-            stands && can_act && advice.only_if_lost.iter().all(is_lost)
+            // A machine that runs with other data is lost to its former cluster.
+            let is_gone = |name: &String| {
+                let has_other_data = self.world.node(name).is_ok_and(|node| node.discarded.get());
+                is_lost(name) || has_other_data && advice.action() == Remedy::Provision
+            };
+            stands && can_act && advice.only_if_lost.iter().all(is_gone)
         };
         for advice in self.world.shuffled(current.iter().filter(applies)) {
             if self.follow(advice).await.context("an advised command was refused")? {
@@ -93,9 +99,16 @@ impl<'a> Operator<'a> {
                 };
                 return provision(node, active).await.map(|()| true);
             }
-            Remedy::Deploy => format!("ha deploy --yes --vip {}", VIP.ip()),
+            Remedy::Deploy => world.access.deploy_command(),
+            Remedy::SetAddress if advice.command.is_empty() => {
+                let errors = node.status().await.map(|status| status.peer_errors).unwrap_or_default();
+                let Some(error) = errors.iter().find(|error| error.cause() == PeerCause::OtherNode) else {
+                    return Ok(false);
+                };
+                format!("ha set-address {} {}", error.node, world.node(&error.node)?.private_ip())
+            }
             _ if advice.command.is_empty() => return Ok(false),
-            Remedy::StartCluster => advice.command.join(" "),
+
             _ => format!("{} --yes", advice.command.join(" ")),
         };
         if command.contains("--accept-data-loss") {

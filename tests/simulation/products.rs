@@ -1,7 +1,7 @@
 //! Products with the real agent core, which compete for licenses with hard limits.
 
 use crate::setup::VENDOR_ROOT;
-use crate::world::{SECOND, VIP, World, note, spawn};
+use crate::world::{SECOND, World, note, spawn};
 use agent::{Action, AgentError, Call, Core, Event, Failure, LicenseCount, Now, Request, Setup};
 use anyhow::{Result, ensure};
 use std::cell::{Cell, RefCell};
@@ -35,8 +35,11 @@ pub struct Products {
 
 impl Products {
     pub async fn start(world: &'static World, token: &str) -> Result<&'static Self> {
-        let all =
-            [COUNTED, COUNTED, SEATS, SEATS, SEATS].into_iter().enumerate().map(Product::new).collect::<Result<_>>()?;
+        let all = [COUNTED, COUNTED, SEATS, SEATS, SEATS]
+            .into_iter()
+            .enumerate()
+            .map(|(serial, license)| Product::new(world, serial, license))
+            .collect::<Result<_>>()?;
         let products = &*Box::leak(Box::new(Self { world, all }));
         for product in &products.all {
             products.call(product, Call::Register { token: token.to_owned(), new_key: false }, None).await??;
@@ -143,9 +146,9 @@ impl Products {
 }
 
 impl Product {
-    fn new((serial, license): (usize, License)) -> Result<Self> {
+    fn new(world: &World, serial: usize, license: License) -> Result<Self> {
         let own = [
-            format!("url=https://{VIP}/SmartTransport"),
+            format!("url=https://{}/SmartTransport", world.access.host()),
             format!("root={}", std::fs::read_to_string(VENDOR_ROOT)?),
             format!("sn={serial}"),
         ];

@@ -1,7 +1,7 @@
 //! Runs seeds, one on each CPU at a time, and reports those that fail.
 
-use crate::Options;
 use crate::world::{BINARY, CLIENT_HOST, LOG_MARK};
+use crate::{Options, story};
 use anyhow::{Context, Result, anyhow, ensure};
 use rustix::thread::{CpuSet, sched_getaffinity, sched_setaffinity};
 use simulator::Outcome;
@@ -35,7 +35,7 @@ pub fn run(options: &Options) -> Result<ExitCode> {
     let failed = totals.failed.load(Relaxed);
     let simulated = totals.simulated_ms.load(Relaxed) / 1_000;
     let speed = simulated as f64 / began.elapsed().as_secs_f64();
-    println!("{simulated} s simulated at {speed:.1} times real time; {failed} of {} seeds failed", options.seeds);
+    println!("{simulated} s simulated at {speed:.1} times real time; {failed} of {} seeds failed", options.runs());
     Ok(if failed == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
@@ -45,10 +45,12 @@ fn work(cpu: usize, options: &Options, totals: &Totals) -> Result<()> {
     sched_setaffinity(None, &only)?;
     loop {
         let index = totals.started.fetch_add(1, Relaxed);
-        if index >= options.seeds {
+        if index >= options.runs() {
             return Ok(());
         }
-        let seed = options.seed.wrapping_add(index);
+        let seed = options.seed.wrapping_add(index % options.seeds);
+        let story = Vec::from_iter(options.story.get(usize::try_from(index / options.seeds)?).cloned());
+        let options = &Options { story, ..options.clone() };
         let (mut outcome, trace) = simulate(options, seed)?;
         totals.simulated_ms.fetch_add(outcome.simulated.as_millis().try_into()?, Relaxed);
         if options.twice && outcome.result.is_ok() {
@@ -61,6 +63,7 @@ fn work(cpu: usize, options: &Options, totals: &Totals) -> Result<()> {
             totals.failed.fetch_add(1, Relaxed);
             let excerpt = if options.trace { String::new() } else { shorten(&trace) };
             let mut replay = options.arguments(seed);
+            replay.extend(options.story.iter().map(|story| format!("--story={}", story.display())));
             replay.extend(options.binary.iter().map(|binary| format!("--binary={}", binary.display())));
             println!(
                 "{excerpt}Seed {seed} failed at {:.3} s: {error:#}\nReplay: tests/simulate {} --trace\n",
@@ -89,6 +92,10 @@ fn simulate(options: &Options, seed: u64) -> Result<(Outcome, String)> {
     // Through links, the processes see the same paths in every checkout.
     std::os::unix::fs::symlink(binary, directory.path().join(BINARY))?;
     std::os::unix::fs::symlink(this.with_file_name("deps/liblicraft_preload.so"), directory.path().join("preload.so"))?;
+    for path in &options.story {
+        std::fs::copy(path, directory.path().join(story::FILE))
+            .with_context(|| format!("reading {}", path.display()))?;
+    }
     let trace_path = directory.path().join("trace");
     let trace = File::create(&trace_path)?;
     let mut scenario = Command::new(&this);

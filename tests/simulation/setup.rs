@@ -1,10 +1,11 @@
 //! Builds a licensed cluster with the commands of the manual.
 
+use crate::episodes::Episode;
 use crate::history::History;
 use crate::node::{Node, WITNESS};
 use crate::products::{COUNTED, SEATS};
 use crate::world::{SECOND, VIP, World, command, control, field, licraft, note, spawn};
-use crate::{Options, operator};
+use crate::{Options, balancer, dns, operator};
 use anyhow::{Result, anyhow};
 use rand::SeedableRng;
 use simulator::protocol::Control;
@@ -24,6 +25,27 @@ pub enum Topology {
     Three,
 }
 
+/// How products reach the active node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
+pub enum Access {
+    Vip,
+    /// A load balancer, and DNS names for the nodes
+    Balancer,
+}
+
+impl Access {
+    pub fn host(self) -> String {
+        match self {
+            Self::Vip => VIP.ip().to_string(),
+            Self::Balancer => dns::NAME.to_owned(),
+        }
+    }
+
+    pub fn deploy_command(self) -> String {
+        format!("ha deploy --yes --{} {}", if self == Self::Vip { "vip" } else { "name" }, self.host())
+    }
+}
+
 impl Topology {
     fn names(self) -> &'static [&'static str] {
         match self {
@@ -40,20 +62,42 @@ pub fn start_nodes(options: &Options) -> Result<&'static World> {
     // The agents verify the signature of each response.
     let https = reqwest::Client::builder().tls_danger_accept_invalid_certs(true).http1_only().no_proxy().build()?;
     let rng = RefCell::new(SeedableRng::seed_from_u64(options.seed));
-    let mut world = World { nodes: Vec::new(), history: History::default(), rng, https };
+    let mut world = World {
+        nodes: Vec::new(),
+        history: History::default(),
+        rng,
+        https,
+        access: Access::Vip,
+        balancer: Default::default(),
+    };
     let topology =
         options.topology.unwrap_or(world.pick([Topology::Witness, Topology::Witness, Topology::Two, Topology::Three]));
-    world.nodes = topology.names().iter().zip(1..).map(|(name, host)| Node::new(name, host)).collect::<Result<_>>()?;
+    let access = options.access.or(options.episode.and_then(Episode::access));
+    world.access = access.unwrap_or(world.pick([Access::Vip, Access::Vip, Access::Balancer]));
+    world.nodes = topology
+        .names()
+        .iter()
+        .zip(1..)
+        .map(|(name, host)| Node::new(name, host, world.access))
+        .collect::<Result<_>>()?;
     let mut environment = vec![("TOKIO_WORKER_THREADS", if world.chance(0.15) { "2" } else { "1" })];
     environment.extend(world.chance(0.7).then_some(("LICRAFT_TEST_SMALL_LIMITS", "1")));
     // Coarse timers save most idle wake-ups.
     let timers = Duration::from_millis(if world.chance(0.15) { 1 } else { 30 });
-    note(format!("seed {}, topology {topology:?}, timers {timers:?}, {environment:?}", options.seed));
+    note(format!(
+        "seed {}, topology {topology:?}, {:?}, timers {timers:?}, {environment:?}",
+        options.seed, world.access
+    ));
     let world = &*Box::leak(Box::new(world));
     for node in &world.nodes {
         control(Control::DiskLatency(node.host, DISK_LATENCY));
         control(Control::TimerResolution(node.host, timers.mul_f64(1.0 + f64::from(node.host) / 100.0)));
         spawn(node.keep_running(environment.clone()));
+    }
+    if world.access == Access::Balancer {
+        dns::set(dns::NAME, balancer::ADDRESS)?;
+        spawn(balancer::forward(world));
+        world.data_nodes().for_each(|node| spawn(balancer::check(world, node)));
     }
     Ok(world)
 }
@@ -71,7 +115,7 @@ pub async fn deploy(world: &World) -> Result<String> {
     for node in world.others(first) {
         operator::provision(node, first).await?;
     }
-    first.run(&format!("ha deploy --yes --vip {}", VIP.ip())).await?;
+    first.run(&world.access.deploy_command()).await?;
     first.run(&format!("settings set vendor-root @{VENDOR_ROOT}")).await?;
     first.run(&format!("settings set central-url https://{CENTRAL}")).await?;
     let customer = "--smart-account Corp --virtual-account Site --requested-by admin";

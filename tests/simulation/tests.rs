@@ -42,6 +42,21 @@ mod simulation {
     }
 
     #[test]
+    fn every_story_ends_well() {
+        let files = std::fs::read_dir("stories").unwrap().map(|entry| entry.unwrap().path().display().to_string());
+        simulate(&format!("1 --story {}", Vec::from_iter(files).join(" ")));
+    }
+
+    #[test]
+    fn dns_load_balancers_and_restores_fail_and_recover() {
+        for episode in
+            ["name-failure", "unlisted-node", "boot-without-dns", "swapped-addresses", "restore-beside-original"]
+        {
+            simulate(&format!("1 --seeds=4 --episodes=1 --episode={episode}"));
+        }
+    }
+
+    #[test]
     fn a_seed_repeats_its_trace() {
         simulate("1 --seeds=2 --episodes=1 --episode=storm --twice");
     }

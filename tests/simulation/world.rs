@@ -1,7 +1,9 @@
 //! What all parts of a scenario share: the nodes, the seeded choices, the trace, and access to the simulator.
 
+use crate::balancer::Balancer;
 use crate::history::History;
 use crate::node::Node;
+use crate::setup::Access;
 use anyhow::{Context, Result, ensure};
 use proto::admin::{ClusterStatus, NodeRole};
 use rand::RngExt;
@@ -12,7 +14,7 @@ use std::cell::RefCell;
 use std::fmt::Display;
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::os::fd::{BorrowedFd, RawFd};
-use std::process::Stdio;
+use std::process::{Output, Stdio};
 use std::sync::LazyLock;
 use std::time::{Duration, Instant};
 use tokio::process::Command;
@@ -27,6 +29,10 @@ pub const BINARY: &str = "./licraft";
 /// Separates a node's name from its log line in the trace.
 pub const LOG_MARK: &str = " | ";
 pub const SECOND: Duration = Duration::from_secs(1);
+/// For a failover without an operator, with the slowest timing that the simulation sets.
+pub const FAILOVER_LIMIT: Duration = Duration::from_secs(20);
+/// For the status or an alert to show a cause.
+pub const REPORT_LIMIT: Duration = Duration::from_secs(45);
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(90);
 
 pub struct World {
@@ -35,6 +41,8 @@ pub struct World {
     /// Only for the choice of faults, so that a change in licraft alters a seed's faults as little as possible.
     pub rng: RefCell<Xoshiro256PlusPlus>,
     pub https: reqwest::Client,
+    pub access: Access,
+    pub balancer: Balancer,
 }
 
 impl World {
@@ -83,10 +91,49 @@ impl World {
         })
     }
 
-    /// Whether the virtual IP is ready, and a change commits.
+    pub async fn need_active(&self) -> Result<&Node> {
+        Ok(self.active().await.context("no node is active")?.0)
+    }
+
+    /// The active node, and another data node.
+    pub async fn active_and_standby(&self) -> Result<(&Node, &Node)> {
+        let active = self.need_active().await?;
+        Ok((active, self.pick(self.others(active).filter(|node| !node.is_witness()))))
+    }
+
+    pub async fn is_ready(&self, host: &str) -> bool {
+        let ready = self.https.get(format!("https://{host}/readyz")).timeout(2 * SECOND).send().await;
+        ready.is_ok_and(|response| response.status().is_success())
+    }
+
+    /// Waits for the service, without an operator.
+    pub async fn until_served(&self, what: &str) -> Result<()> {
+        self.eventually(what, FAILOVER_LIMIT, async || Ok(self.serves().await)).await
+    }
+
+    pub async fn until_status(&self, node: &Node, what: &str, is: impl Fn(&ClusterStatus) -> bool) -> Result<()> {
+        let goal = async || Ok(node.status().await.is_some_and(|status| is(&status)));
+        self.eventually(&format!("{node} shows {what}"), REPORT_LIMIT, goal).await
+    }
+
+    pub async fn until_verdict(&self, node: &Node, text: &str) -> Result<()> {
+        self.until_status(node, &format!("`{text}`"), |status| status.verdict.contains(text)).await
+    }
+
+    /// Waits until an open alert contains `text`, or until none does.
+    pub async fn until_alert(&self, node: &Node, text: &str, open: bool) -> Result<()> {
+        let goal = async || {
+            Ok(node
+                .alerts()
+                .await
+                .is_some_and(|alerts| alerts.iter().any(|alert| alert.message.contains(text)) == open))
+        };
+        self.eventually(&format!("{} alert `{text}`", if open { "the" } else { "no" }), REPORT_LIMIT, goal).await
+    }
+
+    /// Whether the products' address is ready, and a change commits.
     pub async fn serves(&self) -> bool {
-        let ready = self.https.get(format!("https://{VIP}/readyz")).timeout(2 * SECOND).send().await;
-        if !ready.is_ok_and(|response| response.status().is_success()) {
+        if !self.is_ready(&self.access.host()).await {
             return false;
         }
         let Some((active, _)) = self.active().await else { return false };
@@ -153,9 +200,18 @@ pub fn command(arguments: &str) -> Command {
     command
 }
 
+/// Runs the CLI. A usage error fails the run, because such a command would silently test nothing.
+pub async fn output(arguments: &str) -> Result<Output> {
+    let output = timeout(COMMAND_TIMEOUT, command(arguments).output()).await.context("the command hangs")??;
+    if output.stderr.starts_with(b"error: ") {
+        or_fail::<()>(Err(anyhow::anyhow!("`{arguments}`: {}", String::from_utf8_lossy(&output.stderr))));
+    }
+    Ok(output)
+}
+
 /// Runs the CLI, and returns its output.
 pub async fn licraft(arguments: &str) -> Result<String> {
-    let output = timeout(COMMAND_TIMEOUT, command(arguments).output()).await.context("the command hangs")??;
+    let output = output(arguments).await?;
     let errors = String::from_utf8_lossy(&output.stderr);
     ensure!(output.status.success(), "{}", Vec::from_iter(errors.split_whitespace()).join(" "));
     Ok(String::from_utf8(output.stdout)?)

@@ -215,6 +215,7 @@ impl Kernel {
             }
             Control::SchedulingDelay(host, delay) => self.host(host).scheduling_delay = delay,
             Control::TimerResolution(host, resolution) => self.host(host).clock.resolution = resolution,
+            Control::Block(route, port, blocked) => drop(self.network.blocked.insert((route, port), blocked)),
             Control::Link(route, link) => _ = self.network.links.insert(route, link),
             Control::DiskLatency(host, latency) => {
                 self.host(host).disk.latency = latency;

@@ -57,6 +57,7 @@ pub struct Network {
     /// May include listeners that are closed by now.
     listeners: BTreeMap<SocketAddrV4, BTreeSet<HostId>>,
     pub links: BTreeMap<Route, Link>,
+    pub blocked: BTreeMap<(Route, u16), bool>,
     powered_off: BTreeSet<HostId>,
 }
 
@@ -75,6 +76,7 @@ impl Network {
             owners: BTreeMap::new(),
             listeners: BTreeMap::new(),
             links: BTreeMap::new(),
+            blocked: BTreeMap::new(),
             powered_off: BTreeSet::new(),
         })
     }
@@ -169,7 +171,8 @@ impl Network {
         let link = self.link(id);
         let Some(end) = self.ends.get_mut(&id) else { return Ok(()) };
         let Some((_, segment)) = end.outgoing.pop_front() else { return Ok(()) };
-        let lost = self.powered_off.contains(&end.route.to) || timeline.rng.random_bool(link.loss);
+        let blocked = matches!(segment, Segment::Syn(to) if self.blocked.get(&(end.route, to.port())) == Some(&true));
+        let lost = blocked || self.powered_off.contains(&end.route.to) || timeline.rng.random_bool(link.loss);
         if timeline.rng.random_bool(link.reset) || end.retries == MAX_RETRIES {
             self.remove(id);
             return Ok(());

@@ -14,6 +14,8 @@ pub const HOST_VARIABLE: &str = "LICRAFT_SIMULATOR_HOST";
 pub const NAMESPACE_VARIABLE: &str = "LICRAFT_SIMULATOR_NAMESPACE";
 /// The variable with the simulator's epoll descriptor, to which processes add theirs under [`epoll_key`].
 pub const EPOLL_VARIABLE: &str = "LICRAFT_SIMULATOR_EPOLL";
+/// Has a file for each name, with its addresses. The file `resolver-HOST` makes the lookups of a host `slow` or `down`.
+pub const DNS_DIRECTORY: &str = "dns";
 /// A connecting socket is filled with this many bytes. It becomes writable when the simulator reads them.
 pub const CONNECT_PADDING: usize = 2_048;
 /// The send buffer of a connection, which must not depend on the machine's settings.
@@ -87,6 +89,8 @@ pub enum Control {
     /// Timeouts end at the next multiple of this.
     TimerResolution(HostId, Duration),
     Link(Route, Link),
+    /// Whether a firewall drops new connections to this port.
+    Block(Route, u16, bool),
     DiskLatency(HostId, Duration),
     FreeSpace(HostId, u64),
     ClockDrift {

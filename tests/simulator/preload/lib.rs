@@ -20,6 +20,7 @@ macro_rules! real {
 }
 
 mod connection;
+mod dns;
 mod files;
 mod sockets;
 mod threads;

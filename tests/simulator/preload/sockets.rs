@@ -15,16 +15,6 @@ unsafe extern "C" fn socket(family: c_int, kind: c_int, _protocol: c_int) -> c_i
 }
 
 #[unsafe(no_mangle)]
-extern "C" fn getaddrinfo(
-    _node: *const c_void,
-    _service: *const c_void,
-    _hints: *const c_void,
-    _list: *mut c_void,
-) -> c_int {
-    libc::EAI_NONAME
-}
-
-#[unsafe(no_mangle)]
 unsafe extern "C" fn getifaddrs(list: *mut *mut c_void) -> c_int {
     list.write(std::ptr::null_mut());
     0
@@ -87,7 +77,11 @@ unsafe extern "C" fn setsockopt(
     value: *const c_void,
     length: socklen_t,
 ) -> c_int {
-    if level == libc::SOL_SOCKET { real!(setsockopt(fd, level, name, value, length)) } else { 0 }
+    if level == libc::SOL_SOCKET && name != libc::SO_REUSEPORT {
+        real!(setsockopt(fd, level, name, value, length))
+    } else {
+        0
+    }
 }
 
 #[unsafe(no_mangle)]

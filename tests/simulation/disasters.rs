@@ -1,0 +1,70 @@
+//! Episodes with a restore.
+
+use crate::node::Node;
+use crate::world::{FAILOVER_LIMIT, World};
+use anyhow::{Result, ensure};
+use proto::admin::{ClusterState, ClusterStatus, PeerCause, Remedy};
+use std::collections::BTreeSet;
+use tokio::time::sleep;
+
+/// Returns the writes that the backup must contain.
+async fn save(world: &World) -> Result<BTreeSet<String>> {
+    let active = world.need_active().await?;
+    let saved = world.history.durable();
+    std::fs::write("passphrase", "a passphrase for a simulated backup")?;
+    active.run("backup save backup --passphrase-file passphrase").await?;
+    sleep(world.millis(100, 10_000)).await;
+    Ok(saved)
+}
+
+async fn restore_on(world: &World, node: &Node) -> Result<()> {
+    world.eventually("a new machine runs", FAILOVER_LIMIT, async || Ok(node.status().await.is_some())).await?;
+    node.run("backup restore backup --passphrase-file passphrase --yes").await?;
+    Ok(std::fs::remove_file("backup")?)
+}
+
+pub async fn restore(world: &World) -> Result<()> {
+    let saved = save(world).await?;
+    let mut lost = world.nodes.iter().filter(|node| !node.is_witness() || world.chance(0.5));
+    lost.try_for_each(|node| node.lose_disk().map(drop))?;
+    world.history.accept_data_loss(saved);
+    restore_on(world, world.pick(world.data_nodes())).await
+}
+
+pub async fn restore_beside_original(world: &World) -> Result<()> {
+    let saved = save(world).await?;
+    if world.chance(0.4) {
+        let active = world.need_active().await?;
+        active.run("cert rotate-keys --yes").await?;
+        world.until_alert(active, "changed since the last backup", true).await?;
+    }
+    let restored = world.pick(world.data_nodes());
+    let original = world.pick(world.others(restored).filter(|node| !node.is_witness()));
+    let outages: Vec<_> = world.others(restored).map(Node::power_off).collect();
+    restored.lose_disk()?;
+    world.history.allow_split_brain();
+    restore_on(world, restored).await?;
+    sleep(world.millis(100, 5_000)).await;
+    drop(outages);
+
+    let names_the_way_out = |status: &ClusterStatus| {
+        let only_resolves = status.advice.iter().all(|advice| advice.action() == Remedy::Resolve);
+        !status.conflict.is_empty() && only_resolves && status.verdict.contains("licraft ha resolve --keep")
+    };
+    world.until_status(original, "the conflict", names_the_way_out).await?;
+    let has_cause =
+        |status: &ClusterStatus| status.peer_errors.iter().any(|error| error.cause() == PeerCause::OtherCluster);
+    world.until_status(original, "the other cluster", has_cause).await?;
+    if world.nodes.len() > 2 {
+        world.until_status(restored, "the conflict", names_the_way_out).await?;
+        ensure!(!world.is_ready(&restored.public_ip()).await, "the restored copy serves beside the original");
+        world.until_served("the original serves").await?;
+        world.until_alert(original, "restored backup", true).await?;
+    }
+    for (node, status) in world.statuses().await {
+        ensure!(status.cluster() != ClusterState::Uninitialised, "{node} has lost its data without a command");
+    }
+    // Whichever side the operator keeps has these.
+    world.history.accept_data_loss(saved);
+    Ok(())
+}
