@@ -53,7 +53,7 @@ impl Stack {
             until(&format!("a healthy {node}"), || self.cluster.ends(node, &["health"]).0 == Some(0));
         }
         self.cluster.normal();
-        // Until its first check of the standby, HAProxy sends every other connection there.
+
         until("an answer through the balancer", || (0..4).all(|_| self.cluster.ready(VIP) == Some(200)));
     }
 }

@@ -50,15 +50,22 @@ fn cause(kind: AlertKind) -> String {
             "the certificate for products, or your own one for browsers, expires within {}",
             days(license::SERVER_CERTIFICATE_EXPIRING)
         ),
-        ClusterDegraded => "a data node does not answer, the virtual address was lost several times within an hour, \
+        ClusterDegraded => "a data node does not answer, products cannot reach it, a name has stopped working, \
+                            the virtual address was lost several times within an hour, \
                             another machine uses this address, or two machines have the key of one node"
             .into(),
         WitnessLost => "the witness does not answer".into(),
         Conflict => {
-            "two nodes have each granted licenses that the other does not know; choose whose data to keep".into()
+            "two nodes have each granted licenses that the other does not know, or a restored backup runs beside \
+             its original; choose whose data to keep"
+                .into()
         }
-        NodeMoved => "a node has a new address; acknowledge the alert if you changed it".into(),
-        BackupFailed => "the daily backup could not be saved; the alert shows the reason".into(),
+        NodeMoved => {
+            "a node has a new address, or was replaced automatically; acknowledge the alert if you expected this".into()
+        }
+        BackupFailed => {
+            "the daily backup could not be saved, or the server keys have changed since the last backup".into()
+        }
         NoticesDelayed => "a notice has waited five minutes for a receiver".into(),
         DiskSpace => format!(
             "less than {} MiB are free on the data disk of a node; with less than {reserve} MiB, it refuses new work",

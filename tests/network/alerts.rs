@@ -6,6 +6,7 @@ use testkit::lab::Net;
 const HOUR_MS: i64 = 3_600_000;
 
 #[test]
+#[ignore = "long: CI simulates it as the story offline-alerts"]
 fn nodes_that_are_off_raise_an_alert_until_they_are_back() {
     let mut cluster = Cluster::deployed(VIP);
     cluster.alerts(PRIMARY, &[]);
@@ -40,6 +41,7 @@ fn nodes_that_are_off_raise_an_alert_until_they_are_back() {
 }
 
 #[test]
+#[ignore = "long: CI simulates it as the story repeated-losses"]
 fn an_address_that_is_lost_repeatedly_raises_an_alert() {
     let cluster = Cluster::two_alone();
     let standby = cluster.host(SECONDARY);

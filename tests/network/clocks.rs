@@ -25,6 +25,7 @@ fn goes_on(cluster: &Cluster, count: u64) {
 }
 
 #[test]
+#[ignore = "long: CI simulates it as the story two-clocks"]
 fn of_two_nodes_the_active_one_continues_with_either_clock_wrong() {
     let mut cluster = Cluster::two_alone();
     cluster.licensed();
@@ -45,6 +46,7 @@ fn of_two_nodes_the_active_one_continues_with_either_clock_wrong() {
 }
 
 #[test]
+#[ignore = "long: CI simulates it as the story wrong-clock-without-witness"]
 fn a_wrong_clock_does_not_take_over_after_the_witness_is_lost() {
     let mut cluster = Cluster::deployed(VIP);
     cluster.licensed();
@@ -61,6 +63,7 @@ fn a_wrong_clock_does_not_take_over_after_the_witness_is_lost() {
 
 /// This happens when the hardware clock has local time, until the time server answers.
 #[test]
+#[ignore = "long: CI simulates it as the story start-with-clocks-ahead"]
 fn products_are_served_after_a_start_with_clocks_hours_ahead() {
     let mut cluster = Cluster::two_alone();
     cluster.licensed();

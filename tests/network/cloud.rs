@@ -86,6 +86,14 @@ pub struct Cloud {
 impl Cloud {
     /// Two data nodes and a witness without capabilities, which have joined. The balancer does not run yet.
     pub fn joined() -> Self {
+        let mut cloud = Self::started(|_, _| String::new());
+        cloud.cluster.first_password = text(&cloud.cluster.json(PRIMARY, &["init"]), "password");
+        NODES[1..].iter().for_each(|node| cloud.cluster.join(node, &[]));
+        cloud
+    }
+
+    /// The nodes without data. `prepare` returns further lines for the configuration file of each.
+    pub fn started(prepare: impl Fn(&Cluster, &str) -> String) -> Self {
         let cluster = Cluster::empty(testkit::program());
         let mut cloud = Self { balancer: None, dns: Dns::start(&cluster), cluster };
         for host in [THIRD, CENTRAL, CLIENT] {
@@ -97,18 +105,17 @@ impl Cloud {
         for node in NODES {
             let folder = cloud.cluster.folder(node);
             let (dir, host) = (path(&folder), host_name(node));
+            let lines = prepare(&cloud.cluster, node);
             // The nodes are among the proxies, and send no header.
             let file = format!(
                 "host = \"{host}\"\ndata_dir = \"{dir}/data\"\nadmin.socket = \"{dir}/admin.sock\"\n\
-                 [https]\ncrl = \"[::]:80\"\nproxy_from = [\"{BALANCER}\", \"10.81.0.0/16\"]\n"
+                 {lines}[https]\ncrl = \"[::]:80\"\nproxy_from = [\"{BALANCER}\", \"10.81.0.0/16\"]\n"
             );
             std::fs::create_dir(&folder).unwrap();
             std::fs::write(folder.join("node.toml"), file).unwrap();
             cloud.start_at(node, 5);
             cloud.announce(node, 5);
         }
-        cloud.cluster.first_password = text(&cloud.cluster.json(PRIMARY, &["init"]), "password");
-        NODES[1..].iter().for_each(|node| cloud.cluster.join(node, &[]));
         cloud
     }
 

@@ -57,6 +57,7 @@ fn the_supervisor_of_a_dead_process_removes_the_address_and_informs_the_others()
 }
 
 #[test]
+#[ignore = "long: CI simulates it as the story drill"]
 fn a_drill_hands_over_and_back() {
     let mut cluster = Cluster::deployed(VIP);
     cluster.licensed();
@@ -135,6 +136,7 @@ fn a_frozen_node_loses_the_address_and_serves_no_old_data_when_it_continues() {
 }
 
 #[test]
+#[ignore = "long: CI simulates it as the story cut-off"]
 fn a_node_cut_off_from_the_others_gives_up_the_address() {
     let mut cluster = Cluster::deployed(VIP);
     cluster.licensed();
@@ -307,6 +309,7 @@ fn a_node_whose_disk_hangs_hands_over_and_returns_when_the_disk_works_again() {
 }
 
 #[test]
+#[ignore = "long: CI simulates it as the story own-port"]
 fn a_node_whose_own_ports_do_not_answer_hands_over() {
     let mut cluster = Cluster::deployed(VIP);
     cluster.licensed();

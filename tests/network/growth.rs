@@ -50,6 +50,7 @@ fn a_server_grows_to_three_nodes_and_shrinks_again_without_new_registrations() {
 }
 
 #[test]
+#[ignore = "long: CI simulates it as the story three-data-nodes"]
 fn any_of_three_nodes_may_die_and_a_stop_needs_no_name() {
     let mut cluster = Cluster::of(Topology::Three);
     cluster.licensed();

@@ -71,6 +71,21 @@ impl Site {
         command
     }
 
+    /// Starts a node as the package does, and returns its index in `running`.
+    fn start_node(&mut self, node: &str) -> usize {
+        let unit = include_str!("../../deploy/debian/licraft.service");
+        self.start(node, unit.lines().find_map(|line| line.strip_prefix("ExecStart=/usr/bin/")).unwrap());
+        self.until_status(node, "\"cluster\"");
+        self.running.len() - 1
+    }
+
+    fn until_status(&self, node: &str, text: &str) {
+        until(&format!("{text} on {node}"), || {
+            let status = self.command(&self.lab.host(node), "licraft ha status -o json").output().unwrap();
+            String::from_utf8_lossy(&status.stdout).contains(text)
+        });
+    }
+
     fn run(&mut self, on: &str, line: &str) -> String {
         println!("{on}: {line}");
         let output = self.command(&self.lab.host(on), line).output().unwrap();
@@ -103,6 +118,9 @@ impl Site {
         if !PLACEHOLDERS.iter().any(|placeholder| line.contains(placeholder)) {
             return line.to_owned();
         }
+        if let Some((printed, rest)) = line.split_once(" --replace") {
+            return format!("{} --replace{rest}", self.filled_in(printed));
+        }
         let words: Vec<&str> = line.split(' ').collect();
         let same = |printed: &&str| {
             let printed: Vec<&str> = printed.split(' ').collect();
@@ -132,19 +150,11 @@ fn blocks(text: &str) -> Vec<String> {
 #[test]
 fn the_guide_leads_from_new_hosts_to_a_product_with_a_license() {
     let mut site = Site::new();
-    let unit = include_str!("../../deploy/debian/licraft.service");
-    let start = unit.lines().find_map(|line| line.strip_prefix("ExecStart=/usr/bin/")).unwrap();
     for node in [PRIMARY, SECONDARY, WITNESS] {
-        site.start(node, start);
-        let socket = site.dir.path().join(node).join("run/licraft/admin.sock");
-        until(&format!("an answer of {node}"), || std::os::unix::net::UnixStream::connect(&socket).is_ok());
+        site.start_node(node);
     }
     site.follow(chapter(CLUSTER_PAGE, "Set up a cluster"), SET_UP);
-    until("a normal cluster", || {
-        let host = site.lab.host(SECONDARY);
-        let status = site.command(&host, "licraft ha status -o json").output().unwrap();
-        serde_json::from_slice::<serde_json::Value>(&status.stdout).is_ok_and(|s| s["cluster"] == "normal")
-    });
+    site.until_status(SECONDARY, "Cluster is normal");
     let status = site.run(WITNESS, "licraft ha status");
     for line in ["primary-node: Online", "secondary-node: Online", "witness: Online"] {
         assert!(status.contains(line), "no {line:?} in\n{status}");
@@ -194,4 +204,43 @@ fn the_guide_leads_from_new_hosts_to_a_product_with_a_license() {
         );
     }
     assert!(site.run(CENTRAL, "licraft central usage --dir D").contains("TRAFFIC"));
+}
+
+#[test]
+fn each_procedure_for_a_disaster_restores_the_cluster_and_its_data() {
+    const PAGE: &str = include_str!("../../docs/disaster-recovery.md");
+    const NODES: [&str; 3] = [PRIMARY, SECONDARY, WITNESS];
+    let mut site = Site::new();
+    let mut processes = NODES.map(|node| site.start_node(node));
+    site.follow(chapter(CLUSTER_PAGE, "Set up a cluster"), SET_UP);
+    site.run(PRIMARY, "licraft settings set message-of-the-day precious");
+    std::fs::write(site.home(PRIMARY).join("passphrase.txt"), "four quite unrelated words").unwrap();
+    site.follow(chapter(PAGE, "Prepare"), &[PRIMARY]);
+    for (title, lost, shown, hosts) in [
+        ("One node is lost", 1..2, "secondary-node is offline", &SET_UP[..2]),
+        ("Two nodes are lost", 1..3, "No quorum: 1 of 3", &SET_UP[..3]),
+        ("Both data disks are lost", 0..2, "This node has no data", SET_UP),
+        ("The whole site is lost", 0..3, "This node has no data", SET_UP),
+    ] {
+        site.until_status(PRIMARY, "1 failure tolerated");
+        for index in lost.clone() {
+            site.running[processes[index]].kill().unwrap();
+        }
+        for index in lost {
+            let files = site.dir.path().join(NODES[index]);
+            let socket = files.join("run/licraft/admin.sock");
+            until("the end of the node", || std::os::unix::net::UnixStream::connect(&socket).is_err());
+            std::fs::remove_dir_all(files.join("lib/licraft")).unwrap();
+            processes[index] = site.start_node(NODES[index]);
+        }
+        until("the loss of the virtual IP", || shown.contains("offline") || !site.lab.host(PRIMARY).has("10.77.0.12"));
+        site.until_status(PRIMARY, shown);
+        site.follow(chapter(PAGE, title), hosts);
+        NODES.iter().for_each(|node| site.until_status(node, "Cluster is normal. 1 failure tolerated"));
+        assert!(site.run(SECONDARY, "licraft settings get message-of-the-day").contains("precious"));
+        assert_eq!(
+            site.run(CLIENT, "curl -sk --noproxy '*' --max-time 20 https://10.77.0.12/readyz").trim(),
+            "serving"
+        );
+    }
 }

@@ -27,6 +27,7 @@ impl Moving for Cluster {
 }
 
 #[test]
+#[ignore = "long: CI simulates it as the story moves"]
 fn each_node_of_a_cluster_may_move_and_is_found_again() {
     let mut cluster = Cluster::deployed(VIP);
     cluster.moves(SECONDARY);
@@ -50,6 +51,7 @@ fn each_node_of_a_cluster_may_move_and_is_found_again() {
 }
 
 #[test]
+#[ignore = "long: CI simulates it as the story moves-of-two"]
 fn either_of_two_nodes_alone_may_move() {
     let mut cluster = Cluster::two_alone();
     cluster.moves(SECONDARY);
@@ -59,6 +61,7 @@ fn either_of_two_nodes_alone_may_move() {
 }
 
 #[test]
+#[ignore = "long: CI simulates it as the story all-move"]
 fn after_a_move_of_all_nodes_one_of_them_is_told_where_the_others_are() {
     let mut cluster = Cluster::deployed(VIP);
     cluster.run(PRIMARY, &["settings", "set", "message-of-the-day", "before the move"]);
@@ -80,6 +83,7 @@ fn after_a_move_of_all_nodes_one_of_them_is_told_where_the_others_are() {
 }
 
 #[test]
+#[ignore = "long: CI simulates it as the story moves-of-two"]
 fn a_stand_alone_server_uses_its_new_address() {
     let mut cluster = Cluster::alone();
     cluster.moves(PRIMARY);

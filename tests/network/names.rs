@@ -21,6 +21,7 @@ fn is_at(status: &Value, public: &str, cluster: &str) -> bool {
 }
 
 #[test]
+#[ignore = "long: CI simulates it as the story all-move-by-name"]
 fn all_nodes_restart_with_new_addresses_and_serve_without_a_command_or_an_alert() {
     let mut cloud = Cloud::deployed(SHIPPED);
     cloud.cluster.licensed_for(&[("BASE", "Base", 10)]);
@@ -42,6 +43,7 @@ fn all_nodes_restart_with_new_addresses_and_serve_without_a_command_or_an_alert(
 }
 
 #[test]
+#[ignore = "long: CI simulates it as the story all-move-by-name"]
 fn a_resolver_that_hangs_prevents_no_switchover_no_forwarded_call_and_no_notice_of_a_crash() {
     let mut cloud = Cloud::deployed(SHIPPED);
     cloud.dns.signal(Signal::STOP);

@@ -61,6 +61,7 @@ fn of_three_nodes_two_may_leave_one_after_the_other() {
 }
 
 #[test]
+#[ignore = "long: CI simulates it as the story removal-without-witness"]
 fn a_standby_is_removed_while_the_witness_is_off() {
     let mut cluster = Cluster::deployed(VIP);
     cluster.licensed();
@@ -94,6 +95,7 @@ fn a_node_that_fails_while_it_joins_blocks_no_planned_work() {
 }
 
 #[test]
+#[ignore = "long: CI simulates it as the story stop-all"]
 fn any_two_nodes_start_a_cluster_that_was_stopped_as_a_whole() {
     let mut cluster = Cluster::deployed(VIP);
     cluster.run(PRIMARY, &["ha", "stop", "--all", "--yes"]);
@@ -112,6 +114,7 @@ fn any_two_nodes_start_a_cluster_that_was_stopped_as_a_whole() {
 }
 
 #[test]
+#[ignore = "long: CI simulates it as the story stops-one-by-one"]
 fn after_stops_one_by_one_the_status_names_the_node_that_ran_last() {
     let cluster = Cluster::deployed(VIP);
     for node in [WITNESS, SECONDARY, PRIMARY] {
@@ -129,6 +132,7 @@ fn after_stops_one_by_one_the_status_names_the_node_that_ran_last() {
 }
 
 #[test]
+#[ignore = "long: CI simulates it as the story drill"]
 fn events_name_who_has_asked_and_a_teardown_leaves_no_old_address() {
     let cluster = Cluster::deployed(VIP);
     for pid in cluster.processes(PRIMARY) {

@@ -77,6 +77,7 @@ fn the_remaining_one_of_two_nodes_continues_and_the_other_one_rejoins() {
 }
 
 #[test]
+#[ignore = "long: CI simulates it as the story promotion-of-three"]
 fn the_remaining_one_of_three_nodes_is_promoted_only_if_the_operator_accepts_data_loss() {
     let mut cluster = Cluster::deployed(VIP);
     cluster.licensed();
@@ -120,6 +121,7 @@ fn the_remaining_one_of_three_nodes_is_promoted_only_if_the_operator_accepts_dat
 }
 
 #[test]
+#[ignore = "long: CI simulates it as the story promotion-with-loss"]
 fn a_node_that_may_lack_changes_is_promoted_only_if_the_operator_accepts_data_loss() {
     let mut cluster = Cluster::two_alone();
     cluster.licensed();
@@ -155,6 +157,7 @@ fn a_node_that_may_lack_changes_is_promoted_only_if_the_operator_accepts_data_lo
 }
 
 #[test]
+#[ignore = "long: CI simulates it as the story two-promotions"]
 fn two_promoted_nodes_keep_all_data_until_the_operator_decides() {
     for keep_the_one_that_yields in [false, true] {
         let mut cluster = Cluster::two_alone();
@@ -226,6 +229,7 @@ fn two_promoted_nodes_keep_all_data_until_the_operator_decides() {
 /// The promoted node is in the minority, so it has probably done less. The others give way to it only
 /// if the operator decides so.
 #[test]
+#[ignore = "long: CI simulates it as the story promoted-minority"]
 fn a_promoted_minority_yields_to_the_majority_that_continued() {
     for keep in [PRIMARY, SECONDARY] {
         let mut cluster = Cluster::deployed(VIP);

@@ -42,6 +42,7 @@ fn dies_behind_the_switch(topology: Topology) {
 }
 
 #[test]
+#[ignore = "long: CI simulates it as the story cut-off"]
 fn the_standby_serves_when_the_public_network_of_the_active_node_dies() {
     dies_behind_the_switch(Topology::WithWitness);
 }
@@ -83,6 +84,7 @@ fn a_standby_behind_a_firewall_is_not_deployed_not_promised_and_does_not_keep_th
 }
 
 #[test]
+#[ignore = "long: CI simulates it as the story closed-port"]
 fn a_port_that_is_closed_between_all_nodes_moves_nothing_and_costs_no_failover() {
     let mut cluster = Cluster::deployed(VIP);
     let before = changes(&cluster);
@@ -105,6 +107,7 @@ fn a_port_that_is_closed_between_all_nodes_moves_nothing_and_costs_no_failover()
 }
 
 #[test]
+#[ignore = "long: CI simulates it as the story switchover-behind-firewall"]
 fn a_switchover_stays_if_only_the_old_active_node_does_not_get_through() {
     let cluster = Cluster::deployed(VIP);
     cluster.host(SECONDARY).block("ip saddr 10.77.0.5 tcp dport 443");
@@ -153,6 +156,7 @@ fn a_node_that_has_lost_its_default_route_hands_over() {
 }
 
 #[test]
+#[ignore = "long: CI simulates it as the story broken-witness-link"]
 fn no_failure_is_tolerated_if_the_standby_does_not_reach_the_witness() {
     let cluster = Cluster::deployed(VIP);
     cluster.host(WITNESS).block("ip saddr 10.78.0.10 tcp dport 7441");

@@ -13,6 +13,7 @@ fn told(cluster: &Cluster, node: &str) {
 }
 
 #[test]
+#[ignore = "long: CI simulates it as the story removed-while-off"]
 fn a_node_that_was_off_when_it_was_removed_learns_this_at_its_next_start() {
     let mut cluster = Cluster::deployed(VIP);
     cluster.licensed();
@@ -34,6 +35,7 @@ fn a_node_that_was_off_when_it_was_removed_learns_this_at_its_next_start() {
 }
 
 #[test]
+#[ignore = "long: CI simulates it as the story teardowns"]
 fn a_witness_leaves_with_its_own_teardown() {
     let cluster = Cluster::deployed(VIP);
     let said = cluster.run_any(WITNESS, &["ha", "teardown", "--yes"]);

@@ -91,6 +91,7 @@ fn end_of_the_cluster(topology: Topology) {
 }
 
 #[test]
+#[ignore = "long: CI simulates it as the story teardowns"]
 fn a_standby_that_is_torn_down_retires_and_the_active_node_continues() {
     for topology in Topology::wanted() {
         end_of_a_standby(*topology);
@@ -121,6 +122,7 @@ fn end_of_a_standby(topology: Topology) {
 }
 
 #[test]
+#[ignore = "long: CI simulates it as the story removed-while-off"]
 fn a_dead_node_is_removed_and_replaced_under_its_name() {
     for topology in Topology::wanted() {
         replacement(*topology);

@@ -34,6 +34,7 @@ fn pause(cluster: &Cluster, replaced: bool) {
 }
 
 #[test]
+#[ignore = "long: CI simulates it as the story slow-timing"]
 fn doctor_suggests_a_slower_timing_which_outlasts_pauses_and_still_fails_over() {
     let mut cluster = Cluster::deployed(VIP);
     let nodes = [PRIMARY, SECONDARY, WITNESS];
@@ -69,6 +70,7 @@ fn doctor_suggests_a_slower_timing_which_outlasts_pauses_and_still_fails_over() 
 }
 
 #[test]
+#[ignore = "long: CI simulates it as the story promotion-with-long-lease"]
 fn a_promotion_waits_for_the_long_lease_of_a_node_that_is_cut_off() {
     let cluster = Cluster::two_alone();
     set(&cluster, &[PRIMARY, SECONDARY], "slow", "6s");

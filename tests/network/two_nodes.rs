@@ -40,6 +40,7 @@ fn a_planned_stop_of_one_node_leaves_the_other_one_serving() {
 }
 
 #[test]
+#[ignore = "long: CI simulates it as the story promotion-of-two"]
 fn after_a_crash_of_one_node_the_other_one_waits_and_says_why() {
     let mut cluster = Cluster::two_alone();
     cluster.licensed();
