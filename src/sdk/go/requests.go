@@ -175,6 +175,9 @@ func (a *Agent) begin(r *request) error {
 	} else if r.Type == "authorize" {
 		a.stopUsing(r.Licenses)
 	}
+	if r.Type == "deregister" || r.Type == "authorize" {
+		a.stopUsingLimited(r.Licenses)
+	}
 	if r.Returns {
 		s.Wanted = s.wish()
 	}
@@ -202,6 +205,15 @@ func (a *Agent) userChanged() bool {
 func (a *Agent) stopUsing(keep map[string]int64) {
 	for i, l := range a.state.Grant.Licenses {
 		if l.LeaseSeconds != 0 || l.BorrowedUntil != 0 {
+			a.state.Grant.Licenses[i].Count = least(l.Count, keep[l.Tag])
+		}
+	}
+}
+
+// stopUsingLimited does the same for licenses with a hard limit.
+func (a *Agent) stopUsingLimited(keep map[string]int64) {
+	for i, l := range a.state.Grant.Licenses {
+		if p, ok := a.state.proofs[l.Tag]; ok && p.Policy.OverUse.limited {
 			a.state.Grant.Licenses[i].Count = least(l.Count, keep[l.Tag])
 		}
 	}

@@ -14,6 +14,7 @@ pub(super) const RULES: &[Rule] = &[
     rule("proofs.optional", optional, "Without require_proof, an answer without a current proof counts."),
     rule("proofs.required", required, "With require_proof it does not. The setting is not stored, and needs root."),
     rule("proofs.file", file, "A proof also comes in a file."),
+    rule("proofs.give-back", give_back, "A license with a hard limit is not used after a request that gives it back."),
 ];
 
 fn valid_until(run: &mut Run) -> Result<()> {
@@ -123,4 +124,18 @@ fn file(run: &mut Run) -> Result<()> {
     run.kill();
     run.shows(1, "In Compliance")?;
     run.says("attribute BASE edition", "basic")
+}
+
+fn give_back(run: &mut Run) -> Result<()> {
+    run.knows_proofs()?;
+    for (command, kind, left) in
+        [("request BASE=2", "authorize", "1"), ("request", "authorize", "0"), ("deregister", "deregister", "0")]
+    {
+        run.settle()?;
+        run.grant_sold(&json!({}), None, &json!({}))?;
+        let sent = run.sends(command, kind)?;
+        run.crash(sent)?;
+        run.says("count BASE", left)?;
+    }
+    Ok(())
 }

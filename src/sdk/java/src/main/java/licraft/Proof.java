@@ -27,7 +27,7 @@ final class Proof {
     final long grace;
     final boolean ends; // whether the use stops after the grace
     final Map<String, String> attributes;
-    private final boolean limited;
+    final boolean limited;
     private final long percent;
     private final Range versions; // null if all may run
     private final String maintenanceUntil; // the same

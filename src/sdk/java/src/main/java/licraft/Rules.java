@@ -65,7 +65,7 @@ record Rules(Settings settings) {
     }
 
     private void ask(State s, List<Json> licenses) {
-        giveBack(s, sameUser(s) ? licenses : List.of());
+        giveBack(s, licenses, sameUser(s));
         begin(s, Json.of("type", "authorize", "licenses", licenses,
                 "user", settings.user(), "label", settings.label()));
     }
@@ -105,7 +105,7 @@ record Rules(Settings settings) {
     }
 
     void deregister(State s) {
-        giveBack(s, List.of());
+        giveBack(s, List.of(), true);
         begin(s, Json.of("type", "deregister"));
     }
 
@@ -158,15 +158,18 @@ record Rules(Settings settings) {
         return counts;
     }
 
-    /** Stops the use of seats and borrowed licenses above these counts. */
-    private static void giveBack(State s, List<Json> keep) {
+    /** Stops the use of seats, borrowed licenses and licenses with a hard limit above these counts. */
+    private static void giveBack(State s, List<Json> keep, boolean sameUser) {
         Map<String, Long> counts = counts(keep);
         var left = new ArrayList<Json>();
         for (Json license : s.licenses()) {
             long count = counts.getOrDefault(license.text("tag"), 0L);
             // After a request to borrow without an answer, any license can be a borrowed one.
             boolean exclusive = license.has("lease_seconds") || license.has("borrowed_until") || s.limit != NEVER;
-            if (!exclusive || count >= license.number("count")) {
+            if (exclusive && !sameUser) count = 0;
+            Proof proof = s.proofs.get(license.text("tag"));
+            boolean limited = proof != null && proof.limited;
+            if (!(exclusive || limited) || count >= license.number("count")) {
                 left.add(license);
             } else {
                 if (count > 0) left.add(license.with("count", count));
