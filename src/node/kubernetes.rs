@@ -20,7 +20,7 @@ const GIVE_UP_CLAIMED: Duration = Duration::from_secs(15);
 /// A dry run may succeed where the update fails. This pause keeps two such nodes from handing over back and forth.
 const QUARANTINE: Duration = Duration::from_secs(30);
 
-/// The start of the failed action, by which `licraft health` knows it.
+/// The start of the failed action, by which the health check knows it.
 pub const POINT_SERVICE: &str = "point the Service";
 
 pub async fn keep_service(member: Arc<LocalMember>) {

@@ -1,6 +1,7 @@
 //! The next steps for an administrator, as data. The step for each member also has its words for `verdict`.
 
 use super::judge::{self, Member};
+use super::peer_errors::Diagnosis;
 use super::status::{Facts, changing};
 use super::verdict::{CHECK_BALANCER, CHECK_LINKS, CHECK_PRIVATE, CHECK_PUBLIC};
 use operations::{Advice, AdvisedStatus, ClusterState, ClusterStatus, Remedy};
@@ -124,7 +125,11 @@ fn promotion(facts: &Facts) -> Option<Advice> {
     let judged = Some(&facts.judged).filter(|_| !facts.absent.values().any(|diagnosis| diagnosis.runs))?;
     let stakes = judged.stakes().ok().filter(|_| judged.better_candidate().is_none())?;
     let command = if stakes.lacks.is_some() { "ha promote --accept-data-loss" } else { "ha promote" };
-    let offline = judged.others().filter(|member| !member.here).map(|member| member.name.clone());
+    // A witness that runs cannot serve without a data node.
+    let is_harmless =
+        |member: &Member| member.witness && facts.absent.get(&member.id).is_some_and(Diagnosis::is_rejection);
+    let offline =
+        judged.others().filter(|member| !member.here && !is_harmless(member)).map(|member| member.name.clone());
     Some(Advice::new(Remedy::Promote, &judged.this()?.name).run(command).if_lost(offline.collect()))
 }
 

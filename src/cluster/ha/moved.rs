@@ -11,7 +11,7 @@ use license::{Command, MAX_MESSAGE, Member, NewEvent, Outcome, Settings, Severit
 use net::{AdminError, Kind};
 use operations::Progress;
 use pki::random;
-use raft::{Failure, Pace, Replica};
+use raft::{Failure, Pace, PeerError, Refusal, Replica};
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 use store::NodeInfo;
@@ -213,6 +213,10 @@ pub async fn set_address(replica: &Replica, name: &str, address: &str, progress:
     let found = async {
         let mut changes = replica.changes(Pace::Normal);
         while let Err(error) = replica.ask(id, &info).await {
+            // It has proved its identity, and the epochs can now meet.
+            if matches!(error, PeerError::Refused(Refusal::Epoch(_))) {
+                break;
+            }
             why = error.to_string();
             changes.next().await;
         }

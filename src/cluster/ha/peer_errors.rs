@@ -30,6 +30,12 @@ pub(super) struct Diagnosis {
     pub runs: bool,
 }
 
+impl Diagnosis {
+    pub fn is_rejection(&self) -> bool {
+        matches!(self.error.cause(), PeerCause::Rejected | PeerCause::KeyRejected)
+    }
+}
+
 /// By node id.
 pub(super) fn of(replica: &Replica, facts: &Facts) -> BTreeMap<u64, Diagnosis> {
     let infos = replica.membership().members();
@@ -58,6 +64,7 @@ fn diagnose(facts: &Facts, this: &str, member: &Member, call: &FailedCall, found
     let observer = facts.others().find(|other| call.settled && other.reaches(member.id));
     let rejects = call.settled && matches!(cause, PeerCause::Rejected | PeerCause::KeyRejected);
     let runs = found_at.is_some() || observer.is_some() || rejects && !member.witness;
+    let is_outdated = call.settled && cause == PeerCause::UnknownKey || rejects && member.witness;
     let on_member = |action| Advice::new(action, name);
     let here = |action| Advice::new(action, this);
     let (advice, instruction) = match (cause, found_at, observer) {
@@ -85,9 +92,13 @@ fn diagnose(facts: &Facts, this: &str, member: &Member, call: &FailedCall, found
                 "The members have changed without {this}. If it does not catch up, provision it again with --replace."
             ),
         ),
-        (PeerCause::UnknownKey, ..) if call.settled && facts.active == Some(facts.me) => (
+        _ if is_outdated && facts.active == Some(facts.me) => (
             here(Remedy::Remove).run(&format!("ha remove {name}")),
             format!("Run `licraft ha remove {name}`, and provision it again with --replace."),
+        ),
+        _ if rejects && member.witness => (
+            on_member(Remedy::Repair),
+            format!("Provision {this} again only if another data node serves: it may have the last copy of the data."),
         ),
         (PeerCause::KeyRejected, ..) if runs && facts.active.is_none() => (
             here(Remedy::Provision),

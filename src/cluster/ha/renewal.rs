@@ -7,7 +7,7 @@ use super::identity::replace_sealing_key;
 use super::member::member_channel;
 use super::moved::{has_moved, record_addresses};
 use super::own_certificate::{OwnCertificate, is_outdated, lacks_key};
-use anyhow::{Result, anyhow};
+use anyhow::{Context, Result, anyhow};
 use operations::on_behalf;
 use pki::seal::Sealer;
 use pki::tls::NodeTls;
@@ -16,6 +16,7 @@ use proto::admin::{CertifyNodeReply, CertifyNodeRequest};
 use raft::{Pace, Replica};
 use std::sync::Arc;
 use std::time::Duration;
+use store::NodeInfo;
 use tonic::Code;
 
 /// How often the end date is checked, and how soon a failed renewal is tried again.
@@ -34,6 +35,34 @@ pub struct Renewal<'a> {
 
 impl Renewal<'_> {
     pub async fn run(self) {
+        tokio::join!(self.keep_certificate(), self.announce_to_other_epochs());
+    }
+
+    /// A node that has moved and was promoted has recorded the move only in its own epoch. The others would never find it,
+    /// and both sides would serve.
+    async fn announce_to_other_epochs(&self) {
+        loop {
+            tokio::time::sleep(ANSWER).await;
+            for (name, _) in self.replica.other_branches() {
+                let announcement = async {
+                    let channel = member_channel(&self.certificate.config, self.replica, self.node_tls, &name)
+                        .context("it has no address")?;
+                    let request = on_behalf(self.request()?, "renewal");
+                    anyhow::Ok(tokio::time::timeout(ANSWER, ClusterClient::new(channel).certify_node(request)).await??)
+                };
+                if let Err(error) = announcement.await {
+                    tracing::debug!(name, %error, "a node of another epoch has not taken this node's addresses");
+                }
+            }
+        }
+    }
+
+    fn request(&self) -> Result<CertifyNodeRequest> {
+        let NodeInfo { public_address, cluster_address, .. } = self.replica.options().info.clone();
+        Ok(CertifyNodeRequest { csr: self.certificate.request()?.into(), public_address, cluster_address })
+    }
+
+    async fn keep_certificate(&self) {
         let Self { certificate: OwnCertificate { identity, .. }, node_tls, replica, health } = self;
         // False until the first report after the start. A copy of this node may have taken its place while it was off.
         let mut told = false;
@@ -97,12 +126,8 @@ impl Renewal<'_> {
     async fn request_from_others(&self) -> Result<()> {
         let Self { certificate: own, node_tls, replica, health } = self;
         let OwnCertificate { config, identity, .. } = own;
-        let info = replica.options().info.clone();
-        let request = CertifyNodeRequest {
-            csr: own.request()?.into(),
-            public_address: info.public_address,
-            cluster_address: info.cluster_address,
-        };
+        let info = &replica.options().info;
+        let request = self.request()?;
         // If this node knows no other node, it has already recorded its own addresses.
         let mut asked = Ok(());
         let mut nodes: Vec<_> = replica.membership().members().into_values().filter(|node| !node.witness).collect();

@@ -5,7 +5,7 @@ use super::judge::{self, Member, Reach};
 use super::peer_errors::Diagnosis;
 use super::status::{Facts, changing};
 use machine::rfc3339;
-use operations::{ClusterState, ClusterStatus, Remedy};
+use operations::{ClusterState, ClusterStatus, RESTORE_CONFLICT, Remedy};
 use proto::admin::NameState;
 use raft::Leaving;
 
@@ -37,8 +37,7 @@ pub(super) fn verdict(facts: &Facts, status: &ClusterStatus) -> String {
     }
     if let Some(twin) = &facts.twin {
         if twin.choices().is_empty() {
-            return "Conflict: another copy of this server has just stopped answering. Check again in ten seconds."
-                .into();
+            return format!("Conflict: {RESTORE_CONFLICT} The other one has stopped answering: check again in 10 s.");
         }
         return format!("Conflict: {} {}", twin.describe(), twin.instruction());
     }

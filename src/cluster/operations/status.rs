@@ -7,6 +7,9 @@ use machine::{Installed, Resources};
 pub use proto::admin::{Daemon, Replication};
 use serde::{Serialize, Serializer};
 
+/// The sentence by which a verdict reports this kind of conflict.
+pub const RESTORE_CONFLICT: &str = "A restored backup and its original run at the same time.";
+
 /// The cluster as this node sees it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct ClusterStatus {

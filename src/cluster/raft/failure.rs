@@ -64,6 +64,10 @@ impl Failure {
         }
     }
 
+    pub(super) const fn is_refusal(&self) -> bool {
+        matches!(self, Self::Rejected(_) | Self::KeyRejected | Self::UnknownKey)
+    }
+
     pub(super) fn of_call(error: &PeerError) -> Self {
         match error {
             PeerError::Refused(refusal) => Self::Rejected(refusal.to_string()),

@@ -155,10 +155,15 @@ impl Peers {
         self.failures.read().get(&node).map(|(failure, since)| (failure.clone(), since.elapsed()))
     }
 
-    fn note_failure(&self, node: u64, error: Option<&PeerError>) {
+    fn note_failure(&self, node: u64, failure: Option<Failure>) {
         let mut failures = self.failures.write();
-        let since = failures.remove(&node).map_or_else(Instant::now, |(_, since)| since);
-        failures.extend(error.map(|error| (node, (Failure::of_call(error), since))));
+        let before = failures.remove(&node);
+        let Some(failure) = failure else { return };
+        // A node that comes back may be refused for a moment, which must not look like an old problem.
+        let since = before
+            .filter(|(old, _)| old.is_refusal() == failure.is_refusal())
+            .map_or_else(Instant::now, |(_, since)| since);
+        failures.insert(node, (failure, since));
     }
 
     pub(super) fn fresh_reports(&self) -> usize {
@@ -233,7 +238,7 @@ impl Peers {
             for (id, info) in named {
                 handles.entry(id).or_insert_with(|| (info.clone(), connect.peer(id, &info, Lane::Main)));
             }
-            let questions = handles.iter().map(|(id, (info, peer))| self.ask_one(*id, info, peer, &clock));
+            let questions = handles.iter().map(|(id, (info, peer))| self.ask_one(*id, info, peer, &clock, &*connect));
             // Each announcement wakes all tasks, so a quick round makes only one.
             let meanwhile = async {
                 loop {
@@ -262,10 +267,11 @@ impl Peers {
         }
     }
 
-    async fn ask_one(&self, id: u64, info: &NodeInfo, peer: &Arc<dyn Peer>, clock: &Clock) {
+    async fn ask_one(&self, id: u64, info: &NodeInfo, peer: &Arc<dyn Peer>, clock: &Clock, connect: &dyn Connect) {
         let asked = Instant::now().into_std();
         let answer = tokio::time::timeout(ASK_EVERY, ask(&**peer, clock)).await.unwrap_or(Err(PeerError::Timeout));
-        self.note_failure(id, answer.as_ref().err());
+        let failure = |error| connect.dial_failure(id).unwrap_or_else(|| Failure::of_call(error));
+        self.note_failure(id, answer.as_ref().err().map(failure));
         let mut views = self.views.write();
         let view = views.entry(id).or_insert_with(|| PeerView {
             info: info.clone(),

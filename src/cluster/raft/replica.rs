@@ -346,8 +346,7 @@ impl Replica {
     /// Why a peer does not answer, and for how long it has not.
     #[must_use]
     pub fn failure(&self, node: u64) -> Option<(Failure, Duration)> {
-        let (of_call, age) = self.peers.failure(node)?;
-        Some((self.connect.dial_failure(node).unwrap_or(of_call), age))
+        self.peers.failure(node)
     }
 
     /// How this replica connects to the others.

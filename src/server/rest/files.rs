@@ -55,6 +55,7 @@ pub fn describe(document: &mut Value) {
         "cluster": "normal", "this_node": "primary-node", "version": env!("CARGO_PKG_VERSION"), "epoch": 1,
         "vip": { "addresses": ["10.0.0.12"], "holder": "primary-node" }, "names": [], "heartbeat": "connected",
         "failure_tolerance": 1, "verdict": "Cluster is normal.", "failed_actions": [], "upgrade": null, "advice": [],
+        "peer_errors": [], "name_checks": [],
         "nodes": [{
             "name": "primary-node", "public_address": "10.0.0.5", "cluster_address": "10.0.0.5:7441",
             "role": "active", "replication": "master", "state": "online", "version": env!("CARGO_PKG_VERSION"),

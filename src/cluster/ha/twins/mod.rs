@@ -13,6 +13,7 @@ pub use discovery::{MAX_MESSAGE, PATH, respond, watch};
 pub use resolution::{DISCARDED, Resolution, discard_members, resolve};
 
 use card::Card;
+use operations::RESTORE_CONFLICT;
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -95,8 +96,7 @@ impl Twin {
         };
         let Card { node, public_address, .. } = &self.card;
         format!(
-            "A restored backup and its original run at the same time. This is the {ours} server; the {theirs} one is \
-             {node} at {public_address}. {serving}."
+            "{RESTORE_CONFLICT} This is the {ours} server; the {theirs} one is {node} at {public_address}. {serving}."
         )
     }
 

@@ -49,11 +49,14 @@ impl Headline {
     /// about an offline data node.
     pub fn of(status: &ClusterStatus) -> Self {
         let (tone, word, sentence) = match status.cluster {
+            _ if status.verdict.contains(calls::RESTORE_CONFLICT) => {
+                (Tone::Bad, "Conflict", calls::RESTORE_CONFLICT.into())
+            }
             _ if !status.conflict.is_empty() => (
                 Tone::Bad,
                 "Conflict",
                 format!(
-                    "{} have served separately. Choose whose data to keep with licraft ha resolve.",
+                    "{} were promoted separately. Choose whose data to keep with licraft ha resolve.",
                     status.conflict.join(" and ")
                 ),
             ),
@@ -81,6 +84,7 @@ impl Headline {
 
     /// What the verdict adds to the headline.
     fn rest_of<'a>(&self, verdict: &'a str) -> &'a str {
+        let verdict = verdict.strip_prefix("Conflict: ").unwrap_or(verdict);
         let said = [self.sentence.as_str(), "Cluster is normal.", "Cluster is degraded.", "Cluster is degraded:"];
         said.iter().find_map(|said| verdict.strip_prefix(said)).unwrap_or(verdict).trim_start()
     }
