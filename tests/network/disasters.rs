@@ -62,18 +62,19 @@ fn a_replacement_renews_the_backup_and_its_restore_meets_the_original() {
     let newest = std::fs::read_dir(&backups).unwrap().map(|entry| path(&entry.unwrap().path())).max().unwrap();
     cluster.run(PRIMARY, &["backup", "restore", &newest, "--passphrase-file", &secret]);
     cluster.request("late", 3);
+    cluster.status(PRIMARY, "a verified name", |s| s["name_checks"][0]["state"] == "verified");
 
     cluster.start(SECONDARY);
     cluster.start(WITNESS);
     for node in [PRIMARY, SECONDARY] {
         cluster.status(node, "the conflict", |s| {
             let verdict = text(s, "verdict");
-            verdict.contains("Only the original server serves")
+            verdict.contains("Only the restored server serves")
                 && verdict.contains("`licraft ha resolve --keep restored`")
         });
         assert_eq!(cluster.ends(node, &["check"]).0, Some(2));
     }
-    assert_eq!([PRIMARY, SECONDARY].map(|node| cluster.ready(&host_name(node))), [Some(503), Some(200)]);
+    assert_eq!([PRIMARY, SECONDARY].map(|node| cluster.ready(&host_name(node))), [Some(200), Some(503)]);
     assert_eq!([PRIMARY, SECONDARY].map(|node| cluster.in_use(node)), [3, 2]);
     assert!(cluster.refused(PRIMARY, &["ha", "resolve", "--keep", "both", "--yes"]).contains("--keep original"));
 

@@ -1,7 +1,7 @@
 //! Episodes with a restore.
 
 use crate::node::Node;
-use crate::world::{FAILOVER_LIMIT, World};
+use crate::world::{FAILOVER_LIMIT, SECOND, World};
 use anyhow::{Result, ensure};
 use proto::admin::{ClusterState, ClusterStatus, PeerCause, Remedy};
 use std::collections::BTreeSet;
@@ -57,8 +57,13 @@ pub async fn restore_beside_original(world: &World) -> Result<()> {
     world.until_status(original, "the other cluster", has_cause).await?;
     if world.nodes.len() > 2 {
         world.until_status(restored, "the conflict", names_the_way_out).await?;
-        ensure!(!world.is_ready(&restored.public_ip()).await, "the restored copy serves beside the original");
-        world.until_served("the original serves").await?;
+        sleep(2 * SECOND).await;
+        let mut serving = 0;
+        for node in world.data_nodes() {
+            serving += u32::from(world.is_ready(&node.public_ip()).await);
+        }
+        ensure!(serving <= 1, "the restored copy serves beside the original");
+        world.until_served("one of the two serves").await?;
         world.until_alert(original, "restored backup", true).await?;
     }
     for (node, status) in world.statuses().await {

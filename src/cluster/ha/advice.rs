@@ -10,7 +10,8 @@ use raft::Leaving;
 /// Adds the advice and its causes to a status.
 #[must_use]
 pub fn complete(facts: &Facts, status: ClusterStatus) -> AdvisedStatus {
-    let advice = advise(facts, status.cluster);
+    let mut advice = advise(facts, status.cluster);
+    advice.dedup();
     let mut advised = AdvisedStatus::new(status, advice);
     advised.peer_errors = facts.absent.values().map(|diagnosis| diagnosis.error.clone()).collect();
     advised.name_checks.clone_from(&facts.name_checks);
@@ -63,7 +64,7 @@ fn resolutions(facts: &Facts, other: &str, yields: bool) -> Vec<Advice> {
     }
     let this = facts.this_node.as_str();
     let candidates = if yields { [other, this] } else { [this, other] };
-    candidates.map(|keep| Advice::new(Remedy::Resolve, this).run(&format!("ha resolve --keep {keep}"))).into()
+    candidates.map(|keep| Advice::new(Remedy::Resolve, keep).run(&format!("ha resolve --keep {keep}"))).into()
 }
 
 fn member_steps(facts: &Facts) -> impl Iterator<Item = Advice> {

@@ -76,6 +76,9 @@ pub(super) enum NameError {
     TimedOut(String),
     #[error("{0} leads to another server")]
     OtherServer(String),
+    /// A load balancer or a standby answers. Unlike silence, this cannot be a firewall between the nodes and the name.
+    #[error("{0}")]
+    NoActiveNode(String),
     #[error("{0}")]
     Other(String),
 }
@@ -99,7 +102,7 @@ async fn serves(connector: Result<TlsConnector, PkiError>, name: &str) -> Result
     }
     match tokio::time::timeout(ANSWER, request_by_name(&connector, name, READY, &[])).await {
         Ok(Ok(response)) if response.is_ok() => Ok(response),
-        Ok(Ok(_)) => Err(NameError::Other(format!("{name} does not lead to the active node"))),
+        Ok(Ok(_)) => Err(NameError::NoActiveNode(format!("{name} does not lead to the active node"))),
         Ok(Err(error)) if has_other_issuer(&error) => Err(NameError::OtherServer(name.to_owned())),
         Ok(Err(error))
             if matches!(
@@ -107,7 +110,7 @@ async fn serves(connector: Result<TlsConnector, PkiError>, name: &str) -> Result
                 ErrorKind::UnexpectedEof | ErrorKind::ConnectionReset | ErrorKind::BrokenPipe
             ) =>
         {
-            Err(NameError::Other(format!("{name} does not answer: the connection was closed")))
+            Err(NameError::NoActiveNode(format!("{name} does not answer: the connection was closed")))
         }
         Ok(Err(error)) => Err(NameError::Other(format!("{name} does not answer: {error}"))),
         Err(_) => Err(NameError::TimedOut(name.to_owned())),

@@ -4,7 +4,8 @@ use super::judge::{Facts, Member};
 use operations::{Advice, Remedy};
 use proto::admin::{PeerCause, PeerError};
 use raft::{Failure, Replica};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
 use std::time::Duration;
 
 /// After this time, all nodes have noticed a crash, and the first connection attempt has ended.
@@ -14,6 +15,8 @@ const SETTLED: Duration = Duration::from_secs(4);
 #[derive(Clone, Debug)]
 pub(super) struct FailedCall {
     pub address: String,
+    /// Empty unless the address is a name.
+    pub resolved: BTreeSet<IpAddr>,
     pub failure: Failure,
     /// Whether the calls have failed for [`SETTLED`].
     pub settled: bool,
@@ -43,7 +46,9 @@ pub(super) fn of(replica: &Replica, facts: &Facts) -> BTreeMap<u64, Diagnosis> {
         let info = infos.get(&member.id)?;
         let address = replica.connect().redirected(member.id, info).unwrap_or_else(|| info.cluster_address.clone());
         let (failure, age) = replica.failure(member.id)?;
-        Some((member.id, FailedCall { address, failure, settled: age >= SETTLED }))
+        let name = config::split_port(&address).filter(|_| !is_numeric(&address));
+        let resolved = name.into_iter().flat_map(|(name, _)| net::last_known(name)).collect();
+        Some((member.id, FailedCall { address, resolved, failure, settled: age >= SETTLED }))
     };
     diagnose_all(facts, &facts.others().filter(|member| !member.here).filter_map(failed_call).collect())
 }
@@ -59,7 +64,10 @@ pub(super) fn diagnose_all(facts: &Facts, calls: &BTreeMap<u64, FailedCall>) -> 
 /// `found_at` is a call to another node that has reached this member instead.
 fn diagnose(facts: &Facts, this: &str, member: &Member, call: &FailedCall, found_at: Option<&FailedCall>) -> Diagnosis {
     let name = &member.name;
-    let (cause, detail) = describe(facts, call);
+    let (cause, mut detail) = describe(facts, call);
+    if cause != PeerCause::NameUnresolved && !call.resolved.is_empty() {
+        detail += &format!(" (DNS gives {})", Vec::from_iter(call.resolved.iter().map(ToString::to_string)).join(", "));
+    }
     let error = PeerError { node: name.clone(), cause: cause.into(), detail };
     let observer = facts.others().find(|other| call.settled && other.reaches(member.id));
     let rejects = call.settled && matches!(cause, PeerCause::Rejected | PeerCause::KeyRejected);

@@ -17,7 +17,7 @@ pub(super) const CHECK_LINKS: &str =
 pub(super) const CHECK_BALANCER: &str =
     "Check that the load balancer lists it and reaches it, and check its `https.proxy_from`.";
 pub(super) const CHECK_NAME: &str = "Check DNS and the load balancer.";
-const NEW_ADDRESS: &str = "If a node has a new address, run `licraft ha set-address NODE ADDRESS`.";
+const NEW_ADDRESS: &str = "If a node has a new address, correct DNS or run `licraft ha set-address NODE ADDRESS`.";
 
 pub(super) fn verdict(facts: &Facts, status: &ClusterStatus) -> String {
     let (judged, this) = (&facts.judged, &facts.this_node);

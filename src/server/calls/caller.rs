@@ -112,8 +112,7 @@ impl Caller {
         let Some(role) = self.rights.lacking(action, place, state) else { return Ok(Permit(())) };
         if [THROUGH_WITNESS, THROUGH_MOVED_NODE].contains(&self.hint) {
             // The node that has forwarded the call is the cause, not the caller's role.
-            return Err(AdminError::new(Kind::Denied, "the active node accepts no changes through this node")
-                .because(self.hint));
+            return Err(AdminError::new(Kind::Denied, self.hint));
         }
         let why = match role.may(action) {
             true => format!("the caller has the role {role} for other accounts only"),

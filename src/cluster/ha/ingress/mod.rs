@@ -38,6 +38,7 @@ struct Evidence {
     health_checks: Option<HealthChecks>,
     unlisted_proxy: Option<(IpAddr, Instant)>,
     service_failure: Option<String>,
+    has_verified_name: bool,
 }
 
 struct NameResult {
@@ -73,6 +74,11 @@ impl Ingress {
     /// Sets why this pod cannot point its Kubernetes Service at itself.
     pub fn set_service_failure(&self, why: Option<String>) {
         self.0.lock().service_failure = why;
+    }
+
+    /// Whether a name has ever led to this cluster.
+    pub(super) fn has_verified_name(&self) -> bool {
+        self.0.lock().has_verified_name
     }
 
     /// The error of this node's last probe of a name.

@@ -56,7 +56,8 @@ impl Series {
         let needed = if matches!(error, NameError::TimedOut(_)) { role } else { Verified::AsStandby };
         let lasts = now - *self.failing_since.get_or_insert(now) >= FAILS_AFTER;
         let outcome = if lasts { Outcome::Fails(error.to_string()) } else { Outcome::Wavers };
-        ((self.verified >= Some(needed)).then_some(outcome), Some(error.to_string()))
+        let counts = self.verified >= Some(needed) || lasts && matches!(error, NameError::NoActiveNode(_));
+        (counts.then_some(outcome), Some(error.to_string()))
     }
 }
 
@@ -70,6 +71,7 @@ pub async fn watch(local: &LocalMember) {
         |(name, role): (&String, &Verified)| (name.clone(), Series { verified: Some(*role), ..Series::default() });
     let mut all: BTreeMap<String, Series> = saved.iter().map(known).collect();
     let mut changes = local.replica.changes(Pace::Slow);
+    local.ingress.0.lock().has_verified_name = !saved.is_empty();
     loop {
         let state = local.state();
         let names = state.settings().names();
@@ -85,6 +87,7 @@ pub async fn watch(local: &LocalMember) {
         let verified = all.iter().filter_map(|(name, series)| Some((name.clone(), series.verified?))).collect();
         if saved != verified {
             saved = verified;
+            local.ingress.0.lock().has_verified_name = !saved.is_empty();
             if let Err(error) = write_in_background(data_dir, VERIFIED, saved.clone()).await {
                 tracing::warn!(%error, "after a restart, the names count as unverified until they answer");
             }
@@ -101,12 +104,24 @@ fn expect_health_checks(local: &LocalMember, expected: bool) {
 async fn round(local: &LocalMember, names: Vec<String>, all: &mut BTreeMap<String, Series>) {
     let role = if local.replica.serves() { Verified::AsActive } else { Verified::AsStandby };
     let results = join_all(names.iter().map(|name| names::verify(local, name))).await;
+    let facts = look(&local.replica);
+    for (index, name) in names.iter().enumerate() {
+        // Reports know a name by its index, so they count only when the list has had time to spread.
+        if let Some(series) =
+            all.get_mut(name).filter(|series| series.failing_since.is_some_and(|since| since.elapsed() > 2 * ROUND))
+            && facts.name_outcome(index) == Some(&Outcome::Answers)
+        {
+            series.verified.get_or_insert(Verified::AsStandby);
+        }
+    }
     let mut evidence = local.ingress.0.lock();
     let proxy_problem = evidence.proxy_problem();
     let note = |(name, result): (String, Result<(), NameError>)| {
         let result = result.map_err(|error| match &proxy_problem {
-            Some(problem) => NameError::Other(format!("{error}; {problem}")),
-            None => error,
+            Some(problem) if matches!(error, NameError::NoActiveNode(_)) => {
+                NameError::NoActiveNode(format!("{error}; {problem}"))
+            }
+            _ => error,
         });
         let (outcome, error) = all.entry(name.clone()).or_default().note(result, role, Instant::now());
         NameResult { name, outcome, error }
@@ -129,12 +144,14 @@ mod tests {
     }
 
     #[test]
-    fn a_name_fails_only_where_it_has_worked() {
+    fn silence_counts_only_where_the_name_has_worked() {
         let silent = |role| (Err(NameError::TimedOut("lm".into())), role);
         let fails = |outcome| matches!(outcome, Some(Outcome::Fails(_)));
         assert_eq!(after(&[silent(AsStandby), silent(AsStandby)]), None);
         assert_eq!(after(&[(Ok(()), AsActive), silent(AsActive)]), Some(Outcome::Wavers));
         assert!(fails(after(&[(Ok(()), AsActive), silent(AsStandby), silent(AsStandby)])));
+        let closed = (Err(NameError::NoActiveNode("closed".into())), AsActive);
+        assert!(fails(after(&[closed.clone(), closed])));
         // No hairpinning.
         assert_eq!(after(&[(Ok(()), AsStandby), silent(AsActive), silent(AsActive)]), None);
         // Two servers behind the name.

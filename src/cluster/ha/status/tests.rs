@@ -260,7 +260,7 @@ fn each_cause_of_an_absence_has_its_own_advice() {
         let mut facts = facts();
         facts.judged.active = None;
         facts.judged.members[1..].iter_mut().for_each(|member| member.here = false);
-        let call = FailedCall { address: "10.0.0.2:7441".into(), failure, settled: true };
+        let call = FailedCall { address: "10.0.0.2:7441".into(), resolved: [].into(), failure, settled: true };
         facts.absent = diagnose_all(&facts.judged, &[(2, call)].into());
         let advised = crate::advice::complete(&facts, derive(&facts));
         let verdict = &advised.status.verdict;

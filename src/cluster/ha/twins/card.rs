@@ -15,7 +15,7 @@ pub(super) struct Card {
     pub active: bool,
     /// The time of `init`, or of the restore.
     pub founded: Millis,
-    /// Whether central has accepted this server since then. A restored one needs the vendor's approval for that.
+    /// Whether it has gone into production: central accepts it, its name has led to it, or it has a virtual IP.
     pub adopted: bool,
     /// The names and addresses of the cluster and its nodes.
     pub hosts: BTreeSet<String>,
@@ -30,15 +30,21 @@ impl Card {
         let settings = state.settings();
         let nodes = state.members().filter(|member| !member.is_retired()).map(|member| member.public_address.clone());
         let hosts = nodes.chain(settings.shared_hosts()).chain([settings.host_common_name.clone()]);
+        let synchronized = state.accounts().any(|account| account.sync.last_success > Some(founded));
+        let mut places = places(&state, local.config.https.product.port());
+        let peers = local.replica.probing_of_data_nodes().into_iter().filter_map(|(_, probing)| probing.product);
+        places.extend(peers.map(|address| address.to_string()).chain(own_places(local)));
+        places.sort();
+        places.dedup();
         Self {
             cluster_id: local.identity.file.cluster_id.clone(),
             node: local.identity.file.name.clone(),
             public_address: local.config.public_address(),
             active: local.replica.serves(),
             founded,
-            adopted: state.accounts().any(|account| account.sync.last_success > Some(founded)),
+            adopted: synchronized || local.ingress.has_verified_name() || !settings.vip.is_empty(),
             hosts: hosts.filter(|host| !host.is_empty()).collect(),
-            places: places(&state, local.config.https.product.port()),
+            places,
         }
     }
 
@@ -52,17 +58,23 @@ impl Card {
     }
 
     /// Whether this server would stop for `other`. Removed nodes and old backups have replaced keys, so such a key can
-    /// stop only a restored server that central has not adopted.
+    /// stop only a restored server that is not adopted.
     pub fn trusts(&self, other: &Self, has_current_key: bool) -> bool {
         has_current_key || self.is_younger_than(other) && !self.adopted
     }
 
-    /// Whether this server stops serving while `other` is active. The original keeps serving until central has adopted the
-    /// restored one, so a trial restore cannot stop production.
+    /// Whether this server stops serving while `other` is active. The original keeps serving until the restored
+    /// one is adopted, so a trial restore cannot stop production.
     pub fn yields_to(&self, other: &Self, trusts: bool, is_trusted: bool) -> bool {
         let is_preferred = if self.is_younger_than(other) { self.adopted } else { !other.adopted };
         trusts && !(is_preferred && is_trusted)
     }
+}
+
+/// After a restore at another site, this node's name may lead to its replacement.
+pub(super) fn own_places(local: &LocalMember) -> [String; 2] {
+    let config = &local.config;
+    [config.public_address(), config.address.to_string()].map(|host| with_port(host, config.https.product.port()))
 }
 
 pub(super) fn founded(state: &State) -> Millis {

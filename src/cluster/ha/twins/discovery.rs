@@ -42,8 +42,8 @@ struct Request {
     nonce: u128,
     cluster_id: String,
     founded: Millis,
-    /// The caller's product port.
-    place: String,
+    /// The caller's product port, by name and by address.
+    places: Vec<String>,
     /// The cluster that an administrator has chosen to discard, and until when this holds.
     discard: Option<(String, Millis)>,
 }
@@ -88,7 +88,7 @@ pub fn respond(local: &LocalMember, request: &[u8]) -> Result<Vec<u8>> {
     let caller = Card { cluster_id: request.cluster_id, founded: request.founded, ..Card::default() };
     let trusts_caller = card.trusts(&caller, has_current_key);
     if caller.cluster_id != card.cluster_id {
-        add_leads(local, [request.place]);
+        add_leads(local, request.places);
         let is_discarded = request.discard.is_some_and(|(id, until)| id == card.cluster_id && (local.clock)() < until);
         if trusts_caller && is_discarded {
             local.twins.kept.send_replace(Some(caller.cluster_id));
@@ -104,7 +104,7 @@ pub(super) async fn ask(local: &LocalMember, place: &str, discard: Option<&str>)
         nonce: pki::random::u128(),
         cluster_id: own.cluster_id.clone(),
         founded: own.founded,
-        place: with_port(&own.public_address, local.config.https.product.port()),
+        places: card::own_places(local).into(),
         discard: discard.map(|id| (id.to_owned(), (local.clock)().plus(Millis::HOUR))),
     };
     let body = seal(local, REQUEST, &request)?;
@@ -121,6 +121,7 @@ pub(super) async fn ask(local: &LocalMember, place: &str, discard: Option<&str>)
         trusts_us: trusts_caller,
         we_yield: own.yields_to(&card, trusts, trusts_caller),
         it_yields: card.yields_to(&own, trusts_caller, trusts),
+        we_have_active_node: true,
         card,
     }))
 }

@@ -61,6 +61,7 @@ pub(super) struct Twin {
     trusts_us: bool,
     we_yield: bool,
     it_yields: bool,
+    we_have_active_node: bool,
 }
 
 impl Twin {
@@ -70,7 +71,7 @@ impl Twin {
 
     /// A cluster without an active node leaves the products to its twin in any case.
     pub fn given(self, has_active_node: bool) -> Self {
-        Self { we_yield: self.we_yield || !has_active_node, ..self }
+        Self { we_yield: self.we_yield || !has_active_node, we_have_active_node: has_active_node, ..self }
     }
 
     const fn sides(&self) -> (&'static str, &'static str) {
@@ -84,7 +85,7 @@ impl Twin {
             return Vec::new();
         }
         let all = if self.we_yield { [theirs, ours] } else { [ours, theirs] };
-        all.into_iter().filter(|side| *side == theirs || self.trusts_us).collect()
+        all.into_iter().filter(|side| *side == theirs || self.trusts_us && self.we_have_active_node).collect()
     }
 
     pub fn describe(&self) -> String {
@@ -102,7 +103,11 @@ impl Twin {
 
     pub fn instruction(&self) -> String {
         let (ours, theirs) = self.sides();
-        let place = if self.trusts_us { String::new() } else { format!(" on {}", self.card.public_address) };
+        let place = match self {
+            Self { we_have_active_node: false, .. } => " after this side has an active node again".to_owned(),
+            Self { trusts_us: false, .. } => format!(" on {}", self.card.public_address),
+            _ => String::new(),
+        };
         format!(
             "Nothing is deleted. Choose whose data to keep: run `licraft ha resolve --keep {theirs}`, or run `licraft ha \
              resolve --keep {ours}`{place}."

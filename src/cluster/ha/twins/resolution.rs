@@ -2,13 +2,14 @@
 
 use super::{Twin, discovery};
 use crate::facts::look;
-use crate::member::LocalMember;
+use crate::member::{LocalMember, admin_channel};
 use futures::future::join_all;
 use net::{AdminError, Kind};
 use operations::{Progress, on_behalf};
 use proto::admin::ResolveRequest;
 use proto::admin::cluster_client::ClusterClient;
 use std::time::{Duration, Instant};
+use tonic::transport::Channel;
 
 /// The reason that `ha set-aside list` shows.
 pub const DISCARDED: &str = "another copy of this server was kept";
@@ -76,6 +77,12 @@ async fn discard_twin(local: &LocalMember, twin: &Twin, progress: &Progress) -> 
             .because(why)
             .hint(format!("run this command on {address}"))
     };
+    if look(&local.replica).active.is_none() {
+        return Err(AdminError::new(Kind::NoQuorum, "this side has no active node, so nothing was changed")
+            .because("without the other server, no licenses would be served")
+            .hint("first start or reconnect its other nodes, or ")
+            .run("ha promote"));
+    }
     if !twin.trusts_us {
         return Err(failed("it has replaced its keys since the backup, and takes no commands from this server".into()));
     }
@@ -97,14 +104,24 @@ async fn discard_twin(local: &LocalMember, twin: &Twin, progress: &Progress) -> 
 /// Makes the other members set their data aside. One that fails to do so finds the kept server by itself.
 pub async fn discard_members(local: &LocalMember, kept_cluster: &str, progress: &Progress) {
     let facts = look(&local.replica);
-    let discard = async |name: &str| {
-        let channel = local.admin_of(name).ok_or_else(|| tonic::Status::not_found("it has no address"))?;
+    let discard = async |channel: Option<Channel>| {
+        let channel = channel.ok_or_else(|| tonic::Status::not_found("it has no address"))?;
         let request = on_behalf(ResolveRequest { keep: format!("{KEPT_CLUSTER}{kept_cluster}") }, "resolve");
         ClusterClient::new(channel).resolve(request).await?.into_inner().message().await
     };
     for member in facts.others().filter(|member| member.here) {
         let name = &member.name;
-        let result = tokio::time::timeout(DISCARD_TIMEOUT, discard(name)).await;
+        // Its name may already lead to a node of the twin.
+        let address =
+            member.probing.as_ref().and_then(|probing| probing.product).map(|product| product.ip().to_string());
+        let by_address = address.and_then(|address| admin_channel(&local.config, &local.node_tls, member.id, &address));
+        let attempts = async {
+            match discard(local.admin_of(name)).await {
+                Err(_) if by_address.is_some() => discard(by_address).await,
+                result => result,
+            }
+        };
+        let result = tokio::time::timeout(DISCARD_TIMEOUT, attempts).await;
         match result.unwrap_or_else(|_| Err(tonic::Status::deadline_exceeded("no answer in time"))) {
             Ok(_) => progress.step(format!("{name} sets its data aside.")),
             Err(status) => {
