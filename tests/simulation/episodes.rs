@@ -99,10 +99,7 @@ pub async fn run(options: &Options) -> Result<()> {
         }
         Operator::new(world).restore_cluster().await?;
     }
-    let since = Instant::now();
-    world
-        .eventually("each product gets its license", 180 * SECOND, async || Ok(products.all_granted_since(since)))
-        .await
+    products.until_all_granted().await
 }
 
 async fn storm(world: &'static World, faults: &[Fault]) -> Result<()> {

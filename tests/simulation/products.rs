@@ -48,8 +48,18 @@ impl Products {
         Ok(products)
     }
 
-    pub fn all_granted_since(&self, since: Instant) -> bool {
-        self.all.iter().all(|product| product.last_granted.get() > Some(since))
+    pub async fn until_all_granted(&self) -> Result<()> {
+        let since = Some(Instant::now());
+        let starving = || self.all.iter().filter(|product| product.last_granted.get() <= since);
+        let result = self
+            .world
+            .eventually("each product gets its license", 180 * SECOND, async || Ok(starving().count() == 0))
+            .await;
+        for product in starving() {
+            note(serde_json::to_string(&product.core.borrow().status(now()))?);
+            note(self.world.need_active().await?.run(&format!("license show {}", product.license.tag)).await?);
+        }
+        result
     }
 
     async fn work(&self, product: &Product) -> Result<()> {

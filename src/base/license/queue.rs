@@ -110,6 +110,14 @@ impl State {
         license.policy.over_use != OverUse::Allow && now < self.meta.seats_forgotten.plus(Seat::patience(lease))
     }
 
+    /// Until when seats are held back for unknown holders. `None` if no data was ever lost.
+    #[must_use]
+    pub fn seat_recovery_end(&self) -> Option<Millis> {
+        let lost = Some(self.meta.seats_forgotten).filter(|at| *at > Millis(0))?;
+        let lease = self.licenses.values().map(|license| license.policy.lease_seconds).max()?;
+        Some(lost.plus(Seat::patience(lease.max(self.meta.forgotten_lease))))
+    }
+
     fn ahead(&self, instance: &Instance, license: LicenseId) -> &[(u64, InstanceId)] {
         self.index.queues.before(instance.va, license, self.waiter(instance.id).map_or(u64::MAX, |own| own.ticket))
     }

@@ -99,11 +99,13 @@ pub(super) struct Stamper {
     watch: Arc<Watch>,
     peers: Arc<Peers>,
     last: Mutex<Millis>,
+    /// A stamp from which the time runs on although the clock is behind, and its instant.
+    running_from: Mutex<Option<(Millis, Instant)>>,
 }
 
 impl Stamper {
     pub fn new(watch: Arc<Watch>, peers: Arc<Peers>) -> Self {
-        Self { watch, peers, last: Mutex::new(Millis(0)) }
+        Self { watch, peers, last: Mutex::new(Millis(0)), running_from: Mutex::default() }
     }
 
     /// The next stamp. It is never earlier than the time of `state` or any earlier stamp. After an unconfirmed jump,
@@ -126,13 +128,29 @@ impl Stamper {
         let time = self.watch.settle(time, clocks.disputed());
         let mut last = self.last.lock();
         *last = (*last).max(state.now()).max(time);
+        if time < *last {
+            *last = self.run_through_recovery(*last, state);
+        }
         Ok(Stamp { at: *last, wall: if doubted { reading.wall } else { *last } })
     }
 
-    /// Whether the next stamp would report a doubt about the clock that differs from the last applied stamp.
+    /// After a clock that was ahead, the time stands still, perhaps for hours. Seats that are held back after a data loss
+    /// must not wait for that, so it follows the monotonic clock until they are free.
+    fn run_through_recovery(&self, last: Millis, state: &State) -> Millis {
+        let Some(end) = state.seat_recovery_end().filter(|end| last < *end) else { return last };
+        let mut from = self.running_from.lock();
+        from.take_if(|(stamp, _)| *stamp < state.meta().seats_forgotten);
+        let (stamp, at) = from.get_or_insert_with(|| (last, Instant::now()));
+        stamp.plus(millis(at.elapsed())).clamp(last, end)
+    }
+
+    /// Whether the next stamp would report a doubt about the clock that differs from the last applied stamp, or ends
+    /// [`Self::run_through_recovery`].
     pub fn news(&self, state: &State) -> bool {
         let doubted = state.meta().clock_ahead > 0;
-        self.stamp(state).is_ok_and(|stamp| (stamp.wall.0 > stamp.at.0.saturating_add(CLOCK_JUMP)) != doubted)
+        let Ok(stamp) = self.stamp(state) else { return false };
+        let has_recovered = state.now() < stamp.at && state.seat_recovery_end() == Some(stamp.at);
+        has_recovered || (stamp.wall.0 > stamp.at.0.saturating_add(CLOCK_JUMP)) != doubted
     }
 }
 
