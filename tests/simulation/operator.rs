@@ -63,9 +63,15 @@ impl<'a> Operator<'a> {
         self.recent_advice.push_front(current.clone());
         self.recent_advice.truncate(CHECKS);
         let is_lost = |name: &String| {
-            let needs_set_up = current.iter().any(|advice| {
-                advice.node == *name && advice.action() == Remedy::Provision && advice.only_if_lost.is_empty()
+            let advises = |action| {
+                current
+                    .iter()
+                    .any(|advice| advice.node == *name && advice.action() == action && advice.only_if_lost.is_empty())
+            };
+            let has_just_joined = statuses.iter().any(|(node, status)| {
+                node.name == name && status.advice.first().is_some_and(|advice| advice.action() == Remedy::Wait)
             });
+            let needs_set_up = advises(Remedy::Provision) && !has_just_joined;
             needs_set_up || self.world.node(name).is_ok_and(Node::is_down)
         };
         let applies = |advice: &&Advice| {

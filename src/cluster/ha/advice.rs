@@ -44,7 +44,9 @@ pub fn advise(facts: &Facts, state: ClusterState) -> Vec<Advice> {
         ClusterState::Stopped | ClusterState::Retired | ClusterState::Uninitialised => {
             vec![on_this_node(Remedy::Provision)]
         }
-        ClusterState::NoQuorum if judged.voters.is_empty() => vec![on_this_node(Remedy::Wait)],
+        ClusterState::NoQuorum if judged.voters.is_empty() => {
+            vec![on_this_node(Remedy::Wait), on_this_node(Remedy::Provision)]
+        }
         ClusterState::NoQuorum => member_steps(facts).chain(promotion(facts)).collect(),
         ClusterState::Degraded if !judged.ran_last().is_empty() => {
             member_steps(facts).chain(promotion(facts)).collect()
@@ -126,9 +128,10 @@ fn promotion(facts: &Facts) -> Option<Advice> {
     let judged = Some(&facts.judged).filter(|_| !facts.absent.values().any(|diagnosis| diagnosis.runs))?;
     let stakes = judged.stakes().ok().filter(|_| judged.better_candidate().is_none())?;
     let command = if stakes.lacks.is_some() { "ha promote --accept-data-loss" } else { "ha promote" };
-    // A witness that runs cannot serve without a data node.
-    let is_harmless =
-        |member: &Member| member.witness && facts.absent.get(&member.id).is_some_and(Diagnosis::is_rejection);
+    // Even if they run, neither a node without data nor a witness can serve without the others.
+    let is_harmless = |member: &Member| {
+        !member.replicates || member.witness && facts.absent.get(&member.id).is_some_and(Diagnosis::is_rejection)
+    };
     let offline =
         judged.others().filter(|member| !member.here && !is_harmless(member)).map(|member| member.name.clone());
     Some(Advice::new(Remedy::Promote, &judged.this()?.name).run(command).if_lost(offline.collect()))

@@ -20,6 +20,8 @@ pub(super) struct FailedCall {
     pub failure: Failure,
     /// Whether the calls have failed for [`SETTLED`].
     pub settled: bool,
+    /// Whether it has joined an earlier epoch and received nothing there. It then knows nobody to follow.
+    pub stranded: bool,
 }
 
 /// The cause of a member's absence, with the next step as data and in words.
@@ -46,9 +48,10 @@ pub(super) fn of(replica: &Replica, facts: &Facts) -> BTreeMap<u64, Diagnosis> {
         let info = infos.get(&member.id)?;
         let address = replica.connect().redirected(member.id, info).unwrap_or_else(|| info.cluster_address.clone());
         let (failure, age) = replica.failure(member.id)?;
+        let stranded = replica.other_branches().iter().any(|(_, branch)| branch.node == member.id && branch.last == 0);
         let name = config::split_port(&address).filter(|_| !is_numeric(&address));
         let resolved = name.into_iter().flat_map(|(name, _)| net::last_known(name)).collect();
-        Some((member.id, FailedCall { address, resolved, failure, settled: age >= SETTLED }))
+        Some((member.id, FailedCall { address, resolved, failure, settled: age >= SETTLED, stranded }))
     };
     diagnose_all(facts, &facts.others().filter(|member| !member.here).filter_map(failed_call).collect())
 }
@@ -72,7 +75,7 @@ fn diagnose(facts: &Facts, this: &str, member: &Member, call: &FailedCall, found
     let observer = facts.others().find(|other| call.settled && other.reaches(member.id));
     let rejects = call.settled && matches!(cause, PeerCause::Rejected | PeerCause::KeyRejected);
     let runs = found_at.is_some() || observer.is_some() || rejects && !member.witness;
-    let is_outdated = call.settled && cause == PeerCause::UnknownKey || rejects && member.witness;
+    let is_outdated = call.settled && cause == PeerCause::UnknownKey || rejects && (member.witness || call.stranded);
     let on_member = |action| Advice::new(action, name);
     let here = |action| Advice::new(action, this);
     let (advice, instruction) = match (cause, found_at, observer) {

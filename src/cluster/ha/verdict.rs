@@ -84,7 +84,8 @@ pub(super) fn verdict(facts: &Facts, status: &ClusterStatus) -> String {
         // The log contains the members, and this node has not received it yet.
         ClusterState::NoQuorum if judged.voters.is_empty() => {
             "This node has joined. It gets its data when you run `licraft ha deploy` on the active node. If you have \
-             done that, check that the nodes can reach each other at their cluster addresses (`raft.listen`)."
+             done that, check that the nodes can reach each other at their cluster addresses (`raft.listen`). If \
+             the active node no longer lists this node, provision it again with --replace."
                 .into()
         }
         ClusterState::NoQuorum => no_quorum(facts),

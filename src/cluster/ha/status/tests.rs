@@ -260,7 +260,13 @@ fn each_cause_of_an_absence_has_its_own_advice() {
         let mut facts = facts();
         facts.judged.active = None;
         facts.judged.members[1..].iter_mut().for_each(|member| member.here = false);
-        let call = FailedCall { address: "10.0.0.2:7441".into(), resolved: [].into(), failure, settled: true };
+        let call = FailedCall {
+            address: "10.0.0.2:7441".into(),
+            resolved: [].into(),
+            failure,
+            settled: true,
+            stranded: false,
+        };
         facts.absent = diagnose_all(&facts.judged, &[(2, call)].into());
         let advised = crate::advice::complete(&facts, derive(&facts));
         let verdict = &advised.status.verdict;
@@ -269,4 +275,15 @@ fn each_cause_of_an_absence_has_its_own_advice() {
         assert!(verdict.contains(words), "{verdict}");
         assert_eq!(verdict.contains("ha promote"), remedy == StartNode, "{verdict}");
     }
+}
+
+#[test]
+fn a_node_without_data_need_not_be_lost_for_a_promotion() {
+    let mut facts = facts();
+    facts.judged.active = None;
+    facts.judged.voters = vec![[1, 2].into()];
+    facts.judged.members[1].here = false;
+    facts.judged.members[2] = Member { id: 3, name: "third-node".into(), ..Member::default() };
+    let advice = crate::advice::advise(&facts, derive(&facts).cluster);
+    assert_eq!(advice.last().unwrap().only_if_lost, ["secondary-node"]);
 }
