@@ -6,6 +6,7 @@ use crate::dns::{self, Resolver};
 use crate::faults::{PARTITION, routes};
 use crate::node::{Node, Outage};
 use crate::operator;
+use crate::setup::DISK_LATENCY;
 use crate::world::{
     CLIENT_HOST, FAILOVER_LIMIT, PRIVATE_NETWORK, PUBLIC_NETWORK, REPORT_LIMIT, World, control, note, output,
 };
@@ -111,6 +112,10 @@ impl<'a> Stage<'a> {
             "moves" => node.move_to(rest.parse()?)?,
             "announces" => node.announce(true)?,
             "resolver" => dns::set_resolver(node, if rest == "down" { Resolver::Down } else { Resolver::Healthy })?,
+            "syncs" => self.begin(
+                Control::DiskLatency(host, Duration::from_millis(rest.parse()?)),
+                Control::DiskLatency(host, DISK_LATENCY),
+            ),
             "freezes" => self.begin(Control::Freeze(host, true), Control::Freeze(host, false)),
             "clock" => self.begin(
                 Control::ClockOffset { host, seconds: rest.parse()? },

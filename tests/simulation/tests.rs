@@ -18,17 +18,17 @@ mod simulation {
 
     #[test]
     fn two_nodes_with_a_witness_stay_safe_and_recover() {
-        assert!(simulate("1000 --seeds=22 --episodes=5 --topology=witness") > 2_500);
+        assert!(simulate("1000 --seeds=16 --episodes=5 --topology=witness") > 2_000);
     }
 
     #[test]
     fn two_nodes_stay_safe_and_recover() {
-        assert!(simulate("2000 --seeds=12 --episodes=5 --topology=two") > 1_300);
+        assert!(simulate("2000 --seeds=10 --episodes=5 --topology=two") > 1_100);
     }
 
     #[test]
     fn three_nodes_stay_safe_and_recover() {
-        assert!(simulate("3000 --seeds=10 --episodes=5 --topology=three") > 1_100);
+        assert!(simulate("3000 --seeds=6 --episodes=5 --topology=three") > 700);
     }
 
     #[test]

@@ -101,6 +101,9 @@ pub(super) fn member_step(facts: &Facts, member: &Member) -> (Advice, Option<Str
             diagnosed.unwrap_or_else(|| (step(Remedy::StartNode), format!("Start {name} again.")))
         }
         Member { trouble: Some(_), .. } | Member { differs: true, .. } => return (step(Remedy::Repair), None),
+        _ if member.slow_disk().is_some() => {
+            (step(Remedy::Repair), format!("Repair the disk of {name}, or choose a slower `failover-timing`."))
+        }
         _ if member.starves() => (step(Remedy::CheckNetwork), CHECK_PRIVATE.into()),
         _ if judged.unreached(member).is_some() => {
             let (action, words) = way_to_products(judged, member, !facts.vip.is_empty());

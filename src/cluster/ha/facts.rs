@@ -71,7 +71,7 @@ fn this(replica: &Replica, status: &ReplicaStatus, state: &State, newest: u64, d
         differs,
         leaving: (options.leaving)(),
         leader: status.role.leader,
-        probing: (options.probing)(),
+        probing: replica.probing(),
         retired: state.member(me).is_some_and(license::Member::is_retired),
     }
 }

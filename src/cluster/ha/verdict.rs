@@ -239,7 +239,7 @@ fn what_is_wrong(judged: &judge::Facts, m: &Member) -> String {
         _ if !m.replicates => "has joined".to_owned(),
         _ if !m.here && m.leaving == Leaving::Stops => "is stopped".to_owned(),
         _ if !m.here => "is offline".to_owned(),
-        _ => match &m.trouble {
+        _ => match m.trouble.as_deref().or(m.slow_disk()) {
             Some(why) => format!("has a problem: {why}"),
             None if m.lags() => m.lag(),
             None if !judged.votes_as_wanted(m.id) => "is catching up".to_owned(),

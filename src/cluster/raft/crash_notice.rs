@@ -121,8 +121,8 @@ impl CrashNotifier {
             let message = Transfer::new(self.notice.vote, self.notice.successor, None);
             let told = async {
                 match peer.transfer(message.clone()).await {
-                    // The other end may have just closed this connection.
-                    Err(PeerError::Broken(_)) => peer.transfer(message).await,
+                    // The other end may have just closed this connection, or a handshake that was left unfinished.
+                    Err(PeerError::Broken(_) | PeerError::Unreachable(_)) => peer.transfer(message).await,
                     told => told,
                 }
             };

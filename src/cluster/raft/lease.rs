@@ -2,6 +2,7 @@
 //! only on the role of leader.
 
 use super::core::MetricsWatch;
+use super::probing::{Outcome, Probe, Probing};
 use super::timing::Timing;
 use openraft::vote::RaftLeaderId as _;
 use std::sync::Arc;
@@ -21,6 +22,11 @@ pub trait StoreCheck: Send + Sync + 'static {
     fn refuses(&self) -> Option<String>;
     /// How long the disk has not completed a sync that was needed.
     fn stalled_for(&self) -> Duration;
+
+    /// How long syncs take at present.
+    fn sync_time(&self) -> Duration {
+        Duration::ZERO
+    }
 }
 
 /// The leadership with which this node serves.
@@ -114,6 +120,19 @@ impl LeaseGuard {
     /// How long the disk has not completed a sync, if this is too long.
     pub(super) fn stalled(&self) -> Option<Duration> {
         Some(self.store.stalled_for()).filter(|waited| *waited >= self.timing.extended(DISK_STALL))
+    }
+
+    /// Adds a probe of this node's own disk, if a vote would time out while it is synced.
+    pub(super) fn with_slow_disk(&self, mut probing: Probing) -> Probing {
+        let vote_timeout = self.timing.lease() / 2;
+        if self.store.sync_time() > vote_timeout {
+            let why = format!(
+                "its disk needs over {} ms for a sync, which is too slow for an election",
+                vote_timeout.as_millis()
+            );
+            probing.probes.push(Probe { node: self.me, target: Probe::OWN_DISK, outcome: Outcome::Fails(why) });
+        }
+        probing
     }
 
     /// Stops or resumes serving, without a change of the leadership.

@@ -63,6 +63,10 @@ impl StoreCheck for StoreHandle {
     fn stalled_for(&self) -> Duration {
         self.metrics().stalled_for()
     }
+
+    fn sync_time(&self) -> Duration {
+        self.metrics().recent_sync_time()
+    }
 }
 
 impl StateSource for StoreHandle {

@@ -29,6 +29,14 @@ pub struct Probe {
     pub outcome: Outcome,
 }
 
+/// The meaning of a target in a node's probe of itself. Older versions ignore such probes.
+impl Probe {
+    /// Whether the health checks of a load balancer arrive.
+    pub const OWN_HEALTH_CHECKS: Target = Target::Product;
+    /// Only a disk that is too slow is reported.
+    pub const OWN_DISK: Target = Target::Admin;
+}
+
 /// What is probed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Target {

@@ -343,6 +343,12 @@ impl Replica {
         Ok((answer.report, answer.clock_offset_ms))
     }
 
+    /// The probes of this node.
+    #[must_use]
+    pub fn probing(&self) -> Option<Probing> {
+        (self.options.probing)().map(|probing| self.guard.with_slow_disk(probing))
+    }
+
     /// Why a peer does not answer, and for how long it has not.
     #[must_use]
     pub fn failure(&self, node: u64) -> Option<(Failure, Duration)> {

@@ -1,5 +1,6 @@
 //! The counters of the store, for the metrics and to detect a disk that hangs.
 
+use parking_lot::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::{Duration, Instant};
 use telemetry::Histogram;
@@ -10,6 +11,9 @@ pub const BARRIER_BUCKETS_US: [u64; 12] =
 
 /// The upper bounds of the buckets for entries per sync. There is one more bucket for higher numbers.
 pub const GROUP_BUCKETS: [u64; 10] = [1, 2, 4, 8, 16, 32, 64, 128, 256, 1_024];
+
+/// An older sync says nothing about the disk.
+const SYNCS_COUNT: Duration = Duration::from_secs(10);
 
 /// The counters of the store. They never decrease, except the gauges.
 #[derive(Debug)]
@@ -37,6 +41,8 @@ pub struct StoreMetrics {
     done: AtomicU64,
     /// When work was queued on an idle log, or when the last sync ended, in microseconds after `started`.
     progress_us: AtomicU64,
+    /// The durations of the last syncs, newest first.
+    last_syncs: Mutex<[Duration; 3]>,
 }
 
 impl Default for StoreMetrics {
@@ -56,6 +62,7 @@ impl Default for StoreMetrics {
             queued: AtomicU64::new(0),
             done: AtomicU64::new(0),
             progress_us: AtomicU64::new(0),
+            last_syncs: Mutex::default(),
         }
     }
 }
@@ -69,6 +76,22 @@ impl StoreMetrics {
             return Duration::ZERO;
         }
         Duration::from_micros(self.now_us().saturating_sub(self.progress_us.load(Relaxed)))
+    }
+
+    /// The second longest of the last syncs and the current one, so that a single pause does not count. Zero if the log
+    /// has been idle for a while.
+    #[must_use]
+    pub fn recent_sync_time(&self) -> Duration {
+        let idle = Duration::from_micros(self.now_us().saturating_sub(self.progress_us.load(Relaxed)));
+        let [first, second, third] = if idle < SYNCS_COUNT { *self.last_syncs.lock() } else { Default::default() };
+        let mut all = [self.stalled_for(), first, second, third];
+        all.sort();
+        all[2]
+    }
+
+    pub(super) fn synced(&self, took: Duration) {
+        let mut last = self.last_syncs.lock();
+        *last = [took, last[0], last[1]];
     }
 
     /// How long the current image write has taken. Zero if there is none.

@@ -96,7 +96,7 @@ impl Ingress {
         }
         if let Some(checks) = &evidence.health_checks {
             let outcome = checks.outcome(Instant::now(), evidence.proxy_problem());
-            probing.probes.push(Probe { node: me, target: Target::Product, outcome });
+            probing.probes.push(Probe { node: me, target: Probe::OWN_HEALTH_CHECKS, outcome });
         }
         probing
     }

@@ -1,7 +1,7 @@
 //! Decides whether the cluster's names work, and whether the load balancer can use a node.
 
 use super::facts::{Facts, Member};
-use raft::{Outcome, Target};
+use raft::{Outcome, Probe, Target};
 
 /// Stands for a name of the cluster where a probe has a node id. Older versions ignore such probes.
 pub fn name_subject(index: usize) -> u64 {
@@ -33,9 +33,9 @@ impl Facts {
     /// node that gets them. Anyone can send such checks, so they cost the active node its role only if a name fails too.
     #[must_use]
     pub fn unbalanced(&self, member: &Member) -> Option<String> {
-        let why = member.failure(member.id, Target::Product)?;
+        let why = member.failure(member.id, Probe::OWN_HEALTH_CHECKS)?;
         let is_checked =
-            |m: &&Member| m.here && !m.witness && m.probe(m.id, Target::Product) == Some(&Outcome::Answers);
+            |m: &&Member| m.here && !m.witness && m.probe(m.id, Probe::OWN_HEALTH_CHECKS) == Some(&Outcome::Answers);
         let checked = self.members.iter().find(is_checked)?;
         let counts = self.active != Some(member.id) || self.failing_names().next().is_some();
         counts.then(|| format!("{why}, while health checks reach {}", checked.name))

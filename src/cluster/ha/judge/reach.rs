@@ -4,7 +4,7 @@
 //! products through. So it counts only beside a probe that works.
 
 use super::facts::{Facts, Member};
-use raft::{Outcome, Target};
+use raft::{Outcome, Probe, Target};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Reach {
@@ -22,6 +22,12 @@ impl Member {
     pub(super) fn probe(&self, node: u64, target: Target) -> Option<&Outcome> {
         let mut probes = self.probing.as_ref()?.probes.iter();
         probes.find(|probe| probe.node == node && probe.target == target).map(|probe| &probe.outcome)
+    }
+
+    /// Why its vote would come too late, although it acknowledges entries.
+    #[must_use]
+    pub fn slow_disk(&self) -> Option<&str> {
+        self.failure(self.id, Probe::OWN_DISK)
     }
 
     /// Whether this member reports that it can call `node`.

@@ -43,7 +43,11 @@ impl Facts {
     /// Whether a member needs no action: it answers, has the log, and has the right vote.
     #[must_use]
     pub fn is_well(&self, member: &Member) -> bool {
-        let sound = member.here && member.replicates && member.trouble.is_none() && !member.lags();
+        let sound = member.here
+            && member.replicates
+            && member.trouble.is_none()
+            && member.slow_disk().is_none()
+            && !member.lags();
         sound && !member.leaves() && self.doubt(member).is_none() && self.votes_as_wanted(member.id)
     }
 
@@ -56,7 +60,8 @@ impl Facts {
     /// How many of the running nodes may fail, in any combination, while licenses are still served.
     #[must_use]
     pub fn tolerated(&self) -> u32 {
-        let here: Vec<u64> = self.able().into_iter().collect();
+        let can_vote = self.members.iter().filter(|m| m.is_able() && m.slow_disk().is_none());
+        let here: Vec<u64> = can_vote.map(|m| m.id).collect();
         // There are only a few members, so check every combination of failures.
         let sets = 0..1_u32 << here.len().min(16);
         let rest = |failed: u32| here.iter().enumerate().filter(move |(n, _)| failed >> n.min(&31) & 1 == 0);
@@ -68,7 +73,7 @@ impl Facts {
 
     /// Whether a member could serve, and nothing says that products would not reach it.
     fn is_sure(&self, member: &Member) -> bool {
-        self.unfit(member).is_none() && self.doubt(member).is_none()
+        self.unfit(member).is_none() && self.doubt(member).is_none() && member.slow_disk().is_none()
     }
 
     /// The data nodes that can become active: they are in sync, have no problem, and have a vote. The

@@ -306,7 +306,9 @@ impl Writer {
     /// its blocks were durable before its first use.
     fn barrier(&mut self) -> io::Result<()> {
         if self.synced < self.end {
+            let started = Instant::now();
             self.active.file.sync_data()?;
+            self.shared.metrics.synced(started.elapsed());
             self.synced = self.end;
             self.marked = false;
         }
