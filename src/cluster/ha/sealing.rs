@@ -66,7 +66,7 @@ pub async fn keep(own: &OwnCertificate, node_tls: &NodeTls, replica: &Replica, s
     let mut settled = None;
     let mut changes = replica.changes(Pace::Normal);
     loop {
-        let Err(error) = keeper.follow(&mut settled, replica.serves()).await else {
+        let Err(error) = keeper.follow(&mut settled, replica.serves() && !removed_node_votes(replica)).await else {
             changes.next().await;
             continue;
         };
@@ -77,6 +77,13 @@ pub async fn keep(own: &OwnCertificate, node_tls: &NodeTls, replica: &Replica, s
         }
         tokio::time::sleep(AGAIN).await;
     }
+}
+
+/// The keys wait for its vote to end. Without the new key, it could win an election, and then neither serve nor hand over.
+fn removed_node_votes(replica: &Replica) -> bool {
+    let state = replica.ledger().state();
+    let is_removed = |id: &u64| state.member(*id).is_some_and(Member::is_retired);
+    state.meta().new_keys && replica.membership().voter_sets().iter().flatten().any(is_removed)
 }
 
 struct Keeper<'a> {
