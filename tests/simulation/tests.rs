@@ -61,12 +61,15 @@ mod simulation {
         simulate("1 --seeds=2 --episodes=1 --episode=storm --twice");
     }
 
-    /// Each of these has found a bug, which also has a direct test: the run of a seed changes with the code.
+    /// Each of these has found a bug. Most also have a direct test, because the run of a seed changes with the code.
     #[test]
     #[ignore = "long: more seeds"]
     fn seeds_that_have_failed() {
         for seed in ["3", "13", "110 --episode=storm", "130", "200 --episode=storm"] {
             simulate(seed);
+        }
+        for seed in [10008, 10118, 10131, 10176, 10213, 10218, 10274, 10331, 10368, 10466, 10525, 10613] {
+            simulate(&seed.to_string());
         }
     }
 }
