@@ -114,7 +114,8 @@ fn diagnose(facts: &Facts, this: &str, member: &Member, call: &FailedCall, found
         (PeerCause::KeyRejected, ..) if runs && facts.active.is_none() => (
             here(Remedy::Provision),
             format!(
-                "If the other nodes serve, run `licraft ha remove {this}` there, and provision {this} again with --replace."
+                "If the other nodes serve, run `licraft ha remove {this}` there, and provision {this} again with \
+                 --replace."
             ),
         ),
         (PeerCause::Rejected | PeerCause::KeyRejected | PeerCause::UnknownKey | PeerCause::ConnectionBroken, ..)

@@ -216,7 +216,8 @@ async fn exchange(
 ) -> std::io::Result<Response> {
     const END_OF_HEAD: &[u8] = b"\r\n\r\n";
     let head = format!(
-        "{method_and_path} HTTP/1.1\r\nHost: {host}\r\nUser-Agent: {PROBE_AGENT}\r\nContent-Length: {}\r\nConnection: close",
+        "{method_and_path} HTTP/1.1\r\nHost: {host}\r\nUser-Agent: {PROBE_AGENT}\r\nContent-Length: {}\r\n\
+         Connection: close",
         body.len()
     );
     stream.write_all(&[head.as_bytes(), END_OF_HEAD, body].concat()).await?;

@@ -38,8 +38,8 @@ impl Renewal<'_> {
         tokio::join!(self.keep_certificate(), self.announce_to_other_epochs());
     }
 
-    /// A node that has moved and was promoted has recorded the move only in its own epoch. The others would never find it,
-    /// and both sides would serve.
+    /// A node that has moved and was promoted has recorded the move only in its own epoch. The others would never
+    /// find it, and both sides would serve.
     async fn announce_to_other_epochs(&self) {
         loop {
             tokio::time::sleep(ANSWER).await;

@@ -79,7 +79,8 @@ pub async fn keep(own: &OwnCertificate, node_tls: &NodeTls, replica: &Replica, s
     }
 }
 
-/// The keys wait for its vote to end. Without the new key, it could win an election, and then neither serve nor hand over.
+/// The keys wait for its vote to end. Without the new key, it could win an election, and then neither serve nor
+/// hand over.
 fn removed_node_votes(replica: &Replica) -> bool {
     let state = replica.ledger().state();
     let is_removed = |id: &u64| state.member(*id).is_some_and(Member::is_retired);

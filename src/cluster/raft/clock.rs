@@ -134,8 +134,8 @@ impl Stamper {
         Ok(Stamp { at: *last, wall: if doubted { reading.wall } else { *last } })
     }
 
-    /// After a clock that was ahead, the time stands still, perhaps for hours. Seats that are held back after a data loss
-    /// must not wait for that, so it follows the monotonic clock until they are free.
+    /// After a clock that was ahead, the time stands still, perhaps for hours. Seats that are held back after a
+    /// data loss must not wait for that, so it follows the monotonic clock until they are free.
     fn run_through_recovery(&self, last: Millis, state: &State) -> Millis {
         let Some(end) = state.seat_recovery_end().filter(|end| last < *end) else { return last };
         let mut from = self.running_from.lock();

@@ -30,7 +30,10 @@ pub enum Failure {
 
 /// A verified member that is not the one which was called.
 #[derive(Debug, thiserror::Error)]
-#[error("{place} is node {} of cluster {}, not node {} of cluster {}; check the cluster addresses", found.node, found.cluster, expected.node, expected.cluster)]
+#[error(
+    "{place} is node {} of cluster {}, not node {} of cluster {}; check the cluster addresses",
+    found.node, found.cluster, expected.node, expected.cluster
+)]
 pub(super) struct WrongNode {
     pub place: String,
     pub found: Certified,

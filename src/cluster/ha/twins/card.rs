@@ -2,7 +2,7 @@
 
 use crate::member::LocalMember;
 use config::with_port;
-use license::{Millis, State};
+use license::{Millis, RESTORE_MARK_SHIFT, State};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
@@ -15,7 +15,7 @@ pub(super) struct Card {
     pub active: bool,
     /// The time of `init`, or of the restore.
     pub founded: Millis,
-    /// Whether it has gone into production: central accepts it, its name has led to it, or it has a virtual IP.
+    /// False for a restored server, until central accepts it, its name has led to it, or it has a virtual IP.
     pub adopted: bool,
     /// The names and addresses of the cluster and its nodes.
     pub hosts: BTreeSet<String>,
@@ -30,6 +30,7 @@ impl Card {
         let settings = state.settings();
         let nodes = state.members().filter(|member| !member.is_retired()).map(|member| member.public_address.clone());
         let hosts = nodes.chain(settings.shared_hosts()).chain([settings.host_common_name.clone()]);
+        let is_restored = state.meta().incarnation >> RESTORE_MARK_SHIFT != 0;
         let synchronized = state.accounts().any(|account| account.sync.last_success > Some(founded));
         let mut places = places(&state, local.config.https.product.port());
         let peers = local.replica.probing_of_data_nodes().into_iter().filter_map(|(_, probing)| probing.product);
@@ -42,7 +43,7 @@ impl Card {
             public_address: local.config.public_address(),
             active: local.replica.serves(),
             founded,
-            adopted: synchronized || local.ingress.has_verified_name() || !settings.vip.is_empty(),
+            adopted: !is_restored || synchronized || local.ingress.has_verified_name() || !settings.vip.is_empty(),
             hosts: hosts.filter(|host| !host.is_empty()).collect(),
             places,
         }

@@ -109,8 +109,8 @@ impl Twin {
             _ => String::new(),
         };
         format!(
-            "Nothing is deleted. Choose whose data to keep: run `licraft ha resolve --keep {theirs}`, or run `licraft ha \
-             resolve --keep {ours}`{place}."
+            "Nothing is deleted. Choose whose data to keep: run `licraft ha resolve --keep {theirs}`, or run \
+             `licraft ha resolve --keep {ours}`{place}."
         )
     }
 }

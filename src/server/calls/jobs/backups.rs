@@ -50,8 +50,8 @@ impl Service {
     }
 
     fn outdated_alert(&self) -> Alert {
-        let message = "The server keys have changed since the last backup. After a restore of that backup, products that \
-                       register from now on would need new tokens.";
+        let message = "The server keys have changed since the last backup. After a restore of that backup, \
+                       products that register from now on would need new tokens.";
         let action = "Run `licraft backup save FILE` on the active node, or turn on daily backups.";
         self.backup_alert("server keys", Severity::Minor, message.to_owned(), action)
     }
