@@ -13,7 +13,7 @@ use ha::identity::NodeIdentity;
 use pki::tls::NodeTls;
 use raft::{CrashNotice, CrashNotifier, Pace, Replica};
 use rustix::io::Errno;
-use rustix::process::{Pid, Signal, getppid, kill_process, set_parent_process_death_signal};
+use rustix::process::{Signal, getppid, set_parent_process_death_signal};
 use serde::{Deserialize, Serialize};
 use std::net::IpAddr;
 use std::os::fd::{AsFd, OwnedFd};
@@ -181,9 +181,12 @@ fn prepare(config: &Config, notice: CrashNotice) -> Option<Arc<CrashNotifier>> {
     Some(notifier)
 }
 
+#[allow(unsafe_code, reason = "rustix bypasses libc, and with it the simulator")]
 fn terminate_child(child: &Child) {
-    let pid = child.id().and_then(|id| i32::try_from(id).ok()).and_then(Pid::from_raw);
-    if let Some(Err(error)) = pid.map(|pid| kill_process(pid, Signal::TERM)) {
+    let Some(pid) = child.id() else { return };
+    // SAFETY: the call takes no pointer.
+    if unsafe { libc::kill(pid.cast_signed(), libc::SIGTERM) } != 0 {
+        let error = std::io::Error::last_os_error();
         tracing::error!(%error, "the node's process did not get the signal");
     }
 }
