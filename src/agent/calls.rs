@@ -1,5 +1,6 @@
 //! The start of each call: what it changes in the record, and which request it needs.
 
+use crate::Claim;
 use crate::exchange::{Job, Round};
 use crate::files::Written;
 use crate::message::{LicenseAnswer, LicenseCount};
@@ -21,8 +22,10 @@ impl Core {
             Some((job, _)) => {
                 // If the round fails, a later one still asks for them.
                 if let Call::Request(licenses) = &call {
-                    self.record.keep_only(licenses);
-                    (self.record.wanted, self.record.in_doubt, self.unsaved) = (Some(licenses.clone()), true, true);
+                    let total = self.record.claim(licenses.clone(), self.now);
+                    self.record.claims.own.waits_until = wait_ms.map(|limit| self.now.uptime.saturating_add(limit));
+                    self.record.keep_only(&total);
+                    (self.record.wanted, self.record.in_doubt, self.unsaved) = (Some(total), true, true);
                 }
                 Ok(Next::Attempt(Round::new(self, job).then(call, wait_ms)))
             }
@@ -52,18 +55,14 @@ impl Core {
             }
             Call::Measure { tag, amount, seconds } => return self.measure(tag, amount, seconds),
             Call::Import(file) => return self.import(&file),
-            Call::Register { token, new_key } => self.register(&input::typed::token(&token), new_key)?,
+            Call::Register { token, new_key } => self.register(&self.token_or_default(&token), new_key)?,
             Call::Request(licenses) => self.authorize(licenses, None)?,
             Call::Borrow { licenses, days } => self.authorize(licenses, Some(days))?,
-            Call::Release(tags) => self.authorize(self.without(&tags)?, None)?,
-            Call::ReturnSeats if self.record.pace().is_none() && self.record.pending.is_none() => {
-                return Ok(Next::OK);
+            Call::Release(tags) => {
+                let kept = self.without(&tags)?;
+                self.authorize(kept, None)?
             }
-            Call::ReturnSeats => {
-                (self.record.wanted, self.record.queue) = (Some(self.record.wanted()), None);
-                let others = self.record.licenses().iter().filter(|license| license.lease_seconds.is_none());
-                self.numbered(Wanted::authorize(others.map(LicenseAnswer::counted).collect()))?
-            }
+            Call::ReturnSeats => return self.return_seats(),
             Call::RenewSeats if self.renewals.is_some() => Job::RenewSeats,
             Call::Renew | Call::RenewSeats => self.renew()?,
             Call::RenewId { new_key } => self.numbered(Wanted::RenewId { new_key })?,
@@ -76,6 +75,36 @@ impl Core {
             }
         };
         Ok(Next::Attempt(Round::new(self, job)))
+    }
+
+    fn return_seats(&mut self) -> Result<Next, AgentError> {
+        let (claim, total) = self.record.without_own_seats(self.now);
+        self.record.claims.own = claim;
+        if self.record.pace().is_none() && self.record.pending.is_none() {
+            return Ok(Next::OK);
+        }
+        let job = match total {
+            Some(total) => self.request_total(total, None)?,
+            None => {
+                (self.record.wanted, self.record.queue) = (Some(self.record.wanted()), None);
+                let others = self.record.licenses().iter().filter(|license| license.lease_seconds.is_none());
+                self.numbered(Wanted::authorize(others.map(LicenseAnswer::counted).collect()))?
+            }
+        };
+        Ok(Next::Attempt(Round::new(self, job)))
+    }
+
+    fn token_or_default(&self, token: &str) -> String {
+        let token = input::typed::token(token);
+        self.default_token.clone().filter(|_| token.is_empty()).unwrap_or(token)
+    }
+
+    /// Whether a registration with `token` is complete, and the server has not refused the product since.
+    pub(super) fn is_registered_with(&self, token: &str) -> bool {
+        let record = &self.record;
+        let is_complete = record.registration.is_some() && record.registering.is_none();
+        let was_refused = record.last_failure.is_some() && record.silent_since.is_none();
+        is_complete && !was_refused && record.token_hash == Some(token_hash(&self.token_or_default(token)))
     }
 
     fn register(&mut self, token: &str, new_key: bool) -> Result<Job, AgentError> {
@@ -117,16 +146,30 @@ impl Core {
             // The server may free them on this date, even if its answer gets lost.
             held.limit = Some(time.saturating_add(days.saturating_mul(DAY)).min(held.limit.unwrap_or(held.expires)));
         }
-        (self.record.wanted, self.record.queue) = (Some(licenses.clone()), None);
+        let total = self.record.claim(licenses, self.now);
+        self.request_total(total, borrow_days)
+    }
+
+    /// Requests what all processes need together, and waits if one of them does.
+    pub(super) fn request_total(
+        &mut self,
+        licenses: Vec<LicenseCount>,
+        borrow_days: Option<u64>,
+    ) -> Result<Job, AgentError> {
+        self.record.wanted = Some(licenses.clone());
+        let until = self.record.waits_until(self.now).filter(|_| borrow_days.is_none());
+        self.record.set_queue(until, self.now);
         self.numbered(Wanted::Authorize { licenses, borrow_days })
     }
 
-    /// What the product wants after it has released `tags`.
-    pub(super) fn without(&self, tags: &[String]) -> Result<Vec<LicenseCount>, AgentError> {
-        let mut wanted = self.record.wanted();
+    /// What this process wants after it has released `tags`.
+    pub(super) fn without(&mut self, tags: &[String]) -> Result<Vec<LicenseCount>, AgentError> {
+        let mut wanted = self.record.claimed();
         if let Some(unknown) = tags.iter().find(|tag| !wanted.iter().any(|l| l.tag == **tag)) {
             return Err(AgentError::NotHeld { tag: unknown.clone() });
         }
+        // Only what a process has claimed is its to release.
+        self.record.claims.own = Claim::requested(&wanted);
         wanted.retain(|l| !tags.is_empty() && !tags.contains(&l.tag));
         Ok(wanted)
     }
@@ -160,4 +203,8 @@ impl Core {
         (self.renewals, self.unsaved) = (None, true);
         Ok(Job::Numbered)
     }
+}
+
+pub(super) fn token_hash(token: &str) -> String {
+    hex::encode(crypto::sha256(token.as_bytes()))
 }

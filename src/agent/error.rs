@@ -25,8 +25,8 @@ pub enum AgentError {
     /// The state cannot be read or written.
     #[error("the licensing state: {0}")]
     State(String),
-    /// Another process has the state folder, so this one only reads it.
-    #[error("another agent is using {}, so this one only reads; make the change there, or stop it first", path.display())]
+    /// Another process has the state directory and cannot share it, so this one only reads it.
+    #[error("another agent is using {}, so this one only reads: the other has an older SDK, or another user, label, product, version or vendor root; make the change there, or stop it first", path.display())]
     Locked { path: PathBuf },
     #[error("this product is not registered; register it with a token first")]
     NotRegistered,
@@ -64,6 +64,12 @@ impl AgentError {
     #[must_use]
     pub const fn is_refusal(&self) -> bool {
         matches!(self, Self::Refused { .. })
+    }
+
+    /// Whether the same call can succeed later, without a change by anybody.
+    #[must_use]
+    pub fn is_temporary(&self) -> bool {
+        matches!(self, Self::Unreachable { .. })
     }
 
     /// Whether the server refused with this code.

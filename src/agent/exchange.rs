@@ -7,6 +7,8 @@ use crate::{AgentError, Call, Core, Failure, Next, Now, Request, Retry};
 /// The pause between attempts doubles from the first value to the last.
 const FIRST_PAUSE: u64 = 100;
 const LAST_PAUSE: u64 = 10_000;
+/// A round ends with the limit of a wait, but it outlasts a failover.
+const SHORTEST_WAIT: u64 = 5_000;
 /// The timeout of one attempt.
 const ATTEMPT: u64 = 10_000;
 
@@ -198,13 +200,19 @@ impl Core {
         (round.attempts, round.corrected, round.mismatches) = (round.attempts + 1, false, 0);
         let every = self.record.pace().unwrap_or(u64::MAX);
         let pause = round.retry.next(at_least).min(every / if round.job == Job::RenewSeats { 4 } else { 2 });
-        let timeout = self.timeout_ms.min(round.latest.saturating_sub(round.started));
+        let wait = self.record.claims.own.waits_until.map_or(u64::MAX, |until| until.saturating_sub(round.started));
+        let timeout = self.timeout_ms.min(round.latest.saturating_sub(round.started)).min(wait.max(SHORTEST_WAIT));
         if self.now.uptime.saturating_sub(round.started).saturating_add(pause) < timeout {
             return Ok(Next::Pause(round, pause));
         }
         self.record.silent_since = self.record.silent_since.or(Some(self.time()));
-        let error =
-            self.give_up(AgentError::Unreachable { seconds: timeout.div_ceil(1_000), attempts: round.attempts, last });
+        let unreachable = || AgentError::Unreachable {
+            seconds: timeout.div_ceil(1_000),
+            attempts: round.attempts,
+            last: last.clone(),
+        };
+        self.schedule.outage = Some(unreachable());
+        let error = self.give_up(unreachable());
         self.wait_at_least(at_least);
         Err(error)
     }

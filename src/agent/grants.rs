@@ -63,9 +63,11 @@ impl Record {
     }
 
     fn cut<'a>(&self, grant: &mut Grant<'a>, proof: &'a Proof, time: u64) {
-        let version = self.product.as_ref().map_or("", |product| &product.software_version);
+        let (version, release_date) = &self.own_release;
         grant.count = match proof.most(time) {
-            _ if !proof.policy.allows(version, self.release_date.as_deref()) => Err("Version Not Allowed"),
+            _ if !proof.policy.allows(version.as_deref().unwrap_or_default(), release_date.as_deref()) => {
+                Err("Version Not Allowed")
+            }
             0 => Err("Expired"),
             most => grant.count.map(|count| count.min(most)),
         };

@@ -8,11 +8,14 @@
 //! `storage.rs` says what goes on when saving fails.
 
 mod calls;
+mod claims;
+mod connection;
 mod error;
 mod events;
 mod exchange;
 mod files;
 mod grants;
+mod inheritance;
 pub mod message;
 mod outcomes;
 mod proof;
@@ -24,6 +27,7 @@ mod requests;
 mod schedule;
 mod seats;
 mod settings;
+mod sharing;
 mod signed;
 #[cfg(feature = "simulation")]
 mod simulation;
@@ -32,14 +36,17 @@ mod storage;
 mod time;
 mod trust;
 
+#[doc(hidden)]
+pub use claims::Claim;
+pub use connection::ConnectionString;
 pub use error::AgentError;
 pub use events::{Action, Call, Event, Failure, Request};
 pub use message::{DeviceMember, LicenseCount, SHA256};
 pub use schedule::Retry;
 pub use settings::{Product, Settings, Setup};
-pub use status::{LicenseLine, Status};
 #[doc(hidden)]
-pub use storage::Leases;
+pub use sharing::Leases;
+pub use status::{LicenseLine, Status};
 pub use time::Now;
 pub use trust::RootPin;
 
@@ -64,6 +71,10 @@ pub struct Core {
     schedule: schedule::Schedule,
     /// For the load generator: it does not ask for the time, and neither checks nor keeps proofs.
     simulated: bool,
+    /// The token of the connection string.
+    default_token: Option<String>,
+    /// The seats of the job in which the product runs, by the instance that holds them.
+    inherited: std::collections::BTreeMap<String, Record>,
 }
 
 /// The event that the core waits for.
@@ -114,14 +125,10 @@ impl Core {
 
     fn with(mut record: Record, setup: Setup, now: Now) -> Result<Self, AgentError> {
         setup.check()?;
-        record.lease_start.take_if(|_| !setup.settings.keeps_seats);
         let timeout_ms = setup.settings.timeout_ms.unwrap_or(30_000);
-        record.set_up(setup)?;
-        if now.boot == 0 {
-            (record.lease_start, record.time.ticked) = (None, None);
-        }
-        record.time.tick(now);
-        record.check_authorization(now);
+        let default_token = setup.connection.as_ref().map(|connection| connection.token.clone());
+        record.start(setup, now)?;
+        record.claims.own = Claim::implicit(&record.wanted());
         let schedule = schedule::Schedule::new();
         Ok(Self {
             record,
@@ -134,6 +141,8 @@ impl Core {
             renewals: None,
             schedule,
             simulated: false,
+            default_token,
+            inherited: std::collections::BTreeMap::new(),
         })
     }
 
@@ -146,7 +155,11 @@ impl Core {
     /// once with a [`Status::place`], and [`Call::Maintain`] takes the seats. Other events ignore `wait_ms`.
     pub fn step_waiting(&mut self, event: Event, wait_ms: Option<u64>, now: Now) -> Action {
         self.now = now;
+        let was_attempt = matches!(&self.waits, Waits::Answer(round) if !matches!(round.job, exchange::Job::Report(_)));
         let next = match (event, std::mem::replace(&mut self.waits, Waits::Call)) {
+            (Event::Call(Call::Request(licenses)), _) => {
+                self.start(Call::Request(self.not_inherited(&licenses, now)), wait_ms)
+            }
             (Event::Call(call), _) => self.start(call, wait_ms),
             (Event::Export(call), _) => self.export(call),
             (Event::Saved, Waits::Saved(next)) => {
@@ -163,6 +176,10 @@ impl Core {
             (Event::Waited, Waits::Pause(round)) => Ok(Next::Attempt(round)),
             _ => Err(AgentError::invalid("the event", "it is not a result of the last action")),
         };
+        if was_attempt && next.as_ref().is_err_and(|error| !error.is_temporary()) {
+            self.record.stop_waiting();
+        }
+        self.record.settle_wait(now);
         self.act(next.unwrap_or_else(|error| Next::Done(Err(error))))
     }
 
@@ -208,7 +225,9 @@ impl Core {
     /// What the product may use now, and what it can show to its user.
     #[must_use]
     pub fn status(&self, now: Now) -> Status {
-        Status { storage_failure: self.storage.failure.clone(), ..Status::of(&self.record, now) }
+        let mut status = Status { storage_failure: self.storage.failure.clone(), ..Status::of(&self.record, now) };
+        self.add_inherited(&mut status, now);
+        status
     }
 
     /// The stored settings for the transport: the URLs, the TLS authorities, and the proxy.

@@ -110,6 +110,7 @@ impl Core {
                 // Counts that can never be granted would spoil all renewals.
                 if matches!(status, 400 | 422) || code == "export-controlled" {
                     record.wanted = None;
+                    record.reduce_claim();
                 }
                 (record.in_doubt, record.queue) = (true, None);
             }
@@ -154,7 +155,10 @@ impl Core {
             certificate,
         });
         match (job, open) {
-            (Job::Register, _) => (record.registering, self.schedule.unasked) = (None, true),
+            (Job::Register, _) => {
+                record.token_hash = record.registering.take().map(|(token, _)| crate::calls::token_hash(&token));
+                self.schedule.unasked = true;
+            }
             (_, Some(open @ Wanted::Authorize { .. })) => record.open(open),
             _ => record.open(Wanted::authorize(record.wanted())),
         }

@@ -199,6 +199,14 @@ pub(super) struct Record {
     /// For a job: its token, with which it comes back if the server has forgotten it. Empty before it registers.
     #[serde(skip)]
     pub job: Option<String>,
+    /// The SHA-256 of the token of the registration.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub token_hash: Option<String>,
+    #[serde(skip)]
+    pub claims: crate::claims::Claims,
+    /// The version and release date of this process. The server knows those of the process that has started first.
+    #[serde(skip)]
+    pub own_release: (Option<String>, Option<String>),
 }
 
 impl Record {
@@ -252,7 +260,25 @@ impl Record {
         (self.product.as_ref().map(|product| product.software_version.clone()), self.release_date.clone())
     }
 
-    pub(super) fn set_up(&mut self, setup: Setup) -> Result<(), AgentError> {
+    /// Prepares a record that was just read for this process.
+    pub(super) fn start(&mut self, setup: Setup, now: Now) -> Result<(), AgentError> {
+        self.lease_start.take_if(|_| !setup.settings.keeps_seats);
+        self.set_up(setup)?;
+        if now.boot == 0 {
+            (self.lease_start, self.time.ticked) = (None, None);
+        }
+        self.time.tick(now);
+        self.check_authorization(now);
+        Ok(())
+    }
+
+    pub(super) fn set_up(&mut self, mut setup: Setup) -> Result<(), AgentError> {
+        if let Some(connection) = setup.connection {
+            if setup.settings.urls.is_empty() {
+                setup.settings.urls = connection.urls;
+            }
+            setup.settings.tls_ca_pem.get_or_insert(connection.ca);
+        }
         let before = self.release();
         let kept_date = self.release_date.take().filter(|_| setup.product.is_none());
         self.merge(setup.settings, setup.product)?;
@@ -261,6 +287,13 @@ impl Record {
         self.release_date = setup.release_date.or(kept_date).filter(|date| !date.is_empty());
         if let (Some(product), Some(version)) = (&mut self.product, setup.software_version) {
             product.software_version = version;
+        }
+        self.own_release = self.release();
+        if let (Some(product), (Some(version), date)) = (&mut self.product, &before)
+            && !self.claims.others.is_empty()
+        {
+            product.software_version.clone_from(version);
+            self.release_date.clone_from(date);
         }
         if self.release() != before && self.registration.is_some() {
             self.in_doubt = true;
@@ -273,7 +306,7 @@ impl Record {
         Ok(())
     }
 
-    fn merge(&mut self, settings: Settings, product: Option<Product>) -> Result<(), AgentError> {
+    fn merge(&mut self, settings: Settings, mut product: Option<Product>) -> Result<(), AgentError> {
         if let Some(url) = settings.urls.iter().find(|url| !url.starts_with("https://")) {
             return Err(AgentError::invalid(format!("the URL {url}"), "expected https://HOST:PORT/SmartTransport"));
         }
@@ -304,6 +337,10 @@ impl Record {
         (self.user, self.label) = (user, label);
         self.device = settings.device.or(self.device.take());
         self.private = settings.private.unwrap_or(self.private);
+        if let Some(new) = product.as_mut().filter(|new| new.sn.is_empty()) {
+            let stored = self.product.as_ref().map(|old| old.sn.clone()).filter(|sn| !sn.is_empty());
+            new.sn = stored.unwrap_or_else(|| hex::encode(crypto::random::bytes::<8>()));
+        }
         if let (Some(old), Some(new)) = (&self.product, &product)
             && (&old.pid, &old.sn) != (&new.pid, &new.sn)
             && !self.usage.records.is_empty()
@@ -352,6 +389,7 @@ impl Record {
     pub(super) fn deregistered(&mut self) {
         self.forget_registration();
         self.wanted = None;
+        self.claims.own = crate::Claim::default();
     }
 
     /// After the next registration, the product asks again for what it wants.

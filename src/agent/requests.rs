@@ -12,6 +12,15 @@ use crypto::certificate::csr;
 use crypto::jws::{Header, Jws};
 use crypto::{random, sha256};
 
+/// A payload with the members that [`RequestPayload`] cannot get, because callers build it.
+#[derive(serde::Serialize)]
+struct Extended {
+    #[serde(flatten)]
+    payload: RequestPayload,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    separately: bool,
+}
+
 impl Core {
     pub(super) fn token<'a>(&'a self, job: &'a Job) -> Option<&'a String> {
         match job {
@@ -122,7 +131,9 @@ impl Core {
         if *job == Job::Numbered {
             header = header.with_kid(&self.record.registration()?.instance);
         }
-        let bytes = serde_json::to_vec(&payload).expect("a struct of strings and numbers always serialises");
+        let separately = payload.wait.is_some() && self.record.waits_separately(self.now);
+        let bytes = serde_json::to_vec(&Extended { payload, separately })
+            .expect("a struct of strings and numbers always serialises");
         let body = serde_json::to_vec(&Jws::sign(key, header, &bytes)?).expect("a struct of strings always serialises");
         Ok((body, sha256(&bytes)))
     }

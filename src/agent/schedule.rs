@@ -50,6 +50,8 @@ pub(super) struct Schedule {
     pub id_renewed: u64,
     /// Random, so that not all products connect at once.
     spread: u64,
+    /// The error of the last round, if no server has answered it.
+    pub outage: Option<AgentError>,
 }
 
 impl Schedule {
@@ -59,6 +61,7 @@ impl Schedule {
             paused_until: 0,
             unasked: true,
             id_renewed: 0,
+            outage: None,
             spread: u64::from_le_bytes(random::bytes()),
         }
     }
@@ -69,6 +72,7 @@ enum Duty {
     Repeat,
     SaveTime,
     StopWaiting,
+    Correct(Vec<crate::LicenseCount>),
 }
 
 impl Core {
@@ -81,6 +85,7 @@ impl Core {
     /// As after a start: ends the pause after a failure, and asks for what the product lacks.
     pub fn resume(&mut self) {
         self.schedule = Schedule::new();
+        self.record.resume_claim();
     }
 
     /// When to renew the authorization.
@@ -108,6 +113,7 @@ impl Core {
         let call = |wait: Option<u64>, call| wait.map(|wait| (wait, Duty::Call(call)));
         let requests = [
             record.registering.clone().map(|(token, new_key)| (0, Duty::Call(Call::Register { token, new_key }))),
+            record.correction().map(|total| (0, Duty::Correct(total))),
             record.pending.as_ref().map(|pending| match &pending.wanted {
                 // An open request that gave seats back is replaced by one that takes them again.
                 Wanted::Authorize { licenses, .. } if asks && *licenses != record.wanted() => {
@@ -151,8 +157,14 @@ impl Core {
         let mut next = match self.duty(self.now) {
             Some((0, Duty::Call(call))) => self.prepare(call).map_err(|error| self.give_up(error))?,
             Some((0, Duty::StopWaiting)) => {
+                let outage = self.schedule.outage.take().filter(|_| self.is_waiting());
                 self.record.stop_waiting();
-                return self.maintain();
+                self.unsaved = true;
+                return outage.map_or_else(|| self.maintain(), Err);
+            }
+            Some((0, Duty::Correct(total))) => {
+                let job = self.request_total(total, None)?;
+                Next::Attempt(Round::new(self, job))
             }
             Some((0, Duty::Repeat)) => Next::Attempt(Round::new(self, Job::Numbered)),
             Some((0, Duty::SaveTime)) => {
@@ -173,6 +185,7 @@ impl Core {
     }
 
     pub(super) fn succeeded(&mut self) {
+        self.schedule.outage = None;
         (self.schedule.retry, self.schedule.paused_until) = (Retry::new(FIRST_PAUSE, LAST_PAUSE), 0);
         (self.record.silent_since, self.record.last_failure) = (None, None);
     }

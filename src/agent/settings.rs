@@ -32,7 +32,7 @@ pub struct Settings {
 /// The identity of the product.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Product {
-    /// Unique device identity: product id and serial number.
+    /// Unique device identity: product id and serial number. Without a serial number, the agent stores a random one.
     pub pid: String,
     pub sn: String,
     pub product_type: String,
@@ -41,6 +41,14 @@ pub struct Product {
     /// For a product that is a cluster and registers once for all its devices: the other devices.
     #[serde(default)]
     pub devices: Vec<DeviceMember>,
+}
+
+impl Product {
+    /// A product whose type is its id, with the default serial number.
+    #[must_use]
+    pub fn new(pid: &str, software_version: &str) -> Self {
+        Self { pid: pid.into(), product_type: pid.into(), software_version: software_version.into(), ..Self::default() }
+    }
 }
 
 /// All that an agent is opened with.
@@ -58,6 +66,8 @@ pub struct Setup {
     pub software_version: Option<String>,
     /// The product is a job: it needs a token for jobs, and has no serial number and no stored state.
     pub ephemeral: bool,
+    /// Gives the URLs and the CA unless `settings` has them, and the token for a registration with an empty one.
+    pub connection: Option<crate::ConnectionString>,
 }
 
 impl Setup {
@@ -66,13 +76,14 @@ impl Setup {
         Self { settings, product, ..Self::default() }
     }
 
-    /// As [`Settings::parse`], and also reads `require_proof`, `release_date` and `ephemeral`.
+    /// As [`Settings::parse`], and also reads `require_proof`, `release_date`, `ephemeral` and `connection`.
     ///
     /// # Errors
     /// When a name is unknown, or a value is malformed.
     pub fn parse<'a>(pairs: impl IntoIterator<Item = &'a str>) -> Result<Self, AgentError> {
         let (mut require_proof, mut release_date, mut others) = (false, "", Vec::new());
         let mut ephemeral = false;
+        let mut connection = None;
         for pair in pairs {
             match pair.split_once('=') {
                 Some((name @ ("require_proof" | "ephemeral"), value)) => {
@@ -81,12 +92,19 @@ impl Setup {
                     *flag = value.parse().map_err(wrong)?;
                 }
                 Some(("release_date", value)) => release_date = value,
+                Some(("connection", value)) => connection = Some(value.parse()?),
                 _ => others.push(pair),
             }
         }
         others.extend(ephemeral.then_some("sn=job"));
         let (settings, product) = Settings::parse(others)?;
-        Ok(Self { require_proof, ephemeral, release_date: Some(release_date.into()), ..Self::new(settings, product) })
+        Ok(Self {
+            require_proof,
+            connection,
+            ephemeral,
+            release_date: Some(release_date.into()),
+            ..Self::new(settings, product)
+        })
     }
 
     pub(super) fn check(&self) -> Result<(), AgentError> {
@@ -150,11 +168,11 @@ impl Settings {
             }
         }
 
-        if [&product.pid, &product.sn, &product.product_type, &product.software_version]
-            .iter()
-            .any(|text| text.is_empty())
-        {
-            return Err(AgentError::invalid("the product", "it needs pid, sn, product_type and software_version"));
+        if product.pid.is_empty() || product.software_version.is_empty() {
+            return Err(AgentError::invalid("the product", "it needs pid and software_version"));
+        }
+        if product.product_type.is_empty() {
+            product.product_type.clone_from(&product.pid);
         }
         Ok((settings, Some(product)))
     }

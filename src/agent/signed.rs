@@ -10,9 +10,9 @@ use std::sync::Arc;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Signed {
-    answer: SignedAnswer,
+    pub answer: SignedAnswer,
     /// The chain of its signer. Later answers can have another one.
-    chain: Arc<[String]>,
+    pub chain: Arc<[String]>,
     /// The instance that the product has become since, at a restored server.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub came_back_as: Option<String>,

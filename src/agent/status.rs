@@ -56,7 +56,7 @@ pub struct Status {
     pub without_meter: BTreeSet<String>,
     /// Why the state cannot be read or written. The licenses stay.
     pub storage_failure: Option<String>,
-    /// This process does not renew: another one has the folder, or the folder is read-only.
+    /// This process does not renew: the directory is read-only, or another process cannot share it.
     pub reads_only: bool,
     /// While the product waits for seats: its place in the queue, from 1.
     pub place: Option<u64>,
@@ -82,7 +82,7 @@ pub struct LicenseLine {
 }
 
 impl LicenseLine {
-    fn of(grant: &Grant<'_>, lease_left: Option<u64>, limit: Option<u64>, now: u64) -> Self {
+    pub(super) fn of(grant: &Grant<'_>, lease_left: Option<u64>, limit: Option<u64>, now: u64) -> Self {
         let license = grant.license;
         let until = license.borrowed_until.or(limit.filter(|_| lease_left.is_none()));
         let (count, status) = match grant.count {
@@ -177,7 +177,7 @@ impl Status {
             root_fingerprint: record.trust.root_fingerprint(),
             storage_failure: None,
             reads_only: false,
-            place: record.queue.and_then(|queue| queue.place),
+            place: record.claims.own.waits_until.and(record.queue).and_then(|queue| queue.place),
             usage_records: record.usage.records.len(),
             next_report: reported.map(|answer| date(answer.next_report)),
             without_meter: record

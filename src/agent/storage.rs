@@ -1,13 +1,12 @@
-//! What the core does when its state cannot be saved, or when another process saves it.
+//! What the core does when its state cannot be saved.
 //!
 //! A change that the product asks for is saved first, or taken back. All else goes on from memory: to the server, a
 //! product that starts again without those changes looks like a restored backup.
 
-use crate::message::{LicenseAnswer, LicenseCount};
+use crate::message::LicenseCount;
 use crate::record::Record;
 use crate::renewal::SeatKey;
-use crate::{AgentError, Call, Core, Next, Now, Setup, Waits};
-use serde::{Deserialize, Serialize};
+use crate::{AgentError, Call, Core, Next, Now, Waits};
 
 #[derive(Default)]
 pub(super) struct Storage {
@@ -25,14 +24,6 @@ pub(super) struct Undo {
     record: Record,
     renewals: Option<(SeatKey, u64)>,
     unasked: bool,
-}
-
-/// The seats of the process that renews, for those that only read.
-#[doc(hidden)]
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Leases {
-    start: Option<Now>,
-    seats: Vec<LicenseCount>,
 }
 
 impl Record {
@@ -91,30 +82,5 @@ impl Core {
         let within = |some: &[LicenseCount], all: &[LicenseCount]| some.iter().all(|l| l.count == 0 || all.contains(l));
         let wanted = self.record.wanted();
         self.record.registration.is_some() && !self.record.renamed && within(asked, &wanted) && within(&wanted, asked)
-    }
-
-    /// `None` while it has seats without a lease, as after a start. Readers keep those of the last process then.
-    #[must_use]
-    pub fn leases(&self) -> Option<Leases> {
-        let leased = self.record.licenses().iter().filter(|license| license.lease_seconds.is_some());
-        let seats: Vec<_> = leased.map(LicenseAnswer::counted).collect();
-        let start = if seats.is_empty() { None } else { Some(self.record.lease_start?) };
-        Some(Leases { start, seats })
-    }
-
-    /// Continues from what another process has written. After an error, nothing has changed.
-    pub fn follow(&mut self, state: &[u8], leases: &Leases, setup: Setup, now: Now) -> Result<(), AgentError> {
-        let mut record = Self::open_with(Some(state), setup, now)?.record;
-        // Only a new answer sets the time back.
-        if record.time.newest == self.record.time.newest && record.time.at(now) < self.record.time.at(now) {
-            record.time = self.record.time.clone();
-        }
-        let age = |start| now.since(start).unwrap_or(u64::MAX);
-        if now.boot != 0 && !record.renamed && age(leases.start) < age(record.lease_start) {
-            (record.wanted, record.lease_start) = (Some(record.wanted()), leases.start);
-            record.keep_seats(&[record.borrowed(), leases.seats.clone()].concat());
-        }
-        self.record = record;
-        Ok(())
     }
 }

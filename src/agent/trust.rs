@@ -92,6 +92,11 @@ impl Trust {
         Ok(())
     }
 
+    /// The same root, without the account of this product.
+    pub(super) fn for_any_account(&self) -> Self {
+        Self { account: None, ..self.clone() }
+    }
+
     /// The fingerprint of the root in use.
     pub(super) fn root_fingerprint(&self) -> Option<String> {
         Some(fingerprint(&decode(self.root.as_deref()?).ok()?))

@@ -1,8 +1,8 @@
 //! The client for programs with tokio.
 
+use crate::call::RunningCall;
 use crate::folder::write_new;
-use crate::sharing::LOOK_FOR_SEATS;
-use crate::{Client, Clock, LONGEST_SLEEP};
+use crate::{Client, Clock, LONGEST_SLEEP, LOOK_FOR_SEATS};
 use agent::{Action, AgentError, Call, Event, Failure, LicenseCount, Product, Settings, Setup, Status};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -29,7 +29,7 @@ struct Waiting {
 impl Drop for Waiting {
     fn drop(&mut self) {
         if let Some(kept) = self.kept.take() {
-            self.client.core.lock().cancel_wait(kept);
+            self.client.with_core(|core| core.cancel_wait(kept));
         }
     }
 }
@@ -56,13 +56,13 @@ impl Agent {
     /// Sets how long one call keeps trying. The default is 30 s.
     #[must_use]
     pub fn with_patience(self, patience: Duration) -> Self {
-        self.client.core.lock().timeout_ms = patience.as_millis().try_into().unwrap_or(u64::MAX);
+        self.client.inner.lock().core.timeout_ms = patience.as_millis().try_into().unwrap_or(u64::MAX);
         self
     }
 
     #[must_use]
     pub fn with_clock(self, clock: Clock) -> Self {
-        *self.client.clock.lock() = clock;
+        self.client.inner.lock().clock = clock;
         self
     }
 
@@ -77,6 +77,12 @@ impl Agent {
             .map_err(|error| AgentError::invalid(path.display(), error))?;
         self.file = Some(path);
         Ok(self)
+    }
+
+    #[doc(hidden)]
+    #[must_use]
+    pub fn client(&self) -> &Client {
+        &self.client
     }
 
     #[must_use]
@@ -103,17 +109,16 @@ impl Agent {
 
     async fn drive(&mut self, call: Call, wait: Option<Duration>) -> Result<(), AgentError> {
         let _turn = self.turn.lock().await;
-        let mut event = if self.file.is_some() { Event::Export(call) } else { Event::Call(call) };
+        let first = if self.file.is_some() { Event::Export(call) } else { Event::Call(call) };
         let path = self.file.take().unwrap_or_default();
-        if let Some(result) = self.client.as_reader(&event, wait.is_some()) {
-            return result;
-        }
+        let mut call = RunningCall::new(&self.client, first, wait);
+        let mut event = Event::Waited;
         loop {
-            event = match self.client.step(event, wait) {
-                Action::Save => self.client.save()?,
+            event = match call.step(event) {
+                Action::Save => call.save()?,
                 Action::Send(request) => {
-                    let transport = self.client.transport.clone();
-                    let sent = tokio::task::spawn_blocking(move || transport.lock().send(&request)).await;
+                    let client = self.client.clone();
+                    let sent = tokio::task::spawn_blocking(move || client.send(&request)).await;
                     sent.unwrap_or_else(|error| Event::Failed(Failure::Network, error.to_string()))
                 }
                 Action::Wait(ms) => {
@@ -150,7 +155,7 @@ impl Agent {
             tokio::time::sleep(LOOK_FOR_SEATS.min(left())).await;
         }
         let mut last = self.queue(licenses, left()).await;
-        while self.status().place.is_some() {
+        while self.client.is_waiting() {
             tokio::time::sleep(self.client.due_in().min(LONGEST_SLEEP)).await;
             last = self.call(Call::Maintain).await;
         }
@@ -161,7 +166,7 @@ impl Agent {
     /// after [`agent::LicenseLine::lease_seconds_left`].
     /// After an error, it tries again later.
     pub async fn run(&mut self, shutdown: &CancellationToken, mut report: impl FnMut(&Status, Option<&AgentError>)) {
-        self.client.core.lock().resume();
+        self.client.with_core(agent::Core::resume);
         while !shutdown.is_cancelled() {
             let wait = self.client.due_in();
             if !wait.is_zero() {

@@ -1,28 +1,33 @@
 //! The folder with the state of an agent. Its errors are texts for people.
 //!
-//! The lock has a file of its own that nobody reads or replaces, and readers keep no file open: not all systems allow more.
+//! Each lock has a file of its own that nobody reads or replaces, and readers keep no file open: not all systems allow more.
 
 use crate::system::{self, Existing, open_private};
-use agent::Leases;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use serde::{Serialize, de::DeserializeOwned};
 use serde_json::Value;
 use std::fs::{self, File, TryLockError};
 use std::io::{self, ErrorKind, Write};
 use std::path::{Path, PathBuf};
 
 pub(super) const STATE: &str = "agent.json";
-const LEASES: &str = "leases";
+pub(super) const LEASES: &str = "leases";
 /// Format 1 had these members in files of their own.
 const OLD_KEYS: [(&str, &str); 2] = [("key", "key.pk8"), ("next_key", "key-next.pk8")];
 
-/// The default is that of a job: it has no path, and stores nothing.
-#[derive(Default)]
+#[derive(Clone)]
 pub(super) struct Folder {
     pub path: PathBuf,
 }
 
-/// The right to write the folder and to send requests. It ends with the process.
+#[derive(Clone, Copy)]
+pub(super) enum LockMode {
+    Shared,
+    Exclusive,
+}
+
+/// A lock on a file. It ends with the process.
 pub(super) struct Lock {
     file: File,
     process: u32,
@@ -32,7 +37,7 @@ fn failed(doing: &str, path: &Path, error: &io::Error) -> String {
     format!("{doing} {}: {error}; check the permissions and the free space", path.display())
 }
 
-fn optional<T>(result: io::Result<T>) -> io::Result<Option<T>> {
+pub(super) fn optional<T>(result: io::Result<T>) -> io::Result<Option<T>> {
     match result {
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
         other => other.map(Some),
@@ -54,18 +59,18 @@ impl Folder {
     }
 
     /// `None`: another agent has it. A process that cannot write gets an error, so it never keeps out one that can.
-    pub(super) fn try_lock(&self) -> Result<Option<Lock>, String> {
-        let path = self.path.join("lock");
+    pub(super) fn try_lock(&self, name: &str, mode: LockMode) -> Result<Option<Lock>, String> {
+        let path = self.path.join(name);
         let file = open_private(&path, Existing::Keep).map_err(|error| failed("writing", &path, &error))?;
-        match file.try_lock() {
+        let locked = match mode {
+            LockMode::Shared => file.try_lock_shared(),
+            LockMode::Exclusive => file.try_lock(),
+        };
+        match locked {
             Ok(()) => Ok(Some(Lock { file, process: std::process::id() })),
             Err(TryLockError::WouldBlock) => Ok(None),
             Err(TryLockError::Error(error)) => Err(failed("locking", &path, &error)),
         }
-    }
-
-    fn is_none(&self) -> bool {
-        self.path.as_os_str().is_empty()
     }
 
     fn read(&self, name: &str) -> Result<Option<Vec<u8>>, String> {
@@ -76,6 +81,13 @@ impl Folder {
     /// The state, in today's format.
     pub(super) fn state(&self) -> Result<Option<Vec<u8>>, String> {
         self.read(STATE)?.map(|state| self.converted(state)).transpose()
+    }
+
+    /// The URLs of the server that has accepted the product. The core reports a state that is damaged.
+    pub(super) fn registered_urls(&self) -> Result<Option<Vec<String>>, String> {
+        let state: Value = serde_json::from_slice(&self.state()?.unwrap_or_default()).unwrap_or_default();
+        let is_registered = state["registration"].is_object() || state["usage"]["answer"].is_object();
+        Ok(serde_json::from_value(state["urls"].clone()).ok().filter(|_| is_registered))
     }
 
     fn converted(&self, bytes: Vec<u8>) -> Result<Vec<u8>, String> {
@@ -105,9 +117,6 @@ impl Folder {
 
     /// Replaces the state safely: it writes a new file, syncs it to disk, and then renames it.
     pub(super) fn save(&self, state: &[u8]) -> Result<(), String> {
-        if self.is_none() {
-            return Ok(());
-        }
         let (new, path) = (self.path.join("agent.new"), self.path.join(STATE));
         let replace = || {
             optional(fs::remove_file(&new))?;
@@ -120,20 +129,25 @@ impl Folder {
 
     /// Writes in place and without a sync, which is cheap and needs no free space. The line is there twice, so that a
     /// reader notices half a write.
-    pub(super) fn publish(&self, leases: &Leases) -> Result<(), String> {
-        if self.is_none() {
-            return Ok(());
-        }
-        let (path, lines) = (self.path.join(LEASES), format!("{}\n", serde_json::json!(leases)).repeat(2));
+    pub(super) fn publish(&self, name: &str, value: &impl Serialize) -> Result<(), String> {
+        let (path, lines) = (self.path.join(name), format!("{}\n", serde_json::json!(value)).repeat(2));
         let file = open_private(&path, Existing::Keep);
         file.and_then(|mut file| file.write_all(lines.as_bytes())).map_err(|error| failed("writing", &path, &error))
     }
 
-    /// `None` if there are none, or while they are written.
-    pub(super) fn leases(&self) -> Result<Option<Leases>, String> {
-        let bytes = self.read(LEASES)?.unwrap_or_default();
-        let mut lines = bytes.split(|byte| *byte == b'\n');
-        Ok(lines.next().filter(|first| Some(*first) == lines.next()).and_then(|line| serde_json::from_slice(line).ok()))
+    /// `None` if the file is missing or damaged.
+    pub(super) fn published<T: DeserializeOwned>(&self, name: &str) -> Result<Option<T>, String> {
+        let mut previous = None;
+        loop {
+            let bytes = self.read(name)?.unwrap_or_default();
+            let mut lines = bytes.split(|byte| *byte == b'\n');
+            let line = lines.next().filter(|first| Some(*first) == lines.next());
+            // Half a write looks different when it is read again.
+            if line.is_some() || previous.as_ref() == Some(&bytes) {
+                return Ok(line.and_then(|line| serde_json::from_slice(line).ok()));
+            }
+            previous = Some(bytes);
+        }
     }
 }
 
@@ -152,13 +166,11 @@ mod tests {
     use crate::{Client, Settings};
 
     #[test]
-    fn a_folder_of_format_1_keeps_its_key_and_only_one_agent_writes_it() {
+    fn a_folder_of_format_1_keeps_its_key() {
         let folder = tempfile::tempdir().unwrap();
         let (file, open) = (|name| folder.path().join(name), || Client::open(folder.path(), Settings::default(), None));
         let read = || serde_json::from_slice::<Value>(&fs::read(file(STATE)).unwrap()).unwrap();
-        let first = open().unwrap();
-        assert_eq!((first.status().reads_only, open().unwrap().status().reads_only), (false, true));
-        drop(first);
+        open().unwrap();
         let mut state = read();
         let key = state["key"].take();
         state["format"] = 1.into();

@@ -1,13 +1,19 @@
 //! The agent for products in Rust: the [`Core`] with a folder, the clocks of the machine, and HTTPS.
 //!
+//! [`Checkout`] is the short way to hold licenses.
 //! [`Client`] blocks. With the feature `tokio`, `Agent` is the same for asynchronous programs.
 
 #[cfg(feature = "tokio")]
 mod asynchronous;
 mod authority;
+mod call;
+mod checkout;
 mod folder;
 #[doc(hidden)]
 pub mod http;
+mod interrupt;
+mod processes;
+mod seat_files;
 mod sharing;
 mod system;
 mod transport;
@@ -16,16 +22,24 @@ pub use agent::*;
 #[cfg(feature = "tokio")]
 pub use asynchronous::Agent;
 
-use folder::{Folder, Lock};
+use call::RunningCall;
+pub use checkout::Checkout;
+use folder::Folder;
+use interrupt::Interrupt;
 use parking_lot::Mutex;
-use sharing::{LOOK_FOR_SEATS, Reader};
+#[doc(hidden)]
+pub use seat_files::SEATS_VARIABLE;
+use seat_files::SeatFiles;
+use sharing::Sharing;
 use std::path::Path;
-use std::sync::{Arc, LazyLock};
+use std::sync::LazyLock;
 use std::time::{Duration, Instant, UNIX_EPOCH};
 use transport::Transport;
 
 /// Timers stop while the machine sleeps, but leases do not.
 const LONGEST_SLEEP: Duration = Duration::from_secs(1);
+/// How often a process that only reads looks for the seats that it waits for.
+const LOOK_FOR_SEATS: Duration = Duration::from_millis(200);
 
 /// Tests use their own.
 pub type Clock = Box<dyn Fn() -> Now + Send + Sync>;
@@ -40,19 +54,38 @@ pub fn now() -> Now {
 
 /// Threads can share it. Calls take turns, and [`Client::status`] never waits for the network.
 pub struct Client {
-    core: Mutex<Core>,
-    transport: Arc<Mutex<Transport>>,
-    folder: Folder,
-    /// A client has either this or `reader`.
-    lock: Mutex<Option<Lock>>,
-    reader: Mutex<Option<Reader>>,
-    published: Mutex<Option<Leases>>,
-    clock: Mutex<Clock>,
+    inner: Mutex<Inner>,
+    transport: Mutex<Transport>,
+    /// Held during a blocking call.
+    calling: Mutex<()>,
+    interrupt: Interrupt,
+    /// A job has none.
+    folder: Option<Folder>,
+}
+
+/// The core, and its view of the files that other processes write.
+struct Inner {
+    core: Core,
+    sharing: Option<Sharing>,
+    seat_files: SeatFiles,
+    clock: Clock,
+}
+
+fn has_all(status: &Status, licenses: &[LicenseCount]) -> bool {
+    licenses.iter().all(|wanted| status.count(&wanted.tag) >= wanted.count)
+}
+
+/// Reads `LICRAFT_CONNECTION`, unless `setup` names a server.
+fn connection_from_environment(setup: &Setup) -> Result<Option<ConnectionString>, AgentError> {
+    let names_server = setup.connection.is_some() || !setup.settings.urls.is_empty();
+    let text = std::env::var_os(ConnectionString::VARIABLE).filter(|text| !text.is_empty() && !names_server);
+    let connection = text.map(|text| text.to_string_lossy().parse()).transpose();
+    connection.map_err(|error| AgentError::invalid(ConnectionString::VARIABLE, error))
 }
 
 impl Client {
     /// Opens the state in `folder`, or creates it with a new key. The given settings replace the stored ones.
-    /// While another client has the folder, or if it is read-only, this one only reads: see [`Status::reads_only`].
+    /// Clients in one or several processes can share a directory, each with its own requests.
     ///
     /// # Errors
     /// When the state can neither be read nor created, or a setting is wrong.
@@ -83,34 +116,31 @@ impl Client {
     ///
     /// # Errors
     /// As [`Client::open`].
-    pub fn open_at(folder: &Path, setup: Setup, clock: Clock) -> Result<Self, AgentError> {
-        if setup.ephemeral {
-            return Self::job(setup, clock);
+    pub fn open_at(folder: &Path, mut setup: Setup, clock: Clock) -> Result<Self, AgentError> {
+        let folder = (!setup.ephemeral).then(|| Folder::open(folder)).transpose().map_err(AgentError::State)?;
+        if let Some(connection) = connection_from_environment(&setup)? {
+            // The variable may be meant for another product, so it does not move a registered one.
+            let stored = folder.as_ref().map_or(Ok(None), Folder::registered_urls).map_err(AgentError::State)?;
+            setup.connection = stored.is_none_or(|urls| urls == connection.urls).then_some(connection);
         }
-        let folder = Folder::open(folder).map_err(AgentError::State)?;
-        let lock = folder.try_lock();
-        let state = folder.state().map_err(AgentError::State)?;
-        let mut core = Core::open_with(state.as_deref(), setup.clone(), clock())?;
-        let transport = Arc::new(Mutex::new(Transport::new(&core)?));
-        let (lock, written) = match lock {
-            Ok(Some(lock)) => (Some(lock), folder.save(&core.state()?)),
-            other => (None, other.map(drop)),
+        let (sharing, core, transport) = match &folder {
+            Some(folder) => {
+                let (sharing, core, transport) = Sharing::open(folder.clone(), setup, &clock, Transport::new)?;
+                (Some(sharing), core, transport)
+            }
+            None => {
+                let core = Core::open_with(None, setup, clock())?;
+                let transport = Transport::new(&core)?;
+                (None, core, transport)
+            }
         };
-        let mut reader = None;
-        match written {
-            Err(why) if state.is_none() => return Err(AgentError::State(why)),
-            _ if lock.is_some() => core.stored(written),
-            _ => reader = Some(Reader::new(setup, state, written.err())),
-        }
-        let published = core.leases().into();
+        let inner = Inner { core, sharing, seat_files: SeatFiles::from_environment(), clock };
         Ok(Self {
-            core: core.into(),
-            transport,
+            inner: inner.into(),
+            transport: transport.into(),
+            calling: Mutex::default(),
+            interrupt: Interrupt::default(),
             folder,
-            lock: lock.into(),
-            reader: reader.into(),
-            published,
-            clock: clock.into(),
         })
     }
 
@@ -120,14 +150,7 @@ impl Client {
     /// When a setting is wrong.
     pub fn open_job(mut setup: Setup) -> Result<Self, AgentError> {
         setup.ephemeral = true;
-        Self::job(setup, Box::new(now))
-    }
-
-    fn job(setup: Setup, clock: Clock) -> Result<Self, AgentError> {
-        let core = Core::open_with(None, setup, clock())?;
-        let (transport, (folder, lock, reader, published)) =
-            (Arc::new(Transport::new(&core)?.into()), Default::default());
-        Ok(Self { core: core.into(), transport, folder, lock, reader, published, clock: clock.into() })
+        Self::open_with(Path::new(""), setup)
     }
 
     /// Whether `folder` has the state of a product.
@@ -154,17 +177,26 @@ impl Client {
     /// [`Client::queue`], and returns when the wait is over. [`Status::count`] then tells whether the seats have come.
     ///
     /// # Errors
-    /// As [`Client::call`], if the product gets no place or loses it.
+    /// A permanent error ends the wait at once. An outage is an error only if it lasts until the limit.
     pub fn wait(&self, licenses: Vec<LicenseCount>, limit: Duration) -> Result<(), AgentError> {
+        self.wait_unless(licenses, limit, || false)
+    }
+
+    fn wait_unless(
+        &self,
+        licenses: Vec<LicenseCount>,
+        limit: Duration,
+        gives_up: impl Fn() -> bool,
+    ) -> Result<(), AgentError> {
         let begun = Instant::now();
         let left = || limit.saturating_sub(begun.elapsed());
         while self.waits_as_reader(&licenses) && !left().is_zero() {
             self.queue(licenses.clone(), left())?;
-            std::thread::sleep(LOOK_FOR_SEATS.min(left()));
+            self.interrupt.sleep(LOOK_FOR_SEATS.min(left()))?;
         }
         let mut last = self.queue(licenses, left());
-        while self.status().place.is_some() {
-            std::thread::sleep(self.due_in().min(LONGEST_SLEEP));
+        while self.is_waiting() && !(last.is_ok() && gives_up()) {
+            self.interrupt.sleep(self.due_in().min(LONGEST_SLEEP))?;
             last = self.call(Call::Maintain);
         }
         last
@@ -181,61 +213,90 @@ impl Client {
     /// What the product may use now, and what it can show to its user.
     #[must_use]
     pub fn status(&self) -> Status {
-        let mut reader = self.reader.lock();
-        let failure = reader.as_mut().map(|reader| self.follow(reader).err().or_else(|| reader.failure.clone()));
-        let (mut core, now) = (self.core.lock(), self.now());
-        if core.note_ends(now) && reader.is_none() {
-            let saved = core.state().map_err(|error| error.to_string()).and_then(|state| self.folder.save(&state));
-            core.stored(saved);
+        let Inner { core, sharing, seat_files, clock } = &mut *self.inner.lock();
+        if let Some(sharing) = sharing {
+            sharing.refresh(core, clock);
+            if core.note_ends(clock()) && !sharing.reads_only() {
+                sharing.save_time(core, clock);
+            }
         }
-        match failure {
-            Some(storage_failure) => Status { reads_only: true, storage_failure, ..core.status(now) },
-            None => core.status(now),
-        }
+        seat_files.refresh(core, clock);
+        let mut status = core.status(clock());
+        status.reads_only = sharing.as_ref().is_some_and(Sharing::reads_only);
+        status.storage_failure =
+            sharing.as_ref().and_then(Sharing::failure).or(status.storage_failure).or(seat_files.failure.clone());
+        status
     }
 
     /// The time until [`Call::Maintain`] has something to do.
     #[must_use]
     pub fn due_in(&self) -> Duration {
-        Duration::from_millis(match &*self.reader.lock() {
-            Some(reader) => reader.look_at.saturating_sub(self.now().uptime),
-            None => self.core.lock().due_in(self.now()),
+        let Inner { core, sharing, clock, .. } = &mut *self.inner.lock();
+        Duration::from_millis(match sharing {
+            Some(sharing) => sharing.due_in(core, clock),
+            None => core.due_in(clock()),
         })
     }
 
-    fn now(&self) -> Now {
-        self.clock.lock()()
+    /// Whether the wait of [`Client::queue`] goes on. Unlike [`Status::place`], this is also true in an outage.
+    #[must_use]
+    pub fn is_waiting(&self) -> bool {
+        let Inner { core, sharing, clock, .. } = &mut *self.inner.lock();
+        if let Some(sharing) = sharing {
+            sharing.refresh(core, clock);
+        }
+        core.is_waiting() && !sharing.as_ref().is_some_and(Sharing::reads_only)
     }
 
-    fn drive(&self, mut event: Event, wait: Option<Duration>) -> Result<Vec<u8>, AgentError> {
-        if let Some(result) = self.as_reader(&event, wait.is_some()) {
-            return result.map(|()| Vec::new());
+    /// Whether other processes were using the directory at the last call.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_shared(&self) -> bool {
+        self.inner.lock().sharing.as_ref().is_some_and(Sharing::has_others)
+    }
+
+    /// Keeps the seats in this file from now on, for child processes that have it in [`SEATS_VARIABLE`].
+    #[doc(hidden)]
+    pub fn hand_down(&self, file: &Path) -> Result<(), AgentError> {
+        let Inner { core, seat_files, clock, .. } = &mut *self.inner.lock();
+        seat_files.own = Some(file.into());
+        seat_files.hand_down(core, clock());
+        seat_files.failure.clone().map_or(Ok(()), |why| Err(AgentError::State(why)))
+    }
+
+    /// Changes the core outside a call.
+    fn with_core(&self, change: impl FnOnce(&mut Core)) {
+        let Inner { core, sharing, clock, .. } = &mut *self.inner.lock();
+        change(core);
+        if let Some(sharing) = sharing {
+            sharing.describe(core, clock());
         }
+    }
+
+    /// Whether a wait depends on a process that has the directory to itself.
+    fn waits_as_reader(&self, licenses: &[LicenseCount]) -> bool {
+        let status = self.status();
+        status.reads_only && !has_all(&status, licenses)
+    }
+
+    fn send(&self, request: &Request) -> Event {
         let mut transport = self.transport.lock();
+        let updated = transport.update(&self.inner.lock().core);
+        updated.map_or_else(|error| Event::Failed(Failure::Mismatch, error.to_string()), |()| transport.send(request))
+    }
+
+    fn drive(&self, first: Event, wait: Option<Duration>) -> Result<Vec<u8>, AgentError> {
+        let _calling = self.calling.lock();
+        let mut call = RunningCall::new(self, first, wait);
+        let mut event = Event::Waited;
         loop {
-            event = match self.step(event, wait) {
-                Action::Save => self.save()?,
-                Action::Send(request) => transport.send(&request),
-                Action::Wait(ms) => {
-                    std::thread::sleep(Duration::from_millis(ms));
-                    Event::Waited
-                }
+            event = match call.step(event) {
+                Action::Save => call.save()?,
+                Action::Send(request) => self.send(&request),
+                Action::Wait(ms) => self.interrupt.sleep(Duration::from_millis(ms)).map(|()| Event::Waited)?,
                 Action::Write(file) => return Ok(file),
                 Action::Done(result) => return result.map(|()| Vec::new()),
             };
         }
-    }
-
-    fn step(&self, event: Event, wait: Option<Duration>) -> Action {
-        let wait_ms = wait.map(|limit| limit.as_millis().try_into().unwrap_or(u64::MAX));
-        let mut core = self.core.lock();
-        let action = core.step_waiting(event, wait_ms, self.now());
-        self.publish(&mut core);
-        action
-    }
-
-    fn save(&self) -> Result<Event, AgentError> {
-        let state = self.core.lock().state()?;
-        Ok(self.folder.save(&state).map_or_else(Event::NotSaved, |()| Event::Saved))
     }
 }

@@ -20,6 +20,8 @@ const SILENCE: Duration = Duration::from_secs(2);
 type Connection = BufReader<StreamOwned<ClientConnection, Socket>>;
 
 pub(super) struct Transport {
+    /// The CA and the proxy as they were given.
+    settings: (String, Option<String>),
     verifier: Option<Verifier>,
     proxy: Option<Address>,
     /// With its URL.
@@ -56,9 +58,19 @@ impl Transport {
     pub(super) fn new(core: &Core) -> Result<Self, AgentError> {
         let (urls, ca, proxy) = core.transport();
         urls.iter().try_for_each(|url| Address::of_server(url).map(drop))?;
+        let settings = (ca.into(), proxy.map(Into::into));
         let wrong = || AgentError::invalid("the proxy", "expected http://HOST:PORT or http://NAME:PASSWORD@HOST:PORT");
         let proxy = proxy.map(|proxy| Address::parse(proxy, "http", 80).ok_or_else(wrong)).transpose()?;
-        Ok(Self { verifier: Verifier::new(ca)?, proxy, kept: None })
+        Ok(Self { settings, verifier: Verifier::new(ca)?, proxy, kept: None })
+    }
+
+    /// Takes settings that another process has stored.
+    pub(super) fn update(&mut self, core: &Core) -> Result<(), AgentError> {
+        let (_, ca, proxy) = core.transport();
+        if (ca, proxy) != (&self.settings.0, self.settings.1.as_deref()) {
+            *self = Self::new(core)?;
+        }
+        Ok(())
     }
 
     pub(super) fn send(&mut self, request: &Request) -> Event {

@@ -1,6 +1,6 @@
 //! The driver for the conformance run; see `src/sdk/conformance/README.md`.
 
-use licraft_client::{AgentError, Call, Client, LicenseCount, Now, Setup, now};
+use licraft_client::{AgentError, Call, Checkout, Client, LicenseCount, Now, Setup, now};
 
 type Result<T> = std::result::Result<T, Box<dyn std::error::Error>>;
 
@@ -17,14 +17,34 @@ fn main() -> Result<()> {
         Now { wall, uptime, boot }
     };
     let setup = Setup::parse(args.iter().map(String::as_str))?;
-    let client = Client::open_at(folder.as_ref(), setup, Box::new(clock))?;
+    let client = Client::open_at(folder.as_ref(), setup.clone(), Box::new(clock))?;
+    let mut checkout = None;
     for line in std::io::stdin().lines() {
-        match command(&client, &line?.split_whitespace().collect::<Vec<_>>()) {
+        let line = line?;
+        let words: Vec<_> = line.split_whitespace().collect();
+        let result = match words[..] {
+            ["checkout" | "held" | "checkin", ..] => scoped(&mut checkout, &setup, &words),
+            _ => command(&client, &words),
+        };
+        match result {
             Ok(value) => println!("ok {value}"),
             Err(error) => println!("error {} {error}", error.downcast_ref().map_or("other", AgentError::code)),
         }
     }
     Ok(())
+}
+
+fn scoped(checkout: &mut Option<Checkout>, setup: &Setup, words: &[&str]) -> Result<String> {
+    match words {
+        ["checkout", folder, ms, rest @ ..] => {
+            let folder = (*folder != "-").then(|| folder.as_ref());
+            let wait = std::time::Duration::from_millis(ms.parse()?);
+            *checkout = Some(Checkout::new(folder, setup.clone(), counts(rest)?, wait)?);
+        }
+        ["held"] => return Ok(checkout.as_ref().is_some_and(Checkout::is_held).to_string()),
+        _ => *checkout = None,
+    }
+    Ok(String::new())
 }
 
 fn command(client: &Client, words: &[&str]) -> Result<String> {
@@ -56,7 +76,7 @@ fn counts(words: &[&str]) -> Result<Vec<LicenseCount>> {
 
 fn call(words: &[&str]) -> Result<Call> {
     Ok(match *words {
-        ["register", token] => Call::Register { token: token.into(), new_key: false },
+        ["register", ..] => Call::Register { token: words[1..].concat(), new_key: false },
         ["request", ..] => Call::Request(counts(&words[1..])?),
         ["borrow", days, ..] => Call::Borrow { licenses: counts(&words[2..])?, days: days.parse()? },
         ["renew-key"] => Call::RenewId { new_key: true },

@@ -16,3 +16,9 @@ pub(super) enum Existing {
     Keep,
     Refuse,
 }
+
+/// For error messages.
+pub(super) fn host_name() -> String {
+    let name = std::fs::read_to_string("/proc/sys/kernel/hostname").or_else(|_| std::env::var("COMPUTERNAME"));
+    name.map_or_else(|_| "name unknown".into(), |name| name.trim().into())
+}

@@ -42,7 +42,9 @@ fn boot_uuid() -> Option<String> {
 
 /// Opens a file for writing. Only its owner can read a new one.
 pub(crate) fn open_private(path: &Path, existing: Existing) -> io::Result<File> {
+    // NFS grants a shared lock only on a file that is open for reading.
     File::options()
+        .read(true)
         .write(true)
         .mode(0o600)
         .create(true)

@@ -1,0 +1,116 @@
+//! Seats that `licraft agent run` hands down to the processes of its job. `src/sdk/processes.md` has the format.
+
+use crate::message::{AnswerBody, SignedAnswer};
+use crate::record::{Authorization, Record};
+use crate::signed::Signed;
+use crate::trust::untrusted;
+use crate::{AgentError, Core, LicenseCount, LicenseLine, Now, Status};
+use serde::{Deserialize, Serialize};
+use std::sync::Arc;
+
+/// The content of a file in `LICRAFT_SEATS`.
+#[derive(Serialize, Deserialize)]
+struct SeatFile {
+    answer: SignedAnswer,
+    chain: Arc<[String]>,
+    seats: Vec<LicenseCount>,
+    boot: u64,
+    /// An uptime.
+    lease_start: u64,
+    /// The time of the server at `lease_start`.
+    time: u64,
+}
+
+impl Core {
+    /// The content of a file that hands the seats down. It is empty without seats.
+    #[doc(hidden)]
+    pub fn seat_file(&self, now: Now) -> Result<Vec<u8>, AgentError> {
+        let record = &self.record;
+        let signed = record.authorization.as_ref().and_then(|last| last.signed.as_ref());
+        let Some((signed, start)) = signed.zip(record.lease_start) else { return Ok(Vec::new()) };
+        let file = SeatFile {
+            answer: signed.answer.clone(),
+            chain: signed.chain.clone(),
+            seats: record.seats(now),
+            boot: start.boot,
+            lease_start: start.uptime,
+            time: record.time.at(now).saturating_sub(now.uptime.saturating_sub(start.uptime)),
+        };
+        serde_json::to_vec(&file).map_err(|error| AgentError::State(error.to_string()))
+    }
+
+    /// Replaces the inherited seats. A file that fails a check gives none, and its error is returned.
+    #[doc(hidden)]
+    pub fn inherit(&mut self, files: &[Vec<u8>], now: Now) -> Result<(), AgentError> {
+        self.inherited.clear();
+        let mut result = Ok(());
+        for file in files.iter().filter(|file| !file.is_empty()) {
+            match self.verify_seat_file(file, now) {
+                Ok((instance, record)) => drop(self.inherited.insert(instance, record)),
+                Err(error) => result = Err(error),
+            }
+        }
+        result
+    }
+
+    /// Returns the instance that holds the seats, and a record with its authorization and this product's settings.
+    fn verify_seat_file(&self, file: &[u8], now: Now) -> Result<(String, Record), AgentError> {
+        let file: SeatFile = serde_json::from_slice(file).map_err(untrusted)?;
+        let (response, trust) = self.record.trust.for_any_account().verify_stored(&file.answer.jws, &file.chain)?;
+        let AnswerBody::Authorized(authorized) = response.body else { return Err(untrusted("it has the wrong type")) };
+        let genuine = trust.proofs(&file.answer, &authorized.licenses)?;
+        let instance = authorized.instance.to_string();
+        let signed = Signed { answer: file.answer, chain: file.chain, came_back_as: None, genuine };
+        let mut authorization = Authorization { signed: Some(signed.into()), ..authorized.into() };
+        authorization.licenses.retain(|license| license.lease_seconds.is_some());
+        let time = file.time.max(response.time).saturating_add(now.uptime.saturating_sub(file.lease_start));
+        if time >= authorization.expires {
+            return Err(untrusted("it has expired"));
+        }
+        let mut record = self.record.clone();
+        record.authorization = Some(authorization);
+        record.lease_start = Some(Now { wall: 0, uptime: file.lease_start, boot: file.boot });
+        record.time.learn(time, now);
+        record.keep_seats(&file.seats);
+        Ok((instance, record))
+    }
+
+    /// Each inherited license, with the highest count that its proof allows.
+    fn inherited_licenses(&self, now: Now) -> impl Iterator<Item = (LicenseLine, u64)> {
+        let own = self.record.registration.as_ref().map(|registration| &registration.instance);
+        self.inherited.iter().filter(move |(instance, _)| Some(*instance) != own).flat_map(move |(_, record)| {
+            let time = record.time.at(now);
+            record.grants(now).map(move |grant| {
+                let most = record.proof(&grant.license.tag).map_or(u64::MAX, |proof| proof.most(time));
+                (LicenseLine::of(&grant, record.lease_left(grant.license, now), None, time), most)
+            })
+        })
+    }
+
+    /// What the product must still request itself.
+    pub(super) fn not_inherited(&self, licenses: &[LicenseCount], now: Now) -> Vec<LicenseCount> {
+        let mut rest = licenses.to_vec();
+        for (inherited, _) in self.inherited_licenses(now) {
+            for wanted in rest.iter_mut().filter(|wanted| wanted.tag == inherited.tag) {
+                wanted.count = wanted.count.saturating_sub(inherited.count);
+            }
+            rest.retain(|wanted| wanted.count > 0);
+        }
+        rest
+    }
+
+    pub(super) fn add_inherited(&self, status: &mut Status, now: Now) {
+        for (inherited, most) in self.inherited_licenses(now) {
+            if inherited.count > 0 && status.state == "no-licenses-in-use" {
+                status.state = "authorized";
+                status.authorization = "Authorized (seats of the job)".into();
+            }
+            match status.licenses.iter_mut().find(|own| own.tag == inherited.tag) {
+                None => status.licenses.push(inherited),
+                Some(_) if inherited.count == 0 => {}
+                Some(own) if own.count == 0 => *own = inherited,
+                Some(own) => own.count = own.count.saturating_add(inherited.count).min(most).max(own.count),
+            }
+        }
+    }
+}

@@ -1,0 +1,257 @@
+//! A guard that holds licenses: it registers, waits, renews and releases.
+
+use crate::{Client, LONGEST_SLEEP, has_all};
+use agent::{AgentError, Call, LicenseCount, Retry, Setup, Status};
+use parking_lot::Mutex;
+use std::path::Path;
+use std::sync::Arc;
+use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
+use std::thread::JoinHandle;
+use std::time::{Duration, Instant};
+
+/// Others may wait for the seats, so a release outlasts a slow failover. In milliseconds.
+const RELEASE_TIMEOUT: u64 = 10_000;
+/// The pause before a lost seat is requested again, after a wait for it has failed.
+const REJOIN_AFTER: Duration = Duration::from_secs(30);
+/// Denials that can end without a change by an administrator or the vendor.
+const TEMPORARY_DENIALS: [&str; 4] = ["queued", "not-enough-licenses", "seats-recovering", "user-capped"];
+
+/// Licenses that are held until this is dropped. A thread renews them.
+#[must_use = "the licenses are released when it is dropped"]
+pub struct Checkout {
+    holder: Arc<Holder>,
+    acquired: Mutex<Receiver<Result<(), AgentError>>>,
+    thread: Mutex<Option<JoinHandle<()>>>,
+}
+
+struct Holder {
+    client: Client,
+    licenses: Vec<LicenseCount>,
+    is_job: bool,
+    has_token: bool,
+}
+
+impl Checkout {
+    /// Gets all of `licenses`, and waits up to `wait` for seats and for the server. It runs as a job if `folder` is
+    /// `None` or the token is for jobs. Without a URL or a connection string in `setup`, it reads `LICRAFT_CONNECTION`.
+    ///
+    /// # Errors
+    /// When a license is denied, with the code of the denial, and as [`Client::open`] and [`Client::call`].
+    pub fn new(
+        folder: Option<&Path>,
+        setup: Setup,
+        licenses: Vec<LicenseCount>,
+        wait: Duration,
+    ) -> Result<Self, AgentError> {
+        let checkout = Self::start(folder, setup, licenses, wait)?;
+        while !checkout.poll(Duration::MAX)? {}
+        Ok(checkout)
+    }
+
+    /// As [`Checkout::new`], but returns at once. [`Checkout::poll`] has the result. Dropping it cancels the wait.
+    ///
+    /// # Errors
+    /// As [`Client::open`].
+    pub fn start(
+        folder: Option<&Path>,
+        mut setup: Setup,
+        licenses: Vec<LicenseCount>,
+        wait: Duration,
+    ) -> Result<Self, AgentError> {
+        setup.connection = crate::connection_from_environment(&setup)?.or(setup.connection);
+        let is_job_token = setup.connection.as_ref().map(|connection| connection.ephemeral);
+        if folder.is_none() && is_job_token == Some(false) {
+            let advice = "give the product a state directory, or use a token of `licraft token create --ephemeral`";
+            return Err(AgentError::invalid("the token is not for jobs", advice));
+        }
+        setup.ephemeral |= folder.is_none() || is_job_token == Some(true);
+        let is_job = setup.ephemeral;
+        let client = Client::open_with(folder.unwrap_or(Path::new("")), setup)?;
+        let holder = Arc::new(Holder { client, licenses, is_job, has_token: is_job_token.is_some() });
+        let (sender, acquired) = mpsc::channel();
+        let worker = holder.clone();
+        let thread = std::thread::Builder::new().name("licraft".into()).spawn(move || {
+            let result = worker.acquire(wait);
+            let is_held = result.is_ok();
+            if sender.send(result).is_ok() && is_held {
+                drop(sender);
+                worker.renew();
+            }
+        });
+        let thread = thread.map_err(|error| AgentError::invalid("starting a thread", error))?;
+        Ok(Self { holder, acquired: acquired.into(), thread: Some(thread).into() })
+    }
+
+    /// Waits up to `timeout` for the licenses. Returns whether they have come.
+    ///
+    /// # Errors
+    /// As [`Checkout::new`].
+    pub fn poll(&self, timeout: Duration) -> Result<bool, AgentError> {
+        match self.acquired.lock().recv_timeout(timeout) {
+            Ok(result) => result.map(|()| true),
+            Err(RecvTimeoutError::Timeout) => Ok(false),
+            Err(RecvTimeoutError::Disconnected) => self.holder.verdict().map(|()| true),
+        }
+    }
+
+    /// False while a seat is lost. The checkout then waits for it again.
+    #[must_use]
+    pub fn is_held(&self) -> bool {
+        self.holder.is_held()
+    }
+
+    #[must_use]
+    pub fn status(&self) -> Status {
+        self.client().status()
+    }
+
+    /// For other calls, such as [`Call::Measure`].
+    #[must_use]
+    pub fn client(&self) -> &Client {
+        &self.holder.client
+    }
+
+    /// Releases the licenses as a drop does, but reports a failure. Seats are then free after their lease.
+    ///
+    /// # Errors
+    /// As [`Client::call`].
+    pub fn release(&self) -> Result<(), AgentError> {
+        let Some(thread) = self.thread.lock().take() else { return Ok(()) };
+        self.client().interrupt.set(true);
+        let ended = thread.join();
+        self.client().interrupt.set(false);
+        self.holder.release()?;
+        ended.map_err(|_| AgentError::State("the thread that renews has panicked".into()))
+    }
+}
+
+impl Drop for Checkout {
+    /// A drop cannot report a failure: see [`Checkout::release`].
+    fn drop(&mut self) {
+        _ = self.release();
+    }
+}
+
+impl Holder {
+    fn is_held(&self) -> bool {
+        has_all(&self.client.status(), &self.licenses)
+    }
+
+    /// A checkout never returns what the product has borrowed.
+    fn borrowed(&self) -> Vec<LicenseCount> {
+        let lines = self.client.status().licenses.into_iter();
+        let borrowed = lines.filter(|line| line.count > 0 && line.borrowed_until.is_some());
+        borrowed.map(|line| LicenseCount { tag: line.tag, count: line.count }).collect()
+    }
+
+    fn is_borrowed(&self, wanted: &LicenseCount) -> bool {
+        self.borrowed().iter().any(|borrowed| borrowed.tag == wanted.tag && borrowed.count >= wanted.count)
+    }
+
+    fn request(&self) -> Vec<LicenseCount> {
+        let needed: Vec<_> = self.licenses.iter().filter(|wanted| !self.is_borrowed(wanted)).collect();
+        let kept =
+            self.borrowed().into_iter().filter(|borrowed| needed.iter().all(|wanted| wanted.tag != borrowed.tag));
+        kept.chain(needed.iter().copied().cloned()).collect()
+    }
+
+    /// Borrowed licenses must work offline.
+    fn needs_no_server(&self) -> bool {
+        self.licenses.iter().all(|wanted| self.is_borrowed(wanted)) && self.is_held()
+    }
+
+    fn acquire(&self, wait: Duration) -> Result<(), AgentError> {
+        let begun = Instant::now();
+        let left = || wait.saturating_sub(begun.elapsed());
+        let mut retry = Retry::new(1_000, 10_000);
+        while !self.needs_no_server() {
+            let was_registered = self.client.status().instance.is_some();
+            let Err(error) = self.register().and_then(|()| self.take((!wait.is_zero()).then(left))) else { break };
+            let was_removed = was_registered && self.client.status().instance.is_none() && self.has_token;
+            let is_temporary = error.is_temporary() || self.is_job && error.refused_as("token-exhausted");
+            if self.is_held() && error.is_temporary() {
+                break;
+            }
+            if was_removed {
+                continue;
+            }
+            if !is_temporary || left().is_zero() {
+                return Err(error);
+            }
+            self.client.interrupt.sleep(Duration::from_millis(retry.next(0)).min(left()))?;
+        }
+        self.verdict()
+    }
+
+    fn register(&self) -> Result<(), AgentError> {
+        if self.client.status().instance.is_some() || self.is_held() {
+            return Ok(());
+        }
+        if !self.has_token {
+            let advice = "set LICRAFT_CONNECTION to the connection string that `licraft token create` prints";
+            return Err(AgentError::invalid("the product is not registered", advice));
+        }
+        self.client.call(Call::Register { token: String::new(), new_key: false })
+    }
+
+    fn take(&self, limit: Option<Duration>) -> Result<(), AgentError> {
+        let is_hopeless = || self.denial().is_some_and(|denial| !TEMPORARY_DENIALS.contains(&denial.code()));
+        match limit {
+            Some(limit) => self.client.wait_unless(self.request(), limit, is_hopeless),
+            None => self.client.call(Call::Request(self.request())),
+        }
+    }
+
+    /// Why a license is missing. A permanent cause comes first.
+    fn denial(&self) -> Option<AgentError> {
+        let status = self.client.status();
+        let is_missing =
+            |tag: &str| self.licenses.iter().any(|wanted| wanted.tag == tag && status.count(tag) < wanted.count);
+        let denials = status.refused.iter().filter(|denial| is_missing(&denial.tag));
+        let denial = denials.min_by_key(|denial| TEMPORARY_DENIALS.contains(&denial.code.as_str()))?;
+        let code = if denial.code == "queued" { "not-enough-licenses" } else { &denial.code };
+        Some(denied(code, &denial.tag, &denial.detail))
+    }
+
+    fn verdict(&self) -> Result<(), AgentError> {
+        let status = self.client.status();
+        let Some(missing) = self.licenses.iter().find(|wanted| status.count(&wanted.tag) < wanted.count) else {
+            return Ok(());
+        };
+        let line = status.licenses.iter().find(|line| line.tag == missing.tag);
+        let detail =
+            line.map_or("it is not held".into(), |line| format!("its count is {}: {}", line.count, line.status));
+        Err(self.denial().unwrap_or_else(|| denied("not-granted", &missing.tag, &detail)))
+    }
+
+    /// Runs until the interrupt. The status has the last failure, and the agent tries again by itself.
+    fn renew(&self) {
+        let mut rejoin_at = Instant::now();
+        while self.client.interrupt.sleep(self.client.due_in().min(LONGEST_SLEEP)).is_ok() {
+            if self.is_held() || Instant::now() < rejoin_at {
+                _ = self.client.call(Call::Maintain);
+            } else if self.acquire(Duration::MAX).is_err() {
+                rejoin_at = Instant::now() + REJOIN_AFTER;
+            }
+        }
+    }
+
+    fn release(&self) -> Result<(), AgentError> {
+        if self.client.status().instance.is_none() || self.client.status().reads_only || self.needs_no_server() {
+            return Ok(());
+        }
+        self.client.with_core(|core| core.timeout_ms = core.timeout_ms.min(RELEASE_TIMEOUT));
+        if self.is_job {
+            return self.client.call(Call::Deregister);
+        }
+        // Unlike a request, this leaves the seats to processes that use them without a request of their own.
+        if self.client.is_shared() {
+            self.client.call(Call::ReturnSeats)?;
+        }
+        self.client.call(Call::Request(self.borrowed()))
+    }
+}
+
+fn denied(code: &str, tag: &str, detail: &str) -> AgentError {
+    AgentError::Refused { code: code.into(), title: format!("{tag} is denied"), detail: detail.into(), number: None }
+}
