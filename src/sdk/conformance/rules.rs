@@ -1,7 +1,10 @@
 //! All rules. [`Run`] also checks each request: its form, its signature, its nonce and its number.
 
 mod calls;
+mod checkout;
+mod claims;
 mod folder;
+mod inherit;
 mod jobs;
 mod lies;
 mod models;
@@ -37,6 +40,9 @@ pub fn rules() -> Vec<Rule> {
         folder::RULES,
         calls::RULES,
         jobs::RULES,
+        claims::RULES,
+        inherit::RULES,
+        checkout::RULES,
     ]
     .concat()
 }

@@ -51,6 +51,7 @@ pub(crate) struct Run {
     waiting: BTreeMap<usize, Waiting>,
     driver: Vec<String>,
     settings: BTreeMap<&'static str, String>,
+    variables: BTreeMap<&'static str, String>,
     folder: tempfile::TempDir,
     /// The numbers in the file `clock`.
     shifts: [i64; 3],
@@ -109,6 +110,7 @@ impl Run {
             waiting: BTreeMap::new(),
             driver: driver.into(),
             settings: settings.into(),
+            variables: BTreeMap::new(),
             folder,
             shifts: [0; 3],
             server,
@@ -192,6 +194,41 @@ impl Run {
         self.settings.insert(name, value.into());
     }
 
+    /// Starts again with this environment variable.
+    pub fn set_variable(&mut self, name: &'static str, value: &str) {
+        self.kill();
+        self.note(format!("{name}={value}"));
+        self.variables.insert(name, value.into());
+    }
+
+    /// Stops the current process, or lets it continue.
+    pub fn suspend(&mut self, stops: bool) -> Result<()> {
+        self.note(if stops { "kill -STOP" } else { "kill -CONT" });
+        let group = Pid::from_child(&self.process.as_ref().context("no process")?.0);
+        Ok(kill_process_group(group, if stops { Signal::STOP } else { Signal::CONT })?)
+    }
+
+    /// The uptime and the boot number that the driver sees.
+    pub fn product_clock(&self) -> agent::Now {
+        let real = client::now();
+        agent::Now {
+            uptime: real.uptime.wrapping_add_signed(self.shifts[1]),
+            boot: real.boot.wrapping_add_signed(self.shifts[2]),
+            ..real
+        }
+    }
+
+    /// Drops all requests for this long after the first one, and serves the next. The command must go on.
+    pub fn outage(&mut self, length: Duration) -> Result<()> {
+        let mut begun = None;
+        loop {
+            let sent = self.next()?.map_err(|line| anyhow::anyhow!("the command has ended in the outage: {line}"))?;
+            if begun.get_or_insert_with(Instant::now).elapsed() >= length {
+                return self.serve(sent).map(drop);
+            }
+        }
+    }
+
     /// Moves the wall clock, the uptime and the boot number of the product.
     pub fn shift(&mut self, by: [i64; 3]) -> Result<()> {
         self.note(format!("the clocks of the product move by {by:?}"));
@@ -214,6 +251,9 @@ impl Run {
         command
             .args(args)
             .args(settings)
+            .env_remove(client::SEATS_VARIABLE)
+            .env_remove(agent::ConnectionString::VARIABLE)
+            .envs(&self.variables)
             .process_group(0)
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())

@@ -18,7 +18,7 @@ use tower::ServiceExt;
 
 pub const TOKEN: &str = "the-token-of-the-conformance-run";
 pub(crate) const JOB_TOKEN: &str = "the-token-for-jobs";
-/// The lease of the license SEAT, in milliseconds. BASE and EXTRA are plain licenses, and TRAFFIC has a meter.
+/// The lease of SEAT and VIEWER, in milliseconds. BASE and EXTRA are plain licenses, and TRAFFIC has a meter.
 pub const LEASE: u64 = 60 * Millis::MINUTE;
 
 /// Applies a command. Returns the id or the number that it has made, or 0.
@@ -238,6 +238,7 @@ fn entitlements() -> Vec<Entitlement> {
                 ..Policy::default()
             },
         ),
+        ("VIEWER", Policy { lease_seconds: LEASE / 1_000, ..Policy::default() }),
         ("TRAFFIC", Policy { meter: Some(meter), ..Policy::default() }),
     ];
     policies

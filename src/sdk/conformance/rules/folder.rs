@@ -1,7 +1,7 @@
 //! A folder that cannot be written, that several processes share, or that was copied.
 
 use super::{DAY, MINUTE, rule};
-use crate::server::{LEASE, TOKEN};
+use crate::server::{JOB_TOKEN, LEASE, TOKEN};
 use crate::{Rule, Run};
 use anyhow::{Context, Result, ensure};
 use std::fs;
@@ -10,9 +10,9 @@ use std::os::unix::fs::PermissionsExt;
 pub(super) const RULES: &[Rule] = &[
     rule("disk.read-only", read_only, "A product that starts on a read-only folder has its licenses, and hears why."),
     rule("disk.gone", gone, "Without its disk, a product renews all that it has, and changes nothing."),
-    rule("processes.read", read, "A second process sees each change, and makes none."),
+    rule("processes.read", read, "A second process sees each change, and keeps its licenses if the files are damaged."),
     rule("processes.seats", seats, "A second process has a seat exactly as long as the first."),
-    rule("processes.take-over", take_over, "When the process that renews ends, one other goes on."),
+    rule("processes.take-over", take_over, "When a process ends, the others go on."),
     rule("copies.seat", copies, "Of three copies, one has a limited seat, and another gets it after the lease."),
 ];
 
@@ -31,7 +31,7 @@ fn recovers(run: &mut Run) -> Result<()> {
     Ok(())
 }
 
-fn is_one_product(run: &Run) -> Result<()> {
+pub(super) fn is_one_product(run: &Run) -> Result<()> {
     ensure!(run.server.state().instances(None).all(|one| one.duplicate.is_none()), "the server sees two copies");
     Ok(())
 }
@@ -98,19 +98,13 @@ fn read(run: &mut Run) -> Result<()> {
         run.switch(1);
         run.both_have("BASE", count)?;
     }
-    run.says("reads-only", "true")?;
-    run.pass(31 * DAY)?;
-    let before = run.files()?;
-    for command in ["request BASE=2", "maintain", "return-seats"] {
-        run.ok(command)?;
-        ensure!(run.seen.is_empty(), "the second process has sent a request");
-    }
-    let export = format!("export {} deregister", run.path("request").display());
-    for command in ["request BASE=3", "deregister", "measure TRAFFIC=1", "report", &export] {
-        run.fails(command, "locked")?;
-    }
-    ensure!(run.files()? == before, "the second process has changed the folder");
-    ensure!(run.value("storage-failure")?.is_empty(), "a lock is no failure");
+    run.switch(0);
+    run.ok("request BASE=2 EXTRA=1")?;
+    let before: Vec<_> = run
+        .files()?
+        .into_iter()
+        .filter(|(_, bytes)| serde_json::from_slice::<serde_json::Value>(bytes).is_ok())
+        .collect();
     run.note("the files are damaged, and the first process ends");
     before.iter().try_for_each(|(path, bytes)| fs::write(path, &bytes[..bytes.len() / 2]))?;
     run.switch(0);
@@ -137,7 +131,8 @@ fn seats(run: &mut Run) -> Result<()> {
     run.kill();
     run.says("reads-only", "false")?;
     second_has(run, "2").context("a restart of the first process takes the seat away")?;
-    for (command, kind, left) in [("request SEAT=1", "authorize", "1"), (&format!("register {TOKEN}"), "register", "0")]
+    for (command, kind, left) in
+        [("request SEAT=1", "authorize", "1"), (&format!("register {JOB_TOKEN}"), "register", "0")]
     {
         let sent = run.sends(command, kind)?;
         run.crash(sent)?;
@@ -157,11 +152,11 @@ fn take_over(run: &mut Run) -> Result<()> {
     run.crash(sent)?;
     for _ in 0..3 {
         run.pass(LEASE / 2)?;
-        for (process, reads_only) in [(1, "false"), (2, "true")] {
+        for process in [1, 2] {
             run.switch(process);
             run.says("count SEAT", "1")?;
             run.settle()?;
-            run.says("reads-only", reads_only)?;
+
             run.both_have("BASE", 1)?;
         }
     }

@@ -15,11 +15,14 @@ pub(super) const RULES: &[Rule] = &[
         "A waiter learns its place, keeps it through a failover, and takes the seats in its turn.",
     ),
     rule("queue.leave", leave, "A waiter leaves the queue at its limit, and when the product stops."),
+    rule("queue.outage", outage, "A wait outlasts an outage, and fails if the outage lasts until its limit."),
+    rule("queue.error", error, "A permanent error ends a wait at once."),
+    rule("queue.overage", overage, "A wait causes no overage, not even after its limit."),
     rule("queue.quiet", quiet, "A long wait needs no signed requests. A product that starts again asks at once."),
     rule("queue.processes", processes, "A second process can wait for the same seats, and takes over the place."),
 ];
 
-fn as_job(run: &mut Run) -> Result<()> {
+pub(super) fn as_job(run: &mut Run) -> Result<()> {
     for (name, value) in [("folder", ""), ("sn", ""), ("ephemeral", "true")] {
         run.set(name, value);
     }
@@ -119,7 +122,7 @@ fn processes(run: &mut Run) -> Result<()> {
     run.licensed("SEAT=2")?;
     run.switch(2);
     run.ok("wait 600000 SEAT=2")?;
-    run.fails("wait 600000 SEAT=3", "locked")?;
+
     run.switch(1);
     as_job(run)?;
     run.ok("request SEAT=8")?;
@@ -149,4 +152,43 @@ fn quiet(run: &mut Run) -> Result<()> {
     run.settle()?;
     ensure!(run.server.state().waiters().count() == 0, "after a start, it keeps a place that it does not use");
     Ok(())
+}
+
+fn outage(run: &mut Run) -> Result<()> {
+    run.register()?;
+    run.set("timeout_ms", "1000");
+    run.start("wait 600000 SEAT=1")?;
+    run.outage(std::time::Duration::from_millis(1_200))?;
+    run.ends("ok")?;
+    run.both_have("SEAT", 1)?;
+    run.start("wait 1500 SEAT=2")?;
+    loop {
+        if let Err(line) = run.next()? {
+            ensure!(line.starts_with("error unreachable"), "after an outage until the limit, the driver said {line:?}");
+            return Ok(());
+        }
+    }
+}
+
+fn error(run: &mut Run) -> Result<()> {
+    crowded(run)?;
+    let sent = run.sends("wait 600000 SEAT=9", "authorize")?;
+    run.serve(sent)?;
+    for kind in ["renew-seats", "authorize"] {
+        let sent = run.expect(kind)?;
+        run.reply(sent, &crate::server::Reply::problem(403, "wrong-key"));
+    }
+    run.ends("error wrong-key")?;
+    run.says("place", "0")?;
+    run.says("count SEAT", "8")
+}
+
+fn overage(run: &mut Run) -> Result<()> {
+    run.licensed("VIEWER=10")?;
+    run.switch(1);
+    as_job(run)?;
+    run.ok("wait 1 VIEWER=1")?;
+    run.pass(20 * MINUTE)?;
+    run.settle()?;
+    run.says("count VIEWER", "0")
 }

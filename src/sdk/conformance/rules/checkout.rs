@@ -1,0 +1,134 @@
+//! The connection string, the default serial number, and the scoped checkout.
+
+use super::rule;
+use crate::server::{JOB_TOKEN, TOKEN};
+use crate::{Rule, Run};
+use agent::ConnectionString;
+use anyhow::{Result, ensure};
+
+pub(super) const RULES: &[Rule] = &[
+    rule(
+        "checkout.settings",
+        settings,
+        "A connection string replaces URL, CA and token. The serial number has a default.",
+    ),
+    rule("checkout.product", product, "A checkout registers once, renews by itself, and releases all."),
+    rule("checkout.job", job, "With a token for jobs, it waits through an outage and leaves nothing behind."),
+    rule("checkout.denied", denied, "It fails with the code of the denial, and then holds nothing."),
+    rule("checkout.offline", offline, "It uses a borrowed seat without a server, and does not return it."),
+    rule("checkout.wrapped", wrapped, "It uses the seats of its job without a connection string."),
+];
+
+/// Removes the settings that have a default or are in the returned connection string.
+fn connection(run: &mut Run, token: &str) -> String {
+    for name in ["url", "ca", "sn", "product_type"] {
+        run.set(name, "");
+    }
+    let ca = agent::message::pins(&[run.tls_ca.cert_der().into()]);
+    ConnectionString::new(&run.ports[0].url(), &ca, token, token == JOB_TOKEN).to_string()
+}
+
+fn connect_by_environment(run: &mut Run, token: &str) {
+    let text = connection(run, token);
+    run.set_variable(ConnectionString::VARIABLE, &text);
+}
+
+/// The start of a command for a checkout with its own directory.
+fn with_directory(run: &Run) -> String {
+    format!("checkout {}", run.path("checkout").display())
+}
+
+fn settings(run: &mut Run) -> Result<()> {
+    let registered_serial =
+        |run: &mut Run| run.ok("register").and_then(|()| Ok(run.saw("register")?["udi"]["sn"].clone()));
+    connect_by_environment(run, TOKEN);
+    run.reinstall()?;
+    let first = registered_serial(run)?;
+    run.kill();
+    ensure!(registered_serial(run)? == first, "the serial number has changed with a restart");
+
+    run.reinstall()?;
+    let text = connection(run, TOKEN);
+    run.set_variable(ConnectionString::VARIABLE, "the setting wins");
+    run.set("connection", &format!(" \"{}\"\r\n", text.replace('@', "@\r\n ")));
+    ensure!(registered_serial(run)? != first, "two installations have one serial number");
+    run.set("connection", &text[..text.len() - 1]);
+    ensure!(run.value("state").is_err(), "the agent takes a truncated string");
+    let shows_token = |line: &String| line.contains("stderr") && line.contains(TOKEN);
+    ensure!(!run.last_lines().iter().any(shows_token), "the error shows the token");
+    Ok(())
+}
+
+fn product(run: &mut Run) -> Result<()> {
+    connect_by_environment(run, TOKEN);
+    run.fails("checkout - 0 SEAT=1", "invalid")?;
+    let checkout = format!("{} 600000 BASE=1 SEAT=1", with_directory(run));
+    run.ok(&checkout)?;
+    run.says("held", "true")?;
+    run.ok("checkin")?;
+    ensure!(run.server.in_use("SEAT") + run.server.in_use("BASE") == 0, "a license is still in use");
+
+    let sent = run.sends(&format!("{} 600000 SEAT=1", with_directory(run)), "authorize")?;
+    run.serve_changed(sent, |response| response["licenses"][0]["lease_seconds"] = 6.into())?;
+    run.ends("ok")?;
+    run.expect("renew-seats").map(drop)
+}
+
+fn job(run: &mut Run) -> Result<()> {
+    connect_by_environment(run, JOB_TOKEN);
+    for checkout in ["checkout -".into(), with_directory(run)] {
+        run.ok(&format!("{checkout} 600000 SEAT=1"))?;
+        ensure!(run.server.in_use("SEAT") == 1, "the server counts no seat");
+        run.ok("checkin")?;
+        ensure!(run.server.state().instance_count() == 0, "the job is still registered");
+    }
+    run.set("timeout_ms", "1000");
+    run.start("checkout - 600000 SEAT=1")?;
+    run.outage(std::time::Duration::from_millis(1_200))?;
+    run.ends("ok")?;
+    run.says("held", "true")
+}
+
+fn denied(run: &mut Run) -> Result<()> {
+    run.licensed("SEAT=10")?;
+    run.switch(1);
+    connect_by_environment(run, TOKEN);
+    for (request, code) in [
+        ("0 BASE=1 SEAT=1", "not-enough-licenses"),
+        ("300 BASE=1 SEAT=1", "not-enough-licenses"),
+        ("600000 SEAT=1 UNKNOWN=1", "license-unknown"),
+    ] {
+        run.fails(&format!("{} {request}", with_directory(run)), code)?;
+        ensure!(run.server.in_use("BASE") == 0 && run.server.state().waiters().count() == 0, "it has left something");
+    }
+    run.set("require_proof", "true");
+    run.fails(&format!("{} 600000 BASE=1", with_directory(run)), "not-granted")?;
+    connect_by_environment(run, "a-wrong-token");
+    run.fails(&format!("{}-2 600000 BASE=1", with_directory(run)), "token-unknown")
+}
+
+fn offline(run: &mut Run) -> Result<()> {
+    run.register()?;
+    run.ok("borrow 3 SEAT=1")?;
+    let checkout = format!("checkout {} 600000", run.path("state").display());
+    std::fs::create_dir(run.path("other"))?;
+    run.set("folder", &run.path("other").display().to_string());
+    for (licenses, is_offline) in [("SEAT=1", true), ("BASE=1", false), ("SEAT=1", true)] {
+        for command in [&format!("{checkout} {licenses}"), "checkin"] {
+            run.ok(command)?;
+            ensure!(!is_offline || run.seen.is_empty(), "`{command}` needs the server");
+        }
+        ensure!(run.server.in_use("SEAT") == 1, "the borrowed seat was returned");
+    }
+    Ok(())
+}
+
+fn wrapped(run: &mut Run) -> Result<()> {
+    super::inherit::wrapped(run)?;
+    run.set("url", "");
+    run.set("ca", "");
+    run.ok("checkout - 600000 SEAT=2")?;
+    run.says("held", "true")?;
+    run.ok("checkin")?;
+    run.fails("checkout - 600000 SEAT=3", "invalid")
+}
