@@ -202,11 +202,12 @@ fn the_guide_works_word_for_word_with_what_the_demo_prints() {
     let more = [
         "target/sdk/own-shared $WORK/own $URL $WORK/ca.pem $TOKEN",
         "target/sdk/own-static $WORK/own $URL $WORK/ca.pem $TOKEN",
-        "valgrind -q --leak-check=full --errors-for-leak-kinds=definite --error-exitcode=1 target/sdk/product-c $WORK/c $URL $CA $TOKEN",
+        "valgrind -q --leak-check=full --errors-for-leak-kinds=definite --error-exitcode=1 target/sdk/product-c $WORK/c-agent $URL $CA $TOKEN",
+        "valgrind -q --leak-check=full --errors-for-leak-kinds=definite --error-exitcode=1 target/sdk/checkout-c $WORK/c",
         // Nothing listens at the first address.
         "target/sdk/own-shared $WORK/own https://127.0.0.1:1/SmartTransport,$URL $WORK/ca.pem $TOKEN",
         // A new thread or a signal handler would add a line.
-        "strace -qq -e trace=clone,clone3,rt_sigaction target/sdk/product-c $WORK/c $URL $CA $TOKEN 2>&1",
+        "strace -qq -e trace=clone,clone3,rt_sigaction target/sdk/product-c $WORK/c-agent $URL $CA $TOKEN 2>&1",
     ];
     for line in blocks("sh").filter_map(|block| block.lines().last()).chain(more) {
         assert_eq!(pasted(line), "ESSENTIAL: 1\n", "{line}");

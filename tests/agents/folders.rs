@@ -30,7 +30,7 @@ fn each_agent_keeps_its_licenses_on_a_read_only_and_on_a_full_disk() {
 }
 
 #[test]
-fn status_works_beside_run_and_a_second_run_takes_over() {
+fn commands_work_beside_run() {
     let mut site = Site::new(program().as_ref());
     site.play(FIRST_DAY);
     let agent = |line: &str| {
@@ -40,16 +40,12 @@ fn status_works_beside_run_and_a_second_run_takes_over() {
     };
     let json = |line| serde_json::from_str::<Value>(&succeeded(line, agent(line).output().unwrap())).unwrap();
     let run = || Running(agent("run").stdout(Stdio::null()).spawn().unwrap());
-    let another_renews = || {
-        let status = json("status");
-        status["readsOnly"] == true && status["licenses"][0]["count"] == 1
-    };
-    json("register --url $token.url --ca $token.ca --token $token.token --sn shared");
-    assert_eq!(json("request --license SEAT=1")["readsOnly"], false);
-    let first = run();
-    until("the first run", another_renews);
-    let _second = run();
-    assert!(String::from_utf8_lossy(&agent("release").output().unwrap().stderr).contains("another agent"));
-    drop(first);
-    until("the second run", another_renews);
+    json("register --connection $token.connection --sn shared");
+    json("request --license SEAT=1");
+    let _running = [run(), run()];
+    until("both runs", || site.path("shared/process-1").exists());
+    let output = agent("request --license BASE=1").output().unwrap();
+    assert!(String::from_utf8_lossy(&output.stderr).contains("Other processes"));
+    assert_eq!(json("status")["licenses"].as_array().unwrap().len(), 2);
+    assert_eq!(json("release SEAT")["licenses"].as_array().unwrap().len(), 1);
 }

@@ -44,7 +44,12 @@ agent = licraft.Agent(
     pid="GUIDE", sn="1", product_type="Guide", software_version="1", clock=clock, require_proof=True,
 )
 agent.register(os.environ["TOKEN"])
+os.environ["HOME"] = str(work)
+VENDOR_ROOT = (work / "central/vendor-root.pem").read_text()
+tasks = [1, 2]
+has_work, solve_next = tasks.__len__, tasks.pop
 exec((work / "guide.py").read_text())
+assert not tasks and (work / ".solver/licensing/agent.json").exists()
 
 create = [sys.argv[1], "--socket", socket, "token", "create", "--account", "TEST", "--ephemeral", "-o", "json"]
 solved = threading.Event()

@@ -21,11 +21,11 @@ fn a_cancelled_wait_takes_nothing_and_a_second_process_waits_with_the_first() {
         if name != "rust" {
             assert_eq!(["cancel 1500 SEAT=2", "maintain"].map(|line| first.ask(line)), ["ok true", "ok"], "{name}");
             assert_eq!(site.json("seat queue").as_array().unwrap().len(), 0, "{name}");
-            // A reader can only repeat what the product wants.
+
             assert_eq!([second.ask("request SEAT=1"), first.ask("count SEAT")], ["ok", "ok 1"], "{name}");
         }
         all_ok(&mut first, "queue 600000 SEAT=2");
-        assert_eq!(second.ask("reads-only"), "ok true");
+
         let begun = Instant::now();
         assert_eq!(["wait 600 SEAT=2", "count SEAT"].map(|line| second.ask(line)), ["ok", "ok 1"], "{name}");
         assert!(begun.elapsed() >= Duration::from_millis(500), "{name} has not waited");

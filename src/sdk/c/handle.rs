@@ -39,6 +39,8 @@ impl Clock {
 pub enum Engine {
     #[cfg(feature = "transport")]
     Client(client::Client),
+    #[cfg(feature = "transport")]
+    Checkout(client::Checkout),
     Core(Mutex<Core>, Clock),
 }
 
@@ -68,6 +70,8 @@ impl licraft_agent {
         match &self.engine {
             #[cfg(feature = "transport")]
             Engine::Client(client) => client.status(),
+            #[cfg(feature = "transport")]
+            Engine::Checkout(checkout) => checkout.status(),
             Engine::Core(core, clock) => lock(core).status(clock.read()),
         }
     }
@@ -76,7 +80,27 @@ impl licraft_agent {
         match &self.engine {
             #[cfg(feature = "transport")]
             Engine::Client(client) => client.due_in().as_millis() as u64,
+            #[cfg(feature = "transport")]
+            Engine::Checkout(checkout) => checkout.client().due_in().as_millis() as u64,
             Engine::Core(core, clock) => lock(core).due_in(clock.read()),
+        }
+    }
+
+    pub(crate) fn is_waiting(&self) -> bool {
+        match &self.engine {
+            #[cfg(feature = "transport")]
+            Engine::Client(client) => client.is_waiting(),
+            #[cfg(feature = "transport")]
+            Engine::Checkout(checkout) => checkout.client().is_waiting(),
+            Engine::Core(core, _) => lock(core).is_waiting(),
+        }
+    }
+
+    #[cfg(feature = "transport")]
+    pub(crate) fn checkout(&self) -> Result<&client::Checkout> {
+        match &self.engine {
+            Engine::Checkout(checkout) => Ok(checkout),
+            _ => Err(AgentError::invalid("this function", "it needs an agent from licraft_checkout")),
         }
     }
 
@@ -96,6 +120,17 @@ impl licraft_agent {
                 (Event::Export(call), _) => (LICRAFT_WRITE, client.export(call)?),
                 _ => return Err(AgentError::invalid("this function", "it needs an agent from licraft_open_core")),
             },
+            #[cfg(feature = "transport")]
+            Engine::Checkout(checkout) => {
+                return match event {
+                    Event::Call(call @ (Call::Measure { .. } | Call::Report { .. } | Call::Maintain)) => {
+                        checkout.client().call(call).map(|()| LICRAFT_OK)
+                    }
+                    _ => {
+                        Err(AgentError::invalid("this function", "a checkout makes its own requests; use licraft_open"))
+                    }
+                };
+            }
             Engine::Core(core, clock) => {
                 let mut core = lock(core);
                 match core.step_waiting(event, wait_ms, clock.read()) {

@@ -4,6 +4,8 @@
 #![allow(clippy::missing_safety_doc, reason = "the top of the header has the rules for all pointers")]
 #![allow(non_camel_case_types)]
 
+#[cfg(feature = "transport")]
+mod checkout;
 mod handle;
 
 use agent::{AgentError, Call, Event, Failure, LicenseCount, Setup};
@@ -24,7 +26,7 @@ pub const LICRAFT_TLS_DATES: u32 = 1;
 /// For licraft_failed: the TLS certificate has a wrong name or an unknown issuer. Waiting does not help.
 pub const LICRAFT_TLS_MISMATCH: u32 = 2;
 
-/// Only an agent from licraft_open_core returns the last three.
+/// Only an agent from licraft_open_core returns the last three, and licraft_checkout_poll the last one.
 #[repr(i32)]
 pub enum licraft_result {
     LICRAFT_OK = 0,
@@ -75,7 +77,7 @@ pub struct licraft_license {
 
 /// Opens an agent that keeps its state in `folder`, and speaks HTTPS. Returns NULL after an error.
 /// `settings` are texts of the form NAME=VALUE, with NULL after the last one.
-/// With "ephemeral=true", it is a job: `folder` is NULL, and it needs no "sn".
+/// With "ephemeral=true", it is a job: `folder` is NULL.
 /// `clock` is normally NULL. In tests, it can change the real values that it finds in `now`.
 /// This function is not in liblicraft_core.
 #[cfg(feature = "transport")]
@@ -112,7 +114,7 @@ pub unsafe extern "C" fn licraft_open_core(
     })
 }
 
-/// Frees the agent; NULL is allowed. No other call may be running. The licenses stay in use.
+/// Frees the agent; NULL is allowed. No other call may be running. The licenses stay in use, except those of a checkout.
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn licraft_close(agent: *mut licraft_agent) {
     if !agent.is_null() {
@@ -141,7 +143,7 @@ unsafe fn counts(licenses: *const licraft_license, length: usize) -> Result<Vec<
     }
 }
 
-/// Registers. A repeat with the same token gives the same instance.
+/// Registers. A repeat with the same token gives the same instance. "" is the token of the connection string.
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn licraft_register(
     agent: *const licraft_agent,
@@ -177,7 +179,7 @@ pub unsafe extern "C" fn licraft_borrow(
 }
 
 /// As licraft_request, but if too few seats are free, the product waits in the queue for up to `limit_ms`. It returns
-/// at once: call licraft_maintain after each licraft_due_ms while licraft_place is not 0. Another request ends the wait.
+/// at once: call licraft_maintain after each licraft_due_ms while licraft_waiting is true. Another request ends the wait.
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn licraft_queue(
     agent: *const licraft_agent,
@@ -187,6 +189,12 @@ pub unsafe extern "C" fn licraft_queue(
 ) -> licraft_result {
     let request = || unsafe { counts(licenses, length) }.map(Call::Request).map(Event::Call);
     unsafe { look(agent, licraft_result::LICRAFT_ERROR, |agent| agent.step(request()?, Some(limit_ms))) }
+}
+
+/// Whether the wait of licraft_queue goes on. That is also so after "unreachable", until `limit_ms`.
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn licraft_waiting(agent: *const licraft_agent) -> bool {
+    unsafe { look(agent, false, |agent| Ok(agent.is_waiting())) }
 }
 
 /// The place in the queue, from 1. 0: the product does not wait.

@@ -2,7 +2,8 @@
 //
 // - Texts are UTF-8 and end with a zero byte. The library keeps no pointer of yours, except the clock and its context.
 // - `flags` is normally 0.
-// - The library starts no thread and handles no signal. Threads can share an agent from licraft_open: calls take turns,
+// - The library handles no signal, and only a checkout starts a thread.
+// - Threads can share an agent from licraft_open: calls take turns,
 //   and functions that only read never wait for the network. See licraft_last_action for the exception.
 
 #ifndef LICRAFT_H
@@ -27,7 +28,7 @@
 // For licraft_failed: the TLS certificate has a wrong name or an unknown issuer. Waiting does not help.
 #define LICRAFT_TLS_MISMATCH 2
 
-// Only an agent from licraft_open_core returns the last three.
+// Only an agent from licraft_open_core returns the last three, and licraft_checkout_poll the last one.
 enum licraft_result
 #if defined(__cplusplus) || __STDC_VERSION__ >= 202311L
   : int32_t
@@ -91,7 +92,7 @@ extern "C" {
 
 // Opens an agent that keeps its state in `folder`, and speaks HTTPS. Returns NULL after an error.
 // `settings` are texts of the form NAME=VALUE, with NULL after the last one.
-// With "ephemeral=true", it is a job: `folder` is NULL, and it needs no "sn".
+// With "ephemeral=true", it is a job: `folder` is NULL.
 // `clock` is normally NULL. In tests, it can change the real values that it finds in `now`.
 // This function is not in liblicraft_core.
 struct licraft_agent *licraft_open(const char *folder, const char *const *settings, licraft_clock clock, void *context);
@@ -104,7 +105,7 @@ struct licraft_agent *licraft_open_core(const void *state,
                                         licraft_clock clock,
                                         void *context);
 
-// Frees the agent; NULL is allowed. No other call may be running. The licenses stay in use.
+// Frees the agent; NULL is allowed. No other call may be running. The licenses stay in use, except those of a checkout.
 void licraft_close(struct licraft_agent *agent);
 
 // The last error of this thread as a word for programs, such as "unreachable". It is valid until the next error.
@@ -113,7 +114,7 @@ const char *licraft_error_code(void);
 // The same as a sentence for people.
 const char *licraft_error_text(void);
 
-// Registers. A repeat with the same token gives the same instance.
+// Registers. A repeat with the same token gives the same instance. "" is the token of the connection string.
 licraft_result licraft_register(const struct licraft_agent *agent, const char *token, uint32_t flags);
 
 // Asks for exactly these licenses, and releases all others. The server can refuse single ones: see licraft_count.
@@ -130,11 +131,14 @@ licraft_result licraft_borrow(const struct licraft_agent *agent,
                               uint32_t flags);
 
 // As licraft_request, but if too few seats are free, the product waits in the queue for up to `limit_ms`. It returns
-// at once: call licraft_maintain after each licraft_due_ms while licraft_place is not 0. Another request ends the wait.
+// at once: call licraft_maintain after each licraft_due_ms while licraft_waiting is true. Another request ends the wait.
 licraft_result licraft_queue(const struct licraft_agent *agent,
                              const struct licraft_license *licenses,
                              size_t length,
                              uint64_t limit_ms);
+
+// Whether the wait of licraft_queue goes on. That is also so after "unreachable", until `limit_ms`.
+bool licraft_waiting(const struct licraft_agent *agent);
 
 // The place in the queue, from 1. 0: the product does not wait.
 uint64_t licraft_place(const struct licraft_agent *agent);
@@ -207,8 +211,39 @@ licraft_result licraft_failed(const struct licraft_agent *agent, uint32_t cause,
 // Continues after LICRAFT_WAIT.
 licraft_result licraft_waited(const struct licraft_agent *agent);
 
+// Registers, gets all of `licenses`, and waits up to `wait_ms` for seats and for the server. A thread renews them
+// until licraft_close releases them. It runs as a job if `folder` is NULL or the token is for jobs. Returns NULL after
+// an error or a denial. The functions of a checkout are not in liblicraft_core.
+struct licraft_agent *licraft_checkout(const char *folder,
+                                       const char *const *settings,
+                                       const struct licraft_license *licenses,
+                                       size_t length,
+                                       uint64_t wait_ms);
+
+// As licraft_checkout, but returns at once. licraft_checkout_poll has the result, and licraft_close cancels the wait.
+struct licraft_agent *licraft_checkout_start(const char *folder,
+                                             const char *const *settings,
+                                             const struct licraft_license *licenses,
+                                             size_t length,
+                                             uint64_t wait_ms);
+
+// Waits up to `timeout_ms` for the licenses. Returns LICRAFT_WAIT if they may still come.
+licraft_result licraft_checkout_poll(const struct licraft_agent *agent, uint64_t timeout_ms);
+
+// Whether a checkout has all its licenses. While a seat is lost, the checkout waits for it again.
+bool licraft_held(const struct licraft_agent *agent);
+
+// Releases the licenses of a checkout before licraft_close, which cannot report a failure.
+licraft_result licraft_checkin(const struct licraft_agent *agent);
+
 #ifdef __cplusplus
 }  // extern "C"
 #endif  // __cplusplus
 
 #endif  /* LICRAFT_H */
+
+// With GCC and Clang, `LICRAFT_SCOPED licraft_agent *agent = ...;` closes the agent at the end of the block.
+#if defined(__GNUC__) && !defined(LICRAFT_SCOPED)
+static __inline__ void licraft_close_scoped(struct licraft_agent **agent) { licraft_close(*agent); }
+#define LICRAFT_SCOPED __attribute__((cleanup(licraft_close_scoped)))
+#endif

@@ -22,6 +22,8 @@ pub struct Checkout {
     holder: Arc<Holder>,
     acquired: Mutex<Receiver<Result<(), AgentError>>>,
     thread: Mutex<Option<JoinHandle<()>>>,
+    /// A forked child has neither the thread nor the licenses.
+    process: u32,
 }
 
 struct Holder {
@@ -79,7 +81,7 @@ impl Checkout {
             }
         });
         let thread = thread.map_err(|error| AgentError::invalid("starting a thread", error))?;
-        Ok(Self { holder, acquired: acquired.into(), thread: Some(thread).into() })
+        Ok(Self { holder, acquired: acquired.into(), thread: Some(thread).into(), process: std::process::id() })
     }
 
     /// Waits up to `timeout` for the licenses. Returns whether they have come.
@@ -117,6 +119,10 @@ impl Checkout {
     /// As [`Client::call`].
     pub fn release(&self) -> Result<(), AgentError> {
         let Some(thread) = self.thread.lock().take() else { return Ok(()) };
+        if self.process != std::process::id() {
+            std::mem::forget(thread);
+            return Ok(());
+        }
         self.client().interrupt.set(true);
         let ended = thread.join();
         self.client().interrupt.set(false);

@@ -6,7 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-static licraft_agent *agent;
+static licraft_agent *agent, *checkout;
+static const char *settings[64];
 static char value[256], answer[1 << 21];
 
 static void shifted(void *path, licraft_now *now) {
@@ -19,7 +20,17 @@ static void shifted(void *path, licraft_now *now) {
 
 static licraft_result run(char **words, const licraft_license *counts, size_t length, uint32_t flags) {
 #define IS(name) (strcmp(words[0], name) == 0)
-    if (IS("register")) return licraft_register(agent, words[1], flags);
+    if (IS("register")) return licraft_register(agent, words[1] ? words[1] : "", flags);
+    if (IS("checkout")) {
+        const char *folder = strcmp(words[1], "-") ? words[1] : NULL;
+        checkout = licraft_checkout(folder, settings, counts, length, strtoull(words[2], NULL, 10));
+        return checkout ? LICRAFT_OK : LICRAFT_ERROR;
+    }
+    if (IS("held")) strcpy(value, licraft_held(checkout) ? "true" : "false");
+    if (IS("checkin")) {
+        licraft_close(checkout);
+        checkout = NULL;
+    }
     if (IS("request")) return licraft_request(agent, counts, length, flags);
     if (IS("borrow")) return licraft_borrow(agent, counts, length, atoi(words[1]), flags);
     if (IS("renew-key")) return licraft_renew_id(agent, LICRAFT_NEW_KEY);
@@ -31,7 +42,7 @@ static licraft_result run(char **words, const licraft_license *counts, size_t le
     if (IS("maintain")) return licraft_maintain(agent);
     if (IS("queue") || IS("wait")) {
         licraft_result last = licraft_queue(agent, counts, length, strtoull(words[1], NULL, 10));
-        while (IS("wait") && licraft_place(agent)) {
+        while (IS("wait") && licraft_waiting(agent)) {
             poll(NULL, 0, (int)licraft_due_ms(agent));
             last = licraft_maintain(agent);
         }
@@ -62,7 +73,8 @@ static licraft_result run(char **words, const licraft_license *counts, size_t le
 }
 
 int main(int argc, char **argv) {
-    const char *settings[argc], **next = settings;
+    if (argc > 64) return 2;
+    const char **next = settings;
     char *folder = NULL, *clock = NULL, line[4096];
     while (*++argv) {
         if (!strncmp(*argv, "folder=", 7)) folder = *argv + 7;

@@ -2,6 +2,7 @@
 
 import asyncio
 import sys
+from contextlib import AsyncExitStack
 from pathlib import Path
 from typing import Any
 
@@ -11,6 +12,8 @@ settings: dict[str, Any] = dict(argument.split("=", 1) for argument in sys.argv[
 clock_file, timeout = Path(settings.pop("clock")), int(settings.pop("timeout_ms")) / 1000
 settings["require_proof"] = settings.get("require_proof") == "true"
 settings["ephemeral"] = settings.get("ephemeral") == "true"
+scope = AsyncExitStack()
+checkouts: list[licraft.Checkout] = []
 
 
 def shift(now: licraft.Now) -> None:
@@ -21,8 +24,15 @@ def shift(now: licraft.Now) -> None:
 async def command(agent: licraft.AsyncAgent, words: list[str]) -> object:
     counts = {tag: int(count) for tag, count in (word.split("=") for word in words if "=" in word)}
     match words:
-        case ["register", token]:
-            await agent.register(token)
+        case ["register", *rest]:
+            await agent.register(*rest)
+        case ["checkout", folder, ms, *_]:
+            options = settings | {"folder": "" if folder == "-" else folder, "timeout": timeout, "wait": int(ms) / 1000}
+            checkouts.append(await scope.enter_async_context(licraft.Checkout(counts, **options)))
+        case ["held"]:
+            return str(checkouts[-1].held()).lower()
+        case ["checkin"]:
+            await scope.aclose()
         case ["request", *_]:
             await agent.request(counts)
         case ["borrow", days, *_]:

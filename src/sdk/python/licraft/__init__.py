@@ -2,7 +2,8 @@
 
 from ._agent import Agent
 from ._async import AsyncAgent
+from ._checkout import Checkout
 from ._native import Error, Now
 from ._status import License, Refusal, Status
 
-__all__ = ["Agent", "AsyncAgent", "Error", "License", "Now", "Refusal", "Status"]
+__all__ = ["Agent", "AsyncAgent", "Checkout", "Error", "License", "Now", "Refusal", "Status"]

@@ -8,7 +8,21 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from ctypes import c_char_p, create_string_buffer, string_at
 from typing import Any, Self
 
-from ._native import BY_FILE, ERROR, NEW_KEY, WRITE, Clock, Error, Now, counts, functions, last_error, number, text
+from ._native import (
+    BY_FILE,
+    ERROR,
+    NEW_KEY,
+    WRITE,
+    Clock,
+    Error,
+    Now,
+    counts,
+    functions,
+    last_error,
+    milliseconds,
+    number,
+    text,
+)
 from ._status import Status, values
 
 log = logging.getLogger("licraft")
@@ -18,7 +32,7 @@ class Agent:
     """The licensing state of a product, in a folder. Threads can share it.
 
     Calls take turns and raise `Error`. `count`, `status` and `due` never wait for the network.
-    With `ephemeral`, it is a job, which needs no `folder` and no `sn`.
+    With `ephemeral`, it is a job, which needs no `folder`.
     """
 
     def __init__(
@@ -27,7 +41,7 @@ class Agent:
         *,
         pid: str,
         sn: str = "",
-        product_type: str,
+        product_type: str = "",
         software_version: str,
         url: str | Sequence[str] | None = None,
         ca: str | None = None,
@@ -43,13 +57,14 @@ class Agent:
         timeout: float = 30,
         clock: Callable[[Now], None] | None = None,
         ephemeral: bool = False,
+        connection: str | None = None,
     ) -> None:
         given: dict[str, Sequence[str] | None] = {
             "pid": pid, "sn": sn, "product_type": product_type, "software_version": software_version,
             "url": url, "ca": ca, "root": root, "proxy": proxy, "host_name": host_name, "user": user, "label": label,
             "devices": devices, "device": device, "timeout_ms": str(int(timeout * 1000)),
             "require_proof": "true" if require_proof else "false", "release_date": release_date,
-            "ephemeral": "true" if ephemeral else "false",
+            "ephemeral": "true" if ephemeral else "false", "connection": connection,
         }
         settings = [
             text(f"{name}={value if isinstance(value, str) else ','.join(value)}")
@@ -59,9 +74,7 @@ class Agent:
         self._clock = Clock(lambda _, now: clock(now.contents)) if clock else Clock(0)
         # A signal handler can call while its thread has a lock.
         self._calling, self._reading, self._process = threading.RLock(), threading.RLock(), os.getpid()
-        self._handle = functions["open"](
-            text(os.fspath(folder)), (c_char_p * (len(settings) + 1))(*settings), self._clock, None
-        )
+        self._handle = self._open(text(os.fspath(folder)), (c_char_p * (len(settings) + 1))(*settings))
         if not self._handle:
             raise last_error()
         self._free = weakref.finalize(self, functions["close"], self._handle)
@@ -69,7 +82,7 @@ class Agent:
         self._free.atexit = False  # type: ignore[misc, unused-ignore]
 
     def close(self) -> None:
-        """Waits for a running call, and unlocks the folder. The licenses stay in use."""
+        """Waits for a running call, and leaves the directory. The last process leaves its licenses in use."""
         if os.getpid() == self._process:
             with self._calling, self._reading:
                 self._free()
@@ -103,8 +116,8 @@ class Agent:
             if self._free.alive:
                 raise
 
-    def register(self, token: str, *, new_key: bool = False) -> None:
-        """Registers. A repeat with the same token gives the same instance."""
+    def register(self, token: str = "", *, new_key: bool = False) -> None:
+        """Registers, by default with the token of the connection string. A repeat gives the same instance."""
         self._call("register", text(token), NEW_KEY * new_key)
 
     def request(self, licenses: Mapping[str, int]) -> None:
@@ -116,7 +129,7 @@ class Agent:
 
         It returns at once with a `status().place`, and `run` takes the seats. Another request ends the wait.
         """
-        self._call("queue", *counts(licenses), int(min(max(seconds, 0) * 1000, 1 << 53)))
+        self._call("queue", *counts(licenses), milliseconds(seconds))
 
     def wait(self, licenses: Mapping[str, int], seconds: float) -> None:
         """As `queue`, but returns when the wait is over. `count` then tells whether the seats have come.
@@ -179,6 +192,9 @@ class Agent:
         """Takes the answer to an exported request."""
         self._call("import", file, len(file))
 
+    def _open(self, folder: bytes, settings: object) -> object:
+        return functions["open"](folder, settings, self._clock, None)
+
     def _part_held(self, licenses: Mapping[str, int]) -> dict[str, int]:
         return {tag: min(count, self.count(tag)) for tag, count in licenses.items()}
 
@@ -189,15 +205,18 @@ class Agent:
         while self.status().reads_only and self._part_held(licenses) != licenses and time.monotonic() < end:
             self.queue(licenses, end - time.monotonic())
             yield 0.2
-        self.queue(licenses, end - time.monotonic())
-        while self.status().place:
+        self._call_in_wait(lambda: self.queue(licenses, end - time.monotonic()))
+        while self._read("waiting"):
             yield min(self.due(), 1)
-            try:
-                self.maintain()
-            except Error as error:
-                if not self.status().place:
-                    raise
-                log.warning("%s", error)
+            self._call_in_wait(self.maintain)
+
+    def _call_in_wait(self, call: Callable[[], None]) -> None:
+        try:
+            call()
+        except Error as error:
+            if not self._read("waiting"):
+                raise
+            log.warning("%s", error)
 
     def _leave(self, kept: Mapping[str, int]) -> None:
         try:

@@ -2,11 +2,23 @@
 
 import sys
 from collections.abc import Mapping
-from ctypes import CDLL, CFUNCTYPE, POINTER, Structure, c_char_p, c_int32, c_size_t, c_uint32, c_uint64, c_void_p
+from ctypes import (
+    CDLL,
+    CFUNCTYPE,
+    POINTER,
+    Structure,
+    c_bool,
+    c_char_p,
+    c_int32,
+    c_size_t,
+    c_uint32,
+    c_uint64,
+    c_void_p,
+)
 from pathlib import Path
 from typing import Any
 
-ERROR, WRITE = -1, 1
+ERROR, WRITE, WAIT = -1, 1, 4
 BY_FILE, NEW_KEY = 1, 2
 
 
@@ -45,6 +57,10 @@ library = CDLL(str(Path(__file__).with_name(f"liblicraft.{ENDING}")))
 # The result, and the arguments.
 SIGNATURES: dict[str, list[Any]] = {
     "open": [c_void_p, c_char_p, POINTER(c_char_p), Clock, c_void_p],
+    "checkout_start": [c_void_p, c_char_p, POINTER(c_char_p), POINTER(Count), c_size_t, c_uint64],
+    "checkout_poll": [c_int32, c_void_p, c_uint64],
+    "checkin": [c_int32, c_void_p],
+    "waiting": [c_bool, c_void_p],
     "close": [None, c_void_p],
     "error_code": [c_char_p],
     "error_text": [c_char_p],
@@ -84,6 +100,10 @@ def number(value: int, bits: int = 64) -> int:
     if not 0 <= value < 1 << bits:
         raise ValueError(f"{value} is negative or too large")
     return value
+
+
+def milliseconds(seconds: float) -> int:
+    return int(min(max(seconds, 0) * 1000, 1 << 53))
 
 
 def counts(licenses: Mapping[str, int]) -> tuple[object, int]:

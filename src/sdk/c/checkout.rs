@@ -1,0 +1,69 @@
+//! The scoped checkout.
+
+use crate::handle::{Engine, guarded, look, strings, text};
+use crate::{counts, licraft_agent, licraft_license, licraft_result};
+use agent::Setup;
+use client::Checkout;
+use std::ffi::c_char;
+use std::path::Path;
+use std::ptr::null_mut;
+use std::time::Duration;
+
+/// Registers, gets all of `licenses`, and waits up to `wait_ms` for seats and for the server. A thread renews them
+/// until licraft_close releases them. It runs as a job if `folder` is NULL or the token is for jobs. Returns NULL after
+/// an error or a denial. The functions of a checkout are not in liblicraft_core.
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn licraft_checkout(
+    folder: *const c_char,
+    settings: *const *const c_char,
+    licenses: *const licraft_license,
+    length: usize,
+    wait_ms: u64,
+) -> *mut licraft_agent {
+    let agent = unsafe { licraft_checkout_start(folder, settings, licenses, length, wait_ms) };
+    if agent.is_null() || matches!(unsafe { licraft_checkout_poll(agent, u64::MAX) }, licraft_result::LICRAFT_OK) {
+        return agent;
+    }
+    unsafe { crate::licraft_close(agent) };
+    null_mut()
+}
+
+/// As licraft_checkout, but returns at once. licraft_checkout_poll has the result, and licraft_close cancels the wait.
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn licraft_checkout_start(
+    folder: *const c_char,
+    settings: *const *const c_char,
+    licenses: *const licraft_license,
+    length: usize,
+    wait_ms: u64,
+) -> *mut licraft_agent {
+    guarded(null_mut(), || {
+        let setup = Setup::parse(unsafe { strings(settings) }?)?;
+        let folder = if folder.is_null() { None } else { Some(Path::new(unsafe { text(folder) }?)) };
+        let licenses = unsafe { counts(licenses, length) }?;
+        Ok(Engine::Checkout(Checkout::start(folder, setup, licenses, Duration::from_millis(wait_ms))?).into_handle())
+    })
+}
+
+/// Waits up to `timeout_ms` for the licenses. Returns LICRAFT_WAIT if they may still come.
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn licraft_checkout_poll(agent: *const licraft_agent, timeout_ms: u64) -> licraft_result {
+    let poll = |agent: &licraft_agent| match agent.checkout()?.poll(Duration::from_millis(timeout_ms))? {
+        true => Ok(licraft_result::LICRAFT_OK),
+        false => Ok(licraft_result::LICRAFT_WAIT),
+    };
+    unsafe { look(agent, licraft_result::LICRAFT_ERROR, poll) }
+}
+
+/// Whether a checkout has all its licenses. While a seat is lost, the checkout waits for it again.
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn licraft_held(agent: *const licraft_agent) -> bool {
+    unsafe { look(agent, false, |agent| Ok(agent.checkout()?.is_held())) }
+}
+
+/// Releases the licenses of a checkout before licraft_close, which cannot report a failure.
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn licraft_checkin(agent: *const licraft_agent) -> licraft_result {
+    let release = |agent: &licraft_agent| agent.checkout()?.release().map(|()| licraft_result::LICRAFT_OK);
+    unsafe { look(agent, licraft_result::LICRAFT_ERROR, release) }
+}

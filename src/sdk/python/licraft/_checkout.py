@@ -1,0 +1,129 @@
+import asyncio
+import math
+import os
+from collections.abc import Mapping, Sequence
+from typing import Self, TypedDict, Unpack
+
+from ._agent import Agent, log
+from ._native import ERROR, WAIT, Error, counts, functions, last_error, milliseconds
+from ._status import Status
+
+# Python handles Ctrl-C only between calls of the library.
+POLL_MS = 100
+
+
+class Options(TypedDict, total=False):
+    """The optional settings of `Agent`."""
+
+    connection: str | None
+    root: str | None
+    require_proof: bool
+    release_date: str | None
+    sn: str
+    product_type: str
+    url: str | Sequence[str] | None
+    ca: str | None
+    proxy: str | None
+    host_name: str | None
+    user: str | None
+    label: str | None
+    timeout: float
+
+
+class Holder(Agent):
+    """An agent whose licenses a thread of the library gets and renews."""
+
+    def __init__(
+        self, licenses: Mapping[str, int], wait: float, folder: str, pid: str, version: str, options: Options
+    ) -> None:
+        self._request = (*counts(licenses), milliseconds(wait))
+        super().__init__(folder, pid=pid, software_version=version, **options)
+
+    def _open(self, folder: bytes, settings: object) -> object:
+        return functions["checkout_start"](folder or None, settings, *self._request)
+
+    def poll(self, timeout_ms: int) -> bool:
+        result = self._read("checkout_poll", timeout_ms)
+        if result == ERROR:
+            raise last_error()
+        return result != WAIT
+
+    def release(self) -> None:
+        try:
+            # The licenses stay with the parent of a forked process.
+            if os.getpid() == self._process:
+                self._call("checkin")
+        except Error as error:
+            log.warning("the licenses were not released: %s", error)
+        finally:
+            self.close()
+
+
+class Checkout:
+    """Holds `licenses` within `with` or `async with`: it registers, waits up to `wait` seconds, renews and releases.
+
+    It runs as a job if there is no `folder` or the token is for jobs. The default of `connection` is
+    LICRAFT_CONNECTION. A denial raises `Error` with its code.
+    """
+
+    def __init__(
+        self,
+        licenses: Mapping[str, int],
+        folder: str | os.PathLike[str] = "",
+        *,
+        pid: str,
+        software_version: str,
+        wait: float = math.inf,
+        **options: Unpack[Options],
+    ) -> None:
+        self._licenses = dict(licenses)
+        self._arguments = (self._licenses, wait, os.path.expanduser(folder), pid, software_version, options)
+        self._holder: Holder | None = None
+
+    def __enter__(self) -> Self:
+        holder = self._start()
+        try:
+            while not holder.poll(POLL_MS):
+                pass
+        except BaseException:
+            self.__exit__()
+            raise
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        holder = self._holder
+        self._holder = None
+        if holder:
+            holder.release()
+
+    async def __aenter__(self) -> Self:
+        holder = self._start()
+        try:
+            while not holder.poll(0):
+                await asyncio.sleep(POLL_MS / 1000)
+        except BaseException:
+            await self.__aexit__()
+            raise
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        await asyncio.to_thread(self.__exit__)
+
+    def held(self) -> bool:
+        """False while a seat is lost. The checkout then waits for it again."""
+        return all(self.count(tag) >= count for tag, count in self._licenses.items())
+
+    def count(self, tag: str) -> int:
+        """How many of a license the product may use now."""
+        return self._holder.count(tag) if self._holder else 0
+
+    def status(self) -> Status:
+        if not self._holder:
+            raise ValueError("a checkout has a status only within `with`")
+        return self._holder.status()
+
+    def _start(self) -> Holder:
+        if self._holder:
+            raise ValueError("this checkout is already in use; create another one")
+        self._holder = Holder(*self._arguments)
+        return self._holder
