@@ -70,7 +70,10 @@ impl Core {
             Call::Report { token } => {
                 self.record.usage.tried = self.record.time.age(self.now);
                 Job::Report(
-                    token.filter(|_| self.record.registration.is_none()).map(|token| input::typed::token(&token)),
+                    token
+                        .or_else(|| self.default_token.clone().filter(|_| self.record.usage.answer.is_none()))
+                        .filter(|_| self.record.registration.is_none())
+                        .map(|token| input::typed::token(&token)),
                 )
             }
         };

@@ -9,7 +9,7 @@ const SCHEME: &str = "licraft";
 const JOB_SCHEME: &str = "licraft+job";
 
 /// A connection string: `licraft://TOKEN@HOST:PORT/sha256:HEX`. Hosts and fingerprints can be lists with commas.
-/// It needs no quotes in a shell, and is as secret as its token.
+/// It is as secret as its token.
 #[derive(Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct ConnectionString {

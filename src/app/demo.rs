@@ -132,8 +132,9 @@ async fn invite(scene: &Scene) -> Result<()> {
     let (url, ca, token, work) =
         (plan.product_url(), agent::message::pins(&authorities), &scene.token, plan.dir.display());
     println!("\nLicense a product of your own (the guide to the SDKs has C, Go, Java, Python and Rust):");
-    println!("  export URL={url} CA={ca} TOKEN={token} WORK={}", word(work));
-    println!(r#"  {licraft} agent register --dir "$WORK/mine" --sn 1 --url $URL --ca $CA --token $TOKEN"#);
+    let connection = agent::ConnectionString::new(&url, &ca, token, false);
+    println!("  export URL={url} CA={ca} TOKEN={token} LICRAFT_CONNECTION={connection} WORK={}", word(work));
+    println!(r#"  {licraft} agent register --dir "$WORK/mine" --sn 1"#);
     println!(r#"  {licraft} agent request --dir "$WORK/mine" --license ESSENTIAL=1"#);
     println!("\nSee the vendor's side at https://{}/, with a user of your own:", plan.central_listen());
     println!("  {licraft} central user create vendor --dir {}", word(plan.central_dir().display()));

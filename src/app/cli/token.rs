@@ -127,17 +127,27 @@ async fn create(args: CreateArgs, context: &Context) -> Result<(), CliError> {
 /// Creates the token, and prints the line that registers a product.
 pub async fn issue(asked: CreateTokenRequest, context: &Context) -> Result<(), CliError> {
     let ephemeral = asked.ephemeral;
-    let made = context.call(asked, |c, r| async move { TokensClient::new(c).create(r).await }).await?;
+    let mut made = context.call(asked, |c, r| async move { TokensClient::new(c).create(r).await }).await?;
     // An older server ignores the field.
     if ephemeral && !made.ephemeral {
         let asked = TokenRef { id: made.id, ..Default::default() };
         context.call(asked, |c, r| async move { TokensClient::new(c).revoke(r).await }).await?;
         return Err(CliError::failed("this server is too old for jobs").hint("upgrade it: `licraft ha upgrade`"));
     }
+    if made.connection.is_empty() {
+        made.connection = agent::ConnectionString::new(&made.url, &made.ca, &made.token, ephemeral).to_string();
+    }
     match context.format {
-        // Print it on its own line, so that it can be copied.
-        Format::Table => put(&format!("{}\n", made.register)),
-        format => print_one(format, &Row::of(&made, &["id", "token", "expires", "url", "ca", "register"])),
+        Format::Table => {
+            put(&format!("{}\n", made.register));
+            // Scripts run standard output as a command.
+            eprintln!("\nConnection string for products and SDKs:\nLICRAFT_CONNECTION={}", made.connection);
+        }
+        format => print_one(
+            format,
+            &Row::of(&made, &["id", "token", "expires", "url", "ca", "register"])
+                .json_only("connection", made.connection.as_str().into()),
+        ),
     }
     Ok(())
 }

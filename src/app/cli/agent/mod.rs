@@ -9,6 +9,7 @@ use super::error::CliError;
 use super::files;
 use super::output::{Format, put};
 use super::terminal::secret;
+use agent::ConnectionString;
 use agent::message::{LicenseCount, UdiMember};
 use anyhow::Context;
 use client::{Agent, AgentError, Client, DeviceMember, Product, RootPin, SHA256, Settings, Setup, Status};
@@ -27,7 +28,7 @@ const RETURN_PATIENCE: Duration = Duration::from_secs(3);
 /// The product side: register a product, request licenses, renew.
 #[derive(clap::Args, Debug)]
 #[command(
-    after_help = "Example:\n  LICRAFT_TOKEN=TOKEN licraft agent register --url https://10.0.0.12/SmartTransport --ca sha256:HEX\n  \
+    after_help = "Example:\n  LICRAFT_CONNECTION=licraft://TOKEN@10.0.0.12/sha256:HEX licraft agent register\n  \
                         licraft agent request --license PRIME_BASE=1\n  \
                         licraft agent status --dir /var/lib/product"
 )]
@@ -85,6 +86,10 @@ struct Connection {
     /// Folder with the licensing data of the product.
     #[arg(long, value_name = "FOLDER", default_value = FOLDER)]
     dir: PathBuf,
+    /// Connection string of `licraft token create`, instead of --url, --ca and --token; `-` reads it from standard input.
+    /// Default without --url: the environment variable LICRAFT_CONNECTION.
+    #[arg(long = "connection", value_name = "STRING")]
+    connection_string: Option<String>,
     /// URL of the license server; may be repeated. Remembered for later calls.
     #[arg(long, value_name = "URL")]
     url: Vec<Url>,
@@ -144,7 +149,7 @@ struct RegisterArgs {
     connection: Connection,
     /// Registration token; `-` reads it from standard input, so that other users cannot see it.
     #[arg(long, env = "LICRAFT_TOKEN", hide_env_values = true)]
-    token: String,
+    token: Option<String>,
     #[command(flatten)]
     identity: Identity,
     /// Another device of this product, if the product itself is a cluster; may be repeated.
@@ -160,7 +165,7 @@ struct Identity {
     /// Product id of the device.
     #[arg(long, default_value = "licraft-agent")]
     pid: String,
-    /// Serial number of the device. Default: made from the ID of this machine.
+    /// Serial number of the device. Default: made from the ID of this machine, or random if it has none.
     #[arg(long)]
     sn: Option<String>,
     #[arg(long, default_value = "Product")]
@@ -171,16 +176,16 @@ struct Identity {
 }
 
 impl Identity {
-    fn product(self, connection: &Connection, devices: Vec<DeviceMember>) -> Result<Product, CliError> {
+    fn product(self, connection: &Connection, devices: Vec<DeviceMember>) -> Product {
         let Self { pid, sn, product_type, host_name } = self;
-        Ok(Product {
+        Product {
             pid,
-            sn: sn.map_or_else(this_machine, Ok)?,
+            sn: sn.or_else(this_machine).unwrap_or_default(),
             product_type,
             software_version: connection.software_version.clone().unwrap_or_default(),
             host_name: host_name.or_else(this_host),
             devices,
-        })
+        }
     }
 }
 
@@ -239,6 +244,7 @@ pub fn run(args: Args, format: Format) -> Result<ExitCode, CliError> {
 }
 
 async fn dispatch(command: Command, format: Format) -> Result<ExitCode, CliError> {
+    let claims = matches!(command, Command::Request(_) | Command::Release(_));
     let requests = matches!(command, Command::Request(_));
     let to_file = match &command {
         Command::Register(args) => args.connection.to_file.clone(),
@@ -292,7 +298,7 @@ async fn dispatch(command: Command, format: Format) -> Result<ExitCode, CliError
             let new = (!Client::exists(&connection.dir)).then(|| identity.product(&connection, Vec::new()));
             // The default must not replace a stored version.
             connection.software_version = None;
-            let mut agent = open(&connection, new.transpose()?)?;
+            let mut agent = open(&connection, new)?;
             agent.measure(&used.tag, used.count, during).await?;
             agent
         }
@@ -322,6 +328,9 @@ async fn dispatch(command: Command, format: Format) -> Result<ExitCode, CliError
     }
     let status = agent.status();
     print_status(&status, format);
+    if claims && agent.client().is_shared() {
+        eprintln!("Other processes use this directory. While they run, the product holds the licenses that they need.");
+    }
     if requests && to_file.is_none() {
         all_granted(&status)?;
     }
@@ -354,15 +363,31 @@ fn setup(connection: &Connection, product: Option<Product>) -> Result<Setup, Cli
         device: connection.as_device.clone().map(|DeviceMember { pid, sn, .. }| UdiMember { pid, sn }),
     };
     let mut setup = Setup::new(settings, product);
+    setup.connection =
+        connection.connection_string.clone().map(|text| Ok::<_, CliError>(secret(text)?.parse()?)).transpose()?;
     setup.require_proof = connection.require_proof;
     setup.software_version.clone_from(&connection.software_version);
     setup.release_date.clone_from(&connection.release_date);
     Ok(setup)
 }
 
-async fn register(args: RegisterArgs) -> Result<Agent, CliError> {
-    let token = secret(args.token)?;
-    let product = args.identity.product(&args.connection, args.devices)?;
+impl Connection {
+    /// The connection string of the option or of the environment. Later steps use it as if it were the option.
+    fn resolve(&mut self) -> Result<Option<ConnectionString>, CliError> {
+        let variable =
+            std::env::var(ConnectionString::VARIABLE).ok().filter(|text| !text.is_empty() && self.url.is_empty());
+        self.connection_string = self.connection_string.take().map(secret).transpose()?.or(variable);
+        Ok(self.connection_string.as_deref().map(str::parse).transpose()?)
+    }
+}
+
+async fn register(mut args: RegisterArgs) -> Result<Agent, CliError> {
+    let connection = args.connection.resolve()?;
+    let token = args.token.map(secret).transpose()?.or(connection.map(|connection| connection.token));
+    let token = token.ok_or_else(|| {
+        CliError::usage("a token is required: set LICRAFT_CONNECTION, or give --connection or --token")
+    })?;
+    let product = args.identity.product(&args.connection, args.devices);
     let mut agent = open(&args.connection, Some(product))?;
     if args.force {
         agent.register_anew(&token).await?;
@@ -447,14 +472,11 @@ fn this_host() -> Option<String> {
 
 /// A serial number that only this machine has. It is derived from the machine's id, which must
 /// stay secret (machine-id(5)).
-fn this_machine() -> Result<String, CliError> {
-    let id = std::fs::read_to_string("/etc/machine-id").map_err(|error| {
-        CliError::failed("this machine has no ID for a serial number")
-            .because(format!("/etc/machine-id: {error}"))
-            .hint("set a serial number with --sn")
-    })?;
+fn this_machine() -> Option<String> {
+    // A container has none, or an empty one.
+    let id = std::fs::read_to_string("/etc/machine-id").ok().filter(|id| !id.trim().is_empty())?;
     let hash = pki::sha256(format!("licraft agent {}", id.trim()).as_bytes());
-    Ok(hex::encode(&hash[..8]))
+    Some(hex::encode(&hash[..8]))
 }
 
 impl From<AgentError> for CliError {

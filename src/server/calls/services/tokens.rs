@@ -49,7 +49,8 @@ impl proto::calls::Tokens for Service {
             if made.ephemeral { ("run", " --license TAG=1 --wait -- COMMAND") } else { ("register", "") };
         let register =
             format!("LICRAFT_TOKEN={token} licraft agent {verb} --url {} --ca {ca}{rest}", input::shell::word(&url));
-        Ok(CreateTokenReply { id, token, expires, url, ca, register, ephemeral: made.ephemeral })
+        let connection = agent::ConnectionString::new(&url, &ca, &token, made.ephemeral).to_string();
+        Ok(CreateTokenReply { id, connection, token, expires, url, ca, register, ephemeral: made.ephemeral })
     }
 
     async fn list(&self, request: Request<ListTokensRequest>) -> Result<ListTokensReply, AdminError> {

@@ -57,10 +57,11 @@ async fn create(Of(app): Of<Arc<App>>, Posted { viewer, form }: Posted) -> Answe
 /// Shows the token at once, without another URL, so that it is in no log and no browser history.
 pub fn created(state: &State, viewer: &Viewer, made: CreateTokenReply) -> Response {
     let values = vec![
+        ("connection", "Connection string", made.connection),
         ("url", "Address for products", made.url),
         ("token", "Token", made.token),
         ("ca", "Authority to trust", made.ca),
-        ("line", "All in one line", made.register),
+        ("line", "Command line", made.register),
     ];
     waiting(
         state,
