@@ -19,6 +19,7 @@ use std::net::SocketAddrV4;
 use std::os::fd::{AsRawFd, OwnedFd};
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::sync::{PoisonError, RwLock};
 use std::time::Duration;
 
 /// Computing takes no time, but each wake-up takes between one and two of these. So their order varies.
@@ -28,6 +29,9 @@ const THAW: Duration = Duration::from_millis(20);
 /// A thread's thread-local variables lie within this many bytes of its `pthread_t`.
 const THREAD_LOCALS: u64 = 8_192;
 const MAX_READY: usize = 1_024;
+
+/// Until its `exec`, a new scenario has copies of the sockets of all parallel runs. Closing one would then have no effect.
+static SPAWNING: RwLock<()> = RwLock::new(());
 
 #[derive(Default)]
 struct Host {
@@ -72,8 +76,11 @@ impl Kernel {
         scenario.env(protocol::EPOLL_VARIABLE, format!("{:04}", self.epoll.as_raw_fd()));
         // Keeps AWS-LC from using the CPU's random number instructions.
         scenario.env("OPENSSL_ia32cap", "~0x4000000000000000:~0x40000").env("OPENSSL_armcap", "~0x20000");
+        let spawning = SPAWNING.write().unwrap_or_else(PoisonError::into_inner);
         let mut child = scenario.spawn().context("starting the scenario")?;
-        let result = self.run_events();
+        let first = self.processes.add_process(0);
+        drop(spawning);
+        let result = first.and_then(|first| self.run_events(first));
         self.processes.kill(child.id().cast_signed())?;
         child.kill()?;
         let status = child.wait()?;
@@ -84,11 +91,11 @@ impl Kernel {
         Ok(Outcome { result, simulated: self.timeline.now, schedule: self.schedule.finish() })
     }
 
-    fn run_events(&mut self) -> Result<()> {
-        let first = self.processes.add_process(0)?;
+    fn run_events(&mut self, first: ThreadId) -> Result<()> {
         self.start(first)?;
         let mut ready = Vec::with_capacity(MAX_READY);
         while self.processes.threads.contains_key(&first) {
+            let _no_spawn = SPAWNING.read().unwrap_or_else(PoisonError::into_inner);
             let event = self.timeline.advance().context("deadlock: all threads wait without a timeout")?;
             (self.timeline.now, event).hash(&mut self.schedule);
             match event {
