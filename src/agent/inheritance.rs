@@ -88,7 +88,9 @@ impl Core {
     }
 
     /// What the product must still request itself.
-    pub(super) fn not_inherited(&self, licenses: &[LicenseCount], now: Now) -> Vec<LicenseCount> {
+    #[doc(hidden)]
+    #[must_use]
+    pub fn not_inherited(&self, licenses: &[LicenseCount], now: Now) -> Vec<LicenseCount> {
         let mut rest = licenses.to_vec();
         for (inherited, _) in self.inherited_licenses(now) {
             for wanted in rest.iter_mut().filter(|wanted| wanted.tag == inherited.tag) {

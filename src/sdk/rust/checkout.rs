@@ -232,9 +232,11 @@ impl Holder {
 
     /// Runs until the interrupt. The status has the last failure, and the agent tries again by itself.
     fn renew(&self) {
+        // The wrapper asks for its seats again, and must not compete with its own job.
+        let inherits = self.client.inherits(&self.licenses);
         let mut rejoin_at = Instant::now();
         while self.client.interrupt.sleep(self.client.due_in().min(LONGEST_SLEEP)).is_ok() {
-            if self.is_held() || Instant::now() < rejoin_at {
+            if inherits || self.is_held() || Instant::now() < rejoin_at {
                 _ = self.client.call(Call::Maintain);
             } else if self.acquire(Duration::MAX).is_err() {
                 rejoin_at = Instant::now() + REJOIN_AFTER;

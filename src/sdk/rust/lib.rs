@@ -264,6 +264,15 @@ impl Client {
         seat_files.failure.clone().map_or(Ok(()), |why| Err(AgentError::State(why)))
     }
 
+    /// Whether the job in which the product runs provides any of `licenses`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn inherits(&self, licenses: &[LicenseCount]) -> bool {
+        let Inner { core, seat_files, clock, .. } = &mut *self.inner.lock();
+        seat_files.refresh(core, clock);
+        core.not_inherited(licenses, clock()) != licenses
+    }
+
     /// Changes the core outside a call.
     fn with_core(&self, change: impl FnOnce(&mut Core)) {
         let Inner { core, sharing, clock, .. } = &mut *self.inner.lock();
