@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"log"
-	"os"
 	"sync"
 	"time"
 )
@@ -18,16 +17,16 @@ type Device struct {
 	HostName string `json:"host_name,omitempty"`
 }
 
-// Config describes the product and its server. Folder, PID and SN are required, but see Ephemeral.
+// Config describes the product and its server. Folder and PID are required, but see Ephemeral.
 type Config struct {
-	Folder string   // Holds the state. Several processes can share it: see Status.ReadsOnly.
-	URLs   []string // The addresses of the server. Empty if the product only uses files.
+	Folder string   // Holds the state. Several processes can share it, each with its own requests.
+	URLs   []string // The addresses of the server. Empty with a Connection, or if the product only uses files.
 	CA     string   // The TLS authorities: PEM, or "sha256:HEX" with commas between. Required with URLs.
 	Root   string   // The vendor root: PEM or a fingerprint. If empty, the first answer is believed.
 	Proxy  string   // http://HOST:PORT or http://NAME:PASSWORD@HOST:PORT.
 
-	PID, SN                                string   // The product id and the serial number.
-	ProductType, SoftwareVersion, HostName string   // Shown to administrators. The vendor can limit the versions.
+	PID, SN                                string   // The product id and the serial number. Default SN: a stored random one.
+	ProductType, SoftwareVersion, HostName string   // Shown to administrators. Default type: PID. The vendor can limit the versions.
 	User, Label                            string   // For caps and reservations.
 	Devices                                []Device // The other devices, if the product is a cluster.
 	Device                                 *Device  // The device of that cluster that sends.
@@ -39,6 +38,11 @@ type Config struct {
 	ReleaseDate  string // The day of this release, as YYYY-MM-DD. The vendor's maintenance date is compared with it.
 	RequireProof bool   // A license counts only with the vendor's proof. Needs Root. Build both into the product.
 	Ephemeral    bool   // The product is a job: it needs a token for jobs, and no Folder and no SN.
+
+	// Connection is licraft://TOKEN@HOST:PORT/sha256:HEX, as `licraft token create` prints it. It gives the defaults
+	// of URLs, CA and the token. If it and URLs are empty, the agent reads LICRAFT_CONNECTION.
+	Connection string
+	Boot       uint64 // Identifies the boot from which Clock counts. Default: SystemBoot().
 }
 
 // Codes of errors that the agent finds itself. All other codes come from the server.
@@ -48,7 +52,8 @@ const (
 	CodeUnregistered = "unregistered" // The call needs a registration.
 	CodeInvalid      = "invalid"      // The Config, an argument, an imported file or the order of calls is wrong.
 	CodeStorage      = "storage"      // The disk, the clock or the source of randomness has failed.
-	CodeLocked       = "locked"       // Another agent has the folder, so this one only reads.
+	CodeLocked       = "locked"       // Another agent has the folder and cannot share it, so this one only reads.
+	CodeNotGranted   = "not-granted"  // A license of a Checkout does not count, although the server has not denied it.
 )
 
 // Error is the type of all errors of an Agent.
@@ -77,28 +82,37 @@ func details(err error) Error {
 	return Error{}
 }
 
+// isPermanent tells whether err is a failure that waiting cannot help.
+func isPermanent(err error) bool { return err != nil && details(err).Code != CodeUnreachable }
+
 // Agent holds the licenses of one product. It is safe for concurrent use.
 type Agent struct {
-	config   Config
-	ca, root anchors
-	turn     chan struct{} // Held for a whole call that makes a request.
+	config     Config
+	ca, root   anchors
+	connection *connection   // Nil without a connection string.
+	calling    chan struct{} // Held for a whole call that makes a request.
 
-	mu       sync.Mutex // Guards the rest. It is released while a call waits for the network.
-	lock     *os.File   // Nil while this agent only reads, and for a job.
-	closed   bool
-	reader   reader
-	state    state
-	stored   []byte            // The state after the last write. A change that is taken back ends here.
-	proven   map[string]*proof // The proofs that belong to stored.
-	servers  []*server
-	seats    seats
-	queue    queue
-	jobToken string // A job comes back with it if the server has forgotten it.
-	tasks    []*task
+	mu        sync.Mutex // Guards the rest. It is released while a call waits for the network.
+	closed    bool
+	state     state
+	stored    []byte            // The state after the last write. A change that is taken back ends here.
+	proven    map[string]*proof // The proofs that belong to stored.
+	servers   []*server
+	seats     seats
+	queue     queue
+	jobToken  string // A job comes back with it if the server has forgotten it.
+	tasks     []*task
+	seatFiles []seatFile
+	sharing
+
+	claim           claim
+	claimsMayDiffer bool   // The request of the product may not be the claim of this process alone.
+	requestLessAt   int64  // An uptime: see requestLessEvery.
+	waitFailure     error  // Why the last wait has ended.
+	outage          string // Why the last attempt of any process had no response. Empty if it had one.
 
 	failure    error // Why the folder cannot be used.
 	renews     bool  // The running call changes no wish of the product, so it goes on without the disk.
-	returned   bool  // The product has given its seats back, because it stops.
 	storedTime int64 // The time of the agent at the last write.
 
 	uptime     int64 // The last reading of the time since boot. All such times are milliseconds.
@@ -108,12 +122,14 @@ type Agent struct {
 }
 
 // Open reads the state, or creates it. It sends nothing.
-func Open(config Config) (*Agent, error) {
+func Open(config Config) (*Agent, error) { return newAgent(config, false) }
+
+func newAgent(config Config, needsServer bool) (*Agent, error) {
 	if config.Ephemeral {
 		config.SN = "job" // The server gives each job its own.
 	}
-	if config.Folder == "" && !config.Ephemeral || config.PID == "" || config.SN == "" {
-		return nil, fail(CodeInvalid, "the Config is not complete: set Folder, PID and SN")
+	if config.Folder == "" && !config.Ephemeral || config.PID == "" {
+		return nil, fail(CodeInvalid, "the Config is not complete: set Folder and PID")
 	}
 	if config.RequireProof && config.Root == "" {
 		return nil, fail(CodeInvalid, "cannot check proofs: Config.Root is empty; with RequireProof, set it to the root certificate of the vendor")
@@ -130,13 +146,22 @@ func Open(config Config) (*Agent, error) {
 	if config.Log == nil {
 		config.Log = log.Default()
 	}
-	a := &Agent{config: config, turn: make(chan struct{}, 1)}
+	if config.Boot == 0 {
+		config.Boot = SystemBoot()
+	}
+	if config.ProductType == "" {
+		config.ProductType = config.PID
+	}
+	a := &Agent{config: config, calling: make(chan struct{}, 1), seatFiles: seatFilesOfEnvironment()}
+	if err := a.connect(needsServer); err != nil {
+		return nil, err
+	}
 	_, uptime, err := config.Clock()
 	if err != nil {
 		return nil, fail(CodeStorage, "cannot read the clock: %w; set Config.Clock", err)
 	}
 	a.uptime, a.tasks = uptime.Milliseconds(), a.newTasks()
-	if a.ca, err = parseAnchors(config.CA); err != nil {
+	if a.ca, err = parseAnchors(a.config.CA); err != nil {
 		return nil, fail(CodeInvalid, "cannot read Config.CA: %w; use the value that came with the token", err)
 	}
 	if a.root, err = parseAnchors(config.Root); err != nil {
@@ -145,65 +170,28 @@ func Open(config Config) (*Agent, error) {
 	if err := a.addServers(); err != nil {
 		return nil, err
 	}
-	if err := a.openFolder(); err != nil {
+	if err := a.change(a.openState); err != nil {
 		return nil, err
 	}
 	return a, nil
 }
 
-// Close waits for the running call, ends Run and unlocks the folder. It gives no license back.
+// Close waits for the running call, ends Run and unlocks the folder. It gives no license back,
+// but other processes release what only this one has requested.
 func (a *Agent) Close() error {
-	return a.inTurn(context.Background(), func() error {
+	return a.exclusively(context.Background(), func() error {
 		for _, s := range a.servers {
 			s.kept.CloseIdleConnections()
 		}
-		a.closed, a.seats = true, seats{}
-		if a.lock == nil {
-			return nil
+		writes := !a.readsOnly()
+		if writes {
+			a.saveWithoutWaiting()
 		}
-		a.save()
-		if err := closeAfter(a.lock, a.failure); err != nil {
-			return fail(CodeStorage, "the agent is closed, but not cleanly: %w", err)
+		a.leave()
+		a.closed, a.seats, a.seatFiles = true, seats{}, nil
+		if writes && a.failure != nil {
+			return fail(CodeStorage, "the agent is closed, but not cleanly: %w", a.failure)
 		}
 		return nil
 	})
-}
-
-var errClosed = fail(CodeInvalid, "the agent is closed; open it again")
-
-// call runs work that needs the folder. It also fails if the outcome is only in memory.
-func (a *Agent) call(ctx context.Context, work func() error) error {
-	return a.inTurn(ctx, func() error {
-		if err := a.takeOver(); err != nil {
-			return err
-		}
-		if err := work(); err != nil {
-			return err
-		}
-		return a.failure
-	})
-}
-
-// inTurn runs work with both locks.
-func (a *Agent) inTurn(ctx context.Context, work func() error) error {
-	select {
-	case a.turn <- struct{}{}:
-		defer func() { <-a.turn }()
-	case <-ctx.Done():
-		return fail(CodeUnreachable, "the call did not start: %w; try again", ctx.Err())
-	}
-	return a.change(func() error {
-		a.renews = false
-		return work()
-	})
-}
-
-// change runs work that does not have to wait for a running request.
-func (a *Agent) change(work func() error) error {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if a.closed {
-		return errClosed
-	}
-	return work()
 }

@@ -24,6 +24,15 @@ func SystemClock() (time.Time, time.Duration, error) {
 	return time.Now(), uptime, err
 }
 
+// SystemBoot differs between hosts, and after each start of the machine. It is 0 if the system does not tell.
+func SystemBoot() uint64 {
+	number, err := bootNumber(bootID())
+	if err != nil {
+		return 0
+	}
+	return number
+}
+
 // tick reads both clocks. It returns the wall clock plus the offset.
 func (a *Agent) tick() int64 {
 	s := &a.state

@@ -15,7 +15,7 @@ type exported struct {
 
 // ExportRegister is Register by file. An administrator answers the bytes, and Import takes the answer.
 func (a *Agent) ExportRegister(ctx context.Context, token string) ([]byte, error) {
-	return a.export(ctx, &request{Type: "register", Token: pasted(token)})
+	return a.export(ctx, &request{Type: "register", Token: a.tokenOrDefault(token)})
 }
 
 // ExportBorrow is Borrow by file. What it gives back ends at once.
@@ -38,14 +38,15 @@ func (a *Agent) ExportReport(ctx context.Context, token string) ([]byte, error) 
 	return a.export(ctx, &request{Type: "report", Token: token})
 }
 
-func (a *Agent) export(ctx context.Context, r *request) (file []byte, err error) {
-	r.ByFile = true
+func (a *Agent) export(ctx context.Context, given *request) (file []byte, err error) {
+	given.ByFile = true
 	err = a.call(ctx, func() (err error) {
+		r := given
 		switch open := a.blocker(r); {
 		case r.Type == "report":
 			r, err = a.newReport(r.Token)
 		case open == nil:
-			err = a.begin(r)
+			r, err = a.beginByFile(*r)
 		case open.Type == r.Type:
 			r = open
 		default:
@@ -65,6 +66,20 @@ func (a *Agent) export(ctx context.Context, r *request) (file []byte, err error)
 		return err
 	})
 	return file, err
+}
+
+// beginByFile opens a copy of r that has the licenses of all processes.
+func (a *Agent) beginByFile(r request) (*request, error) {
+	if err := r.validate(); err != nil {
+		return nil, err
+	}
+	if r.Type != "authorize" {
+		return &r, a.begin(&r)
+	}
+	return &r, a.withClaim(claim{Kind: claimRequested, Licenses: r.Licenses}, func(total counts) error {
+		r.Licenses = total
+		return a.begin(&r)
+	})
 }
 
 func (s *state) addFile(added exported) {

@@ -40,18 +40,13 @@ func (a *Agent) Run(ctx context.Context) {
 		} else if err != nil {
 			a.config.Log.Printf("licraft: %v", err)
 		}
-		a.sleep(ctx)
+		a.sleepUntilDue(ctx)
 	}
 }
 
-func (a *Agent) sleep(ctx context.Context) {
+func (a *Agent) sleepUntilDue(ctx context.Context) {
 	// Timers stop in sleep, and other calls change the plan. So look again each second.
-	timer := time.NewTimer(duration(least(a.Due().Milliseconds(), second)))
-	select {
-	case <-timer.C:
-	case <-ctx.Done():
-		timer.Stop()
-	}
+	sleep(ctx, duration(least(a.Due().Milliseconds(), second)))
 }
 
 // Maintain does what is due, for products that do not use Run. Call it when Due says so.
@@ -64,15 +59,25 @@ func (a *Agent) Maintain(ctx context.Context) error {
 func (a *Agent) Due() time.Duration {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.readsOnly() {
-		a.tick()
-		return duration(most(0, a.reader.lookAt-a.uptime))
+	due := most(a.workDue(a.waitFor), a.checkAt-a.uptime)
+	if len(a.others) > 0 {
+		due = least(due, checkEvery)
 	}
-	wait := never
+	return duration(most(0, due))
+}
+
+// workDue is the time until this process has a task and can take the turn. One that only reads tries to join.
+func (a *Agent) workDue(wait func(*task) int64) int64 {
+	a.findOthers()
+	a.follow()
+	if a.tick(); a.readsOnly() {
+		return 0
+	}
+	due := never
 	for _, t := range a.tasks {
-		wait = least(wait, a.waitFor(t))
+		due = least(due, wait(t))
 	}
-	return duration(most(0, wait))
+	return most(due, a.turnFreeIn(true))
 }
 
 func (a *Agent) waitFor(t *task) int64 {
@@ -81,33 +86,57 @@ func (a *Agent) waitFor(t *task) int64 {
 }
 
 func (a *Agent) maintain(ctx context.Context, wait func(*task) int64) error {
-	return a.inTurn(ctx, func() (first error) {
-		if a.takeOver() != nil {
-			return a.remind()
+	return a.exclusively(ctx, func() error {
+		// With an unsaved state, this process must show that it still uses its turn.
+		if a.workDue(wait) > 0 && !a.isUnsaved {
+			return nil
 		}
-		a.renews = true
-		a.endWait()
-		for _, t := range a.tasks {
-			if wait(t) > 0 {
-				continue
-			}
-			limit := never
-			if t != a.tasks[0] {
-				limit = a.shortestLease() / 4 // Other work must not cost the seats.
-			}
-			limited, cancel := context.WithTimeout(ctx, duration(limit))
-			err := t.run(limited)
-			cancel()
-			// At the front of the queue, one renewal follows the other.
-			a.plan(t, t.due() <= 0 && (err != nil || t != a.tasks[0] || !a.queue.waits))
-			if first == nil {
-				first = err
-			} else if err != nil {
-				a.config.Log.Printf("licraft: %v", err)
-			}
-		}
-		return first
+		return a.inTurn(ctx, operation{
+			isOptional: true,
+			asReader:   func(error) error { return a.remind() },
+			work:       func() error { return a.runTasks(ctx, wait) },
+		})
 	})
+}
+
+func (a *Agent) runTasks(ctx context.Context, wait func(*task) int64) (first error) {
+	a.renews = true
+	if a.queue.Waits && a.waitsUntil() <= a.uptime {
+		a.leaveQueue()
+	}
+	for _, t := range a.tasks {
+		if wait(t) > 0 {
+			continue
+		}
+		err := a.runTask(ctx, t)
+		if a.wasInterrupted {
+			return errTurnLost
+		} else if first == nil {
+			first = err
+		} else if err != nil {
+			a.config.Log.Printf("licraft: %v", err)
+		}
+	}
+	return first
+}
+
+func (a *Agent) runTask(ctx context.Context, t *task) error {
+	isForLicenses := t == a.tasks[0]
+	limit := never
+	if !isForLicenses {
+		limit = a.shortestLease() / 4 // Other work must not cost the seats.
+	}
+	limited, cancel := context.WithTimeout(ctx, duration(limit))
+	defer cancel()
+	err := t.run(limited)
+	if isForLicenses && isPermanent(err) {
+		a.endWait(err)
+	}
+	// At the front of the queue, one renewal follows the other.
+	_, mustCorrect := a.correction()
+	goesOn := isForLicenses && err == nil && (a.queue.Waits || mustCorrect)
+	a.plan(t, t.due() <= 0 && !goesOn)
+	return err
 }
 
 // plan sets the pause before the next round of a task.
@@ -138,6 +167,9 @@ func (a *Agent) licensesDue() int64 {
 	if open := a.state.pending(); open != nil && !open.ByFile {
 		return 0
 	}
+	if _, isDue := a.correction(); isDue {
+		return 0
+	}
 	due := least(a.contactDue(), a.queueDue())
 	if lease := a.shortestLease(); lease != never {
 		if len(a.seats.key) == 0 {
@@ -148,9 +180,16 @@ func (a *Agent) licensesDue() int64 {
 	return due
 }
 
+// mustAskAgain tells whether the server may have other counts or another version than the product.
+func (a *Agent) mustAskAgain() bool {
+	s := &a.state
+	takesSeatsAgain := s.Returned && a.claim.Kind != claimReturned
+	return s.AskAgain || s.Instance != "" && (takesSeatsAgain || s.Told != a.sharedRelease())
+}
+
 func (a *Agent) contactDue() int64 {
 	s, now := &a.state, a.now()
-	if s.AskAgain || a.forgotPlace() {
+	if a.mustAskAgain() || a.forgotPlace() {
 		return 0
 	} else if s.ContactAt == 0 {
 		return never
@@ -168,13 +207,22 @@ func (a *Agent) contactDue() int64 {
 }
 
 func (a *Agent) renewLicenses(ctx context.Context) error {
+	if total, isDue := a.correction(); isDue {
+		if a.isDeniedForAnother() {
+			a.requestLessAt = a.uptime + requestLessEvery
+		}
+		return a.send(ctx, a.authorize(total, nil))
+	}
 	if err := a.finish(ctx); err != nil || a.licensesDue() > 0 {
 		return err
+	}
+	if _, isDue := a.correction(); isDue {
+		return nil // The next call makes it, with claims that are read under the mutex.
 	}
 	switch s := &a.state; {
 	case a.contactDue() > 0:
 		return a.renewSeats(ctx)
-	case s.AskAgain || len(s.Grant.Refused) > 0 || a.shortestLease() != never || a.hasBorrowed() || a.userChanged():
+	case a.mustAskAgain() || len(s.Grant.Refused) > 0 || a.shortestLease() != never || a.hasBorrowed() || a.userChanged():
 		return a.askAgain(ctx)
 	}
 	if err := a.send(ctx, &request{Type: "renew-authorization"}); err != nil || !a.state.AskAgain {
@@ -201,11 +249,11 @@ func (a *Agent) storeTime(context.Context) error {
 
 // remind returns a failure of the folder, once a minute.
 func (a *Agent) remind() error {
-	if a.failure == nil || a.uptime < a.remindAt {
+	if a.storageFailure() == nil || a.uptime < a.remindAt {
 		return nil
 	}
 	a.remindAt = a.uptime + minute
-	return a.failure
+	return a.storageFailure()
 }
 
 // storeDue keeps a clock that is set back from making licenses longer.

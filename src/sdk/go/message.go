@@ -7,7 +7,6 @@ import (
 	"crypto/x509"
 	"encoding/base64"
 	"encoding/json"
-	"sort"
 )
 
 var base64url = base64.RawURLEncoding
@@ -125,14 +124,14 @@ func (a *Agent) payload(r *request) object {
 		}
 	}
 	if answerTypes[r.Type] == "authorized" {
-		p.optional("software_version", c.SoftwareVersion)
-		p.optional("release_date", c.ReleaseDate)
+		p.optional("software_version", a.sharedRelease().Version)
+		p.optional("release_date", a.sharedRelease().Date)
 	}
 	switch r.Type {
 	case "report":
 		p["records"] = r.Records
 	case "register":
-		p["software_version"] = c.SoftwareVersion
+		p["software_version"] = a.sharedRelease().Version
 		if c.Ephemeral {
 			p["token"], p["ephemeral"], p["must_understand"] = a.jobToken, true, []string{"ephemeral"}
 		} else if r.Token == "" {
@@ -150,19 +149,21 @@ func (a *Agent) payload(r *request) object {
 		}
 		if r.BorrowDays != nil {
 			p["borrow_days"], p["must_understand"] = *r.BorrowDays, []string{"borrow"}
-		} else if a.queue.waits {
+		} else if a.queue.Waits {
 			p["wait"], p["must_understand"] = true, []string{"wait"}
+			if a.waitsSeparately() {
+				p["separately"] = true
+			}
 		}
 	}
 	return p
 }
 
-func countList(counts map[string]int64) []object {
+func countList(licenses counts) []object {
 	list := []object{}
-	for tag, count := range counts {
-		list = append(list, object{"tag": tag, "count": count})
+	for _, tag := range licenses.sortedTags() {
+		list = append(list, object{"tag": tag, "count": licenses[tag]})
 	}
-	sort.Slice(list, func(i, j int) bool { return list[i]["tag"].(string) < list[j]["tag"].(string) })
 	return list
 }
 

@@ -1,6 +1,7 @@
 package licraft
 
 import (
+	"context"
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
@@ -132,7 +133,7 @@ func TestAClockThatIsSetBackBringsNoTermBack(t *testing.T) {
 		t.Error("the agent does not plan to store its time")
 	}
 	now = v.Cases[0].Expect.ValidUntil.UnixMilli()
-	must(t, a.store())
+	must(t, a.call(context.Background(), a.store))
 	now = v.Cases[0].Time
 	if l := restart(t, a).Status().Licenses["BASE"]; l.Stopped != ReasonExpired {
 		t.Errorf("got %+v", l)

@@ -15,25 +15,32 @@ type signedAnswer struct {
 	CameBackAs string // The instance that the product has become since, at a restored server.
 }
 
-// recheck runs at each start, because anybody who can write the state file could have changed it.
+// recheck runs after each read, because anybody who can write the state file could have changed it.
 func (a *Agent) recheck() {
 	s := &a.state
-	ask := s.Returned || s.Told != a.release()
 	var err error
-	if _, same := a.root[sha256.Sum256(s.Root)]; !same && len(a.root) > 0 && s.Root != nil {
+	_, isOwnRoot := a.root[sha256.Sum256(s.Root)]
+	a.seen.hasForeignRoot = !isOwnRoot && len(a.root) > 0 && s.Root != nil
+	if a.seen.hasForeignRoot {
 		s.Root, err = nil, errors.New("it is from another vendor root")
 	} else if s.Signed != nil {
 		s.proofs, err = s.verifyGrant(a.root)
 	}
 	if err != nil {
 		a.config.Log.Printf("licraft: the stored authorization does not count: %v; the next answer of the server replaces it", err)
-		s.Grant, s.Signed, s.Owner.ExportControlled, ask = grant{}, nil, false, true
+		s.Grant, s.Signed, s.Owner.ExportControlled = grant{}, nil, false
+		s.AskAgain = s.Instance != ""
 		s.dropForeignChain(a.root)
 	}
-	for _, l := range s.Grant.Licenses {
-		ask = ask || a.judge(l, a.now()).stopped == ReasonNotProven
+}
+
+// requestMissingProofs runs at a start, because the server may have them by now.
+func (a *Agent) requestMissingProofs() {
+	for _, l := range a.state.Grant.Licenses {
+		if a.judge(l, a.now()).stopped == ReasonNotProven {
+			a.state.AskAgain = a.state.Instance != ""
+		}
 	}
-	s.AskAgain = s.AskAgain || ask && s.Instance != ""
 }
 
 // dropForeignChain makes the server send its chain again, if no answer could be verified with the kept one.

@@ -27,7 +27,7 @@ type usage struct {
 	PauseUntil int64
 }
 
-// Measure stores an amount that was used now. It writes to the disk, but never waits for the network.
+// Measure stores an amount that was used now. It writes to the disk, and waits only while another process is in a call.
 func (a *Agent) Measure(tag string, amount int64) error { return a.MeasureDuring(tag, amount, 0) }
 
 // MeasureDuring is Measure for a use of this length that ends now. It counts in the period in which it began.
@@ -41,15 +41,13 @@ func (a *Agent) MeasureDuring(tag string, amount int64, length time.Duration) er
 	if err := validateCount(tag, amount); err != nil {
 		return err
 	}
-	return a.change(func() error {
-		if err := a.takeOver(); err != nil {
-			return err
-		}
+	add := func() error {
 		u, now := &a.state.Usage, a.now()
 		u.Sequence++
 		u.Records = append(u.Records, record{u.Sequence, tag, amount, most(0, now-length.Milliseconds()), now})
 		return a.store()
-	})
+	}
+	return a.change(func() error { return a.inTurn(context.Background(), operation{work: add}) })
 }
 
 // Report sends the oldest usage records. The token is empty, except in the first report without a registration.

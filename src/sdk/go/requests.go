@@ -2,7 +2,7 @@ package licraft
 
 import (
 	"context"
-	"reflect"
+	"errors"
 	"strings"
 	"unicode"
 )
@@ -15,25 +15,75 @@ const (
 	maxCount    = 1 << 40
 )
 
-// Register registers the product with a token from the operator. Give borrowed licenses back first.
+var errUnregistered = fail(CodeUnregistered, "the product is not registered; register it with a token first")
+
+// Register registers the product with a token from the operator, or with that of the connection string if token is empty.
+// Give borrowed licenses back first.
 func (a *Agent) Register(ctx context.Context, token string) error {
-	return a.submit(ctx, &request{Type: "register", Token: pasted(token)})
+	r := &request{Type: "register", Token: a.tokenOrDefault(token)}
+	return a.submit(ctx, r, func() bool {
+		open := a.state.pending()
+		isSettled := open == nil || answerTypes[open.Type] == "authorized"
+		return len(a.others) > 0 && isSettled && a.state.TokenHash == digest([]byte(r.Token))
+	})
 }
 
-// Request asks for exactly these counts by tag, and gives all others back.
+// Request asks for exactly these counts by tag, and gives back all others that no other process needs.
 // A single license that is refused is no error: see Count and Status.Refused.
 func (a *Agent) Request(ctx context.Context, licenses map[string]int64) error {
-	return a.submit(ctx, a.authorize(licenses, nil))
+	return a.request(ctx, licenses, 0)
+}
+
+func (a *Agent) request(ctx context.Context, licenses counts, waitsUntil int64) error {
+	if err := validateCounts(licenses); err != nil {
+		return err
+	}
+	return a.perform(ctx, operation{
+		waitsUntil: waitsUntil,
+		locally: func() bool {
+			a.waitFailure = nil
+			return a.claimLocally(licenses)
+		},
+		asReader: func(cause error) error {
+			own := a.notInherited(licenses)
+			cannotCome := errors.Is(cause, errOtherHost) || waitsUntil != 0 && details(cause).Code != CodeLocked
+			if !a.repeats(own) || cannotCome && !a.heldCounts().covers(own) {
+				return cause
+			}
+			a.claim = claim{Kind: claimRequested, Licenses: own}
+			return nil
+		},
+		work: func() error {
+			next := claim{Kind: claimRequested, Licenses: a.notInherited(licenses), WaitsUntil: waitsUntil}
+			return a.withClaim(next, func(total counts) error {
+				a.renews = a.repeats(total)
+				return a.carryOut(ctx, a.authorize(total, nil))
+			})
+		},
+	})
 }
 
 // Borrow is Request for use without a network. With 0 days, it only gives licenses back.
+// It also borrows what the other processes have requested.
 func (a *Agent) Borrow(ctx context.Context, days int, licenses map[string]int64) error {
-	return a.submit(ctx, a.authorize(licenses, &days))
+	r := a.authorize(licenses, &days)
+	if err := r.validate(); err != nil {
+		return err
+	}
+	return a.call(ctx, func() error {
+		return a.withClaim(claim{Kind: claimRequested, Licenses: r.Licenses}, func(total counts) error {
+			return a.carryOut(ctx, a.authorize(total, &days))
+		})
+	})
 }
 
-// Deregister ends the registration and frees all licenses. Usage records stay.
+// Deregister ends the registration and frees the licenses of all processes. Usage records stay.
 func (a *Agent) Deregister(ctx context.Context) error {
-	return a.submit(ctx, &request{Type: "deregister"})
+	wasRegistered := false
+	return a.submit(ctx, &request{Type: "deregister"}, func() bool {
+		wasRegistered = wasRegistered || a.state.Instance != ""
+		return wasRegistered && a.state.Instance == ""
+	})
 }
 
 // RenewKey replaces the key of the product and its ID certificate.
@@ -42,7 +92,7 @@ func (a *Agent) RenewKey(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return a.submit(ctx, &request{Type: "renew-id", NewKey: key})
+	return a.submit(ctx, &request{Type: "renew-id", NewKey: key}, func() bool { return key.Equal(a.state.Key) })
 }
 
 func (a *Agent) authorize(licenses map[string]int64, days *int) *request {
@@ -64,8 +114,13 @@ func (r *request) validate() error {
 	case r.BorrowDays != nil && *r.BorrowDays < 0:
 		return fail(CodeInvalid, "the number of days is negative; use 0 or more")
 	}
-	for tag, count := range r.Licenses {
-		if err := validateCount(tag, count); err != nil {
+	return validateCounts(r.Licenses)
+}
+
+// validateCounts skips counts of 0, which are not sent.
+func validateCounts(licenses map[string]int64) error {
+	for tag, count := range licenses {
+		if err := validateCount(tag, count); err != nil && count != 0 {
 			return err
 		}
 	}
@@ -79,31 +134,28 @@ func validateCount(tag string, count int64) error {
 	return nil
 }
 
-func (a *Agent) submit(ctx context.Context, r *request) error {
-	return a.inTurn(ctx, func() error {
-		err := a.takeOver()
-		a.renews = a.repeats(r)
-		switch {
-		case err == nil:
-			a.queue = queue{}
-			return a.carryOut(ctx, r)
-		case a.renews:
-			return nil
-		}
-		return err
-	})
+// submit sends a request that is not for licenses, unless isDone finds that another process has its outcome.
+func (a *Agent) submit(ctx context.Context, r *request, isDone func() bool) error {
+	return a.perform(ctx, operation{locally: isDone, work: func() error {
+		a.endWait(nil)
+		return a.carryOut(ctx, r)
+	}})
 }
 
-// repeats tells whether the product has asked for r already. Each of its processes makes the same request at its start.
-func (a *Agent) repeats(r *request) bool {
-	return r.Type == "authorize" && r.BorrowDays == nil && a.state.Instance != "" && reflect.DeepEqual(r.wish, a.state.wish())
+// repeats tells whether the product has requested these licenses already, as it does at each start.
+func (a *Agent) repeats(licenses counts) bool {
+	last := a.state.wish()
+	return a.state.Instance != "" && last.User == a.config.User && last.Label == a.config.Label && licenses.equals(last.Licenses)
 }
 
 func (a *Agent) carryOut(ctx context.Context, r *request) error {
 	err := a.send(ctx, r)
 	a.plan(a.tasks[0], err != nil && a.state.pending() != nil)
 	if err == nil && !a.renews {
-		return a.failure
+		err = a.failure
+	}
+	if isPermanent(err) {
+		a.endWait(err)
 	}
 	return err
 }
@@ -142,6 +194,7 @@ func (a *Agent) send(ctx context.Context, r *request) error {
 	if err := a.begin(r); err != nil {
 		return err
 	}
+	a.setQueue(r)
 	return a.finish(ctx)
 }
 
@@ -164,11 +217,10 @@ func (a *Agent) begin(r *request) error {
 			return err
 		}
 		a.seats = seats{}
-		a.publish()
 		return nil
 	}
 	if s.Instance == "" {
-		return fail(CodeUnregistered, "the product is not registered; register it with a token first")
+		return errUnregistered
 	}
 	if r.Type == "deregister" || r.Type == "authorize" && a.userChanged() {
 		a.stopUsing(nil)
@@ -192,7 +244,7 @@ func (a *Agent) begin(r *request) error {
 }
 
 func (a *Agent) open(r *request, number int64) {
-	a.state.Open, a.state.Number, r.Release = r, number, a.release()
+	a.state.Open, a.state.Number, r.Release = r, number, a.sharedRelease()
 	a.seats.key = nil
 	a.state.dropFiles()
 }
@@ -236,6 +288,8 @@ func (a *Agent) finish(ctx context.Context) error {
 		case r.Type == "register" && (e.Signed || e.Code == "token-unknown" && r.Token != ""):
 			return a.refuse(r, err)
 		case e.Code == "wrong-key":
+			s.TokenHash = ""
+			a.save()
 			return fail(e.Code, "%w; register the product again", err)
 		case !e.Signed:
 			return err
@@ -268,6 +322,8 @@ func (a *Agent) refuse(r *request, refusal error) error {
 		}
 	default:
 		s.Open, s.Number, s.UseUntil = nil, most(s.Number, e.number), r.UseUntilBefore
+		// Counts that can never be granted would spoil the requests of all processes.
+		a.claim.Licenses = a.claim.Licenses.intersection(a.wanted())
 	}
 	a.queue = queue{}
 	s.dropFiles()
@@ -277,6 +333,7 @@ func (a *Agent) refuse(r *request, refusal error) error {
 
 func (a *Agent) unregister() {
 	a.state.registration, a.state.Registering, a.seats = registration{}, nil, seats{}
+	a.claim = claim{WaitsUntil: a.claim.WaitsUntil}
 }
 
 // accept closes r with its expected answer.
@@ -295,13 +352,12 @@ func (a *Agent) accept(r *request, ans *answer) {
 		s.Signed, s.proofs, s.Told = &signedAnswer{Body: ans.body, Chain: ans.from.Chain}, ans.proofs, r.Release
 		s.ContactAt = a.contactAfter(ans)
 		if s.Returned = r.Returns; r.Returns {
-			s.AskAgain = !a.returned
+			s.AskAgain = false
 		} else if r.Type == "authorize" {
 			s.Wanted, s.AskAgain = r.wish, false
 		} else {
 			s.AskAgain = !s.hasWanted() // After a restore, the server can have other counts.
 		}
-		s.AskAgain = s.AskAgain || s.Told != a.release()
 		a.placed(ans)
 		if ans.Link != "" {
 			s.Link = ans.Link
@@ -345,7 +401,10 @@ func (a *Agent) registered(r *request, ans *answer) {
 	default:
 		s.registration = registration{Number: ans.Number, Wanted: s.wish()}
 	}
+	if r.Token != "" {
+		s.TokenHash = digest([]byte(r.Token))
+	}
 	s.Registering, s.AskAgain = nil, len(s.Wanted.Licenses) > 0
-	s.Instance, s.Owner, s.Told = ans.Instance, ans.owner, a.release()
+	s.Instance, s.Owner, s.Told = ans.Instance, ans.owner, a.sharedRelease()
 	s.Key, s.Certificate, s.RenewIDAt = s.keyAfter(r), ans.Certificate, ans.renewIDAt
 }

@@ -8,51 +8,27 @@ import (
 	"fmt"
 )
 
-// seats is not part of the state. An agent that starts with the lock has no seat until it has a new answer.
+// seats is not part of the state. An agent that starts alone has no seat until it has a new answer.
 type seats struct {
 	leases  map[string]lease
 	start   int64 // The uptime at which the answered attempt was sent.
 	key     []byte
 	counter int64
+
+	abandoned bool // The leases are from before that start. Only processes that only read still use them.
 }
 
 type lease struct{ Count, End int64 }
-
-// ReturnSeats gives back all seats, because the product stops. After the next start, Run takes them again.
-// An agent that only reads leaves them to the one that renews.
-func (a *Agent) ReturnSeats(ctx context.Context) error {
-	return a.inTurn(ctx, func() error {
-		if a.takeOver() != nil || a.shortestLease() == never && a.state.Open == nil && !a.queue.waits {
-			return nil
-		}
-		others := map[string]int64{}
-		for _, l := range a.state.Grant.Licenses {
-			if l.LeaseSeconds == 0 {
-				others[l.Tag] = l.Count
-			}
-		}
-		r := a.authorize(others, nil)
-		r.Returns, a.returned, a.queue = true, true, queue{}
-		return a.carryOut(ctx, r)
-	})
-}
 
 func (a *Agent) startLeases(sent int64) {
 	a.seats.start, a.seats.leases = sent, map[string]lease{}
 	for _, l := range a.state.Grant.Licenses {
 		a.seats.leases[l.Tag] = lease{l.Count, sent + l.LeaseSeconds*second}
 	}
-	a.publish()
 }
 
-func (a *Agent) validSeats() map[string]int64 {
-	valid := map[string]int64{}
-	for _, l := range a.state.Grant.Licenses {
-		if count, _ := a.held(l); l.LeaseSeconds != 0 && count > 0 {
-			valid[l.Tag] = count
-		}
-	}
-	return valid
+func (a *Agent) validSeats() counts {
+	return a.heldIf(func(l granted) bool { return l.LeaseSeconds != 0 })
 }
 
 // shortestLease is never if the product has no seats.
@@ -67,7 +43,7 @@ func (a *Agent) shortestLease() int64 {
 }
 
 func (a *Agent) longestPause() int64 {
-	if a.queue.waits {
+	if a.queue.Waits || a.isWaiting() {
 		return least(pauseInQueue, a.shortestLease()/12)
 	}
 	if len(a.seats.key) > 0 {
@@ -97,8 +73,7 @@ func (a *Agent) renewSeats(ctx context.Context) error {
 		}
 		if status := details(err).status; status != 0 && status < 500 {
 			a.seats.key = nil
-			a.pause(ctx, 0)
-			return nil
+			return a.pause(ctx, 0)
 		}
 		renewed = err == nil && len(a.seats.key) > 0
 		return err
@@ -119,7 +94,7 @@ func (a *Agent) attemptRenewal(ctx context.Context) error {
 	a.seats.counter++
 	header := object{"alg": "HS256", "typ": "licraft-renewal+jws", "kid": a.state.Instance}
 	payload := object{"type": "renew-seats", "counter": a.seats.counter}
-	if a.queue.waits {
+	if a.queue.Waits {
 		payload["wait"] = true
 	}
 	body, hash, err := seal(header, payload, sign)

@@ -1,121 +1,240 @@
 package licraft
 
-// Several processes on one folder: the one with the lock writes and renews, and the others read what it writes.
-// They send nothing, because two senders would look like copies of the product.
+// Keeps an agent in step with the other processes of its state directory.
 
 import (
-	"bytes"
-	"encoding/json"
 	"errors"
 	"os"
-	"path/filepath"
+	"reflect"
 )
 
-// lookEvery is how often a reader tries to take over. The shortest lease leaves time for several attempts.
-const lookEvery = second
+// checkEvery is how often a process checks whether others have ended. The shortest lease leaves time for several attempts.
+const checkEvery = second
 
-var errLocked = errors.New("another agent has the lock")
+// sharing is the part of an Agent that deals with other processes. A job has none of them.
+type sharing struct {
+	slot   *slot           // Nil until this process has joined.
+	others map[int]process // The other live processes, by slot.
+	mutex  *os.File        // Never locked while Agent.mu is released.
+	seen   seenFiles
 
-// reader is what an agent without the lock knows about the folder.
-type reader struct {
-	state, leases []byte // As they were read last.
-	lookAt        int64  // An uptime.
+	hasTurn        bool
+	wasInterrupted bool // A step of the running call was dropped, because the turn was lost.
+	isUnsaved      bool // The state has changes that could not be written.
+
+	joinFailure, readFailure error
+	checkAt                  int64 // The uptime at which a process that could not get a turn tries again.
 }
 
-// published has the leases for the readers, and the clocks at the time of writing.
-type published struct {
+// seenFiles has the files as this process has last read or written them.
+type seenFiles struct {
+	state          []byte
+	leases         sharedLeases
+	turn           turn
+	isStale        bool // The memory may differ from these files, so they must be read again.
+	hasForeignRoot bool // The state is from another vendor root than Config.Root.
+}
+
+// sharedLeases is what changes with each renewal. Older agents know only Leases.
+type sharedLeases struct {
+	Leases         map[string]lease
+	Abandoned      bool
+	Start, Counter int64
+	Key            []byte
+	Queue          queue
+	Outage         string
+}
+
+// leasesFile adds the clocks at the time of writing.
+type leasesFile struct {
 	Boot         string
+	BootNumber   uint64 // Config.Boot, or 0 from an older agent.
 	Wall, Uptime int64
-	Leases       map[string]lease
+	sharedLeases
 }
 
-func (a *Agent) leasesPath() string { return filepath.Join(a.config.Folder, "leases") }
-
-// tryLock returns nil if another agent has the lock. A process that cannot write never keeps out one that can.
-func (a *Agent) tryLock() (*os.File, error) {
-	lock, err := lockFile(filepath.Join(a.config.Folder, "lock"))
-	if err != nil && !errors.Is(err, errLocked) {
-		return nil, cannotStore(err)
+// openDirectory fails only if there is no state to go on with.
+func (a *Agent) openDirectory() error {
+	if err := os.MkdirAll(a.config.Folder, 0o700); err != nil {
+		return fail(CodeStorage, "cannot make the folder: %w; choose one that the product can write", err)
 	}
-	return lock, nil
-}
-
-func (a *Agent) readsOnly() bool { return a.lock == nil && !a.config.Ephemeral }
-
-// takeOver returns nil if this agent has the folder, and otherwise why not.
-func (a *Agent) takeOver() error {
-	if !a.readsOnly() {
-		return nil
+	patience := mutexPatience
+	if _, err := os.Stat(a.statePath()); errors.Is(err, os.ErrNotExist) {
+		patience = firstStatePatience
 	}
-	lock, err := a.tryLock()
-	if unread := a.follow(); unread != nil {
-		if err = unread; lock != nil {
-			lock, err = nil, closeAfter(lock, err)
-		}
-	}
-	a.lock, a.failure, a.reader.lookAt = lock, err, a.uptime+lookEvery
-	if lock == nil && err == nil {
-		return fail(CodeLocked, "another agent is using %s, so this one only reads; make the change there, or stop it first", a.config.Folder)
-	}
-	return err
-}
-
-// follow reads the folder again. After an error, the product keeps what it has.
-func (a *Agent) follow() error {
+	mutexFailure := a.lockMutex(patience)
+	defer a.unlockMutex()
 	if err := a.load(); err != nil {
 		return err
 	}
-	data, err := readFile(a.leasesPath())
-	if err != nil && !errors.Is(err, os.ErrNotExist) {
-		return fail(CodeStorage, "cannot read the leases: %w; check the permissions", err)
-	}
-	var p published
-	lines := bytes.SplitN(data, []byte("\n"), 3)
-	if len(lines) < 3 || !bytes.Equal(lines[0], lines[1]) || bytes.Equal(lines[0], a.reader.leases) || json.Unmarshal(lines[0], &p) != nil {
-		return nil
-	}
-	a.tick()
-	a.reader.leases, a.seats = lines[0], seats{leases: map[string]lease{}}
-	// Without a boot id, only the wall clock shows a reboot.
-	drift := a.state.Wall - p.Wall - (a.uptime - p.Uptime)
-	if p.Boot == bootID() && p.Uptime <= a.uptime && (p.Boot != "" || most(drift, -drift) < second) && !a.userChanged() {
-		a.seats.leases = p.Leases
+	a.claim = claim{Licenses: a.wanted()}
+	a.tryToJoin(mutexFailure, true)
+	if err := a.storageFailure(); err != nil && a.seen.state == nil {
+		a.leave()
+		return err
 	}
 	return nil
 }
 
-// publish writes in place and without a sync, which is cheap and needs no free space.
-// The line is there twice, so that a reader notices half a write.
-func (a *Agent) publish() {
+func (a *Agent) tryToJoin(mutexFailure error, isStart bool) {
+	if a.joinFailure = mutexFailure; mutexFailure == nil {
+		a.joinFailure = a.join()
+	}
+	if a.follow(); a.readsOnly() {
+		return
+	}
+	a.checkAt = 0
+	a.requestMissingProofs()
+	isAlone := len(a.others) == 0
+	if isAlone && isStart {
+		// A restored directory can have leases of seats that are free.
+		a.seats = seats{leases: a.seats.leases, abandoned: len(a.seats.leases) > 0}
+		a.queue = queue{}
+		a.outage = ""
+	}
+	if isAlone || a.seen.state == nil {
+		a.saveIfTurnIsFree()
+	}
+}
+
+// prepareCall brings the agent up to date for a call.
+func (a *Agent) prepareCall(mutexFailure error) {
+	if a.slot == nil && !a.config.Ephemeral {
+		a.tryToJoin(mutexFailure, false)
+	} else {
+		a.succeeds(mutexFailure)
+	}
+	a.findOthers()
+	a.follow()
+	a.inherit()
+}
+
+func (a *Agent) readsOnly() bool { return a.readsOnlyBecause() != nil }
+
+func (a *Agent) readsOnlyBecause() error {
+	if a.readFailure != nil {
+		return a.readFailure
+	}
+	return a.joinFailure
+}
+
+// storageFailure is why the directory cannot be used, or nil. Being locked out is no failure.
+func (a *Agent) storageFailure() error {
+	if cause := a.readsOnlyBecause(); cause != nil && details(cause).Code != CodeLocked {
+		return cause
+	}
+	return a.failure
+}
+
+// follow reads what other processes have changed. After an error, the product keeps what it has.
+func (a *Agent) follow() {
+	if a.closed || a.holdsTurn() {
+		return
+	}
+	defer a.settleWait()
 	if a.config.Ephemeral {
 		return
 	}
-	if _, err := os.Stat(a.leasesPath()); err != nil && a.shortestLease() == never {
+	if a.slot != nil {
+		current := a.readTurn()
+		hasChanged := current != a.seen.turn
+		isInCall := current.IsHeld && current.Slot != a.slot.number
+		// The file may not be writable, and then shows no change.
+		isReliable := current != turn{} || len(a.others) == 0
+		if !hasChanged && !isInCall && isReliable && !a.seen.isStale && a.readFailure == nil {
+			return
+		}
+		a.seen.turn = current
+		a.claimsMayDiffer = a.claimsMayDiffer || hasChanged
+		a.findOthers()
+	}
+	if a.readFailure = a.load(); a.readFailure == nil {
+		a.readFailure = a.loadLeases()
+	}
+	a.seen.isStale = a.seen.isStale && a.readFailure != nil
+}
+
+func (a *Agent) loadLeases() error {
+	var file leasesFile
+	found, err := a.readPublished("leases", &file)
+	if !found || !a.seen.isStale && reflect.DeepEqual(file.sharedLeases, a.seen.leases) {
+		return err
+	}
+	a.seen.leases = file.sharedLeases
+	a.seats = seats{}
+	a.queue = queue{}
+	if !a.isOfThisBoot(file) {
+		return nil
+	}
+	// The state comes first on disk, but may have been read before this response.
+	if err := a.load(); err != nil {
+		return err
+	}
+	a.queue = file.Queue
+	a.outage = file.Outage
+	if !a.userChanged() {
+		a.seats = seats{leases: file.Leases, abandoned: file.Abandoned, start: file.Start, key: file.Key, counter: file.Counter}
+	}
+	if hasReachedServer := file.Outage == "" && len(file.Key) > 0; hasReachedServer {
+		a.plan(a.tasks[0], false)
+	}
+	return nil
+}
+
+func (a *Agent) isOfThisBoot(file leasesFile) bool {
+	a.tick()
+	hasSameID := file.Boot == bootID() && (file.BootNumber == 0 || file.BootNumber == a.config.Boot)
+	// Without a boot id, only the wall clock or a live process shows that there was no reboot.
+	drift := a.state.Wall - file.Wall - (a.uptime - file.Uptime)
+	isCertain := file.Boot != "" || len(a.others) > 0 || most(drift, -drift) < second
+	return hasSameID && isCertain && file.Uptime <= a.uptime
+}
+
+// publishLeases shows the other processes each change of the seats and of the queue. This needs the turn.
+func (a *Agent) publishLeases() {
+	current := sharedLeases{
+		Leases: a.seats.leases, Abandoned: a.seats.abandoned, Start: a.seats.start, Counter: a.seats.counter,
+		Key: a.seats.key, Queue: a.queue, Outage: a.outage,
+	}
+	if a.slot == nil || reflect.DeepEqual(current, a.seen.leases) {
 		return
 	}
-	line, err := json.Marshal(published{bootID(), a.state.Wall, a.uptime, a.seats.leases})
-	var file *os.File
-	if err == nil {
-		file, err = openPrivate(a.leasesPath(), 0)
-	}
-	if err == nil {
-		_, err = file.Write(bytes.Repeat(append(line, '\n'), 2))
-		err = closeAfter(file, err)
-	}
-	if err != nil {
-		a.failure = cannotStore(err)
+	if a.succeeds(a.publish("leases", leasesFile{bootID(), a.config.Boot, a.state.Wall, a.uptime, current})) {
+		a.seen.leases = current
 	}
 }
 
 // refresh runs before the product sees its licenses.
 func (a *Agent) refresh() {
-	switch {
-	case a.closed:
-	case a.readsOnly():
-		if err := a.follow(); err != nil {
-			a.failure = err
-		}
-	case a.passedAnEnd():
+	if a.closed {
+		return
+	}
+	a.follow()
+	a.inherit()
+	if !a.readsOnly() && a.passedAnEnd() {
+		a.saveWithoutWaiting()
+	}
+}
+
+// saveWithoutWaiting saves the time, unless another process is in a call, and so saves its own.
+func (a *Agent) saveWithoutWaiting() {
+	if a.holdsTurn() {
 		a.save()
+		return
+	}
+	isBusy := a.succeeds(a.lockMutex(0)) && a.mutex == nil && a.slot != nil
+	defer a.unlockMutex()
+	if a.follow(); !isBusy && !a.readsOnly() {
+		a.saveIfTurnIsFree()
+	}
+}
+
+func (a *Agent) saveIfTurnIsFree() {
+	if a.turnFreeIn(false) > 0 {
+		return
+	}
+	if taken, err := a.takeTurn(); a.succeeds(err) && taken {
+		a.save()
+		a.endTurn()
 	}
 }

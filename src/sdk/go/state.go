@@ -3,11 +3,11 @@ package licraft
 import (
 	"bytes"
 	"crypto/ed25519"
+	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 )
 
 const stateVersion = 1
@@ -24,11 +24,14 @@ type state struct {
 	Registering *request // An open registration. If it is refused, the old one goes on.
 	Files       []exported
 	Usage       usage
+	Release     release     // That of the process that has started first.
+	Connection  *connection `json:",omitempty"` // The server of the last connection string.
 }
 
 // registration is all that ends with the instance.
 type registration struct {
 	Instance    string
+	TokenHash   string // Empty if a registration with the same token could change something.
 	Owner       owner
 	Certificate []byte
 	RenewIDAt   int64
@@ -83,44 +86,43 @@ func (s *state) keyAfter(r *request) ed25519.PrivateKey {
 	return s.Key
 }
 
-func (a *Agent) statePath() string { return filepath.Join(a.config.Folder, "state.json") }
+func (a *Agent) statePath() string { return a.path("state.json") }
 
-// openFolder fails only if there is no state to go on with.
-func (a *Agent) openFolder() (err error) {
+// openState makes a new state. A stored one replaces it.
+func (a *Agent) openState() (err error) {
 	a.state = state{Version: stateVersion, UDI: Device{PID: a.config.PID, SN: a.config.SN}}
+	if a.config.SN == "" {
+		serial, err := random(8)
+		if err != nil {
+			return err
+		}
+		a.state.UDI.SN = hex.EncodeToString(serial)
+	}
 	if a.state.Key, err = newKey(); err != nil {
 		return err
 	}
 	if err := a.remember(); err != nil || a.config.Ephemeral {
 		return err
 	}
-	if err := os.MkdirAll(a.config.Folder, 0o700); err != nil {
-		return fail(CodeStorage, "cannot make the folder: %w; choose one that the product can write", err)
-	}
-	a.lock, a.failure = a.tryLock()
-	if err = a.load(); err == nil && a.lock != nil {
-		a.save()
-	}
-	if err == nil && a.reader.state == nil {
-		err = a.failure
-	}
-	if err != nil && a.lock != nil {
-		return closeAfter(a.lock, err)
-	}
-	return err
+	return a.openDirectory()
 }
 
 // load takes the state file, if it has changed.
 func (a *Agent) load() error {
 	s, path, own := &state{}, a.statePath(), a.tick()
 	data, err := readFile(path)
-	if known := a.reader.state; known == nil && errors.Is(err, os.ErrNotExist) || known != nil && bytes.Equal(data, known) {
+	isNew := a.seen.state == nil && errors.Is(err, os.ErrNotExist)
+	isUnchanged := a.seen.state != nil && bytes.Equal(data, a.seen.state) && !a.seen.isStale
+	if isNew || isUnchanged {
 		return nil
 	}
 	if err == nil {
 		err = json.Unmarshal(data, s)
 	}
 	udi := Device{PID: a.config.PID, SN: a.config.SN}
+	if udi.SN == "" {
+		udi.SN = s.UDI.SN
+	}
 	switch {
 	case s.Version > stateVersion:
 		return fail(CodeStorage, "cannot read %s: a newer agent has written it; update the product", path)
@@ -135,10 +137,11 @@ func (a *Agent) load() error {
 	}
 	s.UDI, a.storedTime = udi, s.Wall+s.Offset
 	// Only a new answer sets the time back.
-	if a.reader.state != nil && s.Newest == a.state.Newest && a.storedTime < own {
+	if a.seen.state != nil && s.Newest == a.state.Newest && a.storedTime < own {
 		s.Wall, s.Offset = a.state.Wall, a.state.Offset
 	}
-	a.state, a.reader.state = *s, data
+	a.state, a.seen.state = *s, data
+	a.isUnsaved = false
 	a.tick()
 	a.recheck()
 	return a.remember()
@@ -161,12 +164,23 @@ func cannotStore(err error) error {
 // save writes the state. If that fails, the agent goes on from memory: to the server, a product that starts again
 // without these changes looks like a restored backup.
 func (a *Agent) save() {
+	if a.keepTurn() != nil {
+		return // The call starts again: see wasInterrupted.
+	}
 	a.storedTime = a.tick()
 	a.storeAt = a.uptime + 25*minute
+	a.state.Release = a.sharedRelease()
+	if a.connection != nil {
+		a.state.Connection = a.connection
+	}
 	if a.failure = a.remember(); a.failure != nil || a.config.Ephemeral {
 		return
 	}
-	if err := writeFile(a.statePath(), a.stored); err != nil {
+	err := writeFile(a.statePath(), a.stored, a.keepTurn)
+	if a.isUnsaved = err != nil; err == nil {
+		a.seen.state = a.stored
+		a.seen.hasForeignRoot = false
+	} else if a.keepTurn() == nil {
 		a.failure = cannotStore(err)
 	}
 }
@@ -174,9 +188,13 @@ func (a *Agent) save() {
 // store writes a change that the product has asked for. If that fails, it takes the change back.
 func (a *Agent) store() error {
 	stored, proven := a.stored, a.proven
-	if a.save(); a.failure == nil {
+	wasUnsaved := a.isUnsaved
+	if a.save(); a.wasInterrupted {
+		return errTurnLost
+	} else if a.failure == nil {
 		return nil
 	}
+	a.isUnsaved = wasUnsaved
 	var before state
 	if err := json.Unmarshal(stored, &before); err != nil {
 		return cannotStore(fmt.Errorf("%w, and cannot take the change back: %v", a.failure, err))
@@ -196,7 +214,8 @@ func (a *Agent) commit() error {
 }
 
 // writeFile replaces a file. After a crash, it has the old or the new content.
-func writeFile(path string, data []byte) error {
+// The sync can take long, so mayReplace is asked after it.
+func writeFile(path string, data []byte, mayReplace func() error) error {
 	temporary := path + ".new"
 	if err := os.Remove(temporary); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
@@ -209,6 +228,9 @@ func writeFile(path string, data []byte) error {
 		err = file.Sync()
 	}
 	if err := closeAfter(file, err); err != nil {
+		return err
+	}
+	if err := mayReplace(); err != nil {
 		return err
 	}
 	return replaceFile(temporary, path)

@@ -29,9 +29,20 @@ type Status struct {
 	NextContact, Expires, EnforceFrom time.Time
 	NextReport, RenewID               time.Time
 
-	StorageFailure string // Why the folder cannot be read or written. The licenses stay.
-	ReadsOnly      bool   // This agent does not renew: another one has the folder, or the folder is read-only.
-	Place          int64  // While the product waits for seats: its place in the queue, from 1.
+	StorageFailure string // Why the folder cannot be read or written (the licenses stay), or why inherited seats do not count.
+	ReadsOnly      bool   // This agent does not renew: another one cannot share the folder, or the folder is read-only.
+	Place          int64  // While this process waits for seats: the place in the queue, from 1.
+	Waiting        bool   // The wait of Queue goes on. Unlike Place, this is also set in an outage.
+}
+
+func (s Status) counts() counts {
+	usable := counts{}
+	for tag, license := range s.Licenses {
+		if license.Count > 0 {
+			usable[tag] = license.Count
+		}
+	}
+	return usable
 }
 
 // MayRestrict tells whether the authorization has expired, or the enforcement date has come.
@@ -77,13 +88,19 @@ func (a *Agent) Count(tag string) int64 {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.refresh()
+	var count int64
 	for _, l := range a.state.Grant.Licenses {
 		if l.Tag == tag {
 			held, _ := a.held(l)
-			return least(held, a.judge(l, a.now()).count)
+			count = least(held, a.judge(l, a.now()).count)
 		}
 	}
-	return 0
+	for _, inherited := range a.inheritedLicenses() {
+		if inherited.tag == tag {
+			count = inherited.addedTo(count)
+		}
+	}
+	return count
 }
 
 // held is the granted count, until the lease or the borrowed time ends.
@@ -95,7 +112,7 @@ func (a *Agent) held(l granted) (int64, Reason) {
 		}
 	case l.LeaseSeconds != 0:
 		held := a.seats.leases[l.Tag]
-		if a.uptime >= held.End {
+		if a.uptime >= held.End || a.seats.abandoned && a.slot != nil {
 			return 0, ReasonLeaseEnded
 		}
 		return least(l.Count, held.Count), ""
@@ -112,19 +129,25 @@ func (a *Agent) Status() Status {
 	a.refresh()
 	s, g, now := &a.state, &a.state.Grant, a.now()
 	status := Status{
-		State: s.Compliance, Instance: s.Instance, Licenses: map[string]License{}, Place: a.queue.place,
+		State: s.Compliance, Instance: s.Instance, Licenses: map[string]License{}, ReadsOnly: a.readsOnly(),
 		Account: s.Owner.Account, VirtualAccount: s.Owner.VirtualAccount, ExportControlled: s.Owner.ExportControlled,
 		Refused: append([]Refusal(nil), g.Refused...), Meters: append([]Meter(nil), s.Usage.Meters...),
 		Records: len(s.Usage.Records), Pending: s.pending() != nil, Now: date(now), NextReport: date(s.Usage.NextReport),
 		NextContact: date(g.NextContact), Expires: date(g.Expires), EnforceFrom: date(g.EnforceFrom), RenewID: date(s.RenewIDAt),
 	}
-	if status.ReadsOnly = a.readsOnly(); a.failure != nil {
-		status.StorageFailure = a.failure.Error()
+	if status.Waiting = a.isWaiting(); status.Waiting {
+		status.Place = a.queue.Place
+	}
+	if err := a.storageFailure(); err != nil {
+		status.StorageFailure = err.Error()
+	} else if err := a.inheritanceFailure(); err != nil {
+		status.StorageFailure = err.Error()
 	}
 	allBorrowed, allStopped := len(g.Licenses) > 0, len(g.Licenses) > 0
 	for _, l := range g.Licenses {
 		v := a.judge(l, now)
-		status.Licenses[l.Tag] = a.license(l, v)
+		held, stopped := a.held(l)
+		status.Licenses[l.Tag] = newLicense(l, v, held, stopped)
 		if v.beyondPurchase && v.stopped == "" {
 			status.State = OutOfCompliance
 		}
@@ -143,11 +166,11 @@ func (a *Agent) Status() Status {
 	case now >= g.Expires && !allBorrowed:
 		status.State = Expired
 	}
+	a.addInherited(&status)
 	return status
 }
 
-func (a *Agent) license(l granted, v verdict) License {
-	held, stopped := a.held(l)
+func newLicense(l granted, v verdict, held int64, stopped Reason) License {
 	if v.stopped != "" {
 		stopped = v.stopped
 	}

@@ -9,27 +9,28 @@ import (
 )
 
 func TestTheBootHasAnID(t *testing.T) {
-	if first, again := bootID(), bootID(); first == "" || first != again {
+	if first, again := bootID(), bootID(); first == "" || first != again || SystemBoot() == 0 {
 		t.Fatalf("%q, and then %q", first, again)
 	}
 }
 
 // A backup or a virus scanner opens files, but is no agent.
 func TestAnotherProgramHasTheFileOpen(t *testing.T) {
+	always := func() error { return nil }
 	path := filepath.Join(t.TempDir(), "größe 文")
-	must(t, writeFile(path, []byte("old")))
+	must(t, writeFile(path, []byte("old"), always))
 	other, err := os.Open(path)
 	must(t, err)
 
-	lock, err := lockFile(path)
+	lock, err := lockFile(path, exclusiveLock)
 	must(t, err)
-	if _, err := lockFile(path); !errors.Is(err, errLocked) {
+	if _, err := lockFile(path, exclusiveLock); !errors.Is(err, errLocked) {
 		t.Fatal("the second lock:", err)
 	}
 	must(t, lock.Close())
 
 	time.AfterFunc(100*time.Millisecond, func() { other.Close() })
-	must(t, writeFile(path, []byte("new")))
+	must(t, writeFile(path, []byte("new"), always))
 	if data, err := readFile(path); string(data) != "new" {
 		t.Fatal(string(data), err)
 	}

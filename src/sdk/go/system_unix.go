@@ -5,28 +5,44 @@ package licraft
 import (
 	"os"
 	"path/filepath"
+	"strconv"
+	"strings"
 	"syscall"
 )
 
 // openPrivate opens or creates a file for writing. The flag is 0 or os.O_EXCL.
 func openPrivate(path string, flag int) (*os.File, error) {
-	return os.OpenFile(path, os.O_WRONLY|os.O_CREATE|flag, 0o600)
+	// NFS grants a shared lock only on a file that is open for reading.
+	return os.OpenFile(path, os.O_RDWR|os.O_CREATE|flag, 0o600)
 }
 
 func readFile(path string) ([]byte, error) { return os.ReadFile(path) }
 
-func lockFile(path string) (*os.File, error) {
+func lockFile(path string, mode lockMode) (*os.File, error) {
 	file, err := openPrivate(path, 0)
 	if err != nil {
 		return nil, err
 	}
-	if err := syscall.Flock(int(file.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
+	how := syscall.LOCK_SH
+	if mode == exclusiveLock {
+		how = syscall.LOCK_EX
+	}
+	if err := syscall.Flock(int(file.Fd()), how|syscall.LOCK_NB); err != nil {
 		if err == syscall.EWOULDBLOCK {
 			err = errLocked
 		}
 		return nil, closeAfter(file, err)
 	}
 	return file, nil
+}
+
+// unlockFile does not leave this to Close, because a child process that is just starting shares the file.
+func unlockFile(file *os.File) error { return syscall.Flock(int(file.Fd()), syscall.LOCK_UN) }
+
+// bootNumber takes the first 12 hexadecimal digits.
+func bootNumber(id string) (uint64, error) {
+	digits := strings.ReplaceAll(id, "-", "")
+	return strconv.ParseUint(digits[:least(12, int64(len(digits)))], 16, 64)
 }
 
 func replaceFile(from, to string) error {

@@ -13,6 +13,7 @@ var (
 	kernel32           = syscall.NewLazyDLL("kernel32.dll")
 	getTickCount64     = kernel32.NewProc("GetTickCount64")
 	lockFileEx         = kernel32.NewProc("LockFileEx")
+	unlockRange        = kernel32.NewProc("UnlockFile")
 	moveFileEx         = kernel32.NewProc("MoveFileExW")
 	querySystem        = syscall.NewLazyDLL("ntdll.dll").NewProc("NtQuerySystemInformation")
 	advapi32           = syscall.NewLazyDLL("advapi32.dll")
@@ -46,6 +47,8 @@ func bootID() string {
 	}
 	return strconv.FormatInt(times.boot-times.moved, 10)
 }
+
+func bootNumber(id string) (uint64, error) { return strconv.ParseUint(id, 10, 64) }
 
 // privateRights are for this user, the system and administrators, and inherit nothing.
 // The owner of the file will not do: for an elevated process, that is a group.
@@ -95,7 +98,7 @@ func openPrivate(path string, flag int) (*os.File, error) {
 	return os.NewFile(uintptr(handle), path), nil
 }
 
-func lockFile(path string) (*os.File, error) {
+func lockFile(path string, mode lockMode) (*os.File, error) {
 	const failImmediately, exclusive = 1, 2
 	file, err := openPrivate(path, 0)
 	if errors.Is(err, sharingViolation) {
@@ -103,13 +106,25 @@ func lockFile(path string) (*os.File, error) {
 	} else if err != nil {
 		return nil, err
 	}
-	if ok, _, err := lockFileEx.Call(file.Fd(), failImmediately|exclusive, 0, 1, 0, uintptr(unsafe.Pointer(new(syscall.Overlapped)))); ok == 0 {
+	flags := uintptr(failImmediately)
+	if mode == exclusiveLock {
+		flags |= exclusive
+	}
+	if ok, _, err := lockFileEx.Call(file.Fd(), flags, 0, 1, 0, uintptr(unsafe.Pointer(new(syscall.Overlapped)))); ok == 0 {
 		if err == lockViolation {
 			err = errLocked
 		}
 		return nil, closeAfter(file, err)
 	}
 	return file, nil
+}
+
+// unlockFile does not leave this to Close, after which Windows can take its time.
+func unlockFile(file *os.File) error {
+	if ok, _, err := unlockRange.Call(file.Fd(), 0, 0, 1, 0); ok == 0 {
+		return err
+	}
+	return nil
 }
 
 // patiently repeats an attempt while another process has the file open.

@@ -109,9 +109,12 @@ func (a *Agent) post(ctx context.Context, body []byte, forTime bool) ([]byte, er
 	if forTime {
 		via = a.servers[0].forTime
 	}
-	a.mu.Unlock()
-	response, data, err := fetch(ctx, via, address, body)
-	a.mu.Lock()
+	var response *http.Response
+	var data []byte
+	var err error
+	if lost := a.blocking(func() { response, data, err = fetch(ctx, via, address, body) }); lost != nil {
+		return nil, lost
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -194,9 +197,9 @@ func isSkew(err error) bool { return details(err).Signed && details(err).Code ==
 // round repeats try until it has an outcome. An error without a code counts as no answer.
 func (a *Agent) round(caller context.Context, try func(context.Context) error) error {
 	if len(a.servers) == 0 {
-		return fail(CodeInvalid, "cannot send the request: Config.URLs is empty; set it, or use files")
+		return fail(CodeInvalid, "cannot send the request: no server is known; set Config.Connection or Config.URLs, or use files")
 	}
-	ctx, cancel := context.WithTimeout(caller, a.config.Timeout)
+	ctx, cancel := context.WithTimeout(caller, a.timeoutUntil(a.claim.WaitsUntil))
 	defer cancel()
 	var last error
 	for pause, untrusted := int64(100), 0; ctx.Err() == nil; {
@@ -204,6 +207,7 @@ func (a *Agent) round(caller context.Context, try func(context.Context) error) e
 		e := details(err)
 		again := e.Code == "" || e.status == http.StatusTooManyRequests || e.status >= 500 || isSkew(err)
 		if err == nil || !again && e.Code != CodeUntrusted {
+			a.outage = ""
 			return err
 		}
 		if last == nil || ctx.Err() == nil {
@@ -211,7 +215,12 @@ func (a *Agent) round(caller context.Context, try func(context.Context) error) e
 		}
 		a.servers = append(a.servers[1:], a.servers[0])
 		if again {
-			a.pause(ctx, pause/2+upTo(pause/2))
+			if caller.Err() == nil {
+				a.outage = last.Error()
+			}
+			if err := a.pause(ctx, pause/2+upTo(pause/2)); err != nil {
+				return err
+			}
 			pause, untrusted = least(2*pause, 10*second), 0
 		} else if untrusted++; untrusted == len(a.servers) {
 			return fail(CodeUntrusted, "%w", last)
@@ -222,18 +231,16 @@ func (a *Agent) round(caller context.Context, try func(context.Context) error) e
 	} else if caller.Err() != nil {
 		last = fmt.Errorf("%w after %v", caller.Err(), last)
 	}
+	return unreachable(last)
+}
+
+func unreachable(last error) error {
 	return fail(CodeUnreachable, "no answer from the license server: %w; check the network and the server, then try again", last)
 }
 
 // pause waits for ms, or for as long as the server has asked.
-func (a *Agent) pause(ctx context.Context, ms int64) {
+func (a *Agent) pause(ctx context.Context, ms int64) error {
 	a.tick()
-	timer := time.NewTimer(duration(least(most(ms, a.quietUntil-a.uptime+1), a.longestPause())))
-	defer timer.Stop()
-	a.mu.Unlock()
-	defer a.mu.Lock()
-	select {
-	case <-timer.C:
-	case <-ctx.Done():
-	}
+	length := duration(least(most(ms, a.quietUntil-a.uptime+1), a.longestPause()))
+	return a.blocking(func() { sleep(ctx, length) })
 }

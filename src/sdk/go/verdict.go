@@ -22,7 +22,11 @@ type verdict struct {
 }
 
 func (a *Agent) judge(l granted, agentTime int64) verdict {
-	now, p := agentTime, a.state.proofs[l.Tag]
+	return a.judgeBy(a.state.proofs[l.Tag], l, agentTime)
+}
+
+func (a *Agent) judgeBy(p *proof, l granted, agentTime int64) verdict {
+	now := agentTime
 	if a.config.RequireProof {
 		now = most(now, a.state.Wall) // The server tells the agent's time, and could hold it back.
 	}
@@ -164,6 +168,14 @@ func (all terms) paidUntil(now int64) int64 {
 type release struct{ Version, Date string }
 
 func (a *Agent) release() release { return release{a.config.SoftwareVersion, a.config.ReleaseDate} }
+
+// sharedRelease is what the server is told. A second process with another version must not cost the first its licenses.
+func (a *Agent) sharedRelease() release {
+	if len(a.others) > 0 && a.state.Release != (release{}) {
+		return a.state.Release
+	}
+	return a.release()
+}
 
 func (p *policy) allows(r release) bool {
 	if p.MaintenanceUntil != "" && r.Date > p.MaintenanceUntil {

@@ -16,11 +16,13 @@ import (
 )
 
 func main() {
-	agent, err := licraft.Open(configure(os.Args[1:]))
+	config, clockFile := configure(os.Args[1:])
+	agent, err := licraft.Open(withShiftedClocks(config, clockFile))
 	check(err)
+	checkout := &scope{config: config}
 	input := bufio.NewScanner(os.Stdin)
 	for input.Scan() {
-		value, err := run(context.Background(), agent, input.Text())
+		value, err := run(context.Background(), agent, checkout, input.Text())
 		var failure *licraft.Error
 		switch {
 		case errors.As(err, &failure):
@@ -34,16 +36,18 @@ func main() {
 		}
 	}
 	check(input.Err())
+	check(checkout.end())
 	check(agent.Close())
 }
 
-func configure(arguments []string) licraft.Config {
+func configure(arguments []string) (config licraft.Config, clockFile string) {
 	args := map[string]string{"timeout_ms": "0"}
 	for _, argument := range arguments {
 		name, value, _ := strings.Cut(argument, "=")
 		args[name] = value
 	}
-	config := licraft.Config{
+	config = licraft.Config{
+		Connection: args["connection"], Clock: licraft.SystemClock, Boot: licraft.SystemBoot(),
 		Folder: args["folder"], URLs: list(args["url"]), CA: args["ca"], Root: args["root"], Proxy: args["proxy"],
 		PID: args["pid"], SN: args["sn"], ProductType: args["product_type"], SoftwareVersion: args["software_version"],
 		HostName: args["host_name"], User: args["user"], Label: args["label"], Devices: devices(args["devices"]),
@@ -53,26 +57,70 @@ func configure(arguments []string) licraft.Config {
 	if sender := devices(args["device"]); len(sender) > 0 {
 		config.Device = &sender[0]
 	}
-	if path := args["clock"]; path != "" {
-		config.Clock = func() (time.Time, time.Duration, error) {
-			text, err := os.ReadFile(path)
-			check(err)
-			var wallShift, bootShift time.Duration
-			_, err = fmt.Sscan(string(text), &wallShift, &bootShift)
-			check(err)
-			wall, uptime, err := licraft.SystemClock()
-			return wall.Add(wallShift * time.Millisecond), uptime + bootShift*time.Millisecond, err
-		}
+	adaptToWine(&config)
+	return config, args["clock"]
+}
+
+func withShiftedClocks(config licraft.Config, path string) licraft.Config {
+	if path == "" {
+		return config
+	}
+	shifts := func() (wall, uptime time.Duration, boot int64) {
+		text, err := os.ReadFile(path)
+		check(err)
+		_, err = fmt.Sscan(string(text), &wall, &uptime, &boot)
+		check(err)
+		return wall * time.Millisecond, uptime * time.Millisecond, boot
+	}
+	_, _, bootShift := shifts()
+	config.Boot += uint64(bootShift)
+	realClock := config.Clock
+	config.Clock = func() (time.Time, time.Duration, error) {
+		wallShift, uptimeShift, _ := shifts()
+		wall, uptime, err := realClock()
+		return wall.Add(wallShift), uptime + uptimeShift, err
 	}
 	return config
 }
 
-func run(ctx context.Context, agent *licraft.Agent, line string) (any, error) {
+// scope is the checkout of the driver.
+type scope struct {
+	config licraft.Config
+	seat   *licraft.Seat
+}
+
+func (s *scope) begin(ctx context.Context, folder, arguments string) (err error) {
+	if err := s.end(); err != nil {
+		return err
+	}
+	if s.config.Folder = folder; folder == "-" {
+		s.config.Folder = ""
+	}
+	limit, licenses, _ := strings.Cut(arguments, " ")
+	s.seat, err = licraft.Checkout(ctx, s.config, counts(licenses), time.Duration(number(limit))*time.Millisecond)
+	return err
+}
+
+func (s *scope) end() error {
+	seat := s.seat
+	if s.seat = nil; seat == nil {
+		return nil
+	}
+	return seat.Close()
+}
+
+func run(ctx context.Context, agent *licraft.Agent, checkout *scope, line string) (any, error) {
 	command, rest, _ := strings.Cut(line, " ")
 	first, others, _ := strings.Cut(rest, " ")
 	switch command {
 	case "register":
 		return "", agent.Register(ctx, rest)
+	case "checkout":
+		return "", checkout.begin(ctx, first, others)
+	case "held":
+		return checkout.seat != nil && checkout.seat.Held(), nil
+	case "checkin":
+		return "", checkout.end()
 	case "request":
 		return "", agent.Request(ctx, counts(rest))
 	case "borrow":

@@ -1,0 +1,234 @@
+package licraft
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+)
+
+const (
+	// Others may wait for the seats, so a release outlasts a slow failover.
+	releaseTimeout = 10 * time.Second
+	// The pause before a lost seat is requested again, after a wait for it has failed.
+	rejoinAfter = 30 * time.Second
+)
+
+// temporaryDenials can end without a change by an administrator or the vendor.
+var temporaryDenials = map[string]bool{"queued": true, "not-enough-licenses": true, "seats-recovering": true, "user-capped": true}
+
+// Seat is the licenses of a Checkout. A goroutine renews them until Close. It is safe for concurrent use.
+type Seat struct {
+	agent    *Agent
+	licenses counts
+
+	stopRenewing context.CancelFunc
+	hasStopped   chan struct{}
+	closing      sync.Once
+	closeResult  error
+}
+
+// Checkout registers the product if necessary, and gets all of licenses. It waits up to limit for seats and for the
+// server. The product runs as a job if the Config has no Folder, or if the token is for jobs.
+//
+// ctx only cancels this call: the licenses are held until Close. If a license is denied, the Error has the code of the
+// denial, and the other licenses are released.
+func Checkout(ctx context.Context, config Config, licenses map[string]int64, limit time.Duration) (*Seat, error) {
+	if err := validateCounts(licenses); err != nil {
+		return nil, err
+	}
+	agent, err := openForCheckout(config)
+	if err != nil {
+		return nil, err
+	}
+	seat := &Seat{agent: agent, licenses: counts{}.union(licenses), hasStopped: make(chan struct{})}
+	if err := seat.acquire(ctx, limit); err != nil {
+		if unreleased := seat.releaseAndClose(leaveWithin); unreleased != nil {
+			agent.config.Log.Printf("licraft: cannot clean up after the failed checkout: %v", unreleased)
+		}
+		return nil, err
+	}
+	renewing, stop := context.WithCancel(context.Background())
+	seat.stopRenewing = stop
+	go seat.renew(renewing)
+	return seat, nil
+}
+
+func openForCheckout(config Config) (*Agent, error) {
+	given, err := config.givenConnection()
+	if err != nil {
+		return nil, err
+	}
+	if given != nil && !given.isForJobs && config.Folder == "" {
+		return nil, fail(CodeInvalid, "the token is not for jobs; set Config.Folder, or use a token of `licraft token create --ephemeral`")
+	}
+	config.Ephemeral = config.Ephemeral || config.Folder == "" || given != nil && given.isForJobs
+	return newAgent(config, true)
+}
+
+// Held is false while a license is lost, and after Close. The Seat waits for a lost license again by itself.
+func (s *Seat) Held() bool {
+	select {
+	case <-s.hasStopped:
+		return false
+	default:
+		return s.Status().counts().covers(s.licenses)
+	}
+}
+
+// Status is that of the agent.
+func (s *Seat) Status() Status { return s.agent.Status() }
+
+// Agent is for other calls, such as Measure. The Seat runs it and closes it.
+func (s *Seat) Agent() *Agent { return s.agent }
+
+// Close releases the licenses, except those that are borrowed or that other processes need.
+// After an error, seats are free when their lease ends. Further calls return the same result.
+func (s *Seat) Close() error {
+	s.closing.Do(func() {
+		s.stopRenewing()
+		<-s.hasStopped
+		s.closeResult = s.releaseAndClose(releaseTimeout)
+	})
+	return s.closeResult
+}
+
+// borrowed licenses must work offline, and a checkout never returns them.
+func (s *Seat) borrowed() counts {
+	status := s.Status()
+	return status.counts().filter(func(tag string) bool { return !status.Licenses[tag].BorrowedUntil.IsZero() })
+}
+
+func (s *Seat) acquire(ctx context.Context, limit time.Duration) error {
+	a := s.agent
+	if s.borrowed().covers(s.licenses) {
+		return a.change(func() error {
+			a.claim = claim{Kind: claimRequested, Licenses: s.licenses}
+			a.describe()
+			return nil
+		})
+	}
+	begun := time.Now()
+	left := func() time.Duration { return limit - time.Since(begun) }
+	for pause := second; ; pause = least(2*pause, 10*second) {
+		wasRegistered := s.Status().Instance != ""
+		err := s.register(ctx)
+		if request := s.licenses.union(s.borrowed()); err == nil && limit > 0 {
+			err = a.wait(ctx, left(), request, s.isHopeless)
+		} else if err == nil {
+			err = a.Request(ctx, request)
+		}
+		wasRemoved := wasRegistered && s.Status().Instance == "" && a.tokenOrDefault("") != ""
+		isTemporary := !isPermanent(err) || a.config.Ephemeral && details(err).Code == "token-exhausted"
+		switch {
+		case ctx.Err() != nil:
+			return fail(CodeUnreachable, "the checkout has ended: %w", ctx.Err())
+		case err == nil || isTemporary && s.Held():
+			return s.verdict()
+		case wasRemoved:
+			continue
+		case !isTemporary || limit <= 0 || left() <= 0:
+			return err
+		}
+		sleep(ctx, duration(least(pause/2+upTo(pause/2), left().Milliseconds())))
+	}
+}
+
+func (s *Seat) register(ctx context.Context) error {
+	a := s.agent
+	if s.Status().Instance != "" || s.Held() {
+		return nil
+	}
+	token := a.tokenOrDefault("")
+	if token == "" {
+		return fail(CodeInvalid, "the product is not registered; set %s to the connection string that `licraft token create` prints", ConnectionVariable)
+	}
+	return a.submit(ctx, &request{Type: "register", Token: token}, func() bool { return a.state.Instance != "" })
+}
+
+// denial tells why a license is missing, or is nil. A permanent cause comes first.
+func (s *Seat) denial(status Status) (found *Refusal) {
+	missing := s.licenses.missing(status.counts())
+	for i, denial := range status.Refused {
+		if missing.has(denial.Tag) && (found == nil || temporaryDenials[found.Code] && !temporaryDenials[denial.Code]) {
+			found = &status.Refused[i]
+		}
+	}
+	return found
+}
+
+func (s *Seat) isHopeless(status Status) bool {
+	denial := s.denial(status)
+	return denial != nil && !temporaryDenials[denial.Code]
+}
+
+// verdict is nil if all licenses are held.
+func (s *Seat) verdict() error {
+	status := s.Status()
+	missing := s.licenses.missing(status.counts()).sortedTags()
+	if len(missing) == 0 {
+		return nil
+	}
+	if denial := s.denial(status); denial != nil {
+		code := denial.Code
+		if code == "queued" {
+			code = "not-enough-licenses"
+		}
+		denied := fail(code, "%s is denied (%s): %s", denial.Tag, code, denial.Detail)
+		denied.Signed = true
+		return denied
+	}
+	license := status.Licenses[missing[0]]
+	if license.Stopped != "" {
+		return fail(CodeNotGranted, "%s is denied: %s", missing[0], license.Stopped)
+	}
+	return fail(CodeNotGranted, "%s is denied: its count is %d", missing[0], license.Count)
+}
+
+// renew is Run, but also waits for lost licenses.
+func (s *Seat) renew(ctx context.Context) {
+	defer close(s.hasStopped)
+	a := s.agent
+	var rejoinAt time.Time
+	for a.sleepUntilDue(ctx); ctx.Err() == nil; a.sleepUntilDue(ctx) {
+		var err error
+		if s.Held() || time.Now().Before(rejoinAt) {
+			err = a.maintain(ctx, a.waitFor)
+		} else if err = s.acquire(ctx, duration(never)); err != nil {
+			rejoinAt = time.Now().Add(rejoinAfter)
+		}
+		if errors.Is(err, errClosed) || ctx.Err() != nil {
+			return
+		} else if err != nil {
+			a.config.Log.Printf("licraft: %v", err)
+		}
+	}
+}
+
+func (s *Seat) releaseAndClose(timeout time.Duration) error {
+	a := s.agent
+	a.mu.Lock()
+	if timeout < a.config.Timeout {
+		a.config.Timeout = timeout
+	}
+	a.mu.Unlock()
+	unreleased := s.release(context.Background())
+	unclosed := a.Close()
+	if unreleased == nil {
+		return unclosed
+	}
+	if unclosed != nil {
+		a.config.Log.Printf("licraft: %v", unclosed)
+	}
+	return unreleased
+}
+
+func (s *Seat) release(ctx context.Context) error {
+	switch {
+	case s.Status().Instance == "" || s.borrowed().covers(s.licenses):
+		return nil
+	case s.agent.config.Ephemeral:
+		return s.agent.Deregister(ctx)
+	}
+	return s.agent.returnAll(ctx)
+}

@@ -1,0 +1,119 @@
+package licraft
+
+import (
+	"encoding/json"
+	"errors"
+	"os"
+	"reflect"
+	"regexp"
+	"strings"
+)
+
+// ConnectionVariable is the environment variable with the default of Config.Connection.
+const ConnectionVariable = "LICRAFT_CONNECTION"
+
+var hostAndPort = regexp.MustCompile(`^[-\w.:\[\]]+$`)
+
+// connection is a parsed licraft://TOKEN@HOST:PORT/sha256:HEX. Hosts and fingerprints can be lists with commas.
+// The state keeps its exported fields.
+type connection struct {
+	URLs []string
+	CA   string
+
+	token     string
+	isForJobs bool
+}
+
+// parseConnection never quotes the text in an error, because it has the token.
+func parseConnection(text string) (*connection, error) {
+	scheme, rest, _ := strings.Cut(pasted(text), "://")
+	isForJobs := strings.EqualFold(scheme, "licraft+job")
+	if !isForJobs && !strings.EqualFold(scheme, "licraft") {
+		return nil, errors.New("it does not start with licraft:// or licraft+job://")
+	}
+	token, rest, found := strings.Cut(rest, "@")
+	if !found || token == "" {
+		return nil, errors.New("it has no token")
+	}
+	hosts, ca, _ := strings.Cut(rest, "/")
+	parsed := &connection{CA: ca, token: token, isForJobs: isForJobs}
+	for _, host := range strings.Split(hosts, ",") {
+		if !hostAndPort.MatchString(host) {
+			return nil, errors.New("its host is missing or malformed")
+		}
+		parsed.URLs = append(parsed.URLs, "https://"+host+"/SmartTransport")
+	}
+	if fingerprints, err := parseAnchors(ca); err != nil || len(fingerprints) == 0 {
+		return nil, errors.New("the fingerprint of its CA is missing or incomplete")
+	}
+	return parsed, nil
+}
+
+func (c *Config) namesServer() bool { return c.Connection != "" || len(c.URLs) > 0 }
+
+// givenConnection is that of the setting or of the environment, or nil.
+func (c *Config) givenConnection() (*connection, error) {
+	source := "Config.Connection"
+	text := c.Connection
+	if !c.namesServer() {
+		source = ConnectionVariable
+		text = os.Getenv(ConnectionVariable)
+	}
+	if text == "" {
+		return nil, nil
+	}
+	parsed, err := parseConnection(text)
+	if err != nil {
+		const advice = "copy all of licraft://TOKEN@HOST/sha256:HEX from `licraft token create` or the web UI"
+		return nil, fail(CodeInvalid, "cannot read %s: %w; %s", source, err, advice)
+	}
+	return parsed, nil
+}
+
+// chooseConnection returns the connection to use, or nil. The variable may be meant for another product, so it does not
+// move a registered one. Nor does it take one online that uses only files, unless the caller needs a server.
+func (a *Agent) chooseConnection(needsServer bool) (*connection, error) {
+	if a.config.namesServer() || a.config.Ephemeral {
+		return a.config.givenConnection()
+	}
+	// load reports a state that cannot be read.
+	var stored state
+	data, err := readFile(a.statePath())
+	isRegistered := err == nil && json.Unmarshal(data, &stored) == nil && (stored.Instance != "" || stored.Usage.NextReport != 0)
+	if isRegistered && stored.Connection == nil && !needsServer {
+		return nil, nil
+	}
+	given, err := a.config.givenConnection()
+	switch {
+	case err != nil || !isRegistered || stored.Connection == nil:
+		return given, err
+	case given == nil:
+		return stored.Connection, nil
+	case !reflect.DeepEqual(given.URLs, stored.Connection.URLs):
+		a.config.Log.Printf("licraft: %s is ignored, because the product is registered at %v; set Config.Connection to move it",
+			ConnectionVariable, stored.Connection.URLs)
+		return stored.Connection, nil
+	}
+	return given, nil
+}
+
+// connect fills in the URLs and the CA, unless the Config has them.
+func (a *Agent) connect(needsServer bool) (err error) {
+	if a.connection, err = a.chooseConnection(needsServer); a.connection == nil {
+		return err
+	}
+	if len(a.config.URLs) == 0 {
+		a.config.URLs = a.connection.URLs
+	}
+	if a.config.CA == "" {
+		a.config.CA = a.connection.CA
+	}
+	return nil
+}
+
+func (a *Agent) tokenOrDefault(token string) string {
+	if token = pasted(token); token == "" && a.connection != nil {
+		return a.connection.token
+	}
+	return token
+}

@@ -1,0 +1,41 @@
+package licraft
+
+import (
+	"io"
+	"log"
+	"strings"
+	"testing"
+)
+
+func connectionTo(hosts string) string {
+	return "licraft://se-cret@" + hosts + "/sha256:" + strings.Repeat("ab", 32)
+}
+
+func TestATruncatedConnectionIsRefusedWithoutShowingTheToken(t *testing.T) {
+	whole := connectionTo("a.example,[fd00::1]:9443")
+	for end := 1; end <= len(whole); end++ {
+		_, err := Open(Config{Ephemeral: true, PID: "P", Connection: whole[:end]})
+		if (err == nil) != (end == len(whole)) || err != nil && strings.Contains(err.Error(), "cret") {
+			t.Errorf("%s: %v", whole[:end], err)
+		}
+	}
+}
+
+func TestTheVariableDoesNotMoveARegisteredProduct(t *testing.T) {
+	for _, c := range []struct{ atRegistration, later, url string }{
+		{connectionTo("a.example"), connectionTo("b.example"), "https://a.example/SmartTransport"},
+		{connectionTo("a.example"), "", "https://a.example/SmartTransport"},
+		{"", connectionTo("b.example"), ""},
+	} {
+		config := Config{Folder: t.TempDir(), PID: "P", Log: log.New(io.Discard, "", 0)}
+		t.Setenv(ConnectionVariable, c.atRegistration)
+		first, err := Open(config)
+		must(t, err)
+		first.state.Instance = "1"
+		must(t, first.Close())
+		t.Setenv(ConnectionVariable, c.later)
+		if urls := openForTest(t, config).config.URLs; strings.Join(urls, ",") != c.url {
+			t.Errorf("%+v: got %v", c, urls)
+		}
+	}
+}

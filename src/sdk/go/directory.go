@@ -1,0 +1,89 @@
+package licraft
+
+// The small files and the locks of a state directory.
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"os"
+	"path/filepath"
+)
+
+var errLocked = errors.New("another agent has the lock")
+
+type lockMode int
+
+const (
+	sharedLock lockMode = iota
+	exclusiveLock
+)
+
+func (a *Agent) path(name string) string { return filepath.Join(a.config.Folder, name) }
+
+// tryLock returns nil if another agent has the lock. A process that cannot write never keeps out one that can.
+func (a *Agent) tryLock(name string, mode lockMode) (*os.File, error) {
+	lock, err := lockFile(a.path(name), mode)
+	if err != nil && !errors.Is(err, errLocked) {
+		return nil, cannotStore(err)
+	}
+	return lock, nil
+}
+
+func (a *Agent) unlock(lock *os.File) {
+	if lock == nil {
+		return
+	}
+	if err := closeAfter(lock, unlockFile(lock)); err != nil {
+		a.failure = cannotStore(err)
+	}
+}
+
+// succeeds records a failure of the directory for the status. It ends no license.
+func (a *Agent) succeeds(err error) bool {
+	if err != nil {
+		a.failure = err
+	}
+	return err == nil
+}
+
+// publish writes in place and without a sync, which is cheap and needs no free space.
+// The line is there twice, so that a reader notices half a write.
+func (a *Agent) publish(name string, value any) error {
+	line, err := json.Marshal(value)
+	if err != nil {
+		return cannotStore(err)
+	}
+	file, err := openPrivate(a.path(name), 0)
+	if err != nil {
+		return cannotStore(err)
+	}
+	_, err = file.Write(bytes.Repeat(append(line, '\n'), 2))
+	if err := closeAfter(file, err); err != nil {
+		return cannotStore(err)
+	}
+	return nil
+}
+
+// readPublished returns false if the file is missing, or if a crash has damaged it.
+func (a *Agent) readPublished(name string, value any) (bool, error) {
+	var previous []byte
+	for {
+		data, err := readFile(a.path(name))
+		if err != nil && !errors.Is(err, os.ErrNotExist) {
+			return false, cannotRead(err)
+		}
+		if lines := bytes.SplitN(data, []byte("\n"), 3); len(lines) == 3 && bytes.Equal(lines[0], lines[1]) {
+			return json.Unmarshal(lines[0], value) == nil, nil
+		}
+		// Half a write looks different when it is read again.
+		if bytes.Equal(data, previous) {
+			return false, nil
+		}
+		previous = data
+	}
+}
+
+func cannotRead(err error) error {
+	return fail(CodeStorage, "cannot read the state directory: %w; check the permissions", err)
+}
