@@ -48,9 +48,11 @@ func Checkout(ctx context.Context, config Config, licenses map[string]int64, lim
 		}
 		return nil, err
 	}
+	// The wrapper requests its lost seats again, and must not compete with its own job.
+	rejoins := !agent.inheritsAny(licenses)
 	renewing, stop := context.WithCancel(context.Background())
 	seat.stopRenewing = stop
-	go seat.renew(renewing)
+	go seat.renew(renewing, rejoins)
 	return seat, nil
 }
 
@@ -66,7 +68,7 @@ func openForCheckout(config Config) (*Agent, error) {
 	return newAgent(config, true)
 }
 
-// Held is false while a license is lost, and after Close. The Seat waits for a lost license again by itself.
+// Held is false while a license is lost, and after Close. The Seat, or `licraft agent run`, then waits for a lost one again.
 func (s *Seat) Held() bool {
 	select {
 	case <-s.hasStopped:
@@ -185,14 +187,14 @@ func (s *Seat) verdict() error {
 	return fail(CodeNotGranted, "%s is denied: its count is %d", missing[0], license.Count)
 }
 
-// renew is Run, but also waits for lost licenses.
-func (s *Seat) renew(ctx context.Context) {
+// renew is Run, but can also wait for lost licenses.
+func (s *Seat) renew(ctx context.Context, rejoins bool) {
 	defer close(s.hasStopped)
 	a := s.agent
 	var rejoinAt time.Time
 	for a.sleepUntilDue(ctx); ctx.Err() == nil; a.sleepUntilDue(ctx) {
 		var err error
-		if s.Held() || time.Now().Before(rejoinAt) {
+		if !rejoins || s.Held() || time.Now().Before(rejoinAt) {
 			err = a.maintain(ctx, a.waitFor)
 		} else if err = s.acquire(ctx, duration(never)); err != nil {
 			rejoinAt = time.Now().Add(rejoinAfter)

@@ -167,6 +167,12 @@ func (a *Agent) notInherited(licenses counts) counts {
 	return rest.filter(rest.has)
 }
 
+func (a *Agent) inheritsAny(licenses counts) bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return !a.notInherited(licenses).equals(licenses)
+}
+
 func (a *Agent) addInherited(status *Status) {
 	for _, inherited := range a.inheritedLicenses() {
 		if inherited.Count > 0 && status.State == NoLicensesInUse {
