@@ -50,7 +50,8 @@ func (a *Agent) MeasureDuring(tag string, amount int64, length time.Duration) er
 	return a.change(func() error { return a.inTurn(context.Background(), operation{work: add}) })
 }
 
-// Report sends the oldest usage records. The token is empty, except in the first report without a registration.
+// Report sends the oldest usage records. Only the first report without a registration needs a token.
+// Its default is that of the connection string.
 func (a *Agent) Report(ctx context.Context, token string) error {
 	return a.call(ctx, func() error { return a.report(ctx, token) })
 }
@@ -78,6 +79,9 @@ func (a *Agent) report(ctx context.Context, token string) error {
 }
 
 func (a *Agent) newReport(token string) (*request, error) {
+	if isFirstContact := a.state.Instance == "" && a.state.Usage.NextReport == 0; isFirstContact {
+		token = a.tokenOrDefault(token)
+	}
 	r, size := &request{Type: "report", Token: pasted(token), Records: []record{}}, 0
 	for _, next := range a.state.Usage.Records {
 		data, err := json.Marshal(next)
