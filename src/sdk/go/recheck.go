@@ -68,7 +68,8 @@ func (s *state) verifyGrant(root anchors) (map[string]*proof, error) {
 		return nil, errors.New("it is not what the server has signed")
 	}
 	s.Owner.ExportControlled = s.Owner.ExportControlled && ans.ExportControlled
-	return ans.proofs, nil
+	s.seatKey, err = base64url.DecodeString(ans.SeatKey)
+	return ans.proofs, err
 }
 
 // within tells if g is the signed grant, apart from counts that were given back.

@@ -350,6 +350,7 @@ func (a *Agent) accept(r *request, ans *answer) {
 		s.Open, s.UseUntil = nil, 0
 		s.Grant, s.Owner, s.Compliance = ans.grant, ans.owner, ans.compliance()
 		s.Signed, s.proofs, s.Told = &signedAnswer{Body: ans.body, Chain: ans.from.Chain}, ans.proofs, r.Release
+		s.seatKey = ans.seatKey
 		s.ContactAt = a.contactAfter(ans)
 		if s.Returned = r.Returns; r.Returns {
 			s.AskAgain = false

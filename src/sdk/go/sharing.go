@@ -40,7 +40,7 @@ type sharedLeases struct {
 	Leases         map[string]lease
 	Abandoned      bool
 	Start, Counter int64
-	Key            []byte
+	KeyHash        string // The key itself is stored only in the signed response.
 	Queue          queue
 	Outage         string
 }
@@ -173,9 +173,12 @@ func (a *Agent) loadLeases() error {
 	a.queue = file.Queue
 	a.outage = file.Outage
 	if !a.userChanged() {
-		a.seats = seats{leases: file.Leases, abandoned: file.Abandoned, start: file.Start, key: file.Key, counter: file.Counter}
+		a.seats = seats{leases: file.Leases, abandoned: file.Abandoned, start: file.Start, counter: file.Counter}
+		if file.KeyHash == digest(a.state.seatKey) {
+			a.seats.key = a.state.seatKey
+		}
 	}
-	if hasReachedServer := file.Outage == "" && len(file.Key) > 0; hasReachedServer {
+	if hasReachedServer := file.Outage == "" && len(a.seats.key) > 0; hasReachedServer {
 		a.plan(a.tasks[0], false)
 	}
 	return nil
@@ -194,7 +197,7 @@ func (a *Agent) isOfThisBoot(file leasesFile) bool {
 func (a *Agent) publishLeases() {
 	current := sharedLeases{
 		Leases: a.seats.leases, Abandoned: a.seats.abandoned, Start: a.seats.start, Counter: a.seats.counter,
-		Key: a.seats.key, Queue: a.queue, Outage: a.outage,
+		KeyHash: digest(a.seats.key), Queue: a.queue, Outage: a.outage,
 	}
 	if a.slot == nil || reflect.DeepEqual(current, a.seen.leases) {
 		return

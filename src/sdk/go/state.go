@@ -48,7 +48,8 @@ type registration struct {
 	Told        release       // The one that the server knows.
 	Signed      *signedAnswer // Nil if an older agent has stored Grant.
 
-	proofs map[string]*proof // Those of Signed, verified.
+	proofs  map[string]*proof // Those of Signed, verified.
+	seatKey []byte            // That of Signed. It is valid only while the file with the leases names it.
 }
 
 type wish struct {
@@ -200,6 +201,7 @@ func (a *Agent) store() error {
 		return cannotStore(fmt.Errorf("%w, and cannot take the change back: %v", a.failure, err))
 	}
 	before.Wall, before.Offset, before.proofs = a.state.Wall, a.state.Offset, proven
+	before.seatKey = a.state.seatKey
 	a.state, a.stored, a.proven = before, stored, proven
 	return a.failure
 }
