@@ -19,6 +19,8 @@ import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import licraft.Agent;
+import licraft.Builder;
+import licraft.Checkout;
 import licraft.Clocks;
 import licraft.Device;
 import licraft.LicenseException;
@@ -26,24 +28,37 @@ import licraft.Status;
 
 /** The driver for "licraft agent conformance". See ../../conformance/README.md. */
 public final class Driver {
+    private static Checkout checkout;
+
     public static void main(String[] args) throws IOException, LicenseException, InterruptedException {
         var in = new BufferedReader(new InputStreamReader(System.in, UTF_8));
         var out = new PrintStream(System.out, true, UTF_8);
-        try (Agent agent = open(pairs(args, 0))) {
+        try (Agent agent = builder(pairs(args, 0)).open()) {
             for (String line; (line = in.readLine()) != null; ) {
-                out.println(answer(agent, line.strip().split(" +")).replace('\n', ' ').replace('\r', ' '));
+                out.println(answer(agent, args, line.strip().split(" +")).replace('\n', ' ').replace('\r', ' '));
             }
+        } finally {
+            checkin();
         }
     }
 
-    private static Agent open(Map<String, String> options) throws LicenseException {
+    private static Builder identify(Map<String, String> options) {
         String pid = options.remove("pid");
-        String host = options.remove("host_name");
-        var builder = Boolean.parseBoolean(options.remove("ephemeral")) ? Agent.job(pid, host)
-                : Agent.builder(Path.of(options.remove("folder")), new Device(pid, options.remove("sn"), host));
-        builder.product(options.remove("product_type"), options.remove("software_version"));
+        String serial = options.remove("sn");
+        String folder = options.remove("folder");
+        if (Boolean.parseBoolean(options.remove("ephemeral")) || "-".equals(folder)) return Agent.job(pid, null);
+        if (serial == null) return Agent.builder(Path.of(folder), pid);
+        return Agent.builder(Path.of(folder), new Device(pid, serial));
+    }
+
+    private static Builder builder(Map<String, String> options) {
+        Builder builder = identify(options);
         options.forEach((name, value) -> {
             switch (name) {
+                case "product_type" -> builder.product(value, options.get("software_version"));
+                case "software_version" -> builder.version(value);
+                case "host_name" -> builder.hostName(value);
+                case "connection" -> builder.connection(value);
                 case "url" -> builder.url(value);
                 case "ca" -> builder.ca(value);
                 case "root" -> builder.root(value);
@@ -59,12 +74,29 @@ public final class Driver {
                 default -> throw unknown(name);
             }
         });
-        return builder.open();
+        return builder;
     }
 
-    private static String answer(Agent agent, String[] words) throws InterruptedException {
+    private static String checkout(String[] args, String[] words) throws LicenseException, InterruptedException {
+        checkin();
+        Map<String, String> options = pairs(args, 0);
+        options.put("folder", words[1]);
+        options.remove("clock");
+        checkout = builder(options).checkout(Duration.ofMillis(Long.parseLong(words[2])), counts(words, 3));
+        return "ok";
+    }
+
+    private static String checkin() {
+        if (checkout != null) checkout.close();
+        return "ok";
+    }
+
+    private static String answer(Agent agent, String[] args, String[] words) throws InterruptedException {
         try {
             return switch (words[0]) {
+                case "checkout" -> checkout(args, words);
+                case "held" -> "ok " + (checkout != null && checkout.isHeld());
+                case "checkin" -> checkin();
                 case "due" -> "ok " + agent.due().toMillis();
                 case "place" -> "ok " + agent.place();
                 case "cancel" -> "ok " + cancel(agent, Long.parseLong(words[1]), counts(words, 2));
@@ -123,7 +155,10 @@ public final class Driver {
 
     private static void perform(Agent agent, String[] words) throws LicenseException, InterruptedException {
         switch (words[0]) {
-            case "register" -> agent.register(words[1]);
+            case "register" -> {
+                if (words.length > 1) agent.register(words[1]);
+                else agent.register();
+            }
             case "request" -> agent.request(counts(words, 1));
             case "borrow" -> agent.borrow(Integer.parseInt(words[1]), counts(words, 2));
             case "queue" -> agent.queue(Duration.ofMillis(Long.parseLong(words[1])), counts(words, 2));
@@ -195,7 +230,6 @@ public final class Driver {
         return new IllegalArgumentException("The driver does not know " + word + ". See the conformance README.");
     }
 
-    /** A start takes no stored lease, so it does not need the third number of the file. */
     private record ShiftedClocks(Path file, Clocks real) implements Clocks {
         @Override
         public Instant wall() {
@@ -205,6 +239,11 @@ public final class Driver {
         @Override
         public Duration sinceBoot() {
             return real.sinceBoot().plusMillis(shift(1));
+        }
+
+        @Override
+        public long bootId() {
+            return real.bootId() + shift(2);
         }
 
         private long shift(int index) {

@@ -4,84 +4,88 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
-import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
-import java.util.TreeMap;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
-import java.util.concurrent.locks.ReentrantLock;
 import java.util.function.Consumer;
 import licraft.Builder.Settings;
+import licraft.Calls.Shortcut;
+import licraft.Calls.Work;
 
 /**
- * Gets and keeps the licenses of one product.
+ * Gets and keeps the licenses of one product. {@link Builder#checkout} is the short way to use it.
  *
  * <p>All methods are thread-safe. Those that throw InterruptedException run one after the other. The others never
  * wait for the network. A request that was sent and has no outcome stays open, also after an interrupt or a crash,
  * and {@link #maintain} repeats it. A bad argument throws IllegalArgumentException.
  */
 public final class Agent implements AutoCloseable {
-    private final Settings settings;
-    private final Store store;
+    final Settings settings;
+    final Store store;
     private final Rules rules;
     private final Exchange exchange;
     private final Schedule schedule;
     private final Engine engine;
-    private final ReentrantLock turn = new ReentrantLock(true);
+    private final Inheritance inheritance;
+    private final Requests requests;
+    private final Calls calls;
     private final Semaphore changed = new Semaphore(0);
 
-    private interface Work {
-        void run() throws LicenseException, InterruptedException;
-    }
-
-    Agent(Settings settings, Store store, Http http) {
+    Agent(Settings settings, Store store, Http http, Inheritance inheritance) {
         this.settings = settings;
         this.store = store;
+        this.inheritance = inheritance;
         rules = new Rules(settings);
         exchange = new Exchange(settings, store, http);
         schedule = new Schedule(store, settings);
         engine = new Engine(store, rules, exchange, schedule);
+        requests = new Requests(store, rules, engine, inheritance);
+        calls = new Calls(store);
     }
 
     /** Starts the settings of an agent that keeps its state in this folder. */
     public static Builder builder(Path folder, Device identity) {
-        return new Builder(Objects.requireNonNull(folder, "folder"), identity);
+        return new Builder(Objects.requireNonNull(folder, "folder"), identity.pid(), identity.sn())
+                .hostName(identity.hostName());
+    }
+
+    /** The same with the default serial number: a random one that is stored in the directory. */
+    public static Builder builder(Path folder, String pid) {
+        return new Builder(Objects.requireNonNull(folder, "folder"), pid, null);
     }
 
     /** The same for a job: it needs a token for jobs, and no folder or serial number. The host name can be null. */
     public static Builder job(String pid, String hostName) {
-        return new Builder(null, new Device(pid, "job", hostName));
+        return new Builder(null, pid, null).hostName(hostName);
     }
 
     /** Registers with a token from the operator. This ends the use of seats. Give borrowed licenses back first. */
     public Status register(String token) throws LicenseException, InterruptedException {
-        return online(() -> engine.send("register", registration(token)));
+        return online(() -> rules.sharesRegistration(store.get(), checked(token)),
+                () -> engine.send("register", registration(token)));
     }
 
-    /** Asks for exactly these counts by tag, and gives all others back. Check {@link Status#refused()}. */
+    /** Registers with the token of the connection string. */
+    public Status register() throws LicenseException, InterruptedException {
+        if (settings.token() != null) return register(settings.token());
+        throw new LicenseException("invalid", "The product has no token to register with. Set "
+                + ConnectionString.VARIABLE + " to the connection string that `licraft token create` prints.");
+    }
+
+    /**
+     * Asks for exactly these counts by tag, and gives back all others that no other process needs. Check
+     * {@link Status#refused()}.
+     */
     public Status request(Map<String, ? extends Number> counts) throws LicenseException, InterruptedException {
-        List<Json> licenses = licenses(counts);
-        return inTurn(() -> {
-            needServer();
-            boolean mine = store.takeOver();
-            // Each process of a product makes the same request at its start.
-            if (rules.wants(store.get(), licenses)) {
-                if (mine) engine.renew(s -> rules.authorize(s, licenses));
-                return;
-            }
-            store.own();
-            if (store.get().blocked()) {
-                // If the open request fails again, a later round still asks for these counts.
-                store.commit(s -> {
-                    s.wanted = s.wanted.with("licenses", licenses);
-                    s.askAgain = s.instance() != null;
-                });
-            }
-            engine.send("authorize", s -> rules.authorize(s, licenses));
-            store.check();
-        });
+        return request(Counts.checked(counts), Claim.NO_WAIT);
+    }
+
+    Status request(Counts licenses, long waitsUntil) throws LicenseException, InterruptedException {
+        boolean waits = waitsUntil != Claim.NO_WAIT;
+        long patience = waits ? Math.max(Waits.SHORTEST_ROUND, waitsUntil - store.boot()) : State.NEVER;
+        return call(patience, () -> requests.requestLocally(licenses, waits), () -> requests.request(licenses, waitsUntil));
     }
 
     /**
@@ -90,27 +94,25 @@ public final class Agent implements AutoCloseable {
      */
     public Status queue(Duration limit, Map<String, ? extends Number> counts)
             throws LicenseException, InterruptedException {
-        List<Json> licenses = licenses(counts);
-        long until = store.boot() + Math.min(State.NEVER, TimeUnit.MILLISECONDS.convert(limit));
-        return inTurn(() -> {
-            if (!store.takeOver() && rules.wants(store.get(), licenses)) store.check();
-            else online(() -> engine.send("authorize", s -> rules.queue(s, licenses, until)));
-        });
+        return request(Counts.checked(counts), deadline(limit));
     }
 
     /**
      * Like {@link #queue}, but returns when the wait is over. {@link #count} tells whether the seats have come. If it
      * is interrupted, the product leaves the queue, and keeps no more than it had before.
+     *
+     * @throws LicenseException at once for a permanent error; for an outage, only if it lasts until the limit
      */
     public Status await(Duration limit, Map<String, ? extends Number> counts)
             throws LicenseException, InterruptedException {
-        var before = new TreeMap<String, Long>();
-        counts.forEach((tag, wanted) -> before.put(tag, Math.min(wanted.longValue(), count(tag))));
+        Counts licenses = Counts.checked(counts);
+        Counts before = licenses.intersection(licenses.map(this::count));
         try {
-            return awaitEnd(limit, counts);
+            new Waiter(this, store, licenses, deadline(limit)).await(() -> false);
+            return status();
         } catch (InterruptedException interrupted) {
             try {
-                if (!readsOnly()) request(before);
+                if (!readsOnly()) request(before, Claim.NO_WAIT);
             } catch (LicenseException e) {
                 interrupted.addSuppressed(e);
             }
@@ -118,45 +120,24 @@ public final class Agent implements AutoCloseable {
         }
     }
 
-    private Status awaitEnd(Duration limit, Map<String, ? extends Number> counts)
-            throws LicenseException, InterruptedException {
-        long begun = store.boot();
-        Duration left = limit;
-        // A reader has no place. It waits for the process that has the folder, or takes over.
-        while (readsOnly() && !left.isNegative()
-                && counts.entrySet().stream().anyMatch(one -> count(one.getKey()) < one.getValue().longValue())) {
-            queue(left, counts);
-            Thread.sleep(200);
-            left = limit.minusMillis(store.boot() - begun);
-        }
-        queue(left, counts);
-        while (place() > 0) {
-            Thread.sleep(Math.min(due().toMillis(), 1000));
-            try {
-                maintain();
-            } catch (LicenseException e) {
-                if (place() == 0 || exchange.isClosed()) throw e;
-                warn(e.getMessage());
-            }
-        }
-        return status();
+    /** The place in the queue, from 1. It is 0 if this agent does not wait. */
+    public long place() {
+        State s = store.current();
+        return s.queue == null || !s.claim.waits() ? 0 : s.queue.place();
     }
 
-    /** The place in the queue, from 1. It is 0 if the product does not wait. */
-    public long place() {
-        State.Queue queue = store.get().queue;
-        return queue == null ? 0 : queue.place();
+    /** Whether the wait of {@link #queue} goes on. Unlike {@link #place}, it needs no response from the server. */
+    public boolean isWaiting() {
+        store.refresh();
+        return store.get().claim.waits() && !readsOnly() && !isClosed();
     }
 
     /**
-     * Gives back all seats, because the product stops. After the next start, {@link #run} takes them again. An agent
-     * that only reads leaves them to the one that renews.
+     * Gives back the seats that no other process needs, because this one stops. After the next start, {@link #run}
+     * takes those of the last process again.
      */
     public Status returnSeats() throws LicenseException, InterruptedException {
-        return inTurn(() -> {
-            if (!store.takeOver() || store.get().pace() == State.NEVER && store.get().open.isEmpty()) return;
-            online(() -> engine.send("authorize", rules::returnSeats));
-        });
+        return call(State.NEVER, requests::returnSeatsLocally, requests::returnSeats);
     }
 
     /** Like {@link #request}, for use without a network. With 0 days, it only gives back. */
@@ -171,7 +152,10 @@ public final class Agent implements AutoCloseable {
 
     /** Gives all licenses back, and ends the registration. */
     public Status deregister() throws LicenseException, InterruptedException {
-        return online(() -> engine.send("deregister", rules::deregister));
+        boolean wasRegistered = store.current().instance() != null;
+        // Another process can complete the request.
+        return online(() -> wasRegistered && store.get().instance() == null,
+                () -> engine.send("deregister", rules::deregister));
     }
 
     /** Stores a record of a use at this moment. */
@@ -182,14 +166,14 @@ public final class Agent implements AutoCloseable {
     /** Stores a record of a use of this length that ends now. It counts in the period in which it began. */
     public void measure(String tag, long amount, Duration length) throws LicenseException {
         if (settings.ephemeral()) throw new LicenseException("invalid", "A job has no folder, so it cannot measure.");
+        store.current();
         long now = store.now();
         Json record = Json.of("tag", Limits.text("tag", tag),
                 "amount", Limits.number("amount", amount, 0, Limits.MAX_COUNT),
                 "from", Math.max(0, now - Limits.number("length", length.toMillis(), 0, State.NEVER)), "to", now);
-        store.own();
         checkIdentity();
-        store.commit(s -> {
-            s.recordsUdi = settings.identity().udi();
+        calls.commit(s -> {
+            s.recordsUdi = settings.identity(s).udi();
             s.records.add(record.with("sequence", ++s.sequence));
         });
         wake();
@@ -254,24 +238,25 @@ public final class Agent implements AutoCloseable {
 
     /** Forgets the newest time, after a server had its clock far ahead. Only the operator may decide this. */
     public void resetNewestTime() throws LicenseException {
-        store.commit(s -> s.newest = 0);
+        calls.commit(s -> s.newest = 0);
     }
 
-    /** Does what is due: an open request, renewals, a report. */
+    /** Does what is due: an open request, renewals, a report. It does nothing while another process makes a call. */
     public Status maintain() throws LicenseException, InterruptedException {
-        return inTurn(() -> {
-            if (store.takeOver()) engine.maintain();
-            else store.maintain();
-        });
+        Shortcut isIdle = () -> {
+            if (!store.readsOnly()) return store.due(schedule.due()) > 0;
+            store.maintain();
+            return true;
+        };
+        return call(State.NEVER, isIdle, engine::maintain);
     }
 
     /** How long until {@link #maintain} has something to do, but at most a day. Other calls can change it. */
     public Duration due() {
-        long due = Math.min(State.DAY, store.due());
-        if (!store.readsOnly()) {
-            for (var task : Schedule.Task.values()) due = Math.min(due, schedule.due(task));
-        }
-        return Duration.ofMillis(Math.max(0, due));
+        store.refresh();
+        // Another process may have done what has failed here.
+        if (store.get().isShared) schedule.tidy();
+        return Duration.ofMillis(Math.max(0, Math.min(State.DAY, store.due(schedule.due()))));
     }
 
     /** Calls {@link #maintain} when it is due, until the agent is closed. It goes on after each failure. */
@@ -294,6 +279,10 @@ public final class Agent implements AutoCloseable {
     /** How many of this license the product may use now. {@link Status#expires()} does not change it. */
     public long count(String tag) {
         State s = store.current();
+        return inheritance.addTo(ownCount(s, tag), tag, s);
+    }
+
+    private long ownCount(State s, String tag) {
         long now = store.now();
         for (Json license : s.licenses()) {
             if (!license.is("tag", tag)) continue;
@@ -306,16 +295,16 @@ public final class Agent implements AutoCloseable {
     public Status status() {
         State s = store.current();
         long now = store.now();
-        return s.status(s.verdicts(settings, now, store.wall()), now, store.boot());
+        return inheritance.addTo(s.status(s.verdicts(settings, now, store.wall()), now, store.boot()), s);
     }
 
-    /** Why the folder cannot be read or written. The licenses stay. */
+    /** Why the directory or a file with inherited seats cannot be used. Stored licenses stay. */
     public Optional<String> storageFailure() {
-        store.current();
-        return Optional.ofNullable(store.failure()).map(LicenseException::getMessage);
+        State s = store.current();
+        return Optional.ofNullable(store.failure()).map(LicenseException::getMessage).or(() -> inheritance.failure(s));
     }
 
-    /** Whether this agent does not renew: another one has the folder, or the folder is read-only. */
+    /** Whether this agent does not renew: the directory is read-only, or another process cannot share it. */
     public boolean readsOnly() {
         return store.readsOnly();
     }
@@ -324,6 +313,7 @@ public final class Agent implements AutoCloseable {
     @Override
     public void close() throws LicenseException {
         exchange.close();
+        inheritance.close();
         wake();
         store.close();
     }
@@ -332,34 +322,50 @@ public final class Agent implements AutoCloseable {
         System.getLogger("licraft").log(System.Logger.Level.WARNING, message);
     }
 
+    boolean isClosed() {
+        return exchange.isClosed();
+    }
+
+    boolean holds(Counts licenses) {
+        return licenses.missing(licenses.map(this::count)).isEmpty();
+    }
+
+    /** The time since boot at which a wait ends. Even the longest one is an exact number in JSON. */
+    long deadline(Duration limit) {
+        return store.boot() + Math.max(0, Math.min(State.NEVER / 4, TimeUnit.MILLISECONDS.convert(limit)));
+    }
+
+    void limitTimeout(long longest) {
+        exchange.limitTimeout(longest);
+    }
+
     private Status online(Work work) throws LicenseException, InterruptedException {
-        needServer();
-        return change(work);
+        return online(Shortcut.NONE, work);
+    }
+
+    private Status online(Shortcut shortcut, Work work) throws LicenseException, InterruptedException {
+        settings.needServer();
+        return change(shortcut, work);
+    }
+
+    private Status change(Work work) throws LicenseException, InterruptedException {
+        return change(Shortcut.NONE, work);
     }
 
     /** Runs work that needs the folder. It also fails if the outcome is only in memory. */
-    private Status change(Work work) throws LicenseException, InterruptedException {
-        return inTurn(() -> {
-            store.own();
+    private Status change(Shortcut shortcut, Work work) throws LicenseException, InterruptedException {
+        return call(State.NEVER, shortcut, () -> {
             work.run();
             store.check();
         });
     }
 
-    private void needServer() throws LicenseException {
-        if (!settings.urls().isEmpty()) return;
-        throw new LicenseException("invalid", "The address of the server is not set. Set it, or export a file.");
-    }
-
-    private Status inTurn(Work work) throws LicenseException, InterruptedException {
-        turn.lockInterruptibly();
+    private Status call(long patience, Shortcut shortcut, Work work) throws LicenseException, InterruptedException {
         try {
-            if (exchange.isClosed()) throw LicenseException.closed();
-            work.run();
+            calls.run(Math.min(patience, exchange.timeout()), shortcut, work);
             schedule.tidy();
             return status();
         } finally {
-            turn.unlock();
             wake();
         }
     }
@@ -375,13 +381,13 @@ public final class Agent implements AutoCloseable {
 
     private Consumer<State> borrowing(int days, Map<String, ? extends Number> counts) {
         Limits.number("number of days", days, 0, Integer.MAX_VALUE);
-        List<Json> licenses = licenses(counts);
-        return s -> rules.borrow(s, licenses, days, store.now());
+        Counts licenses = Counts.checked(counts);
+        return s -> rules.borrow(s, licenses, days, store.now(), store.boot());
     }
 
     private void checkIdentity() throws LicenseException {
         State s = store.get();
-        Device device = settings.identity();
+        Device device = settings.identity(s);
         if (s.records.isEmpty() || s.recordsUdi.is("pid", device.pid()) && s.recordsUdi.is("sn", device.sn())) return;
         throw new LicenseException("identity-changed", "The folder has usage records of another device, "
                 + s.recordsUdi + ". Report until they are acknowledged, or use another folder.");
@@ -390,13 +396,5 @@ public final class Agent implements AutoCloseable {
     private static String checked(String token) {
         Limits.number("length of the token", Input.pasted(token).length(), 1, 256);
         return Input.pasted(token);
-    }
-
-    private static List<Json> licenses(Map<String, ? extends Number> counts) {
-        Limits.number("number of licenses", counts.size(), 0, 64);
-        return new TreeMap<String, Number>(counts).entrySet().stream()
-                .map(entry -> Json.of("tag", Limits.text("tag", entry.getKey()),
-                        "count", Limits.number("count", entry.getValue().longValue(), 0, Limits.MAX_COUNT)))
-                .toList();
     }
 }

@@ -11,12 +11,16 @@ import java.time.LocalDate;
 import java.util.Arrays;
 import java.util.HexFormat;
 import java.util.List;
+import java.util.Map;
 import java.util.Objects;
 
 /** The settings of an agent, from {@link Agent#builder}. A bad value throws IllegalArgumentException. */
 public final class Builder {
     private final Path folder; // null for a job
-    private final Device identity;
+    private final String pid;
+    private final String serial; // null for the default
+    private String hostName;
+    private ConnectionString connection;
     private String productType;
     private String version = "unknown";
     private String releaseDate;
@@ -34,23 +38,54 @@ public final class Builder {
     private Clocks clocks = Clocks.system();
 
     /** A copy that cannot change. Optional values are null. */
-    record Settings(Device identity, String productType, String version, List<URI> urls, String root, String user,
-            String label, List<Device> devices, Device sender, long timeout, String releaseDate, boolean requireProof,
-            boolean ephemeral) {
+    record Settings(String pid, String serial, String hostName, String productType, String version, List<URI> urls,
+            String token, String root, String user, String label, List<Device> devices, Device sender, long timeout,
+            String releaseDate, boolean requireProof, boolean ephemeral) {
+        Device identity(State s) {
+            return new Device(pid, serial == null ? s.serial : serial, hostName);
+        }
+
+        void needServer() throws LicenseException {
+            if (!urls.isEmpty()) return;
+            throw new LicenseException("invalid", "The address of the server is not set. Set it or "
+                    + ConnectionString.VARIABLE + ", or export a file.");
+        }
+
         Json release() {
             return Json.of("software_version", version, "release_date", releaseDate);
         }
 
-        String linkName() {
-            Device device = sender == null ? identity : sender;
+        String linkName(State s) {
+            Device device = sender == null ? identity(s) : sender;
             return device.pid() + "\n" + device.sn();
         }
     }
 
-    Builder(Path folder, Device identity) {
+    Builder(Path folder, String pid, String serial) {
         this.folder = folder;
-        this.identity = identity;
-        productType = identity.pid();
+        this.pid = Limits.text("product id", pid);
+        this.serial = serial;
+        productType = pid;
+    }
+
+    /**
+     * The connection string from the operator: the addresses, the CA and the token. {@link #url} and {@link #ca}
+     * override their parts. Without it and without a URL, the agent reads {@code LICRAFT_CONNECTION}.
+     */
+    public Builder connection(String text) {
+        connection = new ConnectionString(text, "The connection string");
+        return this;
+    }
+
+    /** The host name that the server shows. With null, it stays private. */
+    public Builder hostName(String name) {
+        hostName = name;
+        return this;
+    }
+
+    /** The version of the product, which a policy can limit. */
+    public Builder version(String version) {
+        return product(productType, version);
     }
 
     /** The kind of product and its version, which a policy can limit. The defaults are the product id and "unknown". */
@@ -73,7 +108,7 @@ public final class Builder {
         return this;
     }
 
-    /** The addresses of the server, with commas between them. Without any, the agent works only with files. */
+    /** The addresses of the server, with commas between them. */
     public Builder url(String urls) {
         this.urls = Arrays.stream(urls.split(",")).map(url -> address(url, "https")).toList();
         return this;
@@ -137,32 +172,65 @@ public final class Builder {
         return this;
     }
 
-    /** Reads the state, or creates it. It sends nothing. Several agents can share it: {@link Agent#readsOnly}. */
+    /** Reads the state, or creates it. It sends nothing. Several agents can share it, each with its own requests. */
     public Agent open() throws LicenseException {
-        if (!urls.isEmpty() && caFingerprints.isEmpty() && caCertificates.isEmpty()) {
+        return open(folder, connectionOrDefault());
+    }
+
+    /**
+     * Registers if needed, and gets all of these licenses. It waits up to the limit for seats and for the server.
+     * With a token for jobs, it runs as a job and ignores the directory.
+     *
+     * @throws LicenseException also if a license is denied, with the code of the denial; nothing is held then
+     */
+    public Checkout checkout(Duration limit, Map<String, ? extends Number> licenses)
+            throws LicenseException, InterruptedException {
+        Objects.requireNonNull(limit, "limit");
+        Counts counts = Counts.checked(licenses);
+        ConnectionString server = connectionOrDefault();
+        if (folder == null && server != null && !server.isForJobs) {
+            throw new LicenseException("invalid", "The token is not for jobs. Give the product a state directory,"
+                    + " or use a token of `licraft token create --ephemeral`.");
+        }
+        return Checkout.open(open(server != null && server.isForJobs ? null : folder, server), limit, counts);
+    }
+
+    private ConnectionString connectionOrDefault() {
+        return connection == null && urls.isEmpty() ? ConnectionString.fromEnvironment() : connection;
+    }
+
+    private Agent open(Path directory, ConnectionString server) throws LicenseException {
+        boolean hasCa = !caFingerprints.isEmpty() || !caCertificates.isEmpty();
+        if (!urls.isEmpty() && !hasCa && server == null) {
             throw new IllegalArgumentException("The TLS authority is missing. Call ca() with the --ca of the token.");
         }
         if (requireProof && root == null) {
             throw new IllegalArgumentException("Proofs cannot be checked without the vendor root. Call root().");
         }
-        var settings = new Settings(identity, productType, version, urls, root, user, label, devices, sender, timeout,
-                releaseDate, requireProof, folder == null);
-        var http = new Http(new Tls(caFingerprints, caCertificates), proxy);
-        return new Agent(settings, new Store(folder, clocks, settings), http);
+        boolean isJob = directory == null;
+        List<URI> addresses = server == null || !urls.isEmpty() ? urls : server.urls;
+        List<String> fingerprints = server == null || hasCa ? caFingerprints : server.caFingerprints;
+        String token = server == null ? null : server.token;
+        var settings = new Settings(pid, isJob ? "job" : serial, hostName, productType, version, addresses, token, root,
+                user, label, devices, sender, timeout, releaseDate, requireProof, isJob);
+        var http = new Http(new Tls(fingerprints, caCertificates), proxy);
+        var clock = new Timekeeper(clocks);
+        var inheritance = new Inheritance(settings, clock);
+        return new Agent(settings, new Store(directory, clock, settings), http, inheritance);
     }
 
     private static List<X509Certificate> pem(String text) {
         return text.contains("-----BEGIN") ? Crypto.certificates(Input.pem(text).getBytes(UTF_8)) : List.of();
     }
 
-    private static String fingerprint(String text) {
+    static String fingerprint(String text) {
         String hex = Input.fingerprintDigits(text);
         if (hex.matches("\\p{XDigit}{64}")) return Crypto.encode(HexFormat.of().parseHex(hex));
         throw new IllegalArgumentException(text + " is no fingerprint. Give sha256: and 64 hexadecimal digits.");
     }
 
     /** The message leaves the address out, because it can have a password. */
-    private static URI address(String text, String scheme) {
+    static URI address(String text, String scheme) {
         String reason = "Wrong scheme, host or port";
         try {
             var url = new URI(new URI(text.strip()).toASCIIString());

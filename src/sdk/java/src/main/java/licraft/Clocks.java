@@ -11,6 +11,11 @@ public interface Clocks {
     /** A clock that nobody can set, and that runs on in sleep. Only differences matter. */
     Duration sinceBoot();
 
+    /** A number that differs between machines and after each reboot, or 0 if the system has none. */
+    default long bootId() {
+        return Host.BOOT_ID;
+    }
+
     /** The clocks of this machine. */
     static Clocks system() {
         return new SystemClocks();

@@ -15,7 +15,6 @@ import java.nio.file.attribute.FileAttribute;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.nio.file.attribute.UserPrincipal;
 import java.util.List;
-import java.util.concurrent.locks.LockSupport;
 
 /** What Windows does differently with files than Linux and macOS. */
 final class Disk {
@@ -81,7 +80,7 @@ final class Disk {
 
     /** On Windows, repeats an attempt: Java does not tell whether another process has the file open. */
     private static <T> T patiently(Path file, long patience, Attempt<T> attempt) throws IOException {
-        for (long start = SystemClocks.awake(); ; LockSupport.parkNanos(1_000_000)) {
+        for (long start = SystemClocks.awake(); ; SystemClocks.pause(1)) {
             try {
                 return attempt.run();
             } catch (IOException e) {

@@ -50,8 +50,7 @@ record Engine(Store store, Rules rules, Exchange exchange, Schedule schedule) {
     }
 
     private void needRegistration() throws LicenseException {
-        if (store.get().instance() != null) return;
-        throw new LicenseException("unregistered", "The product is not registered. Register it with a token.");
+        if (store.get().instance() == null) throw LicenseException.unregistered();
     }
 
     /** Sends until no request is pending. */
@@ -64,8 +63,16 @@ record Engine(Store store, Rules rules, Exchange exchange, Schedule schedule) {
             }
         } catch (LicenseException e) {
             schedule.failed(Task.OPEN_REQUEST, exchange.retryAfter());
-            throw e;
+            throw noted(e);
         }
+    }
+
+    /** Tells the waits of a failure. After a permanent one, a repeated registration must reach the server. */
+    private LicenseException noted(LicenseException failure) throws LicenseException {
+        if (exchange.isClosed()) return failure;
+        store.updateLeases(s -> Waits.failed(s, failure));
+        if (!failure.isTemporary() && store.get().registeredWith != null) store.update(s -> s.registeredWith = null);
+        return failure;
     }
 
     private Answer sendPending() throws LicenseException, InterruptedException {
@@ -141,9 +148,10 @@ record Engine(Store store, Rules rules, Exchange exchange, Schedule schedule) {
     /** Does each task that is due. It throws the first failure, with the others as suppressed ones. */
     void maintain() throws LicenseException, InterruptedException {
         LicenseException first = null;
-        State.Queue queue = store.get().queue;
-        if (queue != null && store.boot() >= queue.until()) store.updateMemory(Rules::endWait);
+        if (Waits.left(store.get(), store.boot()) <= 0) leaveQueue();
         for (Task task : Task.values()) {
+            // Claims can change while an open request is repeated.
+            if (task == Task.AUTHORIZATION) store.refresh();
             if (schedule.due(task) > 0) continue;
             try {
                 perform(task);
@@ -160,12 +168,19 @@ record Engine(Store store, Rules rules, Exchange exchange, Schedule schedule) {
         store.maintain();
     }
 
+    /** In an outage, the wait fails at its limit, and a later round tells the server. */
+    private void leaveQueue() throws LicenseException {
+        LicenseException outage = store.get().claim.waits() ? store.get().waitFailure : null;
+        store.updateLeases(s -> Waits.leave(s, outage));
+        if (outage != null) throw outage.again();
+    }
+
     private void perform(Task task) throws LicenseException, InterruptedException {
         switch (task) {
             case OPEN_REQUEST -> settle();
             case AUTHORIZATION -> {
-                renew(rules::renewAuthorization);
-                if (store.get().askAgain) renew(rules::renewAuthorization);
+                renewAuthorization();
+                if (store.get().askAgain) renewAuthorization();
             }
             case SEATS -> renewSeats();
             case ID -> renew(s -> rules.renewId(s, false));
@@ -173,19 +188,28 @@ record Engine(Store store, Rules rules, Exchange exchange, Schedule schedule) {
         }
     }
 
+    private void renewAuthorization() throws LicenseException, InterruptedException {
+        renew(s -> rules.renewAuthorization(s, store.boot()));
+    }
+
     private void renewSeats() throws LicenseException, InterruptedException {
-        if (store.get().seatKey == null || !renewWithKey()) renew(rules::renewAuthorization);
+        if (store.get().seatKey == null || !renewWithKey()) renewAuthorization();
     }
 
     /** False if a signed request is needed: after a refusal, or because the turn of a waiter has come. */
     private boolean renewWithKey() throws LicenseException, InterruptedException {
-        Reply reply = exchange.send(Json.of("type", "renew-seats"), store.get().key);
+        Reply reply;
+        try {
+            reply = exchange.send(Json.of("type", "renew-seats"), store.get().key);
+        } catch (LicenseException e) {
+            throw noted(e);
+        }
         if (reply.answer().refused()) return false;
         Json body = reply.answer().body();
         long place = body.number("place", 0);
-        store.updateMemory(s -> {
+        store.updateLeases(s -> {
             Rules.startLeases(s, reply.sent());
-            if (place > 0) Rules.placed(s, place, store.boot() + body.number("pause_ms", 0));
+            if (place > 0) Waits.placed(s, place, store.boot() + body.number("pause_ms", 0));
         });
         return place > 0 || store.get().queue == null;
     }

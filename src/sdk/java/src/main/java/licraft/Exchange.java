@@ -21,6 +21,7 @@ final class Exchange {
     private final Store store;
     private final Http http;
     private final CountDownLatch closed = new CountDownLatch(1);
+    private volatile long timeout;
     private int address;
     private int coldAttempts = 2;
     private long retryAfter;
@@ -32,6 +33,15 @@ final class Exchange {
         this.settings = settings;
         this.store = store;
         this.http = http;
+        timeout = settings.timeout();
+    }
+
+    long timeout() {
+        return timeout;
+    }
+
+    void limitTimeout(long longest) {
+        timeout = Math.min(timeout, longest);
     }
 
     Reply send(Json body, Json key) throws LicenseException, InterruptedException {
@@ -53,11 +63,11 @@ final class Exchange {
     }
 
     /** Adds the members that change with each attempt, and signs. */
-    Jws sign(Json body, Json key) {
+    Jws sign(Json body, Json key) throws LicenseException {
         State s = store.get();
         Json payload = body.with("protocol", 1, "nonce", UUID.randomUUID().toString());
         if (body.is("type", "renew-seats")) {
-            store.updateMemory(next -> next.seatCounter++);
+            store.updateLeases(next -> next.seatCounter++);
             if (s.queue != null) payload = payload.with("wait", true);
             return Jws.sign(Json.of("alg", "HS256", "typ", "licraft-renewal+jws", "kid", s.instance()),
                     payload.with("counter", store.get().seatCounter), data -> Crypto.mac(s.seatKey, data));
@@ -68,11 +78,13 @@ final class Exchange {
             payload = payload.with("signer", Crypto.fingerprint(Crypto.certificate(s.chain.get(0))));
         }
         if (body.has("number")) {
-            payload = payload.with("link", s.links.text(settings.linkName(), null),
+            payload = payload.with("link", s.links.text(settings.linkName(s), null),
                     "device", settings.sender() == null ? null : settings.sender().udi());
         }
         if (body.is("type", "authorize") || body.is("type", "renew-authorization")) {
-            payload = payload.with("software_version", settings.version(), "release_date", settings.releaseDate());
+            Json release = s.release(settings);
+            payload = payload.with("software_version", release.text("software_version"),
+                    "release_date", release.text("release_date", null));
         }
         if (body.is("type", "authorize")) {
             List<Json> seats = s.licenses().stream().filter(license -> license.has("lease_seconds"))
@@ -80,6 +92,7 @@ final class Exchange {
                     .filter(seat -> seat.number("count") > 0).toList();
             payload = payload.with("seats", seats.isEmpty() ? null : seats);
             if (s.queue != null) payload = payload.with("wait", true, "must_understand", List.of("wait"));
+            if (Waits.areSeparate(s, store.boot())) payload = payload.with("separately", true);
         }
         if (body.is("type", "register") && settings.ephemeral()) {
             payload = payload.with("token", s.jobToken, "certificate", null, "ephemeral", true,
@@ -132,18 +145,21 @@ final class Exchange {
     private Reply attempt(URI url, Json body, Json key) throws Failure, LicenseException, InterruptedException {
         boolean forTime = body.is("type", "time");
         boolean renewal = body.is("type", "renew-seats");
+        String seatKey = store.get().seatKey;
+        store.beforeSend();
         Jws request = sign(body, key);
         Json stub = Answer.stub(request);
         retryAfter = 0;
         long sent = store.boot();
         var response = http.post(url, request.json().bytes(), forTime ? store.get().newest : store.now(), forTime);
+        store.step();
         String seconds = response.header("retry-after");
         if (seconds.matches("\\d{1,9}")) retryAfter = Long.parseLong(seconds) * 1000;
         try {
             Answer answer;
             if (response.hasType("application/jose+json")) {
                 var jws = new Jws(Json.parse(response.body()));
-                answer = renewal ? Answer.verifyRenewal(jws, stub, store.get().seatKey) : accept(jws, stub);
+                answer = renewal ? Answer.verifyRenewal(jws, stub, seatKey) : accept(jws, stub);
             } else {
                 Failure.require(response.hasType("application/problem+json"),
                         "something that is no license server has answered with status " + response.status());
@@ -180,8 +196,10 @@ final class Exchange {
             needsTime = body.has("token");
             longestPause = store.get().pace() / (body.is("type", "renew-seats") ? 12 : 6);
             // A report must not hold up the renewal of seats.
-            long length = Math.min(settings.timeout(), body.is("type", "report") ? longestPause : State.NEVER);
-            deadline = SystemClocks.awake() + length;
+            long length = Math.min(timeout, body.is("type", "report") ? longestPause : State.NEVER);
+            State s = store.get();
+            long wait = s.claim.waits() ? s.claim.waitsUntil() - store.boot() : Waits.left(s, store.boot());
+            deadline = SystemClocks.awake() + Math.min(length, Math.max(wait, Waits.SHORTEST_ROUND));
         }
 
         Reply run() throws LicenseException, InterruptedException {
@@ -222,6 +240,7 @@ final class Exchange {
 
         /** Prepares the next attempt, or ends the round. */
         private void recover(Failure failure) throws LicenseException, InterruptedException {
+            store.step();
             if (failure.kind == Failure.Kind.STALE_CONNECTION) return;
             if (failure.kind == Failure.Kind.TLS_DATES && !needsTime && !askedTime) {
                 needsTime = true;
@@ -242,7 +261,7 @@ final class Exchange {
             untrusted.remove(url);
             long pause = Math.min(longestPause, Math.max(retryAfter, Schedule.pause(100, 10_000, pauses++)));
             // Even in a short round, each address has one attempt.
-            boolean untried = !reasons.containsKey(urls.get(address)) && pause < settings.timeout();
+            boolean untried = !reasons.containsKey(urls.get(address)) && pause < timeout;
             if (SystemClocks.awake() + pause >= deadline && !untried) {
                 throw new LicenseException("unreachable", "The license server gave no usable answer (" + why
                         + "). Check the server and the network, or try later.", failure);

@@ -5,28 +5,22 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 import java.io.FileOutputStream;
 import java.io.IOException;
 import java.io.RandomAccessFile;
-import java.nio.channels.FileChannel;
 import java.nio.file.FileAlreadyExistsException;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.nio.file.StandardOpenOption;
-import java.util.Set;
-import java.util.concurrent.ConcurrentHashMap;
+import java.util.Arrays;
+import java.util.Optional;
+import java.util.function.Function;
 
-/** The files of an agent. The lock has a file that nobody reads or replaces, and readers keep no file open. */
+/** The files of an agent. Each lock has a file that nobody reads or replaces, and readers keep no file open. */
 final class Folder {
-    // A process loses its lock when it closes any handle of the file. So a second agent must not even open it.
-    private static final Set<Path> IN_USE = ConcurrentHashMap.newKeySet();
-
     final Path path;
     final Path state;
-    private final Path leases;
-    private volatile FileChannel lock;
 
     /** A job has no path, and stores nothing. */
     Folder(Path given) throws LicenseException {
         if (given == null) {
-            path = state = leases = null;
+            path = state = null;
             return;
         }
         try {
@@ -36,66 +30,42 @@ final class Folder {
             throw failure("open", given, e);
         }
         state = path.resolve("state.json");
-        leases = path.resolve("leases");
     }
 
-    /** Whether this agent has the right to write, and to send requests. */
-    boolean isMine() {
-        return lock != null || path == null;
-    }
-
-    /** Takes the lock, unless another agent has it. A process that cannot write never keeps out one that can. */
-    void tryLock() throws LicenseException {
-        if (!IN_USE.add(path)) return;
-        try {
-            FileChannel file = FileChannel.open(created(path.resolve("lock")), StandardOpenOption.WRITE);
-            try {
-                if (file.tryLock() != null) lock = file;
-            } finally {
-                if (lock == null) file.close();
-            }
-        } catch (IOException e) {
-            throw failure("write", path, e);
-        } finally {
-            if (lock == null) IN_USE.remove(path);
-        }
-    }
-
-    void unlock() throws LicenseException {
-        if (lock == null) return;
-        try {
-            lock.close();
-        } catch (IOException e) {
-            throw failure("unlock", path, e);
-        } finally {
-            lock = null;
-            IN_USE.remove(path);
-        }
+    /** Where the process in this slot prepares the next state. */
+    Path draft(long slot) {
+        return path.resolve(".state.json." + slot + ".new");
     }
 
     /**
      * Writes in place and without a sync, which is cheap and needs no free space. The line is there twice, so that a
      * reader notices half a write.
      */
-    void publish(String line, boolean create) throws LicenseException {
-        try {
-            if (!Files.exists(leases)) {
-                if (!create) return;
-                Disk.createPrivate(leases);
-            }
-            try (var file = new RandomAccessFile(leases.toFile(), "rw")) {
-                file.write((line + "\n").repeat(2).getBytes(UTF_8));
-            }
+    void publish(String name, Json value) throws LicenseException {
+        Path file = path.resolve(name);
+        try (var out = new RandomAccessFile(created(file).toFile(), "rw")) {
+            out.write((value + "\n").repeat(2).getBytes(UTF_8));
         } catch (IOException e) {
-            throw failure("write", leases, e);
+            throw failure("write", file, e);
         }
     }
 
-    /** The line of {@link #publish}. It is null if there is none, or while it is written. */
-    String published() throws LicenseException {
-        byte[] bytes = read(leases);
-        String[] lines = bytes == null ? new String[0] : new String(bytes, UTF_8).split("\n", 3);
-        return lines.length == 3 && lines[0].equals(lines[1]) ? lines[0] : null;
+    /** The value of {@link #publish}. A damaged file counts as missing, because a power cut can leave one. */
+    <T> Optional<T> published(String name, Function<Json, T> reader) throws LicenseException {
+        byte[] previous = null;
+        while (true) {
+            byte[] bytes = read(path.resolve(name));
+            // Half a write looks different when it is read again.
+            if (bytes == null || Arrays.equals(bytes, previous)) return Optional.empty();
+            previous = bytes;
+            String[] lines = new String(bytes, UTF_8).split("\n", 3);
+            if (lines.length < 3 || !lines[0].equals(lines[1])) continue;
+            try {
+                return Optional.of(reader.apply(Json.parse(lines[0].getBytes(UTF_8))));
+            } catch (IllegalArgumentException damaged) {
+                return Optional.empty();
+            }
+        }
     }
 
     /** Null if the file does not exist. */
@@ -108,27 +78,51 @@ final class Folder {
         }
     }
 
-    /** Replaces a file atomically. It uses no FileChannel, because an interrupt would close that halfway. */
+    /** Replaces a file atomically. */
     static void write(Path file, byte[] bytes) throws LicenseException {
-        Path next = file.resolveSibling("." + file.getFileName() + ".new");
+        Path draft = file.resolveSibling("." + file.getFileName() + ".new");
+        writeDraft(draft, bytes);
+        replace(draft, file);
+    }
+
+    /** It uses no FileChannel, because an interrupt would close that halfway. */
+    static void writeDraft(Path draft, byte[] bytes) throws LicenseException {
+        delete(draft);
+        try (var out = new FileOutputStream(Disk.createPrivate(draft).toFile())) {
+            out.write(bytes);
+            out.getFD().sync();
+        } catch (IOException e) {
+            throw failure("write", draft, e);
+        }
+    }
+
+    static void replace(Path draft, Path file) throws LicenseException {
         try {
-            Files.deleteIfExists(next);
-            try (var out = new FileOutputStream(Disk.createPrivate(next).toFile())) {
-                out.write(bytes);
-                out.getFD().sync();
-            }
-            Disk.replace(next, file);
+            Disk.replace(draft, file);
         } catch (IOException e) {
             throw failure("write", file, e);
         }
     }
 
-    private static Path created(Path file) throws IOException {
+    static void delete(Path file) throws LicenseException {
+        try {
+            Files.deleteIfExists(file);
+        } catch (IOException e) {
+            throw failure("change", file, e);
+        }
+    }
+
+    static Path created(Path file) throws IOException {
+        if (Files.exists(file)) return file;
         try {
             return Disk.createPrivate(file);
         } catch (FileAlreadyExistsException e) {
             return file;
         }
+    }
+
+    static LicenseException gone(Path file) {
+        return new LicenseException("storage", file + " is gone. Restore it.");
     }
 
     static LicenseException failure(String verb, Path path, IOException e) {

@@ -19,6 +19,20 @@ public final class LicenseException extends Exception {
         return new LicenseException("closed", "The agent is closed. Open a new one.");
     }
 
+    static LicenseException unregistered() {
+        return new LicenseException("unregistered", "The product is not registered. Register it with a token.");
+    }
+
+    /** A stored failure, with the stack of the caller. */
+    LicenseException again() {
+        return new LicenseException(code, getMessage(), getCause());
+    }
+
+    /** Whether the same call can succeed later, without a change by anybody. */
+    public boolean isTemporary() {
+        return code.equals("unreachable");
+    }
+
     /** A stable name: one of the server, such as {@code token-expired}, or one of the agent (see the README). */
     public String code() {
         return code;

@@ -5,6 +5,7 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 /** Checks values before they are stored. The server would refuse a stored mistake again and again. */
 final class Limits {
     static final long MAX_COUNT = 1L << 40;
+    static final int MAX_LICENSES = 64;
 
     private Limits() {}
 

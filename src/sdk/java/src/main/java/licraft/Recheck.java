@@ -8,19 +8,17 @@ import java.util.Map;
 import licraft.Builder.Settings;
 import licraft.Crypto.Jws;
 
-/** Checks the stored authorization at each start, because anybody who can write the file could have changed it. */
+/** Checks the stored authorization when it is read, because anybody who can write the file could have changed it. */
 final class Recheck {
     private Recheck() {}
 
     static void run(State s, Settings settings, long now, long wall) {
-        boolean ask = s.returned || !s.told.equals(settings.release());
+        boolean ask = s.returned && !s.claim.isReturned();
         try {
             String root = settings.root() == null ? s.root : settings.root();
             require(s.root == null || s.root.equals(root), "it is from another vendor root");
             if (!s.signed.isEmpty()) s.proofs = verify(s, root);
-            List<Verdict> verdicts = s.verdicts(settings, now, wall);
-            s.ends = Verdict.nextEnd(verdicts, 0) != State.NEVER;
-            ask |= verdicts.stream().anyMatch(v -> v.stopped == Status.Reason.NOT_PROVEN);
+            s.ends = Verdict.nextEnd(s.verdicts(settings, now, wall), 0) != State.NEVER;
         } catch (Failure | GeneralSecurityException | IllegalArgumentException e) {
             Agent.warn("The stored authorization does not count: " + e.getMessage()
                     + ". The next answer of the server replaces it.");
@@ -29,6 +27,12 @@ final class Recheck {
             ask = true;
         }
         s.askAgain |= ask && s.instance() != null;
+    }
+
+    /** Whether a process that starts must ask at once. After each read, processes would set each other off. */
+    static boolean needsRequest(State s, Settings settings, long now, long wall) {
+        boolean lacksProof = s.verdicts(settings, now, wall).stream().anyMatch(v -> v.stopped == Status.Reason.NOT_PROVEN);
+        return s.instance() != null && (lacksProof || !s.told.equals(s.release(settings)));
     }
 
     private static Map<String, Proof> verify(State s, String root) throws Failure, GeneralSecurityException {

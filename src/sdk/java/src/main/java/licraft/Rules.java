@@ -1,5 +1,6 @@
 package licraft;
 
+import static java.nio.charset.StandardCharsets.UTF_8;
 import static licraft.State.DAY;
 import static licraft.State.NEVER;
 
@@ -7,6 +8,7 @@ import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.ThreadLocalRandom;
 import licraft.Builder.Settings;
@@ -25,77 +27,97 @@ record Rules(Settings settings) {
         byte[] csr = Crypto.csr(newKey == null ? s.key : newKey);
         Json former = newKey == null ? null
                 : Json.of("jwk", Crypto.jwk(s.key), "signature", Crypto.encode(Crypto.sign(s.key, csr)));
-        s.registering = Json.of("body", registration(csr).with("token", token, "former_key", former),
+        s.registering = Json.of("body", registration(s, csr).with("token", token, "former_key", former),
                 "new_key", newKey);
         s.leases = Map.of();
         s.seatKey = null;
         s.files.clear();
     }
 
-    private Json registration(byte[] csr) {
-        List<Json> devices = settings.devices().stream().map(d -> d.udi().with("host_name", d.hostName())).toList();
-        return identity("register").with("csr", Crypto.base64(csr), "software_version", settings.version(),
-                "devices", devices.isEmpty() ? null : devices);
+    /** Whether the same registration is complete, and another process may rely on it. */
+    boolean sharesRegistration(State s, String token) {
+        return !s.peers.isEmpty() && s.instance() != null && s.registering.isEmpty()
+                && registrationHash(token, devices()).equals(s.registeredWith);
     }
 
-    private Json identity(String type) {
-        return Json.of("type", type, "udi", settings.identity().udi(), "product_type", settings.productType(),
-                "host_name", settings.identity().hostName());
+    private static String registrationHash(String token, List<Json> devices) {
+        return Crypto.hash((token + devices).getBytes(UTF_8));
     }
 
-    void authorize(State s, List<Json> licenses) {
-        s.queue = null;
-        ask(s, licenses);
+    private List<Json> devices() {
+        return settings.devices().stream().map(d -> d.udi().with("host_name", d.hostName())).toList();
     }
 
-    void queue(State s, List<Json> licenses, long until) {
-        s.queue = new State.Queue(0, until, 0);
-        ask(s, licenses);
+    private Json registration(State s, byte[] csr) {
+        return identity(s, "register").with("csr", Crypto.base64(csr), "software_version", settings.version(),
+                "devices", devices().isEmpty() ? null : devices());
     }
 
-    /** Stops waiting at the limit. The next request tells the server. */
-    static void endWait(State s) {
-        s.queue = null;
-        s.askAgain = true;
+    private Json identity(State s, String type) {
+        return Json.of("type", type, "udi", settings.identity(s).udi(), "product_type", settings.productType(),
+                "host_name", settings.hostName());
     }
 
-    static void placed(State s, long place, long lookAt) {
-        if (s.queue == null) s.askAgain |= place > 0;
-        else s.queue = place > 0 ? new State.Queue(place, s.queue.until(), lookAt) : null;
+    /** Requests what all processes need together, and waits if one of them does. */
+    void authorize(State s, Claim claim, long boot) {
+        ask(s, replaceClaim(s, claim, boot));
     }
 
-    private void ask(State s, List<Json> licenses) {
+    /** Notes a request that must wait for an open one. If that fails again, a later round still makes it. */
+    void postpone(State s, Claim claim, long boot) {
+        s.wanted = s.wanted.with("licenses", replaceClaim(s, claim, boot).toJson());
+        s.askAgain = s.instance() != null;
+    }
+
+    /** Returns what the product must request. */
+    private static Counts replaceClaim(State s, Claim claim, long boot) {
+        Counts total = Claims.totalWith(s, claim.licenses(), boot);
+        Limits.number("number of licenses of all processes", total.byTag().size(), 0, Limits.MAX_LICENSES);
+        s.setClaim(claim);
+        Waits.prepare(s, boot);
+        return total;
+    }
+
+    private void ask(State s, Counts licenses) {
         giveBack(s, licenses, sameUser(s));
-        begin(s, Json.of("type", "authorize", "licenses", licenses,
+        begin(s, Json.of("type", "authorize", "licenses", licenses.toJson(),
                 "user", settings.user(), "label", settings.label()));
     }
 
     /** Whether the product has asked for exactly this already. */
-    boolean wants(State s, List<Json> licenses) {
+    boolean wants(State s, Counts licenses) {
         Json wish = s.wish();
         return s.instance() != null && wish.is("user", settings.user()) && wish.is("label", settings.label())
-                && counts(wish.objects("licenses")).equals(counts(licenses));
+                && s.requested().equals(licenses);
     }
 
-    /** Gives the seats back, although the product still wants them. */
-    void returnSeats(State s) {
-        authorize(s, s.licenses().stream().filter(license -> !license.has("lease_seconds"))
-                .map(license -> Json.of("tag", license.text("tag"), "count", license.number("count"))).toList());
-        s.open = s.open.with("returns", true);
-        s.stops = true;
+    /** Gives back the seats that no other process needs. The product still wants those of the last process. */
+    void returnSeats(State s, long boot) {
+        Optional<Counts> total = Claims.totalWithoutSeats(s, boot);
+        s.setClaim(Claims.withoutSeats(s));
+        Waits.prepare(s, boot);
+        ask(s, total.orElse(s.withoutLease()));
+        if (total.isEmpty()) s.open = s.open.with("returns", true);
     }
 
-    void borrow(State s, List<Json> licenses, long days, long now) {
-        authorize(s, licenses);
+    void borrow(State s, Counts licenses, long days, long now, long boot) {
+        authorize(s, Claim.requested(licenses), boot);
+        s.queue = null;
         Json body = s.open.object("body").with("borrow_days", days, "must_understand", List.of("borrow"));
         s.open = s.open.with("body", body, "former_limit", s.limit);
         if (days > 0) s.limit = Math.min(s.limit, now + days * DAY);
     }
 
-    void renewAuthorization(State s) {
+    void renewAuthorization(State s, long boot) {
+        Optional<Counts> correction = Claims.correction(s);
+        if (correction.isPresent()) {
+            Waits.prepare(s, boot);
+            ask(s, correction.get());
+            return;
+        }
         boolean ordinary = s.shortestLease() == NEVER && !s.borrows() && s.authorization.objects("refused").isEmpty();
         if (ordinary && !s.askAgain && !s.returned && sameUser(s)) begin(s, Json.of("type", "renew-authorization"));
-        else ask(s, s.wanted.objects("licenses"));
+        else ask(s, s.requested());
     }
 
     void renewId(State s, boolean newKey) {
@@ -105,7 +127,8 @@ record Rules(Settings settings) {
     }
 
     void deregister(State s) {
-        giveBack(s, List.of(), true);
+        s.setClaim(s.claim.until(Claim.NO_WAIT));
+        giveBack(s, Counts.NONE, true);
         begin(s, Json.of("type", "deregister"));
     }
 
@@ -117,7 +140,7 @@ record Rules(Settings settings) {
             if (size > RECORD_BYTES || records.size() == 500) break;
             records.add(record);
         }
-        Json body = identity("report").with("token", token, "records", records);
+        Json body = identity(s, "report").with("token", token, "records", records);
         return records.isEmpty() ? body : body.with("udi", s.recordsUdi);
     }
 
@@ -126,9 +149,10 @@ record Rules(Settings settings) {
     }
 
     private void begin(State s, Json body) {
+        Json release = s.release(settings);
         overtake(s);
         // A repeat gets the first outcome, also after an update of the product.
-        s.open = Json.of("body", body, "release", settings.release());
+        s.open = Json.of("body", body, "release", release);
         renumber(s);
     }
 
@@ -151,19 +175,11 @@ record Rules(Settings settings) {
         s.files.removeIf(file -> !file.is("type", "report"));
     }
 
-    private static Map<String, Long> counts(List<Json> licenses) {
-        var counts = new HashMap<String, Long>();
-        for (Json license : licenses) counts.put(license.text("tag"), license.number("count"));
-        counts.values().removeIf(count -> count == 0);
-        return counts;
-    }
-
     /** Stops the use of seats, borrowed licenses and licenses with a hard limit above these counts. */
-    private static void giveBack(State s, List<Json> keep, boolean sameUser) {
-        Map<String, Long> counts = counts(keep);
+    private static void giveBack(State s, Counts keep, boolean sameUser) {
         var left = new ArrayList<Json>();
         for (Json license : s.licenses()) {
-            long count = counts.getOrDefault(license.text("tag"), 0L);
+            long count = keep.get(license.text("tag"));
             // After a request to borrow without an answer, any license can be a borrowed one.
             boolean exclusive = license.has("lease_seconds") || license.has("borrowed_until") || s.limit != NEVER;
             if (exclusive && !sameUser) count = 0;
@@ -201,7 +217,9 @@ record Rules(Settings settings) {
 
     private void registered(State s, Answer answer) {
         Json body = answer.body();
-        boolean restored = !s.registering.object("body").has("token");
+        Json request = s.registering.object("body");
+        boolean restored = !request.has("token");
+        if (!restored) s.registeredWith = registrationHash(request.text("token"), request.objects("devices"));
         // A restored server can give the old id to a new instance.
         boolean same = body.is("repeated", true) && body.is("instance", s.instance())
                 && answer.account().equals(s.account) && !restored;
@@ -217,7 +235,7 @@ record Rules(Settings settings) {
             overtake(s);
             if (!same) forgetLicenses(s);
         } else {
-            if (s.pendingType().equals("renew-authorization")) authorize(s, s.wanted.objects("licenses"));
+            if (s.pendingType().equals("renew-authorization")) ask(s, s.requested());
             else renumber(s);
             s.open = s.open.with("restored", true);
             if (!s.signed.isEmpty()) s.signed = s.signed.with("came_back_as", s.instance());
@@ -239,14 +257,14 @@ record Rules(Settings settings) {
         boolean renewal = s.pendingType().equals("renew-authorization");
         overtake(s);
         // After a restore of either side, the server can renew other counts than the product has.
-        s.askAgain = renewal && !counts(body.objects("licenses")).equals(counts(s.licenses()));
-        s.askAgain |= !s.told.equals(settings.release()) || s.returned && !s.stops;
+        s.askAgain = renewal && !Counts.of(body.objects("licenses")).equals(Counts.of(s.licenses()));
+        s.askAgain |= !s.told.equals(s.release(settings)) || s.returned && !s.claim.isReturned();
         s.limit = NEVER;
         if (sent == null) keepLeases(s);
         s.authorization = body.with("seat_key", null);
         s.signed = Json.of("answer", answer.jws().json(), "chain", answer.chain());
         s.proofs = answer.proofs();
-        if (body.has("link")) s.links = s.links.with(settings.linkName(), body.text("link"));
+        if (body.has("link")) s.links = s.links.with(settings.linkName(s), body.text("link"));
         List<Verdict> verdicts = s.verdicts(settings, s.newest, s.wall);
         s.ends = Verdict.nextEnd(verdicts, 0) != NEVER;
         s.contactAt = contactAfter(body.number("time"), body.number("next_contact"), verdicts);
@@ -254,7 +272,7 @@ record Rules(Settings settings) {
             s.seatKey = body.text("seat_key", null);
             s.seatCounter = 0;
             startLeases(s, sent);
-            placed(s, body.number("place", 0), s.seatKey == null ? sent + 1000 : sent);
+            Waits.placed(s, body.number("place", 0), s.seatKey == null ? sent + 1000 : sent);
         }
     }
 
@@ -314,10 +332,13 @@ record Rules(Settings settings) {
             s.limit = s.open.number("former_limit", s.limit);
             s.queue = null;
             s.open = Json.EMPTY;
+            Waits.leave(s, answer.exception());
+            // Counts that can never be granted would spoil the requests of all processes.
+            s.claim = s.claim.within(s.requested());
         } else if (byFile || s.pendingType().equals("deregister") || s.open.has("restored")) {
             unregister(s);
         } else {
-            Json body = registration(Crypto.csr(s.key)).with("certificate", s.registration.text("certificate"));
+            Json body = registration(s, Crypto.csr(s.key)).with("certificate", s.registration.text("certificate"));
             s.registering = Json.of("body", body);
         }
     }
@@ -326,6 +347,7 @@ record Rules(Settings settings) {
     private static void unregister(State s) {
         s.registration = s.open = s.links = s.wanted = Json.EMPTY;
         s.number = 0;
+        s.claim = Claim.implicit(Counts.NONE).until(s.claim.waitsUntil());
         forgetLicenses(s);
     }
 

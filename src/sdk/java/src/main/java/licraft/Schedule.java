@@ -54,6 +54,13 @@ final class Schedule {
         if (store.get().pending().isEmpty()) pauses.keySet().removeIf(task -> needed(task) > 0);
     }
 
+    /** Milliseconds until a task is due, or the product must leave the queue. */
+    long due() {
+        long due = online ? Waits.left(store.get(), store.boot()) : NEVER;
+        for (Task task : Task.values()) due = Math.min(due, due(task));
+        return due;
+    }
+
     /** Milliseconds until the task is due. */
     long due(Task task) {
         Pause pause = pauses.get(task);
@@ -75,11 +82,12 @@ final class Schedule {
     }
 
     private long queue(State s) {
-        return s.queue == null ? NEVER : Math.min(s.queue.lookAt(), s.queue.until()) - store.boot();
+        return s.queue == null ? NEVER : s.queue.lookAt() - store.boot();
     }
 
     private long authorization(State s) {
-        if (s.askAgain || s.shortestLease() != NEVER && s.seatKey == null) return 0;
+        if (s.askAgain || s.shortestLease() != NEVER && (s.seatKey == null || s.leases.isEmpty())) return 0;
+        if (Claims.correction(s).isPresent()) return 0;
         // An earlier process has ended while it waited.
         var refused = s.authorization.objects("refused");
         if (s.queue == null && refused.stream().anyMatch(one -> one.is("code", "queued"))) return 0;

@@ -1,50 +1,95 @@
 package licraft;
 
-import static java.nio.charset.StandardCharsets.UTF_8;
-
-import java.nio.file.Path;
 import java.util.HashMap;
+import java.util.HexFormat;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import licraft.State.Lease;
+import licraft.State.Queue;
 
-/** The leases of the agent that renews, as a line of text for those that only read. */
+/** The file with the part of the state that changes with each renewal. Older agents read its leases, too. */
 final class SharedLeases {
-    /** It differs after each start of the machine, and is empty where the system has none. */
-    private static final String BOOT_ID = bootId();
+    private static final String FILE = "leases";
 
-    private SharedLeases() {}
+    private final Folder folder;
+    private final Timekeeper clock;
+    private Json known = Json.EMPTY;
 
-    static String write(Map<String, Lease> leases, long wall, long boot) {
+    SharedLeases(Folder folder, Timekeeper clock) {
+        this.folder = folder;
+        this.clock = clock;
+    }
+
+    /** The content, or null if it is known already. */
+    Json changed() throws LicenseException {
+        return folder.published(FILE, json -> json).filter(json -> !json.equals(known)).orElse(null);
+    }
+
+    /** Ignores the file until it changes. */
+    void skip() throws LicenseException {
+        known = Objects.requireNonNullElse(changed(), known);
+    }
+
+    /** Content that is damaged, or from another boot, has no leases. */
+    void apply(Json json, State s, boolean isSameUser) {
+        known = json;
+        s.leases = Map.of();
+        s.seatKey = null;
+        s.queue = null;
+        try {
+            if (!isFromThisBoot(json)) return;
+            Json queue = json.object("queue");
+            if (!queue.isEmpty()) {
+                long lookAt = Math.min(clock.fromShared(queue.number("look_at")), clock.boot() + State.MINUTE);
+                s.queue = new Queue(queue.number("place"), lookAt, queue.text("outage", null));
+            }
+            // Without a boot id, the wall clock is the only one that all processes share.
+            long written = json.number(Host.BOOT_UUID.isEmpty() ? "wall" : "boot");
+            long now = Host.BOOT_UUID.isEmpty() ? clock.wall() : clock.boot();
+            if (!isSameUser || written > now) return;
+            s.leases = leases(json, Math.min(clock.fromShared(written), clock.boot()));
+            s.seatCounter = json.number("counter", 0);
+            if (json.has("key")) s.seatKey = Crypto.encode(HexFormat.of().parseHex(json.text("key")));
+        } catch (IllegalArgumentException e) {
+            Agent.warn(folder.path.resolve(FILE) + " is damaged: " + e.getMessage() + ". The next renewal replaces it.");
+        }
+    }
+
+    private boolean isFromThisBoot(Json json) {
+        return json.is("boot_id", Host.BOOT_UUID) && (!json.has("boot_number") || json.is("boot_number", clock.bootId()));
+    }
+
+    private static Map<String, Lease> leases(Json json, long written) {
+        var leases = new HashMap<String, Lease>();
+        for (Json one : json.objects("leases")) {
+            leases.put(one.text("tag"), new Lease(one.number("count"), written - one.number("age"), one.number("length")));
+        }
+        return leases;
+    }
+
+    /** Writes what has changed. Until its first response, a process leaves the leases of the last one to readers. */
+    void publish(State before, State s) throws LicenseException {
+        // A registration ends those leases, too.
+        boolean hasNewLeases = s.leases != before.leases || !s.registering.equals(before.registering);
+        boolean hasNewKey = !Objects.equals(s.seatKey, before.seatKey) || s.seatCounter != before.seatCounter;
+        boolean isUnused = known.isEmpty() && s.leases.isEmpty() && s.queue == null;
+        if (isUnused || !(hasNewLeases || hasNewKey || s.queue != before.queue)) return;
+        Json queue = s.queue == null ? null : Json.of("place", s.queue.place(),
+                "look_at", clock.toShared(s.queue.lookAt()), "outage", s.queue.outage());
+        String key = s.seatKey == null ? null : HexFormat.of().formatHex(Crypto.decode(s.seatKey));
+        boolean keepsLeases = !hasNewLeases && s.leases.isEmpty() && isFromThisBoot(known);
+        Json json = (keepsLeases ? known : toJson(s.leases)).with("key", key, "counter", s.seatCounter, "queue", queue);
+        folder.publish(FILE, json);
+        known = json;
+    }
+
+    private Json toJson(Map<String, Lease> leases) {
+        long wall = clock.wall();
+        long boot = clock.boot();
         List<Json> all = leases.entrySet().stream().map(e -> Json.of("tag", e.getKey(), "count", e.getValue().count(),
                 "age", boot - e.getValue().start(), "length", e.getValue().length())).toList();
-        return Json.of("boot_id", BOOT_ID, "wall", wall, "boot", boot, "leases", all).toString();
-    }
-
-    /** A line that is damaged, or from before a reboot, has no leases. */
-    static Map<String, Lease> read(String line, long wall, long boot) {
-        try {
-            Json json = Json.parse(line.getBytes(UTF_8));
-            // Without a boot id, the wall clock is the only one that all processes share.
-            long passed = BOOT_ID.isEmpty() ? wall - json.number("wall") : boot - json.number("boot");
-            if (passed < 0 || !json.is("boot_id", BOOT_ID)) return Map.of();
-            var leases = new HashMap<String, Lease>();
-            for (Json one : json.objects("leases")) {
-                long start = boot - passed - one.number("age");
-                leases.put(one.text("tag"), new Lease(one.number("count"), start, one.number("length")));
-            }
-            return leases;
-        } catch (IllegalArgumentException e) {
-            return Map.of();
-        }
-    }
-
-    private static String bootId() {
-        try {
-            byte[] id = Folder.read(Path.of("/proc/sys/kernel/random/boot_id"));
-            return id == null ? "" : new String(id, UTF_8).strip();
-        } catch (LicenseException e) {
-            return "";
-        }
+        return Json.of("boot_id", Host.BOOT_UUID, "boot_number", clock.bootId(), "wall", wall, "boot", boot,
+                "leases", all);
     }
 }

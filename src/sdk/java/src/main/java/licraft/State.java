@@ -21,12 +21,14 @@ final class State {
     long offset; // the time of the server, minus Store.steady()
     long newest;
 
+    String serial; // null in a job, and if an older agent has stored the state
     Json key;
     String root; // null until it is pinned
     String account; // the same
     List<String> chain;
 
     Json registration; // the "registered" answer, with the newest certificate
+    String registeredWith; // a hash of its token and devices; null if the server has refused the product since
     long renewIdAt;
     long number;
     Json links; // by device
@@ -49,18 +51,23 @@ final class State {
     Json reported; // the last "reported" answer
     long reportAt;
 
-    // These are not stored. After a restart, seats need a new answer.
+    // These are in SharedLeases. After a restart, seats need a new answer.
     Map<String, Lease> leases = Map.of();
     String seatKey;
     long seatCounter;
-    Map<String, Proof> proofs = Map.of(); // those of signed, verified
-    boolean stops; // this process has given its seats back
-    boolean ends; // a license has a date from which it does not count
     Queue queue; // null unless the product waits for seats
-    String jobToken; // a job comes back with it if the server has forgotten it
 
-    /** The place is 0 before the first answer. The others are times since boot. */
-    record Queue(long place, long until, long lookAt) {}
+    // These belong to this process.
+    Map<String, Proof> proofs = Map.of(); // those of signed, verified
+    boolean ends; // a license has a date from which it does not count
+    String jobToken; // a job comes back with it if the server has forgotten it
+    Claim claim = Claim.implicit(Counts.NONE);
+    LicenseException waitFailure; // what has ended its wait, or the outage that is going on; or null
+    List<Processes.Peer> peers = List.of();
+    boolean isShared; // another process has used the state since this one has started
+
+    /** The place is 0 before the first answer. The time is since boot. The outage is null unless a round has failed. */
+    record Queue(long place, long lookAt, String outage) {}
 
     /** The start is a time since boot. */
     record Lease(long count, long start, long length) {
@@ -74,11 +81,13 @@ final class State {
         setBack = j.number("set_back", 0);
         offset = j.number("offset", 0);
         newest = j.number("newest", 0);
+        serial = j.text("serial", null);
         key = j.object("key");
         root = j.text("root", null);
         account = j.text("account", null);
         chain = j.list("chain", String.class);
         registration = j.object("registration");
+        registeredWith = j.text("registered_with", null);
         renewIdAt = j.number("renew_id_at", NEVER);
         number = j.number("number", 0);
         links = j.object("links");
@@ -107,20 +116,39 @@ final class State {
                 "files", files, "wanted", wanted, "authorization", authorization, "contact_at", contactAt,
                 "ask_again", askAgain, "limit", limit, "records", records, "records_udi", recordsUdi,
                 "sequence", sequence, "reported", reported, "report_at", reportAt, "signed", signed, "told", told,
-                "returned", returned);
+                "returned", returned, "serial", serial, "registered_with", registeredWith);
     }
 
     State copy() {
         var copy = new State(toJson());
-        copy.leases = leases;
-        copy.seatKey = seatKey;
-        copy.seatCounter = seatCounter;
+        copy.keepMemory(this);
         copy.proofs = proofs;
-        copy.stops = stops;
         copy.ends = ends;
-        copy.queue = queue;
-        copy.jobToken = jobToken;
         return copy;
+    }
+
+    /** Takes the fields that do not follow from the state file. */
+    void keepMemory(State from) {
+        leases = from.leases;
+        seatKey = from.seatKey;
+        seatCounter = from.seatCounter;
+        queue = from.queue;
+        jobToken = from.jobToken;
+        claim = from.claim;
+        waitFailure = from.waitFailure;
+        peers = from.peers;
+        isShared = from.isShared;
+    }
+
+    void setClaim(Claim next) {
+        claim = next;
+        waitFailure = null;
+    }
+
+    /** The release for requests. The server keeps the one that it knows while a process of that release lives. */
+    Json release(Settings settings) {
+        Json last = open.has("release") ? open.object("release") : told;
+        return peers.stream().anyMatch(peer -> peer.description().is("release", last)) ? last : settings.release();
     }
 
     /** The instance id, or null. */
@@ -149,6 +177,23 @@ final class State {
 
     List<Json> licenses() {
         return authorization.objects("licenses");
+    }
+
+    Counts requested() {
+        return Counts.of(wish().objects("licenses"));
+    }
+
+    /** The counts of the last response, without seats whose lease has ended. */
+    Counts granted(long boot) {
+        return Counts.of(licenses(), license -> held(license, newest, boot));
+    }
+
+    Counts borrowed() {
+        return Counts.of(licenses().stream().filter(license -> license.has("borrowed_until")).toList());
+    }
+
+    Counts withoutLease() {
+        return Counts.of(licenses().stream().filter(license -> !license.has("lease_seconds")).toList());
     }
 
     long shortestLease() {

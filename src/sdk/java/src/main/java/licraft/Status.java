@@ -54,6 +54,11 @@ public record Status(State state, Instant time, Optional<Registration> registrat
             this(tag, name, count, inCompliance, seat, borrowedUntil, attributes, Optional.empty(), Optional.empty(),
                     Optional.empty());
         }
+
+        License withCount(long total) {
+            return new License(tag, name, total, inCompliance, seat, borrowedUntil, attributes, paidUntil, validUntil,
+                    reason);
+        }
     }
 
     /** Why a license that the server has granted does not count. */

@@ -1,127 +1,226 @@
 package licraft;
 
+import static licraft.Processes.NO_SLOT;
+
+import java.nio.file.Files;
 import java.nio.file.Path;
-import java.util.Arrays;
+import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.function.Consumer;
 import licraft.Builder.Settings;
 
 /**
- * The state, and the time of the agent. Of the agents on one folder, the one with the lock writes and renews. The
- * others read what it writes. They send nothing, because two senders would look like copies of the product.
+ * The state, kept in step with the other processes of its directory. Only the process with the turn changes it, and
+ * the others read what it writes. A job has no directory, so it always has the turn.
  */
 final class Store {
     private static final long KEEP_TIME_EVERY = 25 * State.MINUTE;
-    /** How often a reader tries to take over. The shortest lease leaves time for several attempts. */
+    /** How often a process checks whether others have ended. The shortest lease leaves time for several attempts. */
     private static final long LOOK_EVERY = 1000;
+    private static final long MUTEX_PATIENCE = 1000;
+    /** Two first states would have two serial numbers. */
+    private static final long FIRST_STATE_PATIENCE = 30_000;
 
-    private final Clocks clocks;
+    private final Timekeeper clock;
     private final Settings settings;
-    private final Object clockLock = new Object();
     private final Folder folder;
+    private final StateFile file;
+    private final SharedLeases leases;
+    private final Processes processes;
+    private final Turn turn;
     private volatile State state = new State(Json.EMPTY);
     private volatile boolean closed;
-    private volatile LicenseException failure; // why the folder cannot be used, or null
+    private volatile LicenseException readFailure; // these three are null if all is well
+    private volatile LicenseException joinFailure;
+    private volatile LicenseException writeFailure;
     private volatile long remindAt = -State.NEVER; // since boot
     private volatile long lookAt = -State.NEVER; // the same
-    private byte[] stateRead;
-    private String leasesRead;
-    private long bootedAt; // by the wall clock; it falls if that clock is set back
-    private volatile long setBack;
+    private LockFile callMutex; // only for the thread that makes the call
+
+    private interface Access {
+        void run() throws LicenseException;
+    }
 
     /** It fails only if there is no state to go on with. */
-    Store(Path path, Clocks clocks, Settings settings) throws LicenseException {
-        this.clocks = clocks;
+    Store(Path path, Timekeeper clock, Settings settings) throws LicenseException {
+        this.clock = clock;
         this.settings = settings;
-        bootedAt = wall() - boot();
         folder = new Folder(path);
+        file = new StateFile(folder);
+        leases = new SharedLeases(folder, clock);
+        processes = new Processes(folder, clock, settings);
+        turn = new Turn(folder, clock, failure -> writeFailure = failure);
         if (settings.ephemeral()) return;
-        tryLock();
+        LockFile mutex = mutex(Files.exists(folder.state) ? MUTEX_PATIENCE : FIRST_STATE_PATIENCE);
         boolean opened = false;
         try {
-            load();
-            if (folder.isMine()) update(s -> {});
-            if (stateRead == null) check();
+            open();
             opened = true;
         } finally {
-            if (!opened) folder.unlock();
+            unlock(mutex);
+            if (!opened) processes.leave();
         }
     }
 
-    private void tryLock() {
+    private void open() throws LicenseException {
+        state = Objects.requireNonNullElse(load(), state);
+        state.serial = SerialNumber.of(state, settings);
+        state.claim = Claim.implicit(state.requested());
+        join();
+        if (!readsOnly() && (state.peers.isEmpty() || !file.isKnown())) {
+            // A restored directory can have leases of seats that are free. So a process that is alone takes none.
+            report(leases::skip);
+            refresh();
+            report(() -> commitInOwnTurn(s -> {}, true));
+        }
+        if (!file.isKnown()) check();
+    }
+
+    private void join() {
         try {
-            folder.tryLock();
-            failure = null;
+            boolean hasJoined = processes.join(state);
+            joinFailure = writeFailure = null;
+            if (!hasJoined) return;
+            turn.reset(processes.slot());
+            findPeers();
+            changeLocally(s -> s.askAgain |= Recheck.needsRequest(s, settings, now(), wall()));
         } catch (LicenseException e) {
-            failure = e;
+            joinFailure = e;
         }
     }
 
-    /** Whether this agent has the folder now. */
-    synchronized boolean takeOver() throws LicenseException {
-        if (closed) throw LicenseException.closed();
-        if (folder.isMine()) return true;
-        lookAt = boot() + LOOK_EVERY;
-        tryLock();
-        if (!follow()) folder.unlock();
-        return folder.isMine();
-    }
-
-    /** Throws unless this agent has the folder now. */
-    void own() throws LicenseException {
-        if (takeOver()) return;
-        check();
-        throw new LicenseException("locked", "Another agent uses " + folder.path
-                + ", so this one only reads. Make the change there, or stop it first.");
-    }
-
-    /** Reads the folder again. If that fails, the product keeps what it has. */
-    private boolean follow() {
+    /** A failed write ends no license. {@link #failure} reports it. */
+    private void report(Access access) {
         try {
-            load();
-            String line = folder.published();
-            if (line != null && !line.equals(leasesRead)) {
-                State next = state.copy();
-                next.leases = new Rules(settings).sameUser(next) ? SharedLeases.read(line, wall(), boot()) : Map.of();
-                state = next;
-                leasesRead = line;
-            }
-            return true;
+            access.run();
         } catch (LicenseException e) {
-            failure = e;
-            return false;
+            writeFailure = e;
         }
     }
 
-    /** Takes the state file, if it has changed. */
-    private void load() throws LicenseException {
-        byte[] bytes = Folder.read(folder.state);
-        if (Arrays.equals(bytes, stateRead)) return;
-        if (bytes == null) throw new LicenseException("storage", folder.state + " is gone. Restore it.");
-        State next = parse(folder.state, bytes);
-        next.leases = state.leases;
-        synchronized (clockLock) {
-            long wall = steady() - setBack;
-            // Only a new answer sets the time back.
-            long own = next.offset == state.offset ? setBack : 0;
-            setBack = Math.max(own, next.setBack + Math.max(0, next.wall - wall));
-            Recheck.run(next, settings, Math.max(wall + setBack + next.offset, next.newest), wall);
+    /** It is taken outside the monitor, so that counts do not wait for another process. */
+    private LockFile mutex(long patience) {
+        try {
+            return settings.ephemeral() || closed ? null : processes.mutex(patience);
+        } catch (LicenseException e) {
+            writeFailure = e;
+            return null;
+        }
+    }
+
+    private void unlock(LockFile mutex) {
+        if (mutex != null) report(mutex::unlock);
+    }
+
+    /** Reads what other processes have changed, and notices those that have ended. */
+    synchronized void refresh() {
+        if (closed || settings.ephemeral()) return;
+        if (readsOnly()) follow();
+        if (readsOnly()) return;
+        turn.sync(this::follow);
+        findPeers();
+    }
+
+    private void findPeers() {
+        report(() -> {
+            List<Processes.Peer> peers = processes.peers();
+            if (peers.isEmpty() && state.peers.isEmpty() && !state.claim.waits()) return;
+            changeLocally(s -> {
+                s.peers = peers;
+                s.isShared |= !peers.isEmpty();
+            });
+        });
+    }
+
+    /** Reads the directory again. If that fails, the product keeps what it has. */
+    private void follow() {
+        try {
+            // The reverse order of the writes, so the state is never older than the leases.
+            Json newLeases = leases.changed();
+            State loaded = load();
+            readFailure = null;
+            if (loaded == null && newLeases == null) return;
+            State next = loaded == null ? state.copy() : loaded;
+            if (newLeases != null) leases.apply(newLeases, next, new Rules(settings).sameUser(next));
+            if (next.registering.object("body").has("token")) next.leases = Map.of();
+            next.isShared = true;
             state = next;
+        } catch (LicenseException e) {
+            readFailure = e;
         }
-        stateRead = bytes;
     }
 
-    private static State parse(Path file, byte[] bytes) throws LicenseException {
-        try {
-            Json json = Json.parse(bytes);
-            if (json.number("version") == State.VERSION) return new State(json);
-            if (json.number("version") < State.VERSION) throw new IllegalArgumentException("it has no version");
-            throw new LicenseException("storage", file + " has version " + json.number("version")
-                    + ": a newer agent has written it. Use the version of the product that wrote it.");
-        } catch (IllegalArgumentException e) {
-            throw new LicenseException("storage", file + " is damaged: " + e.getMessage()
-                    + ". Restore it from a backup, or delete it and register again.", e);
+    /** The verified content of the state file, or null if it has not changed. */
+    private State load() throws LicenseException {
+        State next = file.changed();
+        if (next == null) return null;
+        next.keepMemory(state);
+        next.serial = SerialNumber.of(next, settings);
+        clock.resume(state, next);
+        Recheck.run(next, settings, Math.max(steady() + next.offset, next.newest), wall());
+        return next;
+    }
+
+    /** Brings the state up to date. No other process starts a call until {@link #beforeSend} or {@link #endCall}. */
+    void beginCall() throws LicenseException {
+        callMutex = mutex(MUTEX_PATIENCE);
+        prepare();
+    }
+
+    private synchronized void prepare() throws LicenseException {
+        if (closed) throw LicenseException.closed();
+        refresh();
+        if (!readsOnly()) return;
+        lookAt = boot() + LOOK_EVERY;
+        if (readFailure != null) return;
+        join();
+        refresh();
+    }
+
+    /** Returns false if another process has the turn. It throws in a process that only reads. */
+    synchronized boolean takeTurn(boolean byForce) throws LicenseException {
+        needWriter();
+        if (settings.ephemeral()) return true;
+        if (!byForce && turn.freeIn(state, false) > 0) return false;
+        // The last holder can have written until now.
+        if (turn.take(processes.slot()) && (!state.peers.isEmpty() || turn.isLate())) follow();
+        needWriter();
+        return true;
+    }
+
+    private void needWriter() throws LicenseException {
+        if (closed) throw LicenseException.closed();
+        if (!readsOnly()) return;
+        check();
+        throw new LicenseException("locked", "Another agent uses " + folder.path + ", so this one only reads: the other"
+                + " has an older SDK, or another user, label, device or vendor root."
+                + " Make the change there, or stop it first.");
+    }
+
+    /** Shows that the call goes on. It throws {@link Turn.Lost} if another process has taken the turn. */
+    synchronized void step() throws LicenseException {
+        if (closed) throw LicenseException.closed();
+        if (settings.ephemeral()) return;
+        if (!turn.isHeld()) throw new Turn.Lost();
+        if (turn.take(processes.slot()) && turn.isLate()) {
+            State before = state;
+            follow();
+            if (state != before) throw new Turn.Lost();
         }
+    }
+
+    /** The request is stored now, so other processes cannot rely on what it releases. */
+    void beforeSend() throws LicenseException {
+        unlock(callMutex);
+        callMutex = null;
+        step();
+    }
+
+    synchronized void endCall() {
+        turn.end();
+        unlock(callMutex);
+        callMutex = null;
     }
 
     State get() {
@@ -130,34 +229,74 @@ final class Store {
 
     /** The state for the product. One without a network may never call maintain, so this also stores the time. */
     State current() {
-        if (folder.isMine() && timeDue() > 0) return state;
-        synchronized (this) {
-            if (folder.isMine()) replace(written(s -> {}));
-            else if (!closed) follow();
-            return state;
-        }
+        boolean isCurrent = settings.ephemeral() || !readsOnly() && turn.isUnchanged();
+        if (!isCurrent) refresh();
+        // If another process has the turn, it stores its own time.
+        if (!readsOnly() && timeDue() <= 0) report(() -> tryCommit(s -> {}, false));
+        return state;
     }
 
     boolean readsOnly() {
-        return !folder.isMine();
+        return !settings.ephemeral() && (processes.slot() == NO_SLOT || readFailure != null);
     }
 
+    boolean isOnOtherHost() {
+        return processes.isOnOtherHost();
+    }
+
+    /** Why the directory cannot be used, or null. */
     LicenseException failure() {
-        return failure;
+        if (readFailure != null) return readFailure;
+        return joinFailure == null ? writeFailure : joinFailure;
     }
 
-    /** Throws if the last use of the folder has failed. */
+    /** Throws if the last use of the directory has failed. */
     void check() throws LicenseException {
-        LicenseException last = failure;
-        if (last != null) throw new LicenseException(last.code(), last.getMessage(), last.getCause());
+        LicenseException last = failure();
+        if (last != null) throw last.again();
     }
 
     /** For a change that the product has asked for. It is on disk before anybody sees it. */
     synchronized void commit(Consumer<State> change) throws LicenseException {
-        own();
-        State next = written(change);
-        check();
-        replace(next);
+        State next = changed(change);
+        try {
+            write(next);
+        } catch (LicenseException e) {
+            writeFailure = e;
+            // So that each count does not try to store the time again.
+            changeLocally(clock::stamp);
+            throw e;
+        }
+        publish(next);
+    }
+
+    /** Like {@link #commit}, but outside a call. Returns false if another process has the turn. */
+    boolean tryCommit(Consumer<State> change, boolean byForce) throws LicenseException {
+        LockFile mutex = mutex(0);
+        try {
+            synchronized (this) {
+                boolean isContended = mutex == null && !settings.ephemeral() && failure() == null && !turn.isHeld();
+                if (isContended && !byForce && !closed) return false;
+                prepare();
+                return commitInOwnTurn(change, byForce);
+            }
+        } finally {
+            unlock(mutex);
+        }
+    }
+
+    private boolean commitInOwnTurn(Consumer<State> change, boolean byForce) throws LicenseException {
+        boolean isInCall = turn.isHeld();
+        try {
+            if (!isInCall && !takeTurn(byForce)) return false;
+            commit(change);
+            return true;
+        } catch (Turn.Lost e) {
+            turn.end();
+            return false;
+        } finally {
+            if (!isInCall) turn.end();
+        }
     }
 
     /**
@@ -165,67 +304,57 @@ final class Store {
      * again without them looks like a restored backup.
      */
     synchronized void update(Consumer<State> change) throws LicenseException {
-        own();
-        replace(written(change));
+        State next = changed(change);
+        report(() -> write(next));
+        publish(next);
     }
 
-    private State written(Consumer<State> change) {
-        State next = state.copy();
-        change.accept(next);
-        synchronized (clockLock) {
-            next.wall = steady() - setBack;
-            next.setBack = setBack;
-        }
-        try {
-            if (!settings.ephemeral()) Folder.write(folder.state, next.toJson().bytes());
-            failure = null;
-        } catch (LicenseException e) {
-            failure = e;
-        }
-        return next;
+    /** For the fields of {@link SharedLeases}. */
+    synchronized void updateLeases(Consumer<State> change) throws LicenseException {
+        publish(changed(change));
     }
 
-    /** For the members that are not stored. */
-    synchronized void updateMemory(Consumer<State> change) {
+    /** For what belongs to this process alone, such as its claim. It needs no turn. */
+    synchronized void changeLocally(Consumer<State> change) {
         State next = state.copy();
         change.accept(next);
         replace(next);
     }
 
+    private State changed(Consumer<State> change) throws LicenseException {
+        step();
+        State next = state.copy();
+        change.accept(next);
+        return next;
+    }
+
+    private void write(State next) throws LicenseException {
+        clock.stamp(next);
+        if (!settings.ephemeral()) file.write(next, processes.slot(), turn::isHeld);
+        writeFailure = null;
+    }
+
+    private void publish(State next) {
+        if (turn.isHeld()) report(() -> leases.publish(state, next));
+        replace(next);
+    }
+
     private void replace(State next) {
-        // A registration also ends the leases that the readers have from an earlier process.
-        boolean news = next.leases != state.leases || !next.registering.equals(state.registering);
+        Waits.settle(next, boot());
         state = next;
-        if (!news || !folder.isMine() || settings.ephemeral()) return;
-        try {
-            folder.publish(SharedLeases.write(next.leases, wall(), boot()), !next.leases.isEmpty());
-        } catch (LicenseException e) {
-            failure = e;
-        }
+        report(() -> processes.publish(next));
     }
 
     long boot() {
-        return clocks.sinceBoot().toMillis();
+        return clock.boot();
     }
 
     long wall() {
-        return clocks.wall().toEpochMilli();
+        return clock.wall();
     }
 
-    /** The wall clock as if nobody had set it back. */
     long steady() {
-        synchronized (clockLock) {
-            // With one reading before and one after, a pause of this thread does not look like a change.
-            long before = boot();
-            long wall = clocks.wall().toEpochMilli();
-            long back = bootedAt - (wall - before);
-            if (back > 1000) {
-                setBack += back;
-                bootedAt -= back;
-            }
-            bootedAt = Math.max(bootedAt, wall - boot());
-            return wall + setBack;
-        }
+        return clock.steady();
     }
 
     /** The clock plus the offset. */
@@ -246,20 +375,25 @@ final class Store {
         // A clock that is set back must not undo an end that the product has seen.
         if (s.allEnds(settings, now(), wall()).anyMatch(end -> stored < end && end <= time)) return 0;
         if (!s.needsTime()) return State.NEVER;
-        return setBack == s.setBack ? KEEP_TIME_EVERY - (time - stored) : 0;
+        return clock.setBack() == s.setBack ? KEEP_TIME_EVERY - (time - stored) : 0;
     }
 
-    /** How long until {@link #takeOver} or {@link #maintain} has something to do. */
-    long due() {
+    private long writeDue() {
+        return Math.min(timeDue(), failure() == null ? State.NEVER : remindAt - boot());
+    }
+
+    /** How long until this process has something to do, if the next request is due in this time. */
+    synchronized long due(long request) {
         if (closed) return State.NEVER;
         if (readsOnly()) return lookAt - boot();
-        return Math.min(timeDue(), failure == null ? State.NEVER : remindAt - boot());
+        long longest = state.peers.isEmpty() ? State.NEVER : LOOK_EVERY;
+        return Math.max(turn.freeIn(state, true), Math.min(longest, Math.min(request, writeDue())));
     }
 
     /** Stores the time, or what is only in memory. It tells of a failure once a minute. */
     void maintain() throws LicenseException {
-        if (!readsOnly() && due() <= 0) update(s -> {});
-        if (failure == null || boot() < remindAt) return;
+        if (!readsOnly() && writeDue() <= 0) update(s -> {});
+        if (failure() == null || boot() < remindAt) return;
         remindAt = boot() + State.MINUTE;
         check();
     }
@@ -267,12 +401,14 @@ final class Store {
     synchronized void close() throws LicenseException {
         if (closed) return;
         try {
-            if (folder.isMine() && (state.needsTime() || failure != null)) commit(s -> {});
+            refresh();
+            if (!readsOnly() && (state.needsTime() || writeFailure != null)) tryCommit(s -> {}, state.peers.isEmpty());
         } finally {
-            // The next agent in this folder can give the licenses back.
-            updateMemory(State::forgetAuthorization);
+            turn.end();
+            // The next agent in this directory can give the licenses back.
+            changeLocally(State::forgetAuthorization);
             closed = true;
-            folder.unlock();
+            processes.leave();
         }
     }
 }

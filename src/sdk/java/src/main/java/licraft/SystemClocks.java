@@ -8,6 +8,7 @@ import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.time.Duration;
 import java.time.Instant;
+import java.util.concurrent.locks.LockSupport;
 
 /** System.nanoTime can stop in sleep. Linux shows CLOCK_BOOTTIME in a file. Elsewhere, the wall clock shows sleep. */
 final class SystemClocks implements Clocks {
@@ -19,6 +20,13 @@ final class SystemClocks implements Clocks {
 
     static long awake() {
         return System.nanoTime() / 1_000_000;
+    }
+
+    /** A short sleep that leaves an interrupt to the caller. */
+    static void pause(long millis) {
+        boolean isInterrupted = Thread.interrupted();
+        LockSupport.parkNanos(millis * 1_000_000);
+        if (isInterrupted) Thread.currentThread().interrupt();
     }
 
     @Override

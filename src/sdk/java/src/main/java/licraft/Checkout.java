@@ -1,0 +1,200 @@
+package licraft;
+
+import java.time.Duration;
+import java.util.Comparator;
+import java.util.Optional;
+import java.util.Set;
+import licraft.Builder.Settings;
+import licraft.Status.Refusal;
+
+/** Licenses that are held until {@link #close}, from {@link Builder#checkout}. A daemon thread renews them. */
+public final class Checkout implements AutoCloseable {
+    /** Others may wait for the seats, so a release outlasts a slow failover. */
+    private static final long RELEASE_TIMEOUT = 10_000;
+    /** The pause before a lost seat is requested again, after a wait for it has failed. */
+    private static final long REJOIN_AFTER = 30_000;
+    /** Timers stop while the machine sleeps, but leases do not. */
+    private static final long LONGEST_SLEEP = 1000;
+    /** Denials that can end without a change by an administrator or the vendor. */
+    private static final Set<String> TEMPORARY_DENIALS =
+            Set.of("queued", "not-enough-licenses", "seats-recovering", "user-capped");
+
+    private final Agent agent;
+    private final Store store;
+    private final Settings settings;
+    private final Counts licenses;
+    private final Thread renewer = new Thread(this::renew, "licraft-checkout");
+    private volatile boolean isReleased;
+
+    private Checkout(Agent agent, Counts licenses) {
+        this.agent = agent;
+        this.licenses = licenses;
+        store = agent.store;
+        settings = agent.settings;
+    }
+
+    /** Takes over the agent, and closes it after a failure. */
+    static Checkout open(Agent agent, Duration limit, Counts licenses) throws LicenseException, InterruptedException {
+        var checkout = new Checkout(agent, licenses);
+        boolean opened = false;
+        try {
+            checkout.acquire(limit);
+            checkout.renewer.setDaemon(true);
+            checkout.renewer.start();
+            opened = true;
+            return checkout;
+        } finally {
+            if (!opened) checkout.close();
+        }
+    }
+
+    /** False while a license is lost. The checkout then waits for it again. */
+    public boolean isHeld() {
+        return !isReleased && agent.holds(licenses);
+    }
+
+    /** What the agent knows now. */
+    public Status status() {
+        return agent.status();
+    }
+
+    /** The agent, for other calls such as {@link Agent#measure}. The checkout closes it. */
+    public Agent agent() {
+        return agent;
+    }
+
+    /** Releases the licenses. A failure is logged: the work is done, and seats are free after their lease. */
+    @Override
+    public void close() {
+        try {
+            release();
+        } catch (LicenseException e) {
+            Agent.warn("Cannot release the licenses: " + e.getMessage());
+        }
+    }
+
+    /** Like {@link #close}, but throws a failure. It also works in an interrupted thread. */
+    public synchronized void release() throws LicenseException {
+        if (isReleased) return;
+        isReleased = true;
+        renewer.interrupt();
+        boolean isInterrupted = Thread.interrupted();
+        try (agent) {
+            renewer.join();
+            giveBack();
+        } catch (InterruptedException e) {
+            isInterrupted = true;
+            throw new LicenseException("unreachable", "The release was interrupted before the server responded.", e);
+        } finally {
+            if (isInterrupted) Thread.currentThread().interrupt();
+        }
+    }
+
+    private void giveBack() throws LicenseException, InterruptedException {
+        if (!isRegistered() || agent.readsOnly() || needsNoServer()) return;
+        agent.limitTimeout(RELEASE_TIMEOUT);
+        if (settings.ephemeral()) {
+            agent.deregister();
+            return;
+        }
+        store.refresh();
+        // Unlike a request, this leaves the seats to processes that use them without a request of their own.
+        if (!store.get().peers.isEmpty()) agent.returnSeats();
+        agent.request(borrowed(), Claim.NO_WAIT);
+    }
+
+    private void acquire(Duration limit) throws LicenseException, InterruptedException {
+        long until = limit.isZero() || limit.isNegative() ? Claim.NO_WAIT : agent.deadline(limit);
+        for (int failures = 0; !needsNoServer(); failures++) {
+            boolean wasRegistered = isRegistered();
+            try {
+                if (!wasRegistered && !agent.holds(licenses)) agent.register();
+                take(until);
+                break;
+            } catch (LicenseException e) {
+                boolean wasRemoved = wasRegistered && !isRegistered() && settings.token() != null;
+                boolean isTemporary = e.isTemporary() || settings.ephemeral() && e.code().equals("token-exhausted");
+                boolean isHeldOffline = e.isTemporary() && agent.holds(licenses);
+                long left = until - store.boot();
+                if (!wasRemoved && !isHeldOffline && (!isTemporary || left <= 0)) throw e;
+                Agent.warn(e.getMessage());
+                if (isHeldOffline) break;
+                if (!wasRemoved) Thread.sleep(Math.min(left, Schedule.pause(1000, 10_000, failures)));
+            }
+        }
+        checkHeld();
+    }
+
+    private void take(long until) throws LicenseException, InterruptedException {
+        Counts request = licenses.union(borrowed());
+        if (until == Claim.NO_WAIT) agent.request(request, until);
+        else new Waiter(agent, store, request, until).await(this::isHopeless);
+    }
+
+    private boolean isHopeless() {
+        Status status = status();
+        // While a request is open, the denials are those of an earlier one.
+        return !status.pending() && denial(status).filter(one -> !TEMPORARY_DENIALS.contains(one.code())).isPresent();
+    }
+
+    private boolean isRegistered() {
+        return store.current().instance() != null;
+    }
+
+    /** A checkout never returns what the product has borrowed. */
+    private Counts borrowed() {
+        return store.current().borrowed().filter(tag -> agent.count(tag) > 0);
+    }
+
+    /** Borrowed licenses must work offline. */
+    private boolean needsNoServer() {
+        return licenses.missing(borrowed()).isEmpty() && agent.holds(licenses);
+    }
+
+    private Set<String> missing(Status status) {
+        return licenses.missing(licenses.filter(status.licenses()::containsKey)
+                .map(tag -> status.licenses().get(tag).count()));
+    }
+
+    /** Why a license is missing. A permanent cause comes first. */
+    private Optional<Refusal> denial(Status status) {
+        Set<String> missing = missing(status);
+        return status.refused().stream().filter(denial -> missing.contains(denial.tag()))
+                .min(Comparator.comparing(denial -> TEMPORARY_DENIALS.contains(denial.code())));
+    }
+
+    private void checkHeld() throws LicenseException {
+        Status status = status();
+        String tag = missing(status).stream().findFirst().orElse(null);
+        if (tag == null) return;
+        Refusal denial = denial(status).orElse(null);
+        if (denial != null) {
+            String code = denial.code().equals("queued") ? "not-enough-licenses" : denial.code();
+            throw new LicenseException(code, denial.tag() + " is denied: " + denial.detail());
+        }
+        if (store.readsOnly()) store.check();
+        String reason = Optional.ofNullable(status.stopped().get(tag)).flatMap(Status.License::reason)
+                .map(stopped -> " (" + stopped + ")").orElse("");
+        throw new LicenseException("not-granted", tag + " is denied: its count is " + agent.count(tag) + reason + ".");
+    }
+
+    private void renew() {
+        long rejoinAt = SystemClocks.awake();
+        try {
+            while (!isReleased && !agent.isClosed()) {
+                Thread.sleep(Math.min(agent.due().toMillis(), LONGEST_SLEEP));
+                boolean rejoins = !agent.holds(licenses) && SystemClocks.awake() >= rejoinAt;
+                try {
+                    if (rejoins) acquire(Duration.ofMillis(State.NEVER));
+                    else if (agent.due().isZero()) agent.maintain();
+                } catch (LicenseException e) {
+                    Agent.warn(e.getMessage());
+                    if (rejoins) rejoinAt = SystemClocks.awake() + REJOIN_AFTER;
+                    if (e.code().equals("storage")) Thread.sleep(LONGEST_SLEEP);
+                }
+            }
+        } catch (InterruptedException e) {
+            if (!isReleased) Agent.warn("The thread of a checkout was interrupted. Its licenses are no longer renewed.");
+        }
+    }
+}

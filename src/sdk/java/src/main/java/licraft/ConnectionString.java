@@ -1,0 +1,55 @@
+package licraft;
+
+import java.net.URI;
+import java.util.Arrays;
+import java.util.List;
+
+/** {@code licraft://TOKEN@HOST:PORT/sha256:HEX}. Hosts and fingerprints can be lists with commas. */
+final class ConnectionString {
+    static final String VARIABLE = "LICRAFT_CONNECTION";
+
+    final List<URI> urls;
+    final List<String> caFingerprints;
+    final String token;
+    final boolean isForJobs;
+    private final String source;
+
+    /** Errors name the source. None quotes the text, because it has the token. */
+    ConnectionString(String text, String source) {
+        this.source = source;
+        String[] scheme = Input.pasted(text).split("://", 2);
+        isForJobs = scheme[0].equalsIgnoreCase("licraft+job");
+        require(scheme.length == 2 && (isForJobs || scheme[0].equalsIgnoreCase("licraft")),
+                "it does not start with licraft:// or licraft+job://");
+        String[] login = scheme[1].split("@", 2);
+        require(login.length == 2 && !login[0].isEmpty(), "it has no token");
+        token = login[0];
+        String[] server = login[1].split("/", 2);
+        urls = Arrays.stream(server[0].split(",", -1)).map(this::url).toList();
+        String fingerprints = server.length == 2 ? server[1] : "";
+        caFingerprints = Arrays.stream(fingerprints.split(",", -1)).map(this::fingerprint).toList();
+    }
+
+    /** Null if the variable is unset or empty. */
+    static ConnectionString fromEnvironment() {
+        String text = System.getenv(VARIABLE);
+        return text == null || text.isEmpty() ? null : new ConnectionString(text, VARIABLE);
+    }
+
+    private URI url(String host) {
+        require(host.matches("([\\w.-]+|\\[[\\p{XDigit}:.]+])(:\\d+)?"), "its host is missing or malformed");
+        return Builder.address("https://" + host + "/SmartTransport", "https");
+    }
+
+    private String fingerprint(String text) {
+        require(Input.fingerprintDigits(text).matches("\\p{XDigit}{64}"),
+                "the fingerprint of its CA is missing or incomplete");
+        return Builder.fingerprint(text);
+    }
+
+    private void require(boolean condition, String otherwise) {
+        if (condition) return;
+        throw new IllegalArgumentException(source + " is not valid: " + otherwise
+                + ". Copy all of licraft://TOKEN@HOST/sha256:HEX from `licraft token create` or the web UI.");
+    }
+}

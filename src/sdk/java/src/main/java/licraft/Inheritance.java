@@ -1,0 +1,116 @@
+package licraft;
+
+import java.io.File;
+import java.nio.file.Path;
+import java.security.GeneralSecurityException;
+import java.util.Arrays;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Optional;
+import java.util.TreeMap;
+import licraft.Builder.Settings;
+import licraft.SeatFile.Seat;
+import licraft.Status.License;
+
+/** The seats that {@code licraft agent run} hands down to the processes of its job. */
+final class Inheritance {
+    private static final String VARIABLE = "LICRAFT_SEATS";
+
+    private final Settings settings;
+    private final Timekeeper clock;
+    private final Map<String, Verified> verified = new HashMap<>(); // by path
+    private volatile List<String> paths;
+    private String failure;
+
+    private record Verified(byte[] content, String root, SeatFile file) {}
+
+    Inheritance(Settings settings, Timekeeper clock) {
+        this.settings = settings;
+        this.clock = clock;
+        paths = Arrays.stream(System.getenv().getOrDefault(VARIABLE, "").split(File.pathSeparator))
+                .filter(path -> !path.isEmpty()).toList();
+    }
+
+    /** What the product must still request itself. */
+    Counts subtractFrom(Counts licenses, State s) {
+        List<Seat> seats = seats(s);
+        return licenses.map(tag -> licenses.get(tag) - total(seats, tag, 0));
+    }
+
+    long addTo(long own, String tag, State s) {
+        return total(seats(s), tag, own);
+    }
+
+    Status addTo(Status own, State s) {
+        List<Seat> seats = seats(s);
+        if (seats.isEmpty()) return own;
+        var usable = new HashMap<>(own.licenses());
+        var stopped = new HashMap<>(own.stopped());
+        for (Seat seat : seats) {
+            License license = seat.license();
+            if (license.count() == 0) stopped.putIfAbsent(license.tag(), license);
+            else usable.merge(license.tag(), license, (held, more) -> held.withCount(sum(held.count(), seat)));
+        }
+        stopped.keySet().removeAll(usable.keySet());
+        boolean onlyInherits = own.state() == Status.State.NO_LICENSES_IN_USE && !usable.isEmpty();
+        return new Status(onlyInherits ? Status.State.AUTHORIZED : own.state(), own.time(), own.registration(),
+                Map.copyOf(usable), own.refused(), own.nextContact(), own.expires(), own.enforceFrom(), own.pending(),
+                own.usage(), Map.copyOf(stopped));
+    }
+
+    /** Why a file gives no seats. */
+    synchronized Optional<String> failure(State s) {
+        readAll(s);
+        return Optional.ofNullable(failure);
+    }
+
+    void close() {
+        paths = List.of();
+    }
+
+    private static long total(List<Seat> seats, String tag, long own) {
+        long count = own;
+        for (Seat seat : seats) {
+            if (seat.license().tag().equals(tag)) count = sum(count, seat);
+        }
+        return count;
+    }
+
+    private static long sum(long held, Seat seat) {
+        long inherited = seat.license().count();
+        return held == 0 ? inherited : Math.max(held, Math.min(held + inherited, seat.limit()));
+    }
+
+    private List<Seat> seats(State s) {
+        if (paths.isEmpty()) return List.of();
+        return readAll(s).values().stream().flatMap(file -> file.seats(settings, clock, s.newest).stream()).toList();
+    }
+
+    /** One file for each other instance. */
+    private synchronized Map<String, SeatFile> readAll(State s) {
+        var files = new TreeMap<String, SeatFile>();
+        failure = null;
+        for (String path : paths) {
+            try {
+                SeatFile file = read(path, settings.root() == null ? s.root : settings.root());
+                if (file != null && !file.instance.equals(s.instance())) files.put(file.instance, file);
+            } catch (LicenseException | Failure | GeneralSecurityException | IllegalArgumentException e) {
+                failure = "The seats in " + path + " (" + VARIABLE + ") cannot be used: " + e.getMessage();
+            }
+        }
+        return files;
+    }
+
+    private SeatFile read(String path, String root) throws LicenseException, Failure, GeneralSecurityException {
+        byte[] content = Folder.read(Path.of(path));
+        // The file is missing after the job, and on the other hosts to which a scheduler copies the environment.
+        if (content == null || content.length == 0) return null;
+        Verified last = verified.get(path);
+        if (last != null && Arrays.equals(last.content, content) && Objects.equals(last.root, root)) return last.file;
+        var file = new SeatFile(Json.parse(content), root, clock.boot());
+        verified.put(path, new Verified(content, root, file));
+        return file;
+    }
+}
