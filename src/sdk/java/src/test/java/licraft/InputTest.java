@@ -17,6 +17,21 @@ final class InputTest {
             same(new String(Input.mailed("\ufeff> {\"a b \r\n> c\"}\n".getBytes(encoding)), UTF_8), "{\"a bc\"}");
         }
         same(Input.pem("\ufeff-----BEGIN X-----AA\\nAA-----END X-----"), "\n-----BEGIN X-----\nAAAA\n-----END X-----\n");
+        connectionStrings();
+    }
+
+    private static void connectionStrings() {
+        String whole = "licraft+job://se-cret@a.example,[fd00::1]:9443/sha256:" + "ab".repeat(32);
+        var mailed = new ConnectionString("\u201c" + whole.replace('-', '\u2013').replace("@", "@\r\n "), "It");
+        same(mailed.token + " " + mailed.urls.get(1), "se-cret https://[fd00::1]:9443/SmartTransport");
+        for (int end = 0; end < whole.length(); end++) {
+            try {
+                new ConnectionString(whole.substring(0, end), "It");
+                throw new AssertionError("it takes " + whole.substring(0, end));
+            } catch (IllegalArgumentException e) {
+                if (e.getMessage().contains("cret") || !e.getMessage().contains("token create")) throw e;
+            }
+        }
     }
 
     private static void same(String found, String wanted) {
