@@ -85,7 +85,8 @@ public final class Agent implements AutoCloseable {
     Status request(Counts licenses, long waitsUntil) throws LicenseException, InterruptedException {
         boolean waits = waitsUntil != Claim.NO_WAIT;
         long patience = waits ? Math.max(Waits.SHORTEST_ROUND, waitsUntil - store.boot()) : State.NEVER;
-        return call(patience, () -> requests.requestLocally(licenses, waits), () -> requests.request(licenses, waitsUntil));
+        return call(patience, () -> requests.requestLocally(licenses, waits),
+                () -> requests.request(licenses, waitsUntil));
     }
 
     /**
@@ -324,6 +325,10 @@ public final class Agent implements AutoCloseable {
 
     boolean isClosed() {
         return exchange.isClosed();
+    }
+
+    long inherited(String tag) {
+        return inheritance.addTo(0, tag, store.get());
     }
 
     boolean holds(Counts licenses) {

@@ -100,7 +100,7 @@ public final class Checkout implements AutoCloseable {
         store.refresh();
         // Unlike a request, this leaves the seats to processes that use them without a request of their own.
         if (!store.get().peers.isEmpty()) agent.returnSeats();
-        agent.request(borrowed(), Claim.NO_WAIT);
+        agent.request(keepBorrowed(), Claim.NO_WAIT);
     }
 
     private void acquire(Duration limit) throws LicenseException, InterruptedException {
@@ -126,7 +126,7 @@ public final class Checkout implements AutoCloseable {
     }
 
     private void take(long until) throws LicenseException, InterruptedException {
-        Counts request = licenses.union(borrowed());
+        Counts request = licenses.union(keepBorrowed());
         if (until == Claim.NO_WAIT) agent.request(request, until);
         else new Waiter(agent, store, request, until).await(this::isHopeless);
     }
@@ -141,7 +141,12 @@ public final class Checkout implements AutoCloseable {
         return store.current().instance() != null;
     }
 
-    /** A checkout never returns what the product has borrowed. */
+    /** The request that returns nothing that is borrowed. Inherited seats are subtracted from each request. */
+    private Counts keepBorrowed() {
+        Counts borrowed = borrowed();
+        return borrowed.map(tag -> borrowed.get(tag) + agent.inherited(tag));
+    }
+
     private Counts borrowed() {
         return store.current().borrowed().filter(tag -> agent.count(tag) > 0);
     }
@@ -179,11 +184,13 @@ public final class Checkout implements AutoCloseable {
     }
 
     private void renew() {
+        // The wrapper requests its seats again, and must not compete with its own job.
+        boolean inherits = !licenses.map(agent::inherited).isEmpty();
         long rejoinAt = SystemClocks.awake();
         try {
             while (!isReleased && !agent.isClosed()) {
                 Thread.sleep(Math.min(agent.due().toMillis(), LONGEST_SLEEP));
-                boolean rejoins = !agent.holds(licenses) && SystemClocks.awake() >= rejoinAt;
+                boolean rejoins = !inherits && !agent.holds(licenses) && SystemClocks.awake() >= rejoinAt;
                 try {
                     if (rejoins) acquire(Duration.ofMillis(State.NEVER));
                     else if (agent.due().isZero()) agent.maintain();
@@ -194,7 +201,7 @@ public final class Checkout implements AutoCloseable {
                 }
             }
         } catch (InterruptedException e) {
-            if (!isReleased) Agent.warn("The thread of a checkout was interrupted. Its licenses are no longer renewed.");
+            if (!isReleased) Agent.warn("The thread of a checkout was interrupted. It no longer renews the licenses.");
         }
     }
 }
