@@ -182,7 +182,7 @@ public final class Agent implements AutoCloseable {
 
     /** Sends the usage records. The agent keeps each one until it is acknowledged. */
     public Status report() throws LicenseException, InterruptedException {
-        return online(() -> engine.report(null));
+        return online(() -> engine.report(firstReportToken()));
     }
 
     /** Sends the first report of a product that is not registered. */
@@ -218,7 +218,7 @@ public final class Agent implements AutoCloseable {
 
     /** Writes the request of {@link #report()} into a file. */
     public void exportReport(Path file) throws LicenseException, InterruptedException {
-        change(() -> engine.exportReport(file, null));
+        change(() -> engine.exportReport(file, firstReportToken()));
     }
 
     /** Writes the request of {@link #report(String)} into a file. */
@@ -388,6 +388,12 @@ public final class Agent implements AutoCloseable {
         Limits.number("number of days", days, 0, Integer.MAX_VALUE);
         Counts licenses = Counts.checked(counts);
         return s -> rules.borrow(s, licenses, days, store.now(), store.boot());
+    }
+
+    /** The token of the connection string while the server does not know the product, or null. */
+    private String firstReportToken() {
+        State s = store.get();
+        return s.instance() == null && s.reported.isEmpty() ? settings.token() : null;
     }
 
     private void checkIdentity() throws LicenseException {
