@@ -107,7 +107,9 @@ impl Core {
         let record = &self.record;
         let is_complete = record.registration.is_some() && record.registering.is_none();
         let was_refused = record.last_failure.is_some() && record.silent_since.is_none();
-        is_complete && !was_refused && record.token_hash == Some(token_hash(&self.token_or_default(token)))
+        is_complete
+            && !was_refused
+            && record.registered_with == Some(record.registration_hash(&self.token_or_default(token)))
     }
 
     fn register(&mut self, token: &str, new_key: bool) -> Result<Job, AgentError> {
@@ -208,6 +210,9 @@ impl Core {
     }
 }
 
-pub(super) fn token_hash(token: &str) -> String {
-    hex::encode(crypto::sha256(token.as_bytes()))
+impl crate::record::Record {
+    pub(super) fn registration_hash(&self, token: &str) -> String {
+        let identity = self.product.as_ref().map(|product| (&product.sn, &product.devices));
+        hex::encode(crypto::sha256(serde_json::json!([token, identity]).to_string().as_bytes()))
+    }
 }

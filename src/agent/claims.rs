@@ -155,7 +155,7 @@ impl Record {
     }
 
     /// The request that is due because a process has ended, or because the last request left this one out.
-    pub(super) fn correction(&self) -> Option<Vec<LicenseCount>> {
+    pub(super) fn correction(&self, now: Now) -> Option<Vec<LicenseCount>> {
         let own = &self.claims.own;
         let rejoins = own.waits_until.is_some() && self.queue.is_none();
         let is_settled = self.pending.as_ref().is_none_or(|pending| !pending.wanted.must_be_settled());
@@ -169,8 +169,20 @@ impl Record {
             let borrowed = Counts::of(&self.borrowed());
             total = total.intersection(&self.claims.all().fold(borrowed, |all, claim| all.union(&claim.licenses)));
         }
-        if self.queue.is_none() || own.waits_until.is_some() {
+        if own.waits_until.is_some() {
             total = total.union(&own.licenses);
+        } else if self.queue.is_none() {
+            // Of the counts that are denied, the smallest is requested first.
+            let held = self.held(now);
+            let denied = wanted.missing(&held);
+            let missing = own.licenses.missing(&held);
+            let was_denied =
+                |tag: &str| self.authorization.iter().flat_map(|last| &last.refused).any(|one| one.tag == tag);
+            total = total.union(&own.licenses.filter(|tag| !denied.contains(&tag)));
+            for (tag, count) in total.0.iter_mut().filter(|(tag, _)| missing.contains(&tag.as_str()) && was_denied(tag))
+            {
+                *count = own.licenses.get(tag).min(*count);
+            }
         }
         (rejoins || total != wanted).then(|| total.list())
     }

@@ -92,9 +92,13 @@ impl Core {
     #[must_use]
     pub fn not_inherited(&self, licenses: &[LicenseCount], now: Now) -> Vec<LicenseCount> {
         let mut rest = licenses.to_vec();
+        let borrowed = self.record.borrowed();
         for (inherited, _) in self.inherited_licenses(now) {
             for wanted in rest.iter_mut().filter(|wanted| wanted.tag == inherited.tag) {
-                wanted.count = wanted.count.saturating_sub(inherited.count);
+                // A smaller count would return a borrowed seat.
+                let kept =
+                    borrowed.iter().find(|one| one.tag == wanted.tag).map_or(0, |one| one.count.min(wanted.count));
+                wanted.count = wanted.count.saturating_sub(inherited.count).max(kept);
             }
             rest.retain(|wanted| wanted.count > 0);
         }

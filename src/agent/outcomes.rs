@@ -156,7 +156,7 @@ impl Core {
         });
         match (job, open) {
             (Job::Register, _) => {
-                record.token_hash = record.registering.take().map(|(token, _)| crate::calls::token_hash(&token));
+                record.registered_with = record.registering.take().map(|(token, _)| record.registration_hash(&token));
                 self.schedule.unasked = true;
             }
             (_, Some(open @ Wanted::Authorize { .. })) => record.open(open),

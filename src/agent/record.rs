@@ -199,9 +199,9 @@ pub(super) struct Record {
     /// For a job: its token, with which it comes back if the server has forgotten it. Empty before it registers.
     #[serde(skip)]
     pub job: Option<String>,
-    /// The SHA-256 of the token of the registration.
+    /// The SHA-256 of the token and the identity in the last registration.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub token_hash: Option<String>,
+    pub registered_with: Option<String>,
     #[serde(skip)]
     pub claims: crate::claims::Claims,
     /// The version and release date of this process. The server knows those of the process that has started first.

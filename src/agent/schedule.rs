@@ -113,7 +113,7 @@ impl Core {
         let call = |wait: Option<u64>, call| wait.map(|wait| (wait, Duty::Call(call)));
         let requests = [
             record.registering.clone().map(|(token, new_key)| (0, Duty::Call(Call::Register { token, new_key }))),
-            record.correction().map(|total| (0, Duty::Correct(total))),
+            record.correction(now).map(|total| (0, Duty::Correct(total))),
             record.pending.as_ref().map(|pending| match &pending.wanted {
                 // An open request that gave seats back is replaced by one that takes them again.
                 Wanted::Authorize { licenses, .. } if asks && *licenses != record.wanted() => {

@@ -12,10 +12,18 @@ use serde::{Deserialize, Serialize};
 pub struct Leases {
     start: Option<Now>,
     seats: Vec<LicenseCount>,
+    /// The SHA-256 of the key in the signed response, and the last counter.
     #[serde(default)]
     renewals: Option<([u8; 32], u64)>,
     #[serde(default)]
     queue: Option<Queue>,
+}
+
+impl Record {
+    fn seat_key(&self) -> Option<SeatKey> {
+        let payload = self.authorization.as_ref()?.signed.as_ref()?.answer.jws.payload_unverified().ok()?;
+        SeatKey::read(serde_json::from_slice::<serde_json::Value>(&payload).ok()?["seat_key"].as_str()?)
+    }
 }
 
 #[doc(hidden)]
@@ -26,7 +34,7 @@ impl Core {
         let leased = self.record.licenses().iter().filter(|license| license.lease_seconds.is_some());
         let seats: Vec<_> = leased.map(LicenseAnswer::counted).collect();
         let start = if seats.is_empty() { None } else { Some(self.record.lease_start?) };
-        let renewals = self.renewals.as_ref().map(|(key, counter)| (key.0, *counter));
+        let renewals = self.renewals.as_ref().map(|(key, counter)| (crypto::sha256(&key.0), *counter));
         Some(Leases { start, seats, renewals, queue: self.record.queue })
     }
 
@@ -63,7 +71,9 @@ impl Core {
         if record.renamed {
             return;
         }
-        self.renewals = leases.renewals.map(|(key, counter)| (SeatKey(key), counter));
+        self.renewals = leases.renewals.and_then(|(hash, counter)| {
+            Some((record.seat_key().filter(|key| crypto::sha256(&key.0) == hash)?, counter))
+        });
         record.queue = leases.queue;
         let is_newer =
             now.since(leases.start).is_some_and(|age| now.since(record.lease_start).is_none_or(|own| age <= own));
@@ -81,6 +91,12 @@ impl Core {
     #[must_use]
     pub fn has_work(&self, now: Now) -> bool {
         self.unsaved || self.due_in(now) == 0
+    }
+
+    /// Whether the state in memory is newer than the saved one, because a write has failed.
+    #[must_use]
+    pub const fn is_ahead_of_disk(&self) -> bool {
+        self.unsaved && self.storage.failure.is_some()
     }
 
     /// The interval at which seats or a queue position need a renewal.

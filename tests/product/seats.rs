@@ -236,3 +236,17 @@ async fn a_renewal_needs_the_key_a_new_counter_a_quorum_and_the_seat() {
     site.ledger.apply(Command::FreeSeat { instance: InstanceId(id.parse().unwrap()), license });
     assert_eq!(renew(&secret, 4).await, "renewal-refused");
 }
+
+#[tokio::test]
+async fn a_process_leaves_the_renewals_to_one_that_could_not_save_until_they_are_overdue() {
+    let (site, node) = two_seats(60).await;
+    let (dir, mut first) = asking(&site, &node, "A").await;
+    let mut second = reopen(dir.path());
+    std::fs::create_dir(dir.path().join("agent.new")).unwrap();
+    assert_eq!(first.renew().await.unwrap_err().code(), "storage");
+    let now = client::now();
+    for (later, is_due) in [(21_000, false), (31_000, true)] {
+        second = second.with_clock(Box::new(move || client::Now { uptime: now.uptime + later, ..now }));
+        assert_eq!((second.client().due_in().is_zero(), seats(&second)), (is_due, 1));
+    }
+}

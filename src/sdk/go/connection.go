@@ -71,7 +71,7 @@ func (c *Config) givenConnection() (*connection, error) {
 }
 
 // chooseConnection returns the connection to use, or nil. The variable may be meant for another product, so it does not
-// move a registered one. Nor does it take one online that uses only files, unless the caller needs a server.
+// move a registered one, or take one online that uses only files. For a checkout, it is the only setting, and always counts.
 func (a *Agent) chooseConnection(needsServer bool) (*connection, error) {
 	if a.config.namesServer() || a.config.Ephemeral {
 		return a.config.givenConnection()
@@ -89,7 +89,7 @@ func (a *Agent) chooseConnection(needsServer bool) (*connection, error) {
 		return given, err
 	case given == nil:
 		return stored.Connection, nil
-	case !reflect.DeepEqual(given.URLs, stored.Connection.URLs):
+	case !needsServer && !reflect.DeepEqual(given.URLs, stored.Connection.URLs):
 		a.config.Log.Printf("licraft: %s is ignored, because the product is registered at %v; set Config.Connection to move it",
 			ConnectionVariable, stored.Connection.URLs)
 		return stored.Connection, nil

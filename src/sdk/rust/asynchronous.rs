@@ -142,7 +142,11 @@ impl Agent {
         let had = |one: &LicenseCount| LicenseCount { count: one.count.min(before.count(&one.tag)), ..one.clone() };
         let kept = Some(licenses.iter().map(had).filter(|one| one.count > 0).collect());
         let mut waiting = Waiting { client: self.client.clone(), kept };
-        let result = self.wait_to_the_end(licenses, limit).await;
+        let begun = Instant::now();
+        let mut result = self.wait_to_the_end(licenses.clone(), limit).await;
+        if result.is_ok() && self.client.has_missed_error(&licenses) {
+            result = self.wait_to_the_end(licenses, limit.saturating_sub(begun.elapsed())).await;
+        }
         waiting.kept.take();
         result
     }

@@ -194,12 +194,22 @@ impl Client {
             self.queue(licenses.clone(), left())?;
             self.interrupt.sleep(LOOK_FOR_SEATS.min(left()))?;
         }
-        let mut last = self.queue(licenses, left());
-        while self.is_waiting() && !(last.is_ok() && gives_up()) {
-            self.interrupt.sleep(self.due_in().min(LONGEST_SLEEP))?;
-            last = self.call(Call::Maintain);
-        }
-        last
+        let wait = || {
+            let mut last = self.queue(licenses.clone(), left());
+            while self.is_waiting() && !(last.is_ok() && gives_up()) {
+                self.interrupt.sleep(self.due_in().min(LONGEST_SLEEP))?;
+                last = self.call(Call::Maintain);
+            }
+            last
+        };
+        wait()?;
+        if self.has_missed_error(&licenses) { wait() } else { Ok(()) }
+    }
+
+    /// Whether a wait has ended with a permanent error that went to another thread or process. A repeat gets it, too.
+    fn has_missed_error(&self, licenses: &[LicenseCount]) -> bool {
+        let status = self.status();
+        status.last_failure.is_some() && !has_all(&status, licenses) && status.outage.is_none()
     }
 
     /// Returns the request of `call` as a file, and sends nothing. [`Call::Import`] takes the answer.

@@ -20,6 +20,8 @@ pub(super) struct Turn {
     pub holder: Option<usize>,
     /// The uptime of that process's last step.
     pub at: u64,
+    /// The slot of a process that could not save its state. Requests of the others would be stale.
+    pub unsaved_by: Option<usize>,
     /// Differs with each write.
     pub nonce: u64,
 }
@@ -49,6 +51,9 @@ impl Folder {
 
     /// The other live processes, with their slots.
     pub(super) fn others(&self, own: &Slot) -> Result<Vec<(usize, Process)>, String> {
+        if !self.path.join(lock_name(own.number)).exists() {
+            return Err(format!("files in {} are gone; restore them, or restart the product", self.path.display()));
+        }
         let mut others = Vec::new();
         for slot in (0..).take_while(|slot| self.path.join(lock_name(*slot)).exists()) {
             if slot != own.number && self.try_lock(&lock_name(slot), LockMode::Shared)?.is_none() {
@@ -78,8 +83,8 @@ impl Folder {
         self.published("turn")
     }
 
-    pub(super) fn write_turn(&self, holder: Option<usize>, at: u64) -> Result<Turn, String> {
-        let turn = Turn { holder, at, nonce: u64::from_le_bytes(crypto::random::bytes()) };
+    pub(super) fn write_turn(&self, holder: Option<usize>, unsaved_by: Option<usize>, at: u64) -> Result<Turn, String> {
+        let turn = Turn { holder, unsaved_by, at, nonce: u64::from_le_bytes(crypto::random::bytes()) };
         self.publish("turn", &turn).map(|()| turn)
     }
 }

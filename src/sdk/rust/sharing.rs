@@ -128,7 +128,7 @@ impl Sharing {
         }
         // The last process in this slot may have died in its turn.
         if self.folder.turn()?.is_some_and(|turn| turn.holder == Some(slot.number)) {
-            report(core, self.folder.write_turn(None, now.uptime));
+            report(core, self.folder.write_turn(None, None, now.uptime));
         }
         self.slot = Some(slot);
         self.turn = None;
@@ -246,11 +246,17 @@ impl Sharing {
 
     /// When to try again, or 0 if this process can take the turn now. Routine work lets other calls go first.
     pub fn turn_free_in(&self, core: &Core, is_routine: bool, now: Now) -> u64 {
-        let Some(turn) = self.turn.filter(|_| self.has_others()) else { return 0 };
+        let Some(turn) = self.turn.filter(|_| self.has_others()) else {
+            // If the disk is too full even for this file, the first process renews.
+            let is_first = self.slot.as_ref().is_none_or(|own| self.others.iter().all(|other| own.number < *other));
+            return if is_routine && !is_first { CHECK_EVERY } else { 0 };
+        };
         let age = now.uptime.saturating_sub(turn.at);
         let stale = core.renewal_interval().map_or(STALE_TURN, |interval| interval.min(STALE_TURN));
+        let is_overdue = core.renewal_interval().is_some_and(|interval| age > interval + interval / 2);
         match turn.holder {
             Some(slot) if self.others.contains(&slot) && age < stale => CHECK_TURN_EVERY,
+            None if is_routine && self.other_with_unsaved_state().is_some() && !is_overdue => CHECK_EVERY,
             None if is_routine && core.is_queued() => YIELD.saturating_sub(age),
             _ => 0,
         }
@@ -260,7 +266,19 @@ impl Sharing {
     pub fn take_turn(&mut self, core: &mut Core, now: Now) {
         let holder = self.slot.as_ref().map(|slot| slot.number);
         self.has_turn = true;
-        self.turn = report(core, self.folder.write_turn(holder, now.uptime)).or(self.turn);
+        self.write_turn(core, holder, now);
+    }
+
+    fn write_turn(&mut self, core: &mut Core, holder: Option<usize>, now: Now) {
+        let own = self.slot.as_ref().map(|slot| slot.number);
+        let has_saved = holder.is_none() && !core.is_ahead_of_disk();
+        let unsaved_by =
+            self.other_with_unsaved_state().or(own.filter(|_| core.is_ahead_of_disk())).filter(|_| !has_saved);
+        self.turn = report(core, self.folder.write_turn(holder, unsaved_by, now.uptime)).or(self.turn);
+    }
+
+    fn other_with_unsaved_state(&self) -> Option<usize> {
+        self.turn?.unsaved_by.filter(|slot| self.others.contains(slot))
     }
 
     /// False if another process has taken it while this one was suspended.
@@ -272,7 +290,7 @@ impl Sharing {
     pub fn end_turn(&mut self, core: &mut Core, now: Now) {
         if self.has_turn() {
             self.has_turn = false;
-            self.turn = report(core, self.folder.write_turn(None, now.uptime)).or(self.turn);
+            self.write_turn(core, None, now);
         }
     }
 

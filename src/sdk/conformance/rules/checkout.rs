@@ -68,7 +68,10 @@ fn product(run: &mut Run) -> Result<()> {
     run.ok("checkin")?;
     ensure!(run.server.in_use("SEAT") + run.server.in_use("BASE") == 0, "a license is still in use");
 
+    run.ports.swap(0, 1);
+    connect_by_environment(run, TOKEN);
     let sent = run.sends(&format!("{} 600000 SEAT=1", with_directory(run)), "authorize")?;
+    ensure!(sent.post.to == run.ports[0].address, "it ignores the new address in the connection string");
     run.serve_changed(sent, |response| response["licenses"][0]["lease_seconds"] = 6.into())?;
     run.ends("ok")?;
     run.expect("renew-seats").map(drop)

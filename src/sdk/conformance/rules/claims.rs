@@ -126,7 +126,12 @@ fn denied(run: &mut Run) -> Result<()> {
         run.settle()?;
         run.both_have("SEAT", 1)?;
     }
-    Ok(())
+    super::jobs::end_leases(run)?;
+    for process in [0, 1, 0, 1] {
+        run.switch(process);
+        run.settle()?;
+    }
+    run.both_have("SEAT", 1).context("after the lease has ended")
 }
 
 fn waits(run: &mut Run) -> Result<()> {

@@ -72,7 +72,11 @@ fn more(run: &mut Run) -> Result<()> {
     run.both_have("SEAT", 2)?;
     run.both_have("EXTRA", 1)?;
     run.ok("wait 600000 SEAT=10")?;
-    run.both_have("SEAT", 10)
+    run.both_have("SEAT", 10)?;
+    run.ok("borrow 3 SEAT=1")?;
+    run.ok("request SEAT=1")?;
+    ensure!(run.server.in_use("SEAT") == 3, "the product has returned its borrowed seat");
+    Ok(())
 }
 
 fn checks(run: &mut Run) -> Result<()> {

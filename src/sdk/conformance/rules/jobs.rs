@@ -29,6 +29,14 @@ pub(super) fn as_job(run: &mut Run) -> Result<()> {
     run.ok(&format!("register {JOB_TOKEN}"))
 }
 
+/// Nothing is renewed for two leases.
+pub(super) fn end_leases(run: &mut Run) -> Result<()> {
+    let state = run.server.state();
+    let silent = state.instances(None).map(|job| Silent { instance: job.id, number: job.number(), for_ms: 2 * LEASE });
+    must(&run.server.memory, Command::EndLeases { term: 0, silent: silent.collect() })?;
+    run.pass(2 * LEASE)
+}
+
 fn life(run: &mut Run) -> Result<()> {
     as_job(run)?;
     ensure!(run.saw("register")?["must_understand"] == json!(["ephemeral"]), "an older server would keep this job");
@@ -36,10 +44,7 @@ fn life(run: &mut Run) -> Result<()> {
     run.both_have("BASE", 0)?;
     run.both_have("SEAT", 2)?;
     run.fails("measure TRAFFIC=1", "invalid")?;
-    let state = run.server.state();
-    let silent = state.instances(None).map(|job| Silent { instance: job.id, number: job.number(), for_ms: 2 * LEASE });
-    must(&run.server.memory, Command::EndLeases { term: 0, silent: silent.collect() })?;
-    run.pass(2 * LEASE)?;
+    end_leases(run)?;
     run.both_have("SEAT", 0)?;
     run.settle()?;
     ensure!(run.saw("register")?["token"] == JOB_TOKEN, "the job did not come back with its token");

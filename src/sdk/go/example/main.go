@@ -1,4 +1,4 @@
-// Example is the smallest product. It reads the connection string from LICRAFT_CONNECTION.
+// Example is the smallest product. One that keeps running also starts `go agent.Run(ctx)`.
 package main
 
 import (
@@ -6,20 +6,31 @@ import (
 	"fmt"
 	"log"
 	"os"
-	"time"
+	"strings"
 
 	licraft "licraft.example/agent"
 )
 
 func main() {
-	if len(os.Args) != 2 {
-		log.Fatal("usage: LICRAFT_CONNECTION=licraft://... example FOLDER")
+	if len(os.Args) != 5 {
+		log.Fatal("usage: example FOLDER URL CA TOKEN")
 	}
-	config := licraft.Config{Folder: os.Args[1], PID: "EXAMPLE-GO", SoftwareVersion: "1.0"}
-	seat, err := licraft.Checkout(context.Background(), config, map[string]int64{"ESSENTIAL": 1}, time.Minute)
+	ctx := context.Background()
+	agent, err := licraft.Open(licraft.Config{
+		Folder: os.Args[1], URLs: strings.Split(os.Args[2], ","), CA: os.Args[3],
+		PID: "EXAMPLE-GO", SN: "1", ProductType: "Example", SoftwareVersion: "1.0",
+	})
+	check(err)
+	if agent.Status().State == licraft.Unregistered {
+		check(agent.Register(ctx, os.Args[4]))
+	}
+	check(agent.Request(ctx, map[string]int64{"ESSENTIAL": 1}))
+	fmt.Println("ESSENTIAL:", agent.Count("ESSENTIAL"))
+	check(agent.Close())
+}
+
+func check(err error) {
 	if err != nil {
 		log.Fatal(err)
 	}
-	defer seat.Close()
-	fmt.Println("ESSENTIAL:", seat.Agent().Count("ESSENTIAL"))
 }

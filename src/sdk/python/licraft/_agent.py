@@ -205,10 +205,15 @@ class Agent:
         while self.status().reads_only and self._part_held(licenses) != licenses and time.monotonic() < end:
             self.queue(licenses, end - time.monotonic())
             yield 0.2
-        self._call_in_wait(lambda: self.queue(licenses, end - time.monotonic()))
-        while self._read("waiting"):
-            yield min(self.due(), 1)
-            self._call_in_wait(self.maintain)
+        for _ in range(2):
+            self._call_in_wait(lambda: self.queue(licenses, end - time.monotonic()))
+            while self._read("waiting"):
+                yield min(self.due(), 1)
+                self._call_in_wait(self.maintain)
+            # A permanent error may have gone to the thread of `run`. A repeat gets it, too.
+            status = self.status()
+            if not status.last_failure or status.outage or self._part_held(licenses) == licenses:
+                return
 
     def _call_in_wait(self, call: Callable[[], None]) -> None:
         try:
