@@ -164,6 +164,10 @@ func (a *Agent) notInherited(licenses counts) counts {
 	for _, inherited := range a.inheritedLicenses() {
 		rest[inherited.tag] -= inherited.Count
 	}
+	// A smaller count would return a borrowed seat.
+	for tag, count := range a.borrowed() {
+		rest[tag] = most(rest[tag], least(count, licenses[tag]))
+	}
 	return rest.filter(rest.has)
 }
 

@@ -1,22 +1,29 @@
 import java.nio.file.Path;
-import java.time.Duration;
 import java.util.Map;
 import licraft.Agent;
+import licraft.Device;
 import licraft.LicenseException;
+import licraft.Status;
 
 /** A product that needs one license. */
 public final class Example {
     public static void main(String[] args) throws InterruptedException {
-        if (args.length != 1) {
-            System.err.println("Usage: Example FOLDER, with LICRAFT_CONNECTION set");
+        if (args.length != 4) {
+            System.err.println("Usage: Example FOLDER URL CA TOKEN");
             System.exit(2);
         }
-        // A real product also pins its vendor with root() and requireProof().
-        var builder = Agent.builder(Path.of(args[0]), "EXAMPLE-JAVA");
-        try (var seat = builder.checkout(Duration.ofMinutes(1), Map.of("ESSENTIAL", 1))) {
-            System.out.println("ESSENTIAL: " + seat.agent().count("ESSENTIAL"));
-        } catch (LicenseException | IllegalArgumentException e) {
-            System.err.println(e.getMessage());
+        var device = new Device("EXAMPLE-JAVA", "1");
+        // A real product also pins its vendor with root(), and calls run() in a thread.
+        try (Agent agent = Agent.builder(Path.of(args[0]), device).url(args[1]).ca(args[2]).open()) {
+            if (agent.status().state() == Status.State.UNREGISTERED) {
+                agent.register(args[3]);
+            }
+            for (Status.Refusal refusal : agent.request(Map.of("ESSENTIAL", 1)).refused()) {
+                System.err.println(refusal.detail());
+            }
+            System.out.println("ESSENTIAL: " + agent.count("ESSENTIAL"));
+        } catch (LicenseException e) {
+            System.err.println(e.code() + ": " + e.getMessage());
             System.exit(1);
         }
     }

@@ -58,7 +58,16 @@ final class Claims {
         if (all(s).noneMatch(Claim::isImplicit)) {
             total = total.intersection(all(s).map(Claim::licenses).reduce(s.borrowed(), Counts::union));
         }
-        if (s.queue == null || s.claim.waits()) total = total.union(s.claim.licenses());
+        if (s.claim.waits()) {
+            total = total.union(s.claim.licenses());
+        } else if (s.queue == null) {
+            // Of the counts that are denied, the smallest is requested first.
+            List<String> denied = s.authorization.objects("refused").stream().map(one -> one.text("tag")).toList();
+            // A lease that has only run out is no denial.
+            Set<String> missing = s.claim.licenses().missing(s.granted(0));
+            Counts smaller = s.claim.licenses().filter(missing::contains).filter(denied::contains).intersection(total);
+            total = total.union(s.claim.licenses()).filter(tag -> !smaller.has(tag)).union(smaller);
+        }
         return rejoins || !total.equals(s.requested()) ? Optional.of(total) : Optional.empty();
     }
 }

@@ -1,7 +1,6 @@
 package licraft;
 
 import java.util.HashMap;
-import java.util.HexFormat;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
@@ -50,10 +49,17 @@ final class SharedLeases {
             if (!isSameUser || written > now) return;
             s.leases = leases(json, Math.min(clock.fromShared(written), clock.boot()));
             s.seatCounter = json.number("counter", 0);
-            if (json.has("key")) s.seatKey = Crypto.encode(HexFormat.of().parseHex(json.text("key")));
+            if (json.has("key_hash")) s.seatKey = signedKey(s, json.text("key_hash"));
         } catch (IllegalArgumentException e) {
             Agent.warn(folder.path.resolve(FILE) + " is damaged: " + e.getMessage() + ". The next renewal replaces it.");
         }
+    }
+
+    /** The key in the signed response, or null if it is not the one in use. */
+    private static String signedKey(State s, String hash) {
+        if (s.signed.isEmpty()) return null;
+        String key = new Crypto.Jws(s.signed.object("answer")).payload().text("seat_key", null);
+        return key != null && Crypto.hash(Crypto.decode(key)).equals(hash) ? key : null;
     }
 
     private boolean isFromThisBoot(Json json) {
@@ -77,9 +83,10 @@ final class SharedLeases {
         if (isUnused || !(hasNewLeases || hasNewKey || s.queue != before.queue)) return;
         Json queue = s.queue == null ? null : Json.of("place", s.queue.place(),
                 "look_at", clock.toShared(s.queue.lookAt()), "outage", s.queue.outage());
-        String key = s.seatKey == null ? null : HexFormat.of().formatHex(Crypto.decode(s.seatKey));
+        String hash = s.seatKey == null ? null : Crypto.hash(Crypto.decode(s.seatKey));
         boolean keepsLeases = !hasNewLeases && s.leases.isEmpty() && isFromThisBoot(known);
-        Json json = (keepsLeases ? known : toJson(s.leases)).with("key", key, "counter", s.seatCounter, "queue", queue);
+        Json json = (keepsLeases ? known : toJson(s.leases))
+                .with("key_hash", hash, "counter", s.seatCounter, "queue", queue);
         folder.publish(FILE, json);
         known = json;
     }
