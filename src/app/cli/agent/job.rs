@@ -1,27 +1,22 @@
 //! `licraft agent run -- COMMAND`: holds licenses while a program runs. Standard output belongs to the program.
 
-use super::program::{Program, Signals, code_of};
-use super::{CliError, Connection, FOLDER, all_granted, open, secret, setup, this_host};
+mod seats;
+mod watch;
+
+use super::program::{self, Caller, Exit, Links, NO_SEAT, Program, Role, say};
+use super::{CliError, Connection, FOLDER, open, runtime, secret, setup, this_host};
 use anyhow::Context;
-use client::{Agent, AgentError, Client, LicenseCount, Product, Retry, Status};
-use rustix::process::Signal;
+use client::{Agent, Client, LicenseCount, Product};
+use seats::NoSeats;
 use std::ffi::OsString;
-use std::io::{self, Write};
+use std::io;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
-use tokio::time::sleep;
-use tokio_util::sync::CancellationToken;
 
-/// EX_TEMPFAIL of sysexits.h: a scheduler can try the job again.
-const NO_SEAT: u8 = 75;
-/// How often the seats are checked. The server frees them at least 1.5 s after their lease.
-const LOOK: Duration = Duration::from_millis(200);
-/// The time between TERM and KILL.
-const GRACE: Duration = Duration::from_secs(10);
 /// How long the seats are tried to be given back. Others wait for them, so this outlasts a slow failover.
 const RETURN_PATIENCE: Duration = Duration::from_secs(10);
-/// The shortest time between two lines about the place.
-const TELL: Duration = Duration::from_secs(5);
+/// The same if an outage has kept the job from starting. It must not prolong `--wait`.
+const OUTAGE_PATIENCE: Duration = Duration::from_millis(500);
 
 #[derive(clap::Args, Debug)]
 #[group(skip)]
@@ -64,67 +59,21 @@ enum OnLost {
     Continue,
 }
 
-/// A closed log must not end the job.
-fn say(line: impl std::fmt::Display) {
-    _ = writeln!(io::stderr(), "licraft: {line}");
-}
-
-pub(super) async fn run(mut args: Args) -> Result<ExitCode, CliError> {
+/// Forks, so no thread may have been started.
+pub(super) fn run(mut args: Args) -> Result<ExitCode, CliError> {
     if let Some(LicenseCount { tag, .. }) = args.licenses.iter().find(|wanted| wanted.count == 0) {
         return Err(CliError::usage(format!("the count of {tag} is 0; ask for at least 1")));
     }
     args.token = args.token.filter(|_| args.connection.dir.as_os_str() == FOLDER).map(secret).transpose()?;
-    let (agent, mut signals) = (args.agent()?, Signals::catch().context("catching signals")?);
-    let limit = args.wait.map(|limit| limit.map_or(Duration::MAX, Duration::from_secs));
-    let begun = Instant::now();
-    let code = tokio::select! {
-        signal = signals.next() => Ok(code_of(signal.as_raw())),
-        taken = args.take(agent.clone(), limit) => match taken {
-            Ok(()) if args.granted(&agent.status()) => args.supervise(&agent, &mut signals).await,
-            Ok(()) => refused(&agent.status(), limit.map(|limit| limit.saturating_sub(begun.elapsed()))),
-            Err(error) if error.refused_as("token-exhausted") || error.code() == "unreachable" => {
-                say(error);
-                Ok(NO_SEAT)
-            }
-            Err(error) => Err(failure(error)),
-        },
+    let links = match program::split().context("starting the processes of the job, which need /proc")? {
+        Role::Keeper(links) => links,
+        Role::Finished(code) => return Ok(code),
     };
-    let mut agent = agent.with_patience(RETURN_PATIENCE);
-    if agent.status().instance.is_some()
-        && let Err(error) = if args.token.is_some() { agent.deregister().await } else { agent.return_seats().await }
-    {
-        say(format!("the seats were not given back, and are free after their lease: {error}"));
-    }
-    code.map(ExitCode::from)
-}
-
-fn failure(error: AgentError) -> CliError {
-    match error.code() {
-        "not-understood" => {
-            CliError::from(error).hint("jobs and the queue need a server that is newer than release 0.1")
-        }
-        _ => error.into(),
-    }
-}
-
-/// `left`: what is left of the time to wait.
-fn refused(status: &Status, left: Option<Duration>) -> Result<u8, CliError> {
-    let passes = ["not-enough-licenses", "seats-recovering", "user-capped", "queued"];
-    if status.refused.is_empty() || status.refused.iter().any(|one| !passes.contains(&one.code.as_str())) {
-        all_granted(status)?;
-    }
-    status.refused.iter().for_each(|one| say(&one.detail));
-    let why = match left {
-        None => "add --wait to join the queue",
-        Some(left) if left < LOOK => "the time of --wait is over",
-        Some(_) => {
-            return Err(CliError::failed("the command cannot wait for its seats")
-                .because("it needs more than it could ever have, or the queue is full")
-                .hint("ask for fewer, or ask an administrator (`licraft seat rules`, `licraft seat queue`)"));
-        }
-    };
-    say(format!("the command was not started; {why}"));
-    Ok(NO_SEAT)
+    let runtime = runtime()?;
+    let result = runtime.block_on(args.keep(links));
+    // A request to a server that does not answer may still block a thread.
+    runtime.shutdown_background();
+    result.map(|()| ExitCode::SUCCESS)
 }
 
 impl Args {
@@ -148,142 +97,77 @@ impl Args {
         Ok(Client::open_job(setup(&self.connection, Some(product))?)?.into())
     }
 
-    fn granted(&self, status: &Status) -> bool {
-        self.licenses.iter().all(|wanted| status.count(&wanted.tag) >= wanted.count)
+    fn wait_limit(&self) -> Option<Duration> {
+        self.wait.map(|limit| limit.map_or(Duration::MAX, Duration::from_secs))
     }
 
-    fn granted_without_lease(&self, status: &Status) -> bool {
-        let mut seats = status.licenses.iter().filter(|held| held.lease_seconds_left.is_some());
-        self.granted(status) && seats.all(|seat| self.licenses.iter().all(|named| named.tag != seat.tag))
+    const fn patience(&self) -> Duration {
+        Duration::from_secs(self.connection.timeout)
     }
 
-    /// A request releases what it does not name. A registered product keeps all but its seats.
-    fn wanted(&self, status: Status) -> Vec<LicenseCount> {
-        let lasting = status.licenses.into_iter().filter(|held| held.count > 0 && held.lease_seconds_left.is_none());
-        let others = lasting.filter(|held| self.licenses.iter().all(|named| named.tag != held.tag));
-        others.map(|held| LicenseCount { tag: held.tag, count: held.count }).chain(self.licenses.clone()).collect()
-    }
-
-    /// Registers a job, and requests the licenses.
-    async fn take(&self, mut agent: Agent, limit: Option<Duration>) -> Result<(), AgentError> {
-        let (begun, mut retry) = (Instant::now(), Retry::new(1_000, 30_000));
-        let left = || limit.unwrap_or_default().saturating_sub(begun.elapsed());
-        while let Some(token) = self.token.as_ref().filter(|_| agent.status().instance.is_none()) {
-            match agent.register(token).await {
-                Err(error) if error.refused_as("token-exhausted") && !left().is_zero() => {
-                    say("the token has as many jobs as it allows; waiting for one to end");
-                    sleep(Duration::from_millis(retry.next(0)).min(left())).await;
-                }
-                other => other?,
-            }
-        }
-        let status = agent.status();
-        if (status.reads_only || status.storage_failure.is_some()) && self.granted_without_lease(&status) {
-            return Ok(());
-        }
-        let wanted = self.wanted(status);
-        if limit.is_none() {
-            return agent.request(wanted).await;
-        }
-        tokio::select! {
-            never = tell_places(agent.clone()) => match never {},
-            done = agent.wait(wanted, left()) => done,
-        }
-    }
-
-    async fn supervise(&self, agent: &Agent, signals: &mut Signals) -> Result<u8, CliError> {
-        let mut program = match Program::start(&self.command) {
-            Ok(program) => program,
-            Err(error) => {
-                say(format!("{} did not start: {error}", self.command[0].display()));
-                return Ok(if error.kind() == io::ErrorKind::NotFound { 127 } else { 126 });
+    /// The life of the keeper, from the registration to the return of the seats.
+    async fn keep(&self, links: Links) -> Result<(), CliError> {
+        let mut caller = Caller::new(links).context("connecting the processes of the job")?;
+        let agent = self.agent()?;
+        let outcome = self.run_with_seats(&mut caller, &agent).await;
+        let is_outage = matches!(outcome, Ok(Err(NoSeats::Outage(_))));
+        self.give_back(agent, if is_outage { OUTAGE_PATIENCE } else { RETURN_PATIENCE }).await;
+        let exit = match outcome.context("watching the command")? {
+            Ok(exit) => exit,
+            Err(NoSeats::Permanent(error)) => return Err(error),
+            Err(NoSeats::Taken(why) | NoSeats::Outage(why)) => {
+                let advice = self.wait.map_or("add --wait to join the queue", |_| "the time of --wait is over");
+                say(why);
+                say(format!("the command was not started; {advice}"));
+                Exit::Code(NO_SEAT)
             }
         };
-        tokio::select! {
-            // A short program must hear of a bad disk, too.
-            biased;
-            never = self.keep(agent.clone()) => match never {},
-            code = self.watch(&mut program, agent, signals) => Ok(code.context("watching the command")?),
-        }
+        Ok(caller.finish(exit).context("passing on the exit status")?)
     }
 
-    /// Renews the seats. If they are lost and the program goes on, it waits for new ones.
-    async fn keep(&self, mut agent: Agent) -> std::convert::Infallible {
+    async fn run_with_seats(&self, caller: &mut Caller, agent: &Agent) -> io::Result<Result<Exit, NoSeats>> {
+        let begun = Instant::now();
         loop {
-            let lost = CancellationToken::new();
-            let report = |status: &Status, error: Option<&AgentError>| {
-                error.inspect(|error| say(error));
-                if !self.granted(status) && !self.on_lost.ends() {
-                    lost.cancel();
-                }
+            let left = self.wait_limit().map(|limit| limit.saturating_sub(begun.elapsed()));
+            let result = tokio::select! {
+                exit = caller.cancellation() => return exit.map(Ok),
+                result = self.take(agent, left) => result,
             };
-            agent.run(&lost, report).await;
-            let mut retry = Retry::new(1_000, 30_000);
-            loop {
-                self.take(agent.clone(), Some(Duration::MAX)).await.unwrap_or_else(say);
-                if self.granted(&agent.status()) {
-                    break;
-                }
-                sleep(Duration::from_millis(retry.next(0))).await;
+            if let Err(no_seats) = result {
+                return Ok(Err(no_seats));
+            }
+            if let Some(exit) = caller.obey_signals()? {
+                return Ok(Ok(exit));
+            }
+            // A signal may have stopped the job for longer than a lease.
+            if self.granted(&agent.status()) {
+                return self.supervise(caller, agent).await.map(Ok);
             }
         }
     }
 
-    /// Returns the exit code.
-    async fn watch(&self, program: &mut Program, agent: &Agent, signals: &mut Signals) -> io::Result<u8> {
-        let (mut lost, mut action) = (None::<Instant>, self.on_lost);
-        loop {
-            tokio::select! {
-                code = program.exit_code() => return match lost.is_some() && action != OnLost::Continue {
-                    true => program.send(Signal::KILL).map(|()| NO_SEAT),
-                    false => code,
-                },
-                signal = signals.next() => {
-                    program.pass_on(signal)?;
-                    // A stopped program cannot obey.
-                    if lost.is_some() && action == OnLost::Pause && ![Signal::USR1, Signal::USR2].contains(&signal) {
-                        (lost, action) = (Some(Instant::now()), OnLost::Terminate);
-                        program.send(Signal::CONT)?;
-                    }
-                }
-                () = sleep(LOOK) => {}
-            }
-            match (lost, self.granted(&agent.status())) {
-                (None, false) => {
-                    let (signal, words) = match action {
-                        OnLost::Terminate => (Some(Signal::TERM), "is terminated"),
-                        OnLost::Kill => (Some(Signal::KILL), "is killed"),
-                        OnLost::Pause => (Some(Signal::STOP), "is paused"),
-                        OnLost::Continue => (None, "goes on"),
-                    };
-                    signal.into_iter().try_for_each(|signal| program.send(signal))?;
-                    say(format!("a seat is lost; the command {words}"));
-                    lost = Some(Instant::now());
-                }
-                (Some(since), _) if action.ends() && since.elapsed() >= GRACE => program.send(Signal::KILL)?,
-                (Some(_), true) if !action.ends() => {
-                    program.send(Signal::CONT)?;
-                    say("the seats are back");
-                    lost = None;
-                }
-                _ => {}
+    async fn supervise(&self, caller: &mut Caller, agent: &Agent) -> io::Result<Exit> {
+        match Program::start(caller, &self.command, &[]) {
+            Ok(mut program) => self.watch(&mut program, agent).await,
+            Err(error) => {
+                say(format!("{} did not start: {error}", self.command[0].display()));
+                Ok(Exit::Code(if error.kind() == io::ErrorKind::NotFound { 127 } else { 126 }))
             }
         }
     }
-}
 
-impl OnLost {
-    const fn ends(self) -> bool {
-        matches!(self, Self::Terminate | Self::Kill)
-    }
-}
-
-async fn tell_places(agent: Agent) -> std::convert::Infallible {
-    let mut told = None;
-    loop {
-        sleep(if told.is_some() { TELL } else { LOOK }).await;
-        if let Some(place) = agent.status().place.filter(|place| told.replace(*place) != Some(*place)) {
-            say(format!("waiting for a seat, at place {place}"));
+    async fn give_back(&self, agent: Agent, patience: Duration) {
+        if agent.status().instance.is_none() {
+            return;
         }
+        let mut agent = agent.with_patience(patience);
+        let request =
+            async { if self.token.is_some() { agent.deregister().await } else { agent.return_seats().await } };
+        let why = match tokio::time::timeout(patience, request).await {
+            Ok(Ok(())) => return,
+            Ok(Err(error)) => error.to_string(),
+            Err(_) => "no license server answered in time".into(),
+        };
+        say(format!("the seats were not given back, and are free after their lease: {why}"));
     }
 }

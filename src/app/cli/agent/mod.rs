@@ -237,10 +237,15 @@ struct ReleaseArgs {
 }
 
 pub fn run(args: Args, format: Format) -> Result<ExitCode, CliError> {
-    // Use one thread: an agent waits most of the time, and a load generator should not take a
-    // second core from the server.
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().context("starting the runtime")?;
-    runtime.block_on(dispatch(args.command, format))
+    match args.command {
+        Command::Run(args) if !args.command.is_empty() && args.connection.to_file.is_none() => job::run(*args),
+        command => runtime()?.block_on(dispatch(command, format)),
+    }
+}
+
+/// Has one thread: an agent waits most of the time, and a load generator should not take a second core from the server.
+fn runtime() -> anyhow::Result<tokio::runtime::Runtime> {
+    tokio::runtime::Builder::new_current_thread().enable_all().build().context("starting the runtime")
 }
 
 async fn dispatch(command: Command, format: Format) -> Result<ExitCode, CliError> {
@@ -290,8 +295,7 @@ async fn dispatch(command: Command, format: Format) -> Result<ExitCode, CliError
             agent.deregister().await?;
             agent
         }
-        Command::Run(args) if args.command.is_empty() => keep_fresh(open(&args.connection, None)?, format).await?,
-        Command::Run(args) => return job::run(*args).await,
+        Command::Run(args) => keep_fresh(open(&args.connection, None)?, format).await?,
         Command::Measure(args) => {
             let MeasureArgs { used, during, mut connection, identity } = *args;
             // Central knows a record by its device, so that must not change.

@@ -1,86 +1,327 @@
-//! The program of `licraft agent run -- COMMAND`, and the signals for it.
+//! Runs the command of `licraft agent run -- COMMAND` as if the caller had started it.
+//!
+//! ```text
+//! wrapper          the process that the caller knows; it stops and exits as the command does
+//! ├─ probe         gets only the signals for the whole group or job, which the command gets by itself
+//! └─ keeper        holds the seats and adopts orphans; in its own session, so it outlives a STOP or KILL for the group
+//!    └─ command    in the caller's process group, so terminals and pipelines need no help
+//! ```
+//!
+//! The kernel does not tell a process whether a signal was for it or for its group. Without the probe, some signals would
+//! arrive twice or never. This file is the keeper's part.
 
-use rustix::process::{Pid, Signal, kill_process, kill_process_group, set_parent_process_death_signal};
+mod relay;
+mod system;
+mod tree;
+mod wrapper;
+
+pub(super) use wrapper::{Links, Role, split};
+
+use relay::{Audience, Relay, SPREAD, TERMINAL_STOPS};
+use rustix::event::{PollFd, PollFlags, Timespec, poll};
+use rustix::io::Errno;
+use rustix::process::{Pid, WaitOptions, WaitStatus, wait};
 use std::ffi::OsString;
-use std::io::{self, IsTerminal};
-use std::os::unix::process::ExitStatusExt;
-use std::task::Poll;
-use tokio::process::{Child, Command};
-use tokio::signal::unix::{self, SignalKind};
+use std::io::{self, Write};
+use std::process::Command;
+use std::time::{Duration, Instant};
+use system::Inherited;
+use tree::{State, Tree};
+use wrapper::Order;
 
-/// The signals that are passed on.
-pub(super) struct Signals(Vec<(Signal, unix::Signal)>);
+/// EX_TEMPFAIL of sysexits.h: a scheduler can try the job again.
+pub(super) const NO_SEAT: u8 = 75;
+/// How often the seats and the wrapper are checked. The server frees seats at least 1.5 s after their lease.
+pub(super) const LOOK: Duration = Duration::from_millis(200);
+/// The same while a signal is on its way.
+const QUICK_LOOK: Duration = Duration::from_millis(10);
+/// The time between TERM and KILL.
+const GRACE: Duration = Duration::from_secs(10);
+/// How long the wrapper waits for descendants after the command has exited. They often end with it, as after Ctrl-C, and
+/// the caller's next job should find the seats free.
+const LINGER: Duration = Duration::from_secs(1);
+/// How long a message waits for room in a full pipe.
+const LOG_PATIENCE: Timespec = Timespec { tv_sec: 0, tv_nsec: 200_000_000 };
+const REQUESTS_TO_END: [i32; 4] = [libc::SIGHUP, libc::SIGINT, libc::SIGQUIT, libc::SIGTERM];
+const HARMLESS: [i32; 4] = [libc::SIGCHLD, libc::SIGCONT, libc::SIGURG, libc::SIGWINCH];
 
-impl Signals {
-    /// Leaves out those that the caller ignores, as `nohup` does. The program then ignores them, too.
-    pub fn catch() -> io::Result<Self> {
-        let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
-        let ignored =
-            status.lines().find_map(|line| u64::from_str_radix(line.strip_prefix("SigIgn:")?.trim(), 16).ok());
-        let all = [Signal::HUP, Signal::INT, Signal::QUIT, Signal::TERM, Signal::USR1, Signal::USR2].into_iter();
-        let wanted = all.filter(|one| ignored.unwrap_or_default() & 1 << (one.as_raw() - 1) == 0);
-        wanted
-            .map(|one| Ok((one, unix::signal(SignalKind::from_raw(one.as_raw()))?)))
-            .collect::<io::Result<_>>()
-            .map(Self)
-    }
-
-    pub async fn next(&mut self) -> Signal {
-        std::future::poll_fn(|context| {
-            let came =
-                self.0.iter_mut().find_map(|(signal, caught)| caught.poll_recv(context).is_ready().then_some(*signal));
-            came.map_or(Poll::Pending, Poll::Ready)
-        })
-        .await
+/// A closed or full log must neither end the job nor keep it from renewing its seats.
+pub(super) fn say(line: impl std::fmt::Display) {
+    if poll(&mut [PollFd::new(&io::stderr(), PollFlags::OUT)], Some(&LOG_PATIENCE)) != Ok(0) {
+        _ = io::stderr().write_all(format!("licraft: {line}\n").as_bytes());
     }
 }
 
-/// The exit code that shells have for a signal.
-pub(super) fn code_of(signal: i32) -> u8 {
-    u8::try_from(128 + signal).unwrap_or(u8::MAX)
+/// How a process ends.
+#[derive(Clone, Copy, serde::Serialize, serde::Deserialize)]
+pub(super) enum Exit {
+    Code(u8),
+    Signal(i32),
 }
 
-pub(super) struct Program {
-    child: Child,
-    pid: Pid,
-    /// It has its own process group, so signals also reach its children. It could not read a terminal from there.
-    own_group: bool,
+impl Exit {
+    fn of(status: WaitStatus) -> Option<Self> {
+        let code = status.exit_status().and_then(|code| code.try_into().ok());
+        code.map(Self::Code).or(status.terminating_signal().map(Self::Signal))
+    }
 }
 
-impl Program {
-    #[allow(unsafe_code, reason = "only the child can ask to end with its parent")]
-    pub fn start(words: &[OsString]) -> io::Result<Self> {
-        let (name, args) = words.split_first().ok_or(io::ErrorKind::NotFound)?;
-        let (mut command, own_group) = (Command::new(name), !io::stdin().is_terminal());
-        command.args(args).env_remove("LICRAFT_TOKEN").kill_on_drop(true);
-        if own_group {
-            command.process_group(0);
+/// The keeper's link to whoever has started licraft.
+pub(super) struct Caller {
+    relay: Relay,
+    inherited: Inherited,
+}
+
+impl Caller {
+    pub fn new(links: Links) -> io::Result<Self> {
+        Ok(Self { inherited: links.inherited, relay: Relay::new(links)? })
+    }
+
+    /// Before the command starts: waits for a signal that ends the job.
+    pub async fn cancellation(&mut self) -> io::Result<Exit> {
+        loop {
+            self.relay.wait(LOOK).await?;
+            if let Some(exit) = self.obey_signals()? {
+                return Ok(exit);
+            }
         }
-        // SAFETY: the closure makes one system call, and neither allocates nor locks.
-        unsafe { command.pre_exec(|| Ok(set_parent_process_death_signal(Some(Signal::KILL))?)) };
-        let child = command.spawn()?;
-        let pid = child.id().and_then(|id| Pid::from_raw(id.cast_signed())).ok_or(io::ErrorKind::NotFound)?;
-        Ok(Self { child, pid, own_group })
     }
 
-    pub fn send(&self, signal: Signal) -> io::Result<()> {
-        // These ask for a checkpoint or the like, and would kill children that do not expect them.
-        let to_all = self.own_group && ![Signal::USR1, Signal::USR2].contains(&signal);
-        let sent = match (to_all, self.child.id()) {
-            (true, _) => kill_process_group(self.pid, signal),
-            (false, Some(_)) => kill_process(self.pid, signal),
-            (false, None) => Ok(()),
+    /// Before the command starts, signals have their default action. Blocks the whole keeper while the wrapper is stopped,
+    /// because a stopped job must not take a seat.
+    pub fn obey_signals(&mut self) -> io::Result<Option<Exit>> {
+        loop {
+            self.relay.refresh()?;
+            match (self.relay.next_signal(), self.relay.wrapper_state()) {
+                (_, State::Ended) => return Ok(Some(Exit::Signal(libc::SIGKILL))),
+                (Some((signal, _)), _) if HARMLESS.contains(&signal) || self.inherited.suppresses(signal) => {}
+                (Some((signal, _)), _) if TERMINAL_STOPS.contains(&signal) => self.relay.stop_wrapper(signal)?,
+                (Some((signal, _)), _) => return Ok(Some(Exit::Signal(signal))),
+                (None, State::Stopped) => std::thread::sleep(LOOK),
+                (None, state) if state == State::Busy || self.relay.has_signals() => std::thread::sleep(QUICK_LOOK),
+                (None, _) => return Ok(None),
+            }
+        }
+    }
+
+    /// The wrapper exits like this once the keeper has ended.
+    pub fn finish(mut self, exit: Exit) -> io::Result<()> {
+        self.relay.dismiss(Order::ExitAfterKeeper(exit))
+    }
+}
+
+/// The state of the command's first process.
+#[derive(Clone, Copy)]
+enum Life {
+    Running,
+    Stopped(i32),
+    Exited(Exit, Instant),
+}
+
+/// What the keeper imposes on all processes of the command.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Mode {
+    Free,
+    Paused,
+    KillAt(Instant),
+}
+
+/// The command with all its descendants. Dropping it kills them.
+pub(super) struct Program<'a> {
+    caller: &'a mut Caller,
+    pid: Pid,
+    life: Life,
+    mode: Mode,
+    tree: Tree,
+    has_processes: bool,
+    /// The wrapper has exited, and only descendants of the command are left.
+    is_detached: bool,
+    /// The wrapper was stopped together with the command, so it also continues with it.
+    stopped_together: bool,
+    /// Since when only the wrapper is stopped.
+    stopped_alone: Option<Instant>,
+}
+
+impl<'a> Program<'a> {
+    /// `variables` are added to the environment of the command.
+    pub fn start(caller: &'a mut Caller, words: &[OsString], variables: &[(&str, OsString)]) -> io::Result<Self> {
+        let (name, args) = words.split_first().ok_or(io::ErrorKind::NotFound)?;
+        let mut command = Command::new(name);
+        command.args(args).env_remove("LICRAFT_TOKEN").envs(variables.iter().cloned());
+        let program = Self {
+            tree: Tree::new()?,
+            pid: caller.inherited.spawn(command)?,
+            caller,
+            life: Life::Running,
+            mode: Mode::Free,
+            has_processes: true,
+            is_detached: false,
+            stopped_together: false,
+            stopped_alone: None,
         };
-        if sent == Err(rustix::io::Errno::SRCH) { Ok(()) } else { Ok(sent?) }
+        system::release_descriptors(|descriptor| descriptor != libc::STDERR_FILENO)?;
+        Ok(program)
     }
 
-    /// The terminal sends its keys to the program itself.
-    pub fn pass_on(&self, signal: Signal) -> io::Result<()> {
-        if !self.own_group && [Signal::INT, Signal::QUIT].contains(&signal) { Ok(()) } else { self.send(signal) }
+    /// Looks after the processes, for at most [`LOOK`]. Returns the job's exit once the last process has ended.
+    pub async fn step(&mut self) -> io::Result<Option<Exit>> {
+        let relay = &mut self.caller.relay;
+        relay.wait(if relay.is_spreading() { QUICK_LOOK } else { LOOK }).await?;
+        self.pass_on_signals()?;
+        self.reap()?;
+        match (self.mode, self.life) {
+            (Mode::KillAt(_), _) if !self.has_processes => return Ok(Some(Exit::Code(NO_SEAT))),
+            (_, Life::Exited(exit, _)) if !self.has_processes => return Ok(Some(exit)),
+            (Mode::KillAt(time), _) if time <= Instant::now() => self.tree.kill()?,
+            (Mode::KillAt(_), _) => {}
+            (_, Life::Exited(exit, time)) if !self.is_detached && time.elapsed() >= LINGER => self.detach(exit)?,
+            (Mode::Paused, _) => self.tree.pause()?,
+            (Mode::Free, _) => self.mirror_stops()?,
+        }
+        Ok(None)
     }
 
-    pub async fn exit_code(&mut self) -> io::Result<u8> {
-        let status = self.child.wait().await?;
-        Ok(status.signal().map(code_of).or_else(|| status.code()?.try_into().ok()).unwrap_or(u8::MAX))
+    pub async fn exit(&mut self) -> io::Result<Exit> {
+        loop {
+            if let Some(exit) = self.step().await? {
+                return Ok(exit);
+            }
+        }
+    }
+
+    pub fn pause(&mut self) -> io::Result<()> {
+        self.mode = Mode::Paused;
+        self.tree.pause()
+    }
+
+    pub fn resume(&mut self) -> io::Result<()> {
+        if self.mode != Mode::Paused {
+            return Ok(());
+        }
+        self.mode = Mode::Free;
+        self.tree.resume()
+    }
+
+    pub fn terminate(&mut self) -> io::Result<()> {
+        if matches!(self.mode, Mode::KillAt(_)) {
+            return Ok(());
+        }
+        self.tree.send(libc::SIGTERM)?;
+        self.begin_grace()
+    }
+
+    pub fn kill(&mut self) -> io::Result<()> {
+        self.mode = Mode::KillAt(Instant::now());
+        self.tree.kill()
+    }
+
+    fn begin_grace(&mut self) -> io::Result<()> {
+        self.mode = Mode::KillAt(Instant::now() + GRACE);
+        // A stopped process cannot obey.
+        self.tree.send(libc::SIGCONT)
+    }
+
+    fn pass_on_signals(&mut self) -> io::Result<()> {
+        let wrapper = self.caller.relay.wrapper_state();
+        while let Some((signal, audience)) = self.caller.relay.next_signal() {
+            match audience {
+                // A later STOP has overtaken it.
+                _ if signal == libc::SIGCONT && wrapper == State::Stopped => {}
+                Audience::Wrapper => self.send(signal, system::send),
+                // The command has left the group, as `timeout` does. Its new group is orphaned, so only STOP stops it.
+                Audience::Group if system::leads_group(self.pid) => {
+                    self.send_with_group(if TERMINAL_STOPS.contains(&signal) { libc::SIGSTOP } else { signal });
+                }
+                Audience::Group | Audience::EveryProcess => {}
+            }
+            let asks_to_end = REQUESTS_TO_END.contains(&signal) && !self.caller.inherited.suppresses(signal);
+            if asks_to_end && self.mode == Mode::Paused {
+                self.begin_grace()?;
+            }
+        }
+        if wrapper == State::Ended {
+            self.send_with_group(libc::SIGKILL);
+        }
+        Ok(())
+    }
+
+    fn send_with_group(&mut self, signal: i32) {
+        self.send(signal, if system::leads_group(self.pid) { system::send_to_group } else { system::send });
+    }
+
+    /// A command that has changed its user refuses signals, but still needs its seats.
+    fn send(&mut self, signal: i32, send: fn(Pid, i32) -> io::Result<()>) {
+        if !matches!(self.life, Life::Exited(..))
+            && let Err(error) = send(self.pid, signal)
+        {
+            self.tree.report_failure(self.pid, signal, &error);
+        }
+    }
+
+    fn reap(&mut self) -> io::Result<()> {
+        while self.has_processes {
+            match wait(WaitOptions::NOHANG | WaitOptions::UNTRACED | WaitOptions::CONTINUED) {
+                Ok(Some((pid, status))) if pid == self.pid && !matches!(self.life, Life::Exited(..)) => {
+                    self.life = match Exit::of(status) {
+                        Some(exit) => Life::Exited(exit, Instant::now()),
+                        None => status.stopping_signal().map_or(Life::Running, Life::Stopped),
+                    };
+                }
+                Ok(Some(_orphan)) => {}
+                Ok(None) => break,
+                Err(Errno::CHILD) => self.has_processes = false,
+                Err(error) => return Err(error.into()),
+            }
+        }
+        Ok(())
+    }
+
+    /// Stops the wrapper when the command stops, for the caller's job control. Stops the command when the wrapper gets
+    /// STOP, which it cannot report.
+    fn mirror_stops(&mut self) -> io::Result<()> {
+        let relay = &self.caller.relay;
+        let stopped_alone = self.stopped_alone.take();
+        match (self.life, relay.wrapper_state()) {
+            (Life::Running, State::Asleep) => self.stopped_together = false,
+            (Life::Stopped(_), State::Stopped) => self.stopped_together = true,
+            (Life::Stopped(signal), State::Asleep) if !relay.has_continue() && !relay.wrapper_pid.is_init() => {
+                relay.stop_wrapper(signal)?;
+                self.stopped_together = true;
+            }
+            (Life::Running, State::Stopped) if relay.is_spreading() => {}
+            (Life::Running, State::Stopped) if self.stopped_together => relay.continue_wrapper()?,
+            (Life::Running, State::Stopped) if stopped_alone.is_some_and(|since| since.elapsed() >= SPREAD) => {
+                self.send_with_group(libc::SIGSTOP);
+                // A CONT for the group may have come just before this STOP.
+                self.caller.relay.refresh()?;
+                if self.caller.relay.wrapper_state() != State::Stopped {
+                    self.send_with_group(libc::SIGCONT);
+                }
+            }
+            (Life::Running, State::Stopped) => self.stopped_alone = stopped_alone.or(Some(Instant::now())),
+            _ => {}
+        }
+        Ok(())
+    }
+
+    /// Lets the wrapper exit, while the keeper holds the seats for the descendants.
+    fn detach(&mut self, exit: Exit) -> io::Result<()> {
+        // The exit of process 1 kills all other processes, and nothing would return the seats.
+        if self.caller.relay.wrapper_pid.is_init() {
+            return self.tree.kill();
+        }
+        self.is_detached = true;
+        system::release_descriptors(|_| true)?;
+        self.caller.relay.dismiss(Order::ExitNow(exit))
+    }
+}
+
+impl Drop for Program<'_> {
+    fn drop(&mut self) {
+        if self.has_processes
+            && let Err(error) = self.tree.kill()
+        {
+            say(format!("the command could not be killed: {error}"));
+        }
     }
 }

@@ -1,0 +1,144 @@
+//! Gets the seats of a job, and tells temporary failures from permanent ones.
+
+use super::super::program::{LOOK, say};
+use super::super::{CliError, all_granted};
+use super::Args;
+use client::{Agent, AgentError, LicenseCount, Retry, Status};
+use std::convert::Infallible;
+use std::time::{Duration, Instant};
+use tokio::time::{sleep, timeout};
+
+/// The shortest time between two lines about the queue position.
+const TELL: Duration = Duration::from_secs(5);
+/// How long a request that is under way at the end of `--wait` may still take.
+const LAST_RESPONSE: Duration = Duration::from_secs(3);
+/// The denials that waiting can end.
+const TEMPORARY_DENIALS: [&str; 4] = ["not-enough-licenses", "seats-recovering", "user-capped", "queued"];
+
+/// Why a job has no seats.
+pub(super) enum NoSeats {
+    /// The seats, or the uses of the token, are taken.
+    Taken(String),
+    Outage(String),
+    Permanent(CliError),
+}
+
+impl From<AgentError> for NoSeats {
+    fn from(error: AgentError) -> Self {
+        match error.code() {
+            "unreachable" => Self::Outage(error.to_string()),
+            "token-exhausted" => Self::Taken(error.to_string()),
+            "not-understood" => Self::Permanent(
+                CliError::from(error).hint("jobs and the queue need a server that is newer than release 0.1"),
+            ),
+            _ => Self::Permanent(error.into()),
+        }
+    }
+}
+
+impl Args {
+    pub(super) fn granted(&self, status: &Status) -> bool {
+        self.licenses.iter().all(|wanted| status.count(&wanted.tag) >= wanted.count)
+    }
+
+    pub(super) fn granted_without_lease(&self, status: &Status) -> bool {
+        let mut seats = status.licenses.iter().filter(|held| held.lease_seconds_left.is_some());
+        self.granted(status) && seats.all(|seat| self.licenses.iter().all(|named| named.tag != seat.tag))
+    }
+
+    /// A request releases what it does not name. A registered product keeps all but its seats.
+    fn wanted(&self, status: Status) -> Vec<LicenseCount> {
+        let lasting = status.licenses.into_iter().filter(|held| held.count > 0 && held.lease_seconds_left.is_none());
+        let others = lasting.filter(|held| self.licenses.iter().all(|named| named.tag != held.tag));
+        others.map(|held| LicenseCount { tag: held.tag, count: held.count }).chain(self.licenses.clone()).collect()
+    }
+
+    /// Registers a job and gets its licenses. Without a `limit`, it does not join the queue.
+    pub(super) async fn take(&self, agent: &Agent, limit: Option<Duration>) -> Result<(), NoSeats> {
+        let Some(limit) = limit.filter(|limit| !limit.is_zero()) else {
+            self.request(agent.clone(), limit).await?;
+            return self.outcome(&agent.status());
+        };
+        tokio::select! {
+            never = tell_places(agent) => match never {},
+            result = timeout(limit.saturating_add(LAST_RESPONSE), self.wait(agent, limit)) => {
+                result.unwrap_or_else(|_| Err(NoSeats::Outage("no license server answered in time".into())))
+            }
+        }
+    }
+
+    async fn wait(&self, agent: &Agent, limit: Duration) -> Result<(), NoSeats> {
+        let begun = Instant::now();
+        let left = || limit.saturating_sub(begun.elapsed());
+        let mut retry = Retry::new(1_000, 10_000);
+        let mut was_turned_away = false;
+        loop {
+            let result = self.request(agent.clone().with_patience(self.patience().min(left())), Some(left())).await;
+            let has_response = result.is_ok();
+            let why = match result.map_err(NoSeats::from).and_then(|()| self.outcome(&agent.status())) {
+                Err(NoSeats::Taken(why) | NoSeats::Outage(why)) if left() >= LOOK => why,
+                result => return result,
+            };
+            // Once is no proof: a job also loses its queue position when it has to register again.
+            if has_response && was_turned_away {
+                let error = CliError::failed("the command cannot wait for its seats")
+                    .because(format!("it needs more than it could ever have, or the queue is full. {why}"))
+                    .hint("ask for fewer, or ask an administrator (`licraft seat rules`, `licraft seat queue`)");
+                return Err(NoSeats::Permanent(error));
+            }
+            was_turned_away = has_response;
+            if !has_response {
+                say(format!("still waiting: {why}"));
+                sleep(Duration::from_millis(retry.next(0)).min(left())).await;
+            }
+        }
+    }
+
+    async fn request(&self, mut agent: Agent, limit: Option<Duration>) -> Result<(), AgentError> {
+        let begun = Instant::now();
+        loop {
+            let was_registered = agent.status().instance.is_some();
+            if let Some(token) = self.token.as_ref().filter(|_| !was_registered) {
+                agent.register(token).await?;
+            }
+            let status = agent.status();
+            if (status.reads_only || status.storage_failure.is_some()) && self.granted_without_lease(&status) {
+                return Ok(());
+            }
+            let result = match limit {
+                Some(limit) => agent.wait(self.wanted(status), limit.saturating_sub(begun.elapsed())).await,
+                None => agent.request(self.wanted(status)).await,
+            };
+            // The server forgets a job that was inactive for a lease.
+            let is_forgotten = was_registered && self.token.is_some() && agent.status().instance.is_none();
+            if !is_forgotten {
+                return result;
+            }
+        }
+    }
+
+    /// Judges the server's last response.
+    fn outcome(&self, status: &Status) -> Result<(), NoSeats> {
+        if self.granted(status) {
+            return Ok(());
+        }
+        if status.refused.is_empty() && status.licenses.iter().any(|held| held.lease_seconds_left == Some(0)) {
+            return Err(NoSeats::Taken("the lease has expired".into()));
+        }
+        let is_temporary = status.refused.iter().all(|denial| TEMPORARY_DENIALS.contains(&denial.code.as_str()));
+        if status.refused.is_empty() || !is_temporary {
+            all_granted(status).map_err(NoSeats::Permanent)?;
+        }
+        Err(NoSeats::Taken(Vec::from_iter(status.refused.iter().map(|denial| denial.detail.as_str())).join(" ")))
+    }
+}
+
+async fn tell_places(agent: &Agent) -> Infallible {
+    let mut told = None;
+    loop {
+        sleep(if told.is_some() { TELL } else { LOOK }).await;
+        if let Some(place) = agent.status().place.filter(|place| told.replace(*place) != Some(*place)) {
+            say(format!("waiting for a seat, at place {place}"));
+        }
+    }
+}

@@ -1,0 +1,132 @@
+//! Renews the seats of a running command, and applies `--on-lost`.
+
+use super::super::program::{Exit, Program, say};
+use super::seats::NoSeats;
+use super::{Args, OnLost};
+use client::{Agent, Status};
+use rustix::time::{ClockId, clock_gettime};
+use std::io;
+use std::time::Duration;
+use tokio_util::sync::CancellationToken;
+
+/// A longer gap between two checks is a suspension. A shorter gap cannot cost a lease.
+const SUSPENSION_SECONDS: i64 = 2;
+
+/// Why the command no longer just runs.
+enum Change {
+    Exited(Exit),
+    Lost,
+    /// The lease has expired because the job could not renew it. The seats may well be free.
+    Resumed,
+}
+
+/// The detector of suspensions. It watches the clock, because a frozen cgroup or a sleeping laptop gets no signal.
+struct Suspension {
+    checked: i64,
+    lease_left: Option<u64>,
+    since_renewal: bool,
+}
+
+impl Suspension {
+    fn new() -> Self {
+        Self { checked: clock_gettime(ClockId::Boottime).tv_sec, lease_left: None, since_renewal: false }
+    }
+
+    /// Returns whether the job was suspended since its last renewal.
+    fn check(&mut self, status: &Status) -> bool {
+        let now = clock_gettime(ClockId::Boottime).tv_sec;
+        let lease_left = status.licenses.iter().filter_map(|held| held.lease_seconds_left).min();
+        let is_renewed = lease_left > self.lease_left;
+        let since_renewal = now - self.checked > SUSPENSION_SECONDS || (self.since_renewal && !is_renewed);
+        *self = Self { checked: now, lease_left, since_renewal };
+        since_renewal
+    }
+}
+
+impl Args {
+    /// Returns when the last process of the command has ended.
+    pub(super) async fn watch(&self, program: &mut Program<'_>, agent: &Agent) -> io::Result<Exit> {
+        let mut suspension = Suspension::new();
+        loop {
+            let change = self.renewing(agent, self.next_change(program, agent, &mut suspension)).await?;
+            let limit = match (change, self.on_lost) {
+                (Change::Exited(exit), _) => return Ok(exit),
+                (_, OnLost::Continue) => {
+                    say("a seat is lost; the command goes on");
+                    Some(Duration::MAX)
+                }
+                (_, OnLost::Pause) => {
+                    program.pause()?;
+                    say("a seat is lost; the command is paused");
+                    Some(Duration::MAX)
+                }
+                (Change::Resumed, _) => {
+                    program.pause()?;
+                    say("a lease has expired during a suspension; the command is paused until the seats are back");
+                    self.wait_limit()
+                }
+                (Change::Lost, _) => return self.give_up(program, agent).await,
+            };
+            let result = tokio::select! {
+                exit = program.exit() => return exit,
+                result = self.take(agent, limit) => result,
+            };
+            match result {
+                Ok(()) => {
+                    program.resume()?;
+                    say("the seats are back");
+                }
+                Err(NoSeats::Taken(why) | NoSeats::Outage(why)) => {
+                    say(why);
+                    return self.give_up(program, agent).await;
+                }
+                Err(NoSeats::Permanent(error)) => {
+                    say(format!("the wait for the seats has ended\n{error}"));
+                    let exit = self.give_up(program, agent).await?;
+                    return Ok(if self.on_lost == OnLost::Continue { exit } else { Exit::Code(error.exit) });
+                }
+            }
+        }
+    }
+
+    async fn next_change(
+        &self,
+        program: &mut Program<'_>,
+        agent: &Agent,
+        suspension: &mut Suspension,
+    ) -> io::Result<Change> {
+        loop {
+            if let Some(exit) = program.step().await? {
+                return Ok(Change::Exited(exit));
+            }
+            let status = agent.status();
+            let was_suspended = suspension.check(&status);
+            if !self.granted(&status) {
+                return Ok(if was_suspended { Change::Resumed } else { Change::Lost });
+            }
+        }
+    }
+
+    async fn give_up(&self, program: &mut Program<'_>, agent: &Agent) -> io::Result<Exit> {
+        let fate = match self.on_lost {
+            OnLost::Terminate | OnLost::Pause => program.terminate().map(|()| "is terminated")?,
+            OnLost::Kill => program.kill().map(|()| "is killed")?,
+            OnLost::Continue => "goes on without it",
+        };
+        say(format!("a seat is lost; the command {fate}"));
+        // The job may have other seats.
+        self.renewing(agent, program.exit()).await
+    }
+
+    async fn renewing<T>(&self, agent: &Agent, work: impl Future<Output = T>) -> T {
+        let mut agent = agent.clone().with_patience(self.patience());
+        let done = CancellationToken::new();
+        let renewals = agent.run(&done, |_, error| error.into_iter().for_each(say));
+        let work = async {
+            let _ends_renewals = done.drop_guard_ref();
+            work.await
+        };
+        // Renewals come first, because a short command must hear of a bad disk, too.
+        tokio::join!(renewals, work).1
+    }
+}
