@@ -35,6 +35,8 @@ missing_packages() {
     [ "$1" != all ] || package+=([systemd-nspawn]=systemd-container [mmdebstrap]=mmdebstrap [lintian]=lintian
         [rpmbuild]=rpm [rpmlint]=rpmlint [wine]=wine [mvn]=maven [gpg]=gnupg [gpgv]=gpgv [debsig-verify]=debsig-verify
         [qemu-aarch64]=qemu-user [aarch64-linux-gnu-strip]=binutils-aarch64-linux-gnu)
+    [ "$1" != all ] || package+=([/usr/sbin/slurmctld]=slurmctld [/usr/sbin/slurmd]=slurmd [/usr/sbin/slurmdbd]=slurmdbd
+        [mariadb-install-db]=mariadb-server [jq]=jq)
     [[ $1 != all || -e /usr/aarch64-linux-gnu/lib/libgcc_s.so.1 ]] || missing+=(libgcc-s1-arm64-cross)
     for program in compiler install jar resources source surefire; do
         [ "$1" != all ] || [ -d /usr/share/maven-repo/org/apache/maven/plugins/maven-$program-plugin ] ||

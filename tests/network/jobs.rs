@@ -1,34 +1,74 @@
 //! `licraft agent run -- COMMAND` with real programs and a real cluster.
 
+mod processes;
+mod slurm;
+mod waits;
+
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::fs;
+use std::os::unix::process::{CommandExt, ExitStatusExt};
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use testkit::cluster::{CLIENT, Cluster, PRIMARY, VIP, text, until};
 use testkit::program;
 
-/// Runs until there is a file with the name of the job and `.go`.
-const WORK: &str = "echo $$ > $0.pid; echo + $0 >> log; until [ -e $0.go ]; do sleep 0.1; done; echo - $0 >> log";
+const RUN: &str = "licraft agent run --url $LICRAFT_URL --ca $LICRAFT_CA --license SOLVER=1";
+/// Runs until there is a file with the name of the job and `.go`, or the test has removed its directory.
+const WORK: &str =
+    "echo $$ > $0.pid; echo + $0 >> log; until [ -e $0.go -o ! -e log ]; do sleep 0.1; done; echo - $0 >> log";
+
+/// The code blocks of the manual that contain `words`.
+fn recipes(words: &str) -> Vec<&'static str> {
+    let blocks = include_str!("../../docs/jobs.md").split("```").skip(1).step_by(2);
+    blocks.filter(|block| block.contains(words)).map(|block| block.split_once('\n').unwrap().1).collect()
+}
 
 struct Job(Child);
 
 impl Job {
+    /// As a shell shows it.
     fn code(&mut self) -> Option<i32> {
         until("the end of a job", || self.0.try_wait().unwrap().is_some());
-        self.0.wait().unwrap().code()
+        let status = self.0.wait().unwrap();
+        status.code().or(status.signal().map(|signal| 128 + signal))
+    }
+
+    fn pid(&self) -> Pid {
+        Pid::from_child(&self.0)
+    }
+
+    /// Parents come before their children.
+    fn processes(&self) -> Vec<Pid> {
+        let mut processes = Vec::new();
+        let mut generation = self.pid().to_string();
+        while !generation.is_empty() {
+            processes.extend(generation.split(',').map(|pid| Pid::from_raw(pid.parse().unwrap()).unwrap()));
+            let children = Command::new("pgrep").args(["--delimiter", ",", "--parent", &generation]).output().unwrap();
+            generation = String::from_utf8(children.stdout).unwrap().trim().into();
+        }
+        processes
+    }
+
+    /// As a scheduler does.
+    fn signal_all(&self, signal: Signal) {
+        for pid in self.processes() {
+            assert!(matches!(kill_process(pid, signal), Ok(()) | Err(rustix::io::Errno::SRCH)));
+        }
     }
 
     fn signal(&mut self, signal: Signal) -> &mut Self {
-        kill_process(Pid::from_child(&self.0), signal).unwrap();
+        kill_process(self.pid(), signal).unwrap();
         self
     }
 }
 
 impl Drop for Job {
     fn drop(&mut self) {
-        _ = self.0.kill();
+        if matches!(self.0.try_wait(), Ok(None)) {
+            self.signal_all(Signal::KILL);
+        }
         _ = self.0.wait();
     }
 }
@@ -76,11 +116,27 @@ impl Farm {
     }
 
     fn start(&self, name: &str, options: &str, script: &str) -> Job {
-        let line = format!(
-            "exec licraft agent run --url $LICRAFT_URL --ca $LICRAFT_CA --name {name} --license SOLVER=1 {options} \
-             -- sh -c '{script}' {name} 2> {name}.said"
-        );
-        Job(self.shell(&line).spawn().unwrap())
+        let line = format!("exec {RUN} --name {name} {options} -- sh -c '{script}' {name} 2> {name}.said");
+        Job(self.shell(&line).process_group(0).spawn().unwrap())
+    }
+
+    /// The command also starts `NAME-daemon`, which leaves its parent and its session.
+    fn start_with_daemon(&self, name: &str, options: &str) -> Job {
+        self.write(&format!("{name}-daemon"), WORK);
+        let job = self.start(name, options, &format!("setsid --fork sh $0-daemon; {WORK}"));
+        self.until_states(name, ['S', 'S']);
+        job
+    }
+
+    /// Waits for the states of a command and its daemon.
+    fn until_states(&self, name: &str, states: [char; 2]) {
+        until(&format!("{states:?} for {name}"), || {
+            [self.state(name), self.state(&format!("{name}-daemon"))] == states
+        });
+    }
+
+    fn write(&self, name: &str, content: &str) {
+        fs::write(self.folder.path().join(name), content).unwrap();
     }
 
     fn read(&self, name: &str) -> String {
@@ -92,13 +148,15 @@ impl Farm {
     }
 
     fn finish(&self, name: &str) {
-        fs::write(self.folder.path().join(format!("{name}.go")), "").unwrap();
+        self.write(&format!("{name}.go"), "");
     }
 
     /// The letter of the process state of a job's program. `Z` if it has ended.
     fn state(&self, name: &str) -> char {
         let stat = self.read(&format!("/proc/{}/stat", self.read(&format!("{name}.pid")).trim()));
-        stat.split_once(") ").and_then(|(_, rest)| rest.chars().next()).unwrap_or('Z')
+        let state = stat.split_once(") ").and_then(|(_, rest)| rest.chars().next()).unwrap_or('Z');
+        // A shell whose child was stopped between vfork and exec.
+        if state == 'D' { 'T' } else { state }
     }
 
     fn nothing_is_left(&self) {
@@ -106,6 +164,14 @@ impl Farm {
         assert!(self.names("seat list").is_empty() && self.names("seat queue").is_empty());
         assert!(self.json("token list").as_array().unwrap().iter().all(|token| token["uses"] == 0));
         assert!(!self.json("alert list").to_string().contains("instance"));
+    }
+}
+
+impl Drop for Farm {
+    fn drop(&mut self) {
+        if std::thread::panicking() {
+            _ = self.shell("tail -n 30 *.said").status();
+        }
     }
 }
 
@@ -162,7 +228,7 @@ fn two_hundred_jobs_share_ten_seats_in_order_while_the_active_node_is_killed_twi
 
 #[test]
 fn a_command_gets_its_signals_and_gives_its_exit_code_and_its_seat() {
-    let farm = Farm::new(Cluster::alone(), 1, 60, "--ephemeral");
+    let mut farm = Farm::new(Cluster::alone(), 1, 60, "--ephemeral");
     for (options, script, code) in [
         ("", r#"test -z "$LICRAFT_TOKEN" && exit 7"#, 7),
         ("", "kill -9 $$", 137),
@@ -175,7 +241,9 @@ fn a_command_gets_its_signals_and_gives_its_exit_code_and_its_seat() {
     let mut first = farm.start(
         "first",
         "",
-        &format!(r#"trap "echo usr1 >> log" USR1; trap "exit 9" TERM; sleep 99 & echo $! > child.pid; {WORK}"#),
+        &format!(
+            r#"trap "echo usr1 >> log" USR1; trap "kill \$!; exit 9" TERM; sleep 99 & echo $! > child.pid; {WORK}"#
+        ),
     );
     farm.until("log", "+ first");
     assert_eq!(["", "--wait 1"].map(|options| farm.start("late", options, WORK).code()), [Some(75); 2]);
@@ -195,19 +263,14 @@ fn a_command_gets_its_signals_and_gives_its_exit_code_and_its_seat() {
 
     // The lines of the guide, without the schedulers around them.
     std::os::unix::fs::symlink("/bin/echo", farm.folder.path().join("solve")).unwrap();
-    let blocks = include_str!("../../docs/jobs.md").split("```");
-    let recipes = Vec::from_iter(
-        blocks
-            .filter(|block| block.contains("./solve model"))
-            .map(|block| &block[block.find("licraft agent run").unwrap()..]),
-    );
-    assert_eq!(recipes.len(), 3);
+    let recipes = recipes("./solve model");
+    assert_eq!(recipes.len(), 4);
     for recipe in recipes {
-        assert_eq!(farm.prints(recipe), "model\n");
+        assert_eq!(farm.prints(&recipe[recipe.find("licraft agent run").unwrap()..]), "model\n");
     }
     farm.nothing_is_left();
 
-    let farm = Farm { token: farm.json("token create --account TEST-1"), ..farm };
+    farm.token = farm.json("token create --account TEST-1");
     assert_eq!(farm.start("lasting", "", "true").code(), Some(1));
     farm.until("lasting.said", "not for jobs");
     farm.prints("licraft agent register --dir own --sn 1 --url $LICRAFT_URL --ca $LICRAFT_CA");

@@ -1,0 +1,84 @@
+//! Suspensions and outages are temporary. Other errors end a wait.
+
+use super::{Farm, WORK};
+use rustix::process::{Signal, kill_process_group};
+use std::time::{Duration, Instant};
+use testkit::cluster::{CLIENT, Cluster, PRIMARY, until};
+
+#[test]
+fn a_resumed_job_asks_for_its_seat_again() {
+    let farm = Farm::new(Cluster::alone(), 6, 10, "--ephemeral");
+    let mut stopped = farm.start_with_daemon("stopped", "");
+    let mut lucky = farm.start_with_daemon("lucky", "");
+    let mut late = farm.start_with_daemon("late", "");
+    let mut patient = farm.start_with_daemon("patient", "--wait");
+    let mut paused = farm.start_with_daemon("paused", "--on-lost pause");
+    let mut warned = farm.start_with_daemon("warned", "--on-lost continue");
+    kill_process_group(stopped.pid(), Signal::STOP).unwrap();
+    for job in [&lucky, &late, &patient, &paused, &warned] {
+        job.signal_all(Signal::STOP);
+    }
+    until("the end of the leases", || farm.json("instance list").as_array().unwrap().len() == 1);
+    assert_eq!(farm.names("seat list"), ["stopped"], "its daemon still works");
+    kill_process_group(stopped.pid(), Signal::CONT).unwrap();
+
+    lucky.signal_all(Signal::CONT);
+    farm.until("lucky.said", "the seats are back");
+    farm.until_states("lucky", ['S', 'S']);
+
+    let _others = ["a", "b", "c", "d"].map(|name| farm.start(name, "--wait", WORK));
+    until("a full pool", || farm.names("seat list").len() == 6);
+    late.signal_all(Signal::CONT);
+    assert_eq!(late.code(), Some(75));
+    farm.until_states("late", ['Z', 'Z']);
+    // The second CONT must not end the pause.
+    for _ in 0..2 {
+        patient.signal_all(Signal::CONT);
+        farm.until("patient.said", "at place 1");
+        farm.until_states("patient", ['T', 'T']);
+    }
+    farm.finish("a");
+    farm.until("patient.said", "the seats are back");
+    farm.until_states("patient", ['S', 'S']);
+
+    farm.json(&format!("token revoke {} --yes", farm.token["id"]));
+    paused.signal_all(Signal::CONT);
+    warned.signal_all(Signal::CONT);
+    assert_eq!(paused.code(), Some(1));
+    farm.until_states("paused", ['Z', 'Z']);
+    farm.until("paused.said", "revoked");
+    farm.until("warned.said", "goes on without it");
+    for name in ["stopped", "lucky", "patient", "warned"] {
+        farm.finish(name);
+        farm.finish(&format!("{name}-daemon"));
+    }
+    assert_eq!([stopped.code(), lucky.code(), patient.code(), warned.code()], [Some(0); 4]);
+}
+
+#[test]
+fn a_wait_lasts_its_time_through_an_outage_and_ends_at_a_permanent_error() {
+    let mut farm = Farm::new(Cluster::alone(), 1, 60, "--ephemeral");
+    let client = farm.cluster.host(CLIENT).address();
+    farm.cluster.host(PRIMARY).block(&format!("ip saddr {client}"));
+    farm.cluster.host(PRIMARY).nft("insert rule inet firewall in iifname != lo meta l4proto tcp reject with tcp reset");
+    let mut patient = farm.start("patient", "--timeout 1 --wait 600", "exit 3");
+    farm.until("patient.said", "no license server answered");
+    farm.cluster.host(PRIMARY).unblock();
+    assert_eq!(patient.code(), Some(3));
+
+    farm.cluster.host(PRIMARY).block(&format!("ip saddr {client}"));
+    let begun = Instant::now();
+    assert_eq!(farm.start("brief", "--wait 1", "true").code(), Some(75));
+    assert!((Duration::from_secs(1)..Duration::from_secs(9)).contains(&begun.elapsed()), "{:?}", begun.elapsed());
+    farm.cluster.host(PRIMARY).unblock();
+
+    let fails = |farm: &Farm, options: &str, cause: &str| {
+        assert_eq!(farm.start("wrong", &format!("--wait {options}"), "true").code(), Some(1));
+        assert!(farm.read("wrong.said").contains(cause), "{}", farm.read("wrong.said"));
+    };
+    fails(&farm, "--license UNKNOWN=1", "UNKNOWN");
+    farm.json(&format!("token revoke {} --yes", farm.token["id"]));
+    fails(&farm, "", "revoked");
+    farm.token["ca"] = format!("sha256:{}", "0".repeat(64)).into();
+    fails(&farm, "", "the settings do not fit");
+}
