@@ -7,6 +7,7 @@ mod pins;
 mod systems;
 mod toolchains;
 mod waits;
+mod wrapped;
 
 use serde_json::{Value, json};
 use std::io::{BufRead, BufReader, Lines, Write};

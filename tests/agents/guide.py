@@ -53,7 +53,8 @@ assert not tasks and (work / ".solver/licensing/agent.json").exists()
 
 create = [sys.argv[1], "--socket", socket, "token", "create", "--account", "TEST", "--ephemeral", "-o", "json"]
 solved = threading.Event()
-names = {"licraft": licraft, "threading": threading, "solve": solved.set} | json.loads(subprocess.check_output(create))
+os.environ["LICRAFT_CONNECTION"] = json.loads(subprocess.check_output(create))["connection"]
+names = {"licraft": licraft, "solve": solved.set}
 exec(Path("docs/jobs.md").read_text().split("```python")[1].split("```")[0], names)
 assert solved.is_set()
 

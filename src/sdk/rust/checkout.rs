@@ -14,7 +14,7 @@ const RELEASE_TIMEOUT: u64 = 10_000;
 /// The pause before a lost seat is requested again, after a wait for it has failed.
 const REJOIN_AFTER: Duration = Duration::from_secs(30);
 /// Denials that can end without a change by an administrator or the vendor.
-const TEMPORARY_DENIALS: [&str; 4] = ["queued", "not-enough-licenses", "seats-recovering", "user-capped"];
+pub const TEMPORARY_DENIALS: [&str; 4] = ["queued", "not-enough-licenses", "seats-recovering", "user-capped"];
 
 /// Licenses that are held until this is dropped. A thread renews them.
 #[must_use = "the licenses are released when it is dropped"]

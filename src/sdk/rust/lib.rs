@@ -24,6 +24,8 @@ pub use asynchronous::Agent;
 
 use call::RunningCall;
 pub use checkout::Checkout;
+#[doc(hidden)]
+pub use checkout::TEMPORARY_DENIALS;
 use folder::Folder;
 use interrupt::Interrupt;
 use parking_lot::Mutex;
@@ -270,14 +272,13 @@ impl Client {
     pub fn hand_down(&self, file: &Path) -> Result<(), AgentError> {
         let Inner { core, seat_files, clock, .. } = &mut *self.inner.lock();
         seat_files.own = Some(file.into());
+        seat_files.failure = None;
         seat_files.hand_down(core, clock());
         seat_files.failure.clone().map_or(Ok(()), |why| Err(AgentError::State(why)))
     }
 
     /// Whether the job in which the product runs provides any of `licenses`.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn inherits(&self, licenses: &[LicenseCount]) -> bool {
+    fn inherits(&self, licenses: &[LicenseCount]) -> bool {
         let Inner { core, seat_files, clock, .. } = &mut *self.inner.lock();
         seat_files.refresh(core, clock);
         core.not_inherited(licenses, clock()) != licenses

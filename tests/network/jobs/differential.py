@@ -254,7 +254,7 @@ def scenarios():
     yield from product([shell], ["{}", "{} < /dev/null", "true | {} | cat", "{} &", "bash script"])
     yield from product([own_group], [SIGTERM, SIGKILL])
     yield from product([script], media, ["exit 143", "kill 0", "ls /proc/self/fd; test -t 0 -a -t 1 -a -t 2"])
-    yield script, "pipe", "env | grep -Ev '^(LICRAFT_TOKEN|PWD)=' | sort | cksum"
+    yield script, "pipe", "env | grep -Ev '^(LICRAFT_TOKEN|LICRAFT_SEATS|PWD)=' | sort | cksum"
     yield script, "pipe", "setsid sleep 600 > /dev/null 2>&1 & exit 3"
     yield script, "pipe", "(while kill -0 $$; do sleep 0.1; done 2> /dev/null; echo late) &"
     yield inheritance, [], []

@@ -1,15 +1,18 @@
 //! `licraft agent run -- COMMAND`: holds licenses while a program runs. Standard output belongs to the program.
 
+mod inheritance;
 mod seats;
 mod watch;
 
 use super::program::{self, Caller, Exit, Links, NO_SEAT, Program, Role, say};
 use super::{CliError, Connection, FOLDER, open, runtime, secret, setup, this_host};
 use anyhow::Context;
-use client::{Agent, Client, LicenseCount, Product};
+use client::{Agent, AgentError, Client, LicenseCount, Product};
+use inheritance::SeatFile;
 use seats::NoSeats;
 use std::ffi::OsString;
 use std::io;
+use std::os::unix::process::CommandExt;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
@@ -21,7 +24,7 @@ const OUTAGE_PATIENCE: Duration = Duration::from_millis(500);
 #[derive(clap::Args, Debug)]
 #[group(skip)]
 #[command(
-    after_help = "Examples:\n  licraft agent run --dir /var/lib/product\n  LICRAFT_TOKEN=TOKEN licraft agent run --url https://10.0.0.12/SmartTransport --ca sha256:HEX --license SOLVER=1 --wait -- ./solve"
+    after_help = "Examples:\n  licraft agent run --dir /var/lib/product\n  LICRAFT_CONNECTION=licraft+job://TOKEN@10.0.0.12/sha256:HEX licraft agent run --license SOLVER=1 --wait -- ./solve"
 )]
 pub(super) struct Args {
     #[command(flatten)]
@@ -64,7 +67,12 @@ pub(super) fn run(mut args: Args) -> Result<ExitCode, CliError> {
     if let Some(LicenseCount { tag, .. }) = args.licenses.iter().find(|wanted| wanted.count == 0) {
         return Err(CliError::usage(format!("the count of {tag} is 0; ask for at least 1")));
     }
-    args.token = args.token.filter(|_| args.connection.dir.as_os_str() == FOLDER).map(secret).transpose()?;
+    args.token = args.job_token()?;
+    if args.inherits_all()? {
+        let error =
+            std::process::Command::new(&args.command[0]).args(&args.command[1..]).env_remove("LICRAFT_TOKEN").exec();
+        return Ok(args.did_not_start(&error).into());
+    }
     let links = match program::split().context("starting the processes of the job, which need /proc")? {
         Role::Keeper(links) => links,
         Role::Finished(code) => return Ok(code),
@@ -77,16 +85,36 @@ pub(super) fn run(mut args: Args) -> Result<ExitCode, CliError> {
 }
 
 impl Args {
+    /// `None` for a registered product.
+    fn job_token(&mut self) -> Result<Option<String>, CliError> {
+        let connection = self.connection.connection_string()?.filter(|connection| connection.ephemeral);
+        if self.connection.dir.as_os_str() != FOLDER {
+            return Ok(None);
+        }
+        Ok(self.token.take().map(secret).transpose()?.or(connection.map(|connection| connection.token)))
+    }
+
     fn agent(&self) -> Result<Agent, CliError> {
-        const JOB: &str =
-            "for a job, set LICRAFT_TOKEN to a token of `licraft token create --ephemeral`, and leave out --dir";
+        const JOB: &str = "for a job, set LICRAFT_CONNECTION or LICRAFT_TOKEN from `licraft token create --ephemeral`, and leave out --dir";
         if self.token.is_none() {
             let agent = open(&self.connection, None).map_err(|error| error.hint(JOB))?;
-            // The first command to end would give back the seats of both.
-            let shared = || CliError::failed("the folder is read-only, or another agent uses it").hint(JOB);
+            // It could not renew the seats.
             let status = agent.status();
+            let cause = status
+                .storage_failure
+                .clone()
+                .unwrap_or_else(|| AgentError::Locked { path: self.connection.dir.clone() }.to_string());
+            let shared = || {
+                CliError::failed("the directory is read-only, or another agent cannot share it")
+                    .because(cause)
+                    .hint(JOB)
+            };
             return if status.reads_only && !self.granted_without_lease(&status) { Err(shared()) } else { Ok(agent) };
         }
+        Ok(self.open_job()?.into())
+    }
+
+    fn open_job(&self) -> Result<Client, CliError> {
         let product = Product {
             pid: "licraft-agent".into(),
             product_type: "Job".into(),
@@ -94,7 +122,7 @@ impl Args {
             host_name: self.name.clone().or_else(this_host),
             ..Product::default()
         };
-        Ok(Client::open_job(setup(&self.connection, Some(product))?)?.into())
+        Ok(Client::open_job(setup(&self.connection, Some(product))?)?)
     }
 
     fn wait_limit(&self) -> Option<Duration> {
@@ -147,13 +175,19 @@ impl Args {
     }
 
     async fn supervise(&self, caller: &mut Caller, agent: &Agent) -> io::Result<Exit> {
-        match Program::start(caller, &self.command, &[]) {
+        let warn = |error| say(format!("a product with its own agent cannot use the seats of this job: {error}"));
+        let seat_file = SeatFile::create(agent).map_err(warn).ok();
+        let variable = seat_file.as_ref().map(|file| (client::SEATS_VARIABLE, file.variable.clone()));
+        match Program::start(caller, &self.command, variable.as_slice()) {
             Ok(mut program) => self.watch(&mut program, agent).await,
-            Err(error) => {
-                say(format!("{} did not start: {error}", self.command[0].display()));
-                Ok(Exit::Code(if error.kind() == io::ErrorKind::NotFound { 127 } else { 126 }))
-            }
+            Err(error) => Ok(Exit::Code(self.did_not_start(&error))),
         }
+    }
+
+    /// Returns the exit code that a shell would have.
+    fn did_not_start(&self, error: &io::Error) -> u8 {
+        say(format!("{} did not start: {error}", self.command[0].display()));
+        if error.kind() == io::ErrorKind::NotFound { 127 } else { 126 }
     }
 
     async fn give_back(&self, agent: Agent, patience: Duration) {

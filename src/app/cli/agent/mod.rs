@@ -376,17 +376,19 @@ fn setup(connection: &Connection, product: Option<Product>) -> Result<Setup, Cli
 }
 
 impl Connection {
-    /// The connection string of the option or of the environment. Later steps use it as if it were the option.
-    fn resolve(&mut self) -> Result<Option<ConnectionString>, CliError> {
+    /// That of the option or of the environment. Standard input is read only once.
+    fn connection_string(&mut self) -> Result<Option<ConnectionString>, CliError> {
         let variable =
             std::env::var(ConnectionString::VARIABLE).ok().filter(|text| !text.is_empty() && self.url.is_empty());
-        self.connection_string = self.connection_string.take().map(secret).transpose()?.or(variable);
-        Ok(self.connection_string.as_deref().map(str::parse).transpose()?)
+        self.connection_string = self.connection_string.take().map(secret).transpose()?;
+        Ok(self.connection_string.clone().or(variable).map(|text| text.parse()).transpose()?)
     }
 }
 
 async fn register(mut args: RegisterArgs) -> Result<Agent, CliError> {
-    let connection = args.connection.resolve()?;
+    let connection = args.connection.connection_string()?;
+    // Unlike other commands, this one moves a registered product to the server in the environment.
+    args.connection.connection_string = connection.as_ref().map(ToString::to_string);
     let token = args.token.map(secret).transpose()?.or(connection.map(|connection| connection.token));
     let token = token.ok_or_else(|| {
         CliError::usage("a token is required: set LICRAFT_CONNECTION, or give --connection or --token")

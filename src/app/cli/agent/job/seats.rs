@@ -3,7 +3,7 @@
 use super::super::program::{LOOK, say};
 use super::super::{CliError, all_granted};
 use super::Args;
-use client::{Agent, AgentError, LicenseCount, Retry, Status};
+use client::{Agent, AgentError, LicenseCount, Retry, Status, TEMPORARY_DENIALS};
 use std::convert::Infallible;
 use std::time::{Duration, Instant};
 use tokio::time::{sleep, timeout};
@@ -12,8 +12,6 @@ use tokio::time::{sleep, timeout};
 const TELL: Duration = Duration::from_secs(5);
 /// How long a request that is under way at the end of `--wait` may still take.
 const LAST_RESPONSE: Duration = Duration::from_secs(3);
-/// The denials that waiting can end.
-const TEMPORARY_DENIALS: [&str; 4] = ["not-enough-licenses", "seats-recovering", "user-capped", "queued"];
 
 /// Why a job has no seats.
 pub(super) enum NoSeats {

@@ -63,10 +63,12 @@ final class Claims {
         } else if (s.queue == null) {
             // Of the counts that are denied, the smallest is requested first.
             List<String> denied = s.authorization.objects("refused").stream().map(one -> one.text("tag")).toList();
-            // A lease that has only run out is no denial.
-            Set<String> missing = s.claim.licenses().missing(s.granted(0));
+            Counts granted = Counts.of(s.licenses());
+            Set<String> missing = s.claim.licenses().missing(granted);
+            Set<String> open = s.requested().missing(granted);
             Counts smaller = s.claim.licenses().filter(missing::contains).filter(denied::contains).intersection(total);
-            total = total.union(s.claim.licenses()).filter(tag -> !smaller.has(tag)).union(smaller);
+            total = total.union(s.claim.licenses().filter(tag -> !open.contains(tag)));
+            total = total.filter(tag -> !smaller.has(tag)).union(smaller);
         }
         return rejoins || !total.equals(s.requested()) ? Optional.of(total) : Optional.empty();
     }
