@@ -1,6 +1,6 @@
 //! Jobs, the queue for seats, and their sums.
 
-use super::policy::{Server, because, holding, only, seats, short};
+use super::policy::{Server, because, holding, seats, short};
 use license::*;
 use proptest::prelude::*;
 use testkit::rig::*;
@@ -68,7 +68,7 @@ fn small_requests_do_not_starve_a_large_one() {
         [(8, None), queued(1), queued(2)]
     );
     assert_eq!(server.ask(3, 1), (0, because(0, Cause::Queue)));
-    assert_eq!(server.wait(3, 11, ""), (0, only(0)), "it would wait for ever");
+    assert_eq!(server.wait(3, 11, ""), (0, because(0, Cause::NeverEnough)), "it would wait for ever");
     server.ask(0, 4);
     assert_eq!((server.places(), server.wait(2, 1, "")), ([0, 0, 2, 0], queued(2)));
     assert_eq!((server.wait(1, 6, ""), server.places()), ((6, None), [0, 0, 1, 0]));
@@ -78,7 +78,7 @@ fn small_requests_do_not_starve_a_large_one() {
     server.no_word(3, 67_000);
     assert_eq!(server.places(), [0, 0, 1, 0]);
     server.sell(|base| base.terms = vec![perpetual(1)]);
-    assert_eq!((server.places(), server.wait(2, 2, "")), ([0; 4], (0, only(0))));
+    assert_eq!((server.places(), server.wait(2, 2, "")), ([0; 4], (0, because(0, Cause::NeverEnough))));
 }
 
 #[test]
@@ -210,8 +210,8 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(if std::env::var_os("LICRAFT_TEST_ALL").is_some() { 64 } else { 8 }))]
 
     #[test]
-    fn the_queue_agrees_with_a_plain_list(steps in prop::collection::vec((0..4_usize, 0..8_u64, 0..6), 60)) {
-        let (mut server, mut held, mut list) = (Server::with(seats()), [0; 4], Vec::<(usize, u64)>::new());
+    fn the_queue_of_version_4_agrees_with_a_plain_list(steps in prop::collection::vec((0..4_usize, 0..8_u64, 0..6), 60)) {
+        let (mut server, mut held, mut list) = (Server::of_version(4, seats()), [0; 4], Vec::<(usize, u64)>::new());
         for (product, count, how) in steps {
             let again = list.iter().find(|(other, _)| *other == product && how < 3).map(|(_, count)| *count);
             let (count, waits) = (again.unwrap_or(count), how % 5 > 0);

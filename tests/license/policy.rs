@@ -30,6 +30,10 @@ pub fn checked(state: &mut State, at: u64, request: &Request) -> Outcome {
 impl Server {
     /// Ten of each license are purchased. BASE has the policy.
     pub fn with(policy: Policy) -> Self {
+        Self::of_version(DATA_VERSION, policy)
+    }
+
+    pub fn of_version(version: u64, policy: Policy) -> Self {
         let mut rig = Rig::initialized();
         let account = rig.active_account("one", catalog(10));
         let lab = VirtualAccountId(rig.created(Command::CreateVirtualAccount { account, name: "Lab".into() }));
@@ -37,7 +41,7 @@ impl Server {
         let token = rig.token(va, 0, false);
         let products = [0, 1, 2, 3].map(|device| rig.registered(token, device, 1).instance);
         let mut server = Self { state: rig.state, now: START, account, vas: [va, lab], products, token };
-        server.run(Command::UseDataVersion { version: DATA_VERSION });
+        server.run(Command::UseDataVersion { version });
         server.sell(|base| base.policy = policy);
         server
     }

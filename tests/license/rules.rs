@@ -16,6 +16,7 @@ mod keys;
 mod life;
 mod notices;
 mod policy;
+mod queue;
 mod substitution;
 mod terms;
 mod time;

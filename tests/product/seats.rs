@@ -155,6 +155,52 @@ async fn a_dropped_wait_leaves_the_queue_and_takes_no_seat() {
 }
 
 #[tokio::test]
+async fn an_agent_causes_no_overage_after_its_time_limit_and_learns_of_a_cancellation() {
+    let (site, node) = two_seats(600).await;
+    site.set_policy(Policy { lease_seconds: 600, ..Policy::default() });
+    let _holder = asking(&site, &node, "A").await;
+    let (_dir, mut waiter) = asking(&site, &node, "B").await;
+    waiter.wait(want(&[(BASE, 2)]), Duration::from_millis(100)).await.unwrap();
+    waiter.renew().await.unwrap();
+    assert_eq!((site.in_use(BASE), &*waiter.status().refused[0].code), (2, "not-enough-licenses"));
+
+    let queued = || site.ledger.state().waiters().next().map(|waiter| waiter.instance);
+    let cancel = async {
+        until(|| queued().is_some()).await;
+        site.ledger.apply(Command::CancelWait { instance: queued().unwrap() })
+    };
+    tokio::join!(waiter.wait(want(&[(BASE, 2)]), Duration::from_secs(60)), cancel).0.unwrap();
+    let status = waiter.status();
+    assert_eq!((status.count(BASE), status.place, &*status.refused[0].code), (1, None, "wait-cancelled"));
+}
+
+#[tokio::test]
+async fn a_separate_waiter_gets_a_part_and_keeps_its_place() {
+    let (site, node) = two_seats(600).await;
+    let (_a, mut holder) = asking(&site, &node, "A").await;
+    let _other = asking(&site, &node, "B").await;
+    let client = Client::new(&node);
+    let key = SigningKey::generate(Algorithm::Es256).unwrap();
+    let registered = client.request(&key, None, &register(&key, "SN1")).await;
+    let id = registered.value["instance"].as_str();
+    let wait = |number, count, separately: Value| {
+        let mut request = authorize(number, &[(BASE, count)]);
+        request["can"] = json!(["seats"]);
+        request["wait"] = json!(true);
+        request["separately"] = separately;
+        request
+    };
+    assert_eq!(client.unchecked(&key, id, &wait(1, 1, json!("yes"))).await.code(), "malformed-request");
+    client.request(&key, id, &wait(1, 1, json!(false))).await;
+    holder.deregister().await.unwrap();
+    for separately in [true, false] {
+        let response = client.request(&key, id, &wait(2, 2, json!(separately))).await.value;
+        assert_eq!([&response["licenses"][0]["count"], &response["place"]], [1, 1], "{response}");
+        assert!(response["seat_key"].is_string() && response["ignored"].is_null(), "{response}");
+    }
+}
+
+#[tokio::test]
 async fn a_copied_folder_is_noticed_while_both_only_renew_their_seat() {
     let (site, node) = two_seats(600).await;
     let (dir, mut original) = asking(&site, &node, "A").await;

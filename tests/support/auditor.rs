@@ -396,6 +396,7 @@ impl Auditor {
             | Command::ForJobs { .. }
             | Command::CorrectAccount { .. }
             | Command::FailRegistration { .. }
+            | Command::CancelWait { .. }
             | Command::FreeSeat { .. }
             | Command::NoteGap { .. }
             | Command::WithProofs { .. }

@@ -211,6 +211,7 @@ impl State {
             Command::TransferInstance { instance: id, to } => {
                 ("instance-transfer", format!("{} to {}", instance(*id), va(*to)))
             }
+            Command::CancelWait { instance: id } => ("seat-cancel", instance(*id)),
             Command::FreeSeat { instance: id, license } => {
                 ("seat-free", format!("{}: {}", instance(*id), self.license(*license).map_or("", |l| &l.tag)))
             }

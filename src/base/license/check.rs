@@ -82,6 +82,9 @@ impl State {
         for waiter in self.waiters().filter(|w| self.instance(w.instance).is_none_or(|known| known.va != w.va)) {
             found.push(format!("Instance {} waits where it is not registered.", waiter.instance));
         }
+        for id in self.separate_waits.keys().filter(|id| self.waiter(**id).is_none()) {
+            found.push(format!("Instance {id} has queue positions, but does not wait."));
+        }
     }
 
     /// Compares pools with instances, terms and alerts.

@@ -493,6 +493,10 @@ pub enum Command {
         account: AccountId,
         reason: String,
     },
+    /// Takes a product out of the queue, and denies the repeats of its request.
+    CancelWait {
+        instance: InstanceId,
+    },
     #[cfg(feature = "next")]
     NoteUser {
         name: String,

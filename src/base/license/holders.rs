@@ -19,21 +19,40 @@ pub(super) struct Holders {
 
 impl Holders {
     pub fn add(&mut self, instance: &Instance) {
-        self.shares.extend(instance.shares());
-        for (group, count) in instance.summands() {
+        instance.usage.iter().for_each(|&(license, count)| self.add_license(instance, license, count));
+    }
+
+    pub fn remove(&mut self, instance: &Instance) {
+        instance.usage.iter().for_each(|&(license, count)| self.remove_license(instance, license, count));
+    }
+
+    pub fn add_license(&mut self, instance: &Instance, license: LicenseId, count: u64) {
+        self.shares.extend(instance.share(license, count));
+        for group in instance.summed_in(license) {
             *self.sums.entry(group).or_default() += count;
         }
     }
 
-    pub fn remove(&mut self, instance: &Instance) {
-        for share in instance.shares() {
+    pub fn remove_license(&mut self, instance: &Instance, license: LicenseId, count: u64) {
+        if let Some(share) = instance.share(license, count) {
             self.shares.remove(&share);
         }
-        for (group, count) in instance.summands() {
+        for group in instance.summed_in(license) {
             if let Some(sum) = self.sums.remove(&group).filter(|sum| *sum > count) {
                 self.sums.insert(group, sum - count);
             }
         }
+    }
+
+    pub fn sum(&self, va: VirtualAccountId, license: LicenseId, rule: SeatRule, name: &str) -> u64 {
+        self.sums.get(&(va, license, rule, name.to_owned())).copied().unwrap_or(0)
+    }
+
+    /// See [`State::sharer`].
+    pub fn sharer(&self, instance: &Instance, license: LicenseId) -> Option<(u64, InstanceId)> {
+        let group = instance.group(license)?;
+        let shares = self.shares.range((group.clone(), 0, InstanceId(0))..(group, u64::MAX, InstanceId(0)));
+        shares.rev().find(|(.., other)| *other != instance.id).map(|(_, count, other)| (*count, *other))
     }
 }
 
@@ -51,19 +70,13 @@ impl Instance {
         (!name.is_empty()).then(|| (self.va, license, *by, name.to_owned()))
     }
 
-    fn shares(&self) -> impl Iterator<Item = (Group<CountedBy>, u64, InstanceId)> {
-        self.usage
-            .iter()
-            .filter_map(|(license, count)| Some((self.group(*license)?, count * self.copies(*license), self.id)))
+    fn share(&self, license: LicenseId, count: u64) -> Option<(Group<CountedBy>, u64, InstanceId)> {
+        Some((self.group(license)?, count * self.copies(license), self.id))
     }
 
-    fn summands(&self) -> impl Iterator<Item = (Group<SeatRule>, u64)> {
+    fn summed_in(&self, license: LicenseId) -> impl Iterator<Item = Group<SeatRule>> {
         let rules = [SeatRule::Reservation, SeatRule::Cap].into_iter().filter(|rule| !self.name_for(*rule).is_empty());
-        rules.flat_map(move |rule| {
-            self.usage
-                .iter()
-                .map(move |(license, count)| ((self.va, *license, rule, self.name_for(rule).to_owned()), *count))
-        })
+        rules.map(move |rule| (self.va, license, rule, self.name_for(rule).to_owned()))
     }
 }
 
@@ -83,7 +96,7 @@ impl State {
     /// How many the products with this user or label have together.
     #[must_use]
     pub fn held(&self, va: VirtualAccountId, license: LicenseId, rule: SeatRule, name: &str) -> u64 {
-        self.index.holders.sums.get(&(va, license, rule, name.to_owned())).copied().unwrap_or(0)
+        self.index.holders.sum(va, license, rule, name)
     }
 
     fn held_by_others(&self, instance: &Instance, license: LicenseId, rule: SeatRule, name: &str) -> u64 {
@@ -98,10 +111,7 @@ impl State {
 
     /// That count, and the other instance that has it.
     pub(super) fn sharer(&self, instance: &Instance, license: LicenseId) -> Option<(u64, InstanceId)> {
-        let group = instance.group(license)?;
-        let shares =
-            self.index.holders.shares.range((group.clone(), 0, InstanceId(0))..(group, u64::MAX, InstanceId(0)));
-        shares.rev().find(|(.., other)| *other != instance.id).map(|(_, count, other)| (*count, *other))
+        self.index.holders.sharer(instance, license)
     }
 
     /// What this count of an instance adds to the pool.

@@ -23,6 +23,9 @@ pub(super) struct Index {
     pub seat_holders: OrdMap<InstanceId, u64>,
     pub jobs: OrdSet<InstanceId>,
     pub queues: queue::Queues,
+    pub holdings: queue::Holdings,
+    /// See [`PastWait::expires`].
+    pub past_wait_ends: OrdSet<(Millis, AccountId, Udi)>,
     /// Instances by the first end of a borrowed license.
     pub borrowers: OrdSet<(Millis, InstanceId)>,
     /// The seats with a lease in each pool, by the time since which they are held.
@@ -85,7 +88,11 @@ impl Index {
                 index.note_faults(instance, state.meta.marks.faults(instance));
             }
         }
-        state.waiters.values().for_each(|waiter| index.queues.add(waiter));
+        for (id, waiter) in &state.waiters {
+            index.queues.add(waiter, &state.wait_parts(*id));
+            index.holdings.set_waiting(*id, state.instance(*id), Some(state.waits_separately(*id)));
+        }
+        index.past_wait_ends = state.past_waits.values().filter_map(|past| past.expiry_key()).collect();
         state.unreturned.values().for_each(|kept| index.add_unreturned(kept));
         for request in state.requests.values() {
             index.requests.insert((request.at, request.key));
@@ -170,9 +177,11 @@ impl Index {
         self.certificate_ends.insert((instance.certificate_day(), instance.id));
         self.note_seats(instance);
         self.holders.add(instance);
+        self.holdings.add(instance);
     }
     pub fn add_unreturned(&mut self, &Unreturned { until, instance, license, ref product, held_back }: &Unreturned) {
         self.holders.add(product);
+        self.holdings.add(product);
         if held_back {
             self.held_back.insert((product.certificate.key_hash, (until, instance, license)));
             self.held_back_in.insert((product.va, license, until, instance));
@@ -180,6 +189,7 @@ impl Index {
     }
     pub fn remove_unreturned(&mut self, &Unreturned { until, instance, license, ref product, .. }: &Unreturned) {
         self.holders.remove(product);
+        self.holdings.remove(product);
         self.held_back.remove(&(product.certificate.key_hash, (until, instance, license)));
         self.held_back_in.remove(&(product.va, license, until, instance));
     }
@@ -212,6 +222,8 @@ impl Index {
             self.holders.remove(old);
             self.holders.add(new);
         }
+        self.holdings.remove(old);
+        self.holdings.add(new);
         let lapse = (old.lapse_day(), new.lapse_day(), &mut self.lapses);
         let certificate = (old.certificate_day(), new.certificate_day(), &mut self.certificate_ends);
         for (before, after, days) in [lapse, certificate] {
@@ -232,6 +244,7 @@ impl Index {
         }
         self.forget_seats(instance);
         self.holders.remove(instance);
+        self.holdings.remove(instance);
         self.jobs.remove(&instance.id);
         self.instances_of.remove(&(instance.va, instance.id));
         self.lapses.remove(&(instance.lapse_day(), instance.id));

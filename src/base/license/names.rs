@@ -68,6 +68,7 @@ names!(Denial {
     Self::UserCapped { .. } => "user-capped",
     Self::NotASeat => "not-a-seat",
     Self::Queued { .. } => "queued",
+    Self::WaitCancelled => "wait-cancelled",
 });
 
 names!(Severity {

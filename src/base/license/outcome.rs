@@ -121,6 +121,7 @@ pub enum Denial {
     Queued {
         place: u64,
     },
+    WaitCancelled,
 }
 
 /// Why too few licenses are free.
@@ -135,6 +136,12 @@ pub enum Cause {
     NotStarted(Millis),
     GraceOver,
     Queue,
+    NeverEnough,
+    QueueFull,
+    Deadlock,
+    /// Only overage is left, and the product has asked to wait instead.
+    Overage,
+    NeededByWaiter,
 }
 
 impl fmt::Display for Cause {
@@ -149,6 +156,15 @@ impl fmt::Display for Cause {
                  list`)"
             }
             Self::Queue => "others have been waiting for them; wait in the queue, too",
+            Self::NeverEnough => {
+                "waiting cannot help, because too few are purchased or the rest is reserved; request fewer, or purchase more"
+            }
+            Self::QueueFull => "the queue is full; try again later",
+            Self::Deadlock => {
+                "this product and other holders would wait for each other forever; release its seats, then request all at once"
+            }
+            Self::Overage => "a request that has waited gets only purchased seats; wait again, or purchase more",
+            Self::NeededByWaiter => "a waiting product needs them, so they cannot be borrowed now; try again later",
             Self::Lent => "others are used instead of missing licenses of another kind; release or purchase those",
             Self::Elsewhere => "another virtual account has free ones; ask an administrator to transfer them",
             Self::Ended(end) => {
@@ -214,6 +230,11 @@ impl fmt::Display for RefusedLicense {
             Denial::Queued { place } => {
                 write!(f, "The request for {count} of \"{tag}\" has entered the queue at place {place}.")
             }
+            Denial::WaitCancelled => write!(
+                f,
+                "An administrator has cancelled the wait for \"{tag}\"; to ask again, release the license first or \
+                 start a new job."
+            ),
             Denial::SeatFreed => write!(f, "The seat of \"{tag}\" was freed; request it again."),
             Denial::NotBorrowable => write!(f, "\"{tag}\" cannot be borrowed; request it over the network."),
             Denial::AlreadyBorrowed => {

@@ -52,19 +52,7 @@ impl State {
     #[must_use]
     pub fn free(&self, va: VirtualAccountId, license: LicenseId) -> Option<u64> {
         let here = self.free_in(va, license)?;
-        // After a transfer, holders keep licenses that their virtual account no longer has. These are not free here.
-        let missing_elsewhere = |id: &LicenseId| {
-            let License { account, policy, .. } = self.license(*id)?;
-            let others = self.virtual_accounts(*account).filter(|other| other.id != va);
-            let room = others.filter_map(|other| self.pool(other.id, *id)).try_fold(0, |room: i64, pool| {
-                Some(
-                    room.saturating_add(pool.balance())
-                        .saturating_add_unsigned(self.in_grace(*account, pool))
-                        .saturating_add_unsigned(policy.over_use.beyond(pool.purchased)?),
-                )
-            });
-            Some(room?.min(0).unsigned_abs())
-        };
+        let missing_elsewhere = |id: &LicenseId| self.missing_elsewhere(va, *id);
         let group = self.group(&license);
         let free = group.iter().filter_map(missing_elsewhere).fold(here, u64::saturating_sub);
         if free == here || !self.has_orders() {
@@ -74,6 +62,20 @@ impl State {
         let covered = group.iter().filter(|id| **id == license || self.lenders(**id).contains(&license));
         let own = self.pool(va, license).map_or(0, Pool::spare).min(here);
         Some(covered.filter_map(missing_elsewhere).fold(own, u64::saturating_sub).max(free))
+    }
+
+    /// After a transfer, holders keep licenses that their virtual account no longer has. These are not free in `va`.
+    pub(super) fn missing_elsewhere(&self, va: VirtualAccountId, id: LicenseId) -> Option<u64> {
+        let License { account, policy, .. } = self.license(id)?;
+        let others = self.virtual_accounts(*account).filter(|other| other.id != va);
+        let room = others.filter_map(|other| self.pool(other.id, id)).try_fold(0, |room: i64, pool| {
+            Some(
+                room.saturating_add(pool.balance())
+                    .saturating_add_unsigned(self.in_grace(*account, pool))
+                    .saturating_add_unsigned(policy.over_use.beyond(pool.purchased)?),
+            )
+        });
+        Some(room?.min(0).unsigned_abs())
     }
 
     /// The part of a shortage that the end of a term has caused, and no transfer of it or of its renewal.

@@ -1,11 +1,21 @@
-//! The queue for seats: first come, first served.
+//! The queue for seats: first come, first served, with backfill. `docs/jobs.md` states its properties.
 //!
-//! Free seats are kept for the waiters in their order, also while they are too few for the first. A waiter takes all
-//! that it wants with a request of its own, so no seat goes to a product that does not know of it.
+//! A waiter takes its seats with a request of its own, so no seat goes to a product that does not know of it.
+
+mod add_ons;
+mod forecast;
+mod holdings;
+mod plan;
+mod turn;
+mod version_4;
+
+pub(super) use holdings::Holdings;
+pub(super) use turn::Turn;
 
 use super::*;
 use imbl::OrdMap;
-use std::collections::BTreeMap;
+use smallvec::{SmallVec, smallvec};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// Tickets with their instances, sorted.
@@ -16,25 +26,53 @@ type Line = Vec<(u64, InstanceId)>;
 pub(super) struct Queues(OrdMap<(VirtualAccountId, LicenseId), Arc<Line>>);
 
 impl Queues {
-    pub fn add(&mut self, waiter: &Waiter) {
-        for (license, _) in &waiter.counts {
-            let at = self.before(waiter.va, *license, waiter.ticket).len();
-            Arc::make_mut(self.0.entry((waiter.va, *license)).or_default())
-                .insert(at, (waiter.ticket, waiter.instance));
+    pub fn add(&mut self, waiter: &Waiter, parts: &[WaitPart]) {
+        for part in parts {
+            let at = self.before(waiter.va, part.license, part.ticket).len();
+            Arc::make_mut(self.0.entry((waiter.va, part.license)).or_default())
+                .insert(at, (part.ticket, waiter.instance));
         }
     }
 
-    pub fn remove(&mut self, waiter: &Waiter) {
-        for (license, _) in &waiter.counts {
-            if let Some(mut line) = self.0.remove(&(waiter.va, *license)).filter(|line| line.len() > 1) {
-                Arc::make_mut(&mut line).retain(|(ticket, _)| *ticket != waiter.ticket);
-                self.0.insert((waiter.va, *license), line);
+    pub fn remove(&mut self, waiter: &Waiter, parts: &[WaitPart]) {
+        for part in parts {
+            if let Some(mut line) = self.0.remove(&(waiter.va, part.license)).filter(|line| line.len() > 1) {
+                Arc::make_mut(&mut line).retain(|(ticket, _)| *ticket != part.ticket);
+                self.0.insert((waiter.va, part.license), line);
             }
         }
     }
 
+    fn licenses(&self, va: VirtualAccountId) -> impl Iterator<Item = LicenseId> {
+        self.0.range((va, LicenseId(0))..=(va, LicenseId(u64::MAX))).map(|((_, license), _)| *license)
+    }
+
     fn before(&self, va: VirtualAccountId, license: LicenseId, ticket: u64) -> &[(u64, InstanceId)] {
         self.0.get(&(va, license)).map_or(&[], |line| &line[..line.partition_point(|(other, _)| *other < ticket)])
+    }
+}
+
+/// Seats that a waiter gets together: its whole request, or one part if it waits separately.
+pub(super) struct Demand<'a> {
+    instance: &'a Instance,
+    ticket: u64,
+    pub counts: SmallVec<[(LicenseId, u64); 2]>,
+}
+
+impl Demand<'_> {
+    /// Whether both lack the same in every forecast, as the jobs of one batch do.
+    fn is_like(&self, other: &Self) -> bool {
+        let is_plain = |instance: &Instance| {
+            let is_shared = instance.holder.as_ref().is_some_and(|holder| !holder.shared.is_empty());
+            instance.usage.is_empty() && instance.duplicate.is_none() && !is_shared
+        };
+        let is_same = self.counts == other.counts && self.instance.holder == other.instance.holder;
+        is_same && is_plain(self.instance) && is_plain(other.instance)
+    }
+
+    /// The parts of one request have the same ticket.
+    fn order(&self) -> (u64, Option<LicenseId>) {
+        (self.ticket, self.counts.first().map(|(license, _)| *license))
     }
 }
 
@@ -47,6 +85,55 @@ impl State {
     #[must_use]
     pub fn waiter(&self, id: InstanceId) -> Option<&Waiter> {
         self.waiters.get(&id).map(|waiter| &**waiter)
+    }
+
+    /// Whether an instance takes each license as soon as it can.
+    #[must_use]
+    pub fn waits_separately(&self, id: InstanceId) -> bool {
+        self.separate_waits.contains_key(&id)
+    }
+
+    /// What an instance waits for, sorted by license and count.
+    pub(super) fn wait_parts(&self, id: InstanceId) -> Vec<WaitPart> {
+        if let Some(separate) = self.separate_waits.get(&id) {
+            return separate.parts.clone();
+        }
+        let Some(&Waiter { ticket, since, ref counts, .. }) = self.waiter(id) else { return Vec::new() };
+        counts.iter().map(|&(license, count)| WaitPart { license, count, ticket, since }).collect()
+    }
+
+    pub(super) fn demands_of(&self, id: InstanceId) -> SmallVec<[Demand<'_>; 1]> {
+        let Some((waiter, instance)) = self.waiter(id).zip(self.instance(id)) else { return SmallVec::new() };
+        let alone =
+            |part: &WaitPart| Demand { instance, ticket: part.ticket, counts: smallvec![(part.license, part.count)] };
+        match self.separate_waits.get(&id) {
+            Some(separate) => separate.parts.iter().map(alone).collect(),
+            None => smallvec![Demand { instance, ticket: waiter.ticket, counts: waiter.counts[..].into() }],
+        }
+    }
+
+    /// The demands for any of these licenses in their order, up to the ticket `last`.
+    fn demands(
+        &self,
+        va: VirtualAccountId,
+        licenses: BTreeSet<LicenseId>,
+        last: u64,
+    ) -> impl Iterator<Item = Demand<'_>> {
+        let line = |license: &LicenseId| self.index.queues.before(va, *license, last.saturating_add(1));
+        let mut lines: Vec<_> = licenses.iter().map(line).collect();
+        let merged = std::iter::from_fn(move || {
+            let next = *lines.iter().filter_map(|line| line.first()).min()?;
+            lines.iter_mut().for_each(|line| *line = line.strip_prefix(&[next]).unwrap_or(line));
+            Some(next)
+        });
+        merged
+            .flat_map(|(ticket, id)| self.demands_of(id).into_iter().filter(move |demand| demand.ticket == ticket))
+            .filter(move |demand| demand.counts.iter().any(|(license, _)| licenses.contains(license)))
+    }
+
+    /// The licenses of `counts`, and those that substitution connects with them.
+    fn with_substitutes<'a>(&'a self, counts: &'a [(LicenseId, u64)]) -> impl Iterator<Item = LicenseId> {
+        counts.iter().flat_map(|(license, _)| self.group(license)).copied()
     }
 
     /// Whether an instance has seats or a place to renew.
@@ -63,15 +150,22 @@ impl State {
     /// The place in the queue of one license, from 1.
     #[must_use]
     pub fn place(&self, waiter: &Waiter, license: LicenseId) -> u64 {
-        self.index.queues.before(waiter.va, license, waiter.ticket).len() as u64 + 1
+        let mut parts = self.separate_waits.get(&waiter.instance).into_iter().flat_map(|separate| &separate.parts);
+        let ticket = parts.find(|part| part.license == license).map_or(waiter.ticket, |part| part.ticket);
+        self.index.queues.before(waiter.va, license, ticket).len() as u64 + 1
     }
 
-    /// The place of an instance in its longest queue. `None`: it does not wait, or its next request ends the wait.
+    /// The place of an instance in its longest queue, or in its shortest if it waits separately. `None`: it does not
+    /// wait, or its next request ends at least a part of the wait.
     #[must_use]
     pub fn waits_at(&self, id: InstanceId, now: Millis) -> Option<u64> {
         let (waiter, instance) = self.waiter(id).zip(self.instance(id))?;
-        let place = waiter.counts.iter().map(|(license, _)| self.place(waiter, *license)).max();
-        place.filter(|_| self.must_wait(instance, &waiter.counts, now))
+        let places = waiter.counts.iter().map(|(license, _)| self.place(waiter, *license));
+        let place = if self.waits_separately(id) { places.min() } else { places.max() };
+        place.filter(|_| match self.has_backfill() {
+            true => self.demands_of(id).iter().all(|demand| self.turn(demand, now) == Turn::Later),
+            false => self.must_wait(instance, &waiter.counts, now),
+        })
     }
 
     /// When a waiter renews its authorization of `at`. Unlike a refused product, it need not ask after each lease.
@@ -89,25 +183,15 @@ impl State {
         merged(merged(self.seat_holders(), places, u64::min), jobs, |busy, _| busy)
     }
 
-    /// Whether these counts are not free now, but will be when others have finished.
-    pub(super) fn must_wait(&self, instance: &Instance, counts: &[(LicenseId, u64)], now: Millis) -> bool {
-        let short = |&(id, count): &(LicenseId, u64)| {
-            let Some(license) = self.license(id).filter(|license| license.policy.lease_seconds > 0) else {
-                return false;
-            };
-            let left = |free| self.after_queue(instance, id, self.unreserved(instance, license, free));
-            self.recovers(license, now)
-                || self.exceeded_cap(instance, id, count).is_some()
-                || self.free(instance.va, id).is_some_and(|free| left(free) < self.lacking(instance, id, count))
-        };
-        let has_room = |id| self.ahead(instance, id).len() < MAX_WAITERS;
-        counts.iter().any(short) && counts.iter().all(|&(id, count)| has_room(id) && self.can_have(instance, id, count))
-    }
-
     /// Whether data was lost, and unknown holders may still have seats of a license with a limit.
     pub(super) fn recovers(&self, license: &License, now: Millis) -> bool {
+        license.policy.over_use != OverUse::Allow && self.has_unknown_holders(license, now)
+    }
+
+    /// The same for any license.
+    pub(super) fn has_unknown_holders(&self, license: &License, now: Millis) -> bool {
         let lease = license.policy.lease_seconds.max(self.meta.forgotten_lease);
-        license.policy.over_use != OverUse::Allow && now < self.meta.seats_forgotten.plus(Seat::patience(lease))
+        now < self.meta.seats_forgotten.plus(Seat::patience(lease))
     }
 
     /// Until when seats are held back for unknown holders. `None` if no data was ever lost.
@@ -118,79 +202,12 @@ impl State {
         Some(lost.plus(Seat::patience(lease.max(self.meta.forgotten_lease))))
     }
 
-    fn ahead(&self, instance: &Instance, license: LicenseId) -> &[(u64, InstanceId)] {
-        self.index.queues.before(instance.va, license, self.waiter(instance.id).map_or(u64::MAX, |own| own.ticket))
-    }
-
-    fn lacking(&self, instance: &Instance, license: LicenseId, count: u64) -> u64 {
+    pub(super) fn lacking(&self, instance: &Instance, license: LicenseId, count: u64) -> u64 {
         self.adds(instance, license, count).saturating_sub(self.adds(instance, license, instance.count(license)))
     }
 
     fn reservations(&self, va: VirtualAccountId, license: LicenseId) -> impl Iterator<Item = (&str, u64)> {
         self.seat_rules.get(&(va, license)).into_iter().flat_map(|rules| rules.reservations())
-    }
-
-    /// Whether an instance could have this count if nobody else had any. If not, it would block the queue for ever.
-    fn can_have(&self, instance: &Instance, license: LicenseId, count: u64) -> bool {
-        let (va, label) = (instance.va, instance.name_for(SeatRule::Reservation));
-        let purchased = |id| self.pool(va, id).map_or(0, |pool| pool.purchased);
-        let usable = |id| {
-            let sum = |own| self.reservations(va, id).filter(|(name, _)| (*name == label) == own).map(|(_, n)| n).sum();
-            purchased(id).saturating_sub(sum(false)).max(purchased(id).min(sum(true)))
-        };
-        let all: u64 = self.lenders(license).into_iter().chain([license]).map(usable).sum();
-        let beyond = self.license(license).and_then(|known| known.policy.over_use.beyond(purchased(license)));
-        beyond.is_none_or(|beyond| count * instance.copies(license) <= all + beyond)
-            && self.cap(instance, license).is_none_or(|cap| count <= cap)
-    }
-
-    /// How many of the `free` licenses the earlier waiters leave for an instance.
-    pub(super) fn after_queue(&self, instance: &Instance, license: LicenseId, free: u64) -> u64 {
-        if free == 0 || self.waiters.is_empty() {
-            return free;
-        }
-        let awaited = |lender| {
-            let spare = self.pool(instance.va, lender).map_or(0, Pool::spare);
-            spare - self.after_line(instance, lender, spare)
-        };
-        self.after_line(
-            instance,
-            license,
-            self.lenders(license).into_iter().map(awaited).fold(free, u64::saturating_sub),
-        )
-    }
-
-    /// The same for the waiters of one license. Each takes from the reservation of its label first. One whose user is at
-    /// the cap holds up only this user.
-    fn after_line(&self, instance: &Instance, license: LicenseId, free: u64) -> u64 {
-        let (va, label) = (instance.va, instance.name_for(SeatRule::Reservation));
-        let unused =
-            |(name, count): (_, u64)| (name, count.saturating_sub(self.held(va, license, SeatRule::Reservation, name)));
-        let mut reserved: BTreeMap<&str, u64> = self.reservations(va, license).map(unused).collect();
-        let own = |reserved: &BTreeMap<&str, u64>| reserved.get(label).map_or(0, |own| free.min(*own));
-        let (mut common, mut by_user) = (free - own(&reserved), BTreeMap::<&str, u64>::new());
-        let wishes = self.ahead(instance, license).iter().filter_map(|(_, id)| {
-            Some((self.instance(*id)?, self.waiter(*id)?.counts.iter().find(|(wanted, _)| *wanted == license)?.1))
-        });
-        for (other, count) in wishes {
-            if common + own(&reserved) == 0 {
-                return 0;
-            }
-            let earlier = by_user.entry(other.name_for(SeatRule::Cap)).or_default();
-            let capped = self.exceeded_cap(other, license, count + *earlier).is_some();
-            *earlier += count.saturating_sub(other.count(license));
-            if !capped {
-                let needed = self.lacking(other, license, count);
-                let room = reserved.entry(other.name_for(SeatRule::Reservation)).or_default();
-                common = common.saturating_sub(needed.saturating_sub(*room));
-                *room = room.saturating_sub(needed);
-            }
-        }
-        let user = instance.name_for(SeatRule::Cap);
-        let below_cap = by_user.get(user).zip(self.cap(instance, license));
-        let below_cap =
-            below_cap.map(|(earlier, cap)| cap.saturating_sub(earlier + self.held(va, license, SeatRule::Cap, user)));
-        below_cap.into_iter().fold(common + own(&reserved), u64::min)
     }
 }
 

@@ -172,6 +172,8 @@ records! {
     37 Gap(place: u64, topic: Topic) = map HistoryGap, gaps;
     38 Waiter(instance: InstanceId) = map Waiter, waiters;
     39 SeatUse(day: u64, va: VirtualAccountId, license: LicenseId, names: (String, String)) = map SeatUse, seat_use;
+    40 SeparateWait(instance: InstanceId) = map SeparateWait, separate_waits;
+    41 PastWait(account: AccountId, udi: Udi) = map PastWait, past_waits;
 }
 
 impl State {

@@ -6,10 +6,10 @@
 //! upgrade is finished. The texts of events, alerts, refusals and the audit log are part of the state, too. Code for the
 //! version before the last release can be deleted.
 
-use super::{Command, Entitlement, Reason, Refusal, Role, Sender, State, User, UserChange};
+use super::{Command, Entitlement, InstanceAction, Reason, Refusal, Role, Sender, State, User, UserChange};
 
 /// The newest version of the data that this program supports.
-pub const DATA_VERSION: u64 = if cfg!(feature = "next") { 5 } else { 4 };
+pub const DATA_VERSION: u64 = if cfg!(feature = "next") { 6 } else { 5 };
 
 impl Command {
     /// The first version of the data that supports this command and its content.
@@ -19,7 +19,8 @@ impl Command {
     pub fn data_version(&self) -> u64 {
         match self {
             #[cfg(feature = "next")]
-            Self::NoteUser { .. } => 5,
+            Self::NoteUser { .. } => 6,
+            Self::CancelWait { .. } | Self::Numbered { action: InstanceAction::AuthorizeSeparately { .. }, .. } => 5,
             Self::WithProofs { command, .. } | Self::ForJobs { command } => command.data_version().max(4),
             Self::TransferTerms { .. } | Self::CorrectAccount { .. } | Self::FailRegistration { .. } => 4,
             Self::Numbered { sender, .. } if sender.waits => 4,
@@ -148,6 +149,12 @@ impl State {
     #[must_use]
     pub fn has_orders(&self) -> bool {
         self.data_version() >= 4
+    }
+
+    /// Whether all nodes support backfill, separate and cancelled waits, and waiting instead of overage.
+    #[must_use]
+    pub fn has_backfill(&self) -> bool {
+        self.data_version() >= 5
     }
 
     /// Whether all nodes support secrets of [`crate::MAX_LONG_SECRET`] bytes.

@@ -121,6 +121,7 @@ pub(super) fn authorized<'a>(
     authorization: &'a Authorization,
     (account, virtual_account): (&'a str, &'a str),
     seat_key: Option<SeatKey>,
+    separately: bool,
 ) -> AnswerBody<'a> {
     let licenses = authorization.licenses.iter().map(|l| LicenseAnswer {
         tag: l.tag.as_str().into(),
@@ -146,6 +147,7 @@ pub(super) fn authorized<'a>(
     });
     let place =
         |one: &license::RefusedLicense| if let Denial::Queued { place } = one.reason { Some(place) } else { None };
+    let places = authorization.refused.iter().filter_map(place);
     let status = match (authorization.licenses.is_empty(), authorization.in_compliance()) {
         (true, _) => AuthorizationStatus::NoLicensesInUse,
         (false, true) => AuthorizationStatus::Authorized,
@@ -165,7 +167,7 @@ pub(super) fn authorized<'a>(
         export_controlled: authorization.export_controlled,
         refused: refused.collect(),
         link: authorization.link.map(|link| link.to_string()),
-        place: authorization.refused.iter().filter_map(place).max(),
+        place: if separately { places.min() } else { places.max() },
         seat_key: seat_key.map(|key| B64.encode(key.0)),
     })
 }

@@ -134,6 +134,21 @@ pub(super) fn payload(bytes: &[u8]) -> Result<RequestPayload, Problem> {
     Ok(payload)
 }
 
+/// Reads the member `separately`, for which the released [`RequestPayload`] has no field.
+pub(super) fn separately(payload: &mut RequestPayload, bytes: &[u8]) -> Result<bool, Problem> {
+    #[derive(Deserialize)]
+    struct Member {
+        separately: Option<bool>,
+    }
+    if payload.kind != RequestType::Authorize || payload.ignored.is_empty() {
+        return Ok(false);
+    }
+    payload.ignored.retain(|name| name != "separately");
+    let member: Member =
+        serde_json::from_slice(bytes).map_err(|error| malformed(format!("separately is true or false: {error}")))?;
+    Ok(member.separately == Some(true))
+}
+
 /// Ignores the members that only other types of requests have. A later version may add them to this type.
 fn ignore_foreign(payload: &mut RequestPayload) {
     use RequestType::{Authorize, Deregister, Register, RenewAuthorization, RenewId, Report, Time};

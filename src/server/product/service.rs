@@ -296,11 +296,13 @@ impl Service {
         let bytes = envelope.verify().map_err(|p| self.charge(source, p))?;
         let account = account_of(&state, instance.va).ok_or_else(|| internal("the instance has no account"))?;
         let signer = self.signer(account)?;
+        let has_backfill = state.has_backfill();
         drop(state);
         let mut payload = match request::payload(&bytes) {
             Ok(payload) => payload,
             Err(problem) => return Attributed::new(&signer, &bytes, None, self.now()).refuse_problem(&problem),
         };
+        let separately = if has_backfill { request::separately(&mut payload, &bytes) } else { Ok(false) };
         let ask = self.attribute(&signer, &bytes, &payload);
         match payload.kind {
             RequestType::Time => return ask.answer(AnswerBody::Time),
@@ -312,13 +314,19 @@ impl Service {
         if let Err(problem) = self.check_clock(&payload) {
             return ask.refuse_problem(&problem);
         }
-        match request::numbered(payload) {
-            Ok(numbered) => self.carry_out(&ask, id, numbered).await,
-            Err(problem) => ask.refuse_problem(&problem),
+        match (request::numbered(payload), separately) {
+            (Ok(numbered), Ok(separately)) => self.carry_out(&ask, id, numbered, separately).await,
+            (Err(problem), _) | (_, Err(problem)) => ask.refuse_problem(&problem),
         }
     }
 
-    async fn carry_out(&self, ask: &Attributed<'_>, id: InstanceId, request: Numbered) -> Result<Signed, Problem> {
+    async fn carry_out(
+        &self,
+        ask: &Attributed<'_>,
+        id: InstanceId,
+        request: Numbered,
+        separately: bool,
+    ) -> Result<Signed, Problem> {
         let Numbered { number, digest, asked, sender } = request;
         let (asker, may_free, sender, before) = {
             let state = self.context.ledger.state();
@@ -329,6 +337,7 @@ impl Service {
         };
         self.leases.hear(id).await?;
         let (action, key) = match asked {
+            Asked::Authorize(usage) if separately => (InstanceAction::AuthorizeSeparately { usage }, None),
             Asked::Authorize(usage) => (InstanceAction::Authorize { usage }, None),
             Asked::RenewAuthorization => (InstanceAction::RenewAuthorization, None),
             Asked::RenewId { key } => {
@@ -364,7 +373,8 @@ impl Service {
                     authorization.next_contact = state.next_contact_in_queue(waiter, authorization.at);
                 }
                 let used = known.filter(|_| ask.wants_proofs).into_iter().flat_map(|known| known.usage.iter());
-                ask.answer(refusing(authorized(&instance, number, &authorization, names, key), withheld))?
+                let body = authorized(&instance, number, &authorization, names, key, state.waits_separately(id));
+                ask.answer(refusing(body, withheld))?
                     .with_proofs(used.filter_map(|(license, _)| state.license(*license)))
             }
             (Outcome::CertificateRenewed { .. }, Some(key)) => {

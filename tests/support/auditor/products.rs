@@ -136,7 +136,7 @@ impl Auditor {
         self.active(account)?;
         ensure(self.expiry < end || self.spared(), Reason::CertificateExpired)?;
         match action {
-            InstanceAction::Authorize { usage } => {
+            InstanceAction::Authorize { usage } | InstanceAction::AuthorizeSeparately { usage } => {
                 let usage = self.wanted(account, instance.export, usage)?;
                 self.instances.get_mut(&id).unwrap().usage = usage;
             }

@@ -3,6 +3,9 @@
 
 use super::*;
 
+/// The denial of a borrower whose seats a waiter needs.
+pub(super) const AWAITED: Denial = Denial::Unavailable { free: 0, cause: Cause::NeededByWaiter };
+
 /// For how many days a product receives this license. `None`: it does not borrow.
 pub(super) fn days(license: &License, sender: &Sender) -> Option<u64> {
     sender.borrow_days.map(|days| days.min(license.policy.longest_borrow()))
@@ -13,7 +16,8 @@ impl Apply<'_> {
     pub fn borrowed(&self, instance: &Instance, license: &License, sender: &Sender) -> Option<Seat> {
         let known = instance.seat(license.id).copied();
         let Some(days) = days(license, sender) else { return known.filter(|seat| seat.until > Some(self.now)) };
-        if self.lacks(instance.va, license) {
+        let is_awaited = days > 0 && self.state.borrowing_delays_queue(instance, license, instance.count(license.id));
+        if is_awaited || self.lacks(instance.va, license) {
             return known.filter(|seat| seat.until > Some(self.now));
         }
         // The answer can get lost, so a date or a lease that the product knows never gets shorter.
@@ -57,6 +61,7 @@ impl Apply<'_> {
             let reason = match days(license, sender) {
                 Some(0) => Denial::NotBorrowable,
                 _ if self.lacks(instance.va, license) => Denial::BorrowingUnpaid,
+                _ if self.state.borrowing_delays_queue(instance, license, *count) => AWAITED,
                 _ => continue,
             };
             if refused.iter().all(|known| known.tag != license.tag) {

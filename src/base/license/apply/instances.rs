@@ -128,6 +128,7 @@ impl Apply<'_> {
         let account = self.state.virtual_account(instance.va)?.account;
         self.state.index.remove_instance(account, &instance);
         self.leave_queue(&instance);
+        self.retire_past_wait(&instance, account);
         self.sum_seats(&instance, &mut Instance::default());
         self.keep_unreturned(&instance, unaware);
         self.follow_faults(Some(&instance), None);

@@ -18,6 +18,7 @@ mod labels;
 mod marks;
 mod notices;
 mod numbered;
+mod past_waits;
 mod pool_alerts;
 mod pools;
 mod queue;
@@ -35,6 +36,8 @@ mod totp;
 mod usage;
 mod users;
 mod virtual_accounts;
+mod waiting;
+mod waiting_version_4;
 
 use super::*;
 use instances::instance_name;
@@ -96,6 +99,7 @@ impl State {
         apply.end_claims();
         apply.mark_instances();
         apply.lapse_instances();
+        apply.expire_past_waits();
         apply.forget_revoked();
         apply.forget_history();
         apply.settle_pools();
@@ -224,6 +228,7 @@ impl<'a> Apply<'a> {
                 self.numbered(*instance, *number, digest, action, sender)
             }
             Command::EndLeases { term, silent } => self.end_leases(*term, silent),
+            Command::CancelWait { instance } => self.cancel_wait(*instance),
             Command::FreeSeat { instance, license } => self.free_seat(*instance, *license),
             Command::SetSeatRule { va, license, rule, name, count } => {
                 self.set_seat_rule((*va, *license), *rule, name, *count)

@@ -46,7 +46,8 @@ impl Apply<'_> {
             instance.software_version = sender.software_version.as_str().into();
         }
         let result = match action {
-            InstanceAction::Authorize { usage } => self.authorize(&mut instance, usage, sender),
+            InstanceAction::Authorize { usage } => self.authorize(&mut instance, usage, sender, false),
+            InstanceAction::AuthorizeSeparately { usage } => self.authorize(&mut instance, usage, sender, true),
             InstanceAction::RenewAuthorization => self.renew_authorization(&mut instance, sender),
             InstanceAction::RenewCertificate { certificate } => self.renew_certificate(&mut instance, certificate),
             InstanceAction::Deregister => return self.deregister(id),
@@ -92,12 +93,13 @@ impl Apply<'_> {
         instance: &mut Instance,
         asked: &[(String, u64)],
         sender: &Sender,
+        separately: bool,
     ) -> Result<LastAnswer, Refusal> {
         let account = self.may_ask(instance)?;
         if instance.ephemeral && sender.borrow_days.is_some() {
             return Err(refuse(Reason::Invalid, "A job cannot borrow; register with a token that is not ephemeral."));
         }
-        let refused = self.use_licenses(instance, account, asked, sender)?;
+        let refused = self.use_licenses(instance, account, asked, sender, separately)?;
         Ok(self.grant(instance, account, refused, sender))
     }
 
@@ -153,6 +155,7 @@ impl Apply<'_> {
         // Only the product itself can give borrowed licenses back.
         self.drop_seats(id, |seat| seat.until.is_some());
         if let Some(old) = self.release_instance(id, RevocationReason::CessationOfOperation) {
+            self.forget_past_wait(account, &old.udi);
             let message = format!("{} (instance {id}) deregistered.", old.name());
             self.inform_unless_job(old.ephemeral, account, "instance-deregistered", message, old.subjects());
         }

@@ -1,85 +1,53 @@
 //! Products join and leave the queue (see `../queue.rs`), and the sums of their waiting and holding.
 
-use super::usage::Counts;
 use super::*;
 
 impl Apply<'_> {
-    /// Puts a product into the queue, or leaves it there, if it wants that and waiting helps. Then it gets none of the
-    /// seats that it lacks.
-    pub fn queue(
-        &mut self,
-        instance: &Instance,
-        wanted: &mut Counts,
-        refused: &mut Vec<RefusedLicense>,
-        sender: &Sender,
-    ) -> bool {
-        if !sender.waits && self.state.waiters.is_empty() {
-            return false;
-        }
-        let lease = |id| self.state.license(id).map_or(0, |license| license.policy.lease_seconds);
-        let counts: Vec<_> =
-            wanted.iter().copied().filter(|&(id, count)| lease(id) > 0 && count > instance.count(id)).collect();
-        let shortest = counts.iter().map(|(id, _)| lease(*id)).fold(*PLACE_SECONDS.end(), u64::min);
-        if self.state.waiter(instance.id).is_some_and(|waiter| waiter.counts != counts) {
-            self.leave_queue(instance);
-        }
-        let may_wait = sender.waits && sender.seats.is_some() && sender.borrow_days.is_none() && refused.is_empty();
-        if !(may_wait
-            && self.only_lacks_seats(instance, wanted, sender)
-            && self.state.must_wait(instance, &counts, self.now))
-        {
-            return false;
-        }
-        let waiter = self.state.waiters.get(&instance.id).cloned().unwrap_or_else(|| {
-            let (ticket, lease_seconds) = (self.next_id(), shortest.max(*PLACE_SECONDS.start()));
-            let new = Arc::new(Waiter {
-                instance: instance.id,
-                va: instance.va,
-                ticket,
-                since: self.now,
-                counts,
-                lease_seconds,
-            });
-            self.state.index.queues.add(&new);
-            self.state.waiters.insert(instance.id, new.clone());
-            self.changes.insert(RecordKey::Waiter(instance.id));
-            new
-        });
-        for (id, count) in wanted.iter_mut().filter(|one| waiter.counts.contains(one)) {
-            let reason = Denial::Queued { place: self.state.place(&waiter, *id) };
-            refused.extend(self.state.license(*id).map(|l| RefusedLicense {
-                tag: l.tag.clone(),
-                count: *count,
-                reason,
-            }));
-            *count = instance.count(*id);
-        }
-        wanted.retain(|(_, count)| *count > 0);
-        true
-    }
-
-    /// Whether something would be refused, and only for reasons that pass.
-    fn only_lacks_seats(&self, instance: &Instance, wanted: &Counts, sender: &Sender) -> bool {
-        use Denial::{NotEnough, SeatsRecovering, Unavailable, UserCapped};
-        let more = wanted.iter().filter(|(id, count)| *count > instance.count(*id));
-        let denied = more.filter_map(|(id, count)| self.limit(instance, self.state.license(*id)?, *count, sender));
-        denied
-            .map(|(_, why)| matches!(why, NotEnough { .. } | Unavailable { .. } | UserCapped { .. } | SeatsRecovering))
-            .min()
-            == Some(true)
-    }
-
     /// Ends the wait of an instance, with or without the seats.
     pub fn leave_queue(&mut self, instance: &Instance) {
-        let Some(waiter) = self.state.waiters.remove(&instance.id) else { return };
-        self.state.index.queues.remove(&waiter);
-        self.changes.insert(RecordKey::Waiter(instance.id));
-        let waited = self.now.0.saturating_sub(waiter.since.0);
-        for &(license, count) in &waiter.counts {
-            let (given_up, none) =
-                (u64::from(instance.count(license) < count), instance.no_use(license, self.now.0 / Millis::DAY));
-            self.add_use(SeatUse { waits: 1, given_up, waited, longest_wait: waited, ..none });
+        for part in self.state.wait_parts(instance.id) {
+            self.sum_wait(instance, &part);
         }
+        self.put_waiter(instance, &[], false);
+    }
+
+    /// Sets what an instance waits for. Without `parts`, it does not wait.
+    pub fn put_waiter(&mut self, instance: &Instance, parts: &[WaitPart], separately: bool) {
+        let id = instance.id;
+        let state = &mut *self.state;
+        let before = state.wait_parts(id);
+        if before == parts && (parts.is_empty() || state.waits_separately(id) == separately) {
+            return;
+        }
+        self.changes.insert(RecordKey::Waiter(id));
+        if let Some(waiter) = state.waiters.remove(&id) {
+            state.index.queues.remove(&waiter, &before);
+        }
+        if state.separate_waits.remove(&id).is_some() || separately {
+            self.changes.insert(RecordKey::SeparateWait(id));
+        }
+        let first = parts.iter().min_by_key(|part| part.ticket);
+        state.index.holdings.set_waiting(id, state.instances.get(&id).map(Arc::as_ref), first.map(|_| separately));
+        let Some(&WaitPart { ticket, since, .. }) = first else { return };
+
+        let highest = parts.chunk_by(|a, b| a.license == b.license).filter_map(<[_]>::last);
+        let counts = highest.map(|part| (part.license, part.count)).collect();
+        let leases = parts.iter().filter_map(|part| Some(state.license(part.license)?.policy.lease_seconds));
+        let lease_seconds = leases.fold(*PLACE_SECONDS.end(), u64::min).max(*PLACE_SECONDS.start());
+        let waiter = Waiter { instance: id, va: instance.va, ticket, since, counts, lease_seconds };
+        state.index.queues.add(&waiter, parts);
+        state.waiters.insert(id, Arc::new(waiter));
+        if separately {
+            state.separate_waits.insert(id, Arc::new(SeparateWait { instance: id, parts: parts.to_vec() }));
+        }
+    }
+
+    /// Adds a wait that has ended to the sums.
+    pub fn sum_wait(&mut self, instance: &Instance, part: &WaitPart) {
+        let waited = self.now.0.saturating_sub(part.since.0);
+        let given_up = u64::from(instance.count(part.license) < part.count);
+        let none = instance.no_use(part.license, self.now.0 / Millis::DAY);
+        self.add_use(SeatUse { waits: 1, given_up, waited, longest_wait: waited, ..none });
     }
 
     /// Adds the time of the seats of `old` to the sums, if `new` does not have them in the same way.

@@ -3,13 +3,19 @@
 
 use super::*;
 
+/// How many seats of a license a product says that it holds.
+pub(super) fn still_held(license: &License, sender: &Sender) -> u64 {
+    sender.seats.iter().flatten().find(|(tag, _)| *tag == license.tag).map_or(0, |(_, count)| *count)
+}
+
 impl Apply<'_> {
     /// How many seats a product can have, even if more are free, and why.
     pub fn seat_limit(&self, license: &License, sender: &Sender) -> Option<(u64, Denial)> {
         let Policy { lease_seconds: 1.., .. } = license.policy else { return None };
-        let Some(held) = &sender.seats else { return Some((0, Denial::SeatsUnsupported)) };
-        let held = held.iter().find(|(tag, _)| *tag == license.tag).map_or(0, |(_, count)| *count);
-        self.state.recovers(license, self.now).then_some((held, Denial::SeatsRecovering))
+        if sender.seats.is_none() {
+            return Some((0, Denial::SeatsUnsupported));
+        }
+        self.state.recovers(license, self.now).then(|| (still_held(license, sender), Denial::SeatsRecovering))
     }
 
     /// Gives a date to each license that the instance borrows, and a lease to the others whose policy has one.

@@ -14,6 +14,36 @@ const NEIGHBORS: usize = 8;
 /// Counts, sorted by license.
 pub(super) type Counts = SmallVec<[(LicenseId, u64); FEW]>;
 
+/// The licenses from which a higher count can be taken.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Supply {
+    /// All that the vendor's policy allows, and that is not kept for waiters.
+    Policy,
+    /// The same without overage.
+    Purchased,
+    /// All purchased seats, because it is this waiter's turn.
+    Kept,
+}
+
+/// What the queue has decided about the licenses of a request.
+#[derive(Default)]
+pub(super) struct Admission {
+    pub awaited: Vec<LicenseId>,
+    pub served: Vec<LicenseId>,
+}
+
+impl Admission {
+    fn supply(&self, license: LicenseId) -> Supply {
+        if self.served.contains(&license) {
+            Supply::Kept
+        } else if self.awaited.contains(&license) {
+            Supply::Purchased
+        } else {
+            Supply::Policy
+        }
+    }
+}
+
 impl Apply<'_> {
     /// Sets the usage of an instance. Licenses that are not named are released. Of a refused license, the instance
     /// keeps what it has.
@@ -23,6 +53,7 @@ impl Apply<'_> {
         account: AccountId,
         asked: &[(String, u64)],
         sender: &Sender,
+        separately: bool,
     ) -> Result<Vec<RefusedLicense>, Refusal> {
         let (mut wanted, mut refused) = self.wanted_usage(instance, account, asked)?;
         inputs::text("user", &sender.user, MAX_NAME)?;
@@ -30,9 +61,31 @@ impl Apply<'_> {
         if self.state.has_policies() {
             self.set_holder(instance, (&sender.user, &sender.label), &wanted);
         }
-        let waits = self.queue(instance, &mut wanted, &mut refused, sender);
+        if self.state.has_backfill() {
+            self.use_with_backfill(instance, account, wanted, &mut refused, sender, separately);
+        } else {
+            let waits = self.queue(instance, &mut wanted, &mut refused, sender);
+            self.set_usage(instance, account, wanted, &mut refused, sender, &Admission::default());
+            if !waits {
+                self.leave_queue(instance);
+            }
+        }
+        self.refuse_borrowing(instance, sender, &mut refused);
+        Ok(refused)
+    }
+
+    /// Changes the pools and the instance to the `wanted` counts, as far as the limits allow.
+    pub fn set_usage(
+        &mut self,
+        instance: &mut Instance,
+        account: AccountId,
+        mut wanted: Counts,
+        refused: &mut Vec<RefusedLicense>,
+        sender: &Sender,
+        admission: &Admission,
+    ) {
         if *instance.usage != *wanted {
-            self.take(instance, &mut wanted, &mut refused, sender);
+            self.take(instance, &mut wanted, refused, sender, admission);
         }
         if *instance.usage != *wanted {
             let mut concerns = instance.subjects();
@@ -44,11 +97,6 @@ impl Apply<'_> {
             instance.usage = self.known_usage(instance, &wanted).unwrap_or_else(|| wanted[..].into());
             self.note_over_use(instance, &before);
         }
-        if !waits {
-            self.leave_queue(instance);
-        }
-        self.refuse_borrowing(instance, sender, &mut refused);
-        Ok(refused)
     }
 
     /// Products that register together often use the same licenses, and then share one list to save memory. Only the
@@ -103,14 +151,21 @@ impl Apply<'_> {
     }
 
     /// Changes the pools. A count that the policy does not allow stays as it is, and is added to `refused`.
-    fn take(&mut self, instance: &Instance, wanted: &mut Counts, refused: &mut Vec<RefusedLicense>, sender: &Sender) {
+    fn take(
+        &mut self,
+        instance: &Instance,
+        wanted: &mut Counts,
+        refused: &mut Vec<RefusedLicense>,
+        sender: &Sender,
+        admission: &Admission,
+    ) {
         let mut changes: SmallVec<[_; FEW]> = differences(&instance.usage, wanted).collect();
         // What is released can cover the others.
         changes.sort_by_key(|(_, before, after)| after > before);
         for (id, before, asked) in changes {
             let mut after = asked;
             if let Some(license) = self.state.license(id).filter(|_| asked > before)
-                && let Some((granted, reason)) = self.limit(instance, license, asked, sender)
+                && let Some((granted, reason)) = self.limit(instance, license, asked, sender, admission.supply(id))
             {
                 after = granted;
                 refused.push(RefusedLicense { tag: license.tag.clone(), count: asked, reason });
@@ -125,7 +180,14 @@ impl Apply<'_> {
     }
 
     /// If an instance cannot have the higher count `asked`: what it has instead, and why.
-    pub fn limit(&self, instance: &Instance, license: &License, asked: u64, sender: &Sender) -> Option<(u64, Denial)> {
+    pub fn limit(
+        &self,
+        instance: &Instance,
+        license: &License,
+        asked: u64,
+        sender: &Sender,
+        supply: Supply,
+    ) -> Option<(u64, Denial)> {
         let (id, before) = (license.id, instance.count(license.id));
         if let Some(reason) = instance.barred(license, &sender.release_date) {
             return Some((0, reason));
@@ -149,20 +211,33 @@ impl Apply<'_> {
         let needed = self.state.adds(instance, id, asked) - self.state.adds(instance, id, before);
         let lasts = self.borrowable_until(instance.va, license, self.state.in_use(instance.va, id) + needed);
         let ended = lasts.is_some_and(|end| end <= self.state.meta.expiry);
-        let Some(free) = self.state.free(instance.va, id).or(ended.then_some(0)) else { return seats };
-        let shared = self.state.shared_with(instance, id).saturating_sub(before * instance.copies(id));
-        let unreserved = self.state.unreserved(instance, license, free);
-        let returns = license.policy.lease_seconds > 0 && self.state.recovers(license, self.now);
+        let free = self.state.free(instance.va, id).or(ended.then_some(0));
+        let allowed = free.map(|free| self.state.unreserved(instance, license, free));
         // After a loss of data, those who still hold a seat come before the queue.
-        let left = if returns { unreserved } else { self.state.after_queue(instance, id, unreserved) };
+        let reclaims = self.state.has_unknown_holders(license, self.now) && asked <= seats::still_held(license, sender);
+        let returns = license.policy.lease_seconds > 0 && self.state.recovers(license, self.now);
+        let purchased = (supply != Supply::Policy && !reclaims).then(|| self.state.purchased_room(instance, id));
+        let Some(unreserved) = allowed.into_iter().chain(purchased).min() else { return seats };
+        let shared = self.state.shared_with(instance, id).saturating_sub(before * instance.copies(id));
+        let left = if returns || supply == Supply::Kept {
+            unreserved
+        } else if self.state.has_backfill() {
+            self.state.left_by_waiters(instance, id, unreserved)
+        } else {
+            self.state.after_queue(instance, id, unreserved)
+        };
         let free = (left + shared) / instance.copies(id);
         if before + free < seats.map_or(asked, |(limit, _)| limit) {
             let awaited = (left < needed && needed <= unreserved).then_some(Cause::Queue);
-            let cause = awaited.or_else(|| self.state.cause(instance, license, needed));
+            let is_overage = purchased.is_some() && allowed.is_none_or(|allowed| needed <= allowed);
+            let cause = awaited.or(is_overage.then_some(Cause::Overage));
+            let cause = cause.or_else(|| self.state.cause(instance, license, needed));
             Some((before, cause.map_or(Denial::NotEnough { free }, |cause| Denial::Unavailable { free, cause })))
         } else if lasts.is_some() && lasts < instance.seat(id).and_then(|seat| seat.until) {
             // The date cannot get shorter, and the higher count is not paid for so long.
             Some((before, Denial::AlreadyBorrowed))
+        } else if sender.borrow_days.is_some() && self.state.borrowing_delays_queue(instance, license, asked) {
+            Some((before, borrow::AWAITED))
         } else {
             seats
         }

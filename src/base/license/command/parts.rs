@@ -36,6 +36,10 @@ pub enum InstanceAction {
         certificate: IdCertificate,
     },
     Deregister,
+    /// As [`Self::Authorize`], for a waiter that takes each license as soon as it can.
+    AuthorizeSeparately {
+        usage: Vec<(String, u64)>,
+    },
 }
 
 /// What a product says about itself.

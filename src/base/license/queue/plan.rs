@@ -1,0 +1,115 @@
+//! For which waiters free seats are kept. The others are passed, as by Slurm's backfill.
+//!
+//! Run times are unknown, so leased seats count as coming back soon, and borrowed ones as not coming back. A plan is
+//! made for one question, and reads the queue only until the answer is known.
+
+use super::Demand;
+use super::add_ons::{Jam, Unwinding};
+use super::forecast::Forecast;
+use crate::*;
+use std::collections::BTreeSet;
+
+/// What is kept for the front of the queue.
+pub(super) struct Plan<'a> {
+    state: &'a State,
+    va: VirtualAccountId,
+    /// The present pools, with the kept seats.
+    pub now: Forecast<'a>,
+    /// The pools after all leases have ended, with the kept seats.
+    next_round: Forecast<'a>,
+    /// The pools after the holders that do not wait have finished.
+    stalled: Forecast<'a>,
+    unwinding: Unwinding<'a>,
+    /// Whether a demand needs the seats of a waiting holder.
+    pub is_jammed: bool,
+    /// If set, nothing is kept for the demands in it.
+    pub jam: Option<Jam>,
+}
+
+impl<'a> Plan<'a> {
+    pub fn new(state: &'a State, va: VirtualAccountId) -> Self {
+        let holdings = &state.index.holdings;
+        Self {
+            state,
+            va,
+            now: Forecast::now(state, va),
+            next_round: Forecast::keeping(state, va, &holdings.borrowed),
+            stalled: Forecast::keeping(state, va, &holdings.stalled),
+            unwinding: Unwinding::new(state, Forecast::keeping(state, va, &holdings.stalled)),
+            is_jammed: false,
+            jam: None,
+        }
+    }
+
+    /// Keeps seats for the demands before `own` in the queues of `licenses`, while enough is left. Returns whether
+    /// enough was left to the end.
+    pub fn keep_before(
+        &mut self,
+        own: &Demand<'a>,
+        mut licenses: BTreeSet<LicenseId>,
+        is_enough: impl Fn(&mut Forecast<'a>) -> bool,
+    ) -> bool {
+        let state = self.state;
+        'again: loop {
+            let mut passed = None;
+            for demand in state.demands(self.va, licenses.clone(), own.ticket) {
+                if demand.order() >= own.order() {
+                    break;
+                }
+                if passed.as_ref().is_some_and(|passed| demand.is_like(passed)) || self.has_no_cap_left(&demand) {
+                    continue;
+                }
+                // What is kept for this demand depends on its other queues, too.
+                if demand.counts.iter().any(|(license, _)| !licenses.contains(license)) {
+                    licenses.extend(state.with_substitutes(&demand.counts));
+                    *self = Self::new(state, self.va);
+                    continue 'again;
+                }
+                if self.collects(&demand) {
+                    self.keep(&demand);
+                    if !is_enough(&mut self.now) {
+                        return false;
+                    }
+                } else {
+                    passed = Some(demand);
+                }
+            }
+            return true;
+        }
+    }
+
+    /// The shortcut past thousands of jobs of a capped user.
+    fn has_no_cap_left(&mut self, demand: &Demand<'a>) -> bool {
+        demand.counts.iter().filter_map(|(license, _)| self.now.below_cap(demand.instance, *license)).max() == Some(0)
+    }
+
+    /// Whether a demand can be served without the seats that stay in use.
+    fn collects(&mut self, demand: &Demand<'a>) -> bool {
+        if !self.stalled.fits(demand.instance, &demand.counts) {
+            if self.unwinding.obstacle(demand).is_some() {
+                return false;
+            }
+            self.is_jammed = true;
+        }
+        !self.jam.as_mut().is_some_and(|jam| jam.catches(self.state, &mut self.stalled, demand))
+    }
+
+    fn keep(&mut self, demand: &Demand<'a>) {
+        let instance = demand.instance;
+        let is_capped = demand.counts.iter().any(|&(license, count)| self.now.over_cap(instance, license, count) > 0);
+        // If earlier waiters must finish first, the demand's other licenses would be idle for their whole run.
+        let bottlenecks = match demand.counts.len() {
+            1 => Default::default(),
+            _ => self.next_round.missing(instance, &demand.counts),
+        };
+        for &(license, count) in &demand.counts {
+            let is_due = bottlenecks.is_empty() || bottlenecks.iter().any(|(scarce, _)| *scarce == license);
+            if is_due && !is_capped {
+                self.now.keep(instance, license, count);
+                self.next_round.keep(instance, license, count);
+            } else {
+                self.now.keep_cap(instance, license, count);
+            }
+        }
+    }
+}

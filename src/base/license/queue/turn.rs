@@ -1,0 +1,124 @@
+//! What the queue allows a request: one that waits, one that does not, and one that borrows.
+
+use super::Demand;
+use super::add_ons::{Jam, Unwinding};
+use super::forecast::Forecast;
+use super::holdings::Tally;
+use super::plan::Plan;
+use crate::*;
+
+/// When a demand is served.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Turn {
+    Now,
+    Later,
+    /// Waiting for this license cannot help.
+    Never(LicenseId, Cause),
+}
+
+impl State {
+    pub(crate) fn turn(&self, demand: &Demand<'_>, now: Millis) -> Turn {
+        let mut licenses = demand.counts.iter().filter_map(|(license, _)| self.license(*license));
+        let lost_its_lease = licenses.clone().any(|license| license.policy.lease_seconds == 0);
+        let recovers = licenses.any(|license| self.has_unknown_holders(license, now));
+        if lost_its_lease || (!recovers && self.is_free(demand) && self.is_next(demand)) {
+            return Turn::Now;
+        }
+        self.hopeless(demand).map_or(Turn::Later, |(license, cause)| Turn::Never(license, cause))
+    }
+
+    /// Whether a demand could be served if nobody else waited.
+    fn is_free(&self, demand: &Demand<'_>) -> bool {
+        let instance = demand.instance;
+        let within_limit = |&(id, count): &(LicenseId, u64)| {
+            let limit = self.license(id).zip(self.free(instance.va, id));
+            limit.is_none_or(|(license, free)| {
+                self.lacking(instance, id, count) <= self.unreserved(instance, license, free)
+            })
+        };
+        demand.counts.iter().all(within_limit) && Forecast::now(self, instance.va).fits(instance, &demand.counts)
+    }
+
+    fn is_next<'a>(&'a self, demand: &Demand<'a>) -> bool {
+        let instance = demand.instance;
+        let fits = |forecast: &mut Forecast<'a>| forecast.fits(instance, &demand.counts);
+        let mut plan = Plan::new(self, instance.va);
+        if plan.keep_before(demand, self.with_substitutes(&demand.counts).collect(), fits) {
+            return true;
+        }
+        if !plan.is_jammed || !instance.leased().any(|seat| self.is_awaited(instance.va, seat.license)) {
+            return false;
+        }
+        // A holder passes those who wait for its seats, or they would wait for each other.
+        let mut plan = Plan::new(self, instance.va);
+        plan.jam = Some(Jam::default());
+        plan.keep_before(demand, self.index.queues.licenses(instance.va).collect(), fits)
+            && plan.jam.is_some_and(|jam| jam.needs(instance))
+    }
+
+    fn hopeless(&self, demand: &Demand<'_>) -> Option<(LicenseId, Cause)> {
+        let instance = demand.instance;
+        let va = instance.va;
+        let mut empty = Forecast::only(self, va, &Tally::default());
+        if let Some(&(license, _)) = empty.missing(instance, &demand.counts).first() {
+            return Some((license, Cause::NeverEnough));
+        }
+        let is_full = |license: &LicenseId| self.index.queues.before(va, *license, demand.ticket).len() >= MAX_WAITERS;
+        if let Some(license) = demand.counts.iter().map(|(license, _)| *license).find(is_full) {
+            return Some((license, Cause::QueueFull));
+        }
+        let blocks_others = instance.leased().any(|seat| self.is_awaited(va, seat.license));
+        if !blocks_others || self.waits_separately(instance.id) {
+            return None;
+        }
+        let mut unwinding = Unwinding::new(self, Forecast::only(self, va, &self.index.holdings.blocking));
+        unwinding.obstacle(demand).map(|license| (license, Cause::Deadlock))
+    }
+
+    fn is_awaited(&self, va: VirtualAccountId, license: LicenseId) -> bool {
+        self.group(&license).iter().any(|license| !self.index.queues.before(va, *license, u64::MAX).is_empty())
+    }
+
+    /// How many more seats an instance can take without overage.
+    pub(crate) fn purchased_room(&self, instance: &Instance, license: LicenseId) -> u64 {
+        Forecast::now(self, instance.va).room(instance, license, &[])
+    }
+
+    /// How many of the `free` licenses the waiters leave for a request that does not wait.
+    pub(crate) fn left_by_waiters(&self, instance: &Instance, license: LicenseId, free: u64) -> u64 {
+        if free == 0 || !self.is_awaited(instance.va, license) {
+            return free;
+        }
+        let last = Demand { instance, ticket: u64::MAX, counts: Default::default() };
+        let room = |forecast: &mut Forecast<'_>| forecast.room(instance, license, &[]);
+        let mut plan = Plan::new(self, instance.va);
+        let room_before = room(&mut plan.now);
+        let cap_before = plan.now.below_cap(instance, license);
+        plan.keep_before(&last, self.group(&license).iter().copied().collect(), |forecast| room(forecast) > 0);
+        let left = free.saturating_sub(room_before.saturating_sub(room(&mut plan.now)));
+        let below_cap = plan.now.below_cap(instance, license).filter(|after| Some(*after) < cap_before);
+        left.min(below_cap.unwrap_or(left))
+    }
+
+    /// Whether a waiter would have to wait for the return of these seats. Overlapping borrowers could starve it.
+    pub(crate) fn borrowing_delays_queue(&self, instance: &Instance, license: &License, count: u64) -> bool {
+        let va = instance.va;
+        let is_limited_seat = license.policy.lease_seconds > 0 && license.policy.over_use != OverUse::Allow;
+        if !self.has_backfill() || !is_limited_seat || !self.is_awaited(va, license.id) {
+            return false;
+        }
+        let mut before = Forecast::only(self, va, &self.index.holdings.borrowed);
+        if count <= before.held(instance, license.id) {
+            return false;
+        }
+        let mut after = Forecast::only(self, va, &self.index.holdings.borrowed);
+        // The stored instance can have another user or label.
+        self.instance(instance.id).inspect(|stored| after.assume(stored, license.id, 0));
+        after.assume(instance, license.id, count);
+        let mut demands = self.demands(va, self.group(&license.id).iter().copied().collect(), u64::MAX);
+        demands.any(|Demand { instance, counts, .. }| {
+            let missing = after.missing(instance, &counts);
+            !missing.is_empty() && missing != before.missing(instance, &counts)
+        })
+    }
+}

@@ -1,0 +1,274 @@
+//! Random sites keep the properties of the queue. `LICRAFT_TEST_ALL=1` tries more seeds.
+
+use super::oracle::{Counts, LICENSES, NAMES, Product, Site, Wish};
+use super::{Farm, LETTERS, seat};
+use license::*;
+use std::array::from_fn;
+use std::collections::BTreeSet;
+
+const PRODUCTS: usize = 8;
+const STEPS: usize = 60;
+/// Each product finishes at least once in a round, and a waiter has fewer than [`PRODUCTS`] before it.
+const ROUNDS: usize = 3 * PRODUCTS;
+/// These seeds have found a bug.
+const HAVE_FAILED: [u64; 1] = [457];
+
+/// The error is the violated property.
+type Checked = Result<(), &'static str>;
+
+fn never(happens: bool, what: &'static str) -> Checked {
+    if happens { Err(what) } else { Ok(()) }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum How {
+    Wait,
+    Once,
+    Borrow,
+}
+
+struct Run {
+    random: u64,
+    farm: Farm,
+    site: Site,
+    over_use: [OverUse; LICENSES],
+    arrivals: u64,
+    log: Vec<String>,
+}
+
+impl Run {
+    fn new(seed: u64, farm: Farm) -> Self {
+        let over_use = [OverUse::Refuse; LICENSES];
+        let mut run = Self { random: seed, farm, site: Site::default(), over_use, arrivals: 0, log: Vec::new() };
+        run.site.purchased = from_fn(|_| 2 + run.below(5) as u64);
+        run.site.second_covers_first = run.below(4) == 0;
+        run.site.third_counts_users = run.below(4) == 0;
+        run.over_use[2] = [OverUse::Refuse, OverUse::Allow, OverUse::Tolerate(50)][run.below(3)];
+        for _ in 0..PRODUCTS {
+            let product = Product { user: run.below(3), label: run.below(3), ..Product::default() };
+            let separately = run.below(4) == 0 && run.farm.server.state.has_backfill();
+            run.site.products.push(Product { separately, ..product });
+        }
+        run.sell();
+        (0..run.below(5)).for_each(|_| run.set_rule());
+        run
+    }
+
+    /// Knuth's generator, so that a seed means the same with every version of the dependencies.
+    fn below(&mut self, end: usize) -> usize {
+        self.random = self.random.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
+        (self.random >> 33) as usize % end
+    }
+
+    fn sell(&mut self) {
+        let mut sold: [_; LICENSES] = from_fn(|n| seat(n, self.site.purchased[n], self.over_use[n]));
+        sold[0].covered_by.extend(self.site.second_covers_first.then(|| LETTERS[1].into()));
+        if self.site.third_counts_users {
+            sold[2].policy.counted_by = CountedBy::User;
+        }
+        self.log.push(format!("purchased {:?}", self.site.purchased));
+        self.farm.sell(sold.into());
+    }
+
+    fn set_rule(&mut self) {
+        let license = self.below(LICENSES);
+        let name = self.below(NAMES.len());
+        let count = 1 + self.below(3) as u64;
+        let reserves = license < 2 && !self.site.second_covers_first && self.below(2) == 0;
+        let rule = if reserves { SeatRule::Reservation } else { SeatRule::Cap };
+        if self.farm.rule(license, rule, NAMES[name], count) == Outcome::Done {
+            self.log.push(format!("{rule:?} of {count} {} for {name}", LETTERS[license]));
+            match reserves {
+                true => self.site.reserved[license][name] = count,
+                false => self.site.caps[license][name] = Some(count),
+            }
+        }
+    }
+
+    /// The wishes of a product after a request for `wanted`, by the rules of the protocol.
+    fn line_up(&mut self, product: usize, wanted: Counts) {
+        self.arrivals += 1;
+        let Product { held, separately, .. } = self.site.products[product];
+        let lacking =
+            |counts: Counts| from_fn(|n| Some(counts[n].min(wanted[n])).filter(|c| *c > held[n]).unwrap_or(0));
+        let queue = &mut self.site.queue;
+        queue.iter_mut().filter(|wish| wish.product == product).for_each(|wish| wish.counts = lacking(wish.counts));
+        let alone = |license| from_fn(|n| if n == license { wanted[n] } else { 0 });
+        let all = if separately { (0..LICENSES).map(alone).collect() } else { vec![wanted] };
+        queue.retain(|wish| wish.product != product || separately || wish.counts == lacking(wanted));
+        queue.extend(all.into_iter().map(|counts| Wish { arrival: self.arrivals, product, counts: lacking(counts) }));
+        let mut seen = BTreeSet::new();
+        queue.retain(|wish| wish.counts != [0; LICENSES] && seen.insert((wish.product, wish.counts)));
+    }
+
+    fn request(&mut self, n: usize, wanted: Counts, how: How) -> Checked {
+        let product = &mut self.site.products[n];
+        product.wanted = wanted;
+        product.held = from_fn(|license| product.held[license].min(wanted[license]));
+        product.cancelled = from_fn(|license| product.cancelled[license] && wanted[license] > product.held[license]);
+        let Product { user, label, separately, cancelled, .. } = *product;
+        self.line_up(n, wanted);
+        let before = self.site.clone();
+
+        let sender = Sender {
+            waits: how == How::Wait,
+            borrow_days: (how == How::Borrow).then_some(30),
+            label: NAMES[label].into(),
+            ..super::once(NAMES[user])
+        };
+        let response = self.farm.request(n, wanted, sender, separately);
+        self.log.push(format!("{n} {how:?} {wanted:?}: {response:?}"));
+        self.site.products[n].held = response.held;
+        self.site.products[n].borrowed = response.borrowed;
+        let is_queued = |wish: &Wish| {
+            (0..LICENSES).any(|l| {
+                wish.counts[l] > response.held[l] && matches!(response.denials[l], Some(Denial::Queued { .. }))
+            })
+        };
+        // A separate count that is too high leaves the queue, while a lower one stays.
+        self.site
+            .queue
+            .retain(|wish| wish.product != n || (is_queued(wish) && (!separately || before.is_possible(wish))));
+
+        let told_cancelled = response.denials.map(|denial| denial == Some(Denial::WaitCancelled));
+        never(told_cancelled != cancelled, "a cancellation is forgotten, or outlasts its request")?;
+        let is_dropped = |wish: &&Wish| !is_queued(wish) && (0..LICENSES).any(|l| wish.counts[l] > response.held[l]);
+        let had_hope = before.wishes(n).filter(is_dropped).any(|wish| before.has_hope(wish));
+        never(how == How::Wait && had_hope && !cancelled.contains(&true), "a wait is denied although it could help")?;
+        self.check_grant(&before, n)
+    }
+
+    fn check_grant(&self, before: &Site, n: usize) -> Checked {
+        let Product { held, separately, cancelled, .. } = before.products[n];
+        let grant = Wish { arrival: 0, product: n, counts: self.site.products[n].held };
+        if grant.counts == held {
+            return Ok(());
+        }
+        never(!before.fits(&grant), "overage, or a broken cap or reservation")?;
+        never((0..LICENSES).any(|l| cancelled[l] && grant.counts[l] > held[l]), "a cancelled waiter is served")?;
+        never(!separately && self.site.waits(n), "a part of a request is granted")?;
+        // Only a holder can be in the way of the first waiter, and pass it for that reason.
+        let first = &before.queue[0];
+        let is_protected = first.product != n && !before.is_capped(first) && before.drained().fits(first);
+        let is_delayed = self.site.shortfall(first).iter().zip(before.shortfall(first)).any(|(now, old)| *now > old);
+        never(held == [0; LICENSES] && is_protected && is_delayed, "the first waiter is overtaken")
+    }
+
+    /// Each waiter whose turn has come repeats its request, in any order.
+    fn settle(&mut self) -> Checked {
+        for _ in 0..30 {
+            let called =
+                Vec::from_iter((0..PRODUCTS).filter(|n| self.site.waits(*n) && self.farm.position(*n).is_none()));
+            if called.is_empty() {
+                never(self.site.needless_wait().is_some(), "a seat is idle")?;
+                return never(self.site.queue.iter().any(|wish| !self.site.has_hope(wish)), "a wait cannot end");
+            }
+            let n = called[self.below(called.len())];
+            self.request(n, self.site.products[n].wanted, How::Wait)?;
+        }
+        Err("a waiter is called again and again")
+    }
+
+    /// A new job, an add-on request, or a borrower.
+    fn ask_for_more(&mut self, n: usize) -> Checked {
+        let Product { held, borrowed, wanted, .. } = self.site.products[n];
+        if borrowed.contains(&true) {
+            return Ok(());
+        }
+        let mut wanted = if self.site.waits(n) { wanted } else { held };
+        for _ in 0..=self.below(2) {
+            let license = self.below(LICENSES);
+            let is_large = wanted[license] == 0 && self.below(4) == 0;
+            wanted[license] += 1 + if is_large { self.below(self.site.purchased[license] as usize) as u64 } else { 0 };
+        }
+        // Where the vendor allows overage, a request that does not wait is outside the properties.
+        let must_wait = self.site.waits(n) || (wanted[2] > 0 && self.over_use[2] != OverUse::Refuse);
+        let how = match self.below(6) {
+            0 if !must_wait => How::Once,
+            1 | 2 if !must_wait => How::Borrow,
+            _ => How::Wait,
+        };
+        self.request(n, wanted, how)
+    }
+
+    fn step(&mut self) -> Checked {
+        let n = self.below(PRODUCTS);
+        let license = self.below(LICENSES);
+        let mut wanted = self.site.products[n].wanted;
+        match self.below(24) {
+            0 => self.set_rule(),
+            1 => {
+                self.site.purchased[license] = 1 + self.below(6) as u64;
+                self.sell();
+            }
+            2 if self.site.waits(n) && self.farm.server.state.has_backfill() => {
+                self.farm.cancel(n);
+                for wish in self.site.queue.extract_if(.., |wish| wish.product == n) {
+                    (0..LICENSES).for_each(|l| self.site.products[n].cancelled[l] |= wish.counts[l] > 0);
+                }
+                self.request(n, wanted, How::Wait)?;
+            }
+            // The time limit has passed.
+            3 if self.site.waits(n) => (0..2).try_for_each(|_| self.request(n, wanted, How::Once))?,
+            4 | 5 if self.site.waits(n) => {
+                wanted[license] = wanted[license].saturating_sub(1);
+                self.request(n, wanted, How::Wait)?;
+            }
+            6..=11 => self.request(n, [0; LICENSES], How::Once)?,
+            _ => self.ask_for_more(n)?,
+        }
+        // Waiters do not always hear of their turn before the next request.
+        if self.below(4) == 0 { Ok(()) } else { self.settle() }
+    }
+
+    /// Holders finish one at a time and come back at once, so the pools are never empty by chance.
+    fn serve_all_under_load(&mut self) -> Checked {
+        let last = self.arrivals;
+        for n in (0..PRODUCTS).cycle().take(ROUNDS * PRODUCTS) {
+            self.settle()?;
+            if self.site.queue.iter().all(|wish| wish.arrival > last) {
+                return Ok(());
+            }
+            let Product { held, wanted, separately, .. } = self.site.products[n];
+            if !self.site.waits(n) {
+                self.request(n, [0; LICENSES], How::Once)?;
+                (0..=self.below(2)).try_for_each(|_| self.ask_for_more(n))?;
+            } else if separately {
+                self.request(n, from_fn(|license| wanted[license] - held[license]), How::Wait)?;
+            }
+        }
+        Err("a waiter starves")
+    }
+
+    fn play(&mut self) -> Checked {
+        (0..STEPS).try_for_each(|_| self.step())?;
+        self.farm.check_indexes();
+        self.serve_all_under_load()
+    }
+}
+
+fn runs(version: u64, seeds: impl Iterator<Item = u64>) -> impl Iterator<Item = (u64, Run)> {
+    let farm = Farm { checks: false, ..Farm::empty(version, PRODUCTS) };
+    seeds.map(move |seed| (seed, Run::new(seed, farm.clone())))
+}
+
+#[test]
+fn random_sites_keep_the_properties() {
+    let seeds = if std::env::var_os("LICRAFT_TEST_ALL").is_some() { 5_000 } else { 150 };
+    let mut unseen =
+        vec!["Deadlock", "NeverEnough", "NeededByWaiter", "Overage", "WaitCancelled", "UserCapped", "Reserved"];
+    for (seed, mut run) in runs(DATA_VERSION, HAVE_FAILED.into_iter().chain(0..seeds)) {
+        if let Err(violation) = run.play() {
+            panic!("{}\n{:?}\nseed {seed}: {violation}", run.log.join("\n"), run.site);
+        }
+        unseen.retain(|denial| !run.log.iter().any(|line| line.contains(denial)));
+    }
+    assert_eq!(unseen, [""; 0]);
+}
+
+#[test]
+fn the_oracle_finds_the_faults_of_a_queue_without_backfill() {
+    let found: BTreeSet<_> = runs(4, 0..60).filter_map(|(_, mut run)| run.play().err()).collect();
+    let known = ["a seat is idle", "a wait cannot end", "overage, or a broken cap or reservation"];
+    assert!(found.is_superset(&known.into()), "{found:?}");
+}

@@ -1,0 +1,154 @@
+//! What the queue's properties mean, by brute force over plain lists. It uses nothing of the crate `license`.
+
+pub const LICENSES: usize = 3;
+pub const NAMES: [&str; 3] = ["ann", "bob", "eve"];
+pub type Counts = [u64; LICENSES];
+
+/// A product, as its own requests and responses describe it.
+#[derive(Clone, Debug, Default)]
+pub struct Product {
+    pub user: usize,
+    pub label: usize,
+    pub held: Counts,
+    pub borrowed: [bool; LICENSES],
+    pub wanted: Counts,
+    pub separately: bool,
+    pub cancelled: [bool; LICENSES],
+}
+
+/// Counts that a product waits to get together.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Wish {
+    pub arrival: u64,
+    pub product: usize,
+    pub counts: Counts,
+}
+
+#[derive(Clone, Debug, Default)]
+pub struct Site {
+    pub purchased: Counts,
+    /// By license, and by user or label.
+    pub caps: [[Option<u64>; NAMES.len()]; LICENSES],
+    pub reserved: [[u64; NAMES.len()]; LICENSES],
+    pub second_covers_first: bool,
+    pub third_counts_users: bool,
+    pub products: Vec<Product>,
+    /// Oldest first.
+    pub queue: Vec<Wish>,
+}
+
+impl Site {
+    fn held(&self, license: usize, by: impl Fn(&Product) -> bool) -> impl Iterator<Item = u64> {
+        self.products.iter().filter(move |product| by(product)).map(move |product| product.held[license])
+    }
+
+    pub fn in_use(&self, license: usize) -> u64 {
+        if license == 2 && self.third_counts_users {
+            return (0..NAMES.len()).filter_map(|user| self.held(license, |p| p.user == user).max()).sum();
+        }
+        self.held(license, |_| true).sum()
+    }
+
+    /// How many seats too many are in use, as a product with this label sees it.
+    fn overage(&self, license: usize, label: usize) -> u64 {
+        if license < 2 && self.second_covers_first {
+            return (self.in_use(0).saturating_sub(self.purchased[0]) + self.in_use(1))
+                .saturating_sub(self.purchased[1]);
+        }
+        let used = |label| self.held(license, |p| p.label == label).sum::<u64>();
+        let others = (0..NAMES.len()).filter(|other| *other != label);
+        let for_others: u64 = others.map(|other| self.reserved[license][other].saturating_sub(used(other))).sum();
+        let is_reserved = used(label) <= self.reserved[license][label];
+        (self.in_use(license) + if is_reserved { 0 } else { for_others }).saturating_sub(self.purchased[license])
+    }
+
+    pub fn with(&self, wish: &Wish) -> Self {
+        let mut site = self.clone();
+        let held = &mut site.products[wish.product].held;
+        *held = std::array::from_fn(|license| held[license].max(wish.counts[license]));
+        site
+    }
+
+    /// How many seats of each license must come back before a wish can be granted.
+    pub fn shortfall(&self, wish: &Wish) -> Counts {
+        let after = self.with(wish);
+        std::array::from_fn(|license| {
+            let has_own = self.second_covers_first && license == 0 && after.in_use(0) <= self.purchased[0];
+            let takes_seats = after.in_use(license) > self.in_use(license) && !has_own;
+            if takes_seats { after.overage(license, self.products[wish.product].label) } else { 0 }
+        })
+    }
+
+    pub fn is_capped(&self, wish: &Wish) -> bool {
+        let Product { user, held, .. } = self.products[wish.product];
+        let after = self.with(wish);
+        (0..LICENSES).filter(|license| wish.counts[*license] > held[*license]).any(|license| {
+            self.caps[license][user].is_some_and(|cap| after.held(license, |p| p.user == user).sum::<u64>() > cap)
+        })
+    }
+
+    pub fn fits(&self, wish: &Wish) -> bool {
+        self.shortfall(wish) == [0; LICENSES] && !self.is_capped(wish)
+    }
+
+    pub fn wishes(&self, product: usize) -> impl Iterator<Item = &Wish> {
+        self.queue.iter().filter(move |wish| wish.product == product)
+    }
+
+    pub fn waits(&self, product: usize) -> bool {
+        self.wishes(product).next().is_some()
+    }
+
+    /// The site after every product that runs, or can come to run, has given back its leased seats.
+    pub fn drained(&self) -> Self {
+        let mut site = self.clone();
+        loop {
+            let has_lease = |p: &Product| (0..LICENSES).any(|license| p.held[license] > 0 && !p.borrowed[license]);
+            let finishes = |n: &usize| has_lease(&site.products[*n]) && site.wishes(*n).all(|wish| site.fits(wish));
+            let Some(n) = (0..site.products.len()).find(finishes) else { return site };
+            let Product { held, borrowed, .. } = &mut site.products[n];
+            *held = std::array::from_fn(|license| if borrowed[license] { held[license] } else { 0 });
+        }
+    }
+
+    /// Whether a wish could be granted if nothing were in use.
+    pub fn is_possible(&self, wish: &Wish) -> bool {
+        let mut site = self.clone();
+        site.products.iter_mut().for_each(|product| product.held = [0; LICENSES]);
+        site.fits(wish)
+    }
+
+    /// Whether a wish can be granted once borrowed seats are back, and independent processes have ended.
+    pub fn has_hope(&self, wish: &Wish) -> bool {
+        let mut site = self.clone();
+        for Product { held, borrowed, separately, .. } in &mut site.products {
+            *held = std::array::from_fn(|license| if borrowed[license] || *separately { 0 } else { held[license] });
+        }
+        site.drained().fits(wish)
+    }
+
+    /// A waiter that could use free seats which no earlier waiter has a right to collect.
+    pub fn needless_wait(&self) -> Option<&Wish> {
+        let drained = self.drained();
+        self.queue.iter().filter(|wish| self.fits(wish)).find(|wish| {
+            let earlier = self.queue.iter().take_while(|other| other != wish).filter(|other| drained.fits(other));
+            let mut with_caps = self.clone();
+            let mut with_seats = self.clone();
+            for other in earlier {
+                with_caps = with_caps.with(other);
+                if !self.is_capped(other) {
+                    // A seat can be shared only once it is held.
+                    let shares = self.third_counts_users
+                        && self.products[other.product].user == self.products[wish.product].user;
+                    let counts =
+                        std::array::from_fn(|license| if shares && license == 2 { 0 } else { other.counts[license] });
+                    with_seats = with_seats.with(&Wish { counts, ..*other });
+                }
+                if with_caps.is_capped(wish) || with_seats.shortfall(wish) != [0; LICENSES] {
+                    return false;
+                }
+            }
+            true
+        })
+    }
+}
