@@ -26,7 +26,7 @@ fn an_administrator_creates_a_token_for_jobs_and_sees_who_waits() {
     let line = browser.run("return document.querySelector('#line').textContent");
     let line = line.as_str().unwrap().replace(" licraft ", &format!(" {} ", testkit::program()));
     let waiters = || lab.json(PRIMARY, &["seat", "queue"]);
-    let _jobs = [("ann", "list"), ("bob", "queue")].map(|(user, list)| {
+    let _jobs = [("ann", "list"), ("bob", "queue"), ("eve", "queue"), ("joe", "queue")].map(|(user, list)| {
         let options = format!("CONSOLE=2 --user {user} --label night --name render-{user}");
         let line = format!("env {}", line.replace("TAG=1", &options).replace("COMMAND", "sleep 600"));
         let job = lab.program(&line.split(' ').collect::<Vec<_>>());
@@ -35,6 +35,9 @@ fn an_administrator_creates_a_token_for_jobs_and_sees_who_waits() {
     });
     check(&place, "token-for-jobs", "jobs at once");
     check("/seats", "seats-queue", "render-bob");
+    check(&format!("/seats/{}/cancel", waiters()[2]["instanceId"]), "seats-cancel", "render-joe waits for 2 of");
+    browser.press("Remove from queue");
+    browser.until_says("Removed from the queue.");
 
     let curl = |path, args: [&str; 2]| -> Value {
         let output = Command::new("curl").args(["-fsS", &lab.vip(path), "--cacert"]).arg(lab.ca()).args(args).output();
@@ -44,6 +47,12 @@ fn an_administrator_creates_a_token_for_jobs_and_sees_who_waits() {
     let login =
         json!({ "grant_type": "client_credentials", "client_id": client["id"], "client_secret": client["secret"] });
     let token = curl("/oauth/token", ["--json", &login.to_string()])["access_token"].take();
+    let mut delete = Command::new("curl");
+    delete
+        .args(["-fsS", "-XDELETE", &lab.vip("/api/v1/accounts/TEST/seat-queue/render-eve"), "--cacert"])
+        .arg(lab.ca());
+    assert!(delete.args(["--oauth2-bearer", token.as_str().unwrap()]).status().unwrap().success());
+    assert_eq!(lab.run(PRIMARY, &["audit", "export"]).matches("seat-cancel").count(), 2);
     let queue = curl("/api/v1/accounts/TEST/seat-queue", ["--oauth2-bearer", token.as_str().unwrap()]);
     assert_eq!((&queue, &queue[0]["place"]), (&waiters(), &json!(1)));
 

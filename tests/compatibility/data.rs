@@ -94,9 +94,11 @@ pub fn assert_has_all_tables(site: &Site) {
     let filled: Vec<_> = tables(&state(site, NODES[0])).into_keys().map(usize::from).collect();
     // These fill only after 10,000 events. The commands of version 4 pin them (`store/results.rs`).
     let overflow = [34, 35, 37];
+    // No command of the CLI waits separately. The commands of version 5 pin this table.
+    let separate_waits = 40;
     assert_eq!(
         filled,
-        (1..=kinds).filter(|table| !overflow.contains(table)).collect::<Vec<_>>(),
+        (1..=kinds).filter(|table| !overflow.contains(table) && *table != separate_waits).collect::<Vec<_>>(),
         "story.txt must leave a record in each table"
     );
     assert!(central(site).iter().all(|(_, count)| *count > 0), "{:?}", central(site));

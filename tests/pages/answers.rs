@@ -163,6 +163,7 @@ async fn a_reader_of_one_account_sees_only_that_account_and_changes_nothing() {
         &format!("/licenses/{license}/labels"),
         &format!("/product-instances/{own}/location"),
         &format!("/seats/{own}/{license}/free"),
+        &format!("/seats/{own}/cancel"),
     ] {
         gui.post(path, &ann, &form).await.says("not have permission");
         assert!(gui.ledger.state() == state, "{path} has changed something");

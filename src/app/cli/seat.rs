@@ -8,6 +8,7 @@ use super::terminal::Yes;
 use clap::Subcommand;
 use proto::admin::seat_rules_client::SeatRulesClient;
 use proto::admin::seats_client::SeatsClient;
+use proto::admin::waiters_client::WaitersClient;
 use proto::admin::{
     FreeSeatRequest, InstanceRef, ListSeatRulesRequest, ListSeatsRequest, SeatRuleKind, SetSeatRuleRequest,
     VirtualAccountRef,
@@ -33,6 +34,16 @@ enum Verb {
     /// List the products that wait for seats, in the order of their arrival.
     #[command(after_help = "Examples:\n  licraft seat queue --license 'Operator Console'")]
     Queue(Filter),
+    /// Take a waiting product out of the queue.
+    ///
+    /// It keeps the seats that it holds. The repeats of its request are denied with wait-cancelled.
+    #[command(after_help = "Examples:\n  licraft seat cancel ci-4711 --yes")]
+    Cancel {
+        #[command(flatten)]
+        named: Named,
+        #[command(flatten)]
+        yes: Yes,
+    },
     /// Free the seats of a product that hangs, or licenses that are held back for a removed one.
     ///
     /// A product that still runs can take its seats again. With a limit, the vendor sees how many were freed.
@@ -116,9 +127,25 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
             let reply = context.call(ListSeatsRequest::from(filter), |c, r| async move {
                 SeatsClient::new(c).max_decoding_message_size(usize::MAX).queue(r).await
             });
-            let columns =
-                ["license", "place", "instance", "account", "virtualAccount", "count", "since", "user", "label"];
+            let columns = [
+                "license",
+                "place",
+                "instance",
+                "account",
+                "virtualAccount",
+                "count",
+                "since",
+                "user",
+                "label",
+                "instanceId",
+            ];
             context.list("waiting products", &reply.await?.waiters, &columns);
+        }
+        Verb::Cancel { named, yes } => {
+            let request = InstanceRef::from(named);
+            yes.confirm(&format!("Take {} out of the queue?", request.instance))?;
+            let done = format!("{} no longer waits for seats.", request.instance);
+            context.change(&done, request, |c, r| async move { WaitersClient::new(c).cancel(r).await }).await?;
         }
         Verb::Reserve(rule) => set(SeatRuleKind::Reservation, rule, context).await?,
         Verb::Cap(rule) => set(SeatRuleKind::Cap, rule, context).await?,

@@ -40,6 +40,7 @@ use proto::admin::sync_server::SyncServer;
 use proto::admin::tokens_server::TokensServer;
 use proto::admin::users_server::UsersServer;
 use proto::admin::virtual_accounts_server::VirtualAccountsServer;
+use proto::admin::waiters_server::WaitersServer;
 use std::sync::{Arc, LazyLock};
 use telemetry::Metrics;
 use tokio::sync::Semaphore;
@@ -128,6 +129,7 @@ impl Service {
             .add_service(TokensServer::new(self.clone()))
             .add_service(LicensesServer::new(self.clone()))
             .add_service(SeatsServer::new(self.clone()))
+            .add_service(WaitersServer::new(self.clone()))
             .add_service(SeatRulesServer::new(self.clone()))
             .add_service(ReportsServer::new(self.clone()))
             .add_service(ConversionsServer::new(self.clone()))

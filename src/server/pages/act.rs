@@ -69,6 +69,7 @@ done! {
     TokenRevoked "token-revoked" "Token revoked. Products that have registered with it stay registered.",
     LicenseLabelled "license-labelled" "Labels saved.",
     SeatFreed "seat-freed" "Seat freed.",
+    WaitCancelled "wait-cancelled" "Removed from the queue.",
     ReporterRemoved "reporter-removed" "Product removed. Central keeps its sums.",
     CentralAnswered "central-answered" "Central has answered. The list shows the result.",
     CentralAsked "central-asked" "Saved. Central answers with the next synchronization.",

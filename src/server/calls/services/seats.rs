@@ -45,6 +45,20 @@ impl proto::calls::Seats for Service {
     }
 }
 
+impl proto::calls::Waiters for Service {
+    async fn cancel(&self, request: Request<InstanceRef>) -> Result<(), AdminError> {
+        let (call, named) = Call::split(request)?;
+        let found = self.instance_by_id(&call, named).await;
+        let command = |view: View<'_>| {
+            let instance = view.instance(&found?, &[])?;
+            let permit = view.permit(Action::ManageInstances, Place::VirtualAccount(instance.va))?;
+            Ok((permit, Command::CancelWait { instance: instance.id }))
+        };
+        self.change(&call, command).await?;
+        Ok(())
+    }
+}
+
 /// Takes the place and the license out of a request.
 fn chosen(view: View<'_>, asked: &mut ListSeatsRequest) -> Result<(VirtualAccountRef, Option<LicenseId>), AdminError> {
     let place =

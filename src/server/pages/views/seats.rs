@@ -11,10 +11,10 @@ use axum::{Extension, Router};
 use license::{Action, LicenseId, OverUse, Place};
 use net::{AdminError, Kind};
 use proto::admin::{
-    FreeSeatRequest, ListSeatRulesRequest, ListSeatsRequest, Seat, SeatRule, SeatRuleKind, SetSeatRuleRequest,
-    VirtualAccountRef, Waiter,
+    FreeSeatRequest, InstanceRef, ListSeatRulesRequest, ListSeatsRequest, Seat, SeatRule, SeatRuleKind,
+    SetSeatRuleRequest, VirtualAccountRef, Waiter,
 };
-use proto::calls::{SeatRules, Seats};
+use proto::calls::{SeatRules, Seats, Waiters};
 use reports::Scope;
 use std::sync::Arc;
 use web::cell::{Cell, link};
@@ -32,6 +32,7 @@ pub fn routes() -> Router<Arc<App>> {
     Router::new()
         .route(HREF, get(show).post(set_rule))
         .route("/seats/{instance}/{license}/free", get(confirm).post(free))
+        .route("/seats/{instance}/cancel", get(confirm_cancel).post(cancel))
 }
 
 async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Answer {
@@ -130,7 +131,7 @@ async fn page_of(app: &App, viewer: Viewer, entered: Entered) -> Answer {
     let shell = frame(&state, &viewer, HREF, "Seats").entered(entered).table(viewer.with_places(&state, table));
     Ok(shell
         .heading("Queue")
-        .table(queue(&scope, waiting.waiters))
+        .table(queue(&scope, waiting.waiters, may))
         .part(more)
         .heading("Reservations and caps")
         .table(rules)
@@ -138,7 +139,7 @@ async fn page_of(app: &App, viewer: Viewer, entered: Entered) -> Answer {
         .page())
 }
 
-fn queue(scope: &Scope<'_>, waiters: Vec<Waiter>) -> Table {
+fn queue(scope: &Scope<'_>, waiters: Vec<Waiter>, may: bool) -> Table {
     let columns = [
         column("Product Instance"),
         column("License"),
@@ -150,7 +151,7 @@ fn queue(scope: &Scope<'_>, waiters: Vec<Waiter>) -> Table {
         column("Since"),
     ];
     let row = |waiter: Waiter| {
-        cells![
+        let cells = cells![
             link(&waiter.instance, format!("{}/{}", instances::HREF, waiter.instance_id)),
             link(&waiter.license, format!("/licenses/{}", waiter.license_id)),
             scope.place_link(&waiter.account, &waiter.virtual_account),
@@ -159,7 +160,8 @@ fn queue(scope: &Scope<'_>, waiters: Vec<Waiter>) -> Table {
             waiter.count,
             waiter.place,
             when(&waiter.since)
-        ]
+        ];
+        Row::new(cells, may.then(|| Verb::link("Cancel", format!("{HREF}/{}/cancel", waiter.instance_id))))
     };
     Table::small(&columns, waiters.into_iter().map(row)).empty("No product waits for a seat.")
 }
@@ -225,4 +227,25 @@ async fn free(
         license: format!("id:{license}"),
     };
     finish(Seats::free(&app.context.service, viewer.request(&form, asked)).await, Done::SeatFreed, HREF)
+}
+
+async fn confirm_cancel(
+    Of(app): Of<Arc<App>>,
+    Extension(viewer): Extension<Viewer>,
+    Path(instance): Path<u64>,
+) -> Answer {
+    let state = app.state();
+    let instance = instances::find(&state, &viewer, instance, Action::ManageInstances)?;
+    let waiter = state.waiter(instance.id);
+    let waiter = waiter.ok_or_else(|| AdminError::new(Kind::NotFound, "this product is no longer waiting"))?;
+    let counts =
+        waiter.counts.iter().filter_map(|(id, count)| Some(format!("{count} of {}", state.license(*id)?.name)));
+    let what = format!("{} waits for {}.", instance.name(), Vec::from_iter(counts).join(", "));
+    let next = "It keeps the seats that it holds. Its request is denied, even if the product repeats it.";
+    Confirm::new(frame(&state, &viewer, HREF, "Cancel wait"), "Remove from queue", &[&what, next], HREF).page()
+}
+
+async fn cancel(Of(app): Of<Arc<App>>, Path(instance): Path<u64>, Posted { viewer, form }: Posted) -> Answer {
+    let request = InstanceRef { account: String::new(), instance: format!("id:{instance}") };
+    finish(Waiters::cancel(&app.context.service, viewer.request(&form, request)).await, Done::WaitCancelled, HREF)
 }
