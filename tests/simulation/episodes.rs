@@ -7,7 +7,7 @@ use crate::products::Products;
 use crate::setup::Access;
 use crate::story::Story;
 use crate::world::{FAILOVER_LIMIT, PRIVATE_NETWORK, SECOND, World, control, note, spawn};
-use crate::{Options, disasters, history, names, setup};
+use crate::{Options, disasters, history, names, queue, setup};
 use anyhow::{Context, Result, ensure};
 use clap::ValueEnum;
 use futures::future::try_join_all;
@@ -65,10 +65,13 @@ pub async fn run(options: &Options) -> Result<()> {
     let world = setup::start_nodes(options)?;
     let mut faults = world.shuffled(Fault::value_variants().iter().copied().filter(|fault| fault.fits(world.access)));
     faults.truncate(world.pick(2..=10));
-    let token = setup::deploy(world).await?;
+    let token = setup::deploy(world, options.queue).await?;
     Operator::new(world).restore_cluster().await?;
     let products = Products::start(world, &token).await?;
     world.data_nodes().for_each(|node| spawn(history::administer(world, node)));
+    if options.queue {
+        queue::check(world, &token).await?;
+    }
     if let Some(story) = story {
         story.tell(world).await?;
         Operator::new(world).restore_cluster().await?;

@@ -12,6 +12,7 @@ mod names;
 mod node;
 mod operator;
 mod products;
+mod queue;
 mod runner;
 mod setup;
 mod story;
@@ -35,6 +36,9 @@ struct Options {
     /// Run only this kind of episode
     #[arg(long)]
     episode: Option<episodes::Episode>,
+    /// Check the queue for seats through two failovers, before the episodes
+    #[arg(long)]
+    queue: bool,
     /// Run these story files instead of episodes, each with every seed
     #[arg(long, num_args = 1..)]
     story: Vec<PathBuf>,
@@ -69,6 +73,7 @@ impl Options {
         arguments.extend(access.map(|value| format!("--access={}", value.get_name())));
         arguments.extend(episode.map(|value| format!("--episode={}", value.get_name())));
         arguments.extend(topology.map(|value| format!("--topology={}", value.get_name())));
+        arguments.extend(self.queue.then(|| "--queue".to_owned()));
         arguments
     }
 }

@@ -106,19 +106,8 @@ impl Products {
 
     /// The outer error is a violated limit.
     async fn call(&self, product: &Product, call: Call, wait_ms: Option<u64>) -> Result<Result<(), AgentError>> {
-        let mut event = Event::Call(call);
-        loop {
-            let action = product.core.borrow_mut().step_waiting(event, wait_ms, now());
-            event = match action {
-                Action::Save | Action::Write(_) => Event::Saved,
-                Action::Send(request) => self.send(request).await,
-                Action::Wait(ms) => {
-                    sleep(Duration::from_millis(ms)).await;
-                    Event::Waited
-                }
-                Action::Done(result) => return self.check_limit(product.license).map(|()| result),
-            };
-        }
+        let result = drive(self.world, &product.core, call, wait_ms).await;
+        self.check_limit(product.license).map(|()| result)
     }
 
     fn check_limit(&self, license: License) -> Result<()> {
@@ -133,37 +122,11 @@ impl Products {
         );
         Ok(())
     }
-
-    /// Some requests arrive a second time, later.
-    async fn send(&self, request: Request) -> Event {
-        let post = self.world.https.post(request.url).header("content-type", agent::message::JOSE_JSON);
-        let post = post.body(request.body).timeout(Duration::from_millis(request.timeout_ms));
-        if let Some(duplicate) = post.try_clone().filter(|_| rand::random_bool(0.1)) {
-            tokio::task::spawn_local(async {
-                sleep(SECOND.mul_f64(rand::random_range(0.0..5.0))).await;
-                duplicate.send().await
-            });
-        }
-        let exchange = async {
-            let response = post.send().await?;
-            reqwest::Result::Ok(Event::Answer {
-                status: response.status().as_u16(),
-                body: response.bytes().await?.into(),
-            })
-        };
-        exchange.await.unwrap_or_else(|error| Event::Failed(Failure::Network, error.to_string()))
-    }
 }
 
 impl Product {
     fn new(world: &World, serial: usize, license: License) -> Result<Self> {
-        let own = [
-            format!("url=https://{}/SmartTransport", world.access.host()),
-            format!("root={}", std::fs::read_to_string(VENDOR_ROOT)?),
-            format!("sn={serial}"),
-        ];
-        let common = ["pid=SIM", "product_type=Solver", "software_version=1", "timeout_ms=5000"];
-        let core = Core::open_with(None, Setup::parse(own.iter().map(String::as_str).chain(common))?, now())?;
+        let core = open(world, &[&format!("sn={serial}")])?;
         Ok(Self {
             license,
             core: core.into(),
@@ -178,8 +141,52 @@ impl Product {
     }
 }
 
+pub fn open(world: &World, settings: &[&str]) -> Result<Core> {
+    let own = [
+        format!("url=https://{}/SmartTransport", world.access.host()),
+        format!("root={}", std::fs::read_to_string(VENDOR_ROOT)?),
+    ];
+    let common = ["pid=SIM", "product_type=Solver", "software_version=1", "timeout_ms=5000"];
+    let all = own.iter().map(String::as_str).chain(common).chain(settings.iter().copied());
+    Ok(Core::open_with(None, Setup::parse(all)?, now())?)
+}
+
+/// Carries out one call of an agent.
+pub async fn drive(world: &World, core: &RefCell<Core>, call: Call, wait_ms: Option<u64>) -> Result<(), AgentError> {
+    let mut event = Event::Call(call);
+    loop {
+        let action = core.borrow_mut().step_waiting(event, wait_ms, now());
+        event = match action {
+            Action::Save | Action::Write(_) => Event::Saved,
+            Action::Send(request) => send(world, request).await,
+            Action::Wait(ms) => {
+                sleep(Duration::from_millis(ms)).await;
+                Event::Waited
+            }
+            Action::Done(result) => return result,
+        };
+    }
+}
+
+/// Some requests arrive a second time, later.
+async fn send(world: &World, request: Request) -> Event {
+    let post = world.https.post(request.url).header("content-type", agent::message::JOSE_JSON);
+    let post = post.body(request.body).timeout(Duration::from_millis(request.timeout_ms));
+    if let Some(duplicate) = post.try_clone().filter(|_| rand::random_bool(0.1)) {
+        tokio::task::spawn_local(async {
+            sleep(SECOND.mul_f64(rand::random_range(0.0..5.0))).await;
+            duplicate.send().await
+        });
+    }
+    let exchange = async {
+        let response = post.send().await?;
+        reqwest::Result::Ok(Event::Answer { status: response.status().as_u16(), body: response.bytes().await?.into() })
+    };
+    exchange.await.unwrap_or_else(|error| Event::Failed(Failure::Network, error.to_string()))
+}
+
 /// The products' host has the true time.
-fn now() -> Now {
+pub fn now() -> Now {
     let wall = UNIX_EPOCH.elapsed().unwrap_or_default().as_millis() as u64;
     Now { wall, uptime: wall, boot: 1 }
 }

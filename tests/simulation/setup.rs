@@ -4,6 +4,7 @@ use crate::episodes::Episode;
 use crate::history::History;
 use crate::node::{Node, WITNESS};
 use crate::products::{COUNTED, SEATS};
+use crate::queue::{MESHER, SOLVER};
 use crate::world::{SECOND, VIP, World, command, control, field, licraft, note, spawn};
 use crate::{Options, balancer, dns, operator};
 use anyhow::{Result, anyhow};
@@ -103,9 +104,9 @@ pub fn start_nodes(options: &Options) -> Result<&'static World> {
 }
 
 /// Returns a registration token.
-pub async fn deploy(world: &World) -> Result<String> {
+pub async fn deploy(world: &World, with_queue: bool) -> Result<String> {
     let first = &world.nodes[0];
-    let registration_code = sell().await?;
+    let registration_code = sell(with_queue).await?;
     let mut serve = command(&format!("central serve --dir central --listen {CENTRAL}"));
     let _central = serve.stdout(Stdio::null()).stderr(Stdio::null()).spawn()?;
     world
@@ -125,14 +126,16 @@ pub async fn deploy(world: &World) -> Result<String> {
 }
 
 /// Returns the customer's registration code.
-async fn sell() -> Result<String> {
+async fn sell(with_queue: bool) -> Result<String> {
     let central = async |arguments: &str| licraft(&format!("central {arguments} --dir central")).await;
     let customer = "--smart-account Corp --virtual-account Site";
     central("init --name Vendor").await?;
     central("account create Corp --virtual-account Site").await?;
-    for (license, rules) in [(COUNTED, ""), (SEATS, "--lease 15")] {
+    let limited = [(COUNTED, "--over-use refuse"), (SEATS, "--over-use refuse --lease 15")];
+    let queued = [(SOLVER, "--lease 60 --borrow 1"), (MESHER, "--lease 60")];
+    for (license, rules) in limited.into_iter().chain(queued.into_iter().filter(|_| with_queue)) {
         let order = format!("--license {0} --name {0} --quantity {1}", license.tag, license.quantity);
-        central(&format!("entitle {customer} {order} --over-use refuse {rules}")).await?;
+        central(&format!("entitle {customer} {order} {rules}")).await?;
     }
     field(&central(&format!("registration create {customer} -o json")).await?, "code")
 }

@@ -42,6 +42,11 @@ mod simulation {
     }
 
     #[test]
+    fn the_queue_keeps_its_properties_through_failovers() {
+        simulate("1 --seeds=2 --episodes=0 --queue --topology=witness");
+    }
+
+    #[test]
     fn every_story_ends_well() {
         let files = std::fs::read_dir("stories").unwrap().map(|entry| entry.unwrap().path().display().to_string());
         simulate(&format!("1 --story {}", Vec::from_iter(files).join(" ")));
