@@ -76,7 +76,14 @@ fn a_wait_lasts_its_time_through_an_outage_and_ends_at_a_permanent_error() {
         assert_eq!(farm.start("wrong", &format!("--wait {options}"), "true").code(), Some(1));
         assert!(farm.read("wrong.said").contains(cause), "{}", farm.read("wrong.said"));
     };
+    let _holder = farm.start("holder", "", super::WORK);
+    farm.until("log", "+ holder");
     fails(&farm, "--license UNKNOWN=1", "UNKNOWN");
+    let mut cancelled = farm.start("unwanted", "--wait", "true");
+    farm.until("unwanted.said", "waiting");
+    farm.json("seat cancel unwanted --yes");
+    assert_eq!((cancelled.code(), farm.names("seat queue").len()), (Some(1), 0));
+    farm.until("unwanted.said", "cancelled");
     farm.json(&format!("token revoke {} --yes", farm.token["id"]));
     fails(&farm, "", "revoked");
     farm.token["ca"] = format!("sha256:{}", "0".repeat(64)).into();
