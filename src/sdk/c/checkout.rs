@@ -21,7 +21,7 @@ pub unsafe extern "C" fn licraft_checkout(
     wait_ms: u64,
 ) -> *mut licraft_agent {
     let agent = unsafe { licraft_checkout_start(folder, settings, licenses, length, wait_ms) };
-    if agent.is_null() || matches!(unsafe { licraft_checkout_poll(agent, u64::MAX) }, licraft_result::LICRAFT_OK) {
+    if agent.is_null() || matches!(unsafe { licraft_ensure(agent) }, licraft_result::LICRAFT_OK) {
         return agent;
     }
     unsafe { crate::licraft_close(agent) };
@@ -53,6 +53,12 @@ pub unsafe extern "C" fn licraft_checkout_poll(agent: *const licraft_agent, time
         false => Ok(licraft_result::LICRAFT_WAIT),
     };
     unsafe { look(agent, licraft_result::LICRAFT_ERROR, poll) }
+}
+
+/// Returns at once while a checkout has its licenses. It waits for a seat that is lost, as after a suspension.
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn licraft_ensure(agent: *const licraft_agent) -> licraft_result {
+    unsafe { licraft_checkout_poll(agent, u64::MAX) }
 }
 
 /// Whether a checkout has all its licenses. While a seat is lost, the checkout waits for it again.

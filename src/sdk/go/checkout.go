@@ -21,6 +21,8 @@ var temporaryDenials = map[string]bool{"queued": true, "not-enough-licenses": tr
 type Seat struct {
 	agent    *Agent
 	licenses counts
+	patience time.Duration // For a lost license.
+	failure  chan error    // Why the last wait for one has failed.
 
 	stopRenewing context.CancelFunc
 	hasStopped   chan struct{}
@@ -42,6 +44,8 @@ func Checkout(ctx context.Context, config Config, licenses map[string]int64, lim
 		return nil, err
 	}
 	seat := &Seat{agent: agent, licenses: counts{}.union(licenses), hasStopped: make(chan struct{})}
+	seat.failure = make(chan error, 1)
+	seat.patience = duration(most(limit.Milliseconds(), agent.config.Timeout.Milliseconds()))
 	if err := seat.acquire(ctx, limit); err != nil {
 		if unreleased := seat.releaseAndClose(leaveWithin); unreleased != nil {
 			agent.config.Log.Printf("licraft: cannot clean up after the failed checkout: %v", unreleased)
@@ -75,6 +79,33 @@ func (s *Seat) Held() bool {
 		return false
 	default:
 		return s.Status().counts().covers(s.licenses)
+	}
+}
+
+// Ensure returns at once while the licenses are held. For one that is lost, as after a suspension, it waits as long
+// as Checkout, and at least for one timeout.
+func (s *Seat) Ensure(ctx context.Context) error {
+	for begun := time.Now(); !s.Held(); {
+		if time.Since(begun) >= s.patience {
+			return s.verdict()
+		}
+		select {
+		case err := <-s.failure:
+			return err
+		case <-s.hasStopped:
+			return errClosed
+		case <-ctx.Done():
+			return fail(CodeUnreachable, "the wait has ended: %w", ctx.Err())
+		case <-time.After(200 * time.Millisecond):
+		}
+	}
+	return nil
+}
+
+func (s *Seat) clearFailure() {
+	select {
+	case <-s.failure:
+	default:
 	}
 }
 
@@ -194,10 +225,16 @@ func (s *Seat) renew(ctx context.Context, rejoins bool) {
 	var rejoinAt time.Time
 	for a.sleepUntilDue(ctx); ctx.Err() == nil; a.sleepUntilDue(ctx) {
 		var err error
-		if !rejoins || s.Held() || time.Now().Before(rejoinAt) {
+		isHeld := s.Held()
+		if isHeld {
+			s.clearFailure()
+		}
+		if !rejoins || isHeld || time.Now().Before(rejoinAt) {
 			err = a.maintain(ctx, a.waitFor)
 		} else if err = s.acquire(ctx, duration(never)); err != nil {
 			rejoinAt = time.Now().Add(rejoinAfter)
+			s.clearFailure()
+			s.failure <- err
 		}
 		if errors.Is(err, errClosed) || ctx.Err() != nil {
 			return

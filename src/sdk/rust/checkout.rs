@@ -24,6 +24,9 @@ pub struct Checkout {
     thread: Mutex<Option<JoinHandle<()>>>,
     /// A forked child has neither the thread nor the licenses.
     process: u32,
+    /// How long a lost seat is waited for, and since when.
+    patience: Duration,
+    lost_since: Mutex<Option<Instant>>,
 }
 
 struct Holder {
@@ -31,6 +34,8 @@ struct Holder {
     licenses: Vec<LicenseCount>,
     is_job: bool,
     has_token: bool,
+    /// Why the last wait for a lost seat has failed.
+    failure: Mutex<Option<AgentError>>,
 }
 
 impl Checkout {
@@ -46,7 +51,7 @@ impl Checkout {
         wait: Duration,
     ) -> Result<Self, AgentError> {
         let checkout = Self::start(folder, setup, licenses, wait)?;
-        while !checkout.poll(Duration::MAX)? {}
+        checkout.ensure()?;
         Ok(checkout)
     }
 
@@ -69,7 +74,9 @@ impl Checkout {
         setup.ephemeral |= folder.is_none() || is_job_token == Some(true);
         let is_job = setup.ephemeral;
         let client = Client::open_with(folder.unwrap_or(Path::new("")), setup)?;
-        let holder = Arc::new(Holder { client, licenses, is_job, has_token: is_job_token.is_some() });
+        let patience = wait.max(Duration::from_millis(client.inner.lock().core.timeout_ms));
+        let holder =
+            Arc::new(Holder { client, licenses, is_job, has_token: is_job_token.is_some(), failure: Mutex::default() });
         let (sender, acquired) = mpsc::channel();
         let worker = holder.clone();
         let thread = std::thread::Builder::new().name("licraft".into()).spawn(move || {
@@ -81,7 +88,14 @@ impl Checkout {
             }
         });
         let thread = thread.map_err(|error| AgentError::invalid("starting a thread", error))?;
-        Ok(Self { holder, acquired: acquired.into(), thread: Some(thread).into(), process: std::process::id() })
+        Ok(Self {
+            holder,
+            acquired: acquired.into(),
+            thread: Some(thread).into(),
+            process: std::process::id(),
+            patience,
+            lost_since: Mutex::default(),
+        })
     }
 
     /// Waits up to `timeout` for the licenses. Returns whether they have come.
@@ -89,11 +103,39 @@ impl Checkout {
     /// # Errors
     /// As [`Checkout::new`].
     pub fn poll(&self, timeout: Duration) -> Result<bool, AgentError> {
-        match self.acquired.lock().recv_timeout(timeout) {
+        let first_result = self.acquired.lock().recv_timeout(timeout);
+        match first_result {
             Ok(result) => result.map(|()| true),
             Err(RecvTimeoutError::Timeout) => Ok(false),
-            Err(RecvTimeoutError::Disconnected) => self.holder.verdict().map(|()| true),
+            Err(RecvTimeoutError::Disconnected) => self.poll_lost(timeout),
         }
+    }
+
+    fn poll_lost(&self, timeout: Duration) -> Result<bool, AgentError> {
+        let begun = Instant::now();
+        while let Err(denial) = self.holder.verdict() {
+            let lost_since = *self.lost_since.lock().get_or_insert(begun);
+            let has_ended = self.thread.lock().as_ref().is_none_or(JoinHandle::is_finished);
+            let gives_up = has_ended || lost_since.elapsed() >= self.patience;
+            if let Some(error) = self.holder.failure.lock().take().or(gives_up.then_some(denial)) {
+                *self.lost_since.lock() = None;
+                return Err(error);
+            }
+            let Some(left) = timeout.checked_sub(begun.elapsed()) else { return Ok(false) };
+            std::thread::sleep(left.min(crate::LOOK_FOR_SEATS));
+        }
+        *self.lost_since.lock() = None;
+        Ok(true)
+    }
+
+    /// Returns at once while the licenses are held. For a seat that is lost, as after a suspension, it waits as long as
+    /// at the start, and at least for one timeout.
+    ///
+    /// # Errors
+    /// As [`Checkout::new`].
+    pub fn ensure(&self) -> Result<(), AgentError> {
+        while !self.poll(Duration::MAX)? {}
+        Ok(())
     }
 
     /// False while a seat is lost. The checkout then waits for it again.
@@ -236,9 +278,12 @@ impl Holder {
         let inherits = self.client.inherits(&self.licenses);
         let mut rejoin_at = Instant::now();
         while self.client.interrupt.sleep(self.client.due_in().min(LONGEST_SLEEP)).is_ok() {
-            if inherits || self.is_held() || Instant::now() < rejoin_at {
+            let is_held = self.is_held();
+            self.failure.lock().take_if(|_| is_held);
+            if inherits || is_held || Instant::now() < rejoin_at {
                 _ = self.client.call(Call::Maintain);
-            } else if self.acquire(Duration::MAX).is_err() {
+            } else if let Err(error) = self.acquire(Duration::MAX) {
+                *self.failure.lock() = Some(error);
                 rejoin_at = Instant::now() + REJOIN_AFTER;
             }
         }

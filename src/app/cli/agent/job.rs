@@ -69,8 +69,11 @@ pub(super) fn run(mut args: Args) -> Result<ExitCode, CliError> {
     }
     args.token = args.job_token()?;
     if args.inherits_all()? {
-        let error =
-            std::process::Command::new(&args.command[0]).args(&args.command[1..]).env_remove("LICRAFT_TOKEN").exec();
+        let error = std::process::Command::new(&args.command[0])
+            .args(&args.command[1..])
+            .env_remove("LICRAFT_TOKEN")
+            .envs(args.connection_variable())
+            .exec();
         return Ok(args.did_not_start(&error).into());
     }
     let links = match program::split().context("starting the processes of the job, which need /proc")? {
@@ -125,6 +128,11 @@ impl Args {
         Ok(Client::open_job(setup(&self.connection, Some(product))?)?)
     }
 
+    /// A product needs it for licenses that the job does not hold.
+    fn connection_variable(&self) -> Option<(&'static str, OsString)> {
+        Some((client::ConnectionString::VARIABLE, self.connection.connection_string.clone()?.into()))
+    }
+
     fn wait_limit(&self) -> Option<Duration> {
         self.wait.map(|limit| limit.map_or(Duration::MAX, Duration::from_secs))
     }
@@ -177,8 +185,9 @@ impl Args {
     async fn supervise(&self, caller: &mut Caller, agent: &Agent) -> io::Result<Exit> {
         let warn = |error| say(format!("a product with its own agent cannot use the seats of this job: {error}"));
         let seat_file = SeatFile::create(agent).map_err(warn).ok();
-        let variable = seat_file.as_ref().map(|file| (client::SEATS_VARIABLE, file.variable.clone()));
-        match Program::start(caller, &self.command, variable.as_slice()) {
+        let seats = seat_file.as_ref().map(|file| (client::SEATS_VARIABLE, file.variable.clone()));
+        let variables: Vec<_> = seats.into_iter().chain(self.connection_variable()).collect();
+        match Program::start(caller, &self.command, &variables) {
             Ok(mut program) => self.watch(&mut program, agent).await,
             Err(error) => Ok(Exit::Code(self.did_not_start(&error))),
         }

@@ -26,6 +26,7 @@ static licraft_result run(char **words, const licraft_license *counts, size_t le
         checkout = licraft_checkout(folder, settings, counts, length, strtoull(words[2], NULL, 10));
         return checkout ? LICRAFT_OK : LICRAFT_ERROR;
     }
+    if (IS("ensure")) return licraft_ensure(checkout);
     if (IS("held")) strcpy(value, licraft_held(checkout) ? "true" : "false");
     if (IS("checkin")) {
         licraft_close(checkout);

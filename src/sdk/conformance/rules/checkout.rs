@@ -12,7 +12,11 @@ pub(super) const RULES: &[Rule] = &[
         settings,
         "A connection string replaces URL, CA and token. The serial number has a default.",
     ),
-    rule("checkout.product", product, "A checkout registers once, renews by itself, and releases all."),
+    rule(
+        "checkout.product",
+        product,
+        "A checkout registers once, renews by itself, regains a lost seat, and releases all.",
+    ),
     rule("checkout.job", job, "With a token for jobs, it waits through an outage and leaves nothing behind."),
     rule("checkout.denied", denied, "It fails with the code of the denial, and then holds nothing."),
     rule("checkout.offline", offline, "It uses a borrowed seat without a server, and does not return it."),
@@ -74,7 +78,27 @@ fn product(run: &mut Run) -> Result<()> {
     ensure!(sent.post.to == run.ports[0].address, "it ignores the new address in the connection string");
     run.serve_changed(sent, |response| response["licenses"][0]["lease_seconds"] = 6.into())?;
     run.ends("ok")?;
-    run.expect("renew-seats").map(drop)
+    run.expect("renew-seats")?;
+    lose_seat(run)?;
+    run.ok("ensure")?;
+    run.says("held", "true")
+}
+
+/// Drops all requests until the lease has expired.
+fn lose_seat(run: &mut Run) -> Result<()> {
+    for _ in 0..300 {
+        run.start("held")?;
+        let line = loop {
+            if let Err(line) = run.next()? {
+                break line;
+            }
+        };
+        if line == "ok false" {
+            return Ok(());
+        }
+        std::thread::sleep(std::time::Duration::from_millis(100));
+    }
+    anyhow::bail!("the seat outlasts its lease")
 }
 
 fn job(run: &mut Run) -> Result<()> {

@@ -117,6 +117,8 @@ func run(ctx context.Context, agent *licraft.Agent, checkout *scope, line string
 		return "", agent.Register(ctx, rest)
 	case "checkout":
 		return "", checkout.begin(ctx, first, others)
+	case "ensure":
+		return "", checkout.seat.Ensure(ctx)
 	case "held":
 		return checkout.seat != nil && checkout.seat.Held(), nil
 	case "checkin":

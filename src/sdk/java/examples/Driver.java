@@ -95,6 +95,10 @@ public final class Driver {
         try {
             return switch (words[0]) {
                 case "checkout" -> checkout(args, words);
+                case "ensure" -> {
+                    checkout.ensure();
+                    yield "ok";
+                }
                 case "held" -> "ok " + (checkout != null && checkout.isHeld());
                 case "checkin" -> checkin();
                 case "due" -> "ok " + agent.due().toMillis();

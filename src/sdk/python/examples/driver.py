@@ -29,6 +29,8 @@ async def command(agent: licraft.AsyncAgent, words: list[str]) -> object:
         case ["checkout", folder, ms, *_]:
             options = settings | {"folder": "" if folder == "-" else folder, "timeout": timeout, "wait": int(ms) / 1000}
             checkouts.append(await scope.enter_async_context(licraft.Checkout(counts, **options)))
+        case ["ensure"]:
+            await checkouts[-1].ensure_async()
         case ["held"]:
             return str(checkouts[-1].held()).lower()
         case ["checkin"]:

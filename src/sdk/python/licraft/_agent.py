@@ -238,7 +238,7 @@ class Agent:
 
     def _check(self) -> None:
         if not self._free.alive or os.getpid() != self._process:
-            raise ValueError("the agent is closed, or another process has opened it")
+            raise ValueError("the agent is closed, or another process has opened it; after a fork, open a new one")
 
     def _native(self, name: str, *args: object) -> Any:
         self._check()

@@ -36,6 +36,7 @@ class Holder(Agent):
     def __init__(
         self, licenses: Mapping[str, int], wait: float, folder: str, pid: str, version: str, options: Options
     ) -> None:
+        self._has_logged = False
         self._request = (*counts(licenses), milliseconds(wait))
         super().__init__(folder, pid=pid, software_version=version, **options)
 
@@ -46,6 +47,12 @@ class Holder(Agent):
         result = self._read("checkout_poll", timeout_ms)
         if result == ERROR:
             raise last_error()
+        if result == WAIT and not self._has_logged:
+            status = self.status()
+            cause = f"queue position {status.place}" if status.place else status.outage
+            if cause:
+                log.warning("waiting for a license: %s", cause)
+                self._has_logged = True
         return result != WAIT
 
     def release(self) -> None:
@@ -81,10 +88,9 @@ class Checkout:
         self._holder: Holder | None = None
 
     def __enter__(self) -> Self:
-        holder = self._start()
+        self._start()
         try:
-            while not holder.poll(POLL_MS):
-                pass
+            self.ensure()
         except BaseException:
             self.__exit__()
             raise
@@ -97,10 +103,9 @@ class Checkout:
             holder.release()
 
     async def __aenter__(self) -> Self:
-        holder = self._start()
+        self._start()
         try:
-            while not holder.poll(0):
-                await asyncio.sleep(POLL_MS / 1000)
+            await self.ensure_async()
         except BaseException:
             await self.__aexit__()
             raise
@@ -108,6 +113,15 @@ class Checkout:
 
     async def __aexit__(self, *_: object) -> None:
         await asyncio.to_thread(self.__exit__)
+
+    def ensure(self) -> None:
+        """Returns at once while the licenses are held. It waits for a seat that is lost, as after a suspension."""
+        while not self._started().poll(POLL_MS):
+            pass
+
+    async def ensure_async(self) -> None:
+        while not self._started().poll(0):
+            await asyncio.sleep(POLL_MS / 1000)
 
     def held(self) -> bool:
         """False while a seat is lost. The checkout then waits for it again."""
@@ -118,12 +132,14 @@ class Checkout:
         return self._holder.count(tag) if self._holder else 0
 
     def status(self) -> Status:
-        if not self._holder:
-            raise ValueError("a checkout has a status only within `with`")
-        return self._holder.status()
+        return self._started().status()
 
-    def _start(self) -> Holder:
+    def _started(self) -> Holder:
+        if not self._holder:
+            raise ValueError("use the checkout within `with`")
+        return self._holder
+
+    def _start(self) -> None:
         if self._holder:
             raise ValueError("this checkout is already in use; create another one")
         self._holder = Holder(*self._arguments)
-        return self._holder

@@ -23,7 +23,7 @@ fn main() -> Result<()> {
         let line = line?;
         let words: Vec<_> = line.split_whitespace().collect();
         let result = match words[..] {
-            ["checkout" | "held" | "checkin", ..] => scoped(&mut checkout, &setup, &words),
+            ["checkout" | "held" | "ensure" | "checkin", ..] => scoped(&mut checkout, &setup, &words),
             _ => command(&client, &words),
         };
         match result {
@@ -42,6 +42,7 @@ fn scoped(checkout: &mut Option<Checkout>, setup: &Setup, words: &[&str]) -> Res
             *checkout = Some(Checkout::new(folder, setup.clone(), counts(rest)?, wait)?);
         }
         ["held"] => return Ok(checkout.as_ref().is_some_and(Checkout::is_held).to_string()),
+        ["ensure"] => checkout.as_ref().ok_or("no checkout")?.ensure()?,
         _ => *checkout = None,
     }
     Ok(String::new())

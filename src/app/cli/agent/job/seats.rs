@@ -120,6 +120,9 @@ impl Args {
         if self.granted(status) {
             return Ok(());
         }
+        // The other denials are those of other processes.
+        let status = &mut status.clone();
+        status.refused.retain(|denial| self.licenses.iter().any(|wanted| wanted.tag == denial.tag));
         if status.refused.is_empty() && status.licenses.iter().any(|held| held.lease_seconds_left == Some(0)) {
             return Err(NoSeats::Taken("the lease has expired".into()));
         }

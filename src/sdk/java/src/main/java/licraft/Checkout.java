@@ -24,9 +24,13 @@ public final class Checkout implements AutoCloseable {
     private final Settings settings;
     private final Counts licenses;
     private final Thread renewer = new Thread(this::renew, "licraft-checkout");
+    private final Duration limit;
     private volatile boolean isReleased;
+    /** Why the last wait for a lost license has failed. */
+    private volatile LicenseException failure;
 
-    private Checkout(Agent agent, Counts licenses) {
+    private Checkout(Agent agent, Duration limit, Counts licenses) {
+        this.limit = limit;
         this.agent = agent;
         this.licenses = licenses;
         store = agent.store;
@@ -35,7 +39,7 @@ public final class Checkout implements AutoCloseable {
 
     /** Takes over the agent, and closes it after a failure. */
     static Checkout open(Agent agent, Duration limit, Counts licenses) throws LicenseException, InterruptedException {
-        var checkout = new Checkout(agent, licenses);
+        var checkout = new Checkout(agent, limit, licenses);
         boolean opened = false;
         try {
             checkout.acquire(limit);
@@ -51,6 +55,18 @@ public final class Checkout implements AutoCloseable {
     /** False while a license is lost. The checkout then waits for it again. */
     public boolean isHeld() {
         return !isReleased && agent.holds(licenses);
+    }
+
+    /** Returns at once while the licenses are held. It waits for one that is lost, as after a suspension. */
+    public void ensure() throws LicenseException, InterruptedException {
+        long until = Math.max(agent.deadline(limit), store.boot() + settings.timeout());
+        while (!isHeld()) {
+            LicenseException cause = failure;
+            if (isReleased) throw new IllegalStateException("The checkout is closed.");
+            if (cause != null) throw cause;
+            if (store.boot() >= until) checkHeld();
+            Thread.sleep(200);
+        }
     }
 
     /** What the agent knows now. */
@@ -190,12 +206,14 @@ public final class Checkout implements AutoCloseable {
         try {
             while (!isReleased && !agent.isClosed()) {
                 Thread.sleep(Math.min(agent.due().toMillis(), LONGEST_SLEEP));
+                if (agent.holds(licenses)) failure = null;
                 boolean rejoins = !inherits && !agent.holds(licenses) && SystemClocks.awake() >= rejoinAt;
                 try {
                     if (rejoins) acquire(Duration.ofMillis(State.NEVER));
                     else if (agent.due().isZero()) agent.maintain();
                 } catch (LicenseException e) {
                     Agent.warn(e.getMessage());
+                    if (rejoins) failure = e;
                     if (rejoins) rejoinAt = SystemClocks.awake() + REJOIN_AFTER;
                     if (e.code().equals("storage")) Thread.sleep(LONGEST_SLEEP);
                 }
