@@ -7,7 +7,7 @@ use licraft::store::{codec, state_digest};
 use proptest::strategy::{Strategy, ValueTree};
 use proptest::test_runner::{Config, RngAlgorithm, TestRng, TestRunner};
 use std::fmt::Write;
-use testkit::rig::{Rig, authorize, catalog, complete, create_token, lively, register};
+use testkit::rig::{Rig, authorize, catalog, complete, create_token, entitlement, lively, perpetual, register};
 use testkit::steps::steps;
 
 /// The requests of one server, with their times.
@@ -131,6 +131,83 @@ fn jobs() -> Requests {
     requests
 }
 
+/// The server of [`jobs`], which gets version 5. Then products wait for two licenses, add to them, and borrow.
+fn version_5() -> Vec<Requests> {
+    let mut requests = pinned(4).pop().unwrap();
+    let mut state = State::default();
+    requests.iter().for_each(|(at, request)| _ = state.apply(Stamp::at(*at), request, &mut Changes::new()));
+    let Account { id: account, default_va: va, .. } = *state.accounts().next().unwrap();
+    let license = state.license_by_tag(account, "SEAT").unwrap().id;
+    let jobs = Vec::from_iter(state.leases().map(|(id, _)| (id, state.instance(id).unwrap().number())));
+    let mut at = state.now();
+    let mut issuer = Rig::new();
+    issuer.now = at.0;
+    let mut outcomes = String::new();
+    let mut run = |command| {
+        let request = Request { id: None, actor: "ann".into(), command };
+        at = at.plus(1_000);
+        requests.push((at, request.clone()));
+        let outcome = state.apply(Stamp::at(at), &request, &mut Changes::new());
+        write!(outcomes, "{outcome:?}").unwrap();
+        outcome
+    };
+    let Outcome::SyncBegun { seq } = run(Command::BeginSync { account }) else { panic!() };
+    let sold = [("SEAT", OverUse::Refuse), ("SOFT", OverUse::Allow)].map(|(tag, over_use)| Entitlement {
+        policy: Policy { over_use, lease_seconds: 60, borrow_days: Some(1), ..Policy::default() },
+        ..entitlement(tag, vec![perpetual(4)])
+    });
+    run(complete(account, seq, sold.into()));
+    run(Command::SetSeatRule { va, license, rule: SeatRule::Cap, name: "user0".into(), count: Some(2) });
+    run(create_token(va, [78; 32], 30, 0, false));
+    let products = [900, 901, 902, 903, 904, 905].map(|device| {
+        let certificate = IdCertificate { serial: u128::from(device).to_le_bytes(), ..issuer.certificate(device) };
+        match run(register([78; 32], device, certificate)) {
+            Outcome::Registered(registered) => registered.instance,
+            other => panic!("{other:?}"),
+        }
+    });
+    run(Command::UseDataVersion { version: 5 });
+    let silent = jobs.into_iter().map(|(instance, number)| Silent { instance, number, for_ms: Millis::DAY }).collect();
+    run(Command::EndLeases { term: 0, silent });
+    // Two holders wait for each other. Then the second one borrows what the first one needs.
+    for (number, (device, seats, soft)) in (1..).zip([(1, 0, 4), (2, 1, 0), (1, 4, 4), (2, 1, 1), (2, 1, 0)]) {
+        let action = authorize(&[("SEAT", seats), ("SOFT", soft)]);
+        let sender =
+            Sender { waits: true, borrow_days: (number == 5).then_some(1), seats: Some(vec![]), ..Sender::default() };
+        run(Command::Numbered { instance: products[device], number, digest: [0; 32], action, sender });
+    }
+    for number in 6..=600_u64 {
+        let dice = licraft::pki::sha256(&number.to_le_bytes()).map(u64::from);
+        let device = if number == 600 { 5 } else { dice[0] % 5 };
+        let instance = products[device as usize];
+        // The last request leaves a separate wait in the state.
+        let dice = if number == 600 { [15; 32] } else { dice };
+        let count = |die: u64| [0, 0, 1, 1, 1, 2, 5, 4][die as usize % 8];
+        let usage = vec![("SEAT".into(), count(dice[1])), ("SOFT".into(), count(dice[2]))];
+        let action = match dice[3] % 3 {
+            0 => InstanceAction::AuthorizeSeparately { usage },
+            _ => InstanceAction::Authorize { usage },
+        };
+        let sender = Sender {
+            waits: dice[4] % 4 > 0,
+            borrow_days: (dice[4] % 12 == 0).then_some(1),
+            seats: Some(vec![]),
+            user: format!("user{}", device % 4),
+            ..Sender::default()
+        };
+        run(Command::Numbered { instance, number, digest: [0; 32], action, sender });
+        if dice[5] % 16 == 0 {
+            run(Command::CancelWait { instance });
+        }
+    }
+    run(Command::RemoveInstance { instance: products[0] });
+    for denial in ["Deadlock", "NeverEnough", "NeededByWaiter", "Overage", "WaitCancelled"] {
+        assert!(outcomes.contains(denial), "{denial}");
+    }
+    assert!(state.waiters().any(|waiter| state.waits_separately(waiter.instance)));
+    vec![requests]
+}
+
 /// The digest of the state after each server's requests, with the outcomes.
 fn results(servers: &[Requests]) -> String {
     let mut results = String::new();
@@ -150,7 +227,8 @@ pub fn pinned(version: u64) -> Vec<Requests> {
         1 => random,
         2 => super::version_2::random,
         3 => version_3,
-        _ => version_4,
+        4 => version_4,
+        _ => version_5,
     };
     codec::decode(&golden(&format!("commands-{version}.bin"), || codec::encode(&make()).unwrap())).unwrap()
 }

@@ -10,7 +10,7 @@ mod turn;
 mod version_4;
 
 pub(super) use holdings::Holdings;
-pub(super) use turn::Turn;
+pub(super) use turn::{Kept, Turn};
 
 use super::*;
 use imbl::OrdMap;

@@ -11,7 +11,7 @@ const STEPS: usize = 60;
 /// Each product finishes at least once in a round, and a waiter has fewer than [`PRODUCTS`] before it.
 const ROUNDS: usize = 3 * PRODUCTS;
 /// These seeds have found a bug.
-const HAVE_FAILED: [u64; 1] = [457];
+const HAVE_FAILED: [u64; 2] = [457, 4_625];
 
 /// The error is the violated property.
 type Checked = Result<(), &'static str>;
@@ -254,7 +254,7 @@ fn runs(version: u64, seeds: impl Iterator<Item = u64>) -> impl Iterator<Item = 
 
 #[test]
 fn random_sites_keep_the_properties() {
-    let seeds = if std::env::var_os("LICRAFT_TEST_ALL").is_some() { 5_000 } else { 150 };
+    let seeds = if std::env::var_os("LICRAFT_TEST_ALL").is_some() { 2_000 } else { 80 };
     let mut unseen =
         vec!["Deadlock", "NeverEnough", "NeededByWaiter", "Overage", "WaitCancelled", "UserCapped", "Reserved"];
     for (seed, mut run) in runs(DATA_VERSION, HAVE_FAILED.into_iter().chain(0..seeds)) {

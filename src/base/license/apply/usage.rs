@@ -1,6 +1,7 @@
 //! The licenses that a product takes and gives back. Each license has its own answer.
 
 use super::*;
+use crate::queue::Kept;
 use std::fmt::Write;
 
 /// How many changed counts an event names. It only mentions that there are more.
@@ -14,34 +15,12 @@ const NEIGHBORS: usize = 8;
 /// Counts, sorted by license.
 pub(super) type Counts = SmallVec<[(LicenseId, u64); FEW]>;
 
-/// The licenses from which a higher count can be taken.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Supply {
-    /// All that the vendor's policy allows, and that is not kept for waiters.
-    Policy,
-    /// The same without overage.
-    Purchased,
-    /// All purchased seats, because it is this waiter's turn.
-    Kept,
-}
-
-/// What the queue has decided about the licenses of a request.
+/// What the queue has decided about the licenses of a request, before any of them was taken.
 #[derive(Default)]
 pub(super) struct Admission {
+    /// These must not cause overage.
     pub awaited: Vec<LicenseId>,
-    pub served: Vec<LicenseId>,
-}
-
-impl Admission {
-    fn supply(&self, license: LicenseId) -> Supply {
-        if self.served.contains(&license) {
-            Supply::Kept
-        } else if self.awaited.contains(&license) {
-            Supply::Purchased
-        } else {
-            Supply::Policy
-        }
-    }
+    pub kept: Vec<(LicenseId, Kept)>,
 }
 
 impl Apply<'_> {
@@ -165,7 +144,7 @@ impl Apply<'_> {
         for (id, before, asked) in changes {
             let mut after = asked;
             if let Some(license) = self.state.license(id).filter(|_| asked > before)
-                && let Some((granted, reason)) = self.limit(instance, license, asked, sender, admission.supply(id))
+                && let Some((granted, reason)) = self.limit(instance, license, asked, sender, admission)
             {
                 after = granted;
                 refused.push(RefusedLicense { tag: license.tag.clone(), count: asked, reason });
@@ -186,7 +165,7 @@ impl Apply<'_> {
         license: &License,
         asked: u64,
         sender: &Sender,
-        supply: Supply,
+        admission: &Admission,
     ) -> Option<(u64, Denial)> {
         let (id, before) = (license.id, instance.count(license.id));
         if let Some(reason) = instance.barred(license, &sender.release_date) {
@@ -216,13 +195,14 @@ impl Apply<'_> {
         // After a loss of data, those who still hold a seat come before the queue.
         let reclaims = self.state.has_unknown_holders(license, self.now) && asked <= seats::still_held(license, sender);
         let returns = license.policy.lease_seconds > 0 && self.state.recovers(license, self.now);
-        let purchased = (supply != Supply::Policy && !reclaims).then(|| self.state.purchased_room(instance, id));
+        let purchased = (admission.awaited.contains(&id) && !reclaims).then(|| self.state.purchased_room(instance, id));
         let Some(unreserved) = allowed.into_iter().chain(purchased).min() else { return seats };
         let shared = self.state.shared_with(instance, id).saturating_sub(before * instance.copies(id));
-        let left = if returns || supply == Supply::Kept {
+        let left = if returns {
             unreserved
         } else if self.state.has_backfill() {
-            self.state.left_by_waiters(instance, id, unreserved)
+            let kept = admission.kept.iter().find(|(license, _)| *license == id);
+            kept.map_or(unreserved, |(_, kept)| kept.leaves(unreserved))
         } else {
             self.state.after_queue(instance, id, unreserved)
         };

@@ -1,6 +1,6 @@
 //! A request meets the queue: it is served, waits, or is denied because waiting cannot help.
 
-use super::usage::{Admission, Counts, Supply};
+use super::usage::{Admission, Counts};
 use super::*;
 use crate::queue::Turn;
 
@@ -85,9 +85,10 @@ impl Apply<'_> {
         }
         for &(id, count) in wanted.iter().filter(|(id, count)| *count > instance.count(*id)) {
             let Some(license) = self.state.license(id) else { continue };
-            let can_pass = self.limit(instance, license, count, sender, Supply::Kept).is_none_or(|(_, denial)| {
-                matches!(denial, NotEnough { .. } | Unavailable { .. } | UserCapped { .. } | SeatsRecovering)
-            });
+            let can_pass =
+                self.limit(instance, license, count, sender, &Admission::default()).is_none_or(|(_, denial)| {
+                    matches!(denial, NotEnough { .. } | Unavailable { .. } | UserCapped { .. } | SeatsRecovering)
+                });
             if !can_pass && !separately {
                 return Counts::new();
             }
@@ -103,7 +104,11 @@ impl Apply<'_> {
     fn reclaimed(&self, instance: &Instance, license: &License, count: u64, sender: &Sender) -> u64 {
         let held = seats::still_held(license, sender).min(count);
         let is_forgotten = held > instance.count(license.id) && self.state.has_unknown_holders(license, self.now);
-        if is_forgotten && self.limit(instance, license, held, sender, Supply::Kept).is_none() { held } else { 0 }
+        if is_forgotten && self.limit(instance, license, held, sender, &Admission::default()).is_none() {
+            held
+        } else {
+            0
+        }
     }
 
     /// The parts of a wait for `counts`. What the product has been waiting for keeps its ticket.
@@ -138,7 +143,8 @@ impl Apply<'_> {
         if let Some(cap) = self.state.cap(instance, license.id).filter(|cap| *cap < count) {
             return Denial::UserCapped { cap };
         }
-        let free = self.state.left_by_waiters(instance, license.id, self.state.purchased_room(instance, license.id));
+        let kept = self.state.kept_from(instance, &[(license.id, count)]).pop().unwrap_or_default().1;
+        let free = kept.leaves(self.state.purchased_room(instance, license.id));
         let needed = self.state.lacking(instance, license.id, count);
         let closer = self.state.cause(instance, license, needed).filter(|closer| {
             cause == Cause::NeverEnough && matches!(closer, Cause::Ended(_) | Cause::NotStarted(_) | Cause::Elsewhere)
@@ -157,18 +163,20 @@ impl Apply<'_> {
         separately: bool,
     ) {
         let awaited = self.recall_waits(instance, account, &mut wanted, refused, sender);
-        let mut admission = Admission { awaited, served: Vec::new() };
+        let mut admission = Admission { awaited, kept: Vec::new() };
         let before = self.state.wait_parts(instance.id);
-        if sender.waits || !before.is_empty() {
+        if sender.waits || !before.is_empty() || self.state.contested(instance, &wanted).next().is_some() {
             // The queue must see what the product gives back, and its new user and label.
-            let kept = wanted.iter().map(|&(license, count)| (license, count.min(instance.count(license))));
-            let kept = kept.filter(|(_, count)| *count > 0).collect();
-            self.set_usage(instance, account, kept, refused, sender, &admission);
+            let retained = wanted.iter().map(|&(license, count)| (license, count.min(instance.count(license))));
+            let retained = retained.filter(|(_, count)| *count > 0).collect();
+            self.set_usage(instance, account, retained, refused, sender, &admission);
             instance.seats = instance.seats.iter().copied().filter(|seat| instance.count(seat.license) > 0).collect();
             if self.state.instance(instance.id) != Some(instance) {
                 self.put_instance(instance.clone());
             }
-            admission.served = self.wait_for_seats(instance, &mut wanted, refused, sender, separately);
+            let served = self.wait_for_seats(instance, &mut wanted, refused, sender, separately);
+            let others: Counts = wanted.iter().copied().filter(|(license, _)| !served.contains(license)).collect();
+            admission.kept = self.state.kept_from(instance, &others);
         }
         self.set_usage(instance, account, wanted, refused, sender, &admission);
         let after = self.state.wait_parts(instance.id);

@@ -1,6 +1,6 @@
 //! How a request joins the queue of data version 4 (see `../queue/version_4.rs`).
 
-use super::usage::{Counts, Supply};
+use super::usage::{Admission, Counts};
 use super::*;
 
 impl Apply<'_> {
@@ -52,8 +52,9 @@ impl Apply<'_> {
     fn only_lacks_seats(&self, instance: &Instance, wanted: &Counts, sender: &Sender) -> bool {
         use Denial::{NotEnough, SeatsRecovering, Unavailable, UserCapped};
         let more = wanted.iter().filter(|(id, count)| *count > instance.count(*id));
-        let denied = more
-            .filter_map(|(id, count)| self.limit(instance, self.state.license(*id)?, *count, sender, Supply::Policy));
+        let denied = more.filter_map(|(id, count)| {
+            self.limit(instance, self.state.license(*id)?, *count, sender, &Admission::default())
+        });
         denied
             .map(|(_, why)| matches!(why, NotEnough { .. } | Unavailable { .. } | UserCapped { .. } | SeatsRecovering))
             .min()

@@ -16,6 +16,20 @@ pub(crate) enum Turn {
     Never(LicenseId, Cause),
 }
 
+/// What a request must leave of one license to the waiters.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Kept {
+    seats: u64,
+    /// The rest of the cap, if the same user has waiters.
+    below_cap: Option<u64>,
+}
+
+impl Kept {
+    pub fn leaves(self, free: u64) -> u64 {
+        free.saturating_sub(self.seats).min(self.below_cap.unwrap_or(u64::MAX))
+    }
+}
+
 impl State {
     pub(crate) fn turn(&self, demand: &Demand<'_>, now: Millis) -> Turn {
         let mut licenses = demand.counts.iter().filter_map(|(license, _)| self.license(*license));
@@ -84,20 +98,36 @@ impl State {
         Forecast::now(self, instance.va).room(instance, license, &[])
     }
 
-    /// How many of the `free` licenses the waiters leave for a request that does not wait.
-    pub(crate) fn left_by_waiters(&self, instance: &Instance, license: LicenseId, free: u64) -> u64 {
-        if free == 0 || !self.is_awaited(instance.va, license) {
-            return free;
+    /// What the waiters keep from a request that does not wait, for each count that it raises.
+    pub(crate) fn kept_from(&self, instance: &Instance, counts: &[(LicenseId, u64)]) -> Vec<(LicenseId, Kept)> {
+        let mut taken = Vec::new();
+        let mut kept = Vec::new();
+        for (license, count) in self.contested(instance, counts) {
+            let last = Demand { instance, ticket: u64::MAX, counts: Default::default() };
+            let room = |forecast: &mut Forecast<'_>| forecast.room(instance, license, &taken);
+            let mut plan = Plan::new(self, instance.va);
+            let room_before = room(&mut plan.now);
+            let cap_before = plan.now.below_cap(instance, license);
+            if room_before > 0 {
+                plan.keep_before(&last, self.group(&license).iter().copied().collect(), |forecast| room(forecast) > 0);
+            }
+            let room_after = room(&mut plan.now);
+            let below_cap = plan.now.below_cap(instance, license).filter(|after| Some(*after) < cap_before);
+            kept.push((license, Kept { seats: room_before.saturating_sub(room_after), below_cap }));
+            let needed = self.lacking(instance, license, count);
+            taken.extend((needed <= room_after).then_some((license, needed)));
         }
-        let last = Demand { instance, ticket: u64::MAX, counts: Default::default() };
-        let room = |forecast: &mut Forecast<'_>| forecast.room(instance, license, &[]);
-        let mut plan = Plan::new(self, instance.va);
-        let room_before = room(&mut plan.now);
-        let cap_before = plan.now.below_cap(instance, license);
-        plan.keep_before(&last, self.group(&license).iter().copied().collect(), |forecast| room(forecast) > 0);
-        let left = free.saturating_sub(room_before.saturating_sub(room(&mut plan.now)));
-        let below_cap = plan.now.below_cap(instance, license).filter(|after| Some(*after) < cap_before);
-        left.min(below_cap.unwrap_or(left))
+        kept
+    }
+
+    /// The counts that a request raises although somebody waits for their license.
+    pub(crate) fn contested(
+        &self,
+        instance: &Instance,
+        counts: &[(LicenseId, u64)],
+    ) -> impl Iterator<Item = (LicenseId, u64)> {
+        let raised = counts.iter().copied().filter(|(license, count)| *count > instance.count(*license));
+        raised.filter(|(license, _)| self.is_awaited(instance.va, *license))
     }
 
     /// Whether a waiter would have to wait for the return of these seats. Overlapping borrowers could starve it.
