@@ -161,7 +161,7 @@ fn queue(scope: &Scope<'_>, waiters: Vec<Waiter>, may: bool) -> Table {
             waiter.place,
             when(&waiter.since)
         ];
-        Row::new(cells, may.then(|| Verb::link("Cancel", format!("{HREF}/{}/cancel", waiter.instance_id))))
+        Row::new(cells, may.then(|| Verb::link("Remove", format!("{HREF}/{}/cancel", waiter.instance_id))))
     };
     Table::small(&columns, waiters.into_iter().map(row)).empty("No product waits for a seat.")
 }
@@ -242,7 +242,7 @@ async fn confirm_cancel(
         waiter.counts.iter().filter_map(|(id, count)| Some(format!("{count} of {}", state.license(*id)?.name)));
     let what = format!("{} waits for {}.", instance.name(), Vec::from_iter(counts).join(", "));
     let next = "It keeps the seats that it holds. Its request is denied, even if the product repeats it.";
-    Confirm::new(frame(&state, &viewer, HREF, "Cancel wait"), "Remove from queue", &[&what, next], HREF).page()
+    Confirm::new(frame(&state, &viewer, HREF, "Remove waiter"), "Remove from queue", &[&what, next], HREF).page()
 }
 
 async fn cancel(Of(app): Of<Arc<App>>, Path(instance): Path<u64>, Posted { viewer, form }: Posted) -> Answer {
