@@ -90,7 +90,17 @@ fn go_conforms() {
 
 #[test]
 fn java_conforms() {
-    conforms(JAVA);
+    need_sdks();
+    // The rules start hundreds of JVMs. An archive of the loaded classes saves a third of the time, and needs jars.
+    let java = JAVA.replace("target/sdk:", "target/sdk/driver.jar:").replace(" Driver", "");
+    let archive = "-XX:SharedArchiveFile=target/sdk/driver.jsa";
+    sh(&format!(
+        "(cd target/sdk && jar cf driver.jar Driver*.class)
+        '{}' agent conformance --only answers.typ -- {java} -XX:DumpLoadedClassList=target/sdk/classes.txt Driver
+        {java} -Xshare:dump -XX:SharedClassListFile=target/sdk/classes.txt {archive}",
+        program()
+    ));
+    conforms(&format!("{java} {archive} Driver"));
     sh("src/sdk/java/test target/sdk");
 }
 
