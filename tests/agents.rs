@@ -209,7 +209,9 @@ fn the_guide_works_word_for_word_with_what_the_demo_prints() {
     let lines = BufReader::new(demo.0.stdout.as_mut().unwrap()).lines().map(Result::unwrap);
     let lines: Vec<String> = lines.skip_while(|line| !line.starts_with("  export ")).take(3).collect();
     assert!(sh(&lines.join("\n")).contains("Essential User"));
-    let pasted = |script: &str| sh(&format!("{}\n{script}", lines[0]));
+    // With another environment than in tests/build-sdks, cargo would compile AWS-LC again.
+    let as_built = "source src/sdk/c/flags.sh; unset RUSTC_WORKSPACE_WRAPPER";
+    let pasted = |script: &str| sh(&format!("{as_built}\n{}\n{script}", lines[0]));
     let more = [
         "target/sdk/own-shared $WORK/own $URL $WORK/ca.pem $TOKEN",
         "target/sdk/own-static $WORK/own $URL $WORK/ca.pem $TOKEN",
