@@ -195,12 +195,13 @@ impl Record {
         limits.chain(self.claims.own.waits_until).max()
     }
 
-    /// Whether processes lack different licenses, so that none should wait for those of another.
+    /// Whether the request is that of several processes, unless they wait for the same licenses, which must come together.
     pub(super) fn waits_separately(&self, now: Now) -> bool {
         let held = self.held(now);
         let missing = self.claims.all().filter(|one| !one.is_implicit()).map(|one| one.licenses.missing(&held));
         let different: BTreeSet<_> = missing.filter(|tags| !tags.is_empty()).collect();
-        self.queue.is_some() && different.len() > 1
+        let is_one_license = !self.claims.others.is_empty() && different.iter().all(|tags| tags.len() == 1);
+        self.queue.is_some() && (different.len() > 1 || is_one_license)
     }
 
     /// Ends the wait of this process if it has its result, although the product may wait on for others.

@@ -37,8 +37,8 @@ impl Record {
     pub(super) fn set_queue(&mut self, until: Option<u64>, now: Now) {
         let place = self.queue.and_then(|queue| queue.place);
         self.queue = until.map(|until| Queue { place, until, look_at: now.uptime });
-        // A repeat would get the outcome of a request that did not wait.
-        self.pending.take_if(|_| until.is_some());
+        // A repeat would get the outcome of the other kind of request.
+        self.pending.take_if(|pending| until.is_some() || pending.waits && !pending.wanted.must_be_settled());
     }
 
     pub(super) fn update_queue_limit(&mut self, now: Now) {

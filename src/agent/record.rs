@@ -136,6 +136,9 @@ impl Wanted {
 pub(super) struct Pending {
     pub number: u64,
     pub wanted: Wanted,
+    /// Its repeats wait, too, even after the time limit: a server that has not seen the wait would grant overage.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub waits: bool,
 }
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -251,7 +254,7 @@ impl Record {
     pub(super) fn open(&mut self, wanted: Wanted) {
         if self.pending.as_ref().is_none_or(|pending| pending.wanted != wanted) {
             self.number = self.number.saturating_add(1);
-            self.pending = Some(Pending { number: self.number, wanted });
+            self.pending = Some(Pending { number: self.number, wanted, waits: self.queue.is_some() });
         }
     }
 

@@ -94,7 +94,7 @@ impl Core {
             Wanted::Authorize { licenses, borrow_days } => {
                 (payload.licenses, payload.borrow_days) = (Some(licenses.clone()), *borrow_days);
                 payload.must_understand.extend(borrow_days.map(|_| "borrow".to_owned()));
-                payload.wait = record.queue.map(|_| true);
+                payload.wait = (record.queue.is_some() || pending.waits).then_some(true);
                 payload.must_understand.extend(payload.wait.map(|_| "wait".to_owned()));
                 payload.seats = Some(record.seats(self.now)).filter(|seats| !seats.is_empty());
                 [payload.user, payload.label] =

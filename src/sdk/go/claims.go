@@ -171,14 +171,17 @@ func (a *Agent) waitsUntil() int64 {
 	return until
 }
 
-// waitsSeparately tells whether processes lack different licenses, so that none should wait for those of another.
+// waitsSeparately tells whether the request is that of several processes, unless they wait for the same licenses,
+// which must come together.
 func (a *Agent) waitsSeparately() bool {
 	held := a.heldCounts()
 	different := map[string]bool{}
+	isOneLicense := len(a.allClaims()) > 1
 	for _, one := range a.allClaims() {
 		if missing := one.Licenses.missing(held); one.Kind != claimImplicit && len(missing) > 0 {
 			different[strings.Join(missing.sortedTags(), "\n")] = true
+			isOneLicense = isOneLicense && len(missing) == 1
 		}
 	}
-	return a.queue.Waits && len(different) > 1
+	return a.queue.Waits && (len(different) > 1 || isOneLicense)
 }

@@ -149,7 +149,7 @@ func (a *Agent) payload(r *request) object {
 		}
 		if r.BorrowDays != nil {
 			p["borrow_days"], p["must_understand"] = *r.BorrowDays, []string{"borrow"}
-		} else if a.queue.Waits {
+		} else if a.queue.Waits || r.Waits {
 			p["wait"], p["must_understand"] = true, []string{"wait"}
 			if a.waitsSeparately() {
 				p["separately"] = true

@@ -12,10 +12,10 @@ type queue struct {
 	LookAt int64 // An uptime.
 }
 
-// setQueue decides whether the new request r waits.
+// setQueue joins or leaves the queue with the new request r.
 func (a *Agent) setQueue(r *request) {
 	switch {
-	case r.Type == "authorize" && r.BorrowDays == nil && a.waitsUntil() != 0:
+	case r.Waits:
 		a.queue.Waits = true
 	case r.Type != "renew-id":
 		a.queue = queue{}

@@ -191,6 +191,7 @@ func (a *Agent) send(ctx context.Context, r *request) error {
 			return err
 		}
 	}
+	r.Waits = r.Type == "authorize" && r.BorrowDays == nil && a.waitsUntil() != 0
 	if err := a.begin(r); err != nil {
 		return err
 	}

@@ -67,6 +67,7 @@ type request struct {
 	NewKey         ed25519.PrivateKey
 	Records        []record
 	ByFile         bool
+	Waits          bool  `json:",omitempty"` // Also in repeats after the limit, which would otherwise cause overage.
 	Returns        bool  // It gives the seats back, but the product still wants them.
 	UseUntilBefore int64 // Holds again if the request is refused.
 }

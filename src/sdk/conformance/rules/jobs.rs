@@ -166,13 +166,20 @@ fn outage(run: &mut Run) -> Result<()> {
     run.outage(std::time::Duration::from_millis(1_200))?;
     run.ends("ok")?;
     run.both_have("SEAT", 1)?;
-    run.start("wait 1500 SEAT=2")?;
+    run.start("wait 1500 SEAT=1 VIEWER=11")?;
     loop {
         if let Err(line) = run.next()? {
             ensure!(line.starts_with("error unreachable"), "after an outage until the limit, the driver said {line:?}");
-            return Ok(());
+            break;
         }
     }
+    run.pass(20 * MINUTE)?;
+    run.settle()?;
+    ensure!(
+        run.server.in_use("VIEWER") == 0,
+        "the request came without `wait` after the outage, and has caused overage"
+    );
+    Ok(())
 }
 
 fn error(run: &mut Run) -> Result<()> {

@@ -82,6 +82,8 @@ record Rules(Settings settings) {
         giveBack(s, licenses, sameUser(s));
         begin(s, Json.of("type", "authorize", "licenses", licenses.toJson(),
                 "user", settings.user(), "label", settings.label()));
+        // Repeats wait even after the limit: a server that has not seen the wait would grant overage.
+        if (s.queue != null) s.open = s.open.with("waits", true);
     }
 
     /** Whether the product has asked for exactly this already. */

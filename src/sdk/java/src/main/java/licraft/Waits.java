@@ -22,11 +22,13 @@ final class Waits {
         return s.queue == null ? State.NEVER : limit(s, boot) - boot;
     }
 
-    /** Whether processes lack different licenses, so that none should wait for those of another. */
+    /** Whether the request is that of several processes, unless they wait for licenses that must come together. */
     static boolean areSeparate(State s, long boot) {
-        return s.queue != null && Claims.all(s).filter(claim -> !claim.isImplicit())
+        var missing = Claims.all(s).filter(claim -> !claim.isImplicit())
                 .map(claim -> claim.licenses().missing(s.granted(boot)))
-                .filter(tags -> !tags.isEmpty()).distinct().count() > 1;
+                .filter(tags -> !tags.isEmpty()).distinct().toList();
+        boolean isOneLicense = !s.peers.isEmpty() && missing.stream().allMatch(tags -> tags.size() == 1);
+        return s.queue != null && (missing.size() > 1 || isOneLicense);
     }
 
     /** Sets whether the next request waits. */
