@@ -104,7 +104,8 @@ impl Farm {
     fn shell(&self, script: &str) -> Command {
         let (mut command, bin) = (self.cluster.host(CLIENT).command("bash"), Path::new(program()).parent().unwrap());
         command.envs(
-            ["token", "url", "ca", "connection"].map(|name| (format!("LICRAFT_{}", name.to_uppercase()), text(&self.token, name))),
+            ["token", "url", "ca", "connection"]
+                .map(|name| (format!("LICRAFT_{}", name.to_uppercase()), text(&self.token, name))),
         );
         command.env("PATH", format!("{}:{}", bin.display(), std::env::var("PATH").unwrap()));
         command.args(["-ec", script]).current_dir(&self.folder).stdin(Stdio::null());

@@ -230,6 +230,9 @@ struct licraft_agent *licraft_checkout_start(const char *folder,
 // Waits up to `timeout_ms` for the licenses. Returns LICRAFT_WAIT if they may still come.
 licraft_result licraft_checkout_poll(const struct licraft_agent *agent, uint64_t timeout_ms);
 
+// Returns at once while a checkout has its licenses. It waits for a seat that is lost, as after a suspension.
+licraft_result licraft_ensure(const struct licraft_agent *agent);
+
 // Whether a checkout has all its licenses. While a seat is lost, the checkout waits for it again.
 bool licraft_held(const struct licraft_agent *agent);
 
