@@ -153,6 +153,14 @@ impl Site {
                 }
                 ["kill", name] => {
                     let mut child = self.processes.remove(name).unwrap();
+                    // As in a power cut: the keeper of a job would return its seats.
+                    kill_process(Pid::from_child(&child), Signal::STOP).unwrap();
+                    let children = fs::read_to_string(format!("/proc/{0}/task/{0}/children", child.id())).unwrap();
+                    for signal in [Signal::STOP, Signal::KILL] {
+                        for pid in children.split_whitespace() {
+                            kill_process(Pid::from_raw(pid.parse().unwrap()).unwrap(), signal).unwrap();
+                        }
+                    }
                     child.kill().and_then(|()| child.wait()).unwrap();
                 }
                 ["write", file, ..] => {
