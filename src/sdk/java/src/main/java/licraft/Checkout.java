@@ -116,7 +116,7 @@ public final class Checkout implements AutoCloseable {
         store.refresh();
         // Unlike a request, this leaves the seats to processes that use them without a request of their own.
         if (!store.get().peers.isEmpty()) agent.returnSeats();
-        agent.request(keepBorrowed(), Claim.NO_WAIT);
+        agent.request(borrowed(), Claim.NO_WAIT);
     }
 
     private void acquire(Duration limit) throws LicenseException, InterruptedException {
@@ -142,7 +142,7 @@ public final class Checkout implements AutoCloseable {
     }
 
     private void take(long until) throws LicenseException, InterruptedException {
-        Counts request = licenses.union(keepBorrowed());
+        Counts request = licenses.union(borrowed());
         if (until == Claim.NO_WAIT) agent.request(request, until);
         else new Waiter(agent, store, request, until).await(this::isHopeless);
     }
@@ -155,12 +155,6 @@ public final class Checkout implements AutoCloseable {
 
     private boolean isRegistered() {
         return store.current().instance() != null;
-    }
-
-    /** The request that returns nothing that is borrowed. Inherited seats are subtracted from each request. */
-    private Counts keepBorrowed() {
-        Counts borrowed = borrowed();
-        return borrowed.map(tag -> borrowed.get(tag) + agent.inherited(tag));
     }
 
     private Counts borrowed() {

@@ -36,7 +36,8 @@ final class Inheritance {
     /** What the product must still request itself. */
     Counts subtractFrom(Counts licenses, State s) {
         List<Seat> seats = seats(s);
-        return licenses.map(tag -> licenses.get(tag) - total(seats, tag, 0));
+        // A smaller count would return a borrowed seat.
+        return licenses.map(tag -> licenses.get(tag) - total(seats, tag, 0)).union(licenses.intersection(s.borrowed()));
     }
 
     long addTo(long own, String tag, State s) {
