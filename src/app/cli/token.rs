@@ -139,9 +139,11 @@ pub async fn issue(asked: CreateTokenRequest, context: &Context) -> Result<(), C
     }
     match context.format {
         Format::Table => {
+            // Scripts run standard output as a command, and their standard error may be a log that must not get the token.
+            if has_one_output() {
+                eprintln!("Connection string for products and SDKs:\nLICRAFT_CONNECTION={}\n", made.connection);
+            }
             put(&format!("{}\n", made.register));
-            // Scripts run standard output as a command.
-            eprintln!("\nConnection string for products and SDKs:\nLICRAFT_CONNECTION={}", made.connection);
         }
         format => print_one(
             format,
@@ -150,4 +152,10 @@ pub async fn issue(asked: CreateTokenRequest, context: &Context) -> Result<(), C
         ),
     }
     Ok(())
+}
+
+/// Whether standard output and standard error are the same terminal, pipe or file.
+fn has_one_output() -> bool {
+    let stats = (rustix::fs::fstat(std::io::stdout()), rustix::fs::fstat(std::io::stderr()));
+    matches!(stats, (Ok(output), Ok(error)) if (output.st_dev, output.st_ino) == (error.st_dev, error.st_ino))
 }
