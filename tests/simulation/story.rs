@@ -15,7 +15,10 @@ use clap::ValueEnum;
 use proto::admin::ClusterState;
 use simulator::protocol::{Control, Link, Route};
 use std::collections::BTreeSet;
+use std::os::unix::net::UnixStream;
+use std::process::Output;
 use std::time::Duration;
+use tokio::task::JoinHandle;
 
 /// The story's name in the directory of a run.
 pub const FILE: &str = "story";
@@ -28,6 +31,10 @@ struct Stage<'a> {
     world: &'a World,
     outages: Vec<Outage<'a>>,
     repairs: Vec<Control>,
+    /// The last command that was started in the background.
+    background: Option<JoinHandle<Result<Output>>>,
+    /// Connections to admin sockets that send nothing.
+    stalled_clients: Vec<UnixStream>,
 }
 
 impl Story {
@@ -51,7 +58,8 @@ impl Story {
     }
 
     pub async fn tell(&self, world: &World) -> Result<()> {
-        let mut stage = Stage { world, outages: Vec::new(), repairs: Vec::new() };
+        let mut stage =
+            Stage { world, outages: Vec::new(), repairs: Vec::new(), background: None, stalled_clients: Vec::new() };
         for line in &self.0[1..] {
             note(format!("> {line}"));
             stage.step(line).await.with_context(|| line.clone())?;
@@ -69,6 +77,12 @@ impl<'a> Stage<'a> {
             ["accept-data-loss"] => world.history.accept_data_loss(BTreeSet::new()),
             ["allow-split-brain"] => world.history.allow_split_brain(),
             ["wait", seconds] => tokio::time::sleep(Duration::from_secs_f64(seconds.parse()?)).await,
+            ["background", verb @ ("succeeds" | "fails"), ref text @ ..] => {
+                let output = self.background.take().context("no command runs in the background")?.await??;
+                let printed = printed_by(&output);
+                let status_fits = output.status.success() == (verb == "succeeds");
+                ensure!(status_fits && printed.contains(&text.concat()), "the command printed: {printed}");
+            }
             [nodes, verb, ref rest @ ..] => {
                 for node in self.nodes(nodes).await? {
                     self.step_on(node, verb, &rest.concat()).await?;
@@ -93,6 +107,11 @@ impl<'a> Stage<'a> {
         let host = node.host;
         match verb {
             "$" | "!" | "?" => self.command(node, verb, rest).await?,
+            "&" => {
+                let arguments = format!("--socket {node}.sock {rest}");
+                self.background = Some(tokio::task::spawn_local(async move { output(&arguments).await }));
+            }
+            "has-stalled-client" => self.stalled_clients.push(UnixStream::connect(format!("{node}.sock"))?),
             "says" => world.until_verdict(node, rest).await?,
             "alerts" | "clears" => world.until_alert(node, rest, verb == "alerts").await?,
             "serves" => {
@@ -154,8 +173,7 @@ impl<'a> Stage<'a> {
         let mut printed = String::new();
         let mut is_as_expected = async || {
             let output = output(&arguments).await?;
-            printed = Vec::from_iter(String::from_utf8([output.stdout, output.stderr].concat())?.split_whitespace())
-                .join(" ");
+            printed = printed_by(&output);
             let has = |text: &str| {
                 text.strip_prefix("NOT ").map_or(printed.contains(text), |absent| !printed.contains(absent))
             };
@@ -179,4 +197,10 @@ impl<'a> Stage<'a> {
         };
         world.eventually("the cluster is normal", REPORT_LIMIT, is_normal).await
     }
+}
+
+/// Both output streams of a command, as one line.
+fn printed_by(output: &Output) -> String {
+    let bytes = [output.stdout.as_slice(), output.stderr.as_slice()].concat();
+    Vec::from_iter(String::from_utf8_lossy(&bytes).split_whitespace()).join(" ")
 }
