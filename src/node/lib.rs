@@ -55,10 +55,17 @@ use rustix::fs::Mode;
 use std::path::Path;
 use std::process::ExitCode;
 use std::sync::Arc;
+use std::time::Duration;
 use telemetry::LogFormat;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
+
+/// How long the end of the process waits for admin clients to receive their last responses and disconnect. A client
+/// that is frozen or has lost power never does.
+const ADMIN_DRAIN: Duration = Duration::from_secs(3);
+/// How long the end of the process waits for blocking work. It may never return from a disk that hangs or has failed.
+const BLOCKING_DRAIN: Duration = Duration::from_secs(2);
 
 /// Runs the node of this file until it is stopped. A data node runs under a supervisor. `check` only checks the file.
 ///
@@ -82,7 +89,9 @@ pub fn run(path: &Path, check: bool) -> Result<ExitCode> {
         return runtime.context("starting the supervisor")?.block_on(supervisor::supervise(&config, path));
     }
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().context("starting the runtime")?;
-    runtime.block_on(serve(config, Installation::find(path)?))
+    let result = runtime.block_on(serve(config, Installation::find(path)?));
+    runtime.shutdown_timeout(BLOCKING_DRAIN);
+    result
 }
 
 /// Adds the name and the role from the data directory, if this node is set up.
@@ -146,8 +155,14 @@ async fn serve(config: Config, installation: Installation) -> Result<ExitCode> {
     service_manager::stopping();
     node.shutdown().await;
     stop.cancel();
-    admin_socket.await.context("ending the admin service")?.context("serving the admin socket")?;
-    admin_port.await.context("ending the admin port")?;
+    let drained = async {
+        admin_socket.await.context("ending the admin service")?.context("serving the admin socket")?;
+        admin_port.await.context("ending the admin port")
+    };
+    match tokio::time::timeout(ADMIN_DRAIN, drained).await {
+        Ok(result) => result?,
+        Err(_) => tracing::warn!("closing the admin connections that are still open after {ADMIN_DRAIN:?}"),
+    }
     metrics.await.context("ending the metrics listener")?.context("serving metrics")?;
     match why {
         None => Ok(ExitCode::SUCCESS),
