@@ -4,29 +4,41 @@ use super::lifecycle::Node;
 use anyhow::{Context, Result};
 use calls::{Forwarder, Peer, Route, Service};
 use config::NodeRole;
+use futures::TryFutureExt;
 use ha::discovery::Discovery;
 use ha::identity::NodeIdentity;
 use ha::join_service::{JoinService, serve_greetings};
 use license::State;
 use pki::tls::{self, NodeTls};
 use std::sync::Arc;
+use std::time::Duration;
+use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
+use tokio_util::task::TaskTracker;
 
-/// Serves the admin port with mutual TLS while this node takes part in a cluster, until `stop`.
+/// The time for the listener of an ended member to close, before the port is opened again.
+const RELEASE: Duration = Duration::from_secs(1);
+
+/// Serves the admin port with mutual TLS while this node takes part in a cluster, until `stop`. Then waits for the
+/// open connections, without a timeout.
 pub async fn serve(node: Arc<Node>, service: Service, discovery: Option<Arc<Discovery>>, stop: CancellationToken) {
     let mut members = node.members();
+    let ports = TaskTracker::new();
     while !stop.is_cancelled() {
         let ended = stop.child_token();
         let port = members.borrow_and_update().as_ref().map(|member| {
             let identity = member.identity.clone();
-            tokio::spawn(listen(
+            let listening = listen(
                 node.clone(),
                 service.clone(),
                 identity,
                 member.node_tls.clone(),
                 discovery.clone(),
                 ended.clone(),
-            ))
+            );
+            ports.spawn(listening.unwrap_or_else(|error| {
+                tracing::error!(%error, "the admin port does not work; other nodes cannot pass calls on to this one");
+            }))
         });
         let greeter = discovery.clone().filter(|_| port.is_none());
         tokio::select! {
@@ -34,12 +46,15 @@ pub async fn serve(node: Arc<Node>, service: Service, discovery: Option<Arc<Disc
             () = greet(&node, greeter) => {}
         }
         ended.cancel();
+        // Open calls continue in the background: a remote `ha promote` outlives the member that it ends.
         if let Some(port) = port
-            && let Ok(Err(error)) = port.await
+            && tokio::time::timeout(RELEASE, port).await.is_err()
         {
-            tracing::error!(%error, "the admin port does not work; other nodes cannot pass calls on to this one");
+            tracing::debug!("some connections to the closed admin port are still open");
         }
     }
+    ports.close();
+    ports.wait().await;
 }
 
 /// Answers the peers while this node takes no part in a cluster. Never ends.
@@ -65,7 +80,13 @@ async fn listen(
     stop: CancellationToken,
 ) -> Result<()> {
     let address = node.config().admin.listen;
-    let listener = tokio::net::TcpListener::bind(address).await.with_context(|| format!("listening on {address}"))?;
+    // If the process has stalled, the previous listener may not have closed yet.
+    let retry = |_| async {
+        tokio::time::sleep(RELEASE).await;
+        TcpListener::bind(address).await
+    };
+    let listener =
+        TcpListener::bind(address).or_else(retry).await.with_context(|| format!("listening on {address}"))?;
     let process = &node.process;
     let pairing =
         JoinService::new(process.codes.clone(), identity.clone(), process.ledger.clone(), process.clock.clone());
