@@ -119,6 +119,12 @@ pub(super) fn is_fresh(peer: &PeerStatus) -> bool {
     peer.last_contact.is_some_and(|age| age < REPORT_FRESH)
 }
 
+/// Whether a peer has the committed entry with this index. Only the leader receives acknowledgements, and it can change
+/// while a command waits, so the peer's own report counts too.
+pub(super) fn has_entry(peer: &PeerStatus, index: Option<u64>) -> bool {
+    peer.matched.max(peer.last_applied).map(|position| position.index) >= index
+}
+
 /// Whether the member with this name answers at its address.
 pub(super) fn is_here(replica: &Replica, name: &str) -> bool {
     replica.status().peers.iter().any(|peer| peer.info.name == name && is_fresh(peer))

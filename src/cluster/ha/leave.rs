@@ -4,7 +4,7 @@
 //! leader then makes the cluster continue without it (see `keeper`), and the command only waits for this.
 
 use super::commands::commit;
-use super::facts::look;
+use super::facts::{has_entry, look};
 use super::finding::{Finding, Reporter};
 use super::judge::{Facts, Member};
 use super::member::LocalMember;
@@ -172,7 +172,7 @@ async fn voteless(local: &LocalMember, removed: &[&Member], progress: &Progress)
             .command("ha status")
     })?;
     for member in removed {
-        let knows = |peer: &PeerStatus| peer.node_id == member.id && peer.matched.map(|m| m.index) >= recorded;
+        let knows = |peer: &PeerStatus| peer.node_id == member.id && has_entry(peer, recorded);
         let heard = || local.replica.status().peers.iter().any(knows).then_some(());
         if local.wait_for(LEARNS, heard).await.is_none() {
             progress.step(format!("{} does not answer. It learns of its removal when it comes back.", member.name));

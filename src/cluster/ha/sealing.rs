@@ -5,7 +5,7 @@
 //! synchronizations replace the keys that central certifies.
 
 use super::commands::{commit, internal};
-use super::facts::is_here;
+use super::facts::{has_entry, is_here};
 use super::identity::{CLUSTER_CA_DAYS, NodeIdentity, replace_sealing_key};
 use super::member::{LocalMember, member_channel};
 use super::own_certificate::{OwnCertificate, is_outdated};
@@ -233,14 +233,13 @@ pub async fn rotate(local: &LocalMember, actor: &str, progress: &Progress) -> Re
     match local.wait_for(RESEAL, ended).await {
         Some(None) => {}
         Some(Some(why)) => return Err(late(why)),
+        None if local.ended.is_cancelled() => return Err(late("this node was stopped meanwhile".into())),
         None => return Err(late("this takes longer than usual".into())),
     }
     let newest = local.store.applied().borrow().map(|id| id.index);
-    let known = || {
-        let peers = local.replica.status().peers;
-        peers.iter().all(|peer| peer.matched.map(|id| id.index) >= newest).then_some(())
-    };
-    local.wait_for(SETTLE, known).await.ok_or_else(|| late("another node does not have the new keys yet".into()))
+    let lagging = || local.replica.status().peers.into_iter().find(|peer| !has_entry(peer, newest));
+    local.wait_for(SETTLE, || lagging().is_none().then_some(())).await;
+    lagging().map_or(Ok(()), |peer| Err(late(format!("{} has not confirmed the new keys yet", peer.info.name))))
 }
 
 /// Waits until no change of the keys is in progress. A data node that is offline can delay this; the caller then
