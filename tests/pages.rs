@@ -5,6 +5,7 @@ mod backups;
 mod clarity;
 mod clock;
 mod evidence;
+mod forms;
 mod inputs;
 mod licensing;
 mod live;

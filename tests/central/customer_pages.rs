@@ -1,6 +1,6 @@
 //! The pages of customers, the catalog and renewals.
 
-use super::pages::signed_in;
+use super::pages::{Page, signed_in};
 use super::*;
 use serde_json::json;
 
@@ -79,4 +79,28 @@ async fn the_catalog_changes_after_a_confirmation() {
     ann.get("/catalog/~BASE").await.says("Second/Site grace");
     assert_eq!(ann.post(&format!("/policy/follow{own}"), &[]).await.status, 303);
     ann.get("/catalog").await.says("BASE License BASE grace: 5 days 2 0");
+}
+
+fn hidden_fields(page: &Page) -> Vec<(&str, &str)> {
+    let inputs = page.text.split(r#"type="hidden""#).skip(1).map(|rest| rest.split('"').collect::<Vec<_>>());
+    inputs.map(|parts| (parts[1], parts[3])).collect()
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn stale_forms_keep_a_newer_rule_of_the_catalog() {
+    const CATALOG: &str = "/catalog/edit?tag=BASE";
+    const POLICY: &str = "/policy?smart=Example&va=Default&tag=BASE";
+    let central = Central::start().await;
+    let mut ann = signed_in(&central, &["ann"]).await;
+    let catalog = ann.get(CATALOG).await;
+    let policy = ann.get(POLICY).await;
+    let rename = [hidden_fields(&catalog), vec![("name", "Renamed"), ("grace", "")]].concat();
+    let confirmation = ann.post(CATALOG, &rename).await;
+    assert_eq!(ann.post(CATALOG, &[("grace", "5"), ("confirmed", "yes")]).await.status, 303);
+
+    assert_eq!(ann.post(CATALOG, &hidden_fields(&confirmation)).await.status, 303);
+    assert_eq!(ann.post(POLICY, &[hidden_fields(&policy), vec![("grace", "")]].concat()).await.status, 303);
+    ann.get("/catalog").await.says("Renamed BASE grace: 5 days 1 0");
+    let conflict = ann.post(POLICY, &[hidden_fields(&policy), vec![("grace", "7")]].concat()).await;
+    conflict.says("Current value: 5 Your value: 7");
 }

@@ -1,9 +1,14 @@
 //! The forms of all pages. A form keeps what was entered, and shows an error next to its field.
 
+mod merge;
+
+pub use merge::{EditLocks, SHOWN, merge};
+
 use super::cell::{Cell, prose};
 use super::form::Form;
 use askama::Template;
 use http::StatusCode;
+use merge::Edit;
 use net::{AdminError, Kind};
 
 /// Values with their texts.
@@ -58,6 +63,8 @@ pub struct Field {
     attributes: Vec<(&'static str, String)>,
     /// The field of the request that gets its value, if the names differ.
     about: &'static str,
+    /// See [`Self::receives`].
+    secret: Option<&'static str>,
     error: Option<AdminError>,
 }
 
@@ -103,6 +110,11 @@ impl Field {
         Self { about, ..self }
     }
 
+    /// Marks the address to which the field `secret` is sent. A new secret conflicts with another user's new address.
+    pub fn receives(self, secret: &'static str) -> Self {
+        Self { secret: Some(secret), ..self }
+    }
+
     /// Adds an HTML attribute.
     pub fn with(mut self, attribute: &'static str, value: impl ToString) -> Self {
         self.attributes.push((attribute, value.to_string()));
@@ -123,6 +135,10 @@ impl Field {
 
     fn is_entered(&self) -> bool {
         !matches!(self.kind, "hidden" | "fixed")
+    }
+
+    fn is_write_only(&self) -> bool {
+        matches!(self.kind, "password" | "file")
     }
 
     fn is_at_fault(&self, error: &AdminError) -> bool {
@@ -162,6 +178,13 @@ impl Fields {
         Self { title, action: action.into(), button, fields: fields.into_iter().collect(), ..Self::default() }
     }
 
+    /// For a form that edits stored values. Its handler must call [`merge()`].
+    pub fn editing(mut self) -> Self {
+        let shown = merge::shown(&self.fields);
+        self.fields.extend((!shown.is_empty()).then(|| hidden(SHOWN, shown)));
+        self
+    }
+
     /// Adds a paragraph before the fields.
     pub fn says(mut self, text: &str) -> Self {
         self.says.push(prose(text));
@@ -192,10 +215,13 @@ impl Fields {
         if !self.fields.iter().any(|field| field.is_entered() && !entered.form.all(&field.name).is_empty()) {
             return self;
         }
-        for field in
-            self.fields.iter_mut().filter(|field| field.is_entered() && !matches!(field.kind, "password" | "file"))
-        {
+        for field in self.fields.iter_mut().filter(|field| field.is_entered() && !field.is_write_only()) {
             let values = entered.form.all(&field.name);
+            match field.edit(&entered.form) {
+                Edit::Untouched => continue,
+                Edit::Conflict => field.mark_conflict(&values),
+                Edit::Changed => {}
+            }
             if !values.is_empty() || field.kind.starts_with("checkbox") {
                 field.values = values;
             }

@@ -108,6 +108,12 @@ impl Form {
         self.0.iter().filter(|(k, _)| k == name).map(|(_, v)| v.to_string()).collect()
     }
 
+    /// Replaces all values of a field.
+    pub(crate) fn set(&mut self, name: &str, values: &[String]) {
+        self.0.retain(|(key, _)| key != name);
+        self.0.extend(values.iter().map(|value| (name.to_owned(), Zeroizing::new(value.clone()))));
+    }
+
     /// A number, or `None` if the field is empty.
     ///
     /// # Errors

@@ -1,7 +1,7 @@
 //! The forms for settings.
 
 use crate::cell::{Cell, link, prose};
-use crate::fields::{Field, Fields, field};
+use crate::fields::{Field, Fields, field, merge};
 use crate::form::Form;
 use crate::shell::Shell;
 use crate::sign_in::sentence;
@@ -18,11 +18,14 @@ pub const HREF: &str = "/settings";
 pub const TEST: &str = "/settings/test";
 pub const TEST_NAME: &str = "test-name";
 
-fn field_of(setting: &Setting, settings: &Settings) -> Field {
+fn field_of(setting: &Setting, group: &[Setting], settings: &Settings) -> Field {
     let (value, about) = (setting.shown(settings), sentence(setting.description));
     let plain = field(setting.key, setting.title).hint(prose(&about));
     match setting.input {
-        Input::Text => plain.value(value),
+        Input::Text => match group.iter().find(|other| other.input == Input::Secret(setting.key)) {
+            Some(secret) => plain.value(value).receives(secret.key),
+            None => plain.value(value),
+        },
         Input::OneOf(names) => plain.select(names.iter().map(|name| (name, name))).value(value),
         Input::Lines => plain.kind("textarea").value(value),
         Input::Number(unit, least, most) => plain.number(least, most, unit).value(value).required(),
@@ -45,7 +48,7 @@ const fn is_hidden(setting: &Setting) -> bool {
 
 /// `note` gives a further hint for the setting with this key.
 pub fn form_of((title, group): Group, settings: &Settings, note: impl Fn(&str) -> Option<Cell>) -> Fields {
-    let mut fields: Vec<_> = group.iter().map(|one| field_of(one, settings).hint(note(one.key))).collect();
+    let mut fields: Vec<_> = group.iter().map(|one| field_of(one, group, settings).hint(note(one.key))).collect();
     let stored = group.iter().find(|one| is_hidden(one) && one.key != "vendor-root" && !one.shown(settings).is_empty());
     fields.extend(
         stored.map(|one| field(format!("remove-{}", one.key), format!("Remove: {}", one.title)).kind("checkbox")),
@@ -55,12 +58,28 @@ pub fn form_of((title, group): Group, settings: &Settings, note: impl Fn(&str) -
     let (directory, fixed) =
         (matches!(title, "LDAP" | "OpenID Connect"), matches!(group[0].input, Input::Elsewhere(_)));
     Fields::new(title, HREF, if fixed { "" } else { "Save" }, fields)
+        .editing()
         .or(directory.then_some(("Save and test", TEST)))
         .folded(title == "Advanced" || directory && group[0].shown(settings).is_empty())
 }
 
-/// The keys and values that a form sets.
-pub fn posted(groups: &[Group], form: &Form) -> Vec<(String, String)> {
+/// The keys and values of the settings that the user has changed.
+///
+/// # Errors
+/// As [`merge()`].
+pub fn changes(groups: &[Group], settings: &Settings, form: &mut Form) -> Result<Vec<(String, String)>, AdminError> {
+    let mut fields = Vec::new();
+    for &(_, group) in groups {
+        if group.iter().any(|one| !form.all(one.key).is_empty()) {
+            fields.extend(group.iter().map(|one| field_of(one, group, settings)));
+        }
+    }
+    let untouched = merge(&fields, form)?;
+    Ok(posted(groups, form).into_iter().filter(|(key, _)| !untouched.contains(key)).collect())
+}
+
+/// The keys and values in a form.
+fn posted(groups: &[Group], form: &Form) -> Vec<(String, String)> {
     let all = groups.iter().flat_map(|group| group.1).filter(|one| !matches!(one.input, Input::Elsewhere(_)));
     let sent = |one: &Setting| {
         let kept = is_hidden(one) && form.text(&format!("remove-{}", one.key)).is_empty();

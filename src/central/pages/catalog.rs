@@ -12,7 +12,7 @@ use documents::LicenseTerms;
 use net::Problem;
 use std::sync::Arc;
 use web::cell::{Cell, link};
-use web::fields::{Entered, Fields, field};
+use web::fields::{Entered, Fields, field, merge};
 use web::form::{Form, query};
 use web::list::{Asked, href, segment};
 use web::table::{Row, Table, Verb, column, numbers, sentences};
@@ -92,7 +92,7 @@ async fn form_page(app: &App, viewer: &Viewer, uri: &Uri, entered: Entered) -> A
         }
         tag => {
             let fields = policy::fields(&named(app, viewer, &tag).await?.license());
-            (format!("Change {tag}"), Fields::new("", "", "Continue", fields).cancel(&page_of(&tag)))
+            (format!("Change {tag}"), Fields::new("", "", "Continue", fields).editing().cancel(&page_of(&tag)))
         }
     };
     Ok(viewer.shell(HREF, &title).entered(entered).form(form).page())
@@ -102,10 +102,22 @@ pub async fn form(State(app): State<Arc<App>>, Extension(viewer): Extension<View
     form_page(&app, viewer.operator()?, &uri, Entered::default()).await
 }
 
-pub async fn save(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>, uri: Uri, form: Form) -> Answer {
+pub async fn save(
+    State(app): State<Arc<App>>,
+    Extension(viewer): Extension<Viewer>,
+    uri: Uri,
+    mut form: Form,
+) -> Answer {
     let new = query(&uri, "tag").is_empty();
     let tag = if new { form.text("tag") } else { query(&uri, "tag") };
-    let taken = all(&app, &viewer).await?.iter().any(|row| new && row.tag == tag);
+    let _lock = app.edits.lock("license", &tag).await;
+    let taken = new && all(&app, &viewer).await?.iter().any(|row| row.tag == tag);
+    if !new {
+        let current = named(&app, &viewer, &tag).await?.license();
+        if let Err(error) = merge(&policy::fields(&current), &mut form) {
+            return form_page(&app, &viewer, &uri, Entered::refused(form, error)).await;
+        }
+    }
     let dry_run = !new && text(&form, "confirmed").is_none();
     let saved = async {
         if taken {

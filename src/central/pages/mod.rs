@@ -47,7 +47,7 @@ use sessions::Sessions;
 use std::convert::Infallible;
 use std::sync::Arc;
 use tokio::task::JoinSet;
-use web::fields::Entered;
+use web::fields::{EditLocks, Entered};
 use web::form::Form;
 use web::list::Asked;
 use web::one_time_tokens::OneTimeTokens;
@@ -64,6 +64,7 @@ struct App {
     shared: Shared,
     sign_in_guard: SignInGuard,
     sessions: Sessions,
+    edits: EditLocks,
     one_time_tokens: OneTimeTokens,
     directory_cache: Cache,
     clock: Clock,
@@ -167,6 +168,7 @@ pub fn router(shared: Shared, clock: Clock, tasks: &mut JoinSet<()>) -> Router {
         shared: shared.clone(),
         sign_in_guard: SignInGuard::default(),
         sessions: Sessions::new(clock.clone()),
+        edits: EditLocks::default(),
         one_time_tokens: OneTimeTokens::default(),
         directory_cache: Cache::default(),
         clock,

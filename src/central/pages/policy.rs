@@ -2,7 +2,7 @@
 
 use super::values::{number, text, value};
 use super::{Answer, App, Viewer, catalog, customer, entered, not_found};
-use crate::admin::{AdminRequest, Grace, PolicyChange, SalesRequest, SetLicense, attribute};
+use crate::admin::{AccountRow, AdminRequest, Grace, PolicyChange, SalesRequest, SetLicense, attribute};
 use crate::orders::Description;
 use axum::Extension;
 use axum::extract::State;
@@ -12,7 +12,7 @@ use license::{Copies, CountedBy, MAX_BORROW_DAYS, MAX_GRACE_DAYS, MAX_REPORT_DAY
 use net::Problem;
 use std::sync::Arc;
 use web::cell::link;
-use web::fields::{Entered, Field, Fields, field};
+use web::fields::{Entered, Field, Fields, field, merge};
 use web::form::{Form, query};
 use web::list::href;
 use web::table::Verb;
@@ -117,13 +117,18 @@ pub fn about(path: &str, [smart, va, tag]: [&str; 3]) -> String {
     href(path, [("smart", smart), ("va", va), ("tag", tag)])
 }
 
+fn license_in<'a>(accounts: &'a [AccountRow], va: &str, tag: &str) -> Option<&'a LicenseTerms> {
+    let rows = accounts.iter().filter(|row| row.virtual_account.as_deref() == Some(va));
+    rows.flat_map(|row| &row.licenses).find(|license| license.tag == tag)
+}
+
 async fn page(app: &App, viewer: &Viewer, uri: &Uri, entered: Entered) -> Answer {
     let [smart, va, tag] = place(uri);
     let found = customer::named(app, viewer, &smart).await?;
-    let rows = found.accounts.iter().filter(|row| row.virtual_account.as_ref() == Some(&va));
-    let license = rows.flat_map(|row| &row.licenses).find(|license| license.tag == tag).ok_or_else(not_found)?;
+    let license = license_in(&found.accounts, &va, &tag).ok_or_else(not_found)?;
     let own = found.exceptions.iter().find(|own| own.virtual_account == va && own.tag == tag);
     let form = Fields::new("", "", "Save", fields(license))
+        .editing()
         .says(
             &own.map_or("All rules follow the catalog.".into(), |own| format!("Exceptions: {}.", own.rules.join(", "))),
         )
@@ -139,9 +144,21 @@ pub async fn form(State(app): State<Arc<App>>, Extension(viewer): Extension<View
     page(&app, viewer.operator()?, &uri, Entered::default()).await
 }
 
-pub async fn save(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>, uri: Uri, form: Form) -> Answer {
+pub async fn save(
+    State(app): State<Arc<App>>,
+    Extension(viewer): Extension<Viewer>,
+    uri: Uri,
+    mut form: Form,
+) -> Answer {
     let ([smart_account, virtual_account, tag], caller) = (place(&uri), viewer.operator()?.caller());
     let back = customer::page_of(&smart_account);
+    // The catalog's lock: a rule that changes there during this save would become an exception here.
+    let _lock = app.edits.lock("license", &tag).await;
+    let found = customer::named(&app, &viewer, &smart_account).await?;
+    let current = fields(license_in(&found.accounts, &virtual_account, &tag).ok_or_else(not_found)?);
+    if let Err(error) = merge(&current, &mut form) {
+        return page(&app, &viewer, &uri, Entered::refused(form, error)).await;
+    }
     let saved = async {
         let Description { name, export_controlled, covered_by, policy } = read(&form)?;
         let rules = SetLicense { name, export_controlled, covered_by, policy, ..SetLicense::default() };

@@ -11,12 +11,12 @@ use axum::{Extension, Router};
 use connectors::Person;
 use connectors::directory::Tested;
 use license::Directory;
-use net::{AdminError, Kind};
+use net::{AdminError, Kind, Problem};
 use std::sync::Arc;
 use web::cell::{Cell, prose};
 use web::fields::Entered;
 use web::form::Form;
-use web::settings::{HREF, TEST, TEST_NAME, directory_of, form_of, posted, tested_page, with_titles};
+use web::settings::{HREF, TEST, TEST_NAME, changes, directory_of, form_of, tested_page, with_titles};
 use web::shell::Shell;
 use web::sign_in::sentence;
 use web::view::{Badge, Time, Tone};
@@ -58,12 +58,19 @@ async fn test(app: &App, form: &Form) -> Result<Option<Tested>, String> {
     directories.test_person(&name, role).await.map(Some)
 }
 
+async fn commit(app: &App, viewer: &Viewer, form: &mut Form) -> Result<(), AdminError> {
+    let invalid = |problem: Problem| AdminError::new(Kind::Invalid, problem.detail).at(problem.field);
+    let _lock = app.edits.lock("settings", "").await;
+    let settings = app.shared.run(Service::settings).await.map_err(invalid)?;
+    let request = OperateRequest::SetSettings(changes(&GROUPS, &settings, form)?);
+    app.shared.admin(viewer.caller(), request.into()).await.map(drop).map_err(invalid)
+}
+
 async fn save(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>, request: Request) -> Answer {
     let (mut shell, tests) = (viewer.operator()?.shell(HREF, "Settings"), request.uri().path() == TEST);
-    let form = Form::with_files(request).await?;
-    let request = OperateRequest::SetSettings(posted(&GROUPS, &form));
-    let result = match app.shared.admin(viewer.caller(), request.into()).await {
-        Err(problem) => Err(AdminError::new(Kind::Invalid, problem.detail).at(problem.field)),
+    let mut form = Form::with_files(request).await?;
+    let result = match commit(&app, &viewer, &mut form).await {
+        Err(error) => Err(error),
         Ok(_) if !tests => Ok("The settings are saved."),
         Ok(_) => match test(&app, &form).await {
             Ok(Some(tested)) => return Ok(tested_page(viewer.shell(HREF, "Test of the directory"), tested)),

@@ -2,7 +2,7 @@
 
 use net::Problem;
 use std::str::FromStr;
-use web::fields::{Fields, hidden};
+use web::fields::{Fields, SHOWN, hidden};
 use web::form::Form;
 
 pub fn text(form: &Form, name: &str) -> Option<String> {
@@ -20,7 +20,9 @@ pub fn number(form: &Form, name: &'static str) -> Result<Option<u64>, Problem> {
 
 /// A form that says the `result`, and sends the fields with these `names` again, with a new key in `confirmed`.
 pub fn confirmed(form: &Form, names: &'static str, button: &'static str, result: &str) -> Fields {
-    let carried = names.split(' ').filter_map(|name| Some(hidden(name, text(form, name)?)));
+    // Empty fields too: the merge takes a missing field for one that the user did not touch.
+    let sent = names.split(' ').chain([SHOWN]).filter(|name| !form.all(name).is_empty());
+    let carried = sent.map(|name| hidden(name, form.text(name)));
     let fields = Fields::new("", "", button, carried.chain([hidden("confirmed", pki::random::token())]));
     result.lines().fold(fields, Fields::says)
 }

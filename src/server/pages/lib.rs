@@ -31,6 +31,7 @@ use parking_lot::Mutex;
 use pki::seal::Sealer;
 use sessions::Sessions;
 use std::sync::Arc;
+use web::fields::EditLocks;
 use web::one_time_tokens::OneTimeTokens;
 use web::{assets, shield};
 
@@ -69,6 +70,7 @@ impl std::fmt::Debug for PagesContext {
 struct App {
     context: PagesContext,
     sessions: Sessions,
+    edits: EditLocks,
     one_time_tokens: OneTimeTokens,
     streams: live::Streams,
     work: Arc<work::Work>,
@@ -86,7 +88,8 @@ impl App {
 pub fn router(context: PagesContext) -> Router {
     let sessions = Sessions::new(context.ledger.clone(), context.clock.clone(), context.retired);
     let (one_time_tokens, streams, work, rotation) = Default::default();
-    let app = Arc::new(App { context, sessions, one_time_tokens, streams, work, rotation });
+    let app =
+        Arc::new(App { context, sessions, edits: EditLocks::default(), one_time_tokens, streams, work, rotation });
     let signed_in = views::routes()
         .route("/live", get(live::events))
         .route("/password", get(sign_in::password_form).post(sign_in::change_password))

@@ -10,7 +10,7 @@ use net::AdminError;
 use proto::admin::CorrectAccountRequest;
 use proto::calls::Accounts;
 use std::sync::Arc;
-use web::fields::{Fields, field};
+use web::fields::{Field, Fields, field, merge};
 use web::form::Form;
 
 /// `None` if nothing can be corrected, or not by this user.
@@ -21,6 +21,10 @@ pub fn form(state: &State, viewer: &Viewer, account: &Account, action: String) -
         AccountStatus::Approved => "Save and try again",
         _ => return None,
     };
+    Some(Fields::new("", action, button, fields(account)).editing())
+}
+
+fn fields(account: &Account) -> Vec<Field> {
     let fields = [
         field("smart-account", "Smart account at central")
             .value(&account.smart_account)
@@ -34,10 +38,13 @@ pub fn form(state: &State, viewer: &Viewer, account: &Account, action: String) -
             .hint(account.code.is_some().then_some("Leave it empty to keep the code that was entered.")),
     ];
     let without = field("without", "Use no code: the vendor approves the account").kind("checkbox");
-    Some(Fields::new("", action, button, fields.into_iter().chain(account.code.is_some().then_some(without))))
+    fields.into_iter().chain(account.code.is_some().then_some(without)).collect()
 }
 
-pub async fn correct(app: &App, viewer: &Viewer, form: &Form, id: u64) -> Result<Done, AdminError> {
+pub async fn correct(app: &App, viewer: &Viewer, form: &mut Form, id: u64) -> Result<Done, AdminError> {
+    let _lock = app.edits.lock("account request", id).await;
+    let current = fields(accounts::find(&app.state(), viewer, id)?);
+    merge(&current, form)?;
     let typed = Some(form.text("code")).filter(|code| !code.is_empty());
     let asked = CorrectAccountRequest {
         account: named(id).account,
@@ -55,8 +62,8 @@ pub fn refused(form: Form, error: AdminError) -> Entered {
     Entered::refused(form, if here { AdminError::new(error.kind, error.message).because(error.why) } else { error })
 }
 
-pub async fn send(Of(app): Of<Arc<App>>, Path(id): Path<u64>, Posted { viewer, form }: Posted) -> Answer {
-    match correct(&app, &viewer, &form, id).await {
+pub async fn send(Of(app): Of<Arc<App>>, Path(id): Path<u64>, Posted { viewer, mut form }: Posted) -> Answer {
+    match correct(&app, &viewer, &mut form, id).await {
         Ok(done) => Ok(done.at(&format!("/accounts/{id}"))),
         Err(error) => accounts::page_of(&app, &viewer, id, refused(form, error)).await,
     }

@@ -18,7 +18,7 @@ use proto::calls::Accounts;
 use reports::{Scope, activity};
 use std::sync::Arc;
 use web::cell::{Cell, link, prose};
-use web::fields::{Fields, field};
+use web::fields::{Field, Fields, field, merge};
 use web::form::Form;
 use web::table::{Row, Table, Verb, column};
 use web::{cells, facts};
@@ -252,10 +252,8 @@ pub async fn page_of(app: &App, viewer: &Viewer, id: u64, entered: Entered) -> A
     let account = find(&state, viewer, id)?;
     let row = Accounts::show(&app.context.service, viewer.look(named(id))).await?;
     let changes = Change::of(&row, viewer, &state);
-    let contact =
-        field("contact", "Who to ask about this account").value(&row.contact).with("maxlength", license::MAX_TEXT);
-    let contact =
-        (!changes.is_empty()).then(|| Fields::new("Contact", format!("{HREF}/{id}/contact"), "Save", [contact]));
+    let contact = (!changes.is_empty())
+        .then(|| Fields::new("Contact", format!("{HREF}/{id}/contact"), "Save", [contact_field(account)]).editing());
     let verbs = changes
         .into_iter()
         .filter(|verb| verb.text != "Correct")
@@ -289,7 +287,16 @@ pub async fn page_of(app: &App, viewer: &Viewer, id: u64, entered: Entered) -> A
         .page())
 }
 
-async fn set_contact(Of(app): Of<Arc<App>>, Path(id): Path<u64>, Posted { viewer, form }: Posted) -> Answer {
+fn contact_field(account: &Account) -> Field {
+    field("contact", "Who to ask about this account").value(&account.contact).with("maxlength", license::MAX_TEXT)
+}
+
+async fn set_contact(Of(app): Of<Arc<App>>, Path(id): Path<u64>, Posted { viewer, mut form }: Posted) -> Answer {
+    let _lock = app.edits.lock("contact", id).await;
+    let current = contact_field(find(&app.state(), &viewer, id)?);
+    if let Err(error) = merge(&[current], &mut form) {
+        return page_of(&app, &viewer, id, Entered::refused(form, error)).await;
+    }
     let asked = SetContactRequest { account: named(id).account, contact: Some(form.get("contact").trim().to_owned()) };
     let result = Accounts::set_contact(&app.context.service, viewer.request(&form, asked)).await;
     finish(result, Done::Saved, &format!("/accounts/{id}"))

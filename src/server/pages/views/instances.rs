@@ -2,7 +2,7 @@
 
 use super::instance_changes::{REMOVE, TRANSFER};
 use crate::App;
-use crate::act::{Answer, Done, Posted, finish};
+use crate::act::{Answer, Done, Entered, Posted, finish};
 use crate::view::when;
 use crate::view::{Badge, Time, Tone, Viewer, frame};
 use axum::extract::{Path, State as Of};
@@ -18,7 +18,7 @@ use reports::{Scope, activity, links};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use web::cell::{Cell, link};
-use web::fields::{Fields, field};
+use web::fields::{Field, Fields, field, merge};
 use web::list::href;
 use web::shell::Facts;
 use web::table::{Column, Row, Table, Verb, column, numbers};
@@ -192,6 +192,10 @@ fn certificate_state(certificate: &IdCertificate, now: Millis) -> Badge {
 }
 
 async fn instance(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>, Path(id): Path<u64>) -> Answer {
+    page_of(app, viewer, id, Entered::default()).await
+}
+
+async fn page_of(app: Arc<App>, viewer: Viewer, id: u64, entered: Entered) -> Answer {
     let state = app.state();
     let instance = find(&state, &viewer, id, Action::Look)?;
     let row = Instances::show(&app.context.service, viewer.look(named(id))).await?;
@@ -237,7 +241,7 @@ async fn instance(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>, P
         Some(&row.account),
         &format!("?id={id}"),
     ));
-    let mut shell = shell.table(licenses).columns([
+    let mut shell = shell.entered(entered).table(licenses).columns([
         ("Product", Facts(product.into())),
         ("Contacts", Facts(contacts.into())),
         ("ID certificate", Facts(identity.into())),
@@ -252,10 +256,9 @@ async fn instance(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>, P
             [first].into_iter().chain(others),
         ));
     }
-    let location = field("location", "Where the device is").value(&row.location).with("maxlength", license::MAX_TEXT);
-    let location = viewer
-        .may_somewhere(Action::ManageInstances)
-        .then(|| Fields::new("Location", format!("{HREF}/{id}/location"), "Save", [location]));
+    let location = viewer.may_somewhere(Action::ManageInstances).then(|| {
+        Fields::new("Location", format!("{HREF}/{id}/location"), "Save", [location_field(instance)]).editing()
+    });
     Ok(shell
         .heading("Events")
         .table(activity::recent(&all, |entry| entry.concerns.contains(&Subject::Instance(instance.id))))
@@ -278,7 +281,17 @@ pub fn named(id: u64) -> InstanceRef {
     InstanceRef { account: String::new(), instance: format!("id:{id}") }
 }
 
-async fn set_location(Of(app): Of<Arc<App>>, Path(id): Path<u64>, Posted { viewer, form }: Posted) -> Answer {
+fn location_field(instance: &Instance) -> Field {
+    let location = instance.location.as_deref().unwrap_or_default();
+    field("location", "Where the device is").value(location).with("maxlength", license::MAX_TEXT)
+}
+
+async fn set_location(Of(app): Of<Arc<App>>, Path(id): Path<u64>, Posted { viewer, mut form }: Posted) -> Answer {
+    let _lock = app.edits.lock("location", id).await;
+    let current = location_field(find(&app.state(), &viewer, id, Action::Look)?);
+    if let Err(error) = merge(&[current], &mut form) {
+        return page_of(app, viewer, id, Entered::refused(form, error)).await;
+    }
     let InstanceRef { account, instance } = named(id);
     let asked = SetLocationRequest { account, instance, location: Some(form.get("location").trim().to_owned()) };
     let result = Instances::set_location(&app.context.service, viewer.request(&form, asked)).await;

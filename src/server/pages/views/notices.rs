@@ -15,7 +15,7 @@ use reports::Report;
 use std::sync::Arc;
 use web::cell::{Cell, link};
 use web::cells;
-use web::fields::{Field, Fields, field, hidden};
+use web::fields::{Field, Fields, field, hidden, merge};
 use web::form::{Form, query};
 use web::list::segment;
 use web::table::{Row, Table, Verb, column, numbers, sentences};
@@ -124,7 +124,7 @@ async fn log(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Ans
 
 /// The fields that differ between the kinds of receivers.
 fn way_fields(one: &Receiver) -> Vec<Field> {
-    let url = |address: &str| field("url", "Address").value(address).required();
+    let url = |address: &str| field("url", "Address").value(address).required().receives("secret");
     let kept = (!one.name.is_empty()).then_some("Leave it empty to keep it, unless you change the address.");
     let secret =
         |label: &'static str, hint: &'static str| field("secret", label).kind("password").hint(hint).hint(kept);
@@ -196,16 +196,8 @@ fn way(form: &Form) -> Result<(String, String), AdminError> {
     Ok((url, secret.to_string()))
 }
 
-async fn form_page(app: &App, viewer: &Viewer, name: Option<&str>, entered: Entered) -> Answer {
-    let one = match name {
-        Some(name) => find(app, viewer, name).await?,
-        None => Receiver {
-            url: format!("{}://", query(&viewer.uri, "by")),
-            report_every: "weekly".to_owned(),
-            ..Receiver::default()
-        },
-    };
-    let mut fields: Vec<_> = name.is_none().then(|| field("name", "Name").required()).into_iter().collect();
+fn fields(one: Receiver) -> Vec<Field> {
+    let mut fields: Vec<_> = one.name.is_empty().then(|| field("name", "Name").required()).into_iter().collect();
     fields.extend(way_fields(&one));
     fields.push(
         field("severity", "Severity")
@@ -234,9 +226,22 @@ async fn form_page(app: &App, viewer: &Viewer, name: Option<&str>, entered: Ente
                 .value(&one.report_every),
         );
     }
+    fields
+}
+
+async fn form_page(app: &App, viewer: &Viewer, name: Option<&str>, entered: Entered) -> Answer {
+    let one = match name {
+        Some(name) => find(app, viewer, name).await?,
+        None => Receiver {
+            url: format!("{}://", query(&viewer.uri, "by")),
+            report_every: "weekly".to_owned(),
+            ..Receiver::default()
+        },
+    };
+    let form = Fields::new("", "", "Save", fields(one)).cancel(HREF);
     Ok(frame(&app.state(), viewer, HREF, name.unwrap_or("New receiver"))
         .entered(entered)
-        .form(Fields::new("", "", "Save", fields).cancel(HREF))
+        .form(if name.is_some() { form.editing() } else { form })
         .page())
 }
 
@@ -244,10 +249,18 @@ async fn edit(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>, name:
     form_page(&app, &viewer, name.as_ref().map(|name| name.as_str()), Entered::default()).await
 }
 
-async fn save(Of(app): Of<Arc<App>>, known: Option<Path<String>>, Posted { viewer, form }: Posted) -> Answer {
+async fn save(Of(app): Of<Arc<App>>, known: Option<Path<String>>, Posted { viewer, mut form }: Posted) -> Answer {
+    let known = known.map(|name| name.0);
+    let _lock = app.edits.lock("receivers", "").await;
+    if let Some(name) = known.as_deref() {
+        let current = fields(find(&app, &viewer, name).await?);
+        if let Err(error) = merge(&current, &mut form) {
+            return form_page(&app, &viewer, Some(name), Entered::refused(form, error)).await;
+        }
+    }
     let [name, sender, recipients, user, report, report_every] =
         ["name", "sender", "recipients", "user", "report", "every"].map(|name| form.text(name));
-    let (known, taken) = (known.map(|name| name.0), app.state().receiver(&name).is_some());
+    let taken = app.state().receiver(&name).is_some();
     let (name, severity) = (known.clone().unwrap_or(name), form.text("severity").parse().unwrap_or_default());
     let (url, secret) = match way(&form) {
         Ok(both) => both,

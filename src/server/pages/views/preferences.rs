@@ -8,14 +8,14 @@ use axum::extract::State as Of;
 use axum::response::Response;
 use axum::routing::get;
 use axum::{Extension, Router};
-use license::{LIST_ROWS, StartPage};
+use license::{LIST_ROWS, StartPage, State};
 use machine::time_zones;
 use net::AdminError;
 use proto::admin::{SetPreferencesRequest, Workspace};
 use proto::calls::Users;
 use std::sync::Arc;
 use web::cell::link;
-use web::fields::{Fields, field};
+use web::fields::{Field, Fields, field, merge};
 use web::form::Form;
 
 const HREF: &str = "/preferences";
@@ -24,11 +24,11 @@ pub fn routes() -> Router<Arc<App>> {
     Router::new().route(HREF, get(show).post(set))
 }
 
-fn rendered(app: &App, viewer: &Viewer, entered: Entered) -> Response {
-    let state = app.state();
-    let own = &viewer.user.preferences;
+fn fields(state: &State, viewer: &Viewer) -> Vec<Field> {
+    // The viewer's copy is from the start of the request.
+    let own = &state.user(&viewer.user.name).unwrap_or(&viewer.user).preferences;
     let mut fields = vec![field("rows", "Rows per page").select(LIST_ROWS.map(|rows| (rows, rows))).value(own.rows)];
-    if nav::start(&state, viewer, StartPage::Administration) != "/" {
+    if nav::start(state, viewer, StartPage::Administration) != "/" {
         fields.push(
             field("start", "Start page")
                 .select(StartPage::ALL.into_iter().zip(["Licensing", "Administration"]))
@@ -51,10 +51,15 @@ fn rendered(app: &App, viewer: &Viewer, entered: Entered) -> Response {
             .value(if own.live { "yes" } else { "" })
             .hint("If this is off, reload a page to see changes."),
     );
+    fields
+}
+
+fn rendered(app: &App, viewer: &Viewer, entered: Entered) -> Response {
+    let state = app.state();
     frame(&state, viewer, HREF, "Preferences")
         .lead(link("Password and sessions", "/password"))
         .entered(entered)
-        .form(Fields::new("", HREF, "Save", fields))
+        .form(Fields::new("", HREF, "Save", fields(&state, viewer)).editing())
         .page()
 }
 
@@ -62,14 +67,16 @@ async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Re
     rendered(&app, &viewer, Entered::default())
 }
 
-async fn set(Of(app): Of<Arc<App>>, Posted { viewer, form }: Posted) -> Response {
-    match carry_out(&app, &viewer, &form).await {
+async fn set(Of(app): Of<Arc<App>>, Posted { viewer, mut form }: Posted) -> Response {
+    match carry_out(&app, &viewer, &mut form).await {
         Ok(()) => Done::PreferencesSet.at(HREF),
         Err(error) => rendered(&app, &viewer, Entered::refused(form, error)),
     }
 }
 
-async fn carry_out(app: &App, viewer: &Viewer, form: &Form) -> Result<(), AdminError> {
+async fn carry_out(app: &App, viewer: &Viewer, form: &mut Form) -> Result<(), AdminError> {
+    let _lock = app.edits.lock("user", &viewer.user.name).await;
+    merge(&fields(&app.state(), viewer), form)?;
     let asked = SetPreferencesRequest {
         name: viewer.user.name.clone(),
         rows: form.number("rows", "the number of rows")?,

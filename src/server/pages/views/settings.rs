@@ -17,8 +17,9 @@ use proto::calls::{Clock as ClockService, Settings};
 use proto::time;
 use std::sync::Arc;
 use web::cell::{Cell, link};
+use web::form::Form;
 use web::list::href;
-use web::settings::{HREF, TEST, TEST_NAME, directory_of, form_of, posted, tested_page, with_titles};
+use web::settings::{HREF, TEST, TEST_NAME, directory_of, form_of, tested_page, with_titles};
 use web::table::Verb;
 
 pub fn routes() -> Router<Arc<App>> {
@@ -74,18 +75,27 @@ async fn show(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>)
     page_of(&app, &viewer, Entered::default())
 }
 
-/// Saves one group: all of its settings, or none.
-async fn set(State(app): State<Arc<App>>, Posted { viewer, form }: Posted) -> Response {
-    let settings = posted(&GROUPS, &form).into_iter().map(|(key, value)| SetSettingRequest { key, value });
-    let (service, asked) =
-        (&app.context.service, viewer.request(&form, SetSettingsRequest { settings: settings.collect() }));
+/// The backup directory after saving this form. Empty for the forms of other groups.
+fn backup_folder(state: &Records, mut form: Form) -> Result<String, AdminError> {
+    web::settings::changes(&GROUPS, state.settings(), &mut form)?;
+    Ok(form.text("backup-folder"))
+}
+
+/// Saves the changes to one group: all of them, or none.
+async fn set(State(app): State<Arc<App>>, Posted { viewer, mut form }: Posted) -> Response {
+    let service = &app.context.service;
     let saved = async {
         let permit = viewer.require(Action::ManageSettings, Place::Server, &app.state())?;
-        let folder = form.text("backup-folder");
+        // Before the lock, because a network file system can hang.
+        let folder = backup_folder(&app.state(), form.clone())?;
         if folder.starts_with('/') {
             calls::Service::try_backup_folder(&permit, folder).await?;
         }
-        Settings::set_several(service, asked).await?;
+        let lock = app.edits.lock("settings", "").await;
+        let changes = web::settings::changes(&GROUPS, app.state().settings(), &mut form)?;
+        let settings = changes.into_iter().map(|(key, value)| SetSettingRequest { key, value }).collect();
+        Settings::set_several(service, viewer.request(&form, SetSettingsRequest { settings })).await?;
+        drop(lock);
         if viewer.uri.path() == HREF {
             return Ok(Done::SettingSet.at(HREF));
         }

@@ -21,7 +21,7 @@ use std::time::Duration;
 use upstream::VendorRoot;
 use web::cell::{Cell, link, prose};
 use web::cells;
-use web::fields::{Fields, field, hidden};
+use web::fields::{Field, Fields, SHOWN, field, hidden, merge};
 use web::shell::Copies;
 use web::table::{Table, column};
 
@@ -58,19 +58,24 @@ struct StepsPage {
     backup_failure: Option<Cell>,
 }
 
+fn vendor_fields(state: &State) -> [Field; 2] {
+    [
+        field("vendor-root", "Vendor root certificate").kind("file").required(),
+        field("central-url", "Address of central")
+            .value(&state.settings().central_url)
+            .hint("As in https://central.example.com:9444. Empty if you exchange files."),
+    ]
+}
+
 pub fn steps(state: &State, viewer: &Viewer, entered: Entered) -> Response {
     let root = VendorRoot::from_pem(state.settings().vendor_root.as_bytes()).ok();
     let with = |wanted: &[AccountStatus]| state.accounts().find(|account| wanted.contains(&account.status));
     let (active, waiting) =
         (with(&[AccountStatus::Active]), with(&[AccountStatus::Requested, AccountStatus::Approved]));
-    let vendor = [
-        field("vendor-root", "Vendor root certificate").kind("file").required(),
-        field("central-url", "Address of central")
-            .value(&state.settings().central_url)
-            .hint("As in https://central.example.com:9444. Empty if you exchange files."),
-    ];
     let (current, form) = match active {
-        None if root.is_none() => (0, Some(Fields::new("", "/setup/vendor", "Continue", vendor))),
+        None if root.is_none() => {
+            (0, Some(Fields::new("", "/setup/vendor", "Continue", vendor_fields(state)).editing()))
+        }
         None => match waiting {
             None => (1, Some(accounts::request_form("", "/setup/account"))),
             // A form stops the updates of the page, so it is there only after an error.
@@ -114,8 +119,10 @@ async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Re
 }
 
 /// Shows the fingerprint first, and saves the root when the user has confirmed it.
-async fn trust(Of(app): Of<Arc<App>>, Posted { viewer, form }: Posted) -> Response {
+async fn trust(Of(app): Of<Arc<App>>, Posted { viewer, mut form }: Posted) -> Response {
     let done = async {
+        let _lock = app.edits.lock("settings", "").await;
+        merge(&vendor_fields(&app.state()), &mut form)?;
         let invalid = |error: pki::PkiError| {
             AdminError::new(Kind::Invalid, "this is not a vendor root certificate")
                 .at("vendor-root")
@@ -126,6 +133,7 @@ async fn trust(Of(app): Of<Arc<App>>, Posted { viewer, form }: Posted) -> Respon
             let fields = [
                 hidden("vendor-root", root.pem()),
                 hidden("central-url", form.text("central-url")),
+                hidden(SHOWN, form.text(SHOWN)),
                 hidden("confirmed", root.fingerprint()),
             ];
             let confirm = Fields::new("", "", "Trust this certificate", fields)
@@ -155,11 +163,28 @@ async fn request(Of(app): Of<Arc<App>>, Posted { viewer, form }: Posted) -> Resp
     )
 }
 
-async fn correct(Of(app): Of<Arc<App>>, Path(id): Path<u64>, Posted { viewer, form }: Posted) -> Response {
-    match account_correction::correct(&app, &viewer, &form, id).await {
+async fn correct(Of(app): Of<Arc<App>>, Path(id): Path<u64>, Posted { viewer, mut form }: Posted) -> Response {
+    match account_correction::correct(&app, &viewer, &mut form, id).await {
         Ok(_) => see_other(HREF),
         Err(error) => steps(&app.state(), &viewer, account_correction::refused(form, error)),
     }
+}
+
+fn deploy_fields(state: &State) -> Vec<Field> {
+    let mut fields = vec![
+        field("vip", "Virtual address")
+            .value(state.settings().vip.join(","))
+            .hint("A free address in the network of both nodes. Products use it in their URL."),
+        field("interface", "Interface").hint("Empty: the one that has this network."),
+        field("names", "Names")
+            .value(state.settings().names().join(","))
+            .hint("For a load balancer or DNS: HOST or HOST:PORT, with commas. Then no virtual address is needed."),
+    ];
+    fields.extend((!state.settings().shared_hosts().is_empty() || common_name_by_hand(state).is_some()).then(|| {
+        field("change", "Change the address or a name. Products that use the old one lose their connection.")
+            .kind("checkbox")
+    }));
+    fields
 }
 
 async fn standby_page(app: &App, viewer: &Viewer, code: Option<Copies>, entered: Entered) -> Answer {
@@ -172,24 +197,12 @@ async fn standby_page(app: &App, viewer: &Viewer, code: Option<Copies>, entered:
         Fields::new("", "/setup/code", "Create pairing code", [])
             .says("Install licraft on a second machine, and on a small third one as the witness.")
     });
-    let mut fields = vec![
-        field("vip", "Virtual address")
-            .value(state.settings().vip.join(","))
-            .hint("A free address in the network of both nodes. Products use it in their URL."),
-        field("interface", "Interface").hint("Empty: the one that has this network."),
-        field("names", "Names")
-            .value(state.settings().names().join(","))
-            .hint("For a load balancer or DNS: HOST or HOST:PORT, with commas. Then no virtual address is needed."),
-    ];
-    fields.extend((!state.settings().shared_hosts().is_empty() || common_name_by_hand(&state).is_some()).then(|| {
-        field("change", "Change the address or a name. Products that use the old one lose their connection.")
-            .kind("checkbox")
-    }));
     let shell = frame(&state, viewer, "/administration", "Add a standby")
         .lead("A second machine takes over in about a second.")
         .entered(entered);
     let shell = shell.heading("1. Let the other nodes join").form(pair).part(code).live(STANDBY, joined);
-    Ok(shell.heading("2. Form the cluster").form(Fields::new("", STANDBY, "Check and deploy", fields)).page())
+    let form = Fields::new("", STANDBY, "Check and deploy", deploy_fields(&state)).editing();
+    Ok(shell.heading("2. Form the cluster").form(form).page())
 }
 
 async fn standby(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Answer {
@@ -220,8 +233,10 @@ async fn pair(Of(app): Of<Arc<App>>, Posted { viewer, .. }: Posted) -> Answer {
     standby_page(&app, &viewer, Some(code), Entered::default()).await
 }
 
-async fn deploy(Of(app): Of<Arc<App>>, Posted { viewer, form }: Posted) -> Answer {
+async fn deploy(Of(app): Of<Arc<App>>, Posted { viewer, mut form }: Posted) -> Answer {
     let done = async {
+        let _lock = app.edits.lock("addresses", "").await;
+        merge(&deploy_fields(&app.state()), &mut form)?;
         let list = |key| form.text(key).split([',', ' ']).filter(|one| !one.is_empty()).map(str::to_owned).collect();
         let old = app.state().settings().clone();
         let asked =

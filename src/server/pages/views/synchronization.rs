@@ -21,7 +21,7 @@ use proto::admin::{
 use proto::calls::Sync;
 use std::sync::Arc;
 use web::cell::{Cell, link, prose};
-use web::fields::{Fields, field};
+use web::fields::{Field, Fields, field, merge};
 use web::form::Form;
 use web::table::{Row, Table, Verb, column};
 use web::{cells, facts};
@@ -99,9 +99,7 @@ async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> An
 
 const EVERY: [(&str, &str); 4] = [("off", "Off"), ("daily", "Daily"), ("weekly", "Weekly"), ("monthly", "Monthly")];
 
-async fn account_page(app: &App, viewer: &Viewer, id: u64, entered: Entered) -> Answer {
-    let state = app.state();
-    let row = Sync::show(&app.context.service, viewer.look(named(id))).await?;
+fn schedule_fields(state: &State, id: u64) -> [Field; 3] {
     let schedule = state.account(AccountId(id)).map_or(Schedule::Off, |account| account.sync.schedule);
     let (every, minute, day) = match schedule {
         Schedule::Off => ("off", 120, 1),
@@ -109,13 +107,7 @@ async fn account_page(app: &App, viewer: &Viewer, id: u64, entered: Entered) -> 
         Schedule::Weekly { weekday, minute } => ("weekly", minute, weekday + 1),
         Schedule::Monthly { day, minute } => ("monthly", minute, day),
     };
-    let shell = frame(&state, viewer, HREF, &row.account)
-        .entered(entered)
-        .facts(COLUMNS.into_iter().zip(values(&row)).skip(1).chain(facts![("Sequence number", row.number)]));
-    if !may_synchronize(id, viewer, &state) {
-        return Ok(shell.page());
-    }
-    let fields = [
+    [
         field("every", "How often").select(EVERY).value(every),
         field("at", "Time (UTC)")
             .kind("time")
@@ -123,13 +115,27 @@ async fn account_page(app: &App, viewer: &Viewer, id: u64, entered: Entered) -> 
             .required()
             .hint("The server starts up to 30 minutes later, so that not all servers contact central at once."),
         field("day", "Day").number(1, 28, "").value(day).hint("Weekly: 1 is Monday, 7 is Sunday. Monthly: 1 to 28."),
-    ];
+    ]
+}
+
+async fn account_page(app: &App, viewer: &Viewer, id: u64, entered: Entered) -> Answer {
+    let state = app.state();
+    let row = Sync::show(&app.context.service, viewer.look(named(id))).await?;
+    let shell = frame(&state, viewer, HREF, &row.account)
+        .entered(entered)
+        .facts(COLUMNS.into_iter().zip(values(&row)).skip(1).chain(facts![("Sequence number", row.number)]));
+    if !may_synchronize(id, viewer, &state) {
+        return Ok(shell.page());
+    }
     let shell = shell.verbs([
         Verb::post("Synchronize now", format!("{HREF}/{id}/now")),
         Verb::post("Download request file", format!("{HREF}/{id}/request.json")),
     ]);
     Ok(shell
-        .form(Fields::new("Schedule", format!("{HREF}/{id}/schedule"), "Save schedule", fields))
+        .form(
+            Fields::new("Schedule", format!("{HREF}/{id}/schedule"), "Save schedule", schedule_fields(&state, id))
+                .editing(),
+        )
         .form(import_form())
         .page())
 }
@@ -145,8 +151,10 @@ async fn now(Of(app): Of<Arc<App>>, Path(id): Path<u64>, Posted { viewer, form }
     }
 }
 
-async fn set_schedule(Of(app): Of<Arc<App>>, Path(id): Path<u64>, Posted { viewer, form }: Posted) -> Answer {
+async fn set_schedule(Of(app): Of<Arc<App>>, Path(id): Path<u64>, Posted { viewer, mut form }: Posted) -> Answer {
     let result = async {
+        let _lock = app.edits.lock("schedule", id).await;
+        merge(&schedule_fields(&app.state(), id), &mut form)?;
         let asked = schedule_of(id, &form)?;
         Sync::schedule(&app.context.service, viewer.request(&form, asked)).await
     };

@@ -20,7 +20,7 @@ use std::sync::Arc;
 use web::cell::{Cell, link};
 use web::cells;
 use web::fields::Field;
-use web::fields::{Fields, field};
+use web::fields::{Fields, field, merge};
 use web::form::Form;
 use web::list::{href, segment};
 use web::shell::Copies;
@@ -192,10 +192,9 @@ async fn user_page(app: &App, viewer: &Viewer, name: &str, made: Option<String>,
         .heading("Active sessions")
         .table(Table::small(&["From", "Since", "Last used"].map(column), sessions).empty("None."));
     Ok(shell
-        .form(
-            (other && local)
-                .then(|| Fields::new("Role", path, "Save role", role_fields(&state, user.role, own_places(&row)))),
-        )
+        .form((other && local).then(|| {
+            Fields::new("Role", path, "Save role", role_fields(&state, user.role, own_places(&row))).editing()
+        }))
         .page())
 }
 
@@ -208,9 +207,16 @@ async fn user(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>, Path(
     user_page(&app, &viewer, &name, None, Entered::default()).await
 }
 
-async fn set_role(Of(app): Of<Arc<App>>, Path(name): Path<String>, Posted { viewer, form }: Posted) -> Answer {
-    let asked = viewer.request(&form, role(&name, &form));
-    match Users::set_role(&app.context.service, asked).await {
+async fn set_role(Of(app): Of<Arc<App>>, Path(name): Path<String>, Posted { viewer, mut form }: Posted) -> Answer {
+    let saved = async {
+        let _lock = app.edits.lock("user", &name).await;
+        let state = app.state();
+        let user = find(&state, &viewer, &name)?;
+        let places = own_places(&user_message(&state, user, viewer.now));
+        merge(&role_fields(&state, user.role, places), &mut form)?;
+        Users::set_role(&app.context.service, viewer.request(&form, role(&name, &form))).await
+    };
+    match saved.await {
         Ok(_) => Ok(Done::UserChanged.at(HREF)),
         Err(error) => user_page(&app, &viewer, &name, None, Entered::refused(form, error)).await,
     }
