@@ -82,6 +82,8 @@ pub struct Service {
     pub(super) looking: Arc<Semaphore>,
     /// Locked while all totals are checked.
     pub(super) checking: Arc<Semaphore>,
+    /// Locked from reading the settings until their commit, because the command replaces all of them.
+    pub(super) changing_settings: Arc<tokio::sync::Mutex<()>>,
     pub(super) directory_cache: Arc<connectors::directory::Cache>,
     pub(super) pauses: Arc<crate::jobs::notices::Pauses>,
     /// The host of this node, and the port of its pages.
@@ -106,6 +108,7 @@ impl Service {
             sign_in_guard: Arc::default(),
             looking: Arc::new(Semaphore::new(1)),
             checking: Arc::new(Semaphore::new(1)),
+            changing_settings: Arc::default(),
             directory_cache: Arc::default(),
             pauses: Arc::default(),
             pages: ("localhost".into(), 443),

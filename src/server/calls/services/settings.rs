@@ -25,12 +25,14 @@ impl proto::calls::Settings for Service {
     async fn set(&self, request: Request<SetSettingRequest>) -> Result<Setting, AdminError> {
         let (call, asked) = Call::split(request)?;
         let setting = find(&asked.key)?;
+        let _lock = self.changing_settings.lock().await;
         self.change_server(&call, Action::ManageSettings, |state| self.changed(state, &[asked])).await?;
         Ok(message(setting, &self.state()))
     }
 
     async fn set_several(&self, request: Request<SetSettingsRequest>) -> Result<(), AdminError> {
         let (call, asked) = Call::split(request)?;
+        let _lock = self.changing_settings.lock().await;
         self.change_server(&call, Action::ManageSettings, |state| self.changed(state, &asked.settings)).await
     }
 }
