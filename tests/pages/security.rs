@@ -193,3 +193,20 @@ async fn users_without_the_role_cannot_change_security_and_see_no_controls_for_i
         assert_eq!(*gui.ledger.state().meta(), before, "{role}");
     }
 }
+
+#[tokio::test]
+async fn a_retired_node_limits_sessions_per_user() {
+    let gui = Gui::on(true);
+    gui.done(Command::CreateUser { user: user("ann", false) });
+    let ann = gui.sign_in("ann", PASSWORD).await;
+    let mut cookies = Vec::new();
+    for _ in 0..=MAX_SESSIONS_PER_USER {
+        cookies.push(gui.sign_in("admin", PASSWORD).await);
+    }
+    let mut live = 0;
+    for cookie in &cookies {
+        live += usize::from(gui.get("/licenses", cookie).await.status() == StatusCode::OK);
+    }
+    assert_eq!(live, MAX_SESSIONS_PER_USER);
+    assert_eq!(gui.get("/licenses", &ann).await.status(), StatusCode::OK);
+}

@@ -34,9 +34,12 @@ impl Sessions {
             let now = (self.clock)();
             let mut table = local.lock();
             table.retain(|_, s| s.live(now));
-            // Few users look at a retired node. If a user has too many sessions, a new one replaces an old one.
-            while table.len() >= MAX_SESSIONS_PER_USER {
-                table.pop_first();
+            // As in the ledger, the user's least recently used session makes room.
+            let own: Vec<_> = table.values().filter(|s| s.user == name).map(|s| (s.used, s.id)).collect();
+            if own.len() >= MAX_SESSIONS_PER_USER
+                && let Some((_, stalest)) = own.iter().min()
+            {
+                table.remove(stalest);
             }
             table.insert(id, Session { id, user: name, source, begun: now, used: now });
             return Ok(token);
