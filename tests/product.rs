@@ -5,6 +5,7 @@ mod client;
 pub mod server;
 
 mod agent;
+mod devices;
 mod errors;
 mod growth;
 mod life;

@@ -2,6 +2,7 @@
 
 use super::answer::{Attributed, Signed};
 use super::context::{ProductContext, Serving, ServingGuard};
+use super::devices::respell_report;
 use super::keyring::signing_account;
 use super::reports::reported;
 use super::request::{self, Envelope, malformed};
@@ -61,7 +62,8 @@ impl Files {
         let known = match &envelope.header.kid {
             Some(kid) => kid.parse().ok().and_then(|id| Some(state.instance(InstanceId(id))?.va)),
             None if payload.kind == RequestType::Report => {
-                let report = request::report(&payload, &bytes, &envelope.key)?;
+                let mut report = request::report(&payload, &bytes, &envelope.key)?;
+                respell_report(state, &mut report);
                 return state
                     .place_of(&report)
                     .map(|(va, _)| va)

@@ -9,6 +9,7 @@ mod code;
 mod context;
 mod copies;
 mod crl;
+mod devices;
 mod files;
 mod handler;
 mod keyring;

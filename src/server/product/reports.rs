@@ -2,6 +2,7 @@
 
 use super::Code;
 use super::answer::Signed;
+use super::devices::respell_report;
 use super::request::{self, Envelope};
 use super::service::{Service, account_of, internal, names};
 use agent::message::{AnswerBody, MeterAnswer, ReportedAnswer, RequestPayload};
@@ -21,6 +22,7 @@ impl Service {
         let mut report = request::report(payload, bytes, &envelope.key).map_err(charge)?;
         (report.by_file, report.va) = (self.upload.is_some(), self.upload.as_ref().and_then(|upload| upload.named));
         let state = self.context.ledger.state();
+        respell_report(&state, &mut report);
         let (va, _) = state
             .place_of(&report)
             .map_err(|refusal| charge(Problem::new(Code::Refused(refusal.reason), refusal.message)))?;

@@ -4,6 +4,7 @@ use super::answer::{Attributed, Signed, authorized};
 use super::context::{ProductContext, Serving};
 use super::copies::{Asker, refusing, withhold};
 use super::crl::{RevocationLists, crl_url};
+use super::devices::{respell_registration, respell_sender};
 use super::files::Upload;
 use super::keyring::{AccountSigner, Keyring, signing_account};
 use super::request::{self, Asked, Envelope, Numbered};
@@ -179,8 +180,11 @@ impl Service {
             (_, Some(token)) if payload.certificate.is_none() => token_hash(token),
             _ => return self.readmit(envelope, payload, source).await,
         };
-        let signer =
-            self.signer(account_with(&self.context.ledger.state(), &token_hash).map_err(|p| self.charge(source, p))?)?;
+        let (account, signer) = {
+            let state = self.context.ledger.state();
+            let account = account_with(&state, &token_hash).map_err(|p| self.charge(source, p))?;
+            (account.id, self.signer(account)?)
+        };
         let Ok(_place) = self.registrations.try_acquire() else { return Err(no_place()) };
         envelope.verify().map_err(|p| self.charge(source, p))?;
         let ask = self.attribute(&signer, &bytes, &payload);
@@ -193,7 +197,7 @@ impl Service {
             return ask.refuse(Code::Refused(Reason::Invalid), detail, None);
         }
         let registration = match request::registration(payload, &envelope.key) {
-            Ok(registration) => registration,
+            Ok(registration) => respell_registration(&self.context.ledger.state(), account, registration),
             Err(problem) => return ask.refuse_problem(&problem),
         };
         let command = Command::Register {
@@ -266,7 +270,7 @@ impl Service {
             return ask.refuse_problem(&problem);
         }
         let registration = match request::registration(payload, &envelope.key) {
-            Ok(registration) => registration,
+            Ok(registration) => respell_registration(&self.context.ledger.state(), account, registration),
             Err(problem) => return ask.refuse_problem(&problem),
         };
         let command = Command::Readmit {
@@ -327,10 +331,13 @@ impl Service {
         request: Numbered,
         separately: bool,
     ) -> Result<Signed, Problem> {
-        let Numbered { number, digest, asked, sender } = request;
+        let Numbered { number, digest, asked, mut sender } = request;
         let (asker, may_free, sender, before) = {
             let state = self.context.ledger.state();
             let known = state.instance(id);
+            if let (Some(instance), Some(device)) = (known, sender.device.as_deref_mut()) {
+                respell_sender(instance, device);
+            }
             let asker = known.and_then(|known| Asker::of(number, &sender, known));
             let may_free = known.is_some_and(|known| state.renews(known));
             (asker, may_free, for_the_log(sender, &state, known), known.and_then(|known| synchronized(&state, known)))
