@@ -144,3 +144,19 @@ fn the_stores_of_java_are_read_or_named() {
     let trusted = files.sh("keytool -importcert -noprompt -file root.pem -keystore t -storepass changeit >&2; cat t");
     assert_eq!(bundle::certificates(&trusted).unwrap(), files.chain()[2..]);
 }
+
+/// OpenSSL's `PKCS12_create` made these files of a throwaway key with a null password, which its command cannot do.
+#[test]
+fn pkcs12_without_any_password_is_read() {
+    for file in [
+        &include_bytes!("no-password/3des-rc2.p12")[..],
+        &include_bytes!("no-password/aes.p12")[..],
+        &include_bytes!("no-password/plain.p12")[..],
+    ] {
+        assert_eq!(bundle::identity(file, None, "").unwrap().chain, bundle::certificates(file).unwrap());
+        // A byte of the salt of the MAC.
+        let mut damaged = file.to_vec();
+        damaged[file.len() - 8] ^= 1;
+        assert!(bundle::certificates(&damaged).is_err());
+    }
+}

@@ -2,10 +2,12 @@
 //! (RFC 7292). The content decides, not the name of the file or the label of a block.
 
 mod key;
+mod no_password;
 
 use crate::import::{ImportError, Result, name, parse, public_key};
 use crate::tls::Identity;
 use input::pem::Block;
+use no_password::Contents;
 use p12_keystore::Pkcs12Archive;
 use p12_keystore::error::Error as Pkcs12Error;
 use x509_parser::asn1_rs::{Any, FromBer};
@@ -93,9 +95,9 @@ impl Bundle {
                 }
             }
             [(INTEGER, [3], _), (SEQUENCE, ..), ..] => {
-                let archive = pkcs12(der, password)?;
-                archive.keys.iter().for_each(|bag| self.add_key(bag.key.as_der()));
-                archive.certs.iter().try_for_each(|bag| self.add_certificate(bag.cert.as_der()))?;
+                let contents = pkcs12(der, password).or_else(|error| no_password::open(der).ok_or(error))?;
+                contents.keys.iter().for_each(|key| self.add_key(key));
+                contents.certificates.iter().try_for_each(|der| self.add_certificate(der))?;
             }
             [(INTEGER, ..), ..] | [(SEQUENCE, ..), (OCTETS, ..)] => self.add_key(der),
             _ => return Err(ImportError::Damaged),
@@ -132,14 +134,18 @@ impl Bundle {
     }
 }
 
-fn pkcs12(der: &[u8], password: &str) -> Result<Pkcs12Archive> {
+fn pkcs12(der: &[u8], password: &str) -> Result<Contents> {
     let mut passwords = vec![password, input::typed::trim(password), "", JAVA_PASSWORD];
     passwords.dedup();
     // Without a checksum, a wrong password can cause any error.
     let has_checksum = inside(&elements(der)?, SEQUENCE)?.len() > 2;
     for password in passwords {
         match Pkcs12Archive::from_pkcs12(der, password) {
-            Ok(archive) => return Ok(archive),
+            Ok(archive) => {
+                let keys = archive.keys.iter().map(|bag| Zeroizing::new(bag.key.as_der().to_vec())).collect();
+                let certificates = archive.certs.iter().map(|bag| bag.cert.as_der().to_vec()).collect();
+                return Ok(Contents { keys, certificates });
+            }
             Err(error) if has_checksum && !matches!(error, Pkcs12Error::MacError(_)) => {
                 return Err(ImportError::Pkcs12);
             }

@@ -24,7 +24,7 @@ const CURVES: [&EcdsaSigningAlgorithm; 3] =
 const MAX_ROUNDS: u32 = 2_000_000;
 
 /// Takes the key, the initialization vector and the data.
-type Decrypt = fn(&[u8], &[u8], &[u8]) -> Option<Vec<u8>>;
+pub(super) type Decrypt = fn(&[u8], &[u8], &[u8]) -> Option<Vec<u8>>;
 
 /// Each with its name in PEM, its object identifier, and the bytes of its key.
 const CIPHERS: [(&str, &str, usize, Decrypt); 4] = [
@@ -36,15 +36,15 @@ const CIPHERS: [(&str, &str, usize, Decrypt); 4] = [
 const PBES2: &str = "1.2.840.113549.1.5.13";
 const PBKDF2: &str = "1.2.840.113549.1.5.12";
 
-fn in_cbc<C: BlockCipherDecrypt + KeyInit>(key: &[u8], iv: &[u8], data: &[u8]) -> Option<Vec<u8>> {
+pub(super) fn in_cbc<C: BlockCipherDecrypt + KeyInit>(key: &[u8], iv: &[u8], data: &[u8]) -> Option<Vec<u8>> {
     cbc::Decryptor::<C>::new_from_slices(key, iv).ok()?.decrypt_padded_vec::<Pkcs7>(data).ok()
 }
 
 /// A cipher with the key from a password.
-struct Opener {
-    decrypt: Decrypt,
-    key: Zeroizing<Vec<u8>>,
-    iv: Vec<u8>,
+pub(super) struct Opener {
+    pub decrypt: Decrypt,
+    pub key: Zeroizing<Vec<u8>>,
+    pub iv: Vec<u8>,
 }
 
 pub(super) fn open(block: &Block, password: &str) -> Result<Key> {
@@ -66,7 +66,7 @@ pub(super) fn open(block: &Block, password: &str) -> Result<Key> {
 }
 
 /// The elements of a sequence. Other bytes have none.
-fn parts(der: &[u8]) -> Vec<Element<'_>> {
+pub(super) fn parts(der: &[u8]) -> Vec<Element<'_>> {
     elements(der).and_then(|all| inside(&all, SEQUENCE)).unwrap_or_default()
 }
 
@@ -84,20 +84,26 @@ fn traditional(header: &str, password: &str) -> Option<Opener> {
 }
 
 /// The object identifier of an algorithm, and the content of its parameters.
-fn algorithm(content: &[u8]) -> Option<(String, &[u8])> {
+pub(super) fn algorithm(content: &[u8]) -> Option<(String, &[u8])> {
     let all = elements(content).ok()?;
     let [(OID, id, _), ..] = all[..] else { return None };
     let id = (!id.is_empty()).then(|| Oid::new(id.into()).to_id_string())?;
     Some((id, all.get(1).map(|parameters| parameters.1).unwrap_or_default()))
 }
 
+/// An iteration count, if it is within [`MAX_ROUNDS`].
+pub(super) fn rounds_of(integer: &[u8]) -> Option<NonZeroU32> {
+    let rounds = integer.iter().fold(0_u32, |sum, byte| sum.saturating_mul(256).saturating_add(u32::from(*byte)));
+    NonZeroU32::new(rounds).filter(|rounds| rounds.get() <= MAX_ROUNDS)
+}
+
 /// RFC 8018, appendices A.2 and A.4.
-fn pbes2(scheme: &[u8], password: &str) -> Option<Opener> {
+pub(super) fn pbes2(scheme: &[u8], password: &str) -> Option<Opener> {
     let scheme = elements(algorithm(scheme).filter(|(id, _)| id == PBES2)?.1).ok()?;
     let [(SEQUENCE, derivation, _), (SEQUENCE, cipher, _)] = scheme[..] else { return None };
     let derivation = elements(algorithm(derivation).filter(|(id, _)| id == PBKDF2)?.1).ok()?;
     let [(OCTETS, salt, _), (INTEGER, rounds, _), ..] = derivation[..] else { return None };
-    let rounds = rounds.iter().fold(0_u32, |sum, byte| sum.saturating_mul(256).saturating_add(u32::from(*byte)));
+    let rounds = rounds_of(rounds)?;
     let hash = derivation.iter().find(|element| element.0 == SEQUENCE).and_then(|element| algorithm(element.1));
     let hash = match hash.as_ref().map(|(id, _)| id.as_str()) {
         None | Some("1.2.840.113549.2.7") => pbkdf2::PBKDF2_HMAC_SHA1,
@@ -108,8 +114,7 @@ fn pbes2(scheme: &[u8], password: &str) -> Option<Opener> {
     };
     let (id, iv) = algorithm(cipher)?;
     let (.., length, decrypt) = CIPHERS.into_iter().find(|cipher| cipher.1 == id)?;
-    let (mut key, rounds) =
-        (Zeroizing::new(vec![0; length]), NonZeroU32::new(rounds).filter(|n| n.get() <= MAX_ROUNDS)?);
+    let mut key = Zeroizing::new(vec![0; length]);
     pbkdf2::derive(hash, rounds, salt, password.as_bytes(), key.as_mut_slice());
     Some(Opener { decrypt, key, iv: iv.to_vec() })
 }
