@@ -123,3 +123,15 @@ fn a_printed_command_has_the_name_as_a_shell_reads_it() {
     let read = std::process::Command::new("sh").args(["-c", &format!("printf %s {word}")]).output().unwrap();
     assert_eq!(read.stdout, name.as_bytes());
 }
+
+#[test]
+fn a_passphrase_with_a_second_line_gets_a_warning() {
+    let node = Node::with_account();
+    let secret = file(&node, "secret", "correct horse battery\nkept in the safe\n");
+    let backup = node.dir.path().join("saved");
+    let saved = node.run(&["backup", "save", backup.to_str().unwrap(), "--passphrase-file", &secret]);
+    let set = node.run(&["settings", "set", "backup-passphrase", &format!("@{secret}")]);
+    for run in [saved, set] {
+        assert!(stderr(&run.success()).contains("the passphrase has 2 lines"));
+    }
+}

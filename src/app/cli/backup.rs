@@ -93,7 +93,11 @@ impl PassphraseFile {
     pub(super) fn passphrase(&self, new: bool) -> Result<Zeroizing<String>, CliError> {
         if let Some(file) = &self.passphrase_file {
             let reader = if new { input::secret::phrase } else { input::secret::verbatim };
-            return files::read(file, input::secret::MAX_FILE, reader);
+            let passphrase = files::read(file, input::secret::MAX_FILE, reader)?;
+            if new {
+                warn_of_several_lines(&passphrase);
+            }
+            return Ok(passphrase);
         }
         if !is_interactive() {
             return Err(
@@ -105,6 +109,17 @@ impl PassphraseFile {
             return Err(CliError::failed("the two passphrases differ").hint("run the command again"));
         }
         Ok(first)
+    }
+}
+
+/// A generated passphrase can have several lines, but a second line may also be a note.
+pub(super) fn warn_of_several_lines(passphrase: &str) {
+    let lines = passphrase.trim().lines().count();
+    if lines > 1 {
+        eprintln!(
+            "WARNING: the passphrase has {lines} lines, and a restore needs all of them. If a line is only a note, \
+             remove it from the file and run this command again."
+        );
     }
 }
 

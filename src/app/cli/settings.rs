@@ -41,11 +41,13 @@ enum Verb {
 const COLUMNS: &[&str] = &["key", "value", "description"];
 
 /// The value itself, or the content of `@FILE`.
-pub(super) fn given(value: String) -> Result<String, CliError> {
-    match value.strip_prefix('@') {
-        None => Ok(value),
-        Some(file) => super::files::read(file.as_ref(), input::pem::MAX_FILE, input::pem::or_text),
+pub(super) fn given(key: &str, value: String) -> Result<String, CliError> {
+    let Some(file) = value.strip_prefix('@') else { return Ok(value) };
+    let content = super::files::read(file.as_ref(), input::pem::MAX_FILE, input::pem::or_text)?;
+    if key == "backup-passphrase" {
+        super::backup::warn_of_several_lines(&content);
     }
+    Ok(content)
 }
 
 pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
@@ -56,7 +58,8 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
             context.list("settings", &reply.settings, COLUMNS);
         }
         Verb::Set { key, value } => {
-            let asked = SetSettingRequest { key, value: given(value)? };
+            let value = given(&key, value)?;
+            let asked = SetSettingRequest { key, value };
             let setting = context.call(asked, |c, r| async move { SettingsClient::new(c).set(r).await }).await?;
             // Print the value as the server shows it. For the vendor root, this is its fingerprint,
             // which the user should compare.

@@ -53,7 +53,8 @@ pub async fn settings(dir: &Path, args: SettingsArgs, format: Format) -> Result<
     match args.verb {
         Verb::Get { key } => list(format, ask(dir, OperateRequest::Settings { key }.into()).await?),
         Verb::Set { key, value } => {
-            let asked = vec![(key, super::super::settings::given(value)?)];
+            let value = super::super::settings::given(&key, value)?;
+            let asked = vec![(key, value)];
             done(format, ask(dir, OperateRequest::SetSettings(asked).into()).await?)
         }
     }
