@@ -135,3 +135,16 @@ fn a_passphrase_with_a_second_line_gets_a_warning() {
         assert!(stderr(&run.success()).contains("the passphrase has 2 lines"));
     }
 }
+
+#[test]
+fn a_file_name_without_an_at_sign_gets_a_suggestion() {
+    let node = Node::with_account();
+    for key in ["vendor-root", "trusted-ca"] {
+        for name in ["root.pem", "Our Root.cer"] {
+            assert!(stderr(&node.run(&["settings", "set", key, name]).code(1)).contains(&format!("@{name}")));
+        }
+    }
+    let path = file(&node, "secret", "correct horse battery");
+    let set = node.run(&["settings", "set", "backup-passphrase", &path]);
+    assert!(stderr(&set.success()).contains(&format!("@{path}")));
+}

@@ -42,7 +42,14 @@ const COLUMNS: &[&str] = &["key", "value", "description"];
 
 /// The value itself, or the content of `@FILE`.
 pub(super) fn given(key: &str, value: String) -> Result<String, CliError> {
-    let Some(file) = value.strip_prefix('@') else { return Ok(value) };
+    let Some(file) = value.strip_prefix('@') else {
+        // The server cannot tell a file name from a password or a message.
+        if std::path::Path::new(&value).is_file() {
+            let argument = input::shell::word(format!("@{value}"));
+            eprintln!("WARNING: the value is the name of a file. To use the content of that file, write {argument}");
+        }
+        return Ok(value);
+    };
     let content = super::files::read(file.as_ref(), input::pem::MAX_FILE, input::pem::or_text)?;
     if key == "backup-passphrase" {
         super::backup::warn_of_several_lines(&content);

@@ -133,6 +133,12 @@ pub fn check_together(settings: &Settings) -> Result<(), AdminError> {
     Ok(())
 }
 
+/// Certificates and keys in PEM have a BEGIN line, and in bare base64 they have no dot.
+fn is_file_name(text: &str) -> bool {
+    let is_short_line = text.len() <= license::MAX_TEXT && !text.contains('\n');
+    is_short_line && !text.contains("--BEGIN") && (text.contains('.') || text.starts_with(['/', '~']))
+}
+
 impl Setting {
     /// The value as users see it.
     #[must_use]
@@ -223,8 +229,9 @@ impl Setting {
                 text.len() as u64 <= MAX_PASSWORD_BYTES && !text.contains(char::is_control),
                 &format!("one line of at most {MAX_PASSWORD_BYTES} bytes"),
             )?,
-            "trusted-ca" if text.contains('.') && !text.contains([' ', '\n']) => {
-                must(false, "the content of a file; put @ before its name")?
+            _ if self.input == Certificates && is_file_name(text) => {
+                let argument = input::shell::word(format!("@{text}"));
+                must(false, &format!("the content of a file; put @ before its name: {argument}"))?
             }
             "trusted-ca" => {
                 // Only the certificates: the file may also contain a key.
