@@ -6,9 +6,14 @@ use icu_normalizer::ComposingNormalizerBorrowed;
 /// Equal for names that are the [`same`], so it can be the key of an index.
 #[must_use]
 pub fn look(name: &str) -> String {
-    let seen: String = name.chars().filter(|c| !is_invisible(*c)).map(|c| if is_dash(c) { '-' } else { c }).collect();
-    let folded = ComposingNormalizerBorrowed::new_nfkc().normalize(&seen).to_lowercase().replace('\u{2019}', "'");
-    folded.split_whitespace().collect::<Vec<_>>().join(" ")
+    folded(name).split_whitespace().collect::<Vec<_>>().join(" ")
+}
+
+/// As [`look`], but spaces and line breaks stay, so that ASCII text only becomes lower case.
+#[must_use]
+pub fn folded(text: &str) -> String {
+    let seen: String = text.chars().filter(|c| !is_invisible(*c)).map(|c| if is_dash(c) { '-' } else { c }).collect();
+    ComposingNormalizerBorrowed::new_nfkc().normalize(&seen).to_lowercase().replace('\u{2019}', "'")
 }
 
 /// Whether they differ at most in case, in the encoding of accents, or in the kind of spaces and dashes.

@@ -37,10 +37,11 @@ macro_rules! row {
     };
 }
 
-/// Changes a text for comparisons in searches. They ignore case, but not accents, and several words must stay together.
+/// Changes a text for comparisons in searches. They ignore case, the encoding of accents, and the kind of spaces and
+/// dashes. The accents themselves count, and several words must stay together.
 #[must_use]
 pub fn folded(text: &str) -> String {
-    text.trim().to_lowercase()
+    if text.is_ascii() { text.trim().to_ascii_lowercase() } else { input::name::folded(input::typed::trim(text)) }
 }
 
 /// One value of a row.
@@ -295,6 +296,9 @@ mod tests {
         assert_eq!((search("ma"), search("gammas")), (vec![3], vec![]));
         assert_eq!(search("GRÖSSE"), [0; 0]);
         assert_eq!(search("größe"), [4]);
+        assert_eq!(search("Gro\u{308}ße"), [4]);
+        assert_eq!(search("al\u{200b}pha\u{a0}"), [2]);
+        assert!(Value::Text("Mu\u{308}ller\u{a0}AG").holds(&folded("Müller AG")));
         assert_eq!(search("active"), [1, 3]);
         assert_eq!(search("Synchronization Failed"), [4], "as pages say it");
     }

@@ -192,7 +192,7 @@ impl Directory {
     /// The instances whose host has this name, in any case. Instances without a host name are found by their device.
     #[must_use]
     pub fn with_host_name(&self, name: &str) -> Vec<InstanceId> {
-        let line = format!("{}\n", name.to_lowercase()).into_bytes();
+        let line = format!("{}\n", proto::folded(name)).into_bytes();
         let first = self.by_name.partition_point(|row| natural_order(self.names.get(*row), &line).is_lt());
         let rows = self.by_name[first..].iter().take_while(|row| self.names.get(**row).starts_with(&line));
         rows.map(|row| *row as usize).filter(|row| self.group_of[*row] != GONE).map(|row| self.ids[row]).collect()

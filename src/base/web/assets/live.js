@@ -70,7 +70,8 @@ for (const list of all("select, fieldset > div").filter((list) => list.children.
   field.ariaLabel = "Find in the following list";
   if (list.hasAttribute("form")) field.setAttribute("form", list.getAttribute("form"));
   field.oninput = () => {
-    const [typed, text] = [field.value.trim().toLowerCase(), (choice) => choice.textContent.trim().toLowerCase()];
+    const folded = (words) => words.normalize("NFKC").trim().toLowerCase();
+    const [typed, text] = [folded(field.value), (choice) => folded(choice.textContent)];
     const found = choices.filter((choice) => text(choice).includes(typed));
     // A ticked box is sent, so it stays in sight.
     for (const choice of choices) choice.hidden = !text(choice).includes(typed) && !choice.querySelector(":checked");
