@@ -233,7 +233,11 @@ pub(super) fn list<'de, D: Deserializer<'de>, T>(
 pub(super) fn describe_syntax(text: &str, error: &toml::de::Error) -> String {
     let place = error.span().map_or_else(String::new, |span| {
         let line = text[..span.start.min(text.len())].matches('\n').count() + 1;
-        format!("line {line}: ")
+        let before_comment = text.lines().nth(line - 1).and_then(|content| content.split('#').next());
+        match before_comment.and_then(input::typed::lookalike) {
+            Some(character) => format!("line {line} has {character}, so retype it: "),
+            None => format!("line {line}: "),
+        }
     });
     // The wording of serde: unknown field `x`, expected one of `a`, `b`
     let message = error.message().trim();

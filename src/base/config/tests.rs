@@ -196,3 +196,16 @@ fn a_cluster_that_cannot_form_is_refused() {
         assert!(said.contains(says), "{said}");
     }
 }
+
+#[test]
+fn a_pasted_character_is_named() {
+    for (line, character) in [
+        ("name\u{a0}= \"a\"", "a no-break space (U+00A0)"),
+        ("name =\u{a0}\"a\"", "a no-break space"),
+        ("\u{200b}name = \"a\"", "an invisible character (U+200B)"),
+        ("name = \u{201c}a\u{201d}", "a typographic quote"),
+    ] {
+        let said = problem(&format!("address = \"10.0.0.5\"\n{line}\n"));
+        assert!(said.contains(&format!("line 2 has {character}")), "{said}");
+    }
+}

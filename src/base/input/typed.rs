@@ -19,6 +19,22 @@ fn is_quote(c: char) -> bool {
     matches!(c, '"' | '\'' | '`' | '<' | '>' | '«' | '»' | '\u{2018}'..='\u{201f}')
 }
 
+/// Names the first character that looks like ASCII or like nothing, as web pages and word processors write them.
+#[must_use]
+pub fn lookalike(text: &str) -> Option<String> {
+    text.chars().filter(|c| !c.is_ascii()).find_map(|c| {
+        let name = match c {
+            '\u{a0}' | '\u{202f}' => "a no-break space",
+            _ if c.is_whitespace() => "a typographic space",
+            _ if is_invisible(c) => "an invisible character",
+            _ if is_dash(c) => "a typographic dash",
+            _ if is_quote(c) => "a typographic quote",
+            _ => return None,
+        };
+        Some(format!("{name} (U+{:04X})", u32::from(c)))
+    })
+}
+
 /// Without spaces and invisible characters at its ends.
 #[must_use]
 pub fn trim(text: &str) -> &str {
