@@ -68,6 +68,9 @@ impl Core {
     pub(super) fn import(&mut self, file: &[u8]) -> Result<Next, AgentError> {
         let unusable = |why: &str| AgentError::invalid("this file cannot be imported", why);
         let text = input::text::signed(file).map_err(|why| unusable(&why.to_string()))?;
+        if text.is_empty() {
+            return Err(unusable("it is empty; copy the whole file again"));
+        }
         let (signed, request) =
             read(text.as_bytes()).ok_or_else(|| unusable("it is not an answer of a license server"))?;
         // An older answer could have licenses that the product has given back since.

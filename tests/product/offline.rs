@@ -47,6 +47,7 @@ async fn a_product_with_a_wrong_clock_never_uses_by_files_what_the_server_counts
     let request = written(&mut agent, async |agent| agent.borrow(want(&[(BASE, 2)]), 10).await).await;
     wait(3);
     let (lost, granted) = (answer(&request).await, answer(&request).await);
+    assert!(agent.import(&granted[..200]).await.unwrap_err().to_string().contains("incomplete"));
     agent.import(&granted).await.unwrap();
     assert_eq!((has(&agent), site.in_use(BASE), granted.len() < QR), (2, 2, true));
 

@@ -71,3 +71,15 @@ fn a_shell_reads_each_word_as_it_was() {
         assert_eq!(String::from_utf8(output.stdout).unwrap(), format!("{value}|end|"));
     }
 }
+
+#[test]
+fn a_signed_file_that_is_cut_anywhere_is_incomplete() {
+    let whole = r#"{"payload":"a\"}","proofs":[{"b":"{"}],"signature":"c"}"#;
+    let utf16: Vec<u8> = format!("\u{feff}{whole}").encode_utf16().flat_map(u16::to_le_bytes).collect();
+    for file in [whole.as_bytes(), utf16.as_slice()] {
+        assert_eq!(text::signed(file).unwrap(), whole);
+        for length in 4..file.len() {
+            assert!(matches!(text::signed(&file[..length]), Err(Unusable::Incomplete)), "{length}");
+        }
+    }
+}

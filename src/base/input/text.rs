@@ -61,8 +61,38 @@ pub fn clean(text: &str) -> String {
 /// A signed file, without the line breaks and the `>` of a mail program.
 ///
 /// # Errors
-/// As [`decode`].
+/// As [`decode`], or when its end is missing.
 pub fn signed(bytes: &[u8]) -> Result<String, Unusable> {
+    // UTF-16 can be cut within a character.
+    let whole_units = &bytes[..bytes.len() - bytes.len() % 2];
+    match unwrapped(bytes) {
+        Ok(text) if is_cut_short(&text) => Err(Unusable::Incomplete),
+        Err(_) if unwrapped(whole_units).is_ok_and(|text| is_cut_short(&text)) => Err(Unusable::Incomplete),
+        result => result,
+    }
+}
+
+/// Whether the text begins a JSON object that never ends.
+fn is_cut_short(text: &str) -> bool {
+    let Some(rest) = text.strip_prefix('{') else { return false };
+    let mut bytes = rest.bytes();
+    let mut depth = 1_usize;
+    let mut in_string = false;
+    while let Some(byte) = bytes.next() {
+        match byte {
+            b'\\' => _ = bytes.next(),
+            b'"' => in_string = !in_string,
+            _ if in_string => {}
+            b'{' => depth += 1,
+            b'}' if depth == 1 => return false,
+            b'}' => depth -= 1,
+            _ => {}
+        }
+    }
+    true
+}
+
+fn unwrapped(bytes: &[u8]) -> Result<String, Unusable> {
     let text = decode(bytes)?;
     if text.trim_start().starts_with("-----BEGIN") {
         return Err(Unusable::Kind { kind: "a certificate or a key", advice: kind::OTHER });

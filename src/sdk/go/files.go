@@ -1,6 +1,9 @@
 package licraft
 
-import "context"
+import (
+	"bytes"
+	"context"
+)
 
 // maxFiles limits how many exported requests of one type can still be answered.
 const maxFiles = 32
@@ -111,6 +114,9 @@ func (a *Agent) Import(ctx context.Context, file []byte) error {
 	file = mailed(file)
 	var claim struct{ Request string }
 	if _, err := decode(file, &claim); err != nil {
+		if bytes.HasPrefix(file, []byte("{")) && bytes.Count(file, []byte("{")) > bytes.Count(file, []byte("}")) {
+			return fail(CodeInvalid, "the file is incomplete: it is cut short; copy the whole file again")
+		}
 		return fail(CodeInvalid, "the file is no signed answer: %w; use the file from the administrator", err)
 	}
 	return a.call(ctx, func() error {
