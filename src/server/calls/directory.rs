@@ -7,11 +7,25 @@ use connectors::directory::{CHECKED_AT_ONCE, Directories, Tested, is_set_up, to_
 use connectors::oidc::{Attempt, Kept, Standing};
 use futures::StreamExt;
 use license::{Command, Directory, DirectoryEntry, Place, User};
-use net::AdminError;
+use net::{AdminError, Kind};
 use std::net::IpAddr;
 use web::directory::{NO_ROLE, unavailable, without_domain};
 use web::sign_in::{Failure, sentence};
 use zeroize::Zeroizing;
+
+/// How the audit log begins the names of callers that are not users.
+const OTHER_ACTORS: [&str; 5] = ["admin ", "api client ", "instance ", "node ", "uid "];
+
+/// Unlike a local name, a name from the directory may have spaces, unless it then reads as another actor.
+fn check_directory_name(name: &str) -> Result<(), AdminError> {
+    let look = input::name::look(name);
+    if OTHER_ACTORS.iter().any(|start| look.starts_with(start)) || look.contains(" via ") {
+        let message =
+            format!("the audit log reserves names like \"{name}\"; ask an administrator for another login name");
+        return Err(AdminError::new(Kind::Invalid, message));
+    }
+    crate::services::check_name(&name.replace(' ', "_"))
+}
 
 impl Service {
     fn directories(&self) -> Result<Directories<'_>, AdminError> {
@@ -105,7 +119,7 @@ impl Service {
             user.directory.as_ref().is_some_and(|own| own.directory == directory && own.subject == person.subject)
         });
         let name = known.map_or(&person.name, |user| &user.name);
-        crate::services::check_name(name).map_err(refused)?;
+        check_directory_name(name).map_err(refused)?;
         let mut user = User::new(
             name.clone(),
             role,
@@ -181,5 +195,18 @@ impl Service {
             }
         }
         Ok(self.upkeep(Command::EndSessions { name: user.name.clone() }).await?)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_login_name_may_have_spaces_but_not_pose_as_another_actor() {
+        check_directory_name("ann van lee").unwrap();
+        for name in ["", "ann\tlee", "uid 0", "api  client 7", "ann via primary"] {
+            assert!(check_directory_name(name).is_err(), "{name}");
+        }
     }
 }

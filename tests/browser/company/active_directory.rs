@@ -35,6 +35,7 @@ fn active_directory_works_with_its_defaults() {
         assert_eq!(caller.get("/administration", bea.cookie()).status, StatusCode::FORBIDDEN, "{name}");
     }
     assert_eq!(lab.run(PRIMARY, &["user", "list", "-o", "plain"]).matches("bea").count(), 1);
+    assert_eq!(caller.get("/", caller.sign_in(r"CORP\Fay Lee", WORD).cookie()).status, StatusCode::OK);
     let wrong =
         [(r"OTHER\bea", WORD), ("bea@other.example", WORD), (r"CORP\b*", WORD), (r"CORP\", WORD), ("dora", "x")];
     for (source, (name, password)) in (2..).zip(wrong) {

@@ -15,7 +15,7 @@ settings.load("dc/etc/smb.conf")
 domain = samdb.SamDB(settings.samdb_url(), session_info=auth.system_session(), lp=settings)
 domain.create_ou("OU=Staff,DC=corp,DC=example")
 domain.newuser("service", "Pass-word-1")
-for name in ["bea", "carl", "dora", "emil"]:
+for name in ["bea", "carl", "dora", "emil", "fay lee"]:
     domain.newuser(name, "Pass-word-1", userou="OU=Staff", force_password_change_at_next_login_req=name == "dora")
 domain.modify_ldif("""dn: CN=bea,OU=Staff,DC=corp,DC=example
 changetype: modify
