@@ -15,6 +15,11 @@ impl Dn {
         split(text, &[',', ';']).into_iter().map(part).collect::<Option<_>>().map(Self)
     }
 
+    /// Whether the entry is below `cn=compat`, where FreeIPA mirrors its users for older clients.
+    pub(super) fn is_in_compat_tree(&self) -> bool {
+        self.0.iter().skip(1).flatten().any(|(name, value)| name == "cn" && value == "compat")
+    }
+
     /// The labels of its domain, as `corp` and `example`.
     pub(super) fn domain(&self) -> Vec<&str> {
         self.0.iter().flatten().filter(|(name, _)| name == "dc").map(|(_, label)| label.as_str()).collect()

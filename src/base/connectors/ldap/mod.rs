@@ -97,6 +97,15 @@ async fn search(ldap: &mut ldap3::Ldap, base: &str, scope: Scope, filter: &str, 
     Ok(answer.success()?.0.into_iter().map(SearchEntry::construct).map(Entry).collect())
 }
 
+/// The entry, if a search has found exactly one person. FreeIPA's mirror of an entry is no second person, and the
+/// original has the groups and the lock.
+fn only_person(mut found: Vec<Entry>) -> Option<Entry> {
+    if found.len() > 1 {
+        found.retain(|entry| !Dn::parse(&entry.0.dn).is_some_and(|dn| dn.is_in_compat_tree()));
+    }
+    found.pop().filter(|_| found.is_empty())
+}
+
 impl Ldap<'_> {
     /// `None` if not exactly one person has this name (in lower case), or if `password` is given and wrong.
     ///
@@ -183,7 +192,7 @@ impl Ldap<'_> {
                 return Ok(None);
             }
         }
-        let Ok([entry]) = <[Entry; 1]>::try_from(found) else { return Ok(None) };
+        let Some(entry) = only_person(found) else { return Ok(None) };
         Ok((entry.name(attribute) == name).then_some((name, entry)))
     }
 
@@ -216,5 +225,26 @@ impl Ldap<'_> {
         }
         // Not the DN, which changes when a person moves to another department.
         Ok(Some(Person { subject: name.clone(), name, groups, barred }))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn chosen(names: &[&str]) -> Option<String> {
+        let entries = names.iter().map(|dn| {
+            Entry(SearchEntry { dn: (*dn).to_owned(), attrs: Default::default(), bin_attrs: Default::default() })
+        });
+        only_person(entries.collect()).map(|entry| entry.0.dn)
+    }
+
+    #[test]
+    fn the_compat_entry_of_freeipa_is_no_second_person() {
+        let original = "uid=ann,cn=users,cn=accounts,dc=example";
+        let mirror = "uid=ann,cn=users,cn=compat,dc=example";
+        assert_eq!(chosen(&[original, mirror]).as_deref(), Some(original));
+        assert_eq!(chosen(&[mirror]).as_deref(), Some(mirror));
+        assert_eq!(chosen(&[mirror, original, "uid=ann,ou=guests,dc=example"]), None);
     }
 }
