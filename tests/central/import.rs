@@ -241,3 +241,14 @@ async fn the_command_and_rest_ask_show_and_import() {
     let report: Value = serde_json::from_str(&run(&["--yes", "-o", "json"]).1).unwrap();
     assert!(report["imported"] == true && report["knownRows"] == 1 && report["new"]["orders"] == 1, "{report}");
 }
+
+#[test]
+fn a_stray_quote_hides_no_rows() {
+    let shop = Shop::new();
+    let file = |[a, b, c]: [&str; 3]| format!("Customer;License;Quantity;Notes\nA;X;1;{a}\nB;X;2;{b}\nC;X;3;{c}");
+    for notes in [["\"", "\"", ""], ["\"", "call", "\""], ["\"", "", "\"call\""], ["\"urgent", "", "rack 19\""]] {
+        has_errors(&send(&shop, file(notes), &[], true), &["row 2, column D: a quote opens here and hides"]);
+    }
+    let valid = file(["\"call\nAnn; Bob; Cy; Di\"", "\"\"\"\"", "19\" rack"]);
+    assert_eq!(preview(&shop, valid, &[]).as_array().unwrap().len(), 3);
+}

@@ -39,6 +39,8 @@ pub struct Record {
     pub cells: Vec<String>,
     /// Its last cell starts with a quote that never ends.
     unclosed: bool,
+    /// The first cell whose quotes enclose other rows by accident.
+    stray_quote: Option<usize>,
 }
 
 impl Record {
@@ -72,6 +74,13 @@ pub fn read(file: &[u8], reading: &Reading, report: &mut Report) -> Option<(Reco
         records(text, separator).take(TOP + MAX_ROWS + 1).partition(|record| record.number <= header.number);
     if above.len() > 1 {
         report.note(format!("The header is row {}. The rows above it are not read.", header.number));
+    }
+    for row in &rows {
+        if let Some(index) = row.stray_quote {
+            let message = "a quote opens here and hides the rows up to the next quote; remove it, or replace a ditto \
+                           mark with its value";
+            report.fail(Some(row.number), Some(columns::letter(index)), message);
+        }
     }
     let last = rows.last().unwrap_or(&header);
     if last.unclosed {
@@ -140,9 +149,16 @@ fn records(text: &str, separator: char) -> impl Iterator<Item = Record> {
     let all = (1..).map_while(move |number| {
         chars.peek()?;
         let (mut cells, mut cell, mut inside, mut begun) = (Vec::new(), String::new(), false, false);
+        let mut multiline = Vec::new();
         while let Some(c) = chars.next() {
             match c {
                 '"' if inside && chars.next_if_eq(&'"').is_some() => cell.push('"'),
+                '"' if inside && cell.contains('\n') => {
+                    let next = chars.clone().find(|next| *next != ' ');
+                    let ends_cell = next.is_none_or(|next| next == separator || next == '\n');
+                    multiline.push((cells.len(), cell.clone(), ends_cell));
+                    inside = false;
+                }
                 '"' if inside || !begun => (inside, begun) = (!inside, true),
                 '\n' if !inside => break,
                 _ if c == separator && !inside => {
@@ -157,9 +173,27 @@ fn records(text: &str, separator: char) -> impl Iterator<Item = Record> {
             }
         }
         cells.push(value(&cell));
-        Some(Record { number, cells, unclosed: inside })
+        let stray = multiline.iter().find(|(_, text, ends_cell)| !ends_cell || encloses_rows(text, separator, &cells));
+        let stray_quote = stray.map(|(index, ..)| *index);
+        Some(Record { number, cells, unclosed: inside, stray_quote })
     });
     all.filter(|record| record.filled().next().is_some())
+}
+
+/// Whether the quoted lines in a cell of `row` are rows of the table, and not a note or an address.
+fn encloses_rows(text: &str, separator: char, row: &[String]) -> bool {
+    let pieces: Vec<&str> = text.split([separator, '\n']).map(str::trim).collect();
+    let between_ditto_marks = text.contains(separator) && matches!(pieces[..], ["", .., ""]);
+    let is_like_row = |line: &str| {
+        let cells: Vec<&str> = line.split(separator).collect();
+        cells.len() == row.len() && cells.iter().zip(row).any(|(cell, above)| is_number(cell) && is_number(above))
+    };
+    between_ditto_marks || text.lines().skip(1).any(is_like_row)
+}
+
+/// A quantity or a date in digits.
+fn is_number(cell: &str) -> bool {
+    cell.contains(char::is_numeric) && !cell.contains(char::is_alphabetic)
 }
 
 /// Programs write `="007"` so that a spreadsheet keeps the zeros.
