@@ -252,3 +252,15 @@ fn a_stray_quote_hides_no_rows() {
     let valid = file(["\"call\nAnn; Bob; Cy; Di\"", "\"\"\"\"", "19\" rack"]);
     assert_eq!(preview(&shop, valid, &[]).as_array().unwrap().len(), 3);
 }
+
+#[test]
+fn a_value_that_looks_like_a_title_is_no_header() {
+    let shop = Shop::new();
+    let answers = [("column", "Kunde=Customer"), ("column", "Lizenz=License"), ("column", "Anzahl=Quantity")];
+    for row in ["Company;X;2", "Company, Inc.;X;2", "Customer;X;2", "Company;;"] {
+        let file = format!("Bestellungen\nKunde;Lizenz;Anzahl\nA;X;1\n{row}\nB;X;3");
+        let report = send(&shop, &file, &[], true);
+        assert!(report.questions[0].choices.iter().any(|choice| choice.value == "Kunde=Customer"), "{report:#?}");
+        assert_eq!(send(&shop, &file, &answers, true).rows, 3);
+    }
+}

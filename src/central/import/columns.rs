@@ -88,6 +88,12 @@ pub fn is_known(title: &str, reading: &Reading) -> bool {
     reading.columns.contains_key(&key(title)) || Column::of(title).is_some()
 }
 
+/// Whether it is a column's own title or has an answer. Other known titles, such as "Company", also occur as values.
+pub fn is_certain(title: &str, reading: &Reading) -> bool {
+    let title = key(title);
+    reading.columns.contains_key(&title) || TITLES.iter().any(|(_, own, _)| key(own) == title)
+}
+
 /// A, B, …, Z, AA.
 pub fn letter(index: usize) -> String {
     let before = if index < 26 { String::new() } else { letter(index / 26 - 1) };

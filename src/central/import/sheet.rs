@@ -33,6 +33,7 @@ const CODE_PAGES: [(&str, &str); 15] = [
 ];
 const LATIN: usize = 4;
 
+#[derive(Clone)]
 pub struct Record {
     /// As the spreadsheet numbers it: a cell with line breaks is in one row.
     pub number: u64,
@@ -62,11 +63,8 @@ pub fn read(file: &[u8], reading: &Reading, report: &mut Report) -> Option<(Reco
         None => (SEPARATORS.to_vec(), text.as_str()),
     };
     let tops = separators.into_iter().flat_map(|by| records(text, by).take(TOP).map(move |record| (by, record)));
-    let best = tops.min_by_key(|(_, record)| {
-        let known = record.filled().filter(|title| columns::is_known(title, reading)).count();
-        (Reverse((known, record.filled().count())), record.number, Reverse(record.cells.len()))
-    });
-    let Some((separator, header)) = best else {
+    let tops: Vec<_> = tops.collect();
+    let Some((separator, header)) = find_header(&tops, reading).cloned() else {
         report.fail(None, None, "the file is empty");
         return None;
     };
@@ -94,6 +92,29 @@ pub fn read(file: &[u8], reading: &Reading, report: &mut Report) -> Option<(Reco
     // Files that were joined have it several times.
     rows.retain(|record| !record.filled().eq(header.filled()));
     (!report.is_refused()).then_some((header, rows))
+}
+
+/// The row with the most known titles, unless it is data below a header in another language. `tops` has the first rows
+/// as each separator splits them.
+fn find_header<'a>(tops: &'a [(char, Record)], reading: &Reading) -> Option<&'a (char, Record)> {
+    let known = |record: &Record| record.filled().filter(|title| columns::is_known(title, reading)).count();
+    let width = |record: &Record| record.filled().count();
+    let has_number = |record: &Record| record.filled().any(|cell| is_number(cell));
+    let best = tops.iter().min_by_key(|(_, record)| {
+        (Reverse((known(record), width(record))), record.number, Reverse(record.cells.len()))
+    })?;
+    // A wrong separator can cut a title out of a name, as in "Company, Inc.".
+    let splits = tops.iter().filter(|(_, record)| record.number == best.1.number);
+    let (separator, row) = splits.max_by_key(|(_, record)| record.cells.len())?;
+    let has_certain_title = row.filled().any(|title| columns::is_certain(title, reading));
+    let least_width = match known(&best.1) {
+        0..=2 if has_number(row) => width(row) / 2 + 1,
+        1 if row.cells.len() > 1 && !has_certain_title => width(row),
+        _ => return Some(best),
+    };
+    let above = tops.iter().filter(|(by, record)| by == separator && record.number < row.number);
+    let headers = above.filter(|(_, record)| width(record) >= least_width.max(2) && !has_number(record));
+    headers.min_by_key(|(_, record)| Reverse(width(record))).or(Some(best))
 }
 
 pub fn code_page(name: &str) -> Option<&'static Encoding> {
