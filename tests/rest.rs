@@ -751,6 +751,11 @@ fn a_repeated_request_is_carried_out_only_once() {
     let create = |key: &str, name: &str| send(key, Method::POST, vas, json!({ "name": name }));
     let first = create("order 7", "Lab").ok();
     assert_eq!(create("order 7", "Lab").ok(), first);
+    assert_eq!(create("\"order 7\"", "Lab").ok(), first);
+    // This stores the key with its quotes, as earlier releases did.
+    let earlier = create(r#""\"old\"""#, "Cellar").ok();
+    assert_eq!(create("old", "Cellar").ok(), earlier);
+    assert_eq!(create("\"old\"", "Cellar").ok(), earlier);
     assert!(create("order 8", "Lab").problem(409).contains("Lab"));
     create("", "Other").problem(400);
 

@@ -244,3 +244,15 @@ fn the_terms_of_format_1_become_orders_once_also_in_a_backup() {
     });
     assert!(own == copied && own.export_controlled && own.terms[0].start == midnight("2028-05-05"));
 }
+
+#[test]
+fn a_quoted_idempotency_key_is_the_same_key() {
+    let shop = Shop::new();
+    let add = json!({"smart_account": "Example", "virtual_account": "Default", "lines": [{"tag": "X", "quantity": 1}]});
+    let repeated = |key: &str| {
+        shop.ask(json!({"once": {"key": key, "request": {"order": {"add": add}}}})).unwrap()["repeated"] == true
+    };
+    assert_eq!(["k1", "\"k1\"", "\"k2\"", "k2"].map(repeated), [false, true, false, true]);
+    // The first one stores the key with its quotes, as earlier releases did.
+    assert_eq!([r#""\"old\"""#, "\"old\"", "old"].map(repeated), [false, true, true]);
+}

@@ -2,6 +2,7 @@
 //! does not count. What is ambiguous is refused with its cause.
 
 pub mod file;
+pub mod idempotency;
 mod kind;
 #[cfg(feature = "names")]
 pub mod name;

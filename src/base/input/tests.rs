@@ -83,3 +83,12 @@ fn a_signed_file_that_is_cut_anywhere_is_incomplete() {
         }
     }
 }
+
+#[test]
+fn an_idempotency_key_is_found_bare_and_quoted() {
+    for (bare, quoted) in [("k1", r#""k1""#), (r#"a"b\"#, r#""a\"b\\""#)] {
+        assert_eq!([bare, quoted].map(idempotency::key), [bare, bare]);
+        assert_eq!(idempotency::spellings(bare), [bare, quoted]);
+        assert_eq!(idempotency::spellings(quoted), [quoted, bare]);
+    }
+}

@@ -50,9 +50,15 @@ impl Service {
         request: AdminRequest,
         change: &mut Change,
     ) -> Result<AdminReply> {
-        check_text("Idempotency-Key", name)?;
-        let (key, digest) = (key(&[KeptReply::TABLE, &caller.actor, name]), fingerprint(&request));
-        let Some(KeptReply { request: first, mut reply, .. }) = self.store.get(&key)? else {
+        let bare = input::idempotency::key(name);
+        check_text("Idempotency-Key", &bare)?;
+        let digest = fingerprint(&request);
+        let mut kept: Option<KeptReply> = None;
+        for spelling in input::idempotency::spellings(name) {
+            kept = kept.or(self.store.get(&key(&[KeptReply::TABLE, &caller.actor, &spelling]))?);
+        }
+        let Some(KeptReply { request: first, mut reply, .. }) = kept else {
+            let key = key(&[KeptReply::TABLE, &caller.actor, &bare]);
             let reply = self.carry_out(caller, request, change)?;
             // A preview or a refused file leaves the key free for the import itself.
             if !matches!(&reply, AdminReply::Shop(ShopReply::Import(report)) if !report.imported) {

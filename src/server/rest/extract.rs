@@ -69,7 +69,11 @@ impl FromRequestParts<Arc<App>> for Repeatable {
         })?;
         recognise(&parts.extensions);
         let key = parts.headers.get(IDEMPOTENCY_KEY).map(|value| value.to_str().unwrap_or_default().to_owned());
-        if key.as_ref().is_some_and(|key| key.is_empty() || key.len() > MAX_IDEMPOTENCY_KEY) {
+        if key
+            .as_deref()
+            .map(input::idempotency::key)
+            .is_some_and(|key| key.is_empty() || key.len() > MAX_IDEMPOTENCY_KEY)
+        {
             let detail = format!("an Idempotency-Key has 1 to {MAX_IDEMPOTENCY_KEY} printable characters");
             return Err(Problem::invalid(detail));
         }

@@ -83,17 +83,26 @@ impl App {
     }
 
     /// A request of `client` with `message`, under the id that the client has sent.
-    fn request<T>(&self, client: &Client, message: T) -> tonic::Request<T> {
+    fn request<T: prost::Message>(&self, client: &Client, message: T) -> tonic::Request<T> {
         let mut request = tonic::Request::new(message);
-        if let Some(Named { key, called }) = &client.named {
-            // Hexadecimal digits are always valid in metadata.
-            if let Ok(id) = MetadataValue::try_from(hex::encode(&sha256(key.as_bytes())[..16])) {
-                request.metadata_mut().insert(REQUEST_ID_KEY, id);
-            }
-            request.extensions_mut().insert(Called(called.clone()));
-        }
         request.extensions_mut().insert(client.caller().clone());
+        let Some(Named { key, called }) = &client.named else { return request };
+        request.extensions_mut().insert(Called(called.clone()));
+        for spelling in input::idempotency::spellings(key) {
+            set_request_id(&mut request, &spelling);
+            if self.context.service.has_answered(&request) {
+                return request;
+            }
+        }
+        set_request_id(&mut request, &input::idempotency::key(key));
         request
+    }
+}
+
+fn set_request_id<T>(request: &mut tonic::Request<T>, key: &str) {
+    // Hexadecimal digits are always valid in metadata.
+    if let Ok(id) = MetadataValue::try_from(hex::encode(&sha256(key.as_bytes())[..16])) {
+        request.metadata_mut().insert(REQUEST_ID_KEY, id);
     }
 }
 
