@@ -114,6 +114,9 @@ final class Exchange {
             Failure.require(stub != null, "its request is already answered, overtaken, or from another product");
             return new Reply(accept(jws, stub), stub, null);
         } catch (Failure | GeneralSecurityException | IllegalArgumentException e) {
+            if (Input.isCutShort(file)) {
+                throw new LicenseException("invalid", "The file is incomplete. Copy the whole file again.", e);
+            }
             throw new LicenseException("invalid", "Cannot import the file: " + e.getMessage()
                     + ". Import the answer to the newest request, or export a new request.", e);
         }

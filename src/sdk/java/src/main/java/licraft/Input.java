@@ -29,6 +29,16 @@ final class Input {
                 .collect(Collectors.joining()).getBytes(UTF_8);
     }
 
+    /** Whether the end of a signed file is missing. Its values are base64, so they have no braces. */
+    static boolean isCutShort(byte[] file) {
+        int open = 0;
+        for (byte b : file) {
+            if (b == '{') open++;
+            if (b == '}') open--;
+        }
+        return open > 0 && file[0] == '{';
+    }
+
     /** With each BEGIN and END on a line of its own. Otherwise Java skips the certificate, without an error. */
     static String pem(String text) {
         return text.replaceAll("\\\\[rn]|\\r|\\ufeff", "").replaceAll("-----(BEGIN|END) [A-Z0-9 ]+-----", "\n$0\n");
