@@ -79,7 +79,7 @@ fn a_signed_file_that_is_cut_anywhere_is_incomplete() {
     for file in [whole.as_bytes(), utf16.as_slice()] {
         assert_eq!(text::signed(file).unwrap(), whole);
         for length in 4..file.len() {
-            assert!(matches!(text::signed(&file[..length]), Err(Unusable::Incomplete)), "{length}");
+            assert!(text::signed(&file[..length]).unwrap_err().to_string().contains("incomplete"), "{length}");
         }
     }
 }

@@ -63,11 +63,12 @@ pub fn clean(text: &str) -> String {
 /// # Errors
 /// As [`decode`], or when its end is missing.
 pub fn signed(bytes: &[u8]) -> Result<String, Unusable> {
+    const INCOMPLETE: Unusable = Unusable::Kind { kind: "an incomplete file", advice: "copy the whole file again" };
     // UTF-16 can be cut within a character.
     let whole_units = &bytes[..bytes.len() - bytes.len() % 2];
     match unwrapped(bytes) {
-        Ok(text) if is_cut_short(&text) => Err(Unusable::Incomplete),
-        Err(_) if unwrapped(whole_units).is_ok_and(|text| is_cut_short(&text)) => Err(Unusable::Incomplete),
+        Ok(text) if is_cut_short(&text) => Err(INCOMPLETE),
+        Err(_) if unwrapped(whole_units).is_ok_and(|text| is_cut_short(&text)) => Err(INCOMPLETE),
         result => result,
     }
 }
