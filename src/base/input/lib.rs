@@ -4,6 +4,7 @@
 pub mod file;
 pub mod idempotency;
 mod kind;
+pub mod list;
 #[cfg(feature = "names")]
 pub mod name;
 pub mod pem;
@@ -27,8 +28,6 @@ pub enum Unusable {
     Kind { kind: &'static str, advice: &'static str },
     #[error("line {0} has a character that is neither UTF-8 nor UTF-16; save the file as UTF-8")]
     Encoding(usize),
-    #[error("the file is incomplete: it is cut short; copy the whole file again")]
-    Incomplete,
     #[error("it has {0} lines of text, and a secret is one line; remove the others")]
     Lines(usize),
     #[error("certificate or key number {number} {fault}; copy it again, from its BEGIN line to its END line")]
