@@ -10,3 +10,4 @@ mod suite;
 mod support;
 mod types;
 mod version_2;
+mod version_6;

@@ -96,9 +96,13 @@ pub fn assert_has_all_tables(site: &Site) {
     let overflow = [34, 35, 37];
     // No command of the CLI waits separately. The commands of version 5 pin this table.
     let separate_waits = 40;
+    // Version 6 moves the rules out of the first table. The second is empty unless 10,000 instances change groups.
+    let transient = [28, 45];
     assert_eq!(
         filled,
-        (1..=kinds).filter(|table| !overflow.contains(table) && *table != separate_waits).collect::<Vec<_>>(),
+        (1..=kinds)
+            .filter(|table| !overflow.contains(table) && !transient.contains(table) && *table != separate_waits)
+            .collect::<Vec<_>>(),
         "story.txt must leave a record in each table"
     );
     assert!(central(site).iter().all(|(_, count)| *count > 0), "{:?}", central(site));

@@ -228,7 +228,8 @@ pub fn pinned(version: u64) -> Vec<Requests> {
         2 => super::version_2::random,
         3 => version_3,
         4 => version_4,
-        _ => version_5,
+        5 => version_5,
+        _ => super::version_6::requests,
     };
     codec::decode(&golden(&format!("commands-{version}.bin"), || codec::encode(&make()).unwrap())).unwrap()
 }

@@ -397,6 +397,12 @@ impl Auditor {
             | Command::CorrectAccount { .. }
             | Command::FailRegistration { .. }
             | Command::CancelWait { .. }
+            | Command::SetAllocationRule { .. }
+            | Command::ChangeGroup { .. }
+            | Command::DeleteGroup { .. }
+            | Command::LimitOverage { .. }
+            | Command::WithHolder { .. }
+            | Command::WithSource { .. }
             | Command::FreeSeat { .. }
             | Command::NoteGap { .. }
             | Command::WithProofs { .. }

@@ -223,6 +223,49 @@ impl State {
                     format!("{}: {tag} for {name}: {count}", va(*id)),
                 )
             }
+            Command::SetAllocationRule { va: id, license, kind, target, count } => {
+                let tag = self.license(*license).map_or("", |l| &l.tag);
+                let action = match kind {
+                    RuleKind::Reserve => "seat-reserve",
+                    RuleKind::Cap => "seat-cap",
+                    RuleKind::Allow => "seat-allow",
+                    RuleKind::Deny => "seat-deny",
+                };
+                let value = match (count, kind) {
+                    (None, _) => ": removed".to_owned(),
+                    (Some(count), RuleKind::Reserve | RuleKind::Cap) => format!(": {count}"),
+                    _ => String::new(),
+                };
+                (action, format!("{}: {tag} for {target} {}{value}", va(*id), self.target_name(target)))
+            }
+            Command::ChangeGroup { va: id, name, add, remove, replace } => {
+                let added = members_text(if *replace { "set to" } else { "added" }, add);
+                (
+                    if *replace { "group-set" } else { "group-change" },
+                    format!("{}: {name}{added}{}", va(*id), members_text("removed", remove)),
+                )
+            }
+            Command::DeleteGroup { group } => {
+                let group = self.allocation_group(*group)?;
+                ("group-delete", format!("{}: {}", va(group.va), group.name))
+            }
+            Command::LimitOverage { license, limit } => {
+                let license = self.license(*license)?;
+                (
+                    "license-overage",
+                    format!("{}: {}: {} → {limit}", account(license.account), license.tag, license.overage_limit),
+                )
+            }
+            Command::WithHolder { user, group, command } => {
+                let (action, mut detail) = self.audit_line(actor, command)?;
+                detail.truncate(detail.trim_end().len());
+                detail.extend((!user.is_empty()).then(|| format!(" (user {user})")));
+                detail.extend(
+                    group.and_then(|id| self.allocation_group(id)).map(|group| format!(" (group {})", group.name)),
+                );
+                (action, detail)
+            }
+            Command::WithSource { command, .. } => self.audit_line(actor, command)?,
             Command::Report(report) if report.by_file => {
                 ("report-upload", format!("{}:{}", report.udi.pid, report.udi.sn))
             }
@@ -323,6 +366,14 @@ impl UserChange {
             Self::Disabled(false) => ("user-enable", name.to_owned()),
         }
     }
+}
+
+/// The first members of a change, and how many follow.
+fn members_text(verb: &str, members: &[(MemberKind, String)]) -> String {
+    const SHOWN: usize = 8;
+    let mut shown: Vec<_> = members.iter().take(SHOWN).map(|(kind, value)| format!("{kind} {value}")).collect();
+    shown.extend((members.len() > SHOWN).then(|| format!("and {} more", members.len() - SHOWN)));
+    if shown.is_empty() { String::new() } else { format!("; {verb} {}", shown.join(", ")) }
 }
 
 /// `what: old → new`. Of long values, all that differs is shown, in as many lines as it needs.

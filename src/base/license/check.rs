@@ -11,6 +11,7 @@ impl State {
         self.check_instances(&mut found);
         self.check_pools(&mut found);
         self.check_jobs(&mut found);
+        self.check_demand(&mut found);
         self.check_usage(&mut found);
         self.check_alerts(&mut found);
         self.check_accounts(&mut found);
@@ -84,6 +85,27 @@ impl State {
         }
         for id in self.separate_waits.keys().filter(|id| self.waiter(**id).is_none()) {
             found.push(format!("Instance {id} has queue positions, but does not wait."));
+        }
+    }
+
+    /// Compares unmet demand with its pools and its instances.
+    fn check_demand(&self, found: &mut Vec<String>) {
+        let mut index = demand::Demands::default();
+        let mut sums: BTreeMap<_, [u64; 2]> = self.pools.keys().map(|pool| (*pool, [0; 2])).collect();
+        for demand in self.all_unmet_demands() {
+            if demand.is_standing && self.instance(demand.instance).is_none_or(|instance| instance.va != demand.va) {
+                found.push(format!("Instance {} has unmet demand where it is not registered.", demand.instance));
+            }
+            if let Some(license) = demand.license {
+                sums.entry((demand.va, license)).or_default()[usize::from(demand.reason.is_shortage())] +=
+                    index.add(demand);
+            }
+        }
+        for ((va, license), [other, by_shortage]) in sums {
+            let kept = self.pool(va, license).map_or((0, 0), |pool| (pool.unmet, pool.unmet_by_shortage));
+            if kept != (other + by_shortage, by_shortage) {
+                found.push(format!("The unmet demand for license {license} in virtual account {va} does not add up."));
+            }
         }
     }
 
@@ -270,9 +292,11 @@ impl State {
         for token in self.tokens.values().filter(|t| self.virtual_account(t.va).is_none()) {
             found.push(format!("Token {} belongs to no virtual account.", token.id));
         }
-        let vas = self.reporters.values().map(|reporter| reporter.va).chain(self.seat_rules.keys().map(|key| key.0));
+        let vas = self.reporters.values().map(|reporter| reporter.va).chain(self.index.memberships.keys().copied());
+        let pools = self.index.rules.keys().chain(self.demand_totals.keys()).chain(self.index.demands.blocks.keys());
+        let vas = vas.chain(pools.map(|pool| pool.0));
         for va in vas.filter(|va| self.virtual_account(*va).is_none()) {
-            found.push(format!("Virtual account {va} has reports or seat rules, but does not exist."));
+            found.push(format!("Virtual account {va} has reports, groups, rules or demand, but does not exist."));
         }
         let highest = [
             self.accounts.get_max().map(|(id, _)| id.0),

@@ -497,6 +497,42 @@ pub enum Command {
     CancelWait {
         instance: InstanceId,
     },
+    /// Sets a rule. `None` removes it. The count of an allow or deny rule is 0.
+    SetAllocationRule {
+        va: VirtualAccountId,
+        license: LicenseId,
+        kind: RuleKind,
+        target: RuleTarget,
+        count: Option<u64>,
+    },
+    /// Creates a group or changes its members. With `replace`, only those in `add` remain.
+    ChangeGroup {
+        va: VirtualAccountId,
+        name: String,
+        add: Vec<(MemberKind, String)>,
+        remove: Vec<(MemberKind, String)>,
+        replace: bool,
+    },
+    /// No rule and no valid token may name the group.
+    DeleteGroup {
+        group: GroupId,
+    },
+    /// See [`License::overage_limit`]. [`OverUse::Allow`] leaves only the vendor's limit.
+    LimitOverage {
+        license: LicenseId,
+        limit: OverUse,
+    },
+    /// Carries out [`Self::CreateToken`] or [`Self::ForJobs`] for a token with a fixed user or group.
+    WithHolder {
+        user: String,
+        group: Option<GroupId>,
+        command: Box<Command>,
+    },
+    /// Carries out [`Self::Numbered`] for a request from this IP address.
+    WithSource {
+        address: String,
+        command: Box<Command>,
+    },
     #[cfg(feature = "next")]
     NoteUser {
         name: String,

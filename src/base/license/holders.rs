@@ -1,51 +1,104 @@
-//! What several product instances have in common: a device or user that is counted once, the cap of a user, and the
-//! reservation for a label. Each applies within one virtual account.
+//! What several product instances have in common: a device or user that is counted once, and the targets of
+//! allocation rules. Each applies within one virtual account.
 
+use super::allocation::{PoolKey, Reservations, Reserved, Targets};
 use super::*;
 use imbl::{OrdMap, OrdSet};
 use std::sync::Arc;
 
 /// A license in a virtual account, and a kind of name with the name.
-type Group<Kind> = (VirtualAccountId, LicenseId, Kind, String);
+type Group = (VirtualAccountId, LicenseId, CountedBy, String);
 
 /// The index of instances with a [`Holder`].
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Holders {
     /// The instances that share a license, by their counts.
-    shares: OrdSet<(Group<CountedBy>, u64, InstanceId)>,
-    /// The sums of the counts for each user and label.
-    sums: OrdMap<Group<SeatRule>, u64>,
+    shares: OrdSet<(Group, u64, InstanceId)>,
+    /// The sums of the counts for each user, label and group.
+    sums: OrdMap<(PoolKey, RuleTarget), u64>,
+    /// The same for each combination of several, from which a new reservation learns its overlaps.
+    combinations: OrdMap<(PoolKey, Arc<[RuleTarget]>), u64>,
+    reservations: OrdMap<PoolKey, Reservations>,
+}
+
+/// Replaces a part of a sum, and returns the sum. Sums of 0 have no entry.
+pub(super) fn adjust<K: Ord + Clone>(sums: &mut OrdMap<K, u64>, key: K, before: u64, after: u64) -> u64 {
+    let Some(entry) = sums.get_mut(&key) else {
+        sums.extend((after > 0).then_some((key, after)));
+        return after;
+    };
+    let sum = *entry + after - before;
+    *entry = sum;
+    if sum == 0 {
+        sums.remove(&key);
+    }
+    sum
 }
 
 impl Holders {
     pub fn add(&mut self, instance: &Instance) {
-        instance.usage.iter().for_each(|&(license, count)| self.add_license(instance, license, count));
+        instance.usage.iter().for_each(|&(license, count)| self.change(instance, license, 0, count));
     }
 
     pub fn remove(&mut self, instance: &Instance) {
-        instance.usage.iter().for_each(|&(license, count)| self.remove_license(instance, license, count));
+        instance.usage.iter().for_each(|&(license, count)| self.change(instance, license, count, 0));
     }
 
-    pub fn add_license(&mut self, instance: &Instance, license: LicenseId, count: u64) {
-        self.shares.extend(instance.share(license, count));
-        for group in instance.summed_in(license) {
-            *self.sums.entry(group).or_default() += count;
+    pub fn replace(&mut self, old: &Instance, new: &Instance) {
+        if old.holder != new.holder || old.duplicate != new.duplicate {
+            self.remove(old);
+            self.add(new);
+        } else if new.holder.is_some() {
+            differences(&old.usage, &new.usage)
+                .for_each(|(license, before, after)| self.change(new, license, before, after));
         }
     }
 
-    pub fn remove_license(&mut self, instance: &Instance, license: LicenseId, count: u64) {
-        if let Some(share) = instance.share(license, count) {
+    pub fn change(&mut self, instance: &Instance, license: LicenseId, before: u64, after: u64) {
+        if let Some(share) = instance.share(license, before) {
             self.shares.remove(&share);
         }
-        for group in instance.summed_in(license) {
-            if let Some(sum) = self.sums.remove(&group).filter(|sum| *sum > count) {
-                self.sums.insert(group, sum - count);
-            }
+        self.shares.extend(instance.share(license, after));
+        let pool = (instance.va, license);
+        let targets: Targets = instance.targets().collect();
+        for target in &targets {
+            adjust(&mut self.sums, (pool, target.clone()), before, after);
+        }
+        if targets.len() > 1 {
+            adjust(&mut self.combinations, (pool, targets[..].into()), before, after);
+        }
+        if let Some(reservations) = self.reservations.get_mut(&pool) {
+            reservations.adjust(targets, before, after);
         }
     }
 
-    pub fn sum(&self, va: VirtualAccountId, license: LicenseId, rule: SeatRule, name: &str) -> u64 {
-        self.sums.get(&(va, license, rule, name.to_owned())).copied().unwrap_or(0)
+    pub fn sum(&self, pool: PoolKey, target: &RuleTarget) -> u64 {
+        self.sums.get(&(pool, target.clone())).copied().unwrap_or(0)
+    }
+
+    pub fn reservations(&self, pool: PoolKey) -> Option<&Reservations> {
+        self.reservations.get(&pool)
+    }
+
+    pub fn reserve(&mut self, pool: PoolKey, reserved: &Reserved) {
+        if reserved.is_empty() {
+            self.reservations.remove(&pool);
+            return;
+        }
+        if self.reservations(pool).is_some_and(|known| known.reserved == *reserved) {
+            return;
+        }
+        let mut reservations = Reservations::new(reserved.clone());
+        for target in reserved.keys() {
+            reservations.adjust([target.clone()], 0, self.sum(pool, target));
+        }
+        // That has counted a product once for each of its reservations.
+        let combinations = self.combinations.range((pool, Arc::default())..);
+        for ((_, targets), count) in combinations.take_while(|((own, _), _)| *own == pool) {
+            targets.iter().for_each(|target| reservations.adjust([target.clone()], *count, 0));
+            reservations.adjust(targets.iter().cloned(), 0, *count);
+        }
+        self.reservations.insert(pool, reservations);
     }
 
     /// See [`State::sharer`].
@@ -56,6 +109,12 @@ impl Holders {
     }
 }
 
+impl Holder {
+    pub(super) fn user_key(&self) -> &str {
+        self.folded_user.as_ref().unwrap_or(&self.user)
+    }
+}
+
 impl Instance {
     /// Its user or its label. Can be empty.
     #[must_use]
@@ -63,47 +122,35 @@ impl Instance {
         self.holder.as_ref().map_or("", |holder| if rule == SeatRule::Cap { &holder.user } else { &holder.label })
     }
 
-    pub(super) fn group(&self, license: LicenseId) -> Option<Group<CountedBy>> {
+    pub(super) fn group(&self, license: LicenseId) -> Option<Group> {
         let holder = self.holder.as_ref()?;
         let (_, by) = holder.shared.iter().find(|(shared, _)| *shared == license)?;
-        let name = if *by == CountedBy::User { holder.user.as_str() } else { &self.udi.sn };
+        let name = if *by == CountedBy::User { holder.user_key() } else { &self.udi.sn };
         (!name.is_empty()).then(|| (self.va, license, *by, name.to_owned()))
     }
 
-    fn share(&self, license: LicenseId, count: u64) -> Option<(Group<CountedBy>, u64, InstanceId)> {
-        Some((self.group(license)?, count * self.copies(license), self.id))
+    fn share(&self, license: LicenseId, count: u64) -> Option<(Group, u64, InstanceId)> {
+        Some((self.group(license).filter(|_| count > 0)?, count * self.copies(license), self.id))
     }
 
-    fn summed_in(&self, license: LicenseId) -> impl Iterator<Item = Group<SeatRule>> {
-        let rules = [SeatRule::Reservation, SeatRule::Cap].into_iter().filter(|rule| !self.name_for(*rule).is_empty());
-        rules.map(move |rule| (self.va, license, rule, self.name_for(rule).to_owned()))
+    /// Its user as rules and sums know it.
+    pub(super) fn user_key(&self) -> &str {
+        self.holder.as_deref().map_or("", Holder::user_key)
     }
-}
 
-impl SeatRules {
-    pub(super) fn reservations(&self) -> impl Iterator<Item = (&str, u64)> {
-        let reserved = self.counts.iter().filter(|((rule, _), _)| *rule == SeatRule::Reservation);
-        reserved.map(|((_, label), count)| (label.as_str(), *count))
+    /// Its user, label and groups, sorted.
+    pub(super) fn targets(&self) -> impl Iterator<Item = RuleTarget> {
+        let mut targets = Targets::new();
+        if let Some(holder) = &self.holder {
+            targets.extend((!holder.user_key().is_empty()).then(|| RuleTarget::User(holder.user_key().into())));
+            targets.extend((!holder.label.is_empty()).then(|| RuleTarget::Label(holder.label.as_str().into())));
+            targets.extend(holder.groups.iter().copied().map(RuleTarget::Group));
+        }
+        targets.into_iter()
     }
 }
 
 impl State {
-    /// The reservations and caps of a virtual account.
-    pub fn seat_rules(&self, va: VirtualAccountId) -> impl Iterator<Item = &SeatRules> {
-        self.seat_rules.range((va, LicenseId(0))..=(va, LicenseId(u64::MAX))).map(|(_, rules)| &**rules)
-    }
-
-    /// How many the products with this user or label have together.
-    #[must_use]
-    pub fn held(&self, va: VirtualAccountId, license: LicenseId, rule: SeatRule, name: &str) -> u64 {
-        self.index.holders.sum(va, license, rule, name)
-    }
-
-    fn held_by_others(&self, instance: &Instance, license: LicenseId, rule: SeatRule, name: &str) -> u64 {
-        let stored = self.instance(instance.id).filter(|stored| stored.name_for(rule) == name);
-        self.held(instance.va, license, rule, name) - stored.map_or(0, |stored| stored.count(license))
-    }
-
     /// How many of a license are already in use for the device or user of an instance, without the instance.
     pub(super) fn shared_with(&self, instance: &Instance, license: LicenseId) -> u64 {
         self.sharer(instance, license).map_or(0, |(count, _)| count)
@@ -126,55 +173,27 @@ impl State {
         }
         instance.usage.iter().map(|(license, count)| (*license, self.adds(instance, *license, *count))).collect()
     }
+}
 
-    /// The cap of the instance's user.
-    pub(super) fn cap(&self, instance: &Instance, license: LicenseId) -> Option<u64> {
-        let rules = self.seat_rules.get(&(instance.va, license))?;
-        [instance.name_for(SeatRule::Cap), "*"]
-            .into_iter()
-            .find_map(|name| rules.counts.get(&(SeatRule::Cap, name.to_owned())))
-            .copied()
-    }
-
-    /// The same, if this count would exceed it.
-    pub(super) fn exceeded_cap(&self, instance: &Instance, license: LicenseId, count: u64) -> Option<u64> {
-        let user = Some(instance.name_for(SeatRule::Cap)).filter(|user| !user.is_empty())?;
-        let cap = self.cap(instance, license)?;
-        (self.held_by_others(instance, license, SeatRule::Cap, user) + count > cap).then_some(cap)
-    }
-
-    /// How many of the `free` licenses the reservations leave for an instance. If more are reserved than there are, the
-    /// labels take them as they come.
-    pub(super) fn unreserved(&self, instance: &Instance, license: &License, free: u64) -> u64 {
-        if !self.has_orders() {
-            let covering = license.covered_by.iter().filter_map(|tag| self.license_by_tag(license.account, tag));
-            return free
-                .saturating_sub(covering.chain([license]).map(|l| self.reserved_for_others(instance, l.id)).sum());
-        }
-        let (va, label) = (instance.va, instance.name_for(SeatRule::Reservation));
-        let blocked = |id: LicenseId| {
-            let (rules, pool) = (self.seat_rules.get(&(va, id))?, self.pool(va, id)?);
-            let held = |name| {
-                self.held_by_others(instance, id, SeatRule::Reservation, name)
-                    + u64::from(name == label) * instance.count(id)
+/// The licenses with different counts, and both counts. Both lists are sorted by license.
+pub(super) fn differences<'a>(
+    old: &'a [(LicenseId, u64)],
+    new: &'a [(LicenseId, u64)],
+) -> impl Iterator<Item = (LicenseId, u64, u64)> + 'a {
+    let (mut old, mut new) = (old.iter().peekable(), new.iter().peekable());
+    std::iter::from_fn(move || {
+        loop {
+            let license = match (old.peek(), new.peek()) {
+                (None, None) => return None,
+                (Some(o), None) => o.0,
+                (None, Some(n)) => n.0,
+                (Some(o), Some(n)) => o.0.min(n.0),
             };
-            let taken: u64 = rules.reservations().map(|(name, count)| count.min(held(name))).sum();
-            let own = rules.reservations().find(|(name, _)| *name == label);
-            let own = own.map_or(0, |(name, count)| count.saturating_sub(held(name)));
-            let there = if id == license.id { pool.purchased.saturating_sub(taken) } else { pool.spare() };
-            Some(self.reserved_for_others(instance, id).min(there.min(free).saturating_sub(own)))
-        };
-        self.lenders(license.id).into_iter().chain([license.id]).filter_map(blocked).fold(free, u64::saturating_sub)
-    }
-
-    /// How many free licenses are reserved for other labels than that of the instance.
-    fn reserved_for_others(&self, instance: &Instance, license: LicenseId) -> u64 {
-        let Some(rules) = self.seat_rules.get(&(instance.va, license)) else { return 0 };
-        let others = rules.reservations().filter(|(label, _)| *label != instance.name_for(SeatRule::Reservation));
-        others
-            .map(|(label, count)| {
-                count.saturating_sub(self.held_by_others(instance, license, SeatRule::Reservation, label))
-            })
-            .sum()
-    }
+            let before = old.next_if(|o| o.0 == license).map_or(0, |o| o.1);
+            let after = new.next_if(|n| n.0 == license).map_or(0, |n| n.1);
+            if before != after {
+                return Some((license, before, after));
+            }
+        }
+    })
 }

@@ -34,6 +34,10 @@ id!(
     TokenId
 );
 id!(
+    /// A group of users, hosts and subnets.
+    GroupId
+);
+id!(
     /// A product instance: one registered device or program.
     InstanceId
 );

@@ -1,5 +1,6 @@
 //! Indexes, which find records.
 
+use super::allocation::{Memberships, PoolKey, PoolRules, fold};
 use super::apply::Faults;
 use super::*;
 use imbl::{OrdMap, OrdSet};
@@ -29,13 +30,16 @@ pub(super) struct Index {
     /// Instances by the first end of a borrowed license.
     pub borrowers: OrdSet<(Millis, InstanceId)>,
     /// The seats with a lease in each pool, by the time since which they are held.
-    seats: OrdSet<(VirtualAccountId, LicenseId, Millis, InstanceId)>,
+    pub seats: OrdSet<(VirtualAccountId, LicenseId, Millis, InstanceId)>,
     /// Instances by their first [`Claim::until`].
     pub claim_ends: OrdSet<(Millis, InstanceId)>,
     /// The keys of [`Unreturned`] licenses that are held back: by the key of the product, and by pool.
     pub held_back: OrdSet<(Digest32, (Millis, InstanceId, LicenseId))>,
     pub held_back_in: OrdSet<(VirtualAccountId, LicenseId, Millis, InstanceId)>,
     pub holders: holders::Holders,
+    pub rules: OrdMap<PoolKey, Arc<PoolRules>>,
+    pub memberships: OrdMap<VirtualAccountId, Memberships>,
+    pub demands: demand::Demands,
     /// Instances that have failed to connect, and to renew, by the day on which they are lost.
     pub silent: OrdMap<VirtualAccountId, OrdSet<(u64, InstanceId)>>,
     pub unrenewed: OrdMap<VirtualAccountId, OrdSet<(u64, InstanceId)>>,
@@ -81,6 +85,17 @@ impl Index {
         for token in state.tokens.values() {
             index.add_token(token);
         }
+        for pool in state.seat_rules.keys().copied().chain(state.allocation_rules.keys().map(|key| (key.0, key.1))) {
+            if !index.rules.contains_key(&pool) {
+                index.set_rules(pool, PoolRules::read(state, pool));
+            }
+        }
+        for group in state.allocation_groups.values() {
+            let memberships = index.memberships.entry(group.va).or_default();
+            memberships.groups.insert(fold(&group.name).into_owned(), group.id);
+            state.group_members(group.id).for_each(|member| memberships.set(member, true));
+        }
+        index.demands = demand::Demands::of(state);
         for instance in state.instances.values() {
             // Only damaged data has a record without its virtual account. `check()` reports it.
             if let Some(va) = state.virtual_account(instance.va) {
@@ -148,6 +163,16 @@ impl Index {
             old.map(|at| self.boundaries.remove(&(at, va, license)));
             self.boundaries.extend(new.map(|at| (at, va, license)));
         }
+    }
+
+    pub fn set_rules(&mut self, pool: PoolKey, rules: Option<PoolRules>) {
+        let reserved = rules.as_ref().map(PoolRules::reserved).unwrap_or_default();
+        self.holders.reserve(pool, &reserved);
+        self.holdings.reserve(pool, &reserved);
+        match rules {
+            Some(rules) => self.rules.insert(pool, Arc::new(rules)),
+            None => self.rules.remove(&pool),
+        };
     }
 
     pub fn add_session(&mut self, session: &Session) {
@@ -218,10 +243,7 @@ impl Index {
             self.forget_seats(old);
             self.note_seats(new);
         }
-        if old.holder.is_some() || new.holder.is_some() {
-            self.holders.remove(old);
-            self.holders.add(new);
-        }
+        self.holders.replace(old, new);
         self.holdings.remove(old);
         self.holdings.add(new);
         let lapse = (old.lapse_day(), new.lapse_day(), &mut self.lapses);

@@ -8,6 +8,7 @@
 #![forbid(unsafe_code)]
 
 mod access;
+mod allocation;
 mod apply;
 mod audit;
 mod browser_certificate;
@@ -15,6 +16,7 @@ mod chain;
 mod check;
 mod command;
 mod deletion;
+mod demand;
 mod history;
 mod holders;
 mod ids;
@@ -39,7 +41,7 @@ mod usage;
 mod version;
 
 pub use access::{Action, Place, Rights, Role};
-pub use apply::UPKEEP;
+pub use apply::{Explanation, Inquiry, UPKEEP};
 pub use audit::{AuditEntry, BACKUP_SAVED, CLUSTER_OPERATION, DRILL_PASSED};
 pub use browser_certificate::BrowserCertificate;
 pub use chain::{Chain, Link};

@@ -99,6 +99,25 @@ pub const MAX_BORROW_DAYS: u64 = 365;
 pub const BORROW_MARGIN: u64 = Millis::HOUR;
 /// Reservations and caps for one license in one virtual account.
 pub const MAX_SEAT_RULES: usize = 500;
+/// The same for all kinds of rules, since data version 6. A change of a rule reads them all.
+pub(crate) const MAX_ALLOCATION_RULES: usize = 2_000;
+/// The groups of a server, and their members together: about 60 MB.
+pub(crate) const MAX_GROUPS: usize = 20_000;
+pub(crate) const MAX_GROUP_MEMBERS: usize = 200_000;
+/// The members that one command adds and removes, so that other commands do not wait long.
+pub const MEMBERS_PER_COMMAND: usize = 20_000;
+/// Records of unmet demand: about 100 MB. Those that expire first make room.
+pub(crate) const MAX_UNMET_DEMANDS: usize = 200_000;
+/// How long a denied job or seat counts as unmet without a retry, unless two leases are longer. It outlasts the
+/// intervals of retry loops and of monitoring.
+pub(crate) const DENIAL_MEMORY: u64 = 10 * Millis::MINUTE;
+/// The entries in a block of the demand log. Each new entry copies its block.
+pub(crate) const DEMAND_BLOCK: usize = 32;
+/// The blocks of one pool, for about 20,000 requests, and of all pools: about 40 MB. The oldest make room.
+pub(crate) const MAX_DEMAND_BLOCKS_PER_POOL: usize = 1_600;
+pub(crate) const MAX_DEMAND_BLOCKS: usize = 30_000;
+/// The period whose denials and waits the vendor learns: the time between two synchronizations.
+pub(crate) const SHORTFALL_PERIOD: u64 = SYNC_DUE;
 /// Usage records of one product: in a report, and on the server.
 pub const MAX_USAGE_RECORDS: usize = 500;
 /// The room for usage records in a request to central, in bytes.
@@ -205,6 +224,8 @@ pub const HISTORY_PER_APPLY: usize = 64;
 pub const BOUNDARIES_PER_APPLY: usize = 64;
 /// Instances that are marked because they failed to connect or to renew. A whole site is marked within one day.
 pub const MARKS_PER_APPLY: usize = 64;
+/// Instances that get their new groups, and demands that expire, with a change of a group or on an idle server.
+pub(crate) const BULK_PER_APPLY: usize = 10_000;
 /// Instances that are released after their grace period.
 pub const LAPSES_PER_APPLY: usize = 4;
 /// Accounts whose synchronization has become overdue.

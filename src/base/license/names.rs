@@ -69,6 +69,26 @@ names!(Denial {
     Self::NotASeat => "not-a-seat",
     Self::Queued { .. } => "queued",
     Self::WaitCancelled => "wait-cancelled",
+    Self::ByRule => "denied-by-rule",
+});
+
+names!(RuleKind {
+    Self::Reserve => "reserve",
+    Self::Cap => "cap",
+    Self::Allow => "allow",
+    Self::Deny => "deny",
+});
+
+names!(RuleTarget {
+    Self::User(_) => "user",
+    Self::Label(_) => "label",
+    Self::Group(_) => "group",
+});
+
+names!(MemberKind {
+    Self::User => "user",
+    Self::Host => "host",
+    Self::Subnet => "subnet",
 });
 
 names!(Severity {
@@ -100,6 +120,7 @@ names!(AlertKind {
     Self::LicensesRunningOut => "licenses-running-out",
     Self::BackupFailed => "backup-failed",
     Self::NoticesDelayed => "notices-delayed",
+    Self::LicensesDenied => "licenses-denied",
 });
 
 names!(Role {
@@ -146,6 +167,7 @@ names!(Directory {
 });
 
 impl AlertKind {
+    /// The kinds of release 0.1. The length is part of its type, so later ones are only in [`Self::all`].
     pub const ALL: [Self; 22] = [
         Self::InsufficientLicenses,
         Self::SynchronizationOverdue,
@@ -170,6 +192,10 @@ impl AlertKind {
         Self::BackupFailed,
         Self::NoticesDelayed,
     ];
+
+    pub fn all() -> impl Iterator<Item = Self> {
+        Self::ALL.into_iter().chain([Self::LicensesDenied])
+    }
 
     /// The title on pages. Operators and their scripts know it.
     #[must_use]
@@ -197,6 +223,7 @@ impl AlertKind {
             Self::LicensesRunningOut => "Licenses Running Out",
             Self::BackupFailed => "Backup Failed",
             Self::NoticesDelayed => "Notices Delayed",
+            Self::LicensesDenied => "Licenses Denied",
         }
     }
 }

@@ -122,6 +122,8 @@ pub enum Denial {
         place: u64,
     },
     WaitCancelled,
+    /// A deny rule matches, or no allow rule does.
+    ByRule,
 }
 
 /// Why too few licenses are free.
@@ -235,6 +237,7 @@ impl fmt::Display for RefusedLicense {
                 "An administrator has cancelled the wait for \"{tag}\"; to ask again, release the license first or \
                  start a new job."
             ),
+            Denial::ByRule => write!(f, "\"{tag}\" is not allowed for this user or host; ask an administrator."),
             Denial::SeatFreed => write!(f, "The seat of \"{tag}\" was freed; request it again."),
             Denial::NotBorrowable => write!(f, "\"{tag}\" cannot be borrowed; request it over the network."),
             Denial::AlreadyBorrowed => {

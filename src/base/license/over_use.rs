@@ -16,6 +16,23 @@ impl OverUse {
             Self::Refuse => Some(0),
         }
     }
+
+    pub(super) fn is_stricter_than(self, other: Self) -> bool {
+        self.beyond(100).unwrap_or(u64::MAX) < other.beyond(100).unwrap_or(u64::MAX)
+    }
+}
+
+impl License {
+    /// The limit for new requests: the stricter one of the vendor's and the customer's. Only the vendor's takes
+    /// licenses away from their holders.
+    #[must_use]
+    pub fn over_use(&self) -> OverUse {
+        if self.overage_limit.is_stricter_than(self.policy.over_use) {
+            self.overage_limit
+        } else {
+            self.policy.over_use
+        }
+    }
 }
 
 impl Pool {
@@ -66,13 +83,13 @@ impl State {
 
     /// After a transfer, holders keep licenses that their virtual account no longer has. These are not free in `va`.
     pub(super) fn missing_elsewhere(&self, va: VirtualAccountId, id: LicenseId) -> Option<u64> {
-        let License { account, policy, .. } = self.license(id)?;
+        let license @ License { account, .. } = self.license(id)?;
         let others = self.virtual_accounts(*account).filter(|other| other.id != va);
         let room = others.filter_map(|other| self.pool(other.id, id)).try_fold(0, |room: i64, pool| {
             Some(
                 room.saturating_add(pool.balance())
                     .saturating_add_unsigned(self.in_grace(*account, pool))
-                    .saturating_add_unsigned(policy.over_use.beyond(pool.purchased)?),
+                    .saturating_add_unsigned(license.over_use().beyond(pool.purchased)?),
             )
         });
         Some(room?.min(0).unsigned_abs())
@@ -132,7 +149,7 @@ impl State {
     fn free_in(&self, va: VirtualAccountId, license: LicenseId) -> Option<u64> {
         let beyond = |id: LicenseId| {
             let purchased = self.pool(va, id).map_or(0, |pool| pool.purchased);
-            self.license(id)?.policy.over_use.beyond(purchased)
+            self.license(id)?.over_use().beyond(purchased)
         };
         let limit = beyond(license)?;
         let Some(group) = self.index.groups.get(&license) else {

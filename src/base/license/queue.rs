@@ -66,7 +66,7 @@ impl Demand<'_> {
             let is_shared = instance.holder.as_ref().is_some_and(|holder| !holder.shared.is_empty());
             instance.usage.is_empty() && instance.duplicate.is_none() && !is_shared
         };
-        let is_same = self.counts == other.counts && self.instance.holder == other.instance.holder;
+        let is_same = self.counts == other.counts && self.instance.targets().eq(other.instance.targets());
         is_same && is_plain(self.instance) && is_plain(other.instance)
     }
 
@@ -136,6 +136,29 @@ impl State {
         counts.iter().flat_map(|(license, _)| self.group(license)).copied()
     }
 
+    /// The waiters of one pool in their order, each with the seats that it lacks and the start of its wait.
+    pub fn queue(&self, va: VirtualAccountId, license: LicenseId) -> impl Iterator<Item = (&Instance, u64, Millis)> {
+        self.index.queues.before(va, license, u64::MAX).iter().filter_map(move |&(ticket, id)| {
+            let instance = self.instance(id)?;
+            let mut parts = self.wait_parts(id).into_iter().filter(|part| part.license == license);
+            let first = parts.next().filter(|first| first.ticket == ticket)?;
+            let count = parts.next_back().unwrap_or(first).count;
+            Some((instance, count.saturating_sub(instance.count(license)), first.since))
+        })
+    }
+
+    /// The products with seats of one pool: those with a lease, oldest first, then those that have borrowed.
+    pub fn pool_holders(&self, va: VirtualAccountId, license: LicenseId) -> impl Iterator<Item = &Instance> {
+        let pool = (va, license, Millis(0), InstanceId(0))..(va, license, Millis(u64::MAX), InstanceId(0));
+        let leasing = self.index.seats.range(pool).map(|(.., id)| *id);
+        leasing.chain(self.index.holdings.borrowed.instances(va, license)).filter_map(|id| self.instance(id))
+    }
+
+    /// The pools that have waiters.
+    pub fn awaited_pools(&self) -> impl Iterator<Item = (VirtualAccountId, LicenseId)> {
+        self.index.queues.0.keys().copied()
+    }
+
     /// Whether an instance has seats or a place to renew.
     #[must_use]
     pub fn renews(&self, instance: &Instance) -> bool {
@@ -185,7 +208,7 @@ impl State {
 
     /// Whether data was lost, and unknown holders may still have seats of a license with a limit.
     pub(super) fn recovers(&self, license: &License, now: Millis) -> bool {
-        license.policy.over_use != OverUse::Allow && self.has_unknown_holders(license, now)
+        license.over_use() != OverUse::Allow && self.has_unknown_holders(license, now)
     }
 
     /// The same for any license.
@@ -207,7 +230,8 @@ impl State {
     }
 
     fn reservations(&self, va: VirtualAccountId, license: LicenseId) -> impl Iterator<Item = (&str, u64)> {
-        self.seat_rules.get(&(va, license)).into_iter().flat_map(|rules| rules.reservations())
+        let rules = self.rules(va, license).into_iter().flat_map(|rules| rules.of(RuleKind::Reserve));
+        rules.map(|rule| (rule.name.as_str(), rule.count))
     }
 }
 

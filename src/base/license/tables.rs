@@ -174,6 +174,13 @@ records! {
     39 SeatUse(day: u64, va: VirtualAccountId, license: LicenseId, names: (String, String)) = map SeatUse, seat_use;
     40 SeparateWait(instance: InstanceId) = map SeparateWait, separate_waits;
     41 PastWait(account: AccountId, udi: Udi) = map PastWait, past_waits;
+    42 AllocationRule(va: VirtualAccountId, license: LicenseId, kind: RuleKind, target: RuleTarget) = map AllocationRule, allocation_rules;
+    43 AllocationGroup(id: GroupId) = map AllocationGroup, allocation_groups;
+    44 GroupMember(group: GroupId, kind: MemberKind, value: String) = map GroupMember, group_members;
+    45 Regrouping(va: VirtualAccountId) = map Regrouping, regroupings;
+    46 UnmetDemand(va: VirtualAccountId, key: (String, String)) = map UnmetDemand, unmet_demands;
+    47 DemandTotals(va: VirtualAccountId, license: LicenseId) = map DemandTotals, demand_totals;
+    48 DemandBlock(number: u64) = map DemandBlock, demand_blocks;
 }
 
 impl State {
@@ -219,7 +226,15 @@ key_parts! {
     TokenId: |part| part.0.to_be_bytes();
     InstanceId: |part| part.0.to_be_bytes();
     EventSeq: |part| part.0.to_be_bytes();
+    GroupId: |part| part.0.to_be_bytes();
     Topic: |part| [*part as u8];
+    RuleKind: |part| [*part as u8];
+    MemberKind: |part| [*part as u8];
+    RuleTarget: |part| match part {
+        RuleTarget::User(name) => [&[0], name.as_bytes()].concat(),
+        RuleTarget::Label(name) => [&[1], name.as_bytes()].concat(),
+        RuleTarget::Group(id) => [&[2][..], &id.0.to_be_bytes()].concat(),
+    };
     Millis: |part| part.0.to_be_bytes();
     Digest32: |part| part;
     String: |part| part;

@@ -6,10 +6,12 @@
 //! upgrade is finished. The texts of events, alerts, refusals and the audit log are part of the state, too. Code for the
 //! version before the last release can be deleted.
 
-use super::{Command, Entitlement, InstanceAction, Reason, Refusal, Role, Sender, State, User, UserChange};
+use super::{
+    Alert, AlertKind, Command, Entitlement, InstanceAction, Reason, Refusal, Role, Sender, State, User, UserChange,
+};
 
 /// The newest version of the data that this program supports.
-pub const DATA_VERSION: u64 = if cfg!(feature = "next") { 6 } else { 5 };
+pub const DATA_VERSION: u64 = if cfg!(feature = "next") { 7 } else { 6 };
 
 impl Command {
     /// The first version of the data that supports this command and its content.
@@ -19,7 +21,20 @@ impl Command {
     pub fn data_version(&self) -> u64 {
         match self {
             #[cfg(feature = "next")]
-            Self::NoteUser { .. } => 6,
+            Self::NoteUser { .. } => 7,
+            Self::WithHolder { command, .. } | Self::WithSource { command, .. } => command.data_version().max(6),
+            Self::SetAllocationRule { .. }
+            | Self::ChangeGroup { .. }
+            | Self::DeleteGroup { .. }
+            | Self::LimitOverage { .. } => 6,
+            Self::RaiseAlert { alert: Alert { key, .. } }
+            | Self::ClearAlert { key }
+            | Self::AcknowledgeAlert { key }
+                if key.kind == AlertKind::LicensesDenied =>
+            {
+                6
+            }
+            Self::SetReceiver { receiver } if receiver.kinds.contains(&AlertKind::LicensesDenied) => 6,
             Self::CancelWait { .. } | Self::Numbered { action: InstanceAction::AuthorizeSeparately { .. }, .. } => 5,
             Self::WithProofs { command, .. } | Self::ForJobs { command } => command.data_version().max(4),
             Self::TransferTerms { .. } | Self::CorrectAccount { .. } | Self::FailRegistration { .. } => 4,
@@ -155,6 +170,12 @@ impl State {
     #[must_use]
     pub fn has_backfill(&self) -> bool {
         self.data_version() >= 5
+    }
+
+    /// Whether all nodes support groups, allocation rules, unmet demand, and user names without case.
+    #[must_use]
+    pub fn has_allocation(&self) -> bool {
+        self.data_version() >= 6
     }
 
     /// Whether all nodes support secrets of [`crate::MAX_LONG_SECRET`] bytes.

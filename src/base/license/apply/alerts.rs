@@ -23,6 +23,7 @@ fn kept(key: &AlertKey) -> bool {
         | AlertKind::DiskSpace
         | AlertKind::Conflict
         | AlertKind::LicensesRunningOut
+        | AlertKind::LicensesDenied
         | AlertKind::BackupFailed
         | AlertKind::NoticesDelayed
         | AlertKind::NodeMoved => false,
@@ -51,7 +52,7 @@ impl Apply<'_> {
     /// Raises an alert for a command. An alert that is already open keeps its date and acknowledgement.
     pub fn raise_alert(&mut self, alert: &Alert) -> Done {
         refuse_kept(&alert.key)?;
-        let of_pool = alert.key.kind == AlertKind::LicensesRunningOut;
+        let of_pool = matches!(alert.key.kind, AlertKind::LicensesRunningOut | AlertKind::LicensesDenied);
         let longest = if of_pool { 2 * (MAX_NAME + 1) + MAX_TAG } else { MAX_TEXT };
         inputs::text("source of the alert", &alert.key.source, longest)?;
         inputs::text("message of the alert", &alert.message, MAX_MESSAGE)?;

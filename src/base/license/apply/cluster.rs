@@ -81,10 +81,14 @@ impl Apply<'_> {
     pub fn use_data_version(&mut self, version: u64) -> Done {
         if version > self.state.data_version() {
             let had_orders = self.state.has_orders();
+            let had_allocation = self.state.has_allocation();
             self.state.meta.data_version = version;
             if self.state.has_orders() && !had_orders {
                 self.state.meta.orders_since = self.now;
                 self.begin_orders();
+            }
+            if self.state.has_allocation() && !had_allocation {
+                self.begin_allocation();
             }
             let message =
                 format!("All nodes know version {version} of the data. An older licraft can no longer read it.");

@@ -104,6 +104,10 @@ impl Apply<'_> {
         instance.seats = old.seats.iter().filter(|seat| instance.count(seat.license) > 0).copied().collect();
         instance.claims = old.claims.iter().filter(|claim| instance.count(claim.license) > 0).copied().collect();
         self.recount(instance, &self.state.counted(&old));
+        for &(id, _) in counts {
+            let Some(tag) = self.state.license(id).map(|license| license.tag.clone()) else { continue };
+            self.note_loss(instance, RefusedLicense { tag, count: old.count(id), reason });
+        }
         // If the last request is repeated, its answer must not have these licenses.
         let compliance = self.state.compliance(instance);
         if let Some(LastRequest { answer: LastAnswer::Authorized { uncovered, enforce_from, refused }, .. }) =

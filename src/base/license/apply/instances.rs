@@ -37,6 +37,8 @@ impl Apply<'_> {
         self.state.instances.insert(id, moved.clone());
         self.follow_faults(Some(&old), Some(&moved));
         self.changes.insert(RecordKey::Instance(id));
+        self.regroup_instance(id);
+        self.transfer_demands(&old, to);
         self.change_va(old.va, |va| va.instances -= 1);
         self.change_va(to, |va| va.instances += 1);
         let mut concerns = old.subjects();
@@ -129,6 +131,7 @@ impl Apply<'_> {
         self.state.index.remove_instance(account, &instance);
         self.leave_queue(&instance);
         self.retire_past_wait(&instance, account);
+        self.withdraw_demands(&instance);
         self.sum_seats(&instance, &mut Instance::default());
         self.keep_unreturned(&instance, unaware);
         self.follow_faults(Some(&instance), None);

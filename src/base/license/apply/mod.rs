@@ -3,13 +3,17 @@
 mod accounts;
 mod admin_identities;
 mod alerts;
+mod allocation;
 mod borrow;
 mod browser_certificate;
 mod cluster;
 mod conversions;
 mod copies;
+mod demand;
 mod entitlements;
+mod explain;
 mod grace;
+mod groups;
 mod history;
 mod holders;
 mod inputs;
@@ -40,6 +44,7 @@ mod waiting;
 mod waiting_version_4;
 
 use super::*;
+pub use explain::{Explanation, Inquiry};
 use instances::instance_name;
 pub(super) use marks::Faults;
 use smallvec::{SmallVec, smallvec};
@@ -73,6 +78,8 @@ struct Apply<'a> {
     short: Vec<(VirtualAccountId, LicenseId)>,
     /// The ends of terms that the changed pools have just learned of. A new shortage dates from them.
     ended: Vec<(VirtualAccountId, LicenseId, Millis)>,
+    /// See [`Command::WithSource`].
+    source: Option<String>,
 }
 
 impl State {
@@ -100,6 +107,16 @@ impl State {
         apply.mark_instances();
         apply.lapse_instances();
         apply.expire_past_waits();
+        let is_bulk = matches!(
+            request.command,
+            Command::ChangeGroup { .. }
+                | Command::DeleteGroup { .. }
+                | Command::UseDataVersion { .. }
+                | Command::PassTime
+        );
+        let at_most = if is_bulk { BULK_PER_APPLY } else { MARKS_PER_APPLY };
+        apply.regroup_instances(at_most);
+        apply.expire_demands(at_most);
         apply.forget_revoked();
         apply.forget_history();
         apply.settle_pools();
@@ -119,6 +136,7 @@ impl<'a> Apply<'a> {
             unsettled: SmallVec::new(),
             short: Vec::new(),
             ended: Vec::new(),
+            source: None,
         }
     }
 
@@ -231,7 +249,21 @@ impl<'a> Apply<'a> {
             Command::CancelWait { instance } => self.cancel_wait(*instance),
             Command::FreeSeat { instance, license } => self.free_seat(*instance, *license),
             Command::SetSeatRule { va, license, rule, name, count } => {
-                self.set_seat_rule((*va, *license), *rule, name, *count)
+                self.set_rule((*va, *license), rule.generalized(name), *count)
+            }
+            Command::SetAllocationRule { va, license, kind, target, count } => {
+                self.set_rule((*va, *license), (*kind, target.clone()), *count)
+            }
+            Command::ChangeGroup { va, name, add, remove, replace } => {
+                self.change_group(*va, name, add, remove, *replace)
+            }
+            Command::DeleteGroup { group } => self.delete_group(*group),
+            Command::LimitOverage { license, limit } => self.limit_overage(*license, *limit),
+            Command::WithHolder { user, group, command } => self.create_token_for(user, *group, command),
+            Command::WithSource { address, command } => {
+                inputs::text("address", address, MAX_NAME)?;
+                self.source = Some(address.clone());
+                self.carry_out(command)
             }
             Command::Report(report) => self.report(report),
             Command::RemoveReporter { account, udi } => self.remove_reporter(*account, udi),

@@ -99,8 +99,14 @@ impl Apply<'_> {
         if instance.ephemeral && sender.borrow_days.is_some() {
             return Err(refuse(Reason::Invalid, "A job cannot borrow; register with a token that is not ephemeral."));
         }
+        let before = instance.usage.clone();
+        let has_waited = self.state.waiter(instance.id).is_some();
         let refused = self.use_licenses(instance, account, asked, sender, separately)?;
-        Ok(self.grant(instance, account, refused, sender))
+        let response = self.grant(instance, account, refused, sender);
+        if let LastAnswer::Authorized { refused, .. } = &response {
+            self.note_demand(instance, &before, refused, has_waited);
+        }
+        Ok(response)
     }
 
     fn renew_authorization(&mut self, instance: &mut Instance, sender: &Sender) -> Result<LastAnswer, Refusal> {

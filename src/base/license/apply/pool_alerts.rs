@@ -62,14 +62,14 @@ impl State {
     /// The open alerts about a license in a virtual account, the most severe first.
     #[must_use]
     pub fn pool_alerts(&self, va: VirtualAccountId, license: LicenseId) -> Vec<&Alert> {
-        use AlertKind::{InsufficientLicenses, LicensesExpired, LicensesExpiring, LicensesRunningOut};
+        use AlertKind::{InsufficientLicenses, LicensesDenied, LicensesExpired, LicensesExpiring, LicensesRunningOut};
         let Some(source) = self.pool_alert_source(va, license) else { return Vec::new() };
         let mut key = AlertKey { kind: InsufficientLicenses, source };
         let open = |kind| {
             key.kind = kind;
             self.alert(&key)
         };
-        [InsufficientLicenses, LicensesExpired, LicensesExpiring, LicensesRunningOut]
+        [InsufficientLicenses, LicensesDenied, LicensesExpired, LicensesExpiring, LicensesRunningOut]
             .into_iter()
             .filter_map(open)
             .collect()

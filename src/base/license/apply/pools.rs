@@ -75,7 +75,7 @@ impl Apply<'_> {
     }
 
     /// Changes a pool, or creates it. [`Apply::settle_pools`] then updates everything that depends on it.
-    fn change_pool(&mut self, va: VirtualAccountId, license: LicenseId, change: impl FnOnce(&mut Pool)) {
+    pub fn change_pool(&mut self, va: VirtualAccountId, license: LicenseId, change: impl FnOnce(&mut Pool)) {
         let (key, now) = ((va, license), self.state.meta.expiry);
         let pool = self.state.pools.entry(key).or_insert_with(|| Arc::new(Pool::empty(va, license, now)));
         change(Arc::make_mut(pool));
@@ -194,12 +194,14 @@ impl Pool {
             over_used: 0,
             others_complied: Millis(0),
             reported: 0,
+            unmet: 0,
+            unmet_by_shortage: 0,
         }
     }
 
     /// Whether the pool needs no record.
     pub(crate) fn is_empty(&self) -> bool {
-        self.terms.is_empty() && self.in_use == 0 && self.substitution == 0
+        self.terms.is_empty() && self.in_use == 0 && self.substitution == 0 && self.unmet == 0
     }
 
     /// Whether the shortage is news. One that shrinks lowers the mark only late, so that small swings are none.

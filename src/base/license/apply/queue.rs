@@ -45,6 +45,7 @@ impl Apply<'_> {
     /// Adds a wait that has ended to the sums.
     pub fn sum_wait(&mut self, instance: &Instance, part: &WaitPart) {
         let waited = self.now.0.saturating_sub(part.since.0);
+        self.log_wait(instance, part, waited);
         let given_up = u64::from(instance.count(part.license) < part.count);
         let none = instance.no_use(part.license, self.now.0 / Millis::DAY);
         self.add_use(SeatUse { waits: 1, given_up, waited, longest_wait: waited, ..none });

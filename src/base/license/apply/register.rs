@@ -29,6 +29,7 @@ impl Apply<'_> {
         // A job is known by its key alone, so it never meets another one, or a device.
         let job = token.ephemeral.then(|| Udi::new(udi.pid.clone(), job_serial(&certificate.key_hash)));
         let newcomer = job.as_ref().map_or(newcomer, |udi| Newcomer { udi, devices: &[], ..newcomer });
+        let job_host = job.as_ref().and(devices.first()).and_then(|device| device.host_name.clone());
         let Newcomer { udi, devices, .. } = newcomer;
         let account = self.active_account(self.va(va)?.account)?.id;
         let own = self.state.instance_by_udi(account, udi).filter(|i| *i.udi == *udi);
@@ -70,6 +71,7 @@ impl Apply<'_> {
         self.check_holders(account, &newcomer, &token, None)?;
         self.take_devices(account, &newcomer, None);
         let registered = self.admit(va, account, token_id, export_controlled, &newcomer, location);
+        self.set_job_host(registered.instance, job_host);
         let message = format!("{} was registered as instance {}.", newcomer.name(), registered.instance);
         let spends_use = token.ephemeral || !(used_up || comes_back && self.state.has_policies());
         self.change_token(token_id, |t| t.uses += u64::from(spends_use));
@@ -143,7 +145,8 @@ impl Apply<'_> {
         let gives_way = |holder: &Instance| {
             let came_with = holder.token == token.id;
             let proven = newcomer.has_key_of(holder) || (came_with && token.max_uses == 1);
-            let made_for = token.replaces.as_ref().is_some_and(|sn| *sn == holder.udi.sn);
+            let is_padded = |sn: &str| self.state.has_allocation() && sn.trim() == holder.udi.sn.trim();
+            let made_for = token.replaces.as_ref().is_some_and(|sn| *sn == holder.udi.sn || is_padded(sn));
             (came_with || !used_up) && (proven || made_for || self.state.meta.marks.faults(holder).connect)
         };
         let devices = std::iter::once(newcomer.udi).chain(newcomer.devices.iter().map(|d| &*d.udi));
@@ -280,6 +283,7 @@ impl Apply<'_> {
             export_controlled,
             devices: some_devices(newcomer.devices),
             location,
+            holder: self.state.token(token).and_then(Token::holder),
             ephemeral: self.state.token(token).is_some_and(|token| token.ephemeral),
             ..Instance::default()
         };

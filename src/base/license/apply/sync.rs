@@ -69,6 +69,7 @@ impl Apply<'_> {
         for license in untold.map(|license| license.id).collect::<Vec<_>>() {
             self.change_license(license, |license| license.freed_early_sent = license.freed_early);
         }
+        self.freeze_shortfalls(id);
         let outstanding = SyncOutstanding {
             seq,
             begun,

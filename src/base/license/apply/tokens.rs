@@ -54,6 +54,8 @@ impl Apply<'_> {
             created_by: inputs::cut(self.actor, MAX_NAME).to_owned(),
             replaces: replaces.clone(),
             ephemeral,
+            user: String::new(),
+            group: None,
         };
         self.state.index.add_token(&token);
         self.state.tokens.insert(id, Arc::new(token));
@@ -62,6 +64,26 @@ impl Apply<'_> {
         let concerns = smallvec![Subject::VirtualAccount(*va), Subject::Token(id)];
         self.inform_about(account, "token-created", message, concerns);
         Ok(Outcome::Created(id.0))
+    }
+
+    /// Creates a token that fixes the user or the group of its products.
+    pub fn create_token_for(&mut self, user: &str, group: Option<GroupId>, command: &Command) -> Done {
+        let plain = if let Command::ForJobs { command } = command { command } else { command };
+        let Command::CreateToken { va, .. } = plain else {
+            return Err(refuse(Reason::Invalid, "Only a token can fix a user or a group."));
+        };
+        if !user.is_empty() {
+            MemberKind::User.canonical(user).map_err(|message| refuse(Reason::Invalid, message).at("user"))?;
+        }
+        group.map(|id| self.group_in(*va, id)).transpose()?;
+        let outcome = self.carry_out(command)?;
+        if let Outcome::Created(id) = outcome {
+            self.change_token(TokenId(id), |token| {
+                token.user = user.to_owned();
+                token.group = group;
+            });
+        }
+        Ok(outcome)
     }
 
     /// Revoking a token again succeeds. Products that registered with the token stay registered.
@@ -94,6 +116,17 @@ impl Apply<'_> {
 }
 
 impl Token {
+    /// What a new instance keeps of the token, which it may outlive.
+    pub(super) fn holder(&self) -> Option<Arc<Holder>> {
+        let holder = Holder {
+            user: self.user.clone(),
+            has_fixed_user: !self.user.is_empty(),
+            fixed_group: self.group,
+            ..Holder::default()
+        };
+        (holder != Holder::default()).then(|| Arc::new(holder))
+    }
+
     /// The reason why the token never registers a product again. One for jobs has room when a job ends.
     #[must_use]
     pub fn end(&self, now: Millis) -> Option<Reason> {

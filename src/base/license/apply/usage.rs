@@ -1,6 +1,7 @@
 //! The licenses that a product takes and gives back. Each license has its own answer.
 
 use super::*;
+use crate::holders::differences;
 use crate::queue::Kept;
 use std::fmt::Write;
 
@@ -153,6 +154,7 @@ impl Apply<'_> {
             let [before, after] = [before, after].map(|count| self.state.adds(instance, id, count));
             if after != before {
                 self.change_use(instance.va, id, before, after);
+                self.log_use(instance, id, before, after, sender.waits);
             }
         }
         wanted.retain(|(_, count)| *count > 0);
@@ -177,13 +179,16 @@ impl Apply<'_> {
         if sender.borrow_days.is_none() && instance.seat(id).is_some_and(|seat| seat.until > Some(self.now)) {
             return Some((before, Denial::AlreadyBorrowed));
         }
-        if sender.user.is_empty()
-            && (license.policy.counted_by == CountedBy::User || self.state.cap(instance, id).is_some())
+        if self.state.is_excluded(instance, id) {
+            return Some((before, Denial::ByRule));
+        }
+        if instance.user_key().is_empty()
+            && (license.policy.counted_by == CountedBy::User || self.state.rule_needing_user(instance, id).is_some())
         {
             return Some((before, Denial::UserMissing));
         }
-        if let Some(cap) = self.state.exceeded_cap(instance, id, asked) {
-            return Some((before, Denial::UserCapped { cap }));
+        if let Some(rule) = self.state.exceeded_cap(instance, id, asked) {
+            return Some((before, Denial::UserCapped { cap: rule.count }));
         }
         let seats = self.seat_limit(license, sender).filter(|(limit, _)| *limit < asked);
         let seats = seats.map(|(limit, reason)| (limit.max(before), reason));
@@ -191,7 +196,13 @@ impl Apply<'_> {
         let lasts = self.borrowable_until(instance.va, license, self.state.in_use(instance.va, id) + needed);
         let ended = lasts.is_some_and(|end| end <= self.state.meta.expiry);
         let free = self.state.free(instance.va, id).or(ended.then_some(0));
-        let allowed = free.map(|free| self.state.unreserved(instance, license, free));
+        let is_ample = |free| {
+            self.state.has_allocation()
+                && admission.kept.is_empty()
+                && needed + self.state.most_reserved(instance, id) <= free
+        };
+        let allowed =
+            free.map(|free| if is_ample(free) { free } else { self.state.unreserved(instance, license, free) });
         // After a loss of data, those who still hold a seat come before the queue.
         let reclaims = self.state.has_unknown_holders(license, self.now) && asked <= seats::still_held(license, sender);
         let returns = license.policy.lease_seconds > 0 && self.state.recovers(license, self.now);
@@ -235,7 +246,12 @@ impl Apply<'_> {
             return;
         }
         let others = if refused.len() > 1 { " Other licenses were refused, too." } else { "" };
-        let message = format!("{} did not receive a license. {first}{others}", instance.name());
+        let rule = self.state.deciding_rule(instance, first).filter(|_| self.state.has_allocation());
+        let first = first.with_rule(rule.as_deref());
+        let user =
+            Some(instance.name_for(SeatRule::Cap)).filter(|user| !user.is_empty() && self.state.has_allocation());
+        let user = user.map(|user| format!(" (user {user})")).unwrap_or_default();
+        let message = format!("{}{user} did not receive a license. {first}{others}", instance.name());
         // An unknown tag can be any text.
         let message = message.replace(char::is_control, "?");
         let mut concerns = instance.subjects();
@@ -249,6 +265,7 @@ impl Apply<'_> {
     pub fn recount(&mut self, instance: &mut Instance, before: &[(LicenseId, u64)]) {
         for (license, before, after) in differences(before, &self.state.counted(instance)) {
             self.change_use(instance.va, license, before, after);
+            self.log_use(instance, license, before, after, false);
         }
         self.note_over_use(instance, before);
     }
@@ -309,29 +326,6 @@ impl Instance {
         let lasting = (self.ephemeral && license.policy.lease_seconds == 0).then_some(Denial::NotASeat);
         lasting.or_else(|| license.policy.bars(&self.software_version, release_date))
     }
-}
-
-/// The licenses with different counts, and both counts. Both lists are sorted by license.
-fn differences<'a>(
-    old: &'a [(LicenseId, u64)],
-    new: &'a [(LicenseId, u64)],
-) -> impl Iterator<Item = (LicenseId, u64, u64)> + 'a {
-    let (mut old, mut new) = (old.iter().peekable(), new.iter().peekable());
-    std::iter::from_fn(move || {
-        loop {
-            let license = match (old.peek(), new.peek()) {
-                (None, None) => return None,
-                (Some(o), None) => o.0,
-                (None, Some(n)) => n.0,
-                (Some(o), Some(n)) => o.0.min(n.0),
-            };
-            let before = old.next_if(|o| o.0 == license).map_or(0, |o| o.1);
-            let after = new.next_if(|n| n.0 == license).map_or(0, |n| n.1);
-            if before != after {
-                return Some((license, before, after));
-            }
-        }
-    })
 }
 
 #[cfg(test)]

@@ -132,6 +132,7 @@ impl Apply<'_> {
 
     /// Removes a virtual account without instances, with its tokens and pools.
     pub fn drop_virtual_account(&mut self, id: VirtualAccountId) {
+        self.drop_demand(id);
         let pools: Vec<_> = self.state.pools(id).map(|p| p.license).collect();
         for license in pools {
             self.set_terms(id, license, Vec::new());
@@ -141,9 +142,9 @@ impl Apply<'_> {
         for token in tokens {
             self.drop_token(token);
         }
-        for license in self.state.seat_rules(id).map(|rules| rules.license).collect::<Vec<_>>() {
-            self.state.seat_rules.remove(&(id, license));
-            self.changes.insert(RecordKey::SeatRules(id, license));
+        self.drop_rules(id);
+        for group in Vec::from_iter(self.state.allocation_groups(id).cloned()) {
+            self.drop_group(&group);
         }
         self.drop_scope(&[], &[id]);
         if let Some(va) = self.state.virtual_accounts.remove(&id) {

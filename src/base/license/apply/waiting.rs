@@ -140,7 +140,8 @@ impl Apply<'_> {
     }
 
     fn hopeless_denial(&self, instance: &Instance, license: &License, count: u64, cause: Cause) -> Denial {
-        if let Some(cap) = self.state.cap(instance, license.id).filter(|cap| *cap < count) {
+        let lowest_cap = self.state.caps(instance, license.id).map(|(_, rule)| rule.count).min();
+        if let Some(cap) = lowest_cap.filter(|cap| *cap < count) {
             return Denial::UserCapped { cap };
         }
         let kept = self.state.kept_from(instance, &[(license.id, count)]).pop().unwrap_or_default().1;

@@ -1,6 +1,7 @@
 //! Whether a request fits into the purchased seats, now or after some holders have finished.
 
 use super::holdings::Tally;
+use crate::allocation::{Reservations, Unused};
 use crate::holders::Holders;
 use crate::*;
 use smallvec::SmallVec;
@@ -14,33 +15,46 @@ pub(super) struct Forecast<'a> {
     held: Option<Tally>,
     /// Whether the use without a lease counts, and what another virtual account still holds after a transfer.
     counts_other_use: bool,
-    stocks: BTreeMap<LicenseId, Stock<'a>>,
+    stocks: BTreeMap<LicenseId, Stock>,
+}
+
+/// The order in which a waiter collects its caps: its user's (`None`), then the others from the lowest.
+pub(super) type CapRank = Option<(u64, RuleTarget)>;
+
+/// What a cap still allows.
+pub(super) struct CapLeft {
+    target: RuleTarget,
+    pub rank: CapRank,
+    pub left: u64,
 }
 
 /// One pool of a forecast.
 #[derive(Default)]
-struct Stock<'a> {
+struct Stock {
     /// Purchased and not in use. Negative with overage or substitution.
     free: i64,
-    /// What is neither used nor kept of each reservation, and the sum.
-    reserved: BTreeMap<&'a str, u64>,
-    all_reserved: u64,
+    /// What is kept counts as their use.
+    reservations: Option<Reservations>,
     /// What waiters need, and the part of it that their reservations cover.
     kept: u64,
     kept_reserved: u64,
-    /// What waiters leave of each user's cap.
-    below_cap: BTreeMap<&'a str, Option<u64>>,
+    /// What waiters leave of the cap of each user, label and group.
+    below_cap: BTreeMap<RuleTarget, u64>,
     /// The counts that waiters will have: by instance, and by the user or device that shares them.
     counts: BTreeMap<InstanceId, u64>,
     shares: BTreeMap<String, u64>,
 }
 
-impl Stock<'_> {
-    /// What is left for a product with this label. If more is reserved than is free, labels take seats as they come.
-    fn balance(&self, label: &str) -> i64 {
-        let own = self.reserved.get(label).copied().unwrap_or(0);
+impl Stock {
+    fn unused(&self, instance: &Instance) -> Unused {
+        self.reservations.as_ref().map(|reservations| reservations.unused(instance)).unwrap_or_default()
+    }
+
+    /// What is left for a product. If more is reserved than is free, the targets take seats as they come.
+    fn balance(&self, instance: &Instance) -> i64 {
+        let Unused { own, others } = self.unused(instance);
         let reservable = self.free.saturating_sub_unsigned(self.kept_reserved).max(0).unsigned_abs();
-        let for_others = (self.all_reserved - own).min(reservable);
+        let for_others = others.min(reservable);
         let balance = self.free.saturating_sub_unsigned(self.kept + for_others);
         match own.min(reservable) {
             0 => balance,
@@ -80,14 +94,14 @@ impl<'a> Forecast<'a> {
         self.held.as_ref().map_or(&self.state.index.holders, |held| &held.holders)
     }
 
-    fn stock(&mut self, license: LicenseId) -> &mut Stock<'a> {
+    fn stock(&mut self, license: LicenseId) -> &mut Stock {
         if !self.stocks.contains_key(&license) {
             self.stocks.insert(license, self.read_stock(license));
         }
         self.stocks.entry(license).or_default()
     }
 
-    fn read_stock(&self, license: LicenseId) -> Stock<'a> {
+    fn read_stock(&self, license: LicenseId) -> Stock {
         let state = self.state;
         let Some(pool) = state.pool(self.va, license) else { return Stock::default() };
         let mut in_use = self.held.as_ref().map_or(pool.in_use, |held| held.total(self.va, license));
@@ -95,23 +109,19 @@ impl<'a> Forecast<'a> {
             in_use += state.missing_elsewhere(self.va, license).unwrap_or(0);
             in_use += self.held.as_ref().map_or(0, |_| state.index.holdings.without_lease(pool));
         }
-        let used = |label| self.holders().sum(self.va, license, SeatRule::Reservation, label);
-        let reservations = state.reservations(self.va, license);
-        let reserved: BTreeMap<_, _> =
-            reservations.map(|(label, count)| (label, count.saturating_sub(used(label)))).collect();
+        let reservations = self.holders().reservations((self.va, license)).cloned();
         let free = pool.purchased.cast_signed().saturating_sub_unsigned(in_use);
-        Stock { free, all_reserved: reserved.values().sum(), reserved, ..Stock::default() }
+        Stock { free, reservations, ..Stock::default() }
     }
 
     /// How many more seats an instance can take, after it has `taken` some of other licenses.
     pub fn room(&mut self, instance: &Instance, license: LicenseId, taken: &[(LicenseId, u64)]) -> u64 {
         let state = self.state;
-        let label = instance.name_for(SeatRule::Reservation);
         let group = state.connected(license);
         if group.is_empty() {
-            return self.stock(license).balance(label).max(0).unsigned_abs();
+            return self.stock(license).balance(instance).max(0).unsigned_abs();
         }
-        let mut balances: BTreeMap<_, _> = group.iter().map(|id| (*id, self.stock(*id).balance(label))).collect();
+        let mut balances: BTreeMap<_, _> = group.iter().map(|id| (*id, self.stock(*id).balance(instance))).collect();
         for (id, count) in taken {
             balances.entry(*id).and_modify(|balance| *balance -= count.cast_signed());
         }
@@ -124,16 +134,26 @@ impl<'a> Forecast<'a> {
         (largest + shortage(0) - shortage(largest)).max(0).unsigned_abs()
     }
 
-    /// How many more seats the cap of an instance's user allows.
-    pub fn below_cap(&mut self, instance: &'a Instance, license: LicenseId) -> Option<u64> {
-        let user = Some(instance.name_for(SeatRule::Cap)).filter(|user| !user.is_empty())?;
-        if let Some(known) = self.stock(license).below_cap.get(user) {
-            return *known;
-        }
-        let cap = self.state.cap(instance, license);
-        let left = cap.map(|cap| cap.saturating_sub(self.holders().sum(self.va, license, SeatRule::Cap, user)));
-        self.stock(license).below_cap.insert(user, left);
-        left
+    pub fn caps(&mut self, instance: &Instance, license: LicenseId) -> SmallVec<[CapLeft; 2]> {
+        let caps = self.state.caps(instance, license).map(|(target, rule)| {
+            let known = self.stock(license).below_cap.get(&target).copied();
+            let left =
+                known.unwrap_or_else(|| rule.count.saturating_sub(self.holders().sum((self.va, license), &target)));
+            let rank = (!matches!(target, RuleTarget::User(_))).then(|| (rule.count, target.clone()));
+            CapLeft { target, rank, left }
+        });
+        caps.collect()
+    }
+
+    /// How many more seats the caps of an instance allow.
+    pub fn below_cap(&mut self, instance: &Instance, license: LicenseId) -> Option<u64> {
+        self.caps(instance, license).iter().map(|cap| cap.left).min()
+    }
+
+    /// The first cap that a count would exceed.
+    pub fn blocking_cap(&mut self, instance: &Instance, license: LicenseId, count: u64) -> Option<CapRank> {
+        let increase = self.increase(instance, license, count);
+        self.caps(instance, license).into_iter().filter(|cap| cap.left < increase).map(|cap| cap.rank).min()
     }
 
     /// By how much `count` exceeds what an instance holds or is kept for it.
@@ -152,7 +172,7 @@ impl<'a> Forecast<'a> {
         alone.min((count * copies).saturating_sub(shared.max(kept)))
     }
 
-    pub fn over_cap(&mut self, instance: &'a Instance, license: LicenseId, count: u64) -> u64 {
+    fn over_cap(&mut self, instance: &'a Instance, license: LicenseId, count: u64) -> u64 {
         let left = self.below_cap(instance, license);
         left.map_or(0, |left| self.increase(instance, license, count).saturating_sub(left))
     }
@@ -175,26 +195,27 @@ impl<'a> Forecast<'a> {
         self.missing(instance, counts).is_empty()
     }
 
-    /// Keeps a waiter's part of its user's cap, but no seats.
-    pub fn keep_cap(&mut self, instance: &'a Instance, license: LicenseId, count: u64) {
-        if let Some(left) = self.below_cap(instance, license) {
-            let left = left.saturating_sub(self.increase(instance, license, count));
-            self.stock(license).below_cap.insert(instance.name_for(SeatRule::Cap), Some(left));
+    /// Keeps a waiter's part of its caps, but no seats. It leaves those after the `blocking` one to others, so that
+    /// the jobs of a capped team do not use up the cap of its department.
+    pub fn keep_caps(&mut self, instance: &Instance, license: LicenseId, count: u64, blocking: Option<&CapRank>) {
+        let increase = self.increase(instance, license, count);
+        for CapLeft { target, rank, left } in self.caps(instance, license) {
+            if blocking.is_none_or(|blocking| rank <= *blocking) {
+                self.stock(license).below_cap.insert(target, left.saturating_sub(increase));
+            }
         }
     }
 
-    /// Keeps seats for a waiter, first from the reservation of its label.
+    /// Keeps seats for a waiter, first from its reservations.
     pub fn keep(&mut self, instance: &'a Instance, license: LicenseId, count: u64) {
-        self.keep_cap(instance, license, count);
+        self.keep_caps(instance, license, count, None);
         let needed = self.needed(instance, license, count);
         let stock = self.stock(license);
         stock.kept += needed;
         stock.counts.insert(instance.id, count);
-        if let Some(reserved) = stock.reserved.get_mut(instance.name_for(SeatRule::Reservation)) {
-            let covered = needed.min(*reserved);
-            *reserved -= covered;
-            stock.all_reserved -= covered;
-            stock.kept_reserved += covered;
+        stock.kept_reserved += needed.min(stock.unused(instance).own);
+        if let Some(reservations) = &mut stock.reservations {
+            reservations.adjust(instance.targets(), 0, needed);
         }
         if let Some((.., name)) = instance.group(license) {
             let shared = stock.shares.entry(name).or_default();

@@ -1,6 +1,7 @@
 //! The index of the seats that do not come back when running work ends.
 
-use crate::holders::Holders;
+use crate::allocation::{PoolKey, Reserved};
+use crate::holders::{Holders, adjust};
 use crate::*;
 use imbl::OrdMap;
 
@@ -22,17 +23,14 @@ impl Tally {
             return;
         }
         let key = (instance.va, license, instance.id);
-        if before > 0 {
-            self.counts.remove(&key);
-            self.holders.remove_license(instance, license, before);
-        }
-        if count > 0 {
-            self.counts.insert(key, count);
-            self.holders.add_license(instance, license, count);
-        }
+        match count {
+            0 => self.counts.remove(&key),
+            _ => self.counts.insert(key, count),
+        };
+        self.holders.change(instance, license, before, count);
         let shared = self.holders.sharer(instance, license).map_or(0, |(shared, _)| shared);
         let counted = |count: u64| (count * instance.copies(license)).saturating_sub(shared);
-        change(&mut self.totals, (instance.va, license), counted(before), counted(count));
+        adjust(&mut self.totals, (instance.va, license), counted(before), counted(count));
     }
 
     pub fn count(&self, instance: &Instance, license: LicenseId) -> u64 {
@@ -52,6 +50,8 @@ impl Tally {
 /// The seats in use, by what must happen before they come back.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Holdings {
+    /// No seats, but the reservations.
+    pub(super) none: Tally,
     /// The seats that stay in use until a date: borrowed or held back.
     pub(super) borrowed: Tally,
     /// The borrowed seats, and all seats of waiters.
@@ -70,7 +70,7 @@ impl Holdings {
             let license = seat.license;
             let count = instance.count(license);
             let separately = self.waiters.get(&instance.id).copied();
-            change(&mut self.seats, (instance.va, license), 0, count * instance.copies(license));
+            adjust(&mut self.seats, (instance.va, license), 0, count * instance.copies(license));
             if seat.until.is_some() {
                 self.borrowed.set(instance, license, count);
             } else if separately == Some(false) {
@@ -84,10 +84,16 @@ impl Holdings {
 
     pub fn remove(&mut self, instance: &Instance) {
         for &Seat { license, .. } in instance.seats.iter() {
-            change(&mut self.seats, (instance.va, license), instance.count(license) * instance.copies(license), 0);
+            adjust(&mut self.seats, (instance.va, license), instance.count(license) * instance.copies(license), 0);
             for tally in [&mut self.borrowed, &mut self.stalled, &mut self.blocking] {
                 tally.set(instance, license, 0);
             }
+        }
+    }
+
+    pub fn reserve(&mut self, pool: PoolKey, reserved: &Reserved) {
+        for tally in [&mut self.none, &mut self.borrowed, &mut self.stalled, &mut self.blocking] {
+            tally.holders.reserve(pool, reserved);
         }
     }
 
@@ -105,11 +111,4 @@ impl Holdings {
     pub(super) fn without_lease(&self, pool: &Pool) -> u64 {
         pool.in_use.saturating_sub(self.seats.get(&(pool.va, pool.license)).copied().unwrap_or(0))
     }
-}
-
-fn change(totals: &mut Totals, pool: (VirtualAccountId, LicenseId), before: u64, after: u64) {
-    match totals.get(&pool).copied().unwrap_or(0) + after - before {
-        0 => totals.remove(&pool),
-        total => totals.insert(pool, total),
-    };
 }

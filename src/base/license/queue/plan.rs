@@ -3,6 +3,8 @@
 //! Run times are unknown, so leased seats count as coming back soon, and borrowed ones as not coming back. A plan is
 //! made for one question, and reads the queue only until the answer is known.
 
+use smallvec::SmallVec;
+
 use super::Demand;
 use super::add_ons::{Jam, Unwinding};
 use super::forecast::Forecast;
@@ -78,9 +80,12 @@ impl<'a> Plan<'a> {
         }
     }
 
-    /// The shortcut past thousands of jobs of a capped user.
+    /// The shortcut past thousands of jobs of a capped user or group: nothing would be kept for them.
     fn has_no_cap_left(&mut self, demand: &Demand<'a>) -> bool {
-        demand.counts.iter().filter_map(|(license, _)| self.now.below_cap(demand.instance, *license)).max() == Some(0)
+        let caps: SmallVec<[_; 4]> =
+            demand.counts.iter().flat_map(|(license, _)| self.now.caps(demand.instance, *license)).collect();
+        let first = caps.iter().map(|cap| &cap.rank).min();
+        caps.iter().filter(|cap| Some(&cap.rank) == first).map(|cap| cap.left).max() == Some(0)
     }
 
     /// Whether a demand can be served without the seats that stay in use.
@@ -96,7 +101,8 @@ impl<'a> Plan<'a> {
 
     fn keep(&mut self, demand: &Demand<'a>) {
         let instance = demand.instance;
-        let is_capped = demand.counts.iter().any(|&(license, count)| self.now.over_cap(instance, license, count) > 0);
+        let blocking_cap =
+            demand.counts.iter().filter_map(|&(license, count)| self.now.blocking_cap(instance, license, count)).min();
         // If earlier waiters must finish first, the demand's other licenses would be idle for their whole run.
         let bottlenecks = match demand.counts.len() {
             1 => Default::default(),
@@ -104,11 +110,11 @@ impl<'a> Plan<'a> {
         };
         for &(license, count) in &demand.counts {
             let is_due = bottlenecks.is_empty() || bottlenecks.iter().any(|(scarce, _)| *scarce == license);
-            if is_due && !is_capped {
+            if is_due && blocking_cap.is_none() {
                 self.now.keep(instance, license, count);
                 self.next_round.keep(instance, license, count);
             } else {
-                self.now.keep_cap(instance, license, count);
+                self.now.keep_caps(instance, license, count, blocking_cap.as_ref());
             }
         }
     }

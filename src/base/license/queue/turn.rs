@@ -3,7 +3,6 @@
 use super::Demand;
 use super::add_ons::{Jam, Unwinding};
 use super::forecast::Forecast;
-use super::holdings::Tally;
 use super::plan::Plan;
 use crate::*;
 
@@ -20,7 +19,7 @@ pub(crate) enum Turn {
 #[derive(Clone, Copy, Default)]
 pub(crate) struct Kept {
     seats: u64,
-    /// The rest of the cap, if the same user has waiters.
+    /// The rest of its caps, if waiters have the same ones.
     below_cap: Option<u64>,
 }
 
@@ -35,7 +34,9 @@ impl State {
         let mut licenses = demand.counts.iter().filter_map(|(license, _)| self.license(*license));
         let lost_its_lease = licenses.clone().any(|license| license.policy.lease_seconds == 0);
         let recovers = licenses.any(|license| self.has_unknown_holders(license, now));
-        if lost_its_lease || (!recovers && self.is_free(demand) && self.is_next(demand)) {
+        // Its next request learns of the new rule.
+        let is_excluded = demand.counts.iter().any(|(license, _)| self.is_excluded(demand.instance, *license));
+        if lost_its_lease || is_excluded || (!recovers && self.is_free(demand) && self.is_next(demand)) {
             return Turn::Now;
         }
         self.hopeless(demand).map_or(Turn::Later, |(license, cause)| Turn::Never(license, cause))
@@ -73,7 +74,7 @@ impl State {
     fn hopeless(&self, demand: &Demand<'_>) -> Option<(LicenseId, Cause)> {
         let instance = demand.instance;
         let va = instance.va;
-        let mut empty = Forecast::only(self, va, &Tally::default());
+        let mut empty = Forecast::only(self, va, &self.index.holdings.none);
         if let Some(&(license, _)) = empty.missing(instance, &demand.counts).first() {
             return Some((license, Cause::NeverEnough));
         }
@@ -133,7 +134,7 @@ impl State {
     /// Whether a waiter would have to wait for the return of these seats. Overlapping borrowers could starve it.
     pub(crate) fn borrowing_delays_queue(&self, instance: &Instance, license: &License, count: u64) -> bool {
         let va = instance.va;
-        let is_limited_seat = license.policy.lease_seconds > 0 && license.policy.over_use != OverUse::Allow;
+        let is_limited_seat = license.policy.lease_seconds > 0 && license.over_use() != OverUse::Allow;
         if !self.has_backfill() || !is_limited_seat || !self.is_awaited(va, license.id) {
             return false;
         }

@@ -99,6 +99,8 @@ pub enum AlertKind {
     BackupFailed,
     /// A receiver does not take its notices.
     NoticesDelayed,
+    /// Products were denied a license, or have waited long for it.
+    LicensesDenied,
 }
 
 /// The identity of an alert. There is one for each kind and source.

@@ -52,6 +52,10 @@ pub struct License {
     pub freed_early: u64,
     /// The same when the newest synchronization began.
     pub freed_early_sent: u64,
+    /// The customer's own limit; see [`Self::over_use`].
+    pub overage_limit: OverUse,
+    /// What was lacking when the newest synchronization began.
+    pub shortfall_sent: Option<Shortfall>,
 }
 
 /// The quantity and usage of one license in one virtual account.
@@ -83,6 +87,9 @@ pub struct Pool {
     pub others_complied: Millis,
     /// The size of the present shortage against which its growth is measured.
     pub reported: u64,
+    /// How many licenses denied products still need, and the part that was denied because too few were free.
+    pub unmet: u64,
+    pub unmet_by_shortage: u64,
 }
 
 impl Pool {
@@ -96,6 +103,24 @@ impl Pool {
     #[must_use]
     pub fn missing(&self) -> u64 {
         self.balance().min(0).unsigned_abs()
+    }
+
+    /// The balance if no product had been denied for lack of licenses.
+    #[must_use]
+    pub const fn demand_balance(&self) -> i64 {
+        self.balance().saturating_sub_unsigned(self.unmet_by_shortage)
+    }
+
+    /// How many more would cover both the use and those denials.
+    #[must_use]
+    pub fn needed(&self) -> u64 {
+        self.demand_balance().min(0).unsigned_abs()
+    }
+
+    /// The part of [`Self::spare`] that no denied product is about to take.
+    #[must_use]
+    pub fn unneeded(&self) -> u64 {
+        self.spare().saturating_sub(self.unmet_by_shortage)
     }
 
     /// How many can be transferred without causing a shortage.
@@ -142,7 +167,8 @@ impl Pool {
     }
 }
 
-/// The rules of administrators for one license in one virtual account, at most [`crate::MAX_SEAT_RULES`].
+/// The reservations for labels and the caps for users of one pool. Before data version 6 this is how rules are stored,
+/// at most [`crate::MAX_SEAT_RULES`].
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SeatRules {
     pub va: VirtualAccountId,

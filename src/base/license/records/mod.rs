@@ -2,7 +2,9 @@
 
 mod account;
 mod alert;
+mod allocation;
 mod conversion;
+mod demand;
 mod history;
 mod license;
 mod notice;
@@ -19,7 +21,9 @@ mod versions;
 
 pub use account::*;
 pub use alert::*;
+pub use allocation::*;
 pub use conversion::*;
+pub use demand::*;
 pub use history::*;
 pub use license::*;
 pub use notice::*;

@@ -33,7 +33,11 @@ impl Receiver {
 
     #[must_use]
     pub fn wants(&self, alert: &Alert) -> bool {
-        alert.severity >= self.severity && (self.kinds.is_empty() || self.kinds.contains(&alert.key.kind))
+        // A shortage turns into denials when its grace is over. Those who watch it must not see only its end.
+        let watches_shortages =
+            alert.key.kind == AlertKind::LicensesDenied && self.kinds.contains(&AlertKind::InsufficientLicenses);
+        alert.severity >= self.severity
+            && (self.kinds.is_empty() || self.kinds.contains(&alert.key.kind) || watches_shortages)
     }
 }
 

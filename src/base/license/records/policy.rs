@@ -112,10 +112,9 @@ impl Policy {
     /// Whether it takes away a use that `old` has allowed.
     #[must_use]
     pub fn is_stricter_than(&self, old: &Self) -> bool {
-        let room = |policy: &Self| policy.over_use.beyond(100).unwrap_or(u64::MAX);
         let [range, before] = [self, old].map(|policy| policy.versions.clone().unwrap_or_default());
         let shorter = |day: &String| old.maintenance_until.as_ref().is_none_or(|before| day < before);
-        room(self) < room(old)
+        self.over_use.is_stricter_than(old.over_use)
             || self.grace() < old.grace()
             || range.from > before.from
             || !range.below.is_empty() && (before.below.is_empty() || range.below < before.below)

@@ -22,6 +22,9 @@ pub struct Token {
     pub replaces: Option<String>,
     /// It registers jobs, and `uses` counts those that exist.
     pub ephemeral: bool,
+    /// The user and the group of its products, whatever they claim. The user can be empty.
+    pub user: String,
+    pub group: Option<GroupId>,
 }
 
 impl Token {
@@ -148,6 +151,17 @@ pub struct Holder {
     pub label: String,
     /// The licenses that are not counted by instance, as their policy was at the last request.
     pub shared: Vec<(LicenseId, CountedBy)>,
+    /// The user without differences of case and encoding. `None` if that is `user` itself.
+    pub folded_user: Option<String>,
+    /// Sorted.
+    pub groups: Vec<GroupId>,
+    /// The IP address of its last request. Empty unless a group has a subnet.
+    pub address: String,
+    /// The host of a job whose [`Instance::host_name`] is the name of the job.
+    pub job_host: Option<Arc<str>>,
+    /// What its token has fixed.
+    pub has_fixed_user: bool,
+    pub fixed_group: Option<GroupId>,
 }
 
 /// The place of a product among the holders of a license. See `paid.rs`.

@@ -85,7 +85,7 @@ impl SeatUse {
 
 impl Instance {
     pub(crate) fn no_use(&self, license: LicenseId, day: u64) -> SeatUse {
-        let names = [SeatRule::Cap, SeatRule::Reservation].map(|rule| self.name_for(rule).to_owned()).into();
+        let names = (self.user_key().to_owned(), self.name_for(SeatRule::Reservation).to_owned());
         SeatUse { day, va: self.va, license, names, ..SeatUse::default() }
     }
 

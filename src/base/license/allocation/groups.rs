@@ -1,0 +1,205 @@
+//! Groups of users, hosts and subnets, and the groups to which a product belongs.
+
+use crate::holders::adjust;
+use crate::*;
+use imbl::OrdMap;
+use ipnet::IpNet;
+use std::borrow::Cow;
+use std::net::IpAddr;
+
+/// A name without differences of case, accent encoding, spaces and dashes.
+pub(crate) fn fold(name: &str) -> Cow<'_, str> {
+    let is_folded = name.bytes().all(|byte| byte.is_ascii_graphic() && !byte.is_ascii_uppercase());
+    if is_folded { name.into() } else { input::name::look(name).into() }
+}
+
+impl MemberKind {
+    /// The one spelling in which a member is stored.
+    ///
+    /// # Errors
+    /// A sentence that says how to write such a member.
+    pub fn canonical(self, text: &str) -> Result<String, String> {
+        let value = fold(text);
+        let value = if self == Self::Host { value.trim_end_matches('.') } else { &value };
+        let longest = if self == Self::User { MAX_NAME } else { MAX_TEXT };
+        if value.is_empty() || value.len().max(text.len()) > longest || text.contains(char::is_control) {
+            return Err(format!("A {self} has 1 to {longest} bytes, and no control characters."));
+        }
+        let wildcards = value.matches('*').count();
+        match self {
+            Self::User if wildcards > 0 => Err(format!("The user \"{text}\" has a wildcard; name each user.")),
+            Self::User if value.starts_with("cn=") || value.starts_with("uid=") => {
+                Err(format!("\"{text}\" is a part of an LDAP DN; use the login name."))
+            }
+            Self::Host if value.contains([' ', '[', '?']) => {
+                Err(format!("\"{text}\" is not one host name; separate hosts with commas, or use * as a wildcard."))
+            }
+            Self::Host if wildcards > 1 => {
+                Err(format!("The host \"{text}\" has several wildcards; use one, as in lab-*."))
+            }
+            Self::Host if value.contains('.') && subnet(value).is_some() || value.parse::<IpAddr>().is_ok() => {
+                Err(format!("The host \"{text}\" is an IP address; add it as a subnet."))
+            }
+            Self::User | Self::Host => Ok(value.to_owned()),
+            Self::Subnet => match subnet(value) {
+                Some(subnet) if subnet == subnet.trunc() => Ok(subnet.to_string()),
+                Some(subnet) => {
+                    Err(format!("\"{text}\" is inside a subnet; write {} or {}.", subnet.trunc(), subnet.addr()))
+                }
+                None => {
+                    Err(format!("\"{text}\" is not a subnet; write it like 192.0.2.0/24, 192.0.2.* or 2001:db8::/32."))
+                }
+            },
+        }
+    }
+}
+
+/// Reads CIDR notation, a single address, or an IPv4 address that ends with wildcards.
+fn subnet(text: &str) -> Option<IpNet> {
+    let fixed = text.trim_end_matches(".*");
+    if fixed != text {
+        let octets = fixed.split('.').count();
+        return format!("{fixed}{}/{}", ".0".repeat(4_usize.checked_sub(octets)?), 8 * octets).parse().ok();
+    }
+    let subnet: IpNet = text.parse().or_else(|_| text.parse::<IpAddr>().map(IpNet::from)).ok()?;
+    // The address of an IPv4 client is never compared in its IPv6 form.
+    match subnet.addr().to_canonical() {
+        address if address == subnet.addr() => Some(subnet),
+        address => IpNet::new(address, subnet.prefix_len().checked_sub(96)?).ok(),
+    }
+}
+
+/// The index of the groups of one virtual account.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Memberships {
+    /// By folded name.
+    pub groups: OrdMap<String, GroupId>,
+    users: OrdMap<String, Vec<GroupId>>,
+    hosts: OrdMap<String, Vec<GroupId>>,
+    subnets: OrdMap<IpNet, Vec<GroupId>>,
+    /// How many host patterns have these lengths before and after the wildcard. Each pair costs a request one lookup.
+    pattern_lengths: OrdMap<(usize, usize), u64>,
+    /// The same for the prefixes of subnets.
+    prefix_lengths: OrdMap<u8, u64>,
+}
+
+impl Memberships {
+    /// Adds a new member, or removes a known one.
+    pub fn set(&mut self, GroupMember { group, kind, value }: &GroupMember, is_member: bool) {
+        let before = u64::from(!is_member);
+        let after = u64::from(is_member);
+        match kind {
+            MemberKind::User => enrol(&mut self.users, value.clone(), *group, is_member),
+            MemberKind::Host => {
+                enrol(&mut self.hosts, value.clone(), *group, is_member);
+                if let Some((start, end)) = value.split_once('*') {
+                    adjust(&mut self.pattern_lengths, (start.len(), end.len()), before, after);
+                }
+            }
+            MemberKind::Subnet => {
+                if let Some(subnet) = subnet(value) {
+                    enrol(&mut self.subnets, subnet, *group, is_member);
+                    adjust(&mut self.prefix_lengths, subnet.prefix_len(), before, after);
+                }
+            }
+        }
+    }
+
+    /// A host matches with its full name, and without its domain.
+    fn find_host(&self, host: &str, found: &mut Vec<GroupId>) {
+        let host = fold(host);
+        let full = host.trim_end_matches('.');
+        for name in [full].into_iter().chain(full.split_once('.').map(|(short, _)| short)) {
+            found.extend(self.hosts.get(name).into_iter().flatten());
+            let lengths = self.pattern_lengths.keys().filter(|(start, end)| start + end <= name.len());
+            let patterns = lengths
+                .filter_map(|(start, end)| Some([name.get(..*start)?, "*", name.get(name.len() - end..)?].concat()));
+            found.extend(patterns.filter_map(|pattern| self.hosts.get(&pattern)).flatten());
+        }
+    }
+
+    fn find_address(&self, address: IpAddr, found: &mut Vec<GroupId>) {
+        let subnets = self.prefix_lengths.keys().filter_map(|length| IpNet::new(address.to_canonical(), *length).ok());
+        found.extend(subnets.filter_map(|subnet| self.subnets.get(&subnet.trunc())).flatten());
+    }
+}
+
+fn enrol<K: Ord + Clone>(index: &mut OrdMap<K, Vec<GroupId>>, key: K, group: GroupId, is_member: bool) {
+    let mut groups = index.remove(&key).unwrap_or_default();
+    groups.retain(|other| *other != group);
+    groups.extend(is_member.then_some(group));
+    groups.sort_unstable();
+    if !groups.is_empty() {
+        index.insert(key, groups);
+    }
+}
+
+impl State {
+    #[must_use]
+    pub fn allocation_group(&self, id: GroupId) -> Option<&AllocationGroup> {
+        self.allocation_groups.get(&id).map(|group| &**group)
+    }
+
+    /// The name ignores case.
+    #[must_use]
+    pub fn allocation_group_by_name(&self, va: VirtualAccountId, name: &str) -> Option<&AllocationGroup> {
+        self.allocation_group(*self.index.memberships.get(&va)?.groups.get(&*fold(name))?)
+    }
+
+    /// Sorted by name.
+    pub fn allocation_groups(&self, va: VirtualAccountId) -> impl Iterator<Item = &AllocationGroup> {
+        let ids = self.index.memberships.get(&va).into_iter().flat_map(|memberships| memberships.groups.values());
+        ids.filter_map(|id| self.allocation_group(*id))
+    }
+
+    /// Sorted by kind and value.
+    pub fn group_members(&self, group: GroupId) -> impl Iterator<Item = &GroupMember> {
+        let members = self.group_members.range((group, MemberKind::User, String::new())..);
+        members.map(|(_, member)| &**member).take_while(move |member| member.group == group)
+    }
+
+    /// Whether a request of this instance must be wrapped in [`Command::WithSource`].
+    #[must_use]
+    pub fn needs_source(&self, instance: &Instance, address: IpAddr) -> bool {
+        self.has_subnets(instance.va)
+            && instance.holder.as_ref().is_none_or(|holder| holder.address.parse() != Ok(address))
+    }
+
+    /// Whether a group of this virtual account has a subnet.
+    #[must_use]
+    pub fn has_subnets(&self, va: VirtualAccountId) -> bool {
+        self.index.memberships.get(&va).is_some_and(|memberships| !memberships.subnets.is_empty())
+    }
+
+    /// A holder with its folded user and its present groups. `None` if it says nothing.
+    pub(crate) fn identified(&self, instance: &Instance, mut holder: Holder) -> Option<Holder> {
+        if self.has_allocation() {
+            holder.folded_user = Some(fold(&holder.user)).filter(|folded| *folded != holder.user).map(Cow::into_owned);
+            holder.groups = self.groups_of(instance, &holder);
+            if !self.has_subnets(instance.va) {
+                holder.address.clear();
+            }
+        }
+        Some(holder).filter(|holder| *holder != Holder::default())
+    }
+
+    fn groups_of(&self, instance: &Instance, holder: &Holder) -> Vec<GroupId> {
+        let Some(memberships) = self.index.memberships.get(&instance.va) else { return Vec::new() };
+        let is_here = |id: &GroupId| self.allocation_group(*id).is_some_and(|group| group.va == instance.va);
+        let mut found = Vec::from_iter(holder.fixed_group.filter(is_here));
+        // With a fixed group, a client must not join another one by the names that it sends.
+        let trusts_client = holder.fixed_group.is_none();
+        if trusts_client || holder.has_fixed_user {
+            found.extend(memberships.users.get(holder.user_key()).into_iter().flatten());
+        }
+        if let Some(host) = holder.job_host.as_ref().or(instance.host_name.as_ref()).filter(|_| trusts_client) {
+            memberships.find_host(host, &mut found);
+        }
+        if let Ok(address) = holder.address.parse() {
+            memberships.find_address(address, &mut found);
+        }
+        found.sort_unstable();
+        found.dedup();
+        found
+    }
+}

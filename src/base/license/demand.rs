@@ -1,0 +1,206 @@
+//! Unmet demand, the demand log, and the words of a denial.
+
+use super::allocation::{PoolKey, fold};
+use super::*;
+use imbl::{OrdMap, OrdSet};
+
+/// The key of an [`UnmetDemand`].
+pub(super) type DemandKey = (VirtualAccountId, (String, String));
+
+/// The demands of one user or device for one license, with or without a shortage as their reason.
+type Sharers = (VirtualAccountId, Option<LicenseId>, bool, String);
+
+/// The most edits by which a suggested tag differs from the requested one.
+const MAX_TYPOS: usize = 3;
+
+/// The indexes of unmet demand and of the demand log.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) struct Demands {
+    pub expiries: OrdSet<(Millis, DemandKey)>,
+    /// With each missing count and its requester.
+    shared: OrdSet<(Sharers, u64, String)>,
+    pub blocks: OrdMap<PoolKey, OrdSet<u64>>,
+}
+
+impl Demands {
+    pub fn of(state: &State) -> Self {
+        let mut index = Self::default();
+        state.unmet_demands.values().for_each(|demand| _ = index.add(demand));
+        for block in state.demand_blocks.values() {
+            index.blocks.entry((block.va, block.license)).or_default().insert(block.number);
+        }
+        index
+    }
+
+    /// Returns by how much the demand raises [`Pool::unmet`].
+    pub fn add(&mut self, demand: &UnmetDemand) -> u64 {
+        let beyond_others = self.beyond_others(demand);
+        self.expiries.extend(demand.expires.map(|at| (at, demand.full_key())));
+        self.shared.extend(demand.share());
+        beyond_others
+    }
+
+    /// Returns by how much that falls.
+    pub fn remove(&mut self, demand: &UnmetDemand) -> u64 {
+        demand.expires.map(|at| self.expiries.remove(&(at, demand.full_key())));
+        demand.share().map(|share| self.shared.remove(&share));
+        self.beyond_others(demand)
+    }
+
+    fn beyond_others(&self, demand: &UnmetDemand) -> u64 {
+        let Some((sharers, ..)) = demand.share() else { return demand.missing };
+        let highest = self.shared.get_prev(&(sharers.clone(), u64::MAX, String::new()));
+        demand.missing.saturating_sub(highest.filter(|other| other.0 == sharers).map_or(0, |other| other.1))
+    }
+}
+
+impl UnmetDemand {
+    #[must_use]
+    pub fn tag(&self) -> &str {
+        &self.key.1
+    }
+
+    pub(super) fn full_key(&self) -> DemandKey {
+        (self.va, self.key.clone())
+    }
+
+    fn share(&self) -> Option<(Sharers, u64, String)> {
+        let sharers = (self.va, self.license, self.reason.is_shortage(), self.shared_by.clone()?);
+        Some((sharers, self.missing, self.key.0.clone()))
+    }
+}
+
+impl Denial {
+    /// Whether too few licenses were free, so that a purchase or a transfer would help.
+    #[must_use]
+    pub const fn is_shortage(self) -> bool {
+        matches!(self, Self::NotEnough { .. } | Self::Unavailable { .. })
+    }
+}
+
+impl RefusedLicense {
+    pub(super) fn with_rule(&self, rule: Option<&str>) -> String {
+        let Self { tag, count, reason } = self;
+        match (reason, rule) {
+            (_, None) => self.to_string(),
+            (Denial::Unavailable { free, cause: Cause::Reserved }, Some(rule)) => format!(
+                "Too few of \"{tag}\" are free (requested: {count}, free: {free}): others are reserved; ask an \
+                 administrator (`licraft seat rules`). Rule: {rule}."
+            ),
+            (Denial::UserCapped { cap }, Some(rule)) => {
+                let advice = if count > cap { "ask" } else { "wait until some are given back, or ask" };
+                format!(
+                    "A cap allows at most {cap} of \"{tag}\" (requested: {count}); {advice} an administrator. Rule: {rule}."
+                )
+            }
+            (Denial::UserMissing, Some(rule)) => {
+                format!("\"{tag}\" has a rule for users; name the user in the request. Rule: {rule}.")
+            }
+            (_, Some(rule)) => format!("{self} Rule: {rule}."),
+        }
+    }
+}
+
+impl State {
+    /// The unmet demand of a virtual account, without the queue.
+    pub fn unmet_demands(&self, va: VirtualAccountId) -> impl Iterator<Item = &UnmetDemand> {
+        let demands = self.unmet_demands.range((va, Default::default())..);
+        demands.map(|(_, demand)| &**demand).take_while(move |demand| demand.va == va)
+    }
+
+    /// The same for the whole server.
+    pub fn all_unmet_demands(&self) -> impl Iterator<Item = &UnmetDemand> {
+        self.unmet_demands.values().map(|demand| &**demand)
+    }
+
+    /// Those of one product instance, or of all jobs of its user on its host.
+    pub fn unmet_demands_of(&self, instance: &Instance) -> impl Iterator<Item = &UnmetDemand> {
+        let first = (!self.unmet_demands.is_empty()).then(|| (instance.va, (instance.requester(), String::new())));
+        first.into_iter().flat_map(|first| {
+            let demands = self.unmet_demands.range(first.clone()..).map(|(_, demand)| &**demand);
+            demands.take_while(move |demand| demand.va == first.0 && demand.key.0 == first.1.0)
+        })
+    }
+
+    /// Whether [`Command::PassTime`] would remove expired demand, or go on with a change of groups.
+    #[must_use]
+    pub fn has_allocation_upkeep(&self, now: Millis) -> bool {
+        !self.regroupings.is_empty() || self.index.demands.expiries.get_min().is_some_and(|(at, _)| *at <= now)
+    }
+
+    /// The counters of the pools that have had a denial or a wait.
+    pub(super) fn demand_totals(&self, va: VirtualAccountId) -> impl Iterator<Item = &DemandTotals> {
+        self.demand_totals.range((va, LicenseId(0))..=(va, LicenseId(u64::MAX))).map(|(_, totals)| &**totals)
+    }
+
+    /// The same for one pool.
+    #[must_use]
+    pub fn pool_totals(&self, pool: &Pool) -> Option<&DemandTotals> {
+        self.demand_totals.get(&(pool.va, pool.license)).map(|totals| &**totals)
+    }
+
+    /// Oldest first. A license without a lease has only denials.
+    pub fn demand_log(
+        &self,
+        va: VirtualAccountId,
+        license: LicenseId,
+    ) -> impl DoubleEndedIterator<Item = &DemandEntry> {
+        let numbers = self.index.demands.blocks.get(&(va, license)).into_iter().flatten();
+        numbers.filter_map(|number| self.demand_blocks.get(number)).flat_map(|block| &block.entries)
+    }
+
+    /// `None` if the account lacks nothing of this license.
+    pub(super) fn shortfall(&self, license: &License) -> Option<Shortfall> {
+        let mut shortfall = Shortfall::default();
+        for va in self.virtual_accounts(license.account) {
+            shortfall.unmet += self.pool(va.id, license.id).map_or(0, |pool| pool.unmet_by_shortage);
+            let log = self.demand_log(va.id, license.id).rev();
+            for entry in log.take_while(|entry| entry.at.plus(SHORTFALL_PERIOD) > self.now()) {
+                shortfall.denials += u64::from(entry.kind == DemandKind::Denied);
+                shortfall.waits += u64::from(matches!(entry.kind, DemandKind::Waited | DemandKind::GaveUp));
+            }
+        }
+        Some(shortfall).filter(|shortfall| *shortfall != Shortfall::default())
+    }
+
+    /// Why an instance was denied a license: with the rule that has decided, or the tag that it may have meant.
+    #[must_use]
+    pub fn denial_text(&self, instance: &Instance, denied: &RefusedLicense) -> String {
+        self.worded(instance.va, denied, self.deciding_rule(instance, denied).as_deref())
+    }
+
+    /// The same for unmet demand.
+    #[must_use]
+    pub fn demand_text(&self, demand: &UnmetDemand) -> String {
+        let denied = RefusedLicense { tag: demand.tag().to_owned(), count: demand.requested, reason: demand.reason };
+        self.worded(demand.va, &denied, demand.rule.as_deref())
+    }
+
+    fn worded(&self, va: VirtualAccountId, denied: &RefusedLicense, rule: Option<&str>) -> String {
+        let mut text = denied.with_rule(rule);
+        if denied.reason == Denial::Unknown {
+            let usable = self.pools(va).flat_map(|pool| self.group(&pool.license)).filter_map(|id| self.license(*id));
+            text.extend(License::closest(usable, &denied.tag).map(|meant| format!(" Did you mean \"{}\"?", meant.tag)));
+        }
+        text
+    }
+}
+
+impl License {
+    /// The license that somebody may have meant by a mistyped tag, a part of a tag, or a name.
+    pub fn closest<'a>(licenses: impl Iterator<Item = &'a Self>, typed: &str) -> Option<&'a Self> {
+        let plain = |text: &str| fold(text).replace(|c: char| !c.is_alphanumeric(), "");
+        let typed = plain(typed);
+        let allowed = (typed.len() / 3).min(MAX_TYPOS);
+        let distance = |text: &str| {
+            let text = plain(text);
+            let edits = (text.len().abs_diff(typed.len()) <= allowed).then(|| strsim::osa_distance(&text, &typed));
+            let is_part = allowed > 0 && text.contains(&typed);
+            edits.filter(|edits| *edits <= allowed).or(is_part.then_some(MAX_TYPOS + text.len()))
+        };
+        let rated = licenses.filter_map(|license| {
+            Some((distance(&license.tag).into_iter().chain(distance(&license.name)).min()?, license))
+        });
+        rated.min_by_key(|(distance, _)| *distance).map(|(_, license)| license)
+    }
+}
