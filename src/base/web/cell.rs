@@ -116,6 +116,12 @@ impl Cell {
         Self { html: self.html + &line.html, more: self.more + "\n" + &line.text, ..self }
     }
 
+    /// Adds a text that is not shown, but that a search finds.
+    #[must_use]
+    pub fn searched_by(self, text: &str) -> Self {
+        Self { more: self.more + "\n" + text, ..self }
+    }
+
     /// Adds a value after a space.
     #[must_use]
     pub fn and(self, value: impl Into<Self>) -> Self {

@@ -12,7 +12,8 @@ const MAX_SEARCH: usize = 128;
 /// A printed list has about 100 pages at most.
 const MAX_PRINTED: usize = 5_000;
 /// The parameters that choose rows. `va` is an account or a virtual account, and `show` a quick filter.
-const FILTERS: &[&str] = &["q", "va", "show", "label", "kind", "by", "from", "until", "type", "version", "license"];
+const FILTERS: &[&str] =
+    &["q", "va", "show", "label", "kind", "by", "from", "until", "type", "version", "license", "seats"];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Format {
@@ -70,7 +71,12 @@ impl Asked {
 
     /// All rows.
     pub fn all(format: Format) -> Self {
-        Self { format, rows: usize::MAX, ..Self::read(&Uri::default()) }
+        Self::all_at(format, &Uri::default())
+    }
+
+    /// All rows that match the filters of a URL.
+    pub fn all_at(format: Format, uri: &Uri) -> Self {
+        Self { format, rows: usize::MAX, ..Self::read(uri) }
     }
 
     /// The value of a parameter, or an empty text.

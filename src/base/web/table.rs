@@ -253,6 +253,21 @@ impl Table {
         }
     }
 
+    /// The title of each column, and whether it has numbers.
+    pub fn titles(&self) -> impl Iterator<Item = (&'static str, bool)> {
+        self.columns.iter().map(|column| (column.title, column.class == "num"))
+    }
+
+    /// The rows as plain text.
+    pub fn texts(&self) -> impl Iterator<Item = Vec<String>> {
+        self.rows.iter().map(|row| row.cells.iter().map(|cell| cell.text.clone()).collect())
+    }
+
+    /// Whether the table has a filter of this name that is typed.
+    pub fn has_input(&self, name: &str) -> bool {
+        self.tools.inputs.iter().any(|(own, ..)| *own == name)
+    }
+
     /// Adds the search field with this label, and the other tools of a list.
     pub fn search(mut self, label: &'static str) -> Self {
         self.tools.search = label;

@@ -44,9 +44,9 @@ pub(crate) fn boundaries(pool: &Pool) -> impl Iterator<Item = Millis> {
     pool.terms.iter().flat_map(|term| term.end.into_iter().chain([term.start]))
 }
 
-/// With today's use, before substitution.
+/// With today's use and unmet demand, before substitution.
 fn balance_at(pool: &Pool, at: Millis) -> i64 {
-    pool.purchased_at(at).cast_signed() - pool.in_use.cast_signed()
+    pool.purchased_at(at).cast_signed() - (pool.in_use + pool.unmet_by_shortage).cast_signed()
 }
 
 /// The pools of one group of licenses, in all virtual accounts that the user sees.
@@ -106,9 +106,9 @@ impl<'a> Stock<'a> {
 
     /// What to buy for today. It names only licenses that are missing.
     fn to_buy(&self) -> Counts {
-        let enough = missing(self.state, &self.together(Pool::balance), &Counts::new());
+        let enough = missing(self.state, &self.together(Pool::demand_balance), &Counts::new());
         // That has left today's loans as they are. A transfer can end one, so that the lender is spare.
-        self.still_needed(&self.together(|pool| pool.balance() - pool.substitution), enough)
+        self.still_needed(&self.together(|pool| pool.demand_balance() - pool.substitution), enough)
     }
 
     /// Lowers quantities that are enough for these balances as far as possible.
@@ -123,15 +123,16 @@ impl<'a> Stock<'a> {
 
     fn need(&self, license: &'a License, to_buy: u64) -> Need<'a> {
         let is_own = |one: &Holding<'_>| one.license.id == license.id;
-        let mut short: Vec<_> = self.here.iter().copied().filter(|one| is_own(one) && one.pool.balance() < 0).collect();
-        short.sort_by_key(|one| one.pool.balance());
+        let mut short: Vec<_> =
+            self.here.iter().copied().filter(|one| is_own(one) && one.pool.demand_balance() < 0).collect();
+        short.sort_by_key(|one| one.pool.demand_balance());
         let mut need = Need { license, short, spare: Vec::new(), to_buy };
-        let spare = || self.holdings().copied().filter(|one| one.pool.spare() > 0);
+        let spare = || self.holdings().copied().filter(|one| one.pool.unneeded() > 0);
         need.spare.extend(spare().filter(is_own));
-        if need.spare.iter().map(|one| one.pool.spare()).sum::<u64>() < need.movable() {
+        if need.spare.iter().map(|one| one.pool.unneeded()).sum::<u64>() < need.movable() {
             need.spare.extend(spare().filter(|one| !is_own(one) && covers(self.state, one.license.id, license.id)));
         }
-        need.spare.sort_by_key(|one| (!is_own(one), Reverse(one.pool.spare())));
+        need.spare.sort_by_key(|one| (!is_own(one), Reverse(one.pool.unneeded())));
         need
     }
 
@@ -141,7 +142,7 @@ impl<'a> Stock<'a> {
     }
 }
 
-/// What is missing of a license today.
+/// What is missing of a license today: for the products that use it, and for those that were denied it.
 pub struct Need<'a> {
     pub license: &'a License,
     /// The virtual accounts that have too few, the worst first.
@@ -155,7 +156,7 @@ impl<'a> Need<'a> {
     /// The licenses of which some are missing, the one with the most first.
     #[must_use]
     pub fn all(scope: &Scope<'a>) -> Vec<Self> {
-        let stocks = Stock::all(scope, |pool| pool.balance() < 0);
+        let stocks = Stock::all(scope, |pool| pool.demand_balance() < 0);
         let needs = stocks.iter().flat_map(|stock| stock.needs(&stock.to_buy()));
         let mut needs: Vec<_> = needs.filter(|need| need.missing() > 0).collect();
         needs.sort_by_cached_key(|need| (Reverse(need.missing()), proto::natural(&need.license.name)));
@@ -164,7 +165,13 @@ impl<'a> Need<'a> {
 
     #[must_use]
     pub fn missing(&self) -> u64 {
-        self.short.iter().map(|one| one.pool.missing()).sum()
+        self.short.iter().map(|one| one.pool.needed()).sum()
+    }
+
+    /// The part of [`Self::missing`] that products were denied.
+    #[must_use]
+    pub fn unmet(&self) -> u64 {
+        self.short.iter().map(|one| one.pool.needed() - one.pool.missing()).sum()
     }
 
     /// How many of the missing licenses a transfer can cover.
@@ -188,7 +195,7 @@ impl<'a> OrderLine<'a> {
         let (state, now) = (scope.state, scope.state.meta().expiry);
         let is_ahead = |at: &Millis| now < *at && *at <= now.plus(Trend::DAYS * Millis::DAY);
         let mut lines = Vec::new();
-        for stock in Stock::all(scope, |pool| pool.balance() < 0 || boundaries(pool).any(|at| is_ahead(&at))) {
+        for stock in Stock::all(scope, |pool| pool.demand_balance() < 0 || boundaries(pool).any(|at| is_ahead(&at))) {
             let times: BTreeSet<_> = stock.holdings().flat_map(|one| boundaries(one.pool)).filter(is_ahead).collect();
             let later: Vec<_> = times.into_iter().map(|at| stock.together(|pool| balance_at(pool, at))).collect();
             let today = stock.to_buy();

@@ -16,7 +16,8 @@ pub struct Trend<'a> {
     pub days: Vec<UsageTotal>,
     /// The growth of the daily peak, by least squares. `None` with too few days.
     pub per_day: Option<f64>,
-    /// Where the line starts: the highest use of the last week, so that a weekend does not lower it.
+    /// Where the line starts: the highest use of the last week, so that a weekend does not lower it. It is at
+    /// least today's use plus the unmet demand.
     start: u64,
 }
 
@@ -37,7 +38,11 @@ impl<'a> Trend<'a> {
         week.sort_by_key(|day| day.peak);
         // On the day of its transfer, a product is in the peaks of two virtual accounts.
         week.pop_if(|day| day.pools > 1);
-        let start = week.last().map_or(0, |day| day.peak).max(pools.iter().map(|pool| pool.in_use).sum());
+        let unmet: u64 = pools.iter().map(|pool| pool.unmet_by_shortage).sum();
+        let start =
+            week.last().map_or(0, |day| day.peak).max(unmet + pools.iter().map(|pool| pool.in_use).sum::<u64>());
+        // Use that falls because products are denied is no falling demand.
+        let per_day = per_day.map(|growth| if unmet > 0 { growth.max(0.0) } else { growth });
         Self { pools, now, days, per_day, start }
     }
 
@@ -90,7 +95,7 @@ impl<'a> Forecast<'a> {
                 first_missing.entry(id).or_insert(*at);
             }
         }
-        let today = each(&|trend| trend.pools.iter().map(|pool| pool.balance() - pool.substitution).sum());
+        let today = each(&|trend| trend.pools.iter().map(|pool| pool.demand_balance() - pool.substitution).sum());
         Self { state, balances, missing_now: missing(state, &today, &Counts::new()), first_missing, trends }
     }
 

@@ -3,12 +3,15 @@
 pub mod activity;
 mod buying;
 mod charts;
+pub mod demand;
 mod forecast;
 mod history;
 mod licenses;
 pub mod links;
+pub mod pool_size;
 mod products;
 mod seats;
+pub mod workload;
 
 pub use buying::{Ending, Need};
 pub use charts::{Chart, Charts, Course};
@@ -115,7 +118,7 @@ pub struct Report {
 }
 
 impl Report {
-    pub const ALL: [Self; 10] = [
+    pub const ALL: [Self; 12] = [
         Self {
             name: "order-list",
             title: "Order list",
@@ -163,6 +166,22 @@ impl Report {
             table: |scope, asked, _| seats::table(scope, asked),
             charts: None,
             gaps: seats::gaps,
+        },
+        Self {
+            name: "unmet-demand",
+            title: "Unmet demand",
+            about: "Who was denied a license or waits for one now, since when, and why. Retries count once.",
+            table: |scope, asked, _| demand::report(scope, asked),
+            charts: None,
+            gaps: |_, _| Vec::new(),
+        },
+        Self {
+            name: "pool-size",
+            title: "Pool size",
+            about: pool_size::ABOUT,
+            table: |scope, asked, _| pool_size::report(scope, asked),
+            charts: None,
+            gaps: |scope, _| pool_size::ignored_rules(scope),
         },
         Self {
             name: "ending-soon",

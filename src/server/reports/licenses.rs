@@ -25,6 +25,7 @@ pub(crate) fn order_list(scope: &Scope<'_>, asked: &Asked) -> Table {
         numbers("To buy"),
         numbers("Of these ordered"),
         numbers("To renew"),
+        numbers("Unmet"),
     ];
     let rows = OrderLine::all(scope).into_iter().map(|OrderLine { need, ordered, to_renew }| {
         let (license, buy) = (need.license, Cell::from(need.to_buy).class("strong"));
@@ -41,10 +42,15 @@ pub(crate) fn order_list(scope: &Scope<'_>, asked: &Asked) -> Table {
             need.movable(),
             buy,
             ordered,
-            Cell::from(to_renew).class("strong")
+            Cell::from(to_renew).class("strong"),
+            need.unmet()
         ]
     });
-    Table::of(asked, &columns, rows).search(SEARCH).empty("Nothing to buy. Every license in use is covered.")
+    let empty = match super::demand::denied(scope) {
+        0 => "Nothing to buy. Every license in use is covered.",
+        _ => "Enough licenses are purchased, but products were denied some. The Unmet demand report says why.",
+    };
+    Table::of(asked, &columns, rows).search(SEARCH).empty(empty)
 }
 
 /// A day in the URL, or today. There is nothing to report about later days.
@@ -131,6 +137,7 @@ pub(crate) fn forecast(scope: &Scope<'_>, asked: &Asked) -> Table {
         column("Runs out"),
         numbers("Buy for 90 days"),
         numbers("Buy for a year"),
+        numbers("Unmet"),
     ];
     let (state, mut rows) = (scope.state, Vec::new());
     for (first, vas) in groups(scope) {
@@ -153,7 +160,8 @@ pub(crate) fn forecast(scope: &Scope<'_>, asked: &Asked) -> Table {
                 trend.per_day.map(|_| trend.use_in(90)),
                 out,
                 soon,
-                later
+                later,
+                trend.pools.iter().map(|pool| pool.unmet_by_shortage).sum::<u64>()
             ];
             rows.push((&license.name, cells));
         }

@@ -4,7 +4,7 @@ use super::licenses::{day, first_day};
 use super::{Scope, links};
 use license::{MAX_SEAT_SUMS, MAX_USAGE_DAYS, Millis, SeatUse};
 use std::collections::BTreeMap;
-use web::cell::hundredths;
+use web::cell::{Cell, hundredths};
 use web::cells;
 use web::list::Asked;
 use web::table::{Table, column, numbers};
@@ -31,24 +31,28 @@ pub(crate) fn table(scope: &Scope<'_>, asked: &Asked) -> Table {
     for more in stored.chain(running).filter(|more| more.day <= last) {
         sums.entry((more.license, more.va, more.names.clone())).or_default().add(&more);
     }
-    let time = |ms: u64, unit: u64| hundredths(ms.saturating_add(unit / 200) / (unit / 100));
     let rows = sums.into_iter().filter_map(|((license, va, (user, label)), sum)| {
         Some(cells![
             links::license(state.license(license)?),
             scope.va_link(vas.get(&va)?),
             user,
             label,
-            time(sum.held, Millis::HOUR),
+            duration(sum.held, Millis::HOUR),
             sum.waits,
             sum.given_up,
-            time(sum.waited / sum.waits.max(1), Millis::MINUTE),
-            time(sum.longest_wait, Millis::MINUTE)
+            duration(sum.waited / sum.waits.max(1), Millis::MINUTE),
+            duration(sum.longest_wait, Millis::MINUTE)
         ])
     });
     Table::of(asked, &columns, rows)
         .search("License, user or label")
         .empty("No floating seats were used.")
         .period("From")
+}
+
+/// Milliseconds in a larger unit, with two decimals.
+pub(crate) fn duration(ms: u64, unit: u64) -> Cell {
+    hundredths(ms.saturating_add(unit / 200) / (unit / 100))
 }
 
 pub(crate) fn gaps(scope: &Scope<'_>, asked: &Asked) -> Vec<String> {

@@ -6,21 +6,21 @@ use crate::policy::because;
 const NONE: Counts = [0; LICENSES];
 
 impl Farm {
-    fn with(purchased: Counts, over_use: OverUse) -> Self {
+    pub fn with(purchased: Counts, over_use: OverUse) -> Self {
         let mut farm = Self::empty(DATA_VERSION, 6);
         farm.buy(purchased, over_use);
         farm
     }
 
-    fn buy(&mut self, purchased: Counts, over_use: OverUse) {
+    pub fn buy(&mut self, purchased: Counts, over_use: OverUse) {
         self.sell((0..LICENSES).map(|n| seat(n, purchased[n], over_use)).collect());
     }
 
-    fn wait_as(&mut self, n: usize, wanted: Counts, user: &str) -> Response {
+    pub fn wait_as(&mut self, n: usize, wanted: Counts, user: &str) -> Response {
         self.request(n, wanted, Sender { waits: true, ..once(user) }, false)
     }
 
-    fn wait(&mut self, n: usize, wanted: Counts) -> Response {
+    pub fn wait(&mut self, n: usize, wanted: Counts) -> Response {
         self.wait_as(n, wanted, "bob")
     }
 
@@ -28,7 +28,7 @@ impl Farm {
         self.request(n, wanted, Sender { waits: true, ..once("bob") }, true)
     }
 
-    fn ask(&mut self, n: usize, wanted: Counts) -> Response {
+    pub fn ask(&mut self, n: usize, wanted: Counts) -> Response {
         self.request(n, wanted, once("bob"), false)
     }
 

@@ -1,6 +1,8 @@
 //! Backfill, add-on requests, separate and cancelled waits, and waiting instead of overage.
 
+mod allocation;
 mod cases;
+mod demand;
 mod model;
 mod oracle;
 
@@ -69,6 +71,46 @@ impl Farm {
     fn rule(&mut self, license: usize, rule: SeatRule, name: &str, count: u64) -> Outcome {
         let license = self.server.state.license_by_tag(self.server.account, LETTERS[license]).unwrap().id;
         self.run(Command::SetSeatRule { va: self.server.vas[0], license, rule, name: name.into(), count: Some(count) })
+    }
+
+    fn license(&self, license: usize) -> &License {
+        self.server.state.license_by_tag(self.server.account, LETTERS[license]).unwrap()
+    }
+
+    fn pool(&self, license: usize) -> Option<&Pool> {
+        self.server.state.pool(self.server.vas[0], self.license(license).id)
+    }
+
+    /// Replaces the members of a group.
+    fn group(&mut self, name: &str, members: &[(MemberKind, &str)]) -> RuleTarget {
+        let add = members.iter().map(|(kind, value)| (*kind, (*value).into())).collect();
+        match self.run(Command::ChangeGroup {
+            va: self.server.vas[0],
+            name: name.into(),
+            add,
+            remove: Vec::new(),
+            replace: true,
+        }) {
+            Outcome::Created(id) => RuleTarget::Group(GroupId(id)),
+            other => panic!("{other:?}"),
+        }
+    }
+
+    fn allocate(&mut self, license: usize, kind: RuleKind, target: &RuleTarget, count: Option<u64>) -> Outcome {
+        self.run(Command::SetAllocationRule {
+            va: self.server.vas[0],
+            license: self.license(license).id,
+            kind,
+            target: target.clone(),
+            count,
+        })
+    }
+
+    fn explain(&self, license: usize, describe: impl FnOnce(&mut Inquiry)) -> Explanation {
+        let mut inquiry = Inquiry::default();
+        inquiry.count = 1;
+        describe(&mut inquiry);
+        self.server.state.explain(self.server.vas[0], self.license(license), &inquiry, Millis(self.server.now)).unwrap()
     }
 
     fn request(&mut self, n: usize, wanted: Counts, sender: Sender, separately: bool) -> Response {

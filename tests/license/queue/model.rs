@@ -1,7 +1,7 @@
 //! Random sites keep the properties of the queue. `LICRAFT_TEST_ALL=1` tries more seeds.
 
-use super::oracle::{Counts, LICENSES, NAMES, Product, Site, Wish};
-use super::{Farm, LETTERS, seat};
+use super::oracle::{Counts, GROUPS, Kind, LICENSES, NAMES, Product, Site, Target, Wish};
+use super::{Farm, LETTERS, Response, seat};
 use license::*;
 use std::array::from_fn;
 use std::collections::BTreeSet;
@@ -32,14 +32,27 @@ struct Run {
     farm: Farm,
     site: Site,
     over_use: [OverUse; LICENSES],
+    /// The customer's own limit for the third license.
+    refuses_overage: bool,
     arrivals: u64,
+    /// Empty for a site with only label reservations and user caps.
+    groups: Vec<RuleTarget>,
     log: Vec<String>,
 }
 
 impl Run {
     fn new(seed: u64, farm: Farm) -> Self {
         let over_use = [OverUse::Refuse; LICENSES];
-        let mut run = Self { random: seed, farm, site: Site::default(), over_use, arrivals: 0, log: Vec::new() };
+        let mut run = Self {
+            random: seed,
+            farm,
+            site: Site::default(),
+            over_use,
+            refuses_overage: false,
+            arrivals: 0,
+            groups: Vec::new(),
+            log: Vec::new(),
+        };
         run.site.purchased = from_fn(|_| 2 + run.below(5) as u64);
         run.site.second_covers_first = run.below(4) == 0;
         run.site.third_counts_users = run.below(4) == 0;
@@ -79,10 +92,97 @@ impl Run {
         if self.farm.rule(license, rule, NAMES[name], count) == Outcome::Done {
             self.log.push(format!("{rule:?} of {count} {} for {name}", LETTERS[license]));
             match reserves {
-                true => self.site.reserved[license][name] = count,
-                false => self.site.caps[license][name] = Some(count),
-            }
+                true => self.site.rules.insert((license, Kind::Reserve, Target::Label(name)), count),
+                false => self.site.rules.insert((license, Kind::Cap, Target::User(name)), count),
+            };
         }
+    }
+
+    fn with_groups(mut self) -> Self {
+        self.groups = (0..GROUPS).map(|group| self.set_members(group)).collect();
+        (0..2 + self.below(8)).for_each(|_| self.change_allocation());
+        self
+    }
+
+    fn set_members(&mut self, group: usize) -> RuleTarget {
+        self.site.groups[group] = from_fn(|_| self.below(3) > 0);
+        self.log.push(format!("groups {:?}", self.site.groups));
+        let users = NAMES.into_iter().zip(self.site.groups[group]).filter(|(_, is_member)| *is_member);
+        self.farm.group(&group.to_string(), &Vec::from_iter(users.map(|(name, _)| (MemberKind::User, name))))
+    }
+
+    /// Sets or removes a rule of any kind, changes a group, or limits overage.
+    fn change_allocation(&mut self) {
+        let license = self.below(LICENSES);
+        let n = self.below(GROUPS);
+        let count = 1 + self.below(3) as u64;
+        let (kind, real_kind, count) = match self.below(14) {
+            0 | 1 => return drop(self.set_members(n)),
+            2 => {
+                self.log.push("no overage".into());
+                self.refuses_overage = true;
+                return assert_eq!(
+                    self.farm.run(Command::LimitOverage { license: self.farm.license(2).id, limit: OverUse::Refuse }),
+                    Outcome::Done
+                );
+            }
+            3 => (Kind::Allow, RuleKind::Allow, 0),
+            4 => (Kind::Deny, RuleKind::Deny, 0),
+            5..=10 if license < 2 && !self.site.second_covers_first => {
+                (Kind::Reserve, RuleKind::Reserve, count.div_ceil(2))
+            }
+            _ => (Kind::Cap, RuleKind::Cap, count + 1),
+        };
+        let (target, real_target) = match self.below(5) {
+            0 => (Target::User(n), RuleTarget::User(NAMES[n].to_uppercase().into())),
+            1 => (Target::Label(n), RuleTarget::Label(NAMES[n].into())),
+            _ => (Target::Group(n), self.groups[n].clone()),
+        };
+        let rule = (license, kind, target);
+        let count = self.site.rules.remove(&rule).is_none().then_some(count);
+        if self.farm.allocate(license, real_kind, &real_target, count) == Outcome::Done {
+            self.log.push(format!("{rule:?} {count:?}"));
+            self.site.rules.extend(count.map(|count| (rule, count)));
+        }
+    }
+
+    /// What `seat explain` says about the request of a product that has and awaits nothing.
+    fn explained(&self, n: usize, wanted: Counts) -> Option<(usize, Option<Denial>)> {
+        let Product { user, label, wanted: before, .. } = self.site.products[n];
+        let license = (0..LICENSES).find(|license| wanted[*license] > 0).filter(|_| before == [0; LICENSES])?;
+        let describe = |inquiry: &mut Inquiry| {
+            inquiry.count = wanted[license];
+            inquiry.user = NAMES[user].into();
+            inquiry.label = NAMES[label].into();
+        };
+        (wanted[license] == wanted.iter().sum::<u64>())
+            .then(|| (license, self.farm.explain(license, describe).denial.map(|(reason, _)| reason)))
+    }
+
+    /// Each denial is unmet demand, once, for as long as the product asks.
+    fn check_demand(&mut self, n: usize, response: &Response) -> Checked {
+        let product = &mut self.site.products[n];
+        product.unmet = from_fn(|license| match response.denials[license] {
+            None | Some(Denial::Queued { .. } | Denial::WaitCancelled) => 0,
+            Some(_) => product.wanted[license] - product.held[license],
+        });
+        let state = &self.farm.server.state;
+        let mut recorded = [[0; LICENSES]; PRODUCTS];
+        for demand in state.all_unmet_demands().filter(|demand| demand.is_standing) {
+            let n = self.farm.products.iter().position(|id| *id == demand.instance).unwrap();
+            let license = LETTERS.iter().position(|tag| *tag == demand.tag()).unwrap();
+            recorded[n][license] += if demand.shared_by.is_some() {
+                demand.requested - self.site.products[n].held[license]
+            } else {
+                demand.missing
+            };
+            let is_by_rule = matches!(demand.reason, Denial::ByRule | Denial::UserCapped { .. });
+            never(is_by_rule && demand.rule.is_none(), "a denial does not name its rule")?;
+        }
+        never(
+            state.has_allocation() && recorded != from_fn(|n| self.site.products[n].unmet),
+            "unmet demand differs from the denials",
+        )
     }
 
     /// The wishes of a product after a request for `wanted`, by the rules of the protocol.
@@ -102,6 +202,7 @@ impl Run {
     }
 
     fn request(&mut self, n: usize, wanted: Counts, how: How) -> Checked {
+        let explained = (how == How::Once).then(|| self.explained(n, wanted)).flatten();
         let product = &mut self.site.products[n];
         product.wanted = wanted;
         product.held = from_fn(|license| product.held[license].min(wanted[license]));
@@ -110,16 +211,23 @@ impl Run {
         self.line_up(n, wanted);
         let before = self.site.clone();
 
+        let is_capitalized = !self.groups.is_empty() && self.arrivals.is_multiple_of(2);
+        let spelling = if is_capitalized { NAMES[user].to_uppercase() } else { NAMES[user].into() };
         let sender = Sender {
             waits: how == How::Wait,
             borrow_days: (how == How::Borrow).then_some(30),
             label: NAMES[label].into(),
-            ..super::once(NAMES[user])
+            ..super::once(&spelling)
         };
         let response = self.farm.request(n, wanted, sender, separately);
         self.log.push(format!("{n} {how:?} {wanted:?}: {response:?}"));
         self.site.products[n].held = response.held;
         self.site.products[n].borrowed = response.borrowed;
+        never(
+            explained.is_some_and(|(license, denial)| denial != response.denials[license]),
+            "the explanation was wrong",
+        )?;
+        self.check_demand(n, &response)?;
         let is_queued = |wish: &Wish| {
             (0..LICENSES).any(|l| {
                 wish.counts[l] > response.held[l] && matches!(response.denials[l], Some(Denial::Queued { .. }))
@@ -182,7 +290,8 @@ impl Run {
             wanted[license] += 1 + if is_large { self.below(self.site.purchased[license] as usize) as u64 } else { 0 };
         }
         // Where the vendor allows overage, a request that does not wait is outside the properties.
-        let must_wait = self.site.waits(n) || (wanted[2] > 0 && self.over_use[2] != OverUse::Refuse);
+        let must_wait =
+            self.site.waits(n) || (wanted[2] > 0 && self.over_use[2] != OverUse::Refuse && !self.refuses_overage);
         let how = match self.below(6) {
             0 if !must_wait => How::Once,
             1 | 2 if !must_wait => How::Borrow,
@@ -196,6 +305,7 @@ impl Run {
         let license = self.below(LICENSES);
         let mut wanted = self.site.products[n].wanted;
         match self.below(24) {
+            0 | 12 if !self.groups.is_empty() => self.change_allocation(),
             0 => self.set_rule(),
             1 => {
                 self.site.purchased[license] = 1 + self.below(6) as u64;
@@ -243,7 +353,10 @@ impl Run {
     fn play(&mut self) -> Checked {
         (0..STEPS).try_for_each(|_| self.step())?;
         self.farm.check_indexes();
-        self.serve_all_under_load()
+        self.serve_all_under_load()?;
+        self.farm.server.now += Millis::HOUR;
+        self.farm.run(Command::PassTime);
+        never((0..LICENSES).any(|license| self.farm.pool(license).unwrap().unmet > 0), "demand outlasts its requester")
     }
 }
 
@@ -258,6 +371,20 @@ fn random_sites_keep_the_properties() {
     let mut unseen =
         vec!["Deadlock", "NeverEnough", "NeededByWaiter", "Overage", "WaitCancelled", "UserCapped", "Reserved"];
     for (seed, mut run) in runs(DATA_VERSION, HAVE_FAILED.into_iter().chain(0..seeds)) {
+        if let Err(violation) = run.play() {
+            panic!("{}\n{:?}\nseed {seed}: {violation}", run.log.join("\n"), run.site);
+        }
+        unseen.retain(|denial| !run.log.iter().any(|line| line.contains(denial)));
+    }
+    assert_eq!(unseen, [""; 0]);
+}
+
+#[test]
+fn random_sites_with_groups_keep_the_properties() {
+    let seeds = if std::env::var_os("LICRAFT_TEST_ALL").is_some() { 2_000 } else { 60 };
+    let mut unseen = vec!["ByRule", "UserCapped", "Reserved", "NeverEnough", "no overage"];
+    for (seed, run) in runs(DATA_VERSION, 0..seeds) {
+        let mut run = run.with_groups();
         if let Err(violation) = run.play() {
             panic!("{}\n{:?}\nseed {seed}: {violation}", run.log.join("\n"), run.site);
         }

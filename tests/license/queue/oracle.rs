@@ -1,7 +1,10 @@
 //! What the queue's properties mean, by brute force over plain lists. It uses nothing of the crate `license`.
 
+use std::collections::BTreeMap;
+
 pub const LICENSES: usize = 3;
 pub const NAMES: [&str; 3] = ["ann", "bob", "eve"];
+pub const GROUPS: usize = 3;
 pub type Counts = [u64; LICENSES];
 
 /// A product, as its own requests and responses describe it.
@@ -14,6 +17,8 @@ pub struct Product {
     pub wanted: Counts,
     pub separately: bool,
     pub cancelled: [bool; LICENSES],
+    /// How many its last request was denied, without what it waits for.
+    pub unmet: Counts,
 }
 
 /// Counts that a product waits to get together.
@@ -24,12 +29,28 @@ pub struct Wish {
     pub counts: Counts,
 }
 
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Target {
+    User(usize),
+    Label(usize),
+    Group(usize),
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Kind {
+    Reserve,
+    Cap,
+    Allow,
+    Deny,
+}
+
 #[derive(Clone, Debug, Default)]
 pub struct Site {
     pub purchased: Counts,
-    /// By license, and by user or label.
-    pub caps: [[Option<u64>; NAMES.len()]; LICENSES],
-    pub reserved: [[u64; NAMES.len()]; LICENSES],
+    /// The count of each rule, by license.
+    pub rules: BTreeMap<(usize, Kind, Target), u64>,
+    /// Which users are in each group.
+    pub groups: [[bool; NAMES.len()]; GROUPS],
     pub second_covers_first: bool,
     pub third_counts_users: bool,
     pub products: Vec<Product>,
@@ -49,16 +70,46 @@ impl Site {
         self.held(license, |_| true).sum()
     }
 
-    /// How many seats too many are in use, as a product with this label sees it.
-    fn overage(&self, license: usize, label: usize) -> u64 {
+    fn matches(&self, target: Target, product: &Product) -> bool {
+        match target {
+            Target::User(user) => product.user == user,
+            Target::Label(label) => product.label == label,
+            Target::Group(group) => self.groups[group][product.user],
+        }
+    }
+
+    fn rules(&self, license: usize, kind: Kind) -> impl Iterator<Item = (Target, u64)> {
+        self.rules
+            .iter()
+            .filter(move |(rule, _)| (rule.0, rule.1) == (license, kind))
+            .map(|(rule, count)| (rule.2, *count))
+    }
+
+    pub fn is_excluded(&self, product: usize, license: usize) -> bool {
+        let matches = |kind| self.rules(license, kind).any(|(target, _)| self.matches(target, &self.products[product]));
+        matches(Kind::Deny) || (self.rules(license, Kind::Allow).count() > 0 && !matches(Kind::Allow))
+    }
+
+    /// The fewest reserved seats that are idle, by Hall's theorem: the most by which a set of reservations exceeds what
+    /// its products hold.
+    fn idle_reserved(&self, license: usize) -> u64 {
+        let all = Vec::from_iter(self.rules(license, Kind::Reserve));
+        let excess = |set: usize| {
+            let chosen = || all.iter().enumerate().filter(|(n, _)| set >> n & 1 == 1).map(|(_, rule)| *rule);
+            let held = self.held(license, |product| chosen().any(|(target, _)| self.matches(target, product))).sum();
+            chosen().map(|(_, count)| count).sum::<u64>().saturating_sub(held)
+        };
+        (1..1 << all.len()).map(excess).max().unwrap_or(0)
+    }
+
+    /// How many seats too many are in use or reserved, after one product has taken some since `before`.
+    fn overage(&self, license: usize, before: &Self) -> u64 {
         if license < 2 && self.second_covers_first {
             return (self.in_use(0).saturating_sub(self.purchased[0]) + self.in_use(1))
                 .saturating_sub(self.purchased[1]);
         }
-        let used = |label| self.held(license, |p| p.label == label).sum::<u64>();
-        let others = (0..NAMES.len()).filter(|other| *other != label);
-        let for_others: u64 = others.map(|other| self.reserved[license][other].saturating_sub(used(other))).sum();
-        let is_reserved = used(label) <= self.reserved[license][label];
+        let for_others = self.idle_reserved(license);
+        let is_reserved = self.in_use(license) + for_others == before.in_use(license) + before.idle_reserved(license);
         (self.in_use(license) + if is_reserved { 0 } else { for_others }).saturating_sub(self.purchased[license])
     }
 
@@ -75,20 +126,24 @@ impl Site {
         std::array::from_fn(|license| {
             let has_own = self.second_covers_first && license == 0 && after.in_use(0) <= self.purchased[0];
             let takes_seats = after.in_use(license) > self.in_use(license) && !has_own;
-            if takes_seats { after.overage(license, self.products[wish.product].label) } else { 0 }
+            if takes_seats { after.overage(license, self) } else { 0 }
         })
     }
 
     pub fn is_capped(&self, wish: &Wish) -> bool {
-        let Product { user, held, .. } = self.products[wish.product];
+        let product @ Product { held, .. } = &self.products[wish.product];
         let after = self.with(wish);
         (0..LICENSES).filter(|license| wish.counts[*license] > held[*license]).any(|license| {
-            self.caps[license][user].is_some_and(|cap| after.held(license, |p| p.user == user).sum::<u64>() > cap)
+            let mut caps = self.rules(license, Kind::Cap).filter(|(target, _)| self.matches(*target, product));
+            caps.any(|(target, cap)| after.held(license, |p| self.matches(target, p)).sum::<u64>() > cap)
         })
     }
 
     pub fn fits(&self, wish: &Wish) -> bool {
-        self.shortfall(wish) == [0; LICENSES] && !self.is_capped(wish)
+        let raises = |license: usize| wish.counts[license] > self.products[wish.product].held[license];
+        self.shortfall(wish) == [0; LICENSES]
+            && !self.is_capped(wish)
+            && !(0..LICENSES).any(|license| raises(license) && self.is_excluded(wish.product, license))
     }
 
     pub fn wishes(&self, product: usize) -> impl Iterator<Item = &Wish> {

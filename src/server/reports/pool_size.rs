@@ -1,0 +1,93 @@
+//! What a smaller or a larger pool of floating seats would have done.
+
+use super::licenses::{day, first_day};
+use super::seats::duration;
+use super::workload::Workload;
+use super::{Holding, Scope, links};
+use license::{LicenseId, Millis};
+use std::collections::{BTreeMap, BTreeSet};
+use web::cell::{Cell, hundredths};
+use web::cells;
+use web::list::{Asked, Format};
+use web::table::{Column, Table, column, numbers, sentences};
+
+pub const ABOUT: &str = "What fewer or more floating seats would have changed in the last 90 days. This is an estimate: it \
+    replays the recorded requests in their order, with a hard limit and without allocation rules.";
+
+/// The sizes that are shown, relative to the purchased one.
+const DIFFERENCES: [i64; 6] = [-5, -1, 0, 1, 2, 5];
+
+const COLUMNS: &[Column] = &[
+    column("License"),
+    column("Virtual Account"),
+    numbers("Seats"),
+    sentences("Note"),
+    numbers("Requests"),
+    numbers("Served at once (%)"),
+    numbers("Denials"),
+    numbers("Waits"),
+    numbers("Average wait (min)"),
+    numbers("Longest (min)"),
+    column("Recorded since").minor(),
+];
+
+pub(crate) fn report(scope: &Scope<'_>, asked: &Asked) -> Table {
+    Table::of(asked, COLUMNS, scope.holdings().flat_map(|one| rows(scope, asked, one)))
+        .search("License or account")
+        .empty("No requests for floating seats are recorded.")
+        .period("From")
+        .input("seats", "Also with seats", "number")
+}
+
+/// Real denials and waits can differ from the estimate even at the purchased size.
+pub(crate) fn ignored_rules(scope: &Scope<'_>) -> Vec<String> {
+    let rules = scope.vas.iter().flat_map(|(_, va)| scope.state.allocation_rules(va.id));
+    let licenses = rules.filter(|rule| rule.count > 0).filter_map(|rule| scope.state.license(rule.license));
+    let names =
+        BTreeSet::from_iter(licenses.filter(|license| license.policy.lease_seconds > 0).map(links::license_name));
+    let text =
+        format!("The estimate ignores the reservations and caps of {}.", Vec::from_iter(names.clone()).join(", "));
+    Vec::from_iter((!names.is_empty()).then_some(text))
+}
+
+/// The table for the page of a license. `None` if no requests are recorded.
+#[must_use]
+pub fn of_license(scope: &Scope<'_>, license: LicenseId) -> Option<Table> {
+    let asked = Asked::all(Format::Page);
+    let pools = scope.holdings().filter(|one| one.license.id == license);
+    let rows: Vec<_> = pools.flat_map(|one| rows(scope, &asked, one)).map(|mut row| row.split_off(1)).collect();
+    (!rows.is_empty()).then(|| Table::small(&COLUMNS[1..], rows))
+}
+
+fn rows(scope: &Scope<'_>, asked: &Asked, Holding { va, license, pool }: Holding<'_>) -> Vec<Vec<Cell>> {
+    if license.policy.lease_seconds == 0 {
+        return Vec::new();
+    }
+    let period = Millis(first_day(scope, asked) * Millis::DAY)..Millis((day(scope, asked, "until") + 1) * Millis::DAY);
+    let workload = Workload::of(scope.state, pool, period);
+    let Some(since) = workload.since() else { return Vec::new() };
+    let near =
+        DIFFERENCES.iter().filter_map(|more| pool.purchased.checked_add_signed(*more)).filter(|seats| *seats > 0);
+    let mut sizes: BTreeMap<u64, Vec<&str>> =
+        near.chain(asked.filter("seats").parse()).map(|seats| (seats, Vec::new())).collect();
+    sizes.entry(pool.purchased).or_default().push("purchased");
+    sizes.entry(workload.smallest_pool(95)).or_default().push("smallest for 95 %");
+    sizes.entry(workload.smallest_pool(99)).or_default().push("smallest for 99 %");
+    let row = |(seats, notes): (u64, Vec<&str>)| {
+        let estimate = workload.replay(seats);
+        cells![
+            links::license(license).searched_by(&license.tag),
+            scope.va_link(va),
+            seats,
+            Cell::from(notes.join(", ")).class("strong"),
+            estimate.requests,
+            hundredths(estimate.served_at_once * 10_000 / estimate.requests.max(1)),
+            estimate.denials,
+            estimate.waits,
+            duration(estimate.waited / estimate.waits.max(1), Millis::MINUTE),
+            duration(estimate.longest_wait, Millis::MINUTE),
+            Cell::from(machine::date(since)).class("whole")
+        ]
+    };
+    sizes.into_iter().map(row).collect()
+}
