@@ -9,9 +9,10 @@ use super::keys::{self, Keys};
 use super::records::*;
 use super::refusal::*;
 use super::store::{Batch, Store, StoreError, decode};
+use crate::sales::Shortfalls;
 use arc_swap::ArcSwap;
 use documents::{
-    Body, CertificateRequest, Der, Digest, DocumentError, NewKeys, RefusalReason, RegistrationRequest,
+    Body, CertificateRequest, Der, Digest, DocumentError, FullSyncRequest, NewKeys, RefusalReason, RegistrationRequest,
     RegistrationResponse, SyncRequest, SyncResponse, Unverified, Verified,
 };
 use license::{MAX_SERVER_HOSTS, Millis};
@@ -308,7 +309,7 @@ impl Service {
     }
 
     fn synchronize(&self, document: &Unverified, caller: &Caller) -> Result<Vec<u8>> {
-        let claims: SyncRequest = document.claims()?;
+        let FullSyncRequest { request: claims, shortfalls, .. } = document.claims()?;
         let unknown = || account_unknown(&claims);
         let mut account = self.account(&claims.server, &claims.account)?.ok_or_else(unknown)?;
         let signer = signer(&account, document, &claims)?;
@@ -337,7 +338,7 @@ impl Service {
         }
         server.heard(change.now);
         change.batch.put(&ServerRecord::key(&server.uid), &server);
-        let signed = self.take_sync(&request, account, &mut change)?;
+        let signed = self.take_sync(&request, shortfalls, account, &mut change)?;
         self.finish(change)?;
         Ok(signed)
     }
@@ -346,6 +347,7 @@ impl Service {
     fn take_sync(
         &self,
         request: &Verified<SyncRequest>,
+        shortfalls: Shortfalls,
         mut account: AccountRecord,
         change: &mut Change,
     ) -> Result<Vec<u8>> {
@@ -358,6 +360,7 @@ impl Service {
         if account.closed.is_none() {
             let mut book = self.book(&account.smart_account, &account.virtual_account)?;
             self.note_freed_early(&account, &book, &body.freed_early, change)?;
+            self.note_shortfalls(&book, shortfalls, change)?;
             conversions = self.convert(&mut book, &body.conversions, change)?;
             if !body.closing {
                 delivered = self.deliver(&book, &account.ca_cert.0, now)?;

@@ -44,7 +44,10 @@ async fn a_page_is_about_one_customer() {
     assert!(!form.contains("Customer 1") && form.matches(r#"><option value="">Choose…"#).count() == 2, "{form}");
 
     for (status, paths) in [
-        (200, "/ /customers /accounts /renewals /renewals/silent /renewals?format=csv /customer?name=Customer+1"),
+        (
+            200,
+            "/ /customers /accounts /renewals /renewals/silent /renewals/unmet /renewals?format=csv /customer?name=Customer+1",
+        ),
         (403, "/catalog /catalog/~BASE /catalog/edit /orders/for /customer/host /policy /policy/follow?tag=BASE"),
         (404, "/customer?name=Example /customer?name=None /customer/~Example/orders /customer/~Customer%201/users"),
     ] {

@@ -46,7 +46,7 @@ async fn over_use_and_silence_are_listed_only_for_those_who_may_see_them() {
     shop.sell_to("Exam", json!({"tag": "X"}));
     let other = Caller { smart_account: Some("Exam".into()), ..operator() };
     let ask = |request: Value| shop.ask_as(&other, json!({"sales": request}));
-    let nothing = json!({"ending": [], "over_use": [], "silent": []});
+    let nothing = json!({"ending": [], "over_use": [], "silent": [], "unmet": []});
     assert_eq!(ask(json!({"renewals": {"days": 90}})).unwrap()["renewals"], nothing);
     for list in ["customer", "history"] {
         refuses(ask(json!({list: {"smart_account": "Example"}})), "there is no smart account");

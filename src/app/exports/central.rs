@@ -12,7 +12,7 @@ pub mod admin {
         FindOrders, Grace, Happening, Holding, IssuingRow, LineRow, MeterSum, NewLine, NewWebhook, OldLicense,
         OperateRequest, Order, OrderEvent, OrderReply, OrderRequest, OrderRow, OverUsed, PolicyChange, QuantityFrom,
         RENEWAL_DAYS, Reach, RegistrationRow, RenewOrder, Renewals, SalesReply, SalesRequest, ServerRow, SetCatalog,
-        SetLicense, SetOldLicense, SetPolicy, SettingRow, ShopReply, ShopRequest, TokenRow, UserRow, WebhookRow,
+        SetLicense, SetOldLicense, SetPolicy, SettingRow, ShopReply, ShopRequest, TokenRow, Unmet, UserRow, WebhookRow,
         attribute, rules_in_words, tag_and_quantity,
     };
 }

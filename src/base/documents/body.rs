@@ -238,6 +238,24 @@ pub struct SyncRequest {
     pub freed_early: BTreeMap<String, u64>,
 }
 
+/// A [`SyncRequest`] with the fields that it cannot get, because callers build it. An older central ignores them.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct FullSyncRequest {
+    #[serde(flatten)]
+    pub request: SyncRequest,
+    /// By tag.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub shortfalls: BTreeMap<String, license::Shortfall>,
+}
+
+impl FullSyncRequest {
+    #[must_use]
+    pub const fn new(request: SyncRequest, shortfalls: BTreeMap<String, license::Shortfall>) -> Self {
+        Self { request, shortfalls }
+    }
+}
+
 /// The usage records of one product.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DeviceRecords {
@@ -329,6 +347,7 @@ body! {
     RegistrationRequest = "licraft-account-registration-request", true;
     RegistrationResponse = "licraft-account-registration-response", false;
     SyncRequest = "licraft-sync-request", true;
+    FullSyncRequest = "licraft-sync-request", true;
     SyncResponse = "licraft-sync-response", false;
 }
 

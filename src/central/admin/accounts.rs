@@ -146,6 +146,7 @@ impl Service {
         refuse_bound(&account)?;
         let records = self.store.scan::<EntitlementRecord>(&["entitlement", smart, name])?;
         change.batch.remove(&FreedEarly::key(account.id));
+        change.batch.remove(&crate::sales::shortfalls_key(account.id));
         let licenses = self.book_of(account)?.open_licenses(change.now);
         if let Some(purchased) = licenses.iter().find(|license| !license.terms.is_empty()) {
             let tag = &purchased.tag;

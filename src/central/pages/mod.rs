@@ -191,6 +191,7 @@ pub fn router(shared: Shared, clock: Clock, tasks: &mut JoinSet<()>) -> Router {
         .route("/catalog/remove", get(catalog::confirm_remove).post(catalog::remove))
         .route("/renewals", get(renewals::show))
         .route("/renewals/over-use", get(renewals::show))
+        .route("/renewals/unmet", get(renewals::show))
         .route("/renewals/silent", get(renewals::show))
         .route("/orders/for", get(customers::show))
         .route("/orders/new", get(order_forms::show).post(order_forms::send))

@@ -1,9 +1,9 @@
-//! What ends soon, who uses more than was bought, and who is silent.
+//! What ends soon, who uses more than was bought, who was denied licenses, and who is silent.
 
 use super::accounts::customer;
 use super::servers::{self, Action};
 use super::{Answer, App, Viewer, orders, unexpected};
-use crate::admin::{Ending, OverUsed, RENEWAL_DAYS, Renewals, SalesReply, SalesRequest, ServerRow};
+use crate::admin::{Ending, OverUsed, RENEWAL_DAYS, Renewals, SalesReply, SalesRequest, ServerRow, Unmet};
 use axum::Extension;
 use axum::extract::State;
 use axum::http::Uri;
@@ -34,6 +34,17 @@ pub const ENDING: &[Column] = &[
 ];
 const OVER_USE: &[Column] =
     &[column("Customer"), PLACE, column("License"), TAG, numbers("Purchased"), numbers("In Use"), numbers("Missing")];
+const UNMET: &[Column] = &[
+    column("Customer"),
+    PLACE,
+    column("License"),
+    TAG,
+    numbers("Purchased"),
+    numbers("In Use"),
+    numbers("Unmet"),
+    numbers("Denials"),
+    numbers("Waits"),
+];
 const SILENT: &[Column] =
     &[column("Customer"), PLACE, column("Status"), numbers("Days Silent"), column("Last Heard"), column("Server")];
 
@@ -74,6 +85,15 @@ fn over_use(over: &OverUsed, viewer: &Viewer) -> Row {
     row(smart, va, cells![name, &over.tag, over.purchased, over.in_use, missing], Verb::link("Order", to), viewer)
 }
 
+fn unmet(one: &Unmet, viewer: &Viewer) -> Row {
+    let Unmet { smart_account: smart, virtual_account: va, tag, .. } = one;
+    let quantity = one.in_use.saturating_add(one.unmet).saturating_sub(one.purchased).max(1).to_string();
+    let to = href("/orders/new", [("smart", smart.as_str()), ("va", va), ("tag", tag), ("quantity", &quantity)]);
+    let unmet = Cell::from(one.unmet).class(if one.unmet > 0 { "short" } else { "" });
+    let cells = cells![Cell::from(&one.name).below(tag), tag, one.purchased, one.in_use, unmet, one.denials, one.waits];
+    row(smart, va, cells, Verb::link("Order", to), viewer)
+}
+
 fn silent(server: &ServerRow, viewer: &Viewer) -> Row {
     let [smart, va] = [&server.smart_account, &server.virtual_account].map(|name| name.as_deref().unwrap_or_default());
     let verb = match server.status.as_str() {
@@ -94,6 +114,12 @@ pub async fn show(State(app): State<Arc<App>>, Extension(viewer): Extension<View
             Table::of(&asked, OVER_USE, due.over_use.iter().map(|over| over_use(over, &viewer)))
                 .empty("Every license in use is covered."),
         ),
+        "/renewals/unmet" => (
+            "Unmet demand",
+            "What denied products needed at the last synchronization, with the denials and waits of 30 days.".into(),
+            Table::of(&asked, UNMET, due.unmet.iter().map(|one| unmet(one, &viewer)))
+                .empty("No product was denied a license, or had to wait."),
+        ),
         "/renewals/silent" => (
             "Silent customers",
             "Who has missed a synchronization. Ask them to synchronize, or to send a request file.".into(),
@@ -109,6 +135,7 @@ pub async fn show(State(app): State<Arc<App>>, Extension(viewer): Extension<View
     let tabs = [
         ("/renewals", "Ending", due.ending.len()),
         ("/renewals/over-use", "Over-use", due.over_use.len()),
+        ("/renewals/unmet", "Unmet demand", due.unmet.len()),
         ("/renewals/silent", "Silent", due.silent.len()),
     ];
     let mut shell = viewer.shell("/renewals", title).lead(lead);

@@ -93,7 +93,11 @@ const SCHEMAS: &[(&str, &str)] = &[
     ),
     ("SetCatalog", "tag name? export_controlled?:boolean covered_by?:[string] policy?:PolicyChange dry_run?:boolean"),
     ("Reach", "customers:count excepted:count done"),
-    ("Renewals", "ending:[Ending] over_use:[OverUsed] silent:[Server]"),
+    ("Renewals", "ending:[Ending] over_use:[OverUsed] silent:[Server] unmet:[Unmet]"),
+    (
+        "Unmet",
+        "smart_account virtual_account tag name purchased:count in_use:count unmet:count denials:count waits:count",
+    ),
     (
         "Ending",
         "smart_account virtual_account order reference? line:count tag name quantity:count in_use:count last_day:day \

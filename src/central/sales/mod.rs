@@ -3,10 +3,13 @@
 mod catalog;
 mod customer;
 mod renewals;
+mod unmet;
 
 pub use catalog::{CatalogRow, Exception, Reach, SetCatalog};
 pub use customer::{Balance, Customer, Happening};
 pub use renewals::{Ending, OverUsed, RENEWAL_DAYS, Renewals};
+pub use unmet::Unmet;
+pub(crate) use unmet::{Shortfalls, shortfalls_key};
 
 use crate::admin::{AdminReply, Caller};
 use crate::change::Change;

@@ -1,5 +1,6 @@
-//! Whom the vendor should call: terms that end, use beyond the purchase, and silent servers.
+//! Whom the vendor should call: terms that end, use beyond the purchase, unmet demand, and silent servers.
 
+use super::Unmet;
 use crate::admin::{Caller, Day, ServerRow};
 use crate::orders::{Book, OrderLine, OrderRecord};
 use crate::records::VirtualAccount;
@@ -21,6 +22,8 @@ pub struct Renewals {
     pub ending: Vec<Ending>,
     pub over_use: Vec<OverUsed>,
     pub silent: Vec<ServerRow>,
+    #[serde(default)]
+    pub unmet: Vec<Unmet>,
 }
 
 /// A line of an order after which nothing follows.
@@ -94,10 +97,26 @@ impl Service {
                 in_use: balance.in_use,
                 missing: balance.missing(),
             }));
-            all.silent.extend(self.server_of(caller, &book.account, now)?.filter(|row| row.is_overdue(now)));
+            let server = self.server_of(caller, &book.account, now)?;
+            for (tag, shortfall) in self.shortfalls(&book)?.into_iter().filter(|_| server.is_some()) {
+                let balance = balances.get(tag.as_str()).copied().unwrap_or_default();
+                all.unmet.push(Unmet {
+                    smart_account: smart.clone(),
+                    virtual_account: va.clone(),
+                    tag,
+                    name: balance.name().to_owned(),
+                    purchased: balance.purchased,
+                    in_use: balance.in_use,
+                    unmet: shortfall.unmet,
+                    denials: shortfall.denials,
+                    waits: shortfall.waits,
+                });
+            }
+            all.silent.extend(server.filter(|row| row.is_overdue(now)));
         }
         all.ending.sort_by_key(|ending| ending.last_day);
         all.over_use.sort_by_key(|over| Reverse(over.missing));
+        all.unmet.sort_by_key(|row| Reverse((row.unmet, row.denials, row.waits)));
         all.silent.sort_by_key(ServerRow::heard);
         Ok(all)
     }

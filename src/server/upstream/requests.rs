@@ -4,8 +4,8 @@
 use super::certify::before;
 use super::client::{Result, Upstream, UpstreamError, status};
 use documents::{
-    CertificateRequest, Der, DeviceRecords, Digest, FormerKey, Life, NewKeys, OldQuestion, Proof, RegistrationRequest,
-    SignedRequest, SyncRequest, TagUsage,
+    CertificateRequest, Der, DeviceRecords, Digest, FormerKey, FullSyncRequest, Life, NewKeys, OldQuestion, Proof,
+    RegistrationRequest, SignedRequest, SyncRequest, TagUsage,
 };
 use license::{
     Account, AccountKeys, AccountStatus, Sealed, ServerCertificate, ServerNames, ServerRequest, SyncOutstanding,
@@ -101,6 +101,9 @@ impl Upstream {
                 .map(|&(old, convert)| OldQuestion { old: Digest(old), convert })
                 .collect(),
         };
+        let shortfalls =
+            state.licenses(account.id).filter_map(|license| Some((license.tag.clone(), license.shortfall_sent?)));
+        let body = FullSyncRequest::new(body, shortfalls.collect());
         Ok((self.signed(documents::text(&body), None)?, signer))
     }
 

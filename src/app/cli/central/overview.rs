@@ -5,11 +5,11 @@ use super::super::output::{Format, Row, cell, print_list, print_one, put, text_o
 use super::catalog::exception_row;
 use super::print::{account_rows, registration_row, server_row};
 use super::{sales, unexpected};
-use central::admin::{Customer, Ending, Happening, OverUsed, RENEWAL_DAYS, SalesReply, SalesRequest};
+use central::admin::{Customer, Ending, Happening, OverUsed, RENEWAL_DAYS, SalesReply, SalesRequest, Unmet};
 use serde_json::json;
 use std::path::Path;
 
-/// List what ends soon and is not renewed, who uses more than was bought, and who is silent.
+/// List what ends soon and is not renewed, who uses or needs more than was bought, and who is silent.
 #[derive(clap::Args, Debug)]
 #[command(after_help = "Examples:
   licraft central renewals
@@ -101,10 +101,19 @@ pub async fn renewals(dir: &Path, RenewalsArgs { days }: RenewalsArgs, format: F
             .with("inUse", cell(over.in_use))
             .with("missing", cell(over.missing))
     };
+    let unmet = |one: Unmet| {
+        license([one.smart_account, one.virtual_account, one.tag, one.name])
+            .with("purchased", cell(one.purchased))
+            .with("inUse", cell(one.in_use))
+            .with("unmet", cell(one.unmet))
+            .with("denials", cell(one.denials))
+            .with("waits", cell(one.waits))
+    };
     let ends = format!("Ends in the next {days} days (`licraft central order renew`)");
     let lists = vec![
         ("ending", ends.as_str(), due.ending.into_iter().map(ending).collect()),
         ("overUse", "Over-use (`licraft central order add`)", due.over_use.into_iter().map(over_use).collect()),
+        ("unmet", "Unmet demand (denials and waits of 30 days)", due.unmet.into_iter().map(unmet).collect()),
         ("silent", "Silent (ask them to synchronize)", due.silent.into_iter().map(server_row).collect()),
     ];
     print_lists(format, Row::new(), lists);
