@@ -56,6 +56,21 @@ groups:
           summary: "{{ $value }} licenses of {{ $labels.license }} are missing"
           description: "{{ $labels.account }}/{{ $labels.virtual_account }} uses more licenses than it has. Products may limit their functions after 90 days."
 
+      - alert: LicraftLicensesDenied
+        expr: licraft_licenses_unmet > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} licenses of {{ $labels.license }} are denied"
+          description: "`licraft license demand` shows who needs them in {{ $labels.account }}/{{ $labels.virtual_account }}, and why."
+
+      - alert: LicraftQueueSlow
+        expr: licraft_queue_longest_wait_seconds > 30 * 60
+        labels: {severity: warning}
+        annotations:
+          summary: "A product has waited {{ $value | humanizeDuration }} for {{ $labels.license }}"
+          description: "`licraft report show pool-size` estimates what more seats would change."
+
       - alert: LicraftCertificateEnding
         # Certificates that are renewed automatically are renewed long before this.
         expr: licraft_certificate_expiry_timestamp_seconds - time() < 14 * 86400
@@ -100,7 +115,7 @@ groups:
         # Alerts of the server that no rule above covers.
         expr: >
           licraft_alerts{severity="major",
-          kind!~"cluster-degraded|insufficient-licenses|synchronization-overdue|disk-space"} > 0
+          kind!~"cluster-degraded|insufficient-licenses|licenses-denied|synchronization-overdue|disk-space"} > 0
         for: 5m
         labels: {severity: warning}
         annotations:

@@ -163,6 +163,42 @@ tests:
               summary: 3 licenses of BASE are missing
               description: TEST/Default uses more licenses than it has. Products may limit their functions after 90 days.
 
+  - name: licenses are denied, and waits are short
+    interval: 1m
+    input_series:
+      - {series: 'up{job="licraft",instance="a"}', values: '1x120'}
+      - {series: 'up{job="licraft",instance="b"}', values: '1x120'}
+      - {series: 'up{job="licraft",instance="w"}', values: '1x120'}
+      - {series: 'licraft_serving{job="licraft",instance="a"}', values: '1x120'}
+      - {series: 'licraft_serving{job="licraft",instance="b"}', values: '0x120'}
+      - {series: 'licraft_serving{job="licraft",instance="w"}', values: '0x120'}
+      - {series: 'licraft_cluster_state{job="licraft",instance="a",state="normal"}', values: '1x120'}
+      - {series: 'licraft_licenses_unmet{job="licraft",instance="a",account="TEST",virtual_account="Default",license="BASE"}', values: '40x120'}
+      - {series: 'licraft_queue_longest_wait_seconds{job="licraft",instance="a",account="TEST",virtual_account="Default",license="BASE"}', values: '300x120'}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 60m
+        exp_samples:
+          - {labels: '{alertname="LicraftLicensesDenied"}', value: 1}
+
+  - name: a product waits for an hour
+    interval: 1m
+    input_series:
+      - {series: 'up{job="licraft",instance="a"}', values: '1x120'}
+      - {series: 'up{job="licraft",instance="b"}', values: '1x120'}
+      - {series: 'up{job="licraft",instance="w"}', values: '1x120'}
+      - {series: 'licraft_serving{job="licraft",instance="a"}', values: '1x120'}
+      - {series: 'licraft_serving{job="licraft",instance="b"}', values: '0x120'}
+      - {series: 'licraft_serving{job="licraft",instance="w"}', values: '0x120'}
+      - {series: 'licraft_cluster_state{job="licraft",instance="a",state="normal"}', values: '1x120'}
+      - {series: 'licraft_licenses_unmet{job="licraft",instance="a",account="TEST",virtual_account="Default",license="BASE"}', values: '0x120'}
+      - {series: 'licraft_queue_longest_wait_seconds{job="licraft",instance="a",account="TEST",virtual_account="Default",license="BASE"}', values: '0+60x120'}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 60m
+        exp_samples:
+          - {labels: '{alertname="LicraftQueueSlow"}', value: 1}
+
   - name: a certificate expires soon
     interval: 1m
     input_series:

@@ -17,6 +17,9 @@ fn cause(kind: AlertKind) -> String {
     let reserve = store::StoreOptions::default().disk_reserve_bytes >> 20;
     match kind {
         InsufficientLicenses => "a virtual account uses more licenses than it has".into(),
+        LicensesDenied => "products were denied a license, or a wait has lasted longer than the setting \
+            `queue-alert-minutes`; see [Unmet demand](../demand.md)"
+            .into(),
         LicensesRunningOut => "the use of a license has reached the setting `licenses-in-use-percent`".into(),
         LicensesExpiring => "a term ends within the setting `licenses-expiring-days`, and leaves fewer licenses".into(),
         LicensesExpired => {
@@ -81,8 +84,8 @@ fn cause(kind: AlertKind) -> String {
 
 #[test]
 fn the_reference_has_every_alert() {
-    let mut kinds = AlertKind::ALL;
+    let mut kinds = Vec::from_iter(AlertKind::all());
     kinds.sort_by_key(AlertKind::title);
-    let rows = kinds.map(|kind| row(&[kind.title(), &code(kind), &cause(kind)])).concat();
+    let rows: String = kinds.into_iter().map(|kind| row(&[kind.title(), &code(kind), &cause(kind)])).collect();
     is_generated("alerts", &format!("{INTRODUCTION}{}{rows}", table(&["alert", "kind", "when"])));
 }

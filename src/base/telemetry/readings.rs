@@ -30,6 +30,7 @@ struct Reading {
 enum Values {
     Gauges(Vec<(Labels, f64)>),
     Counter(f64),
+    Counters(Vec<(Labels, f64)>),
     Histogram { sum: f64, count: u64, buckets: Vec<(f64, u64)> },
     Info(Labels),
 }
@@ -58,6 +59,14 @@ impl Readings {
         self.0.push(Reading { name, help, values: Values::Counter(value) });
     }
 
+    /// The same with one value for each set of labels.
+    fn counters(&mut self, name: &'static str, help: &'static str, values: impl IntoIterator<Item = (Labels, f64)>) {
+        let values: Vec<_> = values.into_iter().collect();
+        if !values.is_empty() {
+            self.0.push(Reading { name, help, values: Values::Counters(values) });
+        }
+    }
+
     /// Adds an info. `name` has no suffix `_info`.
     pub fn info(&mut self, name: &'static str, help: &'static str, labels: Labels) {
         self.0.push(Reading { name, help, values: Values::Info(labels) });
@@ -80,7 +89,7 @@ impl Collector for Readings {
         for Reading { name, help, values } in &self.0 {
             let kind = match values {
                 Values::Gauges(_) => MetricType::Gauge,
-                Values::Counter(_) => MetricType::Counter,
+                Values::Counter(_) | Values::Counters(_) => MetricType::Counter,
                 Values::Histogram { .. } => MetricType::Histogram,
                 Values::Info(_) => MetricType::Info,
             };
@@ -95,6 +104,11 @@ impl Collector for Readings {
                     }
                 }
                 Values::Counter(value) => metric.encode_counter::<NoLabelSet, _, f64>(value, None)?,
+                Values::Counters(values) => {
+                    for (labels, value) in values {
+                        metric.encode_family(labels)?.encode_counter::<NoLabelSet, _, f64>(value, None)?;
+                    }
+                }
                 Values::Histogram { sum, count, buckets } => {
                     metric.encode_histogram::<NoLabelSet>(*sum, *count, buckets, None)?;
                 }

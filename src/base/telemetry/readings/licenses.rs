@@ -6,7 +6,7 @@ use std::cmp::Ordering;
 use std::collections::BTreeMap;
 
 /// The highest number of licenses with their own series. The others are added up in one series, so that the sums stay
-/// right. With four series for each license, Prometheus can still read this many from one target.
+/// right. With ten series for each license, Prometheus can still read this many from one target.
 const MAX_POOLS: usize = 2_000;
 /// The label of the series with the sum.
 const OTHERS: &str = "(others)";
@@ -19,15 +19,32 @@ struct Counts {
     missing: f64,
     /// When the next term ends.
     ends: Option<Millis>,
+    unmet: f64,
+    denials: f64,
+    waiting: f64,
+    /// The start of the longest wait that has not ended.
+    waiting_since: Option<Millis>,
+    waits: f64,
+    waited: f64,
 }
 
 impl Counts {
-    fn add(&mut self, pool: &Pool) {
+    fn add(&mut self, state: &State, pool: &Pool) {
         self.purchased += pool.purchased as f64;
         self.in_use += pool.in_use as f64;
         self.missing += pool.balance().min(0).unsigned_abs() as f64;
         let next = pool.terms.iter().filter_map(|term| term.end).filter(|end| *end > pool.evaluated).min();
         self.ends = self.ends.into_iter().chain(next).min();
+        self.unmet += pool.unmet as f64;
+        for (.., since) in state.queue(pool.va, pool.license) {
+            self.waiting += 1.0;
+            self.waiting_since = self.waiting_since.into_iter().chain([since]).min();
+        }
+        if let Some(totals) = state.pool_totals(pool) {
+            self.denials += totals.denials as f64;
+            self.waits += totals.waits as f64;
+            self.waited += seconds(Millis(totals.waited));
+        }
     }
 }
 
@@ -42,6 +59,21 @@ pub fn of_licenses(readings: &mut Readings, state: &State) {
     readings.gauges("licraft_licenses_missing", "Licenses in use that are not covered", missing);
     let ends = pools.iter().filter_map(|(labels, counts)| Some((labels.clone(), seconds(counts.ends?))));
     readings.gauges("licraft_license_expiry_timestamp_seconds", "When the next licenses expire", ends);
+    readings.gauges("licraft_licenses_unmet", "Licenses that denied products still need", each(|counts| counts.unmet));
+    readings.counters("licraft_license_denials", "Denied requests, without retries", each(|counts| counts.denials));
+    readings.gauges("licraft_queue_length", "Products that wait for seats", each(|counts| counts.waiting));
+    // The state time stands still while products only wait.
+    let now = state.time(::machine::now());
+    let longest = pools
+        .iter()
+        .map(|(labels, counts)| (labels.clone(), seconds(now) - seconds(counts.waiting_since.unwrap_or(now))));
+    readings.gauges("licraft_queue_longest_wait_seconds", "The longest wait that has not ended", longest);
+    readings.counters("licraft_queue_waits", "Waits that have ended", each(|counts| counts.waits));
+    readings.counters(
+        "licraft_queue_wait_seconds",
+        "The length of the waits that have ended",
+        each(|counts| counts.waited),
+    );
 
     let accounts = |value: fn(&Account) -> Option<Millis>| {
         state.accounts().filter_map(move |account| {
@@ -82,7 +114,7 @@ fn pools(state: &State, most: usize) -> Vec<(Labels, Counts)> {
                     Ordering::Greater => {}
                 }
                 if let Some((_, counts)) = pools.last_mut() {
-                    counts.add(pool);
+                    counts.add(state, pool);
                 }
             }
         }
