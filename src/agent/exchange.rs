@@ -10,7 +10,7 @@ const LAST_PAUSE: u64 = 10_000;
 /// A round ends with the limit of a wait, but it outlasts a failover.
 const SHORTEST_WAIT: u64 = 5_000;
 /// The timeout of one attempt.
-const ATTEMPT: u64 = 10_000;
+pub(super) const ATTEMPT: u64 = 10_000;
 
 /// Which request a round sends. The record has its content.
 #[derive(Clone, PartialEq, Eq)]

@@ -18,6 +18,8 @@ mod grants;
 mod inheritance;
 pub mod message;
 mod outcomes;
+#[doc(hidden)]
+pub mod pools;
 mod proof;
 mod queue;
 mod record;

@@ -19,7 +19,7 @@ pub struct Settings {
     pub private: Option<bool>,
     /// For a product that is a cluster: the device on which this agent runs, if another one has registered.
     pub device: Option<UdiMember>,
-    /// The user of the product: a name or a pseudonym. Empty: none.
+    /// The user of the product: a name or a pseudonym. Empty: none, or the login name for a job that is not private.
     pub user: Option<String>,
     /// The group of products for which an administrator can reserve seats. Empty: none.
     pub label: Option<String>,

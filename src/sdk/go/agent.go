@@ -27,7 +27,7 @@ type Config struct {
 
 	PID, SN                                string   // The product id and the serial number. Default SN: a stored random one.
 	ProductType, SoftwareVersion, HostName string   // Shown to administrators. Default type: PID. The vendor can limit the versions.
-	User, Label                            string   // For caps and reservations.
+	User, Label                            string   // For allocation rules. A job's User defaults to the login name.
 	Devices                                []Device // The other devices, if the product is a cluster.
 	Device                                 *Device  // The device of that cluster that sends.
 
@@ -127,6 +127,9 @@ func Open(config Config) (*Agent, error) { return newAgent(config, false) }
 func newAgent(config Config, needsServer bool) (*Agent, error) {
 	if config.Ephemeral {
 		config.SN = "job" // The server gives each job its own.
+		if config.User == "" {
+			config.User = loginName()
+		}
 	}
 	if config.Folder == "" && !config.Ephemeral || config.PID == "" {
 		return nil, fail(CodeInvalid, "the Config is not complete: set Folder and PID")

@@ -12,6 +12,7 @@ mod folder;
 #[doc(hidden)]
 pub mod http;
 mod interrupt;
+mod pool_query;
 mod processes;
 mod seat_files;
 mod sharing;
@@ -124,6 +125,10 @@ impl Client {
             // The variable may be meant for another product, so it does not move a registered one.
             let stored = folder.as_ref().map_or(Ok(None), Folder::registered_urls).map_err(AgentError::State)?;
             setup.connection = stored.is_none_or(|urls| urls == connection.urls).then_some(connection);
+        }
+        let Settings { user, private, .. } = &mut setup.settings;
+        if setup.ephemeral && user.as_deref().is_none_or(str::is_empty) && *private != Some(true) {
+            *user = system::login_name();
         }
         let (sharing, core, transport) = match &folder {
             Some(folder) => {

@@ -10,7 +10,7 @@ use agent::message::{
 use agent::renewal::SeatKey;
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD as B64;
-use license::{Authorization, Denial, Digest32, License, Millis, Outcome, Reason, Refusal};
+use license::{Authorization, Denial, Digest32, License, Millis, Outcome, Reason, Refusal, State};
 use net::Problem;
 use pki::sha256;
 
@@ -121,7 +121,7 @@ pub(super) fn authorized<'a>(
     authorization: &'a Authorization,
     (account, virtual_account): (&'a str, &'a str),
     seat_key: Option<SeatKey>,
-    separately: bool,
+    state: &State,
 ) -> AnswerBody<'a> {
     let licenses = authorization.licenses.iter().map(|l| LicenseAnswer {
         tag: l.tag.as_str().into(),
@@ -134,11 +134,16 @@ pub(super) fn authorized<'a>(
         paid_until: l.paid_until.map(|until| until.0),
         valid_until: l.valid_until.map(|until| until.0),
     });
+    let detail = |denied: &license::RefusedLicense| {
+        state
+            .instance(authorization.instance)
+            .map_or_else(|| denied.to_string(), |known| state.denial_text(known, denied))
+    };
     let refused = authorization.refused.iter().map(|refused| RefusedLicense {
         tag: refused.tag.clone(),
         count: refused.count,
         code: refused.reason.to_string(),
-        detail: refused.to_string(),
+        detail: detail(refused),
         free: if let Denial::NotEnough { free } | Denial::Unavailable { free, .. } = refused.reason {
             Some(free)
         } else {
@@ -167,7 +172,7 @@ pub(super) fn authorized<'a>(
         export_controlled: authorization.export_controlled,
         refused: refused.collect(),
         link: authorization.link.map(|link| link.to_string()),
-        place: if separately { places.min() } else { places.max() },
+        place: if state.waits_separately(authorization.instance) { places.min() } else { places.max() },
         seat_key: seat_key.map(|key| B64.encode(key.0)),
     })
 }

@@ -14,6 +14,7 @@ mod files;
 mod handler;
 mod keyring;
 mod leases;
+mod pools;
 mod queue;
 mod reports;
 mod request;
@@ -26,6 +27,7 @@ pub use files::{AnswerFile, Files};
 pub use handler::{Routers, out_of_service, router, routers};
 pub use keyring::INSTANCE_URI;
 pub use leases::Leases;
+pub use pools::SHOW_HOLDERS;
 
 /// How far a product's clock may differ, in milliseconds. With a larger difference, dates in certificates
 /// and answers have no meaning.

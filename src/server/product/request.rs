@@ -54,6 +54,10 @@ impl Envelope {
         if header.typ.as_deref() != Some(REQUEST_TYP) {
             return Err(malformed(format!("the protected header must have \"typ\": \"{REQUEST_TYP}\"")));
         }
+        Self::of_any_type(jws, header)
+    }
+
+    pub(super) fn of_any_type(jws: Jws, header: Header) -> Result<Self, Problem> {
         let jwk = header.jwk.as_ref().ok_or_else(|| malformed("the protected header must have the product's jwk"))?;
         let key = PublicKey::from_jwk(jwk).map_err(|e| malformed(format!("the protected header's jwk is {e}")))?;
         Ok(Self { jws, header, key })

@@ -12,6 +12,7 @@ use super::{Code, ID_CERTIFICATE_DAYS, Leases, MAX_CLOCK_SKEW_MS, token_hash};
 use agent::message::{
     AnswerBody, DeregisteredAnswer, IdRenewedAnswer, PROTOCOL, RegisteredAnswer, RequestPayload, RequestType,
 };
+use agent::pools::POOL_QUERY_TYP;
 use agent::renewal::{RENEWAL_ALG, RENEWAL_TYP, Renewal};
 use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
@@ -40,6 +41,8 @@ pub(super) struct Service {
     pub(super) context: ProductContext,
     pub(super) keyring: Keyring,
     limiter: Limiter,
+    /// Apart from `limiter`, so that polling does not keep the products of a host from registering.
+    pub(super) pool_queries: Limiter,
     registrations: Semaphore,
     pub(super) leases: Arc<Leases>,
     pub(super) lists: RevocationLists,
@@ -57,6 +60,7 @@ impl Service {
             keyring,
             leases,
             limiter: Limiter::default(),
+            pool_queries: Limiter::default(),
             registrations,
             lists: RevocationLists::default(),
             upload: None,
@@ -75,6 +79,9 @@ impl Service {
         let (jws, header) = request::jws(body).map_err(|p| self.charge(source, p))?;
         if header.typ.as_deref() == Some(RENEWAL_TYP) {
             return self.renew_seats(&jws, &header, source, closing).await;
+        }
+        if header.typ.as_deref() == Some(POOL_QUERY_TYP) && self.upload.is_none() {
+            return self.pools(&Envelope::of_any_type(jws, header).map_err(|p| self.charge(source, p))?, source);
         }
         let envelope = Envelope::read(jws, header).map_err(|p| self.charge(source, p))?;
         match envelope.header.kid.as_deref() {
@@ -301,6 +308,9 @@ impl Service {
         let account = account_of(&state, instance.va).ok_or_else(|| internal("the instance has no account"))?;
         let signer = self.signer(account)?;
         let has_backfill = state.has_backfill();
+        // A file has no address of its own.
+        let address = Some(source.to_canonical())
+            .filter(|address| self.upload.is_none() && state.needs_source(instance, *address));
         drop(state);
         let mut payload = match request::payload(&bytes) {
             Ok(payload) => payload,
@@ -319,7 +329,7 @@ impl Service {
             return ask.refuse_problem(&problem);
         }
         match (request::numbered(payload), separately) {
-            (Ok(numbered), Ok(separately)) => self.carry_out(&ask, id, numbered, separately).await,
+            (Ok(numbered), Ok(separately)) => self.carry_out(&ask, id, numbered, separately, address).await,
             (Err(problem), _) | (_, Err(problem)) => ask.refuse_problem(&problem),
         }
     }
@@ -330,6 +340,7 @@ impl Service {
         id: InstanceId,
         request: Numbered,
         separately: bool,
+        address: Option<IpAddr>,
     ) -> Result<Signed, Problem> {
         let Numbered { number, digest, asked, mut sender } = request;
         let (asker, may_free, sender, before) = {
@@ -353,7 +364,10 @@ impl Service {
             }
             Asked::Deregister => (InstanceAction::Deregister, None),
         };
-        let command = Command::Numbered { instance: id, number, digest, action, sender };
+        let mut command = Command::Numbered { instance: id, number, digest, action, sender };
+        if let Some(address) = address {
+            command = Command::WithSource { address: address.to_string(), command: command.into() };
+        }
         let instance = id.to_string();
         let outcome = self.propose(&format!("instance {id}"), command).await?;
         if may_free {
@@ -380,7 +394,7 @@ impl Service {
                     authorization.next_contact = state.next_contact_in_queue(waiter, authorization.at);
                 }
                 let used = known.filter(|_| ask.wants_proofs).into_iter().flat_map(|known| known.usage.iter());
-                let body = authorized(&instance, number, &authorization, names, key, state.waits_separately(id));
+                let body = authorized(&instance, number, &authorization, names, key, &state);
                 ask.answer(refusing(body, withheld))?
                     .with_proofs(used.filter_map(|(license, _)| state.license(*license)))
             }

@@ -7,7 +7,7 @@ mod watch;
 use super::program::{self, Caller, Exit, Links, NO_SEAT, Program, Role, say};
 use super::{CliError, Connection, FOLDER, open, runtime, secret, setup, this_host};
 use anyhow::Context;
-use client::{Agent, AgentError, Client, LicenseCount, Product};
+use client::{Agent, AgentError, Client, DeviceMember, LicenseCount, Product};
 use inheritance::SeatFile;
 use seats::NoSeats;
 use std::ffi::OsString;
@@ -118,11 +118,14 @@ impl Args {
     }
 
     fn open_job(&self) -> Result<Client, CliError> {
+        let machine = DeviceMember { pid: "licraft-agent".into(), sn: "host".into(), host_name: this_host() };
         let product = Product {
             pid: "licraft-agent".into(),
             product_type: "Job".into(),
             software_version: "1.0".into(),
             host_name: self.name.clone().or_else(this_host),
+            // The name hides the host, which allocation rules need.
+            devices: Vec::from_iter(self.name.is_some().then_some(machine)),
             ..Product::default()
         };
         Ok(Client::open_job(setup(&self.connection, Some(product))?)?)

@@ -63,6 +63,9 @@ pub struct Args {
     /// Open a new connection for each request.
     #[arg(long)]
     reconnect: bool,
+    /// Product N sends the user userN and the host name hostN, from 0 on, to measure allocation rules.
+    #[arg(long)]
+    named: bool,
 }
 
 pub async fn run(args: Args, format: Format) -> Result<ExitCode, CliError> {
@@ -88,7 +91,7 @@ pub async fn run(args: Args, format: Format) -> Result<ExitCode, CliError> {
         },
         reconnect: args.reconnect,
     };
-    print_report(&simulate::run(load).await?, format);
+    print_report(&simulate::run_with(load, args.named).await?, format);
     Ok(ExitCode::SUCCESS)
 }
 

@@ -2,6 +2,7 @@
 
 mod job;
 mod load;
+mod pools;
 mod program;
 mod status;
 
@@ -14,7 +15,7 @@ use agent::message::{LicenseCount, UdiMember};
 use anyhow::Context;
 use client::{Agent, AgentError, Client, DeviceMember, Product, RootPin, SHA256, Settings, Setup, Status};
 use serde_json::json;
-use status::{all_granted, print_status};
+use status::{all_granted, print_status, warn_of_denials};
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
@@ -45,6 +46,8 @@ enum Command {
     Request(RequestArgs),
     /// Show the last known status, without contact to the server.
     Status(Connection),
+    /// Show the free seats, their holders and the queue of this virtual account.
+    Seats(Box<pools::Args>),
     /// Renew the authorization, or the ID certificate.
     Renew(RenewArgs),
     /// Release some or all licenses.
@@ -110,13 +113,13 @@ struct Connection {
     /// HTTP proxy, e.g. http://proxy.example:3128. Remembered.
     #[arg(long, value_name = "URL")]
     proxy: Option<Url>,
-    /// Do not send the host name. Remembered; `--private=false` reverts it.
+    /// Do not send the host name, nor the login name of a job. Remembered; `--private=false` reverts it.
     #[arg(long, num_args = 0..=1, require_equals = true, default_missing_value = "true", value_name = "BOOL")]
     private: Option<bool>,
     /// If the product is a cluster: the device on which this runs, unless it is the one that registered. Remembered.
     #[arg(long, value_name = "PID:SN")]
     as_device: Option<DeviceMember>,
-    /// User of the product: a name or a pseudonym. Remembered.
+    /// User of the product: a name or a pseudonym. Remembered. Default for a job: the login name.
     #[arg(long, value_name = "NAME")]
     user: Option<String>,
     /// Group of products for which an administrator can reserve seats. Remembered.
@@ -278,10 +281,14 @@ async fn dispatch(command: Command, format: Format) -> Result<ExitCode, CliError
         Command::Status(connection) => open(&connection, None)?,
         Command::Renew(args) => {
             let mut agent = open(&args.connection, None)?;
+            let before = agent.status();
             if args.id {
                 agent.renew_id(args.new_key).await?
             } else {
                 agent.renew().await?
+            }
+            if to_file.is_none() {
+                warn_of_denials(&before, &agent.status());
             }
             agent
         }
@@ -315,6 +322,9 @@ async fn dispatch(command: Command, format: Format) -> Result<ExitCode, CliError
             let mut agent = open(&connection, None)?;
             agent.import(&files::bytes(&file, documents::MAX_DOCUMENT_BYTES)?).await?;
             agent
+        }
+        Command::Seats(args) => {
+            return tokio::task::spawn_blocking(move || pools::run(*args, format)).await.context("the query")?;
         }
         Command::Simulate(args) => return load::run(args, format).await,
         Command::Conformance(args) => {

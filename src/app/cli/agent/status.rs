@@ -68,6 +68,21 @@ fn details(line: &LicenseLine) -> String {
     lease.into_iter().chain(dates).chain(attributes).collect::<Vec<_>>().join("; ")
 }
 
+/// Says which licenses a renewal has lost, or still does not get.
+pub(super) fn warn_of_denials(before: &Status, after: &Status) {
+    for denied in after.refused.iter().filter(|denied| denied.code != "queued") {
+        let tag = &denied.tag;
+        let is_news = before.count(tag) > after.count(tag) || before.refused.iter().all(|known| known.tag != *tag);
+        let what = if is_news { "was lost" } else { "is still denied" };
+        eprintln!(
+            "WARNING: the license {tag} {what}: this product has {} of {}. {}",
+            after.count(tag),
+            denied.count,
+            denied.detail
+        );
+    }
+}
+
 /// Fails if the server has refused a license, or if one that it has granted does not count.
 pub(super) fn all_granted(status: &Status) -> Result<(), CliError> {
     let refused = status.refused.iter().map(|one| (one.code.as_str(), format!("{} ({})", one.detail, one.code)));

@@ -43,6 +43,7 @@ fn life(run: &mut Run) -> Result<()> {
     run.ok("request BASE=1 SEAT=2")?;
     run.both_have("BASE", 0)?;
     run.both_have("SEAT", 2)?;
+    ensure!(run.saw("authorize")?["user"].is_string(), "a job without a user must send the login name");
     run.fails("measure TRAFFIC=1", "invalid")?;
     end_leases(run)?;
     run.both_have("SEAT", 0)?;

@@ -58,3 +58,17 @@ pub(crate) fn replace(from: &Path, to: &Path) -> io::Result<()> {
     fs::rename(from, to)?;
     File::open(to.with_file_name("."))?.sync_all()
 }
+
+/// The name that `id -un` prints.
+#[allow(unsafe_code, reason = "rustix has no user database")]
+pub(super) fn account_name() -> Option<String> {
+    let mut entry = std::mem::MaybeUninit::<libc::passwd>::uninit();
+    let mut texts = vec![0; 16 * 1024];
+    let mut found = std::ptr::null_mut();
+    // SAFETY: the call writes only to these buffers. `found` is null, or the entry, whose texts end with a zero.
+    let name = unsafe {
+        libc::getpwuid_r(libc::geteuid(), entry.as_mut_ptr(), texts.as_mut_ptr(), texts.len(), &raw mut found);
+        std::ffi::CStr::from_ptr(found.as_ref()?.pw_name)
+    };
+    name.to_str().ok().map(str::to_owned)
+}

@@ -135,7 +135,7 @@ public final class Builder {
         return this;
     }
 
-    /** The user of the product: a name or a pseudonym. */
+    /** The user of the product: a name or a pseudonym. The default for a job is the login name. */
     public Builder user(String user) {
         this.user = Limits.text("user", user);
         return this;
@@ -199,6 +199,12 @@ public final class Builder {
         return connection == null && urls.isEmpty() ? ConnectionString.fromEnvironment() : connection;
     }
 
+    /** The JVM reports an account without a name as "?". */
+    private static String loginName() {
+        String name = System.getProperty("user.name", "?");
+        return name.equals("?") ? System.getenv().getOrDefault("LOGNAME", System.getenv("USER")) : name;
+    }
+
     private Agent open(Path directory, ConnectionString server) throws LicenseException {
         boolean hasCa = !caFingerprints.isEmpty() || !caCertificates.isEmpty();
         if (!urls.isEmpty() && !hasCa && server == null) {
@@ -211,8 +217,9 @@ public final class Builder {
         List<URI> addresses = server == null || !urls.isEmpty() ? urls : server.urls;
         List<String> fingerprints = server == null || hasCa ? caFingerprints : server.caFingerprints;
         String token = server == null ? null : server.token;
+        String holder = isJob && (user == null || user.isEmpty()) ? loginName() : user;
         var settings = new Settings(pid, isJob ? "job" : serial, hostName, productType, version, addresses, token, root,
-                user, label, devices, sender, timeout, releaseDate, requireProof, isJob);
+                holder, label, devices, sender, timeout, releaseDate, requireProof, isJob);
         var http = new Http(new Tls(fingerprints, caCertificates), proxy);
         var clock = new Timekeeper(clocks);
         var inheritance = new Inheritance(settings, clock);

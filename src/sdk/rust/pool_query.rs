@@ -1,0 +1,57 @@
+//! Sends the pool query of [`agent::pools`].
+
+use crate::Client;
+use agent::message::RefusedAnswer;
+use agent::pools::Pools;
+use agent::{AgentError, Event, Failure};
+use std::time::{Duration, Instant};
+
+/// The pause after all URLs have failed. A failover takes about a second.
+const RETRY: Duration = Duration::from_millis(500);
+
+impl Client {
+    /// The pools of the virtual account of this product, or of `token`. With a `tag`, only that license.
+    ///
+    /// # Errors
+    /// When the server refuses, or no server responds in time.
+    #[doc(hidden)]
+    pub fn pools(&self, token: Option<&str>, tag: Option<&str>) -> Result<Pools, AgentError> {
+        let begun = Instant::now();
+        let (queries, timeout) = {
+            let inner = self.inner.lock();
+            (inner.core.pool_queries(token, tag, (inner.clock)())?, Duration::from_millis(inner.core.timeout_ms))
+        };
+        let mut attempts = 0;
+        let mut last = String::new();
+        loop {
+            for query in &queries {
+                attempts += 1;
+                match read(self.send(query))? {
+                    Ok(pools) => return Ok(pools),
+                    Err(why) => last = why,
+                }
+            }
+            if begun.elapsed() + RETRY >= timeout {
+                return Err(AgentError::Unreachable { seconds: timeout.as_secs(), attempts, last });
+            }
+            self.interrupt.sleep(RETRY)?;
+        }
+    }
+}
+
+/// The inner error is temporary.
+fn read(event: Event) -> Result<Result<Pools, String>, AgentError> {
+    match event {
+        Event::Answer { status: 200, body } => {
+            Ok(serde_json::from_slice(&body).map_err(|error| format!("the response is not a list of pools: {error}")))
+        }
+        Event::Answer { status, body } => match serde_json::from_slice::<RefusedAnswer<'static>>(&body) {
+            Ok(problem) if status == 429 || status >= 500 => Ok(Err(problem.to_string())),
+            Ok(problem) => Err(AgentError::Unsigned(problem)),
+            Err(_) => Ok(Err(format!("HTTP status {status}"))),
+        },
+        Event::Failed(Failure::Network, why) => Ok(Err(why)),
+        Event::Failed(_, why) => Err(AgentError::Mismatch(why)),
+        _ => Ok(Err("no response".into())),
+    }
+}

@@ -1,0 +1,113 @@
+//! Responds to the pool query of [`agent::pools`].
+
+use super::answer::Signed;
+use super::request::{Envelope, malformed};
+use super::service::{Service, account_of, internal, names};
+use super::{Code, token_hash};
+use agent::message::{PROTOCOL, RequestPayload};
+use agent::pools::{PoolEntry, PoolQuery, PoolStatus, Pools};
+use license::{AccountStatus, Instance, InstanceId, License, Millis, Pool, Reason, SeatRule, State, VirtualAccountId};
+use net::Problem;
+use std::net::IpAddr;
+use std::time::Instant;
+
+/// The setting that lets products see the users and hosts of holders and waiters.
+pub const SHOW_HOLDERS: &str = "show-seat-holders";
+
+/// The holders in one response, and the waiters. With the longest names, that is within what an agent reads.
+const MAX_ENTRIES: usize = 1_000;
+
+impl Service {
+    pub(super) fn pools(&self, envelope: &Envelope, source: IpAddr) -> Result<Signed, Problem> {
+        let too_many = |wait| Problem::too_many(format!("rate limit: too many pool queries from {source}"), wait);
+        self.pool_queries.take(source, Instant::now()).map_err(too_many)?;
+        let state = self.context.ledger.state();
+        let (va, query) = self.authenticate(&state, envelope).map_err(|problem| self.charge(source, problem))?;
+        self.check_clock(&RequestPayload { time: query.time, ..RequestPayload::default() })?;
+        if account_of(&state, va).is_none_or(|account| account.status != AccountStatus::Active) {
+            return Err(Problem::new(Code::Refused(Reason::AccountInactive), "ask an administrator to activate it"));
+        }
+        let mut pools = Vec::from_iter(state.pools(va).filter_map(|pool| Some((state.license(pool.license)?, pool))));
+        pools.sort_by_key(|(license, _)| &license.tag);
+        if let Some(tag) = &query.tag {
+            let Some(&found) = pools.iter().find(|(license, _)| license.tag == *tag) else {
+                let meant = License::closest(pools.iter().map(|(license, _)| *license), tag);
+                let advice = meant.map_or("check the tag".into(), |meant| format!("did you mean \"{}\"?", meant.tag));
+                return Err(Problem::new(
+                    Code::Refused(Reason::LicenseUnknown),
+                    format!("this virtual account has no such license; {advice}"),
+                ));
+            };
+            pools = vec![found];
+        }
+        Ok(Signed { status: 200, body: serde_json::to_vec(&response(&state, va, &pools)).map_err(internal)? })
+    }
+
+    fn authenticate(&self, state: &State, envelope: &Envelope) -> Result<(VirtualAccountId, PoolQuery), Problem> {
+        let query =
+            serde_json::from_slice(&envelope.verify()?).ok().filter(|query: &PoolQuery| query.protocol == PROTOCOL);
+        let query = query.ok_or_else(|| malformed(format!("a pool query needs protocol {PROTOCOL} and time")))?;
+        let va = match (&query.token, &envelope.header.kid) {
+            (Some(token), _) => {
+                let refused = |reason| Problem::new(Code::Refused(reason), "ask an administrator for a valid token");
+                let token = state.token_by_hash(&token_hash(token)).ok_or_else(|| refused(Reason::TokenUnknown))?;
+                token.end(self.now()).map_or(Ok(token.va), |reason| Err(refused(reason)))?
+            }
+            (None, Some(kid)) => {
+                let instance = kid.parse().ok().and_then(|id| state.instance(InstanceId(id)));
+                let instance =
+                    instance.filter(|known| pki::equal_secrets(&envelope.key.hash(), &known.certificate.key_hash));
+                let detail = "no such instance has this key; register again";
+                instance.ok_or_else(|| Problem::new(Code::Refused(Reason::InstanceUnknown), detail))?.va
+            }
+            (None, None) => {
+                return Err(malformed("a pool query needs a token, or the instance id in the header's kid"));
+            }
+        };
+        Ok((va, query))
+    }
+}
+
+fn response(state: &State, va: VirtualAccountId, pools: &[(&License, &Pool)]) -> Pools {
+    let shows_names = state.settings().named.get(SHOW_HOLDERS).is_some_and(|value| value == "on");
+    let entry = |instance: &Instance, count, since: Millis, until: Option<Millis>| {
+        let shown = |name: &str| (shows_names && !name.is_empty()).then(|| name.to_owned());
+        let mut entry = PoolEntry::default();
+        entry.count = count;
+        entry.since = since.0;
+        entry.borrowed_until = until.map(|until| until.0);
+        entry.user = shown(instance.name_for(SeatRule::Cap));
+        entry.host = instance.host_name.as_deref().and_then(shown);
+        entry
+    };
+    let (account, virtual_account) = names(state, va);
+    let mut response = Pools::default();
+    response.account = account.to_owned();
+    response.virtual_account = virtual_account.to_owned();
+    response.shows_names = shows_names;
+    let mut holders_left = MAX_ENTRIES;
+    let mut waiters_left = MAX_ENTRIES;
+    for &(license, pool) in pools {
+        let mut holders = state.pool_holders(va, license.id).filter_map(|holder| {
+            let seat = holder.seat(license.id)?;
+            Some(entry(holder, holder.count(license.id), seat.since, seat.until))
+        });
+        let mut queue = state.queue(va, license.id).map(|(waiter, count, since)| entry(waiter, count, since, None));
+        let mut status = PoolStatus::default();
+        status.tag.clone_from(&license.tag);
+        status.name.clone_from(&license.name);
+        status.purchased = pool.purchased;
+        status.in_use = pool.in_use;
+        status.free = pool.spare().min(state.free(va, license.id).unwrap_or(u64::MAX));
+        status.reserved = state.reserved_unused(va, license.id).min(status.free);
+        status.free -= status.reserved;
+        status.waiting = state.queue(va, license.id).count() as u64;
+        status.holders = holders.by_ref().take(holders_left).collect();
+        status.queue = queue.by_ref().take(waiters_left).collect();
+        holders_left -= status.holders.len();
+        waiters_left -= status.queue.len();
+        response.truncated |= holders.next().is_some() || queue.next().is_some();
+        response.pools.push(status);
+    }
+    response
+}
