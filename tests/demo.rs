@@ -4,7 +4,7 @@
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::process::Command;
-use testkit::demo::{Lab, PRIMARY};
+use testkit::demo::{Lab, PRIMARY, until};
 use testkit::ports::port;
 
 #[test]
@@ -40,6 +40,11 @@ fn values(list: &Value, member: &str) -> BTreeSet<String> {
 fn the_demo_has_90_days_of_history_that_end_with_the_numbers_of_the_guides() {
     let lab = Lab::with_history();
     let node = |args: &[&str]| lab.json(PRIMARY, args);
+    until("a queue and a denial", || {
+        Vec::from_iter(values(&node(&["license", "demand"]), "reason")) == ["denied-by-rule", "queued"]
+    });
+    let sizes = node(&["report", "show", "pool-size"]);
+    assert!(values(&sizes, "denials").len() > 2 && values(&sizes, "waits").contains("0"), "{sizes}");
     let licenses = node(&["license", "list"]);
     let held = |va: &str| -> Value {
         let rows = licenses.as_array().unwrap().iter().filter(|row| row["virtualAccount"] == va);
@@ -51,7 +56,9 @@ fn the_demo_has_90_days_of_history_that_end_with_the_numbers_of_the_guides() {
         "SURVIVABILITY": [3, 0], "TELEPRESENCE_ROOM": [0, 1], "TRAFFIC": [1000, 0],
     });
     assert_eq!(held("Default"), default);
-    let branch = json!({ "CONFERENCE_PORT": [40, 31], "CONTACT_AGENT": [80, 58], "VOICEMAIL": [130, 104] });
+    let branch = json!({
+        "CALL_ANALYSIS": [3, 3], "CONFERENCE_PORT": [40, 31], "CONTACT_AGENT": [80, 58], "VOICEMAIL": [130, 104],
+    });
     assert_eq!(held("Regional Office"), branch);
 
     assert_eq!(node(&["token", "list"])[0]["description"], "demo");
@@ -80,6 +87,7 @@ fn the_demo_has_90_days_of_history_that_end_with_the_numbers_of_the_guides() {
     let customers = |list: &str| Vec::from_iter(values(&renewals[list], "smartAccount"));
     assert_eq!(customers("ending"), ["Example Corp", "Make-Believe Hotels", "Placeholder Bank", "Pretend Power"]);
     assert_eq!(customers("overUse"), ["Example Corp", "Imaginary Airlines", "Nonexistent University"]);
+    assert_eq!(customers("unmet"), ["Example Corp"]);
     assert_eq!(customers("silent"), ["Fictional Foods"]);
 
     // The renewal of docs/start.md.

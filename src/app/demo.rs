@@ -2,6 +2,7 @@
 //! same commands as an operator.
 
 mod failover;
+mod jobs;
 mod past;
 mod plan;
 mod processes;
@@ -95,6 +96,7 @@ async fn play(start: Start, args: DemoArgs) -> Result<ExitCode> {
         }
         return Ok(ExitCode::SUCCESS);
     }
+    jobs::start(&scene)?;
     invite(&scene).await?;
     watch(&mut scene).await
 }
@@ -125,6 +127,9 @@ async fn invite(scene: &Scene) -> Result<()> {
         word(product.display())
     );
     println!("  {licraft} --socket {} seat list", word(socket.display()));
+    if scene.job_token.is_some() {
+        println!("  {licraft} --socket {} license demand      # who waits, and who was denied", word(socket.display()));
+    }
     if let Some(pid) = scene.pid(&active) {
         println!("  kill -9 {pid}      # {active} is active: the other node takes over in about a second");
     }

@@ -1,6 +1,7 @@
 //! The 90 days before the demo starts. Central, the customers' servers and their products run in this process, with
 //! their real code, on a clock that only they read. No node runs yet: the first one starts on the state that results.
 
+mod batch;
 mod customers;
 mod example_corp;
 mod server;
@@ -32,6 +33,7 @@ pub async fn play(scene: &mut Scene) -> Result<()> {
     let past = Past::begin(scene)?;
     let (mut corp, mut others) = (ExampleCorp::found(&past, &scene.plan).await?, Customers::default());
     for ago in (1..=DAYS).rev() {
+        corp.run_batch(&past, ago).await.with_context(|| format!("{ago} nights ago"))?;
         past.time.fetch_max(past.today.0 - ago * Millis::DAY + MORNING, Relaxed);
         corp.live(&past, ago).await.with_context(|| format!("{ago} days ago"))?;
         others.live(&past, ago).await.with_context(|| format!("{ago} days ago"))?;

@@ -84,6 +84,8 @@ pub struct Scene {
     pub program: Program,
     pub password: String,
     pub token: String,
+    /// For the jobs of the second virtual account, which the bare demo does not have.
+    pub job_token: Option<String>,
     processes: BTreeMap<String, Child>,
 }
 
@@ -92,7 +94,7 @@ impl Scene {
     /// When this program cannot be found.
     pub fn new(plan: Plan) -> Result<Self> {
         let (password, token) = Default::default();
-        Ok(Self { plan, program: Program::this()?, password, token, processes: BTreeMap::new() })
+        Ok(Self { plan, program: Program::this()?, password, token, job_token: None, processes: BTreeMap::new() })
     }
 
     /// Starts central or a node, and waits until it answers.

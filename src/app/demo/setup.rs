@@ -42,7 +42,7 @@ pub async fn build(plan: Plan, start: Start) -> Result<Scene> {
     account(&mut scene, start).await.context("setting up the account")?;
     products(&scene, start).await.context("bringing in the products")?;
     PRODUCTS.iter().fold(Totals::default(), Totals::with).check(&scene, &NODES[0]).await?;
-    let kept = serde_json::json!({ "password": scene.password, "token": scene.token });
+    let kept = serde_json::json!({ "password": scene.password, "token": scene.token, "job_token": scene.job_token });
     write_private(&scene.plan.dir.join(DONE), kept.to_string().as_bytes())?;
     Ok(scene)
 }
@@ -57,6 +57,7 @@ pub async fn resume(plan: Plan) -> Result<Scene> {
     let mut scene = Scene::new(plan)?;
     scene.password = text(&kept, "password")?;
     scene.token = text(&kept, "token")?;
+    scene.job_token = kept["job_token"].as_str().map(str::to_owned);
     scene.start(CENTRAL)?;
     // The ports may differ from the last run.
     write_node_files(&scene.plan)?;
@@ -170,7 +171,9 @@ async fn products(scene: &Scene, start: Start) -> Result<()> {
         // So central shows the same use as the server.
         let socket = path(scene.plan.socket(&NODES[0]));
         scene.program.run(&["--socket", &socket, "sync", "now", "--account", ACCOUNT]).await?;
-        done(&format!("virtual account {BRANCH}: two more products, three more licenses, and a renewal that is due"));
+        done(&format!(
+            "virtual account {BRANCH}: two more products, four more licenses, a queue, and a renewal that is due"
+        ));
         done(&format!("{DAYS} days of history, and a dozen customers at central"));
     }
     Ok(())

@@ -34,6 +34,7 @@ pub fn policy(tag: &str) -> PolicyChange {
         "CONSOLE" => {
             PolicyChange { over_use: Some(OverUse::Refuse), lease_seconds: Some(30), borrow_days: Some(7), ..plain }
         }
+        super::jobs::TAG => PolicyChange { over_use: Some(OverUse::Refuse), lease_seconds: Some(30), ..plain },
         "SOFTPHONE" => PolicyChange { counted_by: Some(CountedBy::User), ..plain },
         "SURVIVABILITY" => PolicyChange { counted_by: Some(CountedBy::Device), ..plain },
         "TRAFFIC" => PolicyChange { meter: Some("GB/month".into()), ..plain },

@@ -2,7 +2,8 @@
 //! it, because guides and scripts count on those numbers. So the branch has licenses and products of its own.
 
 use super::server::{ADMINISTRATOR, Server, commit, create};
-use super::{DAYS, Past, grown};
+use super::{DAYS, Past, batch, grown};
+use crate::demo::jobs;
 use crate::demo::plan::{NODES, Plan, VIP};
 use crate::demo::scene::{ACCOUNT, AT_BRANCH, PRODUCTS, Product, Scene};
 use crate::demo::vendor::SMART_ACCOUNT;
@@ -17,8 +18,12 @@ use pki::passwords::{self, Passwords};
 
 /// It sorts after `Default`, so that lists begin as in the bare demo.
 pub const BRANCH: &str = "Regional Office";
-pub const BRANCH_LICENSES: [(&str, &str); 3] =
-    [("CONFERENCE_PORT", "Conference Port"), ("CONTACT_AGENT", "Contact Center Agent"), ("VOICEMAIL", "Voicemail Box")];
+pub const BRANCH_LICENSES: [(&str, &str); 4] = [
+    ("CONFERENCE_PORT", "Conference Port"),
+    ("CONTACT_AGENT", "Contact Center Agent"),
+    ("VOICEMAIL", "Voicemail Box"),
+    (jobs::TAG, "Call Analysis"),
+];
 
 /// Its end is why licenses are missing today.
 const PILOT: [(&str, u64); 5] =
@@ -26,13 +31,14 @@ const PILOT: [(&str, u64); 5] =
 const PILOT_LAST_DAY: i64 = -6;
 
 /// Days ago, tag, quantity, and the last day from today.
-const BRANCH_ORDERS: [(u64, &str, u64, i64); 4] = [
+const BRANCH_ORDERS: [(u64, &str, u64, i64); 5] = [
     // The renewal that is due.
     (DAYS, "CONFERENCE_PORT", 40, 21),
     (DAYS, "VOICEMAIL", 130, 274),
     (DAYS, "CONTACT_AGENT", 44, 274),
     // Ends a shortage.
     (38, "CONTACT_AGENT", 36, 274),
+    (20, jobs::TAG, jobs::SEATS, 274),
 ];
 
 /// The tokens end when one that is created today would.
@@ -43,6 +49,7 @@ pub struct ExampleCorp {
     branch: VirtualAccountId,
     /// For the default virtual account, and for the branch.
     tokens: [String; 2],
+    job_token: String,
     products: Vec<(&'static Product<'static>, Core)>,
     password: String,
     config: Config,
@@ -71,7 +78,18 @@ impl ExampleCorp {
             server.token(server.default_va, "demo", TOKEN_DAYS).await?,
             server.token(branch, "branch", TOKEN_DAYS).await?,
         ];
-        Ok(Self { server, branch, tokens, products: Vec::new(), password, config, identity })
+        let job_token = server.job_token(branch, TOKEN_DAYS).await?;
+        Ok(Self { server, branch, tokens, job_token, products: Vec::new(), password, config, identity })
+    }
+
+    pub async fn run_batch(&self, past: &Past, ago: u64) -> Result<()> {
+        if ago == batch::NIGHTS {
+            batch::set_rules(&self.server, self.branch).await?;
+        }
+        if ago <= batch::NIGHTS {
+            batch::run(past, &self.server, &self.job_token, ago).await?;
+        }
+        Ok(())
     }
 
     pub async fn live(&mut self, past: &Past, ago: u64) -> Result<()> {
@@ -119,6 +137,7 @@ impl ExampleCorp {
             std::fs::create_dir_all(&dir).with_context(|| format!("making {}", dir.display()))?;
             pki::seal::write_secret(&dir.join("agent.json"), &core.state()?)?;
         }
+        scene.job_token = Some(self.job_token);
         let [token, _] = self.tokens;
         (scene.password, scene.token) = (self.password, token);
         Ok(())

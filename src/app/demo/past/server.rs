@@ -83,18 +83,28 @@ impl Server {
 
     pub async fn token(&self, va: VirtualAccountId, description: &str, expires_days: u64) -> Result<String> {
         let text = pki::random::token();
-        let command = Command::CreateToken {
+        create(&*self.ledger, self.token_command(&text, va, description, expires_days)).await?;
+        Ok(text)
+    }
+
+    pub async fn job_token(&self, va: VirtualAccountId, expires_days: u64) -> Result<String> {
+        let text = pki::random::token();
+        create(&*self.ledger, Command::ForJobs { command: self.token_command(&text, va, "jobs", expires_days).into() })
+            .await?;
+        Ok(text)
+    }
+
+    fn token_command(&self, text: &str, va: VirtualAccountId, description: &str, expires_days: u64) -> Command {
+        Command::CreateToken {
             va,
-            hash: token_hash(&text),
+            hash: token_hash(text),
             sealed: self.sealer.seal(Token::CONTEXT, text.as_bytes()),
             description: description.into(),
             expires_days,
             max_uses: 0,
             export_controlled: false,
             replaces: None,
-        };
-        create(&*self.ledger, command).await?;
-        Ok(text)
+        }
     }
 
     pub async fn register(&mut self, past: &Past, product: agent::Product, token: &str) -> Result<Core> {
