@@ -1,6 +1,7 @@
 //! Tests the pages in a real browser, Debian's Chromium, with a cluster of real processes.
 
 mod administration;
+mod allocation;
 mod central;
 mod charts;
 mod clarity;

@@ -47,12 +47,14 @@ const PASSWORD: &str = "four unrelated words";
 const NOW: Millis = Millis(1_795_400_000_000);
 /// A text that products and users can put into the fields on the pages.
 const HOSTILE: &str = "<script>alert(1)</script>\"'><img src=x onerror=alert(2)>";
-const PAGES: [&str; 46] = [
+const PAGES: [&str; 48] = [
     "/",
     "/high-availability",
     "/high-availability/log",
     "/licenses",
     "/seats",
+    "/seats/explain",
+    "/groups",
     "/usage-reports",
     "/conversions",
     "/product-instances",
@@ -1001,7 +1003,7 @@ async fn licenses_and_instances_have_their_own_pages() {
     assert!(
         csv.0
             .body()
-            .contains("TEST,regid.base,TEST / TEST2,Prepaid,0,34,0,-34,34 in use of 0,Insufficient Licenses,\r\n"),
+            .contains("TEST,regid.base,TEST / TEST2,Prepaid,0,34,0,-34,34 in use of 0,Insufficient Licenses,,0\r\n"),
         "{}",
         csv.0.body()
     );

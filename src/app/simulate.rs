@@ -84,6 +84,11 @@ pub struct Report {
 /// # Errors
 /// When the load is not possible, or the instances cannot be registered.
 pub async fn run(load: Load) -> Result<Report, AgentError> {
+    run_with(load, false).await
+}
+
+/// The same. With `has_names`, instance N sends the user `userN` and the host name `hostN`.
+pub(crate) async fn run_with(load: Load, has_names: bool) -> Result<Report, AgentError> {
     let invalid = |what: &str, why: String| AgentError::Invalid { what: what.to_owned(), why };
     if load.instances == 0 || load.connections == 0 {
         return Err(invalid("the load", "at least one instance and one connection are needed".into()));
@@ -97,6 +102,7 @@ pub async fn run(load: Load) -> Result<Report, AgentError> {
         registered: Barrier::new(connections),
         target,
         load,
+        has_names,
     });
     let began = Instant::now();
     let mut tasks = tokio::task::JoinSet::new();
@@ -113,6 +119,7 @@ pub async fn run(load: Load) -> Result<Report, AgentError> {
 
 struct Shared {
     load: Load,
+    has_names: bool,
     target: Target,
     left: AtomicI64,
     registered: Barrier,
@@ -196,12 +203,14 @@ impl Worker {
             sn: format!("{}{serial}", load.prefix),
             product_type: "Simulated product".into(),
             software_version: env!("CARGO_PKG_VERSION").into(),
+            host_name: self.shared.has_names.then(|| format!("host{serial}")),
             ..Product::default()
         };
         let settings = Settings {
             urls: vec![load.url.to_string()],
             root: load.root.clone(),
             timeout_ms: Some(PATIENCE_MS),
+            user: self.shared.has_names.then(|| format!("user{serial}")),
             ..Settings::default()
         };
         self.instances.push(Core::simulated(settings, product, self.instances.first(), now())?);

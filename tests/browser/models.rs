@@ -62,6 +62,7 @@ fn an_administrator_handles_files_old_licenses_and_reservations() {
     for (field, value) in [("#license", "CONSOLE"), ("#name", "support"), ("#count", "1")] {
         browser.fill(field, value);
     }
+    browser.click("#target option[value=label]");
     send("Reserved for label support");
     check("seats-reserved");
     browser.click("button[aria-label='Remove Reserved for label support']");

@@ -240,7 +240,8 @@ async fn the_overview_and_the_order_list_count_what_is_missing_and_what_is_spare
     overview.says("99 licenses are missing, of 2 kinds");
     overview.says("Products may enforce from 21 February 2027");
     overview.says("Base TEST / TEST2 10 75 65 30 spare elsewhere TEST · 58 Transfer");
-    let rows = ["Base,regid.base,TEST,TEST / TEST,65,30,35,0,0", "OTHER,regid.base,OTHER,OTHER / OTHER,34,0,34,0,0"];
+    let rows =
+        ["Base,regid.base,TEST,TEST / TEST,65,30,35,0,0,0", "OTHER,regid.base,OTHER,OTHER / OTHER,34,0,34,0,0,0"];
     assert_eq!(scene.rows("/reports/order-list?").await, rows);
     assert_eq!(scene.rows(&format!("/reports/order-list?va={}", scene.lab)).await, rows[..1]);
 }
@@ -334,7 +335,7 @@ async fn reports_have_exact_numbers_over_several_days() {
         ("position?until=2026-11-22", &[]),
         ("position?until=2030-01-01", &[]),
         // 52 + 2 × 25 is above 100. After the end of the term, 52 + 2 × 90 − 70 and 52 + 2 × 365 − 70 are missing.
-        ("forecast?", &["Base,TEST,100,51,232,2026-12-27,162,712"]),
+        ("forecast?", &["Base,TEST,100,51,232,2026-12-27,162,712,0"]),
         (
             "use-by-day?from=2026-11-25&until=2026-11-26",
             &[
@@ -406,7 +407,7 @@ async fn the_forecast_counts_a_transferred_product_once_and_uses_what_is_spare()
     let scene = Scene::new().await;
     let instance = scene.gui.ledger.state().instances_of(scene.lab, None).next().unwrap().id;
     scene.gui.done(Command::TransferInstance { instance, to: scene.default });
-    assert_eq!(scene.rows(&format!("/reports/forecast?va={}", scene.account)).await, ["Base,TEST,40,34,,,0,0"]);
+    assert_eq!(scene.rows(&format!("/reports/forecast?va={}", scene.account)).await, ["Base,TEST,40,34,,,0,0,0"]);
 }
 
 #[tokio::test]

@@ -105,13 +105,13 @@ async fn the_end_of_a_term_counts_for_the_licenses_that_it_covers_and_that_cover
     ]);
     scene.product(scene.default, &[("PREMIUM", 2), ("BASIC", 8), ("SILVER", 5)]);
     let forecast = [
-        "BASIC,TEST,0,8,,2026-12-14,8,8",
-        "GOLD,TEST,10,0,,,0,0",
-        "PREMIUM,TEST,10,2,,2026-12-14,2,2",
-        "SILVER,TEST,5,5,,,0,0",
+        "BASIC,TEST,0,8,,2026-12-14,8,8,0",
+        "GOLD,TEST,10,0,,,0,0,0",
+        "PREMIUM,TEST,10,2,,2026-12-14,2,2,0",
+        "SILVER,TEST,5,5,,,0,0,0",
     ];
     assert_eq!(scene.rows("bob", "forecast?").await, forecast);
-    let orders = ["BASIC,BASIC,TEST,TEST / TEST,0,0,0,0,8", "PREMIUM,PREMIUM,TEST,TEST / TEST,0,0,0,0,2"];
+    let orders = ["BASIC,BASIC,TEST,TEST / TEST,0,0,0,0,8,0", "PREMIUM,PREMIUM,TEST,TEST / TEST,0,0,0,0,2,0"];
     assert_eq!(scene.rows("ann", "order-list?").await, orders);
     let ending = ["PREMIUM,TEST / Default,2026-12-13,10,0,2,-2,0,8", "SILVER,TEST / Default,2026-12-13,5,0,5,0,0,0"];
     for zone in ["Pacific/Auckland", "America/Los_Angeles"] {
@@ -132,7 +132,7 @@ async fn a_renewed_term_needs_no_purchase_and_its_slices_are_one_row() {
     let scene = Scene::new(vec![sold("A", &[ended, term(10, 0, 21), term(2, 5, 21), term(12, 21, 200)], &[])]);
     scene.product(scene.default, &[("A", 9)]);
     assert_eq!(scene.rows("bob", "ending-soon?").await, ["A,TEST / Default,2026-12-13,12,12,9,3,12,0"]);
-    assert_eq!(scene.rows("bob", "forecast?").await, ["A,TEST,10,9,,2027-06-11,0,9"]);
+    assert_eq!(scene.rows("bob", "forecast?").await, ["A,TEST,10,9,,2027-06-11,0,9,0"]);
     assert_eq!(scene.rows("bob", "order-list?").await, [""; 0]);
     scene.get("bob", "/").await.says("10 Jun 2027 Last day of a term 12 of A; then 9 are missing");
 }
@@ -144,7 +144,10 @@ async fn a_higher_tier_that_must_be_bought_later_also_covers_an_earlier_gap() {
         sold("TOP", &[term(3, 0, 30)], &[]),
     ]);
     scene.product(scene.default, &[("LOW", 4), ("TOP", 3)]);
-    assert_eq!(scene.rows("bob", "forecast?").await, ["LOW,TEST,4,4,,2026-12-03,1,1", "TOP,TEST,3,3,,2026-12-23,3,3"]);
+    assert_eq!(
+        scene.rows("bob", "forecast?").await,
+        ["LOW,TEST,4,4,,2026-12-03,1,1,0", "TOP,TEST,3,3,,2026-12-23,3,3,0"]
+    );
 }
 
 #[tokio::test]
@@ -158,12 +161,12 @@ async fn the_order_list_counts_a_spare_higher_tier_once_and_names_what_is_ordere
     scene.give_to(scene.lab, "TOP", 6);
     scene.product(scene.default, &[("A", 4), ("B", 5)]);
     scene.go_to_day(1);
-    let rows = ["B,B,TEST,TEST / TEST,5,2,3,2,0", "A,A,TEST,TEST / TEST,4,4,0,0,0"];
+    let rows = ["B,B,TEST,TEST / TEST,5,2,3,2,0,0", "A,A,TEST,TEST / TEST,4,4,0,0,0,0"];
     assert_eq!(scene.rows("ann", "order-list?").await, rows);
     assert_eq!(scene.rows("ann", &format!("order-list?va={}", scene.default)).await, rows);
     assert_eq!(
         scene.rows("bob", "order-list?").await,
-        ["B,B,TEST,TEST / TEST,5,0,5,2,0", "A,A,TEST,TEST / TEST,4,0,4,0,0"]
+        ["B,B,TEST,TEST / TEST,5,0,5,2,0,0", "A,A,TEST,TEST / TEST,4,0,4,0,0,0"]
     );
     let overview = scene.get("admin", "/").await;
     overview.has(&format!("pool={}-{}", scene.lab, scene.license("TOP")));
@@ -177,7 +180,7 @@ async fn nothing_is_bought_if_a_transfer_would_end_the_loan_of_the_missing_licen
     scene.give_to(scene.lab, "TOP", 2);
     scene.product(scene.lab, &[("LOW", 2)]);
     scene.product(scene.default, &[("TOP", 2)]);
-    assert_eq!(scene.rows("ann", "order-list?").await, ["TOP,TOP,TEST,TEST / TEST,2,2,0,0,0"]);
+    assert_eq!(scene.rows("ann", "order-list?").await, ["TOP,TOP,TEST,TEST / TEST,2,2,0,0,0,0"]);
 }
 
 #[tokio::test]

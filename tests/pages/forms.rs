@@ -48,7 +48,7 @@ async fn the_forms_of_records_show_conflicts() {
     for (path, action, field, first, second) in [
         (format!("/accounts/{account}"), "/contact", "contact", "Ann", "Bob"),
         (format!("/product-instances/{instance}"), "/location", "location", "Lab", "Attic"),
-        (format!("/synchronization/{account}"), "/schedule", "every", "weekly", "monthly"),
+        (format!("/synchronization/{account}"), "/schedule", "every", "daily", "monthly"),
         ("/users/ann".to_owned(), "", "role", "read-only", "system-operator"),
     ] {
         let shown = shown(&gui.get(&path, &cookie).await, field);

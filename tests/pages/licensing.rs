@@ -144,7 +144,7 @@ async fn labels_are_added_removed_and_used_to_find_licenses() {
     assert!(shown.0.body().contains(r#"href="/licenses?label=cost%20center%207""#), "{}", shown.0.body());
 
     let all = gui.get("/licenses", cookie).await;
-    all.says("TEST cost center 7, voice TEST / Default");
+    all.says("TEST regid.base cost center 7, voice TEST / Default");
     assert!(all.0.body().contains(r#"<option value="voice">voice</option>"#));
     for (query, rows) in [
         ("label=voice", 2),
@@ -563,7 +563,7 @@ async fn a_virtual_account_administrator_sees_no_license_of_other_virtual_accoun
     gui.done(Command::CreateUser { user });
     let ann = gui.sign_in("ann", PASSWORD).await;
     let (list, own) = (gui.get("/licenses", &ann).await, gui.get(&format!("/licenses/{best}"), &ann).await);
-    list.says("BEST voice TEST / Lab");
+    list.says("BEST best voice TEST / Lab");
     own.says("TEST / Lab Prepaid 5 0 0 5");
     let mut pages = vec![list, own, gui.get("/licenses?format=csv", &ann).await];
     for path in PAGES {

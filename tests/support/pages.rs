@@ -26,6 +26,8 @@ const fn change(name: &'static str, path: &'static str) -> Page {
 pub const PAGES: &[Page] = &[
     page("overview", "/"),
     page("seats", "/seats"),
+    page("seats-explain", "/seats/explain"),
+    page("groups", "/groups"),
     page("usage-reports", "/usage-reports"),
     page("conversions", "/conversions"),
     change("offline", "/offline"),

@@ -15,7 +15,8 @@ use std::process::ExitCode;
 /// How many rows are requested at a time. One answer cannot have more.
 const PAGE: u64 = 1_000;
 /// The columns of the table.
-const COLUMNS: &[&str] = &["id", "name", "productType", "account", "virtualAccount", "lastContact", "inCompliance"];
+const COLUMNS: &[&str] =
+    &["id", "name", "productType", "account", "virtualAccount", "lastContact", "inCompliance", "alerts"];
 
 /// Product instances: the registered devices and programs.
 #[derive(clap::Args, Debug)]

@@ -2,13 +2,15 @@
 
 use super::Context;
 use super::error::CliError;
-use super::output::{Format, print_json};
+use super::output::{Format, Row, cell, print_json, print_list};
 use super::place::{Place, Search};
 use clap::Subcommand;
+use proto::admin::allocation_client::AllocationClient;
+use proto::admin::analytics_client::AnalyticsClient;
 use proto::admin::licenses_client::LicensesClient;
 use proto::admin::{
-    LabelLicenseRequest, LicenseRef, ListLicensesRequest, Loan, Outlook, Term, TransferLicenseRequest, UsageRequest,
-    VirtualAccountRef,
+    LabelLicenseRequest, License, LicenseRef, LimitOverageRequest, ListLicensesRequest, ListSeatsRequest, Loan,
+    Outlook, Term, TransferLicenseRequest, UsageRequest, VirtualAccountRef,
 };
 use proto::to_json;
 use std::process::ExitCode;
@@ -78,6 +80,17 @@ enum Verb {
         #[arg(long)]
         dry_run: bool,
     },
+    /// List who was denied a license or waits for one, since when, and why.
+    #[command(after_help = "Examples:\n  licraft license demand --license SOLVER")]
+    Demand(super::seat::Filter),
+    /// Set an overage limit that is stricter than the vendor's. Products keep what they have.
+    #[command(after_help = "Examples:\n  licraft license overage SOLVER refuse\n  licraft license overage SOLVER 10%")]
+    Overage {
+        #[command(flatten)]
+        named: Named,
+        /// `refuse`, a percentage of the purchased quantity, or `vendor` to remove your limit.
+        limit: String,
+    },
     /// Add labels to a license, or remove them. Use labels to find licenses.
     #[command(after_help = "Examples:
   licraft license tag 'UC Manager Enhanced' --add voice --add 'cost center 7'
@@ -124,6 +137,8 @@ const COLUMNS: &[&str] = &[
     "balance",
     "status",
     "labels",
+    "unmet",
+    "waiting",
 ];
 const DAY_COLUMNS: &[&str] = &["date", "purchased", "inUse", "peakInUse", "substitution", "lowestBalance", "status"];
 
@@ -136,7 +151,7 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
                 LicensesClient::new(c).max_decoding_message_size(usize::MAX).list(r).await
             });
             let reply = reply.await?;
-            context.list("licenses", &reply.licenses, COLUMNS);
+            print_licenses(&reply.licenses, context.format);
         }
         Verb::Show(named) => {
             let asked = LicenseRef::from(named);
@@ -145,7 +160,10 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
                 print_json(&to_json(&shown));
                 return Ok(ExitCode::SUCCESS);
             }
-            context.list("licenses", &shown.licenses, COLUMNS);
+            print_licenses(&shown.licenses, context.format);
+            if let Some(limited) = shown.licenses.first().filter(|license| !license.overage_limit.is_empty()) {
+                context.say(&format!("Your overage limit: {}.", limited.overage_limit));
+            }
             for one in shown.licenses.iter().filter(|one| one.terms.iter().any(|term| term.end.is_some())) {
                 one.terms.iter().for_each(|term| context.say(&format!("{}: {}.", one.virtual_account, dates(term))));
             }
@@ -185,6 +203,21 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
             transfer(TransferLicenseRequest { account, license, from, to, quantity, term_start, dry_run }, context)
                 .await?;
         }
+        Verb::Demand(filter) => {
+            let reply = context.call(ListSeatsRequest::from(filter), |c, r| async move {
+                AnalyticsClient::new(c).max_decoding_message_size(usize::MAX).unmet_demand(r).await
+            });
+            let columns = ["tag", "account", "virtualAccount", "instance", "user", "count", "since", "reason", "rule"];
+            context.list("unmet demand", &reply.await?.demands, &columns);
+        }
+        Verb::Overage { named, limit } => {
+            let LicenseRef { account, license } = named.into();
+            let done = format!("The overage limit of {license} is saved. Products keep what they already have.");
+            let request = LimitOverageRequest { account, license, limit };
+            context
+                .change(&done, request, |c, r| async move { AllocationClient::new(c).limit_overage(r).await })
+                .await?;
+        }
         Verb::Tag(TagArgs { named, add, remove }) => {
             let LicenseRef { account, license } = named.into();
             let done = format!("The labels of {license} are saved.");
@@ -193,6 +226,15 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
         }
     }
     Ok(ExitCode::SUCCESS)
+}
+
+fn print_licenses(licenses: &[License], format: Format) {
+    let row = |license: &License| match format {
+        // Scripts count the columns, so new ones come last.
+        Format::Plain => Row::of(license, COLUMNS).with("tag", cell(license.tag.as_str())),
+        Format::Table | Format::Json => Row::of(license, &[COLUMNS, &["tag"]].concat()),
+    };
+    print_list(format, "licenses", &Vec::from_iter(licenses.iter().map(row)));
 }
 
 async fn transfer(asked: TransferLicenseRequest, context: &Context) -> Result<(), CliError> {

@@ -4,6 +4,7 @@ mod account;
 mod admin_identity;
 mod agent;
 mod alert;
+mod allocation;
 mod answer_file;
 mod api_client;
 mod audit;
@@ -23,6 +24,7 @@ mod doctor;
 mod error;
 mod event;
 mod files;
+mod group;
 mod ha;
 mod health;
 mod init;
@@ -35,6 +37,7 @@ mod output;
 mod password;
 mod place;
 mod report;
+mod report_table;
 mod seat;
 mod settings;
 mod stream;
@@ -90,6 +93,7 @@ enum Command {
     License(license::Args),
     Instance(instance::Args),
     Seat(seat::Args),
+    Group(group::Args),
     Report(report::Args),
     #[command(visible_alias = "convert")]
     Conversion(conversion::Args),
@@ -244,6 +248,7 @@ fn dispatch(cli: Cli) -> Result<ExitCode, CliError> {
         Command::License(args) => Box::pin(license::run(args, &context)),
         Command::Instance(args) => Box::pin(instance::run(args, &context)),
         Command::Seat(args) => Box::pin(seat::run(args, &context)),
+        Command::Group(args) => Box::pin(group::run(args, &context)),
         Command::Report(args) => Box::pin(report::run(args, &context)),
         Command::Conversion(args) => Box::pin(conversion::run(args, &context)),
         Command::Sync(args) => Box::pin(sync::run(args, &context)),

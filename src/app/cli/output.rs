@@ -40,7 +40,7 @@ impl Row {
 
     /// Adds a column. Its heading comes from `key`: `smartAccount` becomes `Smart Account`.
     #[must_use]
-    pub fn with(mut self, key: &'static str, value: Value) -> Self {
+    pub fn with(mut self, key: &str, value: Value) -> Self {
         self.cells.push((key.to_owned(), value, true));
         self
     }

@@ -4,7 +4,7 @@ use super::error::CliError;
 use super::output::{Format, Row, cell, print_list};
 use super::place::{Place, Search};
 use super::terminal::Yes;
-use super::{Context, answer_file};
+use super::{Context, answer_file, report_table};
 use proto::admin::reports_client::ReportsClient;
 use proto::admin::{ListReportersRequest, Reporter, ReporterRef, VirtualAccountRef};
 use std::path::PathBuf;
@@ -12,7 +12,7 @@ use std::process::ExitCode;
 
 const COLUMNS: &[&str] = &["id", "name", "account", "virtualAccount", "status", "due"];
 
-/// Usage reports of products, and their acknowledgements (SL Using Policy).
+/// The reports of the web UI, and the usage reports of products (SL Using Policy).
 #[derive(clap::Args, Debug)]
 #[command(after_help = "Examples:\n  licraft report list\n  licraft report upload usage.json --account TEST")]
 pub struct Args {
@@ -22,6 +22,7 @@ pub struct Args {
 
 #[derive(clap::Subcommand, Debug)]
 enum Verb {
+    Show(report_table::Args),
     /// List the products that report, their amounts, and when the next report is due.
     #[command(after_help = "Examples:\n  licraft report list --search overdue")]
     List {
@@ -71,6 +72,7 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
             let rows: Vec<_> = reply.await?.products.iter().map(|product| row(product, context.format)).collect();
             print_list(context.format, "products that report usage", &rows);
         }
+        Verb::Show(args) => report_table::run(args, context).await?,
         Verb::Upload(args) => answer_file::run(args, context).await?,
         Verb::Download { named: Named { product, account }, file } => {
             let call = context

@@ -1,24 +1,20 @@
 //! `licraft seat`.
 
-use super::Context;
 use super::error::CliError;
 use super::instance::Named;
 use super::place::{Place, Search};
 use super::terminal::Yes;
+use super::{Context, allocation};
 use clap::Subcommand;
-use proto::admin::seat_rules_client::SeatRulesClient;
 use proto::admin::seats_client::SeatsClient;
 use proto::admin::waiters_client::WaitersClient;
-use proto::admin::{
-    FreeSeatRequest, InstanceRef, ListSeatRulesRequest, ListSeatsRequest, SeatRuleKind, SetSeatRuleRequest,
-    VirtualAccountRef,
-};
+use proto::admin::{FreeSeatRequest, InstanceRef, ListSeatsRequest, VirtualAccountRef};
 use std::process::ExitCode;
 
 const COLUMNS: &[&str] =
     &["license", "instance", "account", "virtualAccount", "count", "since", "user", "borrowedUntil", "heldBackUntil"];
 
-/// Floating seats and borrowed licenses: who holds which, who waits, reservations, and caps.
+/// Floating seats and borrowed licenses: who holds which, who waits, and the allocation rules.
 #[derive(clap::Args, Debug)]
 #[command(after_help = "Examples:\n  licraft seat list\n  licraft seat free desk-7 'Operator Console'")]
 pub struct Args {
@@ -56,21 +52,12 @@ enum Verb {
         #[command(flatten)]
         yes: Yes,
     },
-    /// Reserve seats for the products with a label. For a virtual account, use `licraft license transfer`.
-    #[command(after_help = "Examples:\n  licraft seat reserve 'Operator Console' support 5")]
-    Reserve(Rule),
-    /// Limit how many the products of one user can have. The user * is each user without another cap.
-    #[command(
-        after_help = "Examples:\n  licraft seat cap 'Operator Console' ann 2\n  licraft seat cap 'Operator Console' ann --remove"
-    )]
-    Cap(Rule),
-    /// List the reservations and caps.
-    #[command(after_help = "Examples:\n  licraft seat rules")]
-    Rules(Place),
+    #[command(flatten)]
+    Allocation(allocation::Verb),
 }
 
 #[derive(clap::Args, Debug)]
-struct Filter {
+pub struct Filter {
     #[command(flatten)]
     place: Place,
     #[command(flatten)]
@@ -85,33 +72,6 @@ impl From<Filter> for ListSeatsRequest {
         let (VirtualAccountRef { account, virtual_account }, license) = (place.into(), license.unwrap_or_default());
         Self { account, virtual_account, license, search, ..Default::default() }
     }
-}
-
-#[derive(clap::Args, Debug)]
-struct Rule {
-    /// Name, entitlement tag or id:ID.
-    license: String,
-    /// The label or the user, as products name it.
-    name: String,
-    /// Number of seats.
-    #[arg(required_unless_present = "remove")]
-    count: Option<u64>,
-    /// Remove the rule.
-    #[arg(long, conflicts_with = "count")]
-    remove: bool,
-    #[command(flatten)]
-    place: Place,
-}
-
-async fn set(
-    kind: SeatRuleKind,
-    Rule { license, name, count, remove, place }: Rule,
-    context: &Context,
-) -> Result<(), CliError> {
-    let VirtualAccountRef { account, virtual_account } = place.into();
-    let done = if remove { "The rule is removed." } else { "The rule is saved. Products keep what they already have." };
-    let asked = SetSeatRuleRequest { account, virtual_account, license, kind: kind.into(), name, count };
-    context.change(done, asked, |c, r| async move { SeatRulesClient::new(c).set(r).await }).await
 }
 
 pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
@@ -147,18 +107,7 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
             let done = format!("{} no longer waits for seats.", request.instance);
             context.change(&done, request, |c, r| async move { WaitersClient::new(c).cancel(r).await }).await?;
         }
-        Verb::Reserve(rule) => set(SeatRuleKind::Reservation, rule, context).await?,
-        Verb::Cap(rule) => set(SeatRuleKind::Cap, rule, context).await?,
-        Verb::Rules(place) => {
-            let VirtualAccountRef { account, virtual_account } = place.into();
-            let asked = ListSeatRulesRequest { account, virtual_account, ..Default::default() };
-            let reply = context.call(asked, |c, r| async move { SeatRulesClient::new(c).list(r).await }).await?;
-            context.list(
-                "reservations or caps",
-                &reply.rules,
-                &["account", "virtualAccount", "license", "kind", "name", "count", "inUse"],
-            );
-        }
+        Verb::Allocation(verb) => allocation::run(verb, context).await?,
         Verb::Free { named, license, yes } => {
             let InstanceRef { account, instance } = named.into();
             yes.confirm(&format!("Free the seats that {instance} has of {license}?"))?;

@@ -6,6 +6,7 @@ use super::output::{Format, Row, print_one, put};
 use super::place::Place;
 use super::terminal::Yes;
 use clap::Subcommand;
+use clap::builder::NonEmptyStringValueParser;
 use license::TOKEN_USES;
 use proto::admin::tokens_client::TokensClient;
 use proto::admin::{CreateTokenRequest, ListTokensRequest, TokenRef, VirtualAccountRef};
@@ -72,6 +73,12 @@ struct CreateArgs {
     /// For jobs, which hold only floating seats and vanish with their lease. --max-uses limits how many exist at once.
     #[arg(long, conflicts_with = "replace")]
     ephemeral: bool,
+    /// Its products count for this user, whatever user they send.
+    #[arg(long, value_name = "NAME", value_parser = NonEmptyStringValueParser::new())]
+    user: Option<String>,
+    /// Its products are in this group, and join no other one by the user or host name that they send.
+    #[arg(long, value_name = "NAME", value_parser = NonEmptyStringValueParser::new())]
+    group: Option<String>,
 }
 
 /// The last column is shown only on request.
@@ -98,7 +105,7 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
                 TokensClient::new(c).max_decoding_message_size(usize::MAX).list(r).await
             });
             let columns = if reveal { COLUMNS } else { &COLUMNS[..COLUMNS.len() - 1] };
-            context.list("tokens", &reply.await?.tokens, &[columns, &["ephemeral"]].concat());
+            context.list("tokens", &reply.await?.tokens, &[columns, &["ephemeral", "user", "group"]].concat());
         }
         Verb::Revoke { id, yes } => {
             yes.confirm(&format!("Revoke token {id}?"))?;
@@ -120,6 +127,8 @@ async fn create(args: CreateArgs, context: &Context) -> Result<(), CliError> {
         export_controlled: args.export_controlled,
         replaces: args.replace.unwrap_or_default(),
         ephemeral: args.ephemeral,
+        user: args.user.unwrap_or_default(),
+        group: args.group.unwrap_or_default(),
     };
     issue(asked, context).await
 }
@@ -127,12 +136,16 @@ async fn create(args: CreateArgs, context: &Context) -> Result<(), CliError> {
 /// Creates the token, and prints the line that registers a product.
 pub async fn issue(asked: CreateTokenRequest, context: &Context) -> Result<(), CliError> {
     let ephemeral = asked.ephemeral;
+    let fixes_holder = !asked.user.is_empty() || !asked.group.is_empty();
     let mut made = context.call(asked, |c, r| async move { TokensClient::new(c).create(r).await }).await?;
-    // An older server ignores the field.
-    if ephemeral && !made.ephemeral {
+    // An older server ignores these fields.
+    if ephemeral && !made.ephemeral || fixes_holder && !made.fixes_holder {
+        let what = if fixes_holder { "a fixed user or group" } else { "jobs" };
         let asked = TokenRef { id: made.id, ..Default::default() };
         context.call(asked, |c, r| async move { TokensClient::new(c).revoke(r).await }).await?;
-        return Err(CliError::failed("this server is too old for jobs").hint("upgrade it: `licraft ha upgrade`"));
+        return Err(
+            CliError::failed(format!("this server is too old for {what}")).hint("upgrade it: `licraft ha upgrade`")
+        );
     }
     if made.connection.is_empty() {
         made.connection = agent::ConnectionString::new(&made.url, &made.ca, &made.token, ephemeral).to_string();

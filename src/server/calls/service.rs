@@ -21,6 +21,8 @@ use product::{Files, ProductContext, Serving};
 use proto::admin::accounts_server::AccountsServer;
 use proto::admin::admin_identities_server::AdminIdentitiesServer;
 use proto::admin::alerts_server::AlertsServer;
+use proto::admin::allocation_server::AllocationServer;
+use proto::admin::analytics_server::AnalyticsServer;
 use proto::admin::api_clients_server::ApiClientsServer;
 use proto::admin::audit_server::AuditServer;
 use proto::admin::certificates_server::CertificatesServer;
@@ -29,6 +31,7 @@ use proto::admin::cluster_server::ClusterServer;
 use proto::admin::conversions_server::ConversionsServer;
 use proto::admin::doctor_server::DoctorServer;
 use proto::admin::events_server::EventsServer;
+use proto::admin::groups_server::GroupsServer;
 use proto::admin::instances_server::InstancesServer;
 use proto::admin::licenses_server::LicensesServer;
 use proto::admin::notices_server::NoticesServer;
@@ -134,6 +137,9 @@ impl Service {
             .add_service(SeatsServer::new(self.clone()))
             .add_service(WaitersServer::new(self.clone()))
             .add_service(SeatRulesServer::new(self.clone()))
+            .add_service(AllocationServer::new(self.clone()))
+            .add_service(GroupsServer::new(self.clone()))
+            .add_service(AnalyticsServer::new(self.clone()))
             .add_service(ReportsServer::new(self.clone()))
             .add_service(ConversionsServer::new(self.clone()))
             .add_service(InstancesServer::new(self.clone()))

@@ -31,6 +31,8 @@ pub const GROUPS: [(&str, &[Setting]); 11] = {
                 Number("days", 1, license::MAX_LICENSES_EXPIRING_DAYS), "", "how many days before the end of a term"),
             setting("licenses-in-use-percent", "Alert when licenses are in use", Number("%", 0, 100), "0",
                 "the percentage of a license that must be in use, as in 90; 0: no alert"),
+            setting("queue-alert-minutes", "Alert when a product has waited", Number("minutes", 0, 10_080), "30",
+                "how long a wait in the queue may last; 0: no alert"),
         ]),
         ("Sign-in", &[
             setting("message-of-the-day", "Message of the day", Lines, "",
@@ -60,6 +62,8 @@ pub const GROUPS: [(&str, &[Setting]); 11] = {
             setting(Upgrade::SETTING, "Finish an upgrade after", Number("days", 1, 365), Upgrade::DEFAULT_DAYS,
                 "you can go back to the older program for this long after the last node has started the new one"),
             DIRECTORY_CHECK,
+            setting(product::SHOW_HOLDERS, "Show who holds seats", OneOf(&["off", "on"]), "off",
+                "on: products see the users and hosts of the holders and waiters in their own virtual account"),
             setting("pages-url", "Address of these pages", Text, "",
                 "for links in notices, as in https://licenses.example.com; empty: the name of this server"),
             setting("notice-retry-seconds", "Repeat a failed notice after at most", Number("seconds", 1, 3_600), "60",

@@ -121,13 +121,21 @@ impl<'a> View<'a> {
         let mut named = state.licenses(account.id).filter(|license| license.name == name).filter(seen);
         match (named.next(), named.next()) {
             (Some(license), None) => Ok(license),
-            (None, _) => Err(unknown()),
+            (None, _) => Err(match License::closest(state.licenses(account.id).filter(seen), name) {
+                Some(meant) => unknown().because(format!("the closest tag is `{}`", meant.tag)),
+                None => unknown(),
+            }),
             _ => Err(AdminError::new(Kind::Invalid, format!("several licenses are named `{name}`"))
                 .at("license")
                 .hint("use its entitlement tag; ")
-                .command("license list -o json")
+                .command("license list")
                 .then(" shows them")),
         }
+    }
+
+    /// A group of a virtual account that the caller sees.
+    pub(crate) fn group(&self, va: VirtualAccountId, name: &str) -> Result<&'a AllocationGroup, AdminError> {
+        self.state.allocation_group_by_name(va, name).ok_or_else(|| missing("group", name, "group list").at("group"))
     }
 
     /// A registration token. If an account is named, the token must belong to it.

@@ -68,6 +68,7 @@ done! {
     VirtualAccountDeleted "va-deleted" "Virtual account deleted.",
     TokenRevoked "token-revoked" "Token revoked. Products that have registered with it stay registered.",
     LicenseLabelled "license-labelled" "Labels saved.",
+    GroupDeleted "group-deleted" "Group deleted.",
     SeatFreed "seat-freed" "Seat freed.",
     WaitCancelled "wait-cancelled" "Removed from the queue.",
     ReporterRemoved "reporter-removed" "Product removed. Central keeps its sums.",

@@ -35,6 +35,7 @@ const ENTRIES: &[Entry] = &[
     licensing("/licenses", "Licenses", "sheet"),
     licensing("/product-instances", "Product Instances", "servers"),
     licensing("/seats", "Seats", ""),
+    licensing("/groups", "Groups", ""),
     licensing("/usage-reports", "SL Using Policy", ""),
     Entry { action: Action::ManageInstances, ..licensing("/offline", "Offline", "") },
     Entry { action: Action::ManageTokens, ..licensing("/register", "Register a product", "") },
@@ -63,6 +64,7 @@ const TABS: &[&[(&str, &str)]] = &[
     &[
         ("/inventory", "General"),
         ("/seats", "Seats"),
+        ("/groups", "Groups"),
         ("/usage-reports", "SL Using Policy"),
         ("/offline", "Offline"),
         ("/conversions", "Convert to Smart Licensing"),

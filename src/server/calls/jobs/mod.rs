@@ -3,6 +3,7 @@
 
 mod backup_keys;
 mod backups;
+mod denials;
 pub(crate) mod notices;
 mod thresholds;
 
@@ -21,7 +22,13 @@ const LOOK: Duration = Duration::from_secs(1);
 impl Service {
     /// Runs until the node ends. No job waits for another.
     pub async fn run_jobs(self) {
-        tokio::join!(self.send_notices(), self.watch_thresholds(), self.back_up_daily(), self.watch_directory());
+        tokio::join!(
+            self.send_notices(),
+            self.watch_thresholds(),
+            self.watch_denials(),
+            self.back_up_daily(),
+            self.watch_directory()
+        );
     }
 
     /// Waits for a moment, and then until this node is active.
@@ -50,8 +57,11 @@ impl Service {
         let commands: Vec<_> = {
             let (state, keys) = (self.state(), wanted.iter().map(|alert| &alert.key).collect::<BTreeSet<_>>());
             let over = state.alerts().filter(|alert| alert.key.kind == kind && !keys.contains(&alert.key));
-            let new =
-                wanted.iter().filter(|alert| state.alert(&alert.key).is_none_or(|open| open.message != alert.message));
+            let new = wanted.iter().filter(|alert| {
+                state
+                    .alert(&alert.key)
+                    .is_none_or(|open| (&open.message, open.severity) != (&alert.message, alert.severity))
+            });
             over.map(|alert| Command::ClearAlert { key: alert.key.clone() })
                 .chain(new.map(|alert| Command::RaiseAlert { alert: alert.clone() }))
                 .collect()

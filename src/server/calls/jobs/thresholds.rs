@@ -39,6 +39,6 @@ fn wanted(state: &State) -> Vec<Alert> {
         })
     };
     let vas = state.accounts().filter(|_| percent > 0).flat_map(|account| state.virtual_accounts(account.id));
-    // The other half is for the alerts of the cluster.
+    // The other half is for denials, and for the alerts of the cluster.
     vas.flat_map(|va| state.pools(va.id)).filter_map(alert).take(MAX_RAISED_ALERTS / 2).collect()
 }

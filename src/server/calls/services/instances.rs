@@ -156,6 +156,12 @@ fn message(state: &State, instance: &license::Instance) -> Instance {
         alerts: state
             .failures(instance)
             .chain(instance.duplicate.is_some().then_some(AlertKind::DuplicateInstance))
+            .chain(
+                state
+                    .unmet_demands_of(instance)
+                    .any(|demand| demand.instance == instance.id)
+                    .then_some(AlertKind::LicensesDenied),
+            )
             .map(|kind| kind.title().to_owned())
             .collect(),
         pid: instance.udi.pid.to_string(),

@@ -33,7 +33,8 @@ impl proto::calls::Licenses for Service {
         });
         let rows = pools.into_iter().map(|(license, pool, (account, va))| {
             let (terms, policy) = Default::default();
-            LicenseRow { state: &state, license, pool, account, va, now: state.now(), terms, policy }
+            let overage_limit = overage_limit(license);
+            LicenseRow { state: &state, license, pool, account, va, now: state.now(), terms, policy, overage_limit }
         });
         let (licenses, total) = page_as(rows, |row| message(&state, row.license, row.va, row.pool), &asked)?;
         Ok(ListLicensesReply { licenses, total })
@@ -186,6 +187,7 @@ struct LicenseRow<'a> {
     now: Millis,
     terms: OnceCell<Vec<Term>>,
     policy: OnceCell<Box<Policy>>,
+    overage_limit: String,
 }
 
 impl Row for LicenseRow<'_> {
@@ -217,6 +219,9 @@ impl Row for LicenseRow<'_> {
             "terms" => self.terms.get_or_init(|| pool.terms.iter().map(|t| term(t, now)).collect()).into(),
             "policy" if license.policy == license::Policy::default() => (&*DEFAULT_POLICY).into(),
             "policy" => (&**self.policy.get_or_init(|| Box::new(policy(&license.policy)))).into(),
+            "unmet" => Value::Number(pool.unmet.into()),
+            "waiting" => Value::Number(waiting(self.state, pool).into()),
+            "overageLimit" => Value::Text(&self.overage_limit),
             _ => Value::None,
         }
     }
@@ -247,7 +252,18 @@ fn message(state: &State, license: &license::License, va: &license::VirtualAccou
         export_controlled: license.export_controlled,
         terms: pool.terms.iter().map(|t| term(t, state.now())).collect(),
         policy: Some(policy(&license.policy)),
+        unmet: pool.unmet,
+        waiting: waiting(state, pool),
+        overage_limit: overage_limit(license),
     }
+}
+
+fn waiting(state: &State, pool: &license::Pool) -> u64 {
+    state.queue(pool.va, pool.license).count() as u64
+}
+
+fn overage_limit(license: &license::License) -> String {
+    if license.overage_limit == license::OverUse::Allow { String::new() } else { license.overage_limit.to_string() }
 }
 
 /// A policy as all interfaces show it.

@@ -70,9 +70,9 @@ impl Service {
         } = asked;
         let report_every = if report_every.is_empty() { "weekly".to_owned() } else { report_every };
         one_of("report_every", "schedule", &report_every, &REPORT_PERIODS)?;
-        kinds
-            .iter()
-            .try_for_each(|kind| one_of("kinds", "kind of alert", kind, &AlertKind::ALL.map(|kind| kind.as_str())))?;
+        kinds.iter().try_for_each(|kind| {
+            one_of("kinds", "kind of alert", kind, &Vec::from_iter(AlertKind::all().map(|kind| kind.as_str())))
+        })?;
         if !report.is_empty() {
             one_of("report", "report", &report, &reports::Report::ALL.map(|report| report.name))?;
         }
@@ -86,7 +86,7 @@ impl Service {
             Some(kept) if plain == *given => Some(kept.clone()),
             _ => self.seal(license::Receiver::CONTEXT, &plain)?,
         };
-        let kinds = AlertKind::ALL.into_iter().filter(|kind| kinds.iter().any(|name| name == kind.as_str())).collect();
+        let kinds = AlertKind::all().filter(|kind| kinds.iter().any(|name| name == kind.as_str())).collect();
         let (delivered, reported) = Default::default();
         let receiver = license::Receiver {
             name,

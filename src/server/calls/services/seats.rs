@@ -60,7 +60,10 @@ impl proto::calls::Waiters for Service {
 }
 
 /// Takes the place and the license out of a request.
-fn chosen(view: View<'_>, asked: &mut ListSeatsRequest) -> Result<(VirtualAccountRef, Option<LicenseId>), AdminError> {
+pub(super) fn chosen(
+    view: View<'_>,
+    asked: &mut ListSeatsRequest,
+) -> Result<(VirtualAccountRef, Option<LicenseId>), AdminError> {
     let place =
         VirtualAccountRef { account: take(&mut asked.account), virtual_account: take(&mut asked.virtual_account) };
     let only = match take(&mut asked.license).as_str() {

@@ -36,7 +36,13 @@ impl proto::calls::Tokens for Service {
                 export_controlled: asked.export_controlled,
                 replaces: Some(asked.replaces).filter(|sn| !sn.is_empty()),
             };
-            Ok((permit, if asked.ephemeral { Command::ForJobs { command: command.into() } } else { command }))
+            let command = if asked.ephemeral { Command::ForJobs { command: command.into() } } else { command };
+            if asked.user.is_empty() && asked.group.is_empty() {
+                return Ok((permit, command));
+            }
+            let group =
+                (!asked.group.is_empty()).then(|| view.group(va, &asked.group)).transpose()?.map(|group| group.id);
+            Ok((permit, Command::WithHolder { user: asked.user, group, command: command.into() }))
         };
         let id = self.change(&call, command).await?;
         // From the record, so that a repeated call has the first token.
@@ -50,7 +56,18 @@ impl proto::calls::Tokens for Service {
         let register =
             format!("LICRAFT_TOKEN={token} licraft agent {verb} --url {} --ca {ca}{rest}", input::shell::word(&url));
         let connection = agent::ConnectionString::new(&url, &ca, &token, made.ephemeral).to_string();
-        Ok(CreateTokenReply { id, connection, token, expires, url, ca, register, ephemeral: made.ephemeral })
+        let fixes_holder = !made.user.is_empty() || made.group.is_some();
+        Ok(CreateTokenReply {
+            id,
+            connection,
+            token,
+            expires,
+            url,
+            ca,
+            register,
+            ephemeral: made.ephemeral,
+            fixes_holder,
+        })
     }
 
     async fn list(&self, request: Request<ListTokensRequest>) -> Result<ListTokensReply, AdminError> {
@@ -184,5 +201,7 @@ fn message(state: &State, token: &license::Token) -> Token {
         created_by: token.created_by.clone(),
         token: None,
         ephemeral: token.ephemeral,
+        user: token.user.clone(),
+        group: token.group.and_then(|id| Some(state.allocation_group(id)?.name.clone())).unwrap_or_default(),
     }
 }

@@ -53,6 +53,7 @@ fn badges(instance: &proto::admin::Instance) -> Vec<Badge> {
     let failure = |title: &String| match title {
         _ if title == AlertKind::FailedToConnect.title() => Badge(Tone::Warn, "Failed to Connect"),
         _ if title == AlertKind::DuplicateInstance.title() => Badge(Tone::Bad, "Duplicate"),
+        _ if title == AlertKind::LicensesDenied.title() => Badge(Tone::Bad, "Denied"),
         _ => Badge(Tone::Bad, "Failed to Renew"),
     };
     let short = (!instance.in_compliance).then_some(Badge(Tone::Bad, "Out of Compliance"));
@@ -241,7 +242,11 @@ async fn page_of(app: Arc<App>, viewer: Viewer, id: u64, entered: Entered) -> An
         Some(&row.account),
         &format!("?id={id}"),
     ));
-    let mut shell = shell.entered(entered).table(licenses).columns([
+    let mut shell = shell.entered(entered).table(licenses);
+    if let Some((table, _)) = reports::demand::excerpt(&all, usize::MAX, |one| one.instance == instance.id) {
+        shell = shell.heading("Unmet demand").table(table);
+    }
+    shell = shell.columns([
         ("Product", Facts(product.into())),
         ("Contacts", Facts(contacts.into())),
         ("ID certificate", Facts(identity.into())),

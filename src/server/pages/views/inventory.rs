@@ -18,7 +18,7 @@ use proto::calls::{Tokens, VirtualAccounts};
 use reports::Scope;
 use std::sync::Arc;
 use web::cell::{Cell, link};
-use web::fields::{Fields, field};
+use web::fields::{Field, Fields, field, merge};
 use web::form::Form;
 use web::shell::Copies;
 use web::table::{Column, Row, Table, Verb, column, numbers};
@@ -49,7 +49,7 @@ pub const COLUMNS: &[Column] = &[
 
 pub fn row(scope: &Scope<'_>, va: &VirtualAccount) -> Vec<Cell> {
     let (state, id) = (scope.state, va.id);
-    let missing: u64 = state.pools(id).map(|pool| pool.missing()).sum();
+    let missing: u64 = state.pools(id).map(|pool| pool.needed()).sum();
     let source = format!("{}/{}", state.account_name(va.account).unwrap_or_default(), va.name);
     let of_products = [AlertKind::FailedToRenew, AlertKind::FailedToConnect]
         .map(|kind| state.alert(&AlertKey { kind, source: source.clone() }));
@@ -130,8 +130,11 @@ async fn page_of(app: &App, viewer: &Viewer, id: u64, shown: Option<String>, ent
             (format!("{HREF}/{id}/tokens/{}", token.id), may_tokens && token.status() == TokenStatus::Active);
         let name = if token.description.is_empty() { format!("Token {}", token.id) } else { token.description.clone() };
         let uses = Cell::from(token.uses).and((token.max_uses > 0).then(|| Cell::from("of").and(token.max_uses)));
+        let fixed = [("user", &token.user), ("group", &token.group)].into_iter().filter(|(_, name)| !name.is_empty());
+        let fixed = Cell::joined(fixed.map(|(kind, name)| format!("{kind} {name}")), ", ");
+        let fixed = (!fixed.is_empty()).then(|| Cell::from(format!("ID {}, for", token.id)).and(fixed));
         let cells = cells![
-            name,
+            Cell::from(name).below(fixed),
             badge(token.status()),
             when(&token.expires),
             uses.below(token.ephemeral.then_some("jobs at once")),
@@ -172,6 +175,8 @@ async fn page_of(app: &App, viewer: &Viewer, id: u64, shown: Option<String>, ent
         field("ephemeral", "For jobs").kind("checkbox").hint(
             "Jobs hold only floating seats, and vanish with their lease. The maximum counts those that exist at once.",
         ),
+        field("user", "Fixed user").hint("Its products count for this user, whatever user they send."),
+        field("group", "Fixed group").hint("Its products are in this group, and cannot claim another one."),
         field("export", "Allow export-controlled functionality").kind("checkbox"),
     ];
     let counts = ["Account", "Licenses", "Product Instances"]
@@ -193,14 +198,10 @@ async fn page_of(app: &App, viewer: &Viewer, id: u64, shown: Option<String>, ent
         .heading("Registration tokens")
         .table(table.empty("No registration tokens. Create one to register products."))
         .form(may_tokens.then(|| Fields::new("New token", format!("{HREF}/{id}/tokens"), "Create token", fields)))
-        .form(may_manage.then(|| {
-            Fields::new(
-                "Rename",
-                format!("{HREF}/{id}/rename"),
-                "Rename",
-                [field("name", "New name").value(&va.name).required()],
-            )
-        }));
+        .form(
+            may_manage
+                .then(|| Fields::new("Rename", format!("{HREF}/{id}/rename"), "Rename", [name_field(va)]).editing()),
+        );
     Ok(shell.page())
 }
 
@@ -247,6 +248,8 @@ pub async fn make_token(app: &App, viewer: &Viewer, id: u64, form: &Form) -> Res
         export_controlled: form.get("export").as_str() == "yes",
         ephemeral: form.get("ephemeral").as_str() == "yes",
         replaces: form.get("replaces").trim().to_owned(),
+        user: form.text("user"),
+        group: form.text("group"),
     };
     Tokens::create(&app.context.service, viewer.request(form, asked)).await
 }
@@ -298,10 +301,16 @@ async fn revoke(Of(app): Of<Arc<App>>, Path((id, token)): Path<(u64, u64)>, Post
     finish(result.await, Done::TokenRevoked, &format!("/inventory/{id}"))
 }
 
-async fn rename(Of(app): Of<Arc<App>>, Path(id): Path<u64>, Posted { viewer, form }: Posted) -> Answer {
+fn name_field(va: &VirtualAccount) -> Field {
+    field("name", "New name").value(&va.name).required()
+}
+
+async fn rename(Of(app): Of<Arc<App>>, Path(id): Path<u64>, Posted { viewer, mut form }: Posted) -> Answer {
+    let _lock = app.edits.lock("virtual account", id).await;
     let result = async {
         let state = app.state();
         let (account, va) = find(&state, &viewer, id, Action::ManageVirtualAccounts)?;
+        merge(&[name_field(va)], &mut form)?;
         let name = form.get("name").trim().to_owned();
         let VirtualAccountRef { account, virtual_account } = named(account, va);
         let asked = RenameVirtualAccountRequest { account, virtual_account, name };

@@ -104,7 +104,7 @@ impl<'a> Transfer<'a> {
     fn plan(state: &'a State, viewer: &Viewer, keys: &'a [String], form: Option<&Form>) -> Result<Self, AdminError> {
         let found = keys.iter().map(|key| find(state, viewer, key)).collect::<Result<Vec<_>, _>>()?;
         let missing = |state: &State, va: &VirtualAccount, one: &Holding<'_>| {
-            state.pool(va.id, one.license.id).map_or(0, Pool::missing)
+            state.pool(va.id, one.license.id).map_or(0, Pool::needed)
         };
         let (sources, to) = (
             found.iter().map(|one| one.va.id).collect(),
@@ -117,8 +117,8 @@ impl<'a> Transfer<'a> {
         for (n, (key, from)) in keys.iter().zip(found).enumerate().filter(|(_, (_, from))| from.va.id != to.id) {
             let quantity = match &entered {
                 Some(all) => all.get(n).and_then(|text| text.trim().parse().ok()),
-                None if missing(state, to, &from) > 0 => Some(from.pool.spare().min(missing(&after, to, &from))),
-                None => Some(from.pool.spare()),
+                None if missing(state, to, &from) > 0 => Some(from.pool.unneeded().min(missing(&after, to, &from))),
+                None => Some(from.pool.unneeded()),
             };
             let typo =
                 entered.as_ref().filter(|_| quantity.is_none()).map(|all| all.get(n).cloned().unwrap_or_default());

@@ -17,7 +17,7 @@ use proto::admin::{
     Billing, LabelLicenseRequest, LicenseRef, ListLicensesRequest, Loan, TermStatus, UsageRequest, VirtualAccountRef,
 };
 use proto::calls::Licenses;
-use reports::{Scope, activity, links};
+use reports::{Scope, activity, demand, links, pool_size};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use web::cell::{Cell, coverage, link};
@@ -64,11 +64,11 @@ type Quick = (&'static str, &'static str, fn(&Pool, &State) -> bool);
 
 const QUICK: [Quick; 4] = [
     ("", "All", |_, _| true),
-    ("short", "Insufficient", |pool, _| pool.balance() < 0),
+    ("short", "Insufficient", |pool, _| pool.balance() < 0 || pool.unmet > 0),
     ("expiring", "Expiring", |pool, state| {
         pool.expiring(state.settings().licenses_expiring_days * license::Millis::DAY).is_some()
     }),
-    ("unused", "Unused", |pool, _| pool.in_use == 0 && pool.substitution == 0),
+    ("unused", "Unused", |pool, _| pool.in_use == 0 && pool.substitution == 0 && pool.unmet == 0),
 ];
 
 const COLUMNS: &[Column] = &[
@@ -83,6 +83,7 @@ const COLUMNS: &[Column] = &[
     column("Coverage").minor(),
     column("Alerts"),
     column("Labels").optional(),
+    numbers("Unmet").by("unmet").optional(),
 ];
 
 /// Names a license in a virtual account, in forms.
@@ -90,22 +91,31 @@ pub fn key(license: &proto::admin::License) -> String {
     format!("{}-{}", license.virtual_account_id, license.id)
 }
 
+fn in_use(one: &proto::admin::License) -> Cell {
+    let report = href("/reports/unmet-demand", [("q", &*one.tag), ("va", &one.virtual_account_id.to_string())]);
+    let unmet = (one.unmet > 0).then(|| link(Cell::from(format!("{} unmet", one.unmet)).class("short whole"), &report));
+    Cell::from(one.in_use)
+        .below(unmet)
+        .below((one.waiting > 0).then(|| link(format!("{} waiting", one.waiting), &report).class("whole")))
+}
+
 fn row(all: &Scope<'_>, viewer: &Viewer, one: &proto::admin::License) -> Row {
     let (path, key, may) = (format!("{HREF}/{}", one.id), key(one), viewer.may_somewhere(Action::ManageLicenses));
     let labels =
         Cell::joined(one.labels.iter().map(|label| link(label, href(HREF, [("label", label.as_str())]))), ", ");
     let cells = cells![
-        link(title(one), &path).below(labels.clone()),
+        link(title(one), &path).below((title(one) != one.tag).then_some(&one.tag)).below(labels.clone()),
         &one.tag,
         all.place_link(&one.account, &one.virtual_account),
         paid(one.billing()),
         one.purchased,
-        one.in_use,
+        in_use(one),
         Cell::from(one.substitution).class("neutral"),
         one.balance,
         coverage(one.in_use, one.balance, 0),
         badges(all.state.pool_alerts(VirtualAccountId(one.virtual_account_id), LicenseId(one.id))),
-        labels
+        labels,
+        one.unmet
     ];
     let mut verbs = vec![
         Verb::link("Open", path),
@@ -198,7 +208,10 @@ struct LicensePage {
     shell: Shell,
     id: u64,
     license: License,
-    figures: [(&'static str, Cell); 3],
+    figures: [(&'static str, Cell); 4],
+    /// With the number of all rows.
+    demand: Option<(Table, usize)>,
+    pool_sizes: Option<Table>,
     several: bool,
     pools: Table,
     chart: Option<UsageChart>,
@@ -229,7 +242,7 @@ async fn page_of(app: Arc<App>, viewer: Viewer, id: u64, entered: Entered) -> An
 /// A license that this user sees, and the virtual accounts of its account that the user sees. There is at least one.
 type Seen<'a> = (&'a License, &'a Account, Vec<(&'a Account, &'a VirtualAccount)>);
 
-fn seen<'a>(state: &'a State, viewer: &Viewer, id: u64) -> Result<Seen<'a>, AdminError> {
+pub fn seen<'a>(state: &'a State, viewer: &Viewer, id: u64) -> Result<Seen<'a>, AdminError> {
     let missing =
         || AdminError::new(Kind::NotFound, "this license does not exist").hint("see ").command("license list");
     let license = state.license(LicenseId(id)).filter(|license| viewer.sees_license(license, state));
@@ -241,7 +254,7 @@ fn seen<'a>(state: &'a State, viewer: &Viewer, id: u64) -> Result<Seen<'a>, Admi
 }
 
 /// The reference of a license for the service.
-fn named(state: &State, viewer: &Viewer, id: u64) -> Result<LicenseRef, AdminError> {
+pub fn named(state: &State, viewer: &Viewer, id: u64) -> Result<LicenseRef, AdminError> {
     let (_, account, _) = seen(state, viewer, id)?;
     Ok(LicenseRef { account: format!("id:{}", account.id), license: format!("id:{id}") })
 }
@@ -306,13 +319,25 @@ impl LicensePage {
             .and("·")
             .and(all.account_link(Some(account.id)))
             .and(license.export_controlled.then_some(Badge(Tone::Plain, "Export-controlled")));
+        let explain = pools.first().map(|one| {
+            Verb::link(
+                "Explain a request",
+                href(super::allocation::EXPLAIN, [("license", &*one.tag), ("va", &one.virtual_account_id.to_string())]),
+            )
+        });
         let sources: BTreeSet<_> =
             vas.iter().filter_map(|(_, va)| state.pool_alert_source(va.id, license.id)).collect();
         let sum = |value: fn(&proto::admin::License) -> u64| pools.iter().map(value).sum::<u64>();
+        let unmet = sum(|one| one.unmet);
         let missing = sum(|one| one.balance.min(0).unsigned_abs());
         Ok(Self {
             shell: frame(state, viewer, HREF, &name(license))
                 .lead(lead)
+                .verbs(
+                    explain
+                        .into_iter()
+                        .chain(may_transfer.then(|| Verb::link("Limit overage", format!("{HREF}/{id}/overage")))),
+                )
                 .entered(entered)
                 .form(may_transfer.then(|| Fields::new("", format!("{HREF}/{id}/labels"), "Add label", [label]))),
             id,
@@ -320,8 +345,11 @@ impl LicensePage {
             figures: facts![
                 ("In Use", sum(|one| one.in_use)),
                 ("Purchased", sum(|one| one.purchased)),
-                ("Missing", Cell::from(missing).class(if missing > 0 { "short" } else { "" }))
+                ("Missing", Cell::from(missing).class(if missing > 0 { "short" } else { "" })),
+                ("Unmet", Cell::from(unmet).class(if unmet > 0 { "short" } else { "" }))
             ],
+            demand: demand::excerpt(&all, USERS, |one| one.license.is_some_and(|own| own.id == license.id)),
+            pool_sizes: pool_size::of_license(&all, license.id),
             several: pools.len() > 1,
             pools: Table::small(&COLUMNS[2..], rows).empty("No licenses are purchased or in use."),
             terms: Table::small(&columns, terms).empty("No licenses were purchased."),

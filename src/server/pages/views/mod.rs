@@ -6,6 +6,7 @@ mod accounts;
 mod activity;
 mod administration;
 mod alerts;
+mod allocation;
 mod api_toolkit;
 mod availability;
 mod backups;
@@ -14,6 +15,7 @@ mod charts;
 mod conversions;
 mod drawing;
 mod files;
+mod groups;
 mod identities;
 mod instance_changes;
 mod instances;
@@ -24,6 +26,7 @@ mod license_detail;
 mod licenses;
 mod network;
 mod notices;
+mod overage;
 mod overview;
 mod preferences;
 mod register;
@@ -79,6 +82,9 @@ pub fn routes() -> Router<Arc<App>> {
         .merge(license_changes::routes())
         .merge(licenses::routes())
         .merge(seats::routes())
+        .merge(allocation::routes())
+        .merge(groups::routes())
+        .merge(overage::routes())
         .merge(conversions::routes())
         .merge(files::routes())
         .merge(reporters::routes())

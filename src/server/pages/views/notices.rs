@@ -15,7 +15,7 @@ use reports::Report;
 use std::sync::Arc;
 use web::cell::{Cell, link};
 use web::cells;
-use web::fields::{Field, Fields, field, hidden, merge};
+use web::fields::{Field, Fields, SHOWN, field, hidden, merge};
 use web::form::{Form, query};
 use web::list::segment;
 use web::table::{Row, Table, Verb, column, numbers, sentences};
@@ -207,7 +207,7 @@ fn fields(one: Receiver) -> Vec<Field> {
     fields.push(
         field("kind", "Kinds of alerts")
             .about("kinds")
-            .checkboxes(AlertKind::ALL.map(|kind| (kind, kind.title())))
+            .checkboxes(AlertKind::all().map(|kind| (kind, kind.title())))
             .values(one.kinds)
             .hint("Select none to get all."),
     );
@@ -252,7 +252,7 @@ async fn edit(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>, name:
 async fn save(Of(app): Of<Arc<App>>, known: Option<Path<String>>, Posted { viewer, mut form }: Posted) -> Answer {
     let known = known.map(|name| name.0);
     let _lock = app.edits.lock("receivers", "").await;
-    if let Some(name) = known.as_deref() {
+    if let Some(name) = known.as_deref().filter(|_| !form.text(SHOWN).is_empty()) {
         let current = fields(find(&app, &viewer, name).await?);
         if let Err(error) = merge(&current, &mut form) {
             return form_page(&app, &viewer, Some(name), Entered::refused(form, error)).await;

@@ -12,7 +12,7 @@ use axum::extract::State as Of;
 use axum::response::Response;
 use license::{Action, AlertKind, LicenseId, Millis, Place, State};
 use listing::Uses;
-use reports::{Ending, Forecast, Holding, Need, Scope, links};
+use reports::{Ending, Forecast, Holding, Need, Scope, demand, links};
 use std::cmp::Reverse;
 use std::sync::Arc;
 use web::cell::{Cell, coverage, link, linked, prose};
@@ -34,6 +34,8 @@ struct OverviewPage {
     /// The number of licenses of which some are missing.
     kinds: usize,
     table: Table,
+    /// With the number of all rows.
+    denials: Option<(Table, usize)>,
     dates: Vec<(String, Cell)>,
     charts: Vec<Chart>,
     alerts: Vec<Cell>,
@@ -52,8 +54,10 @@ pub async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -
 fn page(app: &App, state: &State, viewer: &Viewer) -> Response {
     let (scope, place) = (viewer.scope(state), href("", [("va", viewer.asked().filter("va"))]));
     let needs = Need::all(&scope);
-    let mut used: Vec<_> = scope.holdings().filter(|one| one.pool.in_use > 0).collect();
-    used.sort_by_key(|Holding { pool, .. }| (Reverse(pool.missing()), pool.spare().saturating_mul(100) / pool.in_use));
+    let mut used: Vec<_> = scope.holdings().filter(|one| one.pool.in_use + one.pool.unmet > 0).collect();
+    used.sort_by_key(|Holding { pool, .. }| {
+        (Reverse(pool.needed()), pool.spare().saturating_mul(100) / pool.in_use.max(1))
+    });
     used.truncate(SHOWN);
     let short = || needs.iter().flat_map(|need| &need.short);
     let since = short().filter_map(|one| one.pool.out_of_compliance_since).min();
@@ -87,6 +91,7 @@ fn page(app: &App, state: &State, viewer: &Viewer) -> Response {
         shell,
         kinds: needs.len(),
         table,
+        denials: demand::excerpt(&scope, SHOWN, |one| one.denial.is_some()),
         dates,
         charts,
         alerts: alerts.collect(),
@@ -104,7 +109,17 @@ fn answer(mut shell: Shell, scope: &Scope<'_>, needs: &[Need<'_>], out: Option<(
         }
     };
     let instances: u64 = scope.vas.iter().map(|(_, va)| va.instances).sum();
+    let denied = demand::denied(scope);
+    let denials =
+        (denied > 0).then(|| Cell::from(format!("Products were denied {}.", counted(denied, "license", "licenses"))));
+    let missing = counted(needs.iter().map(Need::missing).sum::<u64>(), "license is", "licenses are");
+    let missing = format!("{missing} missing, of {}", counted(needs.len(), "kind", "kinds"));
     (shell.heading, shell.lead) = match out {
+        None if !needs.is_empty() => (missing, Cell::from(denials).class("dot bad")),
+        None if denied > 0 => (
+            format!("{} denied", counted(denied, "license was", "licenses were")),
+            Cell::from("Enough licenses are purchased. The reasons are below.").class("dot bad"),
+        ),
         None if instances == 0 => ("No license is in use yet".into(), "No product instance is registered.".into()),
         None => (
             "Every license in use is covered".into(),
@@ -112,7 +127,6 @@ fn answer(mut shell: Shell, scope: &Scope<'_>, needs: &[Need<'_>], out: Option<(
                 .class("dot good"),
         ),
         Some((since, enforce)) => {
-            let missing = counted(needs.iter().map(Need::missing).sum::<u64>(), "license is", "licenses are");
             let first = format!("Out of Compliance since {}. Products may enforce from", day(since));
             let days = enforce.0.saturating_sub(shell.now.0).div_ceil(Millis::DAY);
             let left = if days == 0 { ".".to_owned() } else { format!(", in {}.", counted(days, "day", "days")) };
@@ -120,7 +134,7 @@ fn answer(mut shell: Shell, scope: &Scope<'_>, needs: &[Need<'_>], out: Option<(
                 [Cell::from(first).class("dot bad").and(Cell::from(day(enforce)).class("strong")), left.into()],
                 "",
             );
-            (format!("{missing} missing, of {}", counted(needs.len(), "kind", "kinds")), lead)
+            (missing, lead.and(denials))
         }
     };
     shell
@@ -139,7 +153,9 @@ fn named(scope: &Scope<'_>, places: &[Holding<'_>]) -> Cell {
 
 fn to_buy(scope: &Scope<'_>, viewer: &Viewer, needs: &[Need<'_>], uses: &Uses) -> Table {
     let in_use = |need: &Need<'_>| need.short.iter().map(|one| one.pool.in_use).sum::<u64>();
-    let longest = needs.iter().map(in_use).max().unwrap_or(0);
+    let wanted =
+        |need: &Need<'_>| need.short.iter().map(|one| one.pool.in_use + one.pool.unmet_by_shortage).sum::<u64>();
+    let longest = needs.iter().map(wanted).max().unwrap_or(0);
     let rows = needs.iter().map(|need| {
         let (id, purchased) = (need.license.id, need.short.iter().map(|one| one.pool.purchased).sum::<u64>());
         let most = need.short.iter().filter_map(|one| Some(uses.get(&(one.va.id, id))?.most)).max();
@@ -149,6 +165,7 @@ fn to_buy(scope: &Scope<'_>, viewer: &Viewer, needs: &[Need<'_>], uses: &Uses) -
         });
         let missing = Cell::from(need.missing())
             .class("short")
+            .below((need.unmet() > 0).then(|| format!("{} denied", need.unmet())))
             .below((need.movable() > 0).then(|| format!("{} spare elsewhere", need.movable())));
         let sources: String =
             need.spare.iter().take(SHOWN).map(|one| format!("&{POOL}={}-{}", one.va.id, one.license.id)).collect();
@@ -158,7 +175,7 @@ fn to_buy(scope: &Scope<'_>, viewer: &Viewer, needs: &[Need<'_>], uses: &Uses) -
             named(scope, &need.short),
             purchased,
             in_use(need),
-            coverage(in_use(need), -need.missing().cast_signed(), longest),
+            coverage(wanted(need), -need.missing().cast_signed(), longest),
             missing,
             user
         ];

@@ -1,6 +1,6 @@
 //! Floating seats: who holds which, and who waits.
 
-use super::{files, instances};
+use super::{allocation, instances};
 use crate::App;
 use crate::act::{Answer, Confirm, Done, Entered, Posted, finish};
 use crate::view::when;
@@ -11,22 +11,19 @@ use axum::{Extension, Router};
 use license::{Action, LicenseId, OverUse, Place};
 use net::{AdminError, Kind};
 use proto::admin::{
-    FreeSeatRequest, InstanceRef, ListSeatRulesRequest, ListSeatsRequest, Seat, SeatRule, SeatRuleKind,
-    SetSeatRuleRequest, VirtualAccountRef, Waiter,
+    FreeSeatRequest, InstanceRef, ListSeatRulesRequest, ListSeatsRequest, Seat, VirtualAccountRef, Waiter,
 };
 use proto::calls::{SeatRules, Seats, Waiters};
 use reports::Scope;
 use std::sync::Arc;
 use web::cell::{Cell, link};
 use web::cells;
-use web::fields::{Fields, field};
-use web::form::query;
 use web::list::href;
 use web::table::{Row, Table, Verb, column, numbers};
 
-const HREF: &str = "/seats";
-/// How many waiters are shown. The search finds the others.
-const WAITERS: u64 = 50;
+pub const HREF: &str = "/seats";
+/// How many waiters and rules are shown. The search finds the others.
+const SHOWN: u64 = 50;
 
 pub fn routes() -> Router<Arc<App>> {
     Router::new()
@@ -40,18 +37,7 @@ async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> An
 }
 
 async fn set_rule(Of(app): Of<Arc<App>>, Posted { viewer, form }: Posted) -> Answer {
-    // A rule that is removed is named in the URL.
-    let [account, va, license, name, kind] =
-        ["account", "in", "license", "name", "kind"].map(|name| form.text(name) + &query(&viewer.uri, name));
-    let (account, virtual_account) =
-        if va.is_empty() { files::chosen(&app.state(), &form.get("place")) } else { (account, va) };
-    let kind = if kind == "cap" { SeatRuleKind::Cap } else { SeatRuleKind::Reservation };
-    let set = async {
-        let count = form.number("count", "the count")?;
-        let asked = SetSeatRuleRequest { account, virtual_account, license, kind: kind.into(), name, count };
-        SeatRules::set(&app.context.service, viewer.request(&form, asked)).await
-    };
-    match set.await {
+    match allocation::set_rule(&app, &viewer, &form).await {
         Ok(()) => Ok(Done::Saved.at(HREF)),
         Err(error) => page_of(&app, viewer, Entered::refused(form, error)).await,
     }
@@ -104,38 +90,26 @@ async fn page_of(app: &App, viewer: Viewer, entered: Entered) -> Answer {
         .await?
         .search("License, product or user")
         .empty("No product holds a floating seat or a borrowed license.");
-    let first = ListSeatsRequest { sort: "place".into(), limit: WAITERS, ..wanted.clone() };
+    let first = ListSeatsRequest { sort: "place".into(), limit: SHOWN, ..wanted.clone() };
     let waiting = Seats::queue(service, viewer.look(first)).await?;
-    let more = (waiting.total > WAITERS).then(|| {
-        Cell::from(format!("These are the first {WAITERS} of {}. The search finds the others.", waiting.total))
-    });
+    let more = |total: u64| {
+        (total > SHOWN)
+            .then(|| Cell::from(format!("These are the first {SHOWN} of {total}. The search finds the others.")))
+    };
     let ListSeatsRequest { account, virtual_account, search, .. } = wanted;
-    let wanted = viewer.look(ListSeatRulesRequest { account, virtual_account, search, ..Default::default() });
-    let rules = SeatRules::list(service, wanted).await?.rules.into_iter().map(|one| rule(&scope, &one, may));
-    let rules = Table::small(
-        &[column("Rule"), column("License"), column("Virtual Account"), numbers("Count"), numbers("In Use")],
-        rules,
-    )
-    .empty("None.");
-    let fields = [
-        field("kind", "Rule")
-            .select([("reservation", "Reserve for a label"), ("cap", "Cap a user")])
-            .hint("To reserve licenses for a virtual account, transfer them there."),
-        field("place", "In virtual account").select(files::places(&state, &viewer)).value(asked.filter("va")),
-        field("license", "License name or tag").required(),
-        field("name", "Label or user")
-            .required()
-            .hint("As products name it. The user * is each user without another cap."),
-        field("count", "Count").number(0, license::MAX_COUNT, "").required(),
-    ];
+    let wanted =
+        viewer.look(ListSeatRulesRequest { account, virtual_account, search, limit: SHOWN, ..Default::default() });
+    let rules = SeatRules::list(service, wanted).await?;
     let shell = frame(&state, &viewer, HREF, "Seats").entered(entered).table(viewer.with_places(&state, table));
     Ok(shell
         .heading("Queue")
         .table(queue(&scope, waiting.waiters, may))
-        .part(more)
-        .heading("Reservations and caps")
-        .table(rules)
-        .form(may.then(|| Fields::new("Set a rule", HREF, "Save", fields)))
+        .part(more(waiting.total))
+        .heading("Allocation rules")
+        .table(allocation::rules(&scope, &rules.rules, may))
+        .part(more(rules.total))
+        .form(may.then(|| allocation::rule_form(&state, &viewer)))
+        .verbs([Verb::link("Explain a request", href(allocation::EXPLAIN, [("va", asked.filter("va"))]))])
         .page())
 }
 
@@ -164,29 +138,6 @@ fn queue(scope: &Scope<'_>, waiters: Vec<Waiter>, may: bool) -> Table {
         Row::new(cells, may.then(|| Verb::link("Remove", format!("{HREF}/{}/cancel", waiter.instance_id))))
     };
     Table::small(&columns, waiters.into_iter().map(row)).empty("No product waits for a seat.")
-}
-
-fn rule(scope: &Scope<'_>, rule: &SeatRule, may: bool) -> Row {
-    let (kind, words) =
-        if rule.kind() == SeatRuleKind::Cap { ("cap", "Cap for user") } else { ("", "Reserved for label") };
-    let cells = cells![
-        format!("{words} {}", rule.name),
-        link(&rule.license, format!("/licenses/{}", rule.license_id)),
-        scope.place_link(&rule.account, &rule.virtual_account),
-        rule.count,
-        (rule.name != "*").then_some(rule.in_use)
-    ];
-    let named = href(
-        HREF,
-        [
-            ("kind", kind),
-            ("account", &rule.account),
-            ("in", &rule.virtual_account),
-            ("license", &format!("id:{}", rule.license_id)),
-            ("name", &rule.name),
-        ],
-    );
-    Row::new(cells, may.then(|| Verb::post("Remove", named)))
 }
 
 async fn confirm(

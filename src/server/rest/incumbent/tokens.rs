@@ -179,7 +179,7 @@ pub async fn create(
         max_uses: new.max_uses.map(i64::unsigned_abs),
         export_controlled: new.export_controlled,
         replaces: new.replaces,
-        ephemeral: false,
+        ..Default::default()
     };
     let made = Tokens::create(&app.context.service, app.request(&client, asked)).await?;
     let asked = ListTokensRequest { account, virtual_account: va, id: made.id, ..Default::default() };

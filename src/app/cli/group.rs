@@ -1,0 +1,172 @@
+//! `licraft group`.
+
+use super::error::CliError;
+use super::output::Format;
+use super::place::{Place, Search};
+use super::terminal::Yes;
+use super::{Context, files};
+use proto::admin::groups_client::GroupsClient;
+use proto::admin::{Group, GroupMembersRequest, GroupRef, ListGroupsRequest, VirtualAccountRef};
+use std::path::Path;
+use std::process::ExitCode;
+use tonic::transport::Channel;
+
+/// The largest file of members, in bytes. It has room for as many as one command takes.
+const MAX_FILE: usize = 4 << 20;
+/// How many members of each kind a table shows.
+const SHOWN: usize = 5;
+
+/// Groups of users, hosts and subnets, for the allocation rules of `licraft seat`.
+#[derive(clap::Args, Debug)]
+#[command(
+    after_help = "Examples:\n  licraft group add design --user ann,bob --host 'cad-*'\n  licraft seat allow SOLVER --group design"
+)]
+pub struct Args {
+    #[command(subcommand)]
+    verb: Verb,
+}
+
+#[derive(clap::Subcommand, Debug)]
+enum Verb {
+    /// List the groups. JSON and plain output have all members.
+    #[command(after_help = "Examples:\n  licraft group list --search ann")]
+    List {
+        #[command(flatten)]
+        place: Place,
+        #[command(flatten)]
+        search: Search,
+    },
+    /// Add members to a group, and create it if it does not exist.
+    #[command(visible_alias = "create", after_help = "Examples:\n  licraft group add berlin --subnet 192.0.2.0/24")]
+    Add(Members),
+    /// Replace all members of a group, and create it if it does not exist.
+    #[command(after_help = "Examples:\n  licraft group set design --user @design.txt")]
+    Set(Members),
+    /// Remove members from a group.
+    #[command(after_help = "Examples:\n  licraft group remove design --user bob")]
+    Remove(Members),
+    /// Delete a group that no rule and no valid token names.
+    #[command(after_help = "Examples:\n  licraft group delete design --yes")]
+    Delete {
+        /// Name of the group.
+        group: String,
+        #[command(flatten)]
+        place: Place,
+        #[command(flatten)]
+        yes: Yes,
+    },
+}
+
+#[derive(clap::Args, Debug)]
+struct Members {
+    /// Name of the group.
+    group: String,
+    /// Login names with commas, or @FILE with one in each line; may be repeated.
+    #[arg(long = "user", value_name = "NAMES")]
+    users: Vec<String>,
+    /// The same for host names, which can have one wildcard (*).
+    #[arg(long = "host", value_name = "NAMES")]
+    hosts: Vec<String>,
+    /// The same for subnets and single IP addresses.
+    #[arg(long = "subnet", value_name = "SUBNETS")]
+    subnets: Vec<String>,
+    #[command(flatten)]
+    place: Place,
+}
+
+impl Members {
+    fn read(self) -> Result<GroupMembersRequest, CliError> {
+        let VirtualAccountRef { account, virtual_account } = self.place.into();
+        let [users, hosts, subnets] = [self.users, self.hosts, self.subnets].map(|values| items(&values));
+        Ok(GroupMembersRequest {
+            account,
+            virtual_account,
+            group: self.group,
+            users: users?,
+            hosts: hosts?,
+            subnets: subnets?,
+        })
+    }
+
+    fn read_some(self) -> Result<GroupMembersRequest, CliError> {
+        let request = self.read()?;
+        if request.users.is_empty() && request.hosts.is_empty() && request.subnets.is_empty() {
+            return Err(CliError::usage("no member is given; name some with --user, --host or --subnet"));
+        }
+        Ok(request)
+    }
+}
+
+fn items(values: &[String]) -> Result<Vec<String>, CliError> {
+    let mut items = Vec::new();
+    for value in values {
+        let file = value.strip_prefix('@').map(|path| files::text(Path::new(path), MAX_FILE)).transpose()?;
+        let more = input::list::items(file.as_ref().unwrap_or(value));
+        // An export that has failed must not empty a group.
+        if more.is_empty() {
+            return Err(CliError::usage(format!("`{value}` names no member; check it, or leave the option out")));
+        }
+        items.extend(more);
+    }
+    Ok(items)
+}
+
+fn client(channel: Channel) -> GroupsClient<Channel> {
+    GroupsClient::new(channel).max_decoding_message_size(usize::MAX)
+}
+
+pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
+    let saved = |group: Group| {
+        let Group { name, users, hosts, subnets, .. } = &group;
+        context.done(
+            &format!(
+                "Group {name} is saved. Users: {}, hosts: {}, subnets: {}.",
+                users.len(),
+                hosts.len(),
+                subnets.len()
+            ),
+            &group,
+        );
+    };
+    match args.verb {
+        Verb::List { place, search: Search { search } } => {
+            let VirtualAccountRef { account, virtual_account } = place.into();
+            let request = ListGroupsRequest { account, virtual_account, search, ..Default::default() };
+            let mut groups = context.call(request, |c, r| async move { client(c).list(r).await }).await?.groups;
+            if context.format == Format::Table {
+                groups
+                    .iter_mut()
+                    .flat_map(|group| [&mut group.users, &mut group.hosts, &mut group.subnets])
+                    .for_each(shorten);
+            }
+            context.list("groups", &groups, &["name", "account", "virtualAccount", "users", "hosts", "subnets"]);
+        }
+        Verb::Add(members) => saved(context.call(members.read()?, |c, r| async move { client(c).add(r).await }).await?),
+        Verb::Set(members) => {
+            saved(context.call(members.read_some()?, |c, r| async move { client(c).set(r).await }).await?)
+        }
+        Verb::Remove(members) => {
+            saved(context.call(members.read_some()?, |c, r| async move { client(c).remove(r).await }).await?)
+        }
+        Verb::Delete { group, place, yes } => {
+            yes.confirm(&format!("Delete group {group}?"))?;
+            let done = format!("Group {group} is deleted.");
+            let VirtualAccountRef { account, virtual_account } = place.into();
+            context
+                .change(
+                    &done,
+                    GroupRef { account, virtual_account, group },
+                    |c, r| async move { client(c).delete(r).await },
+                )
+                .await?;
+        }
+    }
+    Ok(ExitCode::SUCCESS)
+}
+
+fn shorten(members: &mut Vec<String>) {
+    if members.len() > SHOWN {
+        let more = members.split_off(SHOWN).len();
+        members.push(format!("and {more} more"));
+    }
+}

@@ -1,0 +1,102 @@
+//! The alert for products that were denied a license, or have waited long for it.
+
+use crate::service::Service;
+use crate::settings::number;
+use license::{
+    Alert, AlertKey, AlertKind, Command, LicenseId, MAX_RAISED_ALERTS, Millis, Severity, State, UnmetDemand,
+    VirtualAccountId,
+};
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use web::view::counted;
+
+/// The causes of one alert: for a pool, or for all unknown tags of a virtual account.
+#[derive(Default)]
+struct Causes<'a> {
+    denials: Vec<&'a UnmetDemand>,
+    has_long_wait: bool,
+}
+
+impl Service {
+    pub(super) async fn watch_denials(&self) {
+        loop {
+            self.next_turn().await;
+            let now = self.state().time(self.now());
+            if self.state().has_allocation_upkeep(now)
+                && let Err(error) = self.upkeep(Command::PassTime).await
+            {
+                tracing::info!(%error, "unmet demand could not be updated; it is tried again");
+            }
+            if self.state().has_allocation() {
+                let wanted = wanted(&self.state(), now);
+                self.keep_alerts(AlertKind::LicensesDenied, wanted).await;
+            }
+        }
+    }
+}
+
+fn wanted(state: &State, now: Millis) -> Vec<Alert> {
+    let mut causes = BTreeMap::<_, Causes<'_>>::new();
+    for demand in state.all_unmet_demands() {
+        causes.entry((demand.va, demand.license)).or_default().denials.push(demand);
+    }
+    let minutes = number(state.settings(), "queue-alert-minutes");
+    for waiter in state.waiters().filter(|waiter| minutes > 0 && waiter.since.plus(minutes * Millis::MINUTE) <= now) {
+        for (license, _) in &waiter.counts {
+            causes.entry((waiter.va, Some(*license))).or_default().has_long_wait = true;
+        }
+    }
+    let mut alerts: Vec<_> = causes.iter().filter_map(|(pool, causes)| alert(state, *pool, causes, minutes)).collect();
+    alerts.sort_by_key(|alert| Reverse(alert.severity));
+    alerts.truncate(MAX_RAISED_ALERTS / 4);
+    alerts
+}
+
+/// A registered product lacks a license, and no administrator has meant it to.
+const fn is_major(demand: &UnmetDemand) -> bool {
+    demand.is_standing && (demand.reason.is_shortage() || (demand.rule.is_none() && demand.license.is_some()))
+}
+
+fn alert(
+    state: &State,
+    (va, license): (VirtualAccountId, Option<LicenseId>),
+    causes: &Causes<'_>,
+    minutes: u64,
+) -> Option<Alert> {
+    let va = state.virtual_account(va)?;
+    let products = counted(causes.denials.len(), "product was", "products were");
+    let (source, what) = match license {
+        Some(id) => {
+            let name = &state.license(id)?.name;
+            let what = match causes.denials.len() {
+                0 if causes.has_long_wait => format!("a product has waited more than {minutes} min for \"{name}\""),
+                _ => format!("{products} denied {} of \"{name}\"", state.pool(va.id, id).map_or(0, |pool| pool.unmet)),
+            };
+            (state.pool_alert_source(va.id, id)?, what)
+        }
+        None => (
+            format!("{}/{}", state.account(va.account)?.name, va.name),
+            format!("{products} denied a license with an unknown tag, such as \"{}\"", causes.denials.first()?.tag()),
+        ),
+    };
+    let remedy = match license {
+        Some(_)
+            if causes.has_long_wait
+                || causes.denials.iter().any(|demand| demand.reason.is_shortage() && demand.rule.is_none()) =>
+        {
+            "Purchase or transfer licenses, or release some."
+        }
+        Some(_) => "Check the allocation rules, your overage limit and the vendor's policy.",
+        None => "Correct the tag on the product, or synchronize.",
+    };
+    Some(Alert {
+        key: AlertKey { kind: AlertKind::LicensesDenied, source },
+        severity: if causes.denials.iter().copied().any(is_major) { Severity::Major } else { Severity::Minor },
+        account: Some(va.account),
+        raised: state.now(),
+        due: None,
+        message: format!("In virtual account \"{}\", {what}.", va.name),
+        action: format!("{remedy} `licraft license demand` shows who needs them, and why."),
+        acknowledged: None,
+    })
+}

@@ -1,0 +1,211 @@
+//! Allocation rules, the overage limit, and what they mean for a request.
+
+use super::page;
+use crate::caller::Permit;
+use crate::service::{Call, Service};
+use crate::view::{View, account_name};
+use license::{Action, AllocationRule, Command, Inquiry, OverUse, Place, RuleKind, RuleTarget as Target, State};
+use net::{AdminError, Kind};
+use proto::admin::*;
+use std::mem::take;
+use std::net::IpAddr;
+use tonic::Request;
+
+const KINDS: [(SeatRuleKind, RuleKind); 4] = [
+    (SeatRuleKind::Reservation, RuleKind::Reserve),
+    (SeatRuleKind::Cap, RuleKind::Cap),
+    (SeatRuleKind::Allow, RuleKind::Allow),
+    (SeatRuleKind::Deny, RuleKind::Deny),
+];
+
+impl proto::calls::SeatRules for Service {
+    async fn list(&self, request: Request<ListSeatRulesRequest>) -> Result<ListSeatRulesReply, AdminError> {
+        let (call, mut request) = Call::split(request)?;
+        let state = self.state();
+        let place = VirtualAccountRef {
+            account: take(&mut request.account),
+            virtual_account: take(&mut request.virtual_account),
+        };
+        let vas = call.view(&state).virtual_accounts(Some(&place))?;
+        let rules = vas.iter().flat_map(|(_, va)| state.allocation_rules(va.id));
+        let (rules, total) = page(rules.filter_map(|rule| message(&state, rule)), &request)?;
+        Ok(ListSeatRulesReply { rules, total })
+    }
+
+    async fn set(&self, request: Request<SetSeatRuleRequest>) -> Result<(), AdminError> {
+        let (call, request) = Call::split(request)?;
+        if !matches!(request.kind(), SeatRuleKind::Reservation | SeatRuleKind::Cap) {
+            return Err(
+                invalid("kind", "a rule is a reservation or a cap").hint("set allow and deny rules at allocation-rule")
+            );
+        }
+        let SetSeatRuleRequest { account, virtual_account, license, kind, name, count } = request;
+        let target = RuleTarget::Unspecified.into();
+        let request = SetAllocationRuleRequest {
+            account,
+            virtual_account,
+            license,
+            kind,
+            target,
+            name,
+            count,
+            remove: count.is_none(),
+        };
+        self.change(&call, |view| rule_command(view, &request)).await.map(drop)
+    }
+}
+
+impl proto::calls::Allocation for Service {
+    async fn set_rule(&self, request: Request<SetAllocationRuleRequest>) -> Result<(), AdminError> {
+        let (call, request) = Call::split(request)?;
+        self.change(&call, |view| rule_command(view, &request)).await.map(drop)
+    }
+
+    async fn limit_overage(&self, request: Request<LimitOverageRequest>) -> Result<(), AdminError> {
+        let (call, request) = Call::split(request)?;
+        let command = |view: View<'_>| {
+            let (account, permit) = view.account_for(Action::ManageLicenses, &request.account)?;
+            let license = view.license(account, &request.license)?;
+            let limit = match input::name::look(&request.limit).as_str() {
+                "vendor" => OverUse::Allow,
+                "0" => OverUse::Refuse,
+                "allow" if license.policy.over_use != OverUse::Allow => {
+                    return Err(invalid("limit", "the overage limit cannot be looser than the vendor's")
+                        .hint("`vendor` removes your own limit"));
+                }
+                text => text.parse().map_err(|_| {
+                    invalid("limit", format!("`{text}` is not an overage limit"))
+                        .hint("write refuse, a percentage such as 10%, or vendor")
+                })?,
+            };
+            Ok((permit, Command::LimitOverage { license: license.id, limit }))
+        };
+        self.change(&call, command).await.map(drop)
+    }
+
+    async fn explain(&self, request: Request<ExplainRequest>) -> Result<Explanation, AdminError> {
+        let (call, request) = Call::split(request)?;
+        let state = self.state();
+        let view = call.view(&state);
+        let account = view.account(&request.account)?;
+        let token = request
+            .token_id
+            .map(|id| view.token(&TokenRef { id, account: format!("id:{}", account.id) }))
+            .transpose()?;
+        let va = match token.filter(|_| request.virtual_account.is_empty()) {
+            Some(token) => token.va,
+            None => view.virtual_account_of(account, &request.virtual_account)?.id,
+        };
+        if token.is_some_and(|token| token.va != va) {
+            return Err(invalid("token_id", "the token is for another virtual account").hint("choose that one"));
+        }
+        let mut inquiry = Inquiry::default();
+        inquiry.count = request.count.unwrap_or(1);
+        inquiry.user = request.user.trim().to_owned();
+        inquiry.label = request.label.trim().to_owned();
+        inquiry.host = request.host.trim().to_owned();
+        inquiry.address = request.address.trim().to_owned();
+        inquiry.token = token.map(|token| token.id);
+        if inquiry.count == 0 {
+            return Err(invalid("count", "the count is 0").hint("ask for at least 1"));
+        }
+        if inquiry.address.is_empty() && inquiry.host.parse::<IpAddr>().is_ok() {
+            inquiry.address = take(&mut inquiry.host);
+        }
+        if !inquiry.address.is_empty() && inquiry.address.parse::<IpAddr>().is_err() {
+            return Err(invalid("address", format!("`{}` is not an IP address", inquiry.address))
+                .hint("write it like 192.0.2.7"));
+        }
+        let result = state.explain(va, view.license(account, &request.license)?, &inquiry, state.time(self.now()))?;
+        let mut explanation = explanation(&state, result);
+        if inquiry.address.is_empty() && state.has_subnets(va) {
+            explanation.detail += " No IP address was given, so no subnet has matched.";
+        }
+        Ok(explanation)
+    }
+}
+
+fn invalid(field: &'static str, message: impl Into<String>) -> AdminError {
+    AdminError::new(Kind::Invalid, message.into()).at(field)
+}
+
+fn rule_command(view: View<'_>, request: &SetAllocationRuleRequest) -> Result<(Permit, Command), AdminError> {
+    let account = view.account(&request.account)?;
+    let va = view.virtual_account_of(account, &request.virtual_account)?.id;
+    let permit = view.permit(Action::ManageInstances, Place::VirtualAccount(va))?;
+    let license = view.license(account, &request.license)?.id;
+    let kind = KINDS.iter().find(|(known, _)| *known == request.kind());
+    let (_, kind) = *kind.ok_or_else(|| invalid("kind", "a rule is allow, deny, reservation or cap"))?;
+    let count = match (request.remove, request.count, kind) {
+        (true, ..) => None,
+        (false, None, RuleKind::Reserve | RuleKind::Cap) => {
+            return Err(invalid("count", "a reservation or a cap needs a count"));
+        }
+        (false, count, _) => Some(count.unwrap_or(0)),
+    };
+    let name = input::typed::trim(&request.name);
+    // It also works while an upgrade is not finished.
+    let released = |rule| Command::SetSeatRule { va, license, rule, name: name.to_owned(), count };
+    let general = |target| Command::SetAllocationRule { va, license, kind, target, count };
+    let command = match (kind, request.target()) {
+        (RuleKind::Reserve, RuleTarget::Label | RuleTarget::Unspecified) => released(license::SeatRule::Reservation),
+        (RuleKind::Cap, RuleTarget::User | RuleTarget::Unspecified) => released(license::SeatRule::Cap),
+        (_, RuleTarget::User | RuleTarget::Unspecified) => general(Target::User(name.into())),
+        (_, RuleTarget::Label) => general(Target::Label(name.into())),
+        (_, RuleTarget::Group) => general(Target::Group(view.group(va, name).map_err(|error| error.at("name"))?.id)),
+    };
+    let is_ambiguous = request.target() == RuleTarget::Unspecified && matches!(kind, RuleKind::Allow | RuleKind::Deny);
+    if is_ambiguous && view.state.allocation_group_by_name(va, name).is_some() {
+        return Err(invalid("target", format!("`{name}` is the name of a group"))
+            .hint("say whether the rule is for the group or for a user"));
+    }
+    Ok((permit, command))
+}
+
+fn message(state: &State, rule: &AllocationRule) -> Option<SeatRule> {
+    let va = state.virtual_account(rule.va)?;
+    let target = match rule.target {
+        Target::User(_) => RuleTarget::User,
+        Target::Group(_) => RuleTarget::Group,
+        Target::Label(_) => RuleTarget::Label,
+        _ => RuleTarget::Unspecified,
+    };
+    Some(SeatRule {
+        account: account_name(state, Some(va.account)),
+        virtual_account: va.name.clone(),
+        license: state.license(rule.license)?.name.clone(),
+        license_id: rule.license.0,
+        kind: KINDS.iter().find(|(_, known)| *known == rule.kind)?.0.into(),
+        name: rule.name.clone(),
+        count: rule.count,
+        in_use: state.held_under(rule),
+        target: target.into(),
+        rule: rule.to_string(),
+    })
+}
+
+fn explanation(state: &State, result: license::Explanation) -> Explanation {
+    let mut detail = match &result.denial {
+        Some((_, text)) => format!("The request would be denied. {text}"),
+        None if result.is_overage => {
+            "The request would be granted as overage: the product would be Out of Compliance.".into()
+        }
+        None => "The request would be granted.".into(),
+    };
+    detail
+        .extend(result.deciding_rule.iter().filter(|_| result.denial.is_none()).map(|rule| format!(" Rule: {rule}.")));
+    detail.extend(
+        result.queue_position.map(|position| format!(" If it waited, it would get queue position {position}.")),
+    );
+    Explanation {
+        granted: result.denial.is_none(),
+        detail,
+        reason: result.denial.map(|(reason, _)| reason.to_string()).unwrap_or_default(),
+        rule: result.deciding_rule.unwrap_or_default(),
+        overage: result.is_overage,
+        queue_position: result.queue_position,
+        user: result.user,
+        groups: result.groups.iter().filter_map(|id| Some(state.allocation_group(*id)?.name.clone())).collect(),
+        rules: result.matching_rules.iter().filter_map(|rule| message(state, rule)).collect(),
+    }
+}

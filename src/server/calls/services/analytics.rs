@@ -1,0 +1,88 @@
+//! Unmet demand, and the reports of the web UI for programs.
+
+use super::page_of;
+use super::seats::chosen;
+use crate::service::{Call, Service};
+use crate::view::{View, account_name};
+use listing::Lists;
+use net::{AdminError, Kind};
+use proto::admin::*;
+use reports::{Report, Scope, demand};
+use tonic::Request;
+use web::list::{Asked, Format, href};
+
+impl proto::calls::Analytics for Service {
+    async fn unmet_demand(&self, request: Request<ListSeatsRequest>) -> Result<ListDemandsReply, AdminError> {
+        let (call, request) = Call::split(request)?;
+        let state = self.state();
+        let found = tokio::task::spawn_blocking(move || demands(call.view(&state), request)).await;
+        found.map_err(|error| AdminError::new(Kind::Internal, error.to_string()))?
+    }
+
+    async fn show_report(&self, request: Request<ShowReportRequest>) -> Result<ReportTable, AdminError> {
+        let (call, request) = Call::split(request)?;
+        let state = self.state();
+        let lists = self.lists().clone();
+        let made = tokio::task::spawn_blocking(move || report(call.view(&state), &request, &lists)).await;
+        made.map_err(|error| AdminError::new(Kind::Internal, error.to_string()))?
+    }
+}
+
+fn demands(view: View<'_>, mut request: ListSeatsRequest) -> Result<ListDemandsReply, AdminError> {
+    let state = view.state;
+    let (place, only) = chosen(view, &mut request)?;
+    let mut all = demand::Demand::all(state, view.virtual_accounts(Some(&place))?.into_iter().map(|(_, va)| va));
+    all.retain(|one| only.is_none() || only == one.license.map(|license| license.id));
+    let message = |one: demand::Demand<'_>| Demand {
+        detail: one.detail(state),
+        tag: one.tag.to_owned(),
+        license: one.license.map(|license| license.name.clone()).unwrap_or_default(),
+        account: account_name(state, Some(one.va.account)),
+        virtual_account: one.va.name.clone(),
+        instance: one.name,
+        instance_id: one.instance.0,
+        user: one.user.to_owned(),
+        count: one.count,
+        since: proto::time(one.since),
+        reason: one.reason.to_string(),
+        rule: one.denial.and_then(|denial| denial.rule.clone()).unwrap_or_default(),
+    };
+    let (demands, total) = page_of(all, message, &request)?;
+    Ok(ListDemandsReply { demands, total })
+}
+
+fn report(view: View<'_>, request: &ShowReportRequest, lists: &Lists) -> Result<ReportTable, AdminError> {
+    let ShowReportRequest { account, virtual_account, report: name, search, from, until, seats, csv } = request;
+    let invalid = |message: String| AdminError::new(Kind::Invalid, message);
+    let place = match virtual_account.as_str() {
+        "" => view.account_or_server(account)?.map(|account| account.id.0),
+        name => Some(view.virtual_account_of(view.account(account)?, name)?.id.0),
+    };
+    let report = Report::named(name).ok_or_else(|| {
+        let names = Report::ALL.map(|report| report.name).join(", ");
+        AdminError::new(Kind::NotFound, format!("there is no report `{name}`")).hint(format!("choose one of {names}"))
+    })?;
+    if let Some(day) = [from, until].into_iter().find(|day| !day.is_empty() && machine::parse_date(day).is_none()) {
+        return Err(invalid(format!("`{day}` is not a day")).hint("write it like 2030-01-31"));
+    }
+    if !until.is_empty() && machine::parse_date(from) > machine::parse_date(until) {
+        return Err(invalid("the period ends before it begins".into()).hint("swap the two days"));
+    }
+    let seats = seats.map(|seats| seats.to_string()).unwrap_or_default();
+    let filters = [("from", from.as_str()), ("until", until), ("seats", &seats)];
+    let uri = href("/", filters.into_iter().chain([("q", search.as_str())])).parse();
+    let uri = uri.map_err(|_| invalid("the search text is too long".into()))?;
+    let asked = Asked::all_at(if *csv { Format::Csv } else { Format::Page }, &uri);
+    let scope = Scope::new(view.state, view.caller.rights.clone(), place);
+    let table = (report.table)(&scope, &asked, lists);
+    if let Some((filter, _)) = filters.iter().find(|(filter, value)| !value.is_empty() && !table.has_input(filter)) {
+        return Err(invalid(format!("the report `{name}` has no filter `{filter}`")).hint("leave it out"));
+    }
+    Ok(ReportTable {
+        title: report.title.to_owned(),
+        gaps: (report.gaps)(&scope, &asked),
+        columns: table.titles().map(|(title, numeric)| ReportColumn { title: title.to_owned(), numeric }).collect(),
+        rows: table.texts().map(|values| ReportRow { values }).collect(),
+        csv: if *csv { table.csv } else { String::new() },
+    })
+}

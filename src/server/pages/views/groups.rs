@@ -1,0 +1,180 @@
+//! Groups of users, hosts and subnets: their list, and the members of each.
+
+use super::{allocation, files};
+use crate::App;
+use crate::act::{Answer, Confirm, Done, Entered, Posted, finish};
+use crate::view::{Viewer, counted, frame};
+use axum::extract::{Path, State as Of};
+use axum::routing::{get, post};
+use axum::{Extension, Router};
+use license::{Action, AllocationGroup, GroupId, Place, State};
+use net::{AdminError, Kind};
+use proto::admin::{Group, GroupMembersRequest, GroupRef, ListGroupsRequest, VirtualAccountRef};
+use proto::calls::Groups;
+use std::sync::Arc;
+use web::cell::link;
+use web::cells;
+use web::fields::{Field, Fields, field};
+use web::form::{Form, query};
+use web::list::href;
+use web::table::{Row, Table, Verb, column, numbers};
+
+const HREF: &str = "/groups";
+
+pub fn routes() -> Router<Arc<App>> {
+    Router::new()
+        .route(HREF, get(show_all).post(create))
+        .route("/groups/{id}", get(show).post(add))
+        .route("/groups/{id}/remove", post(remove))
+        .route("/groups/{id}/delete", get(confirm_delete).post(delete))
+}
+
+fn member_fields() -> [Field; 3] {
+    [
+        field("users", "Users").kind("textarea").hint("Login names, one in each line or separated by commas."),
+        field("hosts", "Hosts").kind("textarea").hint("Host names, which can have one wildcard, as in lab-*."),
+        field("subnets", "Subnets").kind("textarea").hint("As in 192.0.2.0/24."),
+    ]
+}
+
+fn members(GroupRef { account, virtual_account, group }: GroupRef, form: &Form) -> GroupMembersRequest {
+    let [users, hosts, subnets] = ["users", "hosts", "subnets"].map(|name| input::list::items(&form.get(name)));
+    GroupMembersRequest { account, virtual_account, group, users, hosts, subnets }
+}
+
+async fn show_all(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Answer {
+    list_page(&app, &viewer, Entered::default()).await
+}
+
+async fn list_page(app: &App, viewer: &Viewer, entered: Entered) -> Answer {
+    let state = app.state();
+    let asked = viewer.asked();
+    let scope = viewer.scope(&state);
+    let fetch = |offset, limit| {
+        let VirtualAccountRef { account, virtual_account } = viewer.place(&state);
+        let request = ListGroupsRequest {
+            account,
+            virtual_account,
+            search: asked.search.clone(),
+            sort: asked.sort.clone(),
+            offset,
+            limit,
+        };
+        async move {
+            Groups::list(&app.context.service, viewer.look(request)).await.map(|reply| (reply.groups, reply.total))
+        }
+    };
+    let row = |group: Group| {
+        let place = scope.place_link(&group.account, &group.virtual_account);
+        let name = link(&group.name, format!("{HREF}/{}", group.id));
+        Row::from(cells![name, place, group.users.len(), group.hosts.len(), group.subnets.len()])
+    };
+    let columns = [
+        column("Group").by("name"),
+        column("Virtual Account").by("virtualAccount"),
+        numbers("Users"),
+        numbers("Hosts"),
+        numbers("Subnets"),
+    ];
+    let table = Table::fetched(&asked, &columns, fetch, row)
+        .await?
+        .search("Group or member")
+        .empty("No groups. Create one to set a rule for many users or hosts.");
+    let fields =
+        [allocation::place_field(&state, viewer), field("name", "Name").required()].into_iter().chain(member_fields());
+    let form =
+        viewer.may_somewhere(Action::ManageInstances).then(|| Fields::new("New group", HREF, "Create group", fields));
+    Ok(frame(&state, viewer, HREF, "Groups")
+        .entered(entered)
+        .table(viewer.with_places(&state, table))
+        .form(form)
+        .page())
+}
+
+async fn create(Of(app): Of<Arc<App>>, Posted { viewer, form }: Posted) -> Answer {
+    let (account, virtual_account) = files::chosen(&app.state(), &form.get("place"));
+    let request = members(GroupRef { account, virtual_account, group: form.text("name") }, &form);
+    match Groups::add(&app.context.service, viewer.request(&form, request)).await {
+        Ok(group) => Ok(Done::Saved.at(&format!("{HREF}/{}", group.id))),
+        Err(error) => list_page(&app, &viewer, Entered::refused(form, error)).await,
+    }
+}
+
+fn find<'a>(state: &'a State, viewer: &Viewer, id: u64) -> Result<&'a AllocationGroup, AdminError> {
+    let group = state
+        .allocation_group(GroupId(id))
+        .filter(|group| viewer.may(Action::Look, Place::VirtualAccount(group.va), state));
+    group.ok_or_else(|| AdminError::new(Kind::NotFound, "this group does not exist"))
+}
+
+fn reference(state: &State, viewer: &Viewer, id: u64) -> Result<GroupRef, AdminError> {
+    let group = find(state, viewer, id)?;
+    let (account, virtual_account) = files::chosen(state, &group.va.to_string());
+    Ok(GroupRef { account, virtual_account, group: group.name.clone() })
+}
+
+async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>, Path(id): Path<u64>) -> Answer {
+    group_page(&app.state(), &viewer, id, Entered::default())
+}
+
+fn group_page(state: &State, viewer: &Viewer, id: u64, entered: Entered) -> Answer {
+    let group = find(state, viewer, id)?;
+    let may = viewer.may(Action::ManageInstances, Place::VirtualAccount(group.va), state);
+    let rows = state.group_members(group.id).map(|member| {
+        let remove = href(&format!("{HREF}/{id}/remove"), [(member.kind.as_str(), member.value.as_str())]);
+        Row::new(cells![&member.value, member.kind.as_str()], may.then(|| Verb::post("Remove", remove)))
+    });
+    let table =
+        Table::of(&viewer.asked(), &[column("Member"), column("Kind")], rows).search("Member").empty("No members.");
+    let rules = Verb::link("Rules", href("/seats", [("va", &*group.va.to_string()), ("q", &group.name)]));
+    Ok(frame(state, viewer, HREF, &group.name)
+        .entered(entered)
+        .lead(state.virtual_account(group.va).map(|va| viewer.everything(state).va_link(va)))
+        .verbs([rules].into_iter().chain(may.then(|| Verb::link("Delete", format!("{HREF}/{id}/delete")))))
+        .table(table)
+        .form(may.then(|| Fields::new("Add members", format!("{HREF}/{id}"), "Add", member_fields())))
+        .page())
+}
+
+async fn add(Of(app): Of<Arc<App>>, Path(id): Path<u64>, Posted { viewer, form }: Posted) -> Answer {
+    let request = members(reference(&app.state(), &viewer, id)?, &form);
+    match Groups::add(&app.context.service, viewer.request(&form, request)).await {
+        Ok(_) => Ok(Done::Saved.at(&format!("{HREF}/{id}"))),
+        Err(error) => group_page(&app.state(), &viewer, id, Entered::refused(form, error)),
+    }
+}
+
+async fn remove(Of(app): Of<Arc<App>>, Path(id): Path<u64>, Posted { viewer, form }: Posted) -> Answer {
+    let GroupRef { account, virtual_account, group } = reference(&app.state(), &viewer, id)?;
+    let [users, hosts, subnets] = ["user", "host", "subnet"]
+        .map(|kind| Vec::from_iter(Some(query(&viewer.uri, kind)).filter(|value| !value.is_empty())));
+    let request = GroupMembersRequest { account, virtual_account, group, users, hosts, subnets };
+    finish(
+        Groups::remove(&app.context.service, viewer.request(&form, request)).await,
+        Done::Saved,
+        &format!("{HREF}/{id}"),
+    )
+}
+
+async fn confirm_delete(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>, Path(id): Path<u64>) -> Answer {
+    let state = app.state();
+    let group = find(&state, &viewer, id)?;
+    viewer.require(Action::ManageInstances, Place::VirtualAccount(group.va), &state)?;
+    let members = counted(state.group_members(group.id).count(), "member", "members");
+    let says = [
+        &format!("Group {} will be deleted with {members}.", group.name),
+        "This is only possible if no rule and no valid token names it.",
+    ];
+    Confirm::new(
+        frame(&state, &viewer, HREF, &format!("Delete {}", group.name)),
+        "Delete",
+        &says,
+        &format!("{HREF}/{id}"),
+    )
+    .page()
+}
+
+async fn delete(Of(app): Of<Arc<App>>, Path(id): Path<u64>, Posted { viewer, form }: Posted) -> Answer {
+    let request = reference(&app.state(), &viewer, id)?;
+    finish(Groups::delete(&app.context.service, viewer.request(&form, request)).await, Done::GroupDeleted, HREF)
+}

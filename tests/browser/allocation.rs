@@ -1,0 +1,228 @@
+//! Denials and allocation rules with real products: in the web UI, the CLI, REST, metrics and at the vendor.
+
+use serde_json::{Value, json};
+use std::process::Command;
+use testkit::demo::{Lab, PRIMARY, until};
+use testkit::driver::{Browser, Driver};
+use testkit::pages::faults_here;
+use testkit::ports::port;
+
+struct Site<'a> {
+    lab: &'a Lab,
+    browser: Browser,
+}
+
+impl Site<'_> {
+    fn json(&self, line: &str) -> Value {
+        self.lab.json(PRIMARY, &Vec::from_iter(line.split(' ')))
+    }
+
+    /// The exit code, and all that a command prints.
+    fn run(&self, line: &str) -> (i32, String) {
+        let output = self
+            .lab
+            .command(PRIMARY, &Vec::from_iter(line.split(' ')))
+            .current_dir(self.lab.folder())
+            .output()
+            .unwrap();
+        (output.status.code().unwrap(), String::from_utf8([output.stdout, output.stderr].concat()).unwrap())
+    }
+
+    #[track_caller]
+    fn says(&self, line: &str, code: i32, words: &str) {
+        let result = self.run(line);
+        assert!(result.0 == code && result.1.contains(words), "{line}: {result:?}");
+    }
+
+    fn check(&self, path: &str, name: &'static str, words: &str) {
+        self.browser.open(&self.lab.vip(path));
+        self.check_here(name, words);
+    }
+
+    fn check_here(&self, name: &'static str, words: &str) {
+        self.browser.until_says(words);
+        assert_eq!(faults_here(&self.browser, name), [""; 0]);
+    }
+
+    fn curl(&self, args: &[&str]) -> String {
+        let output =
+            Command::new("curl").args(["-sS", "--noproxy", "*", "--cacert"]).arg(self.lab.ca()).args(args).output();
+        String::from_utf8(output.unwrap().stdout).unwrap()
+    }
+
+    fn rest(&self, method: &str, path: &str, body: &Value) -> Value {
+        let client = self.json("api-client create --server --role system-administrator");
+        let login =
+            json!({ "grant_type": "client_credentials", "client_id": client["id"], "client_secret": client["secret"] });
+        let token: Value =
+            serde_json::from_str(&self.curl(&[&self.lab.vip("/oauth/token"), "--json", &login.to_string()])).unwrap();
+        let url = self.lab.vip(&format!("/api/v1/accounts/TEST/{path}"));
+        let args = [
+            &url,
+            "-X",
+            method,
+            "--oauth2-bearer",
+            token["access_token"].as_str().unwrap(),
+            "--json",
+            &body.to_string(),
+        ];
+        serde_json::from_str(&self.curl(&args[..if body.is_null() { 5 } else { 7 }])).unwrap_or_default()
+    }
+
+    fn metric(&self, name: &str, tag: &str) -> f64 {
+        let all = self.curl(&[&format!("http://127.0.0.5:{}/metrics", port(4))]);
+        let line =
+            all.lines().find(|line| line.starts_with(&format!("{name}{{")) && line.contains(&format!("\"{tag}\"")));
+        line.unwrap().rsplit(' ').next().unwrap().parse().unwrap()
+    }
+
+    fn sell(&self, options: &str) {
+        let customer = ["entitle", "--smart-account", "Example Corp", "--virtual-account", "Headquarters"];
+        self.lab.central(&Vec::from_iter(customer.into_iter().chain(options.split(' '))));
+    }
+
+    fn license_page(&self, tag: &str) -> String {
+        format!("/licenses/{}", self.json(&format!("license show {tag}"))["licenses"][0]["id"])
+    }
+}
+
+#[test]
+fn an_administrator_sees_each_denial_and_decides_who_gets_what() {
+    let lab = Lab::start();
+    let driver = Driver::new(&lab);
+    let site = Site { browser: lab.administrator(&driver), lab: &lab };
+    a_hard_limit_cuts_products_off(&site);
+    rules_decide(&site);
+    users_see_the_queue(&site);
+}
+
+fn a_hard_limit_cuts_products_off(site: &Site<'_>) {
+    for tag in ["BASE", "LIFECYCLE", "ENHANCED", "ENHANCED_PLUS", "TELEPRESENCE_ROOM"] {
+        site.sell(&format!("--license {tag} --over-use refuse --grace 0"));
+    }
+    site.json("sync now");
+    for product in ["infra-1", "infra-2", "calls-1", "calls-2"] {
+        site.says(&format!("agent renew --dir products/{product}"), 0, "was lost");
+    }
+    site.says("agent renew --dir products/calls-2", 0, "ENHANCED is still denied: this product has 0 of 44");
+    until("the alert", || site.run("check").1.contains("denied 47 of"));
+    site.says("check", 2, "CRITICAL");
+    site.check("/", "overview-denied", "99 licenses are missing");
+    site.check("/licenses", "licenses-denied", "47 unmet");
+    let sum =
+        |rows: Value, field: &str| rows.as_array().unwrap().iter().map(|row| row[field].as_u64().unwrap()).sum::<u64>();
+    assert_eq!(sum(site.json("license list"), "unmet"), 99);
+    assert_eq!(sum(site.json("report show order-list"), "toBuy"), 99);
+    assert_eq!(sum(site.json("report show forecast"), "buyFor90Days"), 99);
+    assert_eq!(sum(site.rest("GET", "unmet-demand", &Value::Null), "count"), 99);
+    assert_eq!(
+        ["licraft_licenses_unmet", "licraft_license_denials_total"].map(|name| site.metric(name, "ENHANCED")),
+        [47.0, 2.0]
+    );
+    site.json("sync now");
+    let mut renewals: Value = serde_json::from_str(&site.lab.central(&["renewals", "-o", "json"])).unwrap();
+    assert_eq!(sum(renewals["unmet"].take(), "unmet"), 99);
+
+    site.sell("--license ENHANCED --quantity 47");
+    site.json("sync now");
+    site.says("agent renew --dir products/calls-1", 0, "Enhanced User");
+    site.says("agent renew --dir products/calls-2", 0, "Enhanced User");
+    until("the end of the alert", || !site.run("check").1.contains("Enhanced User"));
+    site.says("agent request --dir products/calls-2 --license ESENTIAL=1", 1, "Did you mean \"ESSENTIAL\"?");
+    site.says("report show order-list --from 2030-01-01", 2, "has no filter");
+}
+
+fn rules_decide(site: &Site<'_>) {
+    let browser = &site.browser;
+    browser.open(&site.lab.vip("/groups"));
+    browser.fill("#name", "Interns");
+    browser.fill("#users", "Eve\njoe");
+    browser.press("Create group");
+    site.check_here("group", "Add members");
+    browser.click("button[aria-label='Remove joe']");
+    until("the removal", || site.json("group list")[0]["users"] == json!(["eve"]));
+    browser.open(&site.lab.vip("/seats"));
+    browser.fill("#license", "CONSOLE");
+    browser.click("#kind option[value=deny]");
+    browser.click("#target option[value=group]");
+    browser.fill("#name", "interns");
+    browser.press("Save");
+    site.check_here("seats-rules", "Denied to group Interns");
+    browser.open(&site.lab.vip("/seats/explain?license=CONSOLE"));
+    browser.fill("#user", "EVE");
+    browser.press("Explain");
+    site.check_here("seats-explained", "Rule: deny group Interns.");
+    assert_eq!(
+        site.rest("GET", "licenses/CONSOLE/explanation?user=eve", &Value::Null),
+        site.json("seat explain CONSOLE --user eve")
+    );
+
+    let job = |token: &str, options: &str| {
+        let made = site.json(&format!("token create --ephemeral{token}"));
+        format!("agent run --connection {} --license CONSOLE=1{options} -- true", made["connection"].as_str().unwrap())
+    };
+    site.says(&job(" --group interns", " --user ann"), 1, "Rule: deny group Interns.");
+    site.says(&job("", " --private"), 1, "name the user");
+    let login = String::from_utf8(Command::new("id").arg("-un").output().unwrap().stdout).unwrap();
+    site.json(&format!("seat cap CONSOLE {} 0", login.trim().to_uppercase()));
+    site.says(&job("", ""), 75, "Rule: cap user");
+    site.rest("PUT", "groups/site", &json!({ "subnets": ["192.0.2.0/24"] }));
+    site.rest(
+        "PUT",
+        "licenses/CONSOLE/allocation-rule",
+        &json!({ "kind": "allow", "target": "group", "name": "site" }),
+    );
+    site.says(&job("", " --user ann"), 1, "Rule: only allow group site.");
+    site.json("group add site --subnet 127.0.0.0/8");
+    site.says(&job("", " --user ann"), 0, "");
+    let host = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap();
+    site.json(&format!("group add interns --host {}", host.trim()));
+    site.says(&job("", " --user ann --name ci-4711"), 1, "Rule: deny group Interns.");
+    site.json("group set interns --user eve");
+
+    site.check(&(site.license_page("BASIC") + "/overage"), "license-overage", "can only be stricter");
+    browser.fill("#limit", "10 %");
+    browser.press("Save");
+    browser.until_says("Your own limit: tolerate 10 %");
+    site.says("agent request --dir products/calls-2 --license BASIC=12", 1, "Rule: overage limit");
+    site.says("license overage CONSOLE 10%", 2, "can only be stricter");
+}
+
+fn users_see_the_queue(site: &Site<'_>) {
+    let made = site.json("token create --ephemeral");
+    let connection = made["connection"].as_str().unwrap();
+    let _jobs = [("ann", "seat list"), ("bob", "seat queue")].map(|(user, list)| {
+        let line = format!(
+            "{} agent run --connection {connection} --user {user} --license CONSOLE=2 --wait -- sleep 600",
+            testkit::program()
+        );
+        let job = site.lab.program(&Vec::from_iter(line.split(' ')));
+        until("the job", || site.run(list).1.contains(user));
+        job
+    });
+    let query = format!("agent seats --connection {connection} --license CONSOLE");
+    let seen = || {
+        let pool = site.json(&query)["pools"][0].take();
+        json!([
+            pool["free"],
+            pool["holders"][0]["count"],
+            pool["holders"][0]["user"],
+            pool["waiting"],
+            pool["queue"][0]["user"]
+        ])
+    };
+    assert_eq!(seen(), json!([0, 2, null, 1, null]));
+    site.json("settings set show-seat-holders on");
+    assert_eq!(seen(), json!([0, 2, "ann", 1, "bob"]));
+    site.says("agent seats --dir products/calls-1", 0, "bob");
+    assert_eq!(site.metric("licraft_queue_length", "CONSOLE"), 1.0);
+    site.check(&site.license_page("CONSOLE"), "license-demand", "smallest for 99 %");
+    site.json(&format!("token revoke {} --yes", made["id"]));
+    site.says(&query, 1, "revoked");
+    site.json("virtual-account create Other");
+    let other = site.json("token create --virtual-account Other");
+    assert_eq!(
+        site.json(&format!("agent seats --connection {}", other["connection"].as_str().unwrap()))["pools"],
+        json!([])
+    );
+}
