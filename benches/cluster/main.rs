@@ -1,7 +1,7 @@
 //! Measurements of the whole system: `cargo bench --bench cluster`, or with names of parts: `-- proposer https`.
 //!
 //! Parts: `disk`, `proposer`, `https`, `failover`, `trap`, `quiet`, `scale`, `licensing`, `seats`, `reports`,
-//! `queue`, `postgres`, `etcd`.
+//! `queue`, `rules`, `postgres`, `etcd`.
 //! `--quick` makes few and short runs, to check that everything works. A slow result is no failure.
 //! `-- compare PROGRAM_A PROGRAM_B` compares two programs in turns.
 
@@ -16,6 +16,7 @@ mod proposer;
 mod queue;
 mod report;
 mod rest;
+mod rules;
 mod seats;
 mod system;
 mod turns;
@@ -23,7 +24,7 @@ mod turns;
 use anyhow::Result;
 use std::time::Duration;
 
-const PARTS: [&str; 13] = [
+const PARTS: [&str; 14] = [
     "disk",
     "proposer",
     "https",
@@ -34,6 +35,7 @@ const PARTS: [&str; 13] = [
     "licensing",
     "seats",
     "queue",
+    "rules",
     "reports",
     "postgres",
     "etcd",
@@ -90,6 +92,12 @@ fn main() -> Result<()> {
     }
     if wanted("queue") {
         report::print("The queue for seats", &queue::measure(runs, quick)?);
+    }
+    if wanted("rules") {
+        turns::print(
+            "Allocation rules: A has none, B has 1,000 and 10,000 group members",
+            &rules::measure(runs, time)?,
+        );
     }
     if wanted("reports") {
         report::print("Usage reports", &seats::reports(runs, quick)?);
