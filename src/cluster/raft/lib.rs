@@ -1,5 +1,6 @@
 //! Replication with openraft. Only this crate and `store` use openraft.
 
+mod acknowledgements;
 mod agreement;
 mod branch;
 mod changes;

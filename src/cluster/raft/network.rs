@@ -1,5 +1,6 @@
 //! Connects openraft to [`Peer`]s, and adds the timeouts that openraft does not have.
 
+use super::acknowledgements::Acknowledgements;
 use super::config::{AFTER_REFUSAL, APPEND_STALL, COMMIT_DELAY, SNAPSHOT_TIMEOUT, STANDBY_FRESH, WITNESS_PACE};
 use super::core::SnapshotBytes;
 use super::peer::{Append, Connect, Lane, Peer, PeerError};
@@ -13,6 +14,7 @@ use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse, SnapshotRespon
 use openraft::raft::{TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse};
 use openraft::{OptionalSend, RPCTypes};
 use parking_lot::Mutex;
+use std::collections::VecDeque;
 use std::future::Future;
 use std::pin::Pin;
 use std::sync::Arc;
@@ -29,6 +31,7 @@ pub(super) struct Network<S> {
     pub connect: Arc<dyn Connect>,
     pub snapshots: Arc<dyn SnapshotBytes<S>>,
     pub standby: Arc<StandbyProgress>,
+    pub acknowledgements: Arc<Acknowledgements>,
 }
 
 impl<S: Send + 'static> Network<S> {
@@ -40,6 +43,7 @@ impl<S: Send + 'static> Network<S> {
             peer: self.connect.peer(target, node, lane),
             snapshots: self.snapshots.clone(),
             standby: self.standby.clone(),
+            acknowledgements: self.acknowledgements.clone(),
             streaming,
         }
     }
@@ -71,6 +75,7 @@ pub(super) struct Client<S> {
     snapshots: Arc<dyn SnapshotBytes<S>>,
     standby: Arc<StandbyProgress>,
     streaming: bool,
+    acknowledgements: Arc<Acknowledgements>,
 }
 
 impl<S> Client<S> {
@@ -110,8 +115,11 @@ impl<S: Send + 'static> RaftNetworkV2<C> for Client<S> {
         request: AppendEntriesRequest<C>,
         option: RPCOption,
     ) -> Result<AppendEntriesResponse<C>, RPCError<C>> {
+        let sent = tokio::time::Instant::now().into_std();
         let call = self.peer.append(request);
-        self.timed(RPCTypes::AppendEntries, Stretch::timeout(option.hard_ttl()), call).await.map(Into::into)
+        let response = self.timed(RPCTypes::AppendEntries, Stretch::timeout(option.hard_ttl()), call).await?;
+        self.acknowledgements.record(self.target, sent, &response);
+        Ok(response.into())
     }
 
     fn stream_append<'s, I>(
@@ -128,6 +136,9 @@ impl<S: Send + 'static> RaftNetworkV2<C> for Client<S> {
         Box::pin(async move {
             let sent = Arc::new(AtomicU64::new(0));
             let counter = sent.clone();
+            // Each request gets one response, in order.
+            let unanswered = Arc::new(Mutex::new(VecDeque::new()));
+            let sending_times = unanswered.clone();
             let paced = Paced::new(input, self.witness.then(|| self.standby.clone()));
             let counted = LazyCommits::new(paced).inspect(move |request: &Append| {
                 let next = request.prev_log_id.map_or(0, |id| id.index + 1);
@@ -136,6 +147,7 @@ impl<S: Send + 'static> RaftNetworkV2<C> for Client<S> {
                     "a gap in an append"
                 );
                 counter.fetch_add(1, Ordering::Relaxed);
+                sending_times.lock().push_back(tokio::time::Instant::now().into_std());
             });
             let (requests, revoke) = Revocable::new(Box::pin(counted));
             let opening = self.peer.append_stream(Box::pin(requests));
@@ -144,6 +156,9 @@ impl<S: Send + 'static> RaftNetworkV2<C> for Client<S> {
             let watched = watch_stall(replies, sent, APPEND_STALL);
             let replies = watched.map(move |r| {
                 let _until_dropped = &revoke;
+                if let (Some(sent), Ok(response)) = (unanswered.lock().pop_front(), &r) {
+                    client.acknowledgements.record(client.target, sent, response);
+                }
                 if let (false, Ok(Ok(matched))) = (client.witness, &r) {
                     client.standby.acknowledged(*matched);
                 }

@@ -131,8 +131,15 @@ impl Replica {
             Transport::InProcess { connect } => (connect, None),
         };
         let config = openraft_config(&options.cluster_id, options.timings)?;
-        let network = Network { me, connect: connect.clone(), snapshots: snapshots.clone(), standby: Arc::default() };
         let timing = Timing::new(options.timings, options.stretch);
+        let network = Network {
+            me,
+            connect: connect.clone(),
+            snapshots: snapshots.clone(),
+            standby: Arc::default(),
+            acknowledgements: timing.acknowledgements.clone(),
+        };
+
         let raft = timing.stretch.scope(Raft::new(me, config, network, log, machine)).await;
         let raft = raft.map_err(|e| ReplicaError::Start(e.to_string()))?;
         let core: Arc<dyn Core> = Arc::new(Engine { raft, snapshots, stretch: timing.stretch.clone() });
