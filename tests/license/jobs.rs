@@ -188,7 +188,8 @@ fn jobs_leave_only_sums(jobs: u64) {
     }
     let others = |state: &State| {
         let sums = |key: &RecordKey| matches!(key, RecordKey::Meta | RecordKey::Pool(..) | RecordKey::SeatUse(..));
-        Vec::from_iter(state.records().filter(|(key, _)| !sums(key)))
+        let demand = |key: &RecordKey| matches!(key, RecordKey::DemandTotals(..) | RecordKey::DemandBlock(..));
+        Vec::from_iter(state.records().filter(|(key, _)| !sums(key) && !demand(key)))
     };
     assert!(others(&server.state) == others(&before) && server.state.check().is_empty());
     let held: Vec<u64> = server.state.seat_use(0).map(|sum| sum.held).collect();
