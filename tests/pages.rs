@@ -773,7 +773,7 @@ async fn licenses_and_instances_show_the_known_columns_and_totals() {
     let cookie = gui.sign_in("admin", PASSWORD).await;
     let licenses = gui.get("/licenses", &cookie).await;
     licenses.says("Billing Purchased In Use Substitution Balance Coverage Alerts Actions");
-    licenses.says("TEST TEST / TEST2 Prepaid 0 34 0 -34 Insufficient Licenses");
+    licenses.says("TEST regid.base TEST / TEST2 Prepaid 0 34 0 -34 Insufficient Licenses");
     licenses.has(r#"aria-label="34 in use of 0""#);
     gui.get("/licenses?col=Tag", &cookie).await.says("License Tag Actions TEST regid.base");
     licenses.says("Showing Page 1 of 1 (1 Record)");

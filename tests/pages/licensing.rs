@@ -159,7 +159,7 @@ async fn labels_are_added_removed_and_used_to_find_licenses() {
     }
     let csv = gui.get("/licenses?format=csv&label=voice", cookie).await;
     assert!(
-        csv.0.body().contains("\"cost center 7, voice\"\r\n") && !csv.0.body().contains("OTHER"),
+        csv.0.body().contains("\"cost center 7, voice\",0\r\n") && !csv.0.body().contains("OTHER"),
         "{}",
         csv.0.body()
     );
