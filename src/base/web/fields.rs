@@ -66,6 +66,9 @@ pub struct Field {
     /// See [`Self::receives`].
     secret: Option<&'static str>,
     error: Option<AdminError>,
+    /// See [`side_by_side`].
+    starts_row: bool,
+    ends_row: bool,
 }
 
 /// A text field.
@@ -75,6 +78,15 @@ pub fn field(name: impl Into<String>, label: impl Into<String>) -> Field {
 
 pub fn hidden(name: &'static str, value: impl ToString) -> Field {
     field(name, "").kind("hidden").value(value)
+}
+
+/// Puts fields into one row.
+pub fn side_by_side<const N: usize>(mut fields: [Field; N]) -> [Field; N] {
+    for (n, field) in fields.iter_mut().enumerate() {
+        field.starts_row = n == 0;
+        field.ends_row = n + 1 == N;
+    }
+    fields
 }
 
 impl Field {

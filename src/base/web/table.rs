@@ -40,6 +40,12 @@ impl Column {
         Self { key, ..self }
     }
 
+    /// Sorted by its cells, as in [`Table::of`].
+    #[must_use]
+    pub const fn by_title(self) -> Self {
+        self.by(self.title)
+    }
+
     /// Among the first to go when the window is too narrow.
     #[must_use]
     pub const fn minor(self) -> Self {
@@ -210,7 +216,7 @@ impl Table {
         columns: &[Column],
         rows: impl IntoIterator<Item = impl Into<Row>>,
     ) -> Self {
-        let columns: Vec<_> = columns.iter().map(|column| column.by(column.title)).collect();
+        let columns: Vec<_> = columns.iter().map(|column| column.by_title()).collect();
         let by = columns.iter().position(|column| column.key == asked.sort.trim_start_matches('-'));
         let sort = by.map_or("", |_| if asked.sort.starts_with('-') { "-column" } else { "column" });
         let rows: Vec<_> = rows.into_iter().map(|row| Sorted(row.into(), by.unwrap_or(0))).collect();
@@ -343,6 +349,10 @@ impl Table {
         }
         let state = column.title == "Alerts" || self.rows.iter().any(|row| row.cells[n].has_badge());
         if column.minor { Some(1) } else { (self.listed() && column.class.is_empty() && !state).then_some(2) }
+    }
+
+    fn has_choice(&self, name: &str) -> bool {
+        self.tools.choices.iter().any(|(own, ..)| *own == name)
     }
 
     fn listed(&self) -> bool {
