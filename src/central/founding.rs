@@ -1,18 +1,18 @@
 //! Makes `licraft central init` repeatable: until it has finished, a file marks the folder as one that nobody has used.
 
-use super::keys::Keys;
-use super::refusal::{Result, refused};
-use super::store::{self, StoreError};
+use crate::keys::Keys;
+use crate::refusal::{Result, refused};
+use crate::store::{FILE, StoreError};
 use documents::RefusalReason;
-use std::fs::{self, File};
-use std::io;
+use std::fs::File;
 use std::os::unix::fs::DirBuilderExt;
 use std::path::Path;
+use std::{fs, io};
 
 const UNFINISHED: &str = "init-unfinished";
 
 /// Holds the lock of the folder.
-pub(super) struct Founding<'a> {
+pub struct Founding<'a> {
     dir: &'a Path,
     folder: File,
 }
@@ -41,7 +41,7 @@ impl<'a> Founding<'a> {
     }
 }
 
-pub(super) fn need_finished(dir: &Path) -> Result<()> {
+pub fn need_finished(dir: &Path) -> Result<()> {
     if dir.join(UNFINISHED).exists() { Err(StoreError::Missing(dir.to_owned()).into()) } else { Ok(()) }
 }
 
@@ -50,11 +50,11 @@ fn undo(dir: &Path, root_key: &Path) -> io::Result<()> {
     let is_empty = |key: &Path| fs::metadata(key).is_ok_and(|file| file.is_file() && file.len() == 0);
     let keys = [root_key.to_owned(), Keys::root_key_file(dir)].into_iter();
     let own = keys.filter(|key| is_empty(key) || Keys::root_authority(dir, key).is_ok());
-    own.chain([Keys::root_file(dir), dir.join(store::FILE)]).filter(|file| file.exists()).try_for_each(fs::remove_file)
+    own.chain([Keys::root_file(dir), dir.join(FILE)]).filter(|file| file.exists()).try_for_each(fs::remove_file)
 }
 
 /// Creates `dir` so that only its owner can use it. If it exists, it must be empty.
-pub(super) fn make_private_folder(dir: &Path) -> Result<()> {
+pub fn make_private_folder(dir: &Path) -> Result<()> {
     fs::DirBuilder::new().recursive(true).mode(0o700).create(dir).map_err(making(dir))?;
     if fs::read_dir(dir).map_err(making(dir))?.next().is_some() {
         return Err(refused(RefusalReason::Exists, format!("{} is not empty; choose an empty folder", dir.display())));

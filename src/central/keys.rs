@@ -199,7 +199,7 @@ impl Keys {
 
     /// As [`tls_issuer`], but certified by the issuing CA, whose certificate it returns too. A further CA below it,
     /// such as that of a server for its addresses, does not lead to the vendor root.
-    pub(super) fn tls_issuer_below_root(&self, uid: &str, now: Millis) -> Result<(Authority, Vec<u8>), PkiError> {
+    pub(crate) fn tls_issuer_below_root(&self, uid: &str, now: Millis) -> Result<(Authority, Vec<u8>), PkiError> {
         let (key, name) = (SigningKey::generate(Algorithm::Es256)?, format!("License Server {uid}"));
         let certificate = self.issuing.issue_ca(&ca::csr(&key, &name)?, &name, now, ROOT_DAYS, 1)?;
         Ok((Authority::from_parts(certificate, key.to_pkcs8_der()?)?, self.issuing.cert_der().to_vec()))

@@ -1,25 +1,31 @@
 //! Central, the vendor's server: a [`Service`] with a [`Store`] and [`Keys`]. [`serve`] opens its HTTPS port.
 
+mod access;
 pub mod admin;
-mod admission;
-mod change;
-mod delivery;
+mod api;
+mod backups;
+mod caller;
+mod catalog;
+mod customers;
+mod day;
+mod events;
+mod fingerprint;
 mod founding;
 pub mod import;
+mod issuing;
+mod jobs;
 mod keys;
-mod operate;
+mod metrics;
+mod open;
 mod orders;
 mod pages;
-mod records;
 mod refusal;
-mod registration;
 mod rest;
-mod retention;
-mod sales;
 pub mod serve;
+mod servers;
 mod service;
+mod settings;
 mod shared;
-mod shop;
 mod store;
 mod upgrade;
 

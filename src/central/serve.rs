@@ -1,12 +1,15 @@
 //! Opens central's ports: documents, pages and the REST API over HTTPS, and the operator's requests over a Unix
 //! socket in central's folder.
 
-use super::admin::{AdminReply, AdminRequest, Caller};
-use super::operate::{backup, metrics};
-use super::refusal::{CentralError, Refusal};
-use super::service::Service;
-use super::shared::{Shared, limit};
-use super::{StoreError, pages, rest};
+use crate::api::{AdminReply, AdminRequest};
+use crate::caller::Caller;
+use crate::jobs::{deliver_events, run_daily_backups, run_timer};
+use crate::metrics::{METRICS_PATH, metrics_page};
+use crate::refusal::{CentralError, Refusal};
+use crate::service::Service;
+use crate::shared::{Shared, limit};
+use crate::store::StoreError;
+use crate::{pages, rest};
 use axum::body::Bytes;
 use axum::extract::connect_info::Connected;
 use axum::extract::{ConnectInfo, DefaultBodyLimit, State};
@@ -15,8 +18,7 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use axum::serve::IncomingStream;
 use axum::{Router, middleware};
-use documents::MAX_DOCUMENT_BYTES;
-use documents::RefusalReason;
+use documents::{MAX_DOCUMENT_BYTES, RefusalReason};
 use machine::Clock;
 use net::{Limits, Problem, recognise, serve_plain, serve_tls};
 use pki::tls;
@@ -146,6 +148,7 @@ pub async fn start(
         failure: Arc::clone(&failure),
         limiter: Arc::default(),
         rolled_over: Arc::default(),
+        url: url_of(hosts, address).into(),
         metrics: Arc::new(telemetry::Metrics::of_ports()),
     };
     let mut tasks = JoinSet::new();
@@ -159,15 +162,16 @@ pub async fn start(
     let documents = observed(documents, "documents")
         .merge(observed(rest::router(shared.clone()), "rest"))
         .merge(observed(pages::router(shared.clone(), clock.clone(), &mut tasks), "pages"));
-    let metrics = Router::new().route(metrics::PATH, get(metrics::page)).with_state(shared.clone());
+    let metrics = Router::new().route(METRICS_PATH, get(metrics_page)).with_state(shared.clone());
     let admin = Router::new()
         .route(ADMIN_PATH, post(administer))
         // A document inside JSON is longer, because its quotes are escaped.
         .layer(DefaultBodyLimit::max(2 * MAX_DOCUMENT_BYTES))
         .with_state(shared.clone());
 
-    tasks.spawn(backup::run(shared.clone()));
-    tasks.spawn(crate::shop::deliver::run(shared.clone()));
+    tasks.spawn(run_daily_backups(shared.clone()));
+    tasks.spawn(run_timer(shared.clone()));
+    tasks.spawn(deliver_events(shared.clone()));
     tasks.spawn(serve_tls(tcp, tls.clone(), documents, LIMITS, stop.clone()));
     tasks.spawn(renew_certificate(shared, tls, hosts.to_vec(), clock, stop.clone()));
     let stopped = stop.clone();
@@ -179,6 +183,14 @@ pub async fn start(
         }
     });
     Ok(Running { address, stop, tasks, failure, socket, metrics })
+}
+
+fn url_of(hosts: &[String], address: SocketAddr) -> String {
+    match hosts.first() {
+        Some(ipv6) if ipv6.contains(':') => format!("https://[{ipv6}]:{}", address.port()),
+        Some(host) => format!("https://{host}:{}", address.port()),
+        None => format!("https://{address}"),
+    }
 }
 
 async fn bind(listen: SocketAddr) -> Result<(TcpListener, SocketAddr), ServeError> {

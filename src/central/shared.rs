@@ -1,8 +1,13 @@
 //! What all entry points of a running central share: the service, its failure, and the limits for each source.
 
-use super::admin::{AdminReply, AdminRequest, Caller, ShopRequest};
-use super::refusal::{CentralError, Refusal};
-use super::service::Service;
+use crate::api::{AdminReply, AdminRequest, ShopRequest, answer_for};
+use crate::caller::Caller;
+use crate::jobs::send_test_event;
+use crate::refusal::{CentralError, Refusal};
+use crate::servers::outdated_warning;
+use crate::service::Service;
+use crate::settings::load_settings;
+use crate::store::Snapshot;
 use axum::Extension;
 use axum::extract::{Request, State};
 use axum::middleware::Next;
@@ -25,20 +30,22 @@ pub struct Shared {
     /// Signals that a new issuing CA signs. HTTPS then needs a new certificate.
     pub rolled_over: Arc<Notify>,
     pub metrics: Arc<telemetry::Metrics>,
+    /// The URL at which servers reach central: its first host name and its port.
+    pub url: Arc<str>,
 }
 
 impl Shared {
     /// Waits for a moment, and returns the settings. `None` when central stops, as it does after an error of the store.
     pub async fn next_turn(&self) -> Option<license::Settings> {
         self.stop.run_until_cancelled(tokio::time::sleep(LOOK)).await?;
-        self.run(Service::settings).await.ok()
+        self.read(load_settings).await.ok()
     }
 
     /// Carries out an administrative request.
     pub async fn admin(&self, caller: Caller, request: AdminRequest) -> Result<AdminReply, Problem> {
         // It waits for another server, which nothing in the service may do.
         if let (AdminRequest::Shop(ShopRequest::TestWebhook { name }), None) = (&request, &caller.smart_account) {
-            return crate::shop::deliver::test(self, name.clone()).await;
+            return send_test_event(self, name.clone()).await;
         }
         let rolls_over = matches!(request, AdminRequest::UseIssuing { .. });
         let reply = self.run(move |service| service.admin(&caller, request)).await?;
@@ -46,6 +53,24 @@ impl Shared {
             self.rolled_over.notify_one();
         }
         Ok(reply)
+    }
+
+    /// The response to a request file, with a warning if it lacks newer orders.
+    pub async fn answer_file(&self, caller: Caller, request: String) -> Result<(Vec<u8>, Option<String>), Problem> {
+        self.run(move |service| {
+            let response = answer_for(service, &caller, request.as_bytes())?;
+            let warning = outdated_warning(&service.snapshot()?, &caller, &response)?;
+            Ok((response, warning))
+        })
+        .await
+    }
+
+    /// Runs `work` on a snapshot, which waits for no change.
+    pub async fn read<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&Snapshot) -> Result<T, CentralError> + Send + 'static,
+    ) -> Result<T, Problem> {
+        self.run(|service| work(&service.snapshot()?)).await
     }
 
     /// Runs `work` on a thread that may block. If the store fails, central stops.

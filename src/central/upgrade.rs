@@ -1,14 +1,16 @@
 //! Converts the store of an older version when central opens it. Each step is one commit.
 
-use super::change::Change;
-use super::records::{Meta, ServerRecord, TlsIssuer};
-use super::refusal::Result;
-use super::service::Service;
-use super::store::{Batch, StoreError, decode};
+use crate::customers::index_looks;
+use crate::orders::{found_catalog, identify_changes, turn_terms_into_orders};
+use crate::refusal::Result;
+use crate::servers::begin_copy;
+use crate::service::Service;
+use crate::store::{Batch, Change, INDEXED, Meta, ServerRecord, StoreError, TlsIssuer, ascending, decode};
 use documents::Der;
 use legacy::VERSION;
 use license::Millis;
-use std::fs::{self, DirBuilder, File};
+use std::fs;
+use std::fs::{DirBuilder, File};
 use std::os::unix::fs::{DirBuilderExt, MetadataExt, chown};
 use std::path::PathBuf;
 
@@ -16,77 +18,96 @@ use std::path::PathBuf;
 const SET_ASIDE: &str = "set-aside";
 const UNFINISHED: &str = "unfinished";
 
-impl Service {
-    /// Makes the store with these counters ready for use. Returns what the operator must know.
-    pub(super) fn bring_up_to_date(&self, meta: &[u8]) -> Result<Option<String>> {
-        let mut note = legacy::central::is_older(meta).then(|| self.upgrade()).transpose()?;
-        let Meta { format, copy, .. } = self.meta()?;
-        if format < Meta::FORMAT && note.is_none() {
-            note = Some(format!(
-                "The purchased terms are now orders; see `licraft central order book`. The old store is in {}.",
-                self.set_store_aside((self.clock)())?.display()
-            ));
-        }
-        if copy {
-            self.begin_copy()?;
-        }
-        if format < Meta::FORMAT {
-            self.turn_terms_into_orders()?;
-        }
-        self.found_catalog()?;
-        self.index_looks()?;
-        Ok(note)
-    }
-
-    /// Converts the records of `37524fa` to format 1.
-    fn upgrade(&self) -> Result<String> {
-        let now = (self.clock)();
-        let older = |source| StoreError::Older { dir: self.dir.clone(), source };
-        let changed = legacy::central::convert(&self.store.under("")?).map_err(older)?;
-        let meta = changed.iter().find(|(key, _)| key == Meta::KEY).map_or(&[][..], |(_, meta)| meta);
-        let mut change = Change { batch: Batch::default(), meta: decode(Meta::KEY, meta)?, now, actor: String::new() };
-        for (key, value) in changed {
-            if key.starts_with(&ServerRecord::key("")) {
-                let ServerRecord { uid, .. } = decode(&key, &value)?;
-                let (issuer, above) = self.keys().tls_issuer_below_root(&uid, now)?;
-                let (certificate, key) = (Der(issuer.cert_der().to_vec()), Der(issuer.key_pkcs8().to_vec()));
-                change.batch.put(&TlsIssuer::key(&uid), &TlsIssuer { certificate, key, above: Some(Der(above)) });
-            }
-            change.batch.put_bytes(&key, value);
-        }
-        let kept = self.set_store_aside(now)?;
-        let message = format!("the data of {VERSION} was converted");
-        change.audit("upgrade", &message);
-        change.note("upgraded", "", "", message);
-        self.finish(change)?;
-        Ok(format!(
-            "The data of {VERSION} was converted; the old store is in {}. On-prem servers synchronize again after their \
-             own upgrade. A new account now needs a registration code, or your approval.",
-            kept.display()
-        ))
-    }
-
-    /// Copies the store into a new folder. The keys do not change, so they are not copied.
-    fn set_store_aside(&self, now: Millis) -> Result<PathBuf> {
-        let folder = self.dir.join(SET_ASIDE);
-        let io = |source| StoreError::Io { what: format!("setting the store aside in {}", folder.display()), source };
-        let (unfinished, kept) = (folder.join(UNFINISHED), folder.join(machine::rfc3339(now)));
-        if unfinished.exists() {
-            fs::remove_dir_all(&unfinished).map_err(io)?;
-        }
-        DirBuilder::new().recursive(true).mode(0o700).create(&unfinished).map_err(io)?;
-        self.store.copy(&unfinished, Batch::default())?;
-        let keep = || {
-            // An administrator may run this for a service that runs as another user.
-            let owner = fs::metadata(&self.dir)?;
-            let files = fs::read_dir(&unfinished)?.map(|entry| Ok(entry?.path()));
-            for path in files.chain([Ok(unfinished.clone()), Ok::<_, std::io::Error>(folder.clone())]) {
-                chown(path?, Some(owner.uid()), None)?;
-            }
-            fs::rename(&unfinished, &kept)?;
-            [&folder, &self.dir].into_iter().try_for_each(|path| File::open(path)?.sync_all())
+/// Makes the store with these counters ready for use. Returns what the operator must know.
+pub fn bring_up_to_date(service: &Service, meta: &[u8]) -> Result<Option<String>> {
+    let mut note = legacy::central::is_older(meta).then(|| upgrade(service)).transpose()?;
+    let Meta { format, copy, .. } = service.snapshot()?.meta()?;
+    if format < Meta::FORMAT && note.is_none() {
+        let what = match format {
+            1 => "The purchased terms are now orders; see `licraft central order book`.",
+            _ => "The store was converted to a new format, which older versions cannot open.",
         };
-        keep().map_err(io)?;
-        Ok(kept)
+        note = Some(format!("{what} The old store is in {}.", set_store_aside(service, (service.clock)())?.display()));
     }
+    if copy {
+        begin_copy(service)?;
+    }
+    if format < 2 {
+        turn_terms_into_orders(service)?;
+    }
+    found_catalog(service)?;
+    index_looks(service)?;
+    if format < 3 {
+        convert_to_format_3(service)?;
+    }
+    Ok(note)
+}
+
+/// Builds the indexes, and adds the ids of the accounts to the list of changes.
+fn convert_to_format_3(service: &Service) -> Result<()> {
+    let snapshot = &service.snapshot()?;
+    let mut change = service.begin("upgrade")?;
+    // A record enters the indexes when it is written.
+    for table in INDEXED {
+        snapshot.each(&[table], |key, value| {
+            change.batch.put_bytes(key, value.to_vec());
+            Ok(())
+        })?;
+    }
+    identify_changes(snapshot, &mut change)?;
+    change.meta.announced_ends = ascending(change.now.0);
+    change.meta.format = 3;
+    service.finish(change)
+}
+
+/// Converts the records of `37524fa` to format 1.
+fn upgrade(service: &Service) -> Result<String> {
+    let now = (service.clock)();
+    let older = |source| StoreError::Older { dir: service.dir.clone(), source };
+    let changed = legacy::central::convert(&service.snapshot()?.under("")?).map_err(older)?;
+    let meta = changed.iter().find(|(key, _)| key == Meta::KEY).map_or(&[][..], |(_, meta)| meta);
+    let mut change = Change::new(decode(Meta::KEY, meta)?, now, "");
+    for (key, value) in changed {
+        if key.starts_with(&ServerRecord::key("")) {
+            let ServerRecord { uid, .. } = decode(&key, &value)?;
+            let (issuer, above) = service.keys().tls_issuer_below_root(&uid, now)?;
+            let (certificate, key) = (Der(issuer.cert_der().to_vec()), Der(issuer.key_pkcs8().to_vec()));
+            change.batch.put(&TlsIssuer::key(&uid), &TlsIssuer { certificate, key, above: Some(Der(above)) });
+        }
+        change.batch.put_bytes(&key, value);
+    }
+    let kept = set_store_aside(service, now)?;
+    let message = format!("the data of {VERSION} was converted");
+    change.audit("upgrade", &message);
+    change.note("upgraded", "", "", message);
+    service.finish(change)?;
+    Ok(format!(
+        "The data of {VERSION} was converted; the old store is in {}. On-prem servers synchronize again after their \
+         own upgrade. A new account now needs a registration code, or your approval.",
+        kept.display()
+    ))
+}
+
+/// Copies the store into a new folder. The keys do not change, so they are not copied.
+fn set_store_aside(service: &Service, now: Millis) -> Result<PathBuf> {
+    let folder = service.dir.join(SET_ASIDE);
+    let io = |source| StoreError::Io { what: format!("setting the store aside in {}", folder.display()), source };
+    let (unfinished, kept) = (folder.join(UNFINISHED), folder.join(machine::rfc3339(now)));
+    if unfinished.exists() {
+        fs::remove_dir_all(&unfinished).map_err(io)?;
+    }
+    DirBuilder::new().recursive(true).mode(0o700).create(&unfinished).map_err(io)?;
+    service.store.copy(&unfinished, Batch::default())?;
+    let keep = || {
+        // An administrator may run this for a service that runs as another user.
+        let owner = fs::metadata(&service.dir)?;
+        let files = fs::read_dir(&unfinished)?.map(|entry| Ok(entry?.path()));
+        for path in files.chain([Ok(unfinished.clone()), Ok::<_, std::io::Error>(folder.clone())]) {
+            chown(path?, Some(owner.uid()), None)?;
+        }
+        fs::rename(&unfinished, &kept)?;
+        [&folder, &service.dir].into_iter().try_for_each(|path| File::open(path)?.sync_all())
+    };
+    keep().map_err(io)?;
+    Ok(kept)
 }

@@ -247,7 +247,11 @@ async fn answer(dir: &Path, args: &AnswerArgs, format: Format) -> Result<(), Cli
     written
         .map_err(io("cannot write", &args.response))
         .map_err(|e| e.hint("use a new file name and run the same command again: the response will be the same"))?;
-    let sentence = format!("Wrote the response to {}. Import it on the on-prem server.", args.response.display());
+    let next = match ask(dir, AdminRequest::CheckResponse { document: response }).await? {
+        AdminReply::Done(warning) if !warning.is_empty() => warning,
+        _ => "Import it on the on-prem server.".to_owned(),
+    };
+    let sentence = format!("Wrote the response to {}. {next}", args.response.display());
     done(format, AdminReply::Done(sentence))
 }
 

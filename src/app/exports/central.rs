@@ -7,13 +7,14 @@ pub use ::upstream::{Asked, LinkError, SyncService, Synchronized, Upstream, Upst
 
 pub mod admin {
     pub use ::central::admin::{
-        AccountRow, AddOrder, AddWebhook, AdminReply, AdminRequest, AuditRow, Balance, Caller, CancelOrder, CatalogRow,
-        CentralEvent, ChangeOrder, Converted, Customer, CustomerRow, Day, EVENT_KINDS, Ending, Entitle, Exception,
-        FindOrders, Grace, Happening, Holding, IssuingRow, LineRow, MeterSum, NewLine, NewWebhook, OldLicense,
-        OperateRequest, Order, OrderEvent, OrderReply, OrderRequest, OrderRow, OverUsed, PolicyChange, QuantityFrom,
-        RENEWAL_DAYS, Reach, RegistrationRow, RenewOrder, Renewals, SalesReply, SalesRequest, ServerRow, SetCatalog,
-        SetLicense, SetOldLicense, SetPolicy, SettingRow, ShopReply, ShopRequest, TokenRow, Unmet, UserRow, WebhookRow,
-        attribute, rules_in_words, tag_and_quantity,
+        AccountRow, AddOrder, AddWebhook, AdminReply, AdminRequest, AuditRow, Balance, Booking, BookingOptions, Caller,
+        CancelOrder, CatalogRow, CentralEvent, ChangeOrder, Converted, Customer, CustomerRow, Day, EVENT_KINDS, Effect,
+        Ending, Entitle, Exception, FindOrders, Grace, Happening, Holding, IssuingRow, LineRow, MeterSum, NewLine,
+        NewWebhook, OfflineTerms, OldLicense, OperateRequest, Order, OrderAction, OrderEvent, OrderReply, OrderRequest,
+        OrderRow, OverUsed, PolicyChange, QuantityFrom, Quote, RENEWAL_DAYS, Reach, RegistrationRow, RenewOrder,
+        Renewal, Renewals, Sale, SaleLine, SalesReply, SalesRequest, ServerRow, SetCatalog, SetLicense, SetOldLicense,
+        SetPolicy, SettingRow, ShopReply, ShopRequest, TokenRow, Unmet, UserRow, WebhookRow, attribute, rules_in_words,
+        tag_and_quantity,
     };
 }
 

@@ -4,12 +4,11 @@
 use super::columns::Column as C;
 use super::report::{MAX_PREVIEW, PreviewRow, Report, quoted};
 use super::rows::{Row, Table};
-use crate::admin::{OldLicense, PolicyChange};
-use crate::change::Change;
-use crate::orders::{Book, Catalog, Day, Description, NewLine, check_purchase};
-use crate::records::{SmartAccount, VirtualAccount};
-use crate::refusal::{CentralError, Result, check_distinct, check_name, check_text, invalid};
-use crate::service::Service;
+use crate::catalog::{Catalog, Description, PolicyChange, load_catalog};
+use crate::day::Day;
+use crate::orders::{Book, NewLine, OldLicense, book_of, check_purchase};
+use crate::refusal::{CentralError, Result, check_account_name, check_distinct, check_text, invalid};
+use crate::store::{Change, SmartAccount, Snapshot, VirtualAccount};
 use documents::{BillingKind, Digest, LicenseTerms, TermTerms};
 use indexmap::IndexMap;
 use input::name::look;
@@ -37,7 +36,7 @@ pub struct Place<'a> {
 }
 
 pub struct Run<'a> {
-    pub service: &'a Service,
+    pub snapshot: &'a Snapshot,
     pub change: &'a mut Change,
     pub report: &'a mut Report,
     pub catalog: Catalog,
@@ -52,14 +51,14 @@ pub struct Run<'a> {
     new: BTreeMap<u64, (&'a Row, Option<String>)>,
 }
 
-pub fn run(service: &Service, table: &Table, change: &mut Change, report: &mut Report) -> Result<()> {
+pub fn run(snapshot: &Snapshot, table: &Table, change: &mut Change, report: &mut Report) -> Result<()> {
     let mut run = Run {
-        service,
+        snapshot,
         change,
         report,
         table,
-        catalog: service.catalog()?,
-        names: by_looks(service.store.names(&["smart-account"])?),
+        catalog: load_catalog(snapshot)?,
+        names: by_looks(snapshot.names(&["smart-account"])?),
         references: HashMap::new(),
         customers: HashMap::new(),
         places: IndexMap::new(),
@@ -180,8 +179,8 @@ impl<'a> Run<'a> {
     }
 
     fn customer(&mut self, name: &str) -> Result<Customer> {
-        check_name("smart account", name)?;
-        let (store, key) = (&self.service.store, SmartAccount::key(name));
+        check_account_name("smart account", name)?;
+        let (store, key) = (self.snapshot, SmartAccount::key(name));
         if let Some(SmartAccount { id, .. }) = store.get(&key)? {
             let names = store.names(&["virtual-account", name])?;
             let usual = match &names[..] {
@@ -212,8 +211,8 @@ impl<'a> Run<'a> {
 
     fn book(&mut self, row: &'a Row, (smart, name): (&str, &str), customer: &mut Customer) -> Result<Book> {
         let key = VirtualAccount::key(smart, name);
-        if let Some(account) = self.service.store.get(&key)? {
-            return self.service.book_of(account);
+        if let Some(account) = self.snapshot.get(&key)? {
+            return book_of(self.snapshot, account);
         }
         let looks = look(name);
         check_distinct("virtual account", name, customer.accounts.get(&looks))?;
@@ -244,7 +243,7 @@ impl<'a> Run<'a> {
         let refuse = |why: String| Err(invalid("serial number", format!("this old license {why}")));
         let owner = row.customer.as_deref().and_then(|name| self.customers.get(name)).map(|customer| customer.id);
         let (now, end, quantity) = (self.change.now, line.last_day.map(Day::end), line.quantity);
-        let stored = || self.service.store.get(&OldLicense::key(sha256));
+        let stored = || self.snapshot.get(&OldLicense::key(sha256));
         let known = changed.get(&sha256).cloned().map_or_else(stored, |old| Ok(Some(old)))?;
         let mut old = known.unwrap_or(OldLicense { sha256, description, owner, ..OldLicense::default() });
         if old.owner != owner {

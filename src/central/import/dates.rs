@@ -1,7 +1,7 @@
 //! Reads a day as the spreadsheets of any country write it.
 
 use super::numbers::plain;
-use crate::orders::Day;
+use crate::day::Day;
 use license::Millis;
 use serde::{Deserialize, Serialize};
 

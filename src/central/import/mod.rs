@@ -14,9 +14,8 @@ mod spelling;
 pub use columns::{Column, IGNORE};
 pub use report::{Choice, Counts, Fault, PreviewRow, Question, Report};
 
-use crate::change::Change;
 use crate::refusal::Result;
-use crate::service::Service;
+use crate::store::{Change, Snapshot};
 use documents::Der;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -63,20 +62,18 @@ impl Reading {
     }
 }
 
-impl Service {
-    /// A file with a fault or a question leaves `change` as it is.
-    pub(crate) fn import(&self, asked: &Import, change: &mut Change) -> Result<Report> {
-        let (mut report, mut draft) = (Report::default(), change.clone());
-        if let Some(mut table) = rows::read(&asked.file.0, &asked.reading, &mut report) {
-            spelling::settle(self, &mut table.rows, &mut report)?;
-            apply::run(self, &table, &mut draft, &mut report)?;
-        }
-        report.conclude(asked.dry_run);
-        if report.imported {
-            draft.audit("import", &report.done);
-            draft.note("imported", "", "", report.done.clone());
-            *change = draft;
-        }
-        Ok(report)
+/// A file with a fault or a question leaves `change` as it is.
+pub(crate) fn import_file(snapshot: &Snapshot, asked: &Import, change: &mut Change) -> Result<Report> {
+    let (mut report, mut draft) = (Report::default(), change.clone());
+    if let Some(mut table) = rows::read(&asked.file.0, &asked.reading, &mut report) {
+        spelling::settle(snapshot, &mut table.rows, &mut report)?;
+        apply::run(snapshot, &table, &mut draft, &mut report)?;
     }
+    report.conclude(asked.dry_run);
+    if report.imported {
+        draft.audit("import", &report.done);
+        draft.note("imported", "", "", report.done.clone());
+        *change = draft;
+    }
+    Ok(report)
 }

@@ -1,8 +1,9 @@
 //! Makes orders of the rows of one virtual account. Each order has a reference, so that none is imported twice.
 
 use super::apply::{Place, Run, Sale};
-use crate::admin::fingerprint;
-use crate::orders::{Book, Day, NewLine, OrderRecord, check_term, end_of};
+use crate::day::Day;
+use crate::fingerprint::fingerprint;
+use crate::orders::{Book, Length, NewLine, OrderRecord, check_term, find_reference};
 use crate::refusal::{Result, invalid};
 use documents::{BillingKind, Digest};
 use indexmap::IndexMap;
@@ -93,7 +94,7 @@ impl<'a> Run<'a> {
         if let Some(other) = row.reference.as_deref().and_then(|given| self.references.insert(given, row.number)) {
             return refuse(format!("row {other} has this reference for another account; give each its own"));
         }
-        let order = match self.service.referred(reference)? {
+        let order = match find_reference(self.snapshot, reference)? {
             Some((_, used)) if used == digest => return Ok(false),
             Some((number, _)) => match book.orders.binary_search_by_key(&number, |order| order.number) {
                 Ok(index) => Some(&book.orders[index]),
@@ -117,7 +118,9 @@ impl<'a> Run<'a> {
         // The book checks the terms too, but cannot name the row.
         for &(row, line) in sales {
             let start = line.first_day.map_or(self.change.now, Day::start);
-            let checked = end_of(start, line.last_day, line.days).and_then(|end| check_term(line.quantity, start, end));
+            let checked = Length::of(line.last_day, line.days, None, None)
+                .and_then(|length| length.end(start))
+                .and_then(|end| check_term(line.quantity, start, end));
             if self.at(row, checked)?.is_some() {
                 lines.push(NewLine { billing: line.billing.or(Some(BillingKind::Prepaid)), ..line.clone() });
                 self.adds(row, Some(&book.account.name));

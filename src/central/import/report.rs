@@ -1,6 +1,6 @@
 //! What an import has done or would do, and what keeps it from that.
 
-use crate::orders::Day;
+use crate::day::Day;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use web::view::counted;

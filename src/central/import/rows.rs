@@ -1,12 +1,13 @@
 //! Reads the values of all rows. Dates and numbers are read in one way in the whole file.
 
-use super::Reading;
 use super::columns::{Column as C, Columns, letter};
-use super::dates::{self, Order};
-use super::numbers::{self, SIGNS};
+use super::dates::Order;
+use super::numbers::SIGNS;
 use super::report::{Report, quoted};
-use super::sheet::{self, Record};
-use crate::orders::{Day, NewLine};
+use super::sheet::Record;
+use super::{Reading, dates, numbers, sheet};
+use crate::day::Day;
+use crate::orders::NewLine;
 use documents::{BillingKind, Digest};
 
 /// What people write as the last day of a perpetual license.

@@ -2,8 +2,9 @@
 
 use super::report::{Report, quoted};
 use super::rows::Row;
+use crate::catalog::load_catalog;
 use crate::refusal::Result;
-use crate::service::Service;
+use crate::store::Snapshot;
 use input::name::look;
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
@@ -36,9 +37,9 @@ impl Spellings {
 }
 
 /// Central's spelling counts, or else the first one in the file.
-pub fn settle(service: &Service, rows: &mut [Row], report: &mut Report) -> Result<()> {
-    let mut tags = Spellings::of(service.catalog()?.licenses().map(|license| license.tag.clone()));
-    let (mut customers, mut accounts) = (Spellings::of(service.store.names(&["smart-account"])?), HashMap::new());
+pub fn settle(snapshot: &Snapshot, rows: &mut [Row], report: &mut Report) -> Result<()> {
+    let mut tags = Spellings::of(load_catalog(snapshot)?.licenses().map(|license| license.tag.clone()));
+    let (mut customers, mut accounts) = (Spellings::of(snapshot.names(&["smart-account"])?), HashMap::new());
     for row in rows {
         if let Some(line) = &mut row.line {
             tags.settle(&mut line.tag, report);
@@ -48,9 +49,7 @@ pub fn settle(service: &Service, rows: &mut [Row], report: &mut Report) -> Resul
         let Some(account) = &mut row.virtual_account else { continue };
         let known: &mut Spellings = match accounts.entry(customer.clone()) {
             Entry::Occupied(known) => known.into_mut(),
-            Entry::Vacant(new) => {
-                new.insert(Spellings::of(service.store.names(&["virtual-account", customer.as_str()])?))
-            }
+            Entry::Vacant(new) => new.insert(Spellings::of(snapshot.names(&["virtual-account", customer.as_str()])?)),
         };
         known.settle(account, report);
     }

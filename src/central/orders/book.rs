@@ -1,20 +1,18 @@
 //! The licenses and the orders of one virtual account. A request changes them in memory; then they are checked and
 //! saved together.
 
-use super::rules::{Licenses, Rule, with_covers};
-use super::{OrderEvent, OrderLine, OrderRecord};
-use crate::change::Change;
-use crate::delivery;
-use crate::records::{EntitlementRecord, VirtualAccount};
-use crate::refusal::{Result, check_distinct, check_text, invalid, refused};
-use crate::service::Service;
+use super::{OrderEvent, OrderLine, OrderRecord, ROOM, least_size, policy_at};
+use crate::catalog::{Licenses, Rule, check_license, load_catalog, with_covers};
+use crate::refusal::{Result, check_distinct, invalid, refused};
+use crate::store::{Change, Snapshot, VirtualAccount, key};
 use documents::{LicenseTerms, RefusalReason, TermTerms};
-use license::{MAX_COUNT, MAX_LICENSES_PER_ACCOUNT, MAX_OPEN_TERMS, MAX_TAG, MAX_TERMS, Millis};
+use license::{MAX_COUNT, MAX_LICENSES_PER_ACCOUNT, MAX_OPEN_TERMS, MAX_TERMS, Millis};
+use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
 #[derive(Clone)]
 pub struct Book {
-    smart_account_id: u64,
+    pub smart_account_id: u64,
     pub account: VirtualAccount,
     pub held: Licenses,
     /// By tag, the rules that do not follow the catalog.
@@ -23,33 +21,48 @@ pub struct Book {
     pub orders: Vec<OrderRecord>,
 }
 
+/// One license of a virtual account. It is stored without terms: the orders give them.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct EntitlementRecord {
+    pub smart_account: String,
+    pub virtual_account: String,
+    pub license: LicenseTerms,
+    /// The rules that do not follow the catalog.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub exceptions: BTreeSet<Rule>,
+}
+
+impl EntitlementRecord {
+    pub fn key(smart_account: &str, virtual_account: &str, tag: &str) -> String {
+        key(&["entitlement", smart_account, virtual_account, tag])
+    }
+}
+
 /// The indexes of an order in its book, and of a line in that order.
-pub(super) type Place = (usize, usize);
+pub type Place = (usize, usize);
 
-impl Service {
-    pub(crate) fn book(&self, smart: &str, va: &str) -> Result<Book> {
-        self.book_of(self.virtual_account(smart, va)?)
-    }
+pub fn load_book(snapshot: &Snapshot, smart: &str, va: &str) -> Result<Book> {
+    book_of(snapshot, snapshot.virtual_account(smart, va)?)
+}
 
-    pub(crate) fn book_of(&self, account: VirtualAccount) -> Result<Book> {
-        let records = self.store.scan::<EntitlementRecord>(&["entitlement", &account.smart_account, &account.name])?;
-        Ok(Book {
-            exceptions: records.iter().map(|record| (record.license.tag.clone(), record.exceptions.clone())).collect(),
-            held: records.into_iter().map(|record| (record.license.tag.clone(), record.license)).collect(),
-            orders: self.store.scan(&[OrderRecord::TABLE, &account.id.to_string()])?,
-            ..Book::new(self.smart_account(&account.smart_account)?.id, account)
-        })
-    }
+pub fn book_of(snapshot: &Snapshot, account: VirtualAccount) -> Result<Book> {
+    let records = snapshot.scan::<EntitlementRecord>(&["entitlement", &account.smart_account, &account.name])?;
+    Ok(Book {
+        exceptions: records.iter().map(|record| (record.license.tag.clone(), record.exceptions.clone())).collect(),
+        held: records.into_iter().map(|record| (record.license.tag.clone(), record.license)).collect(),
+        orders: snapshot.scan(&[OrderRecord::TABLE, &account.id.to_string()])?,
+        ..Book::new(snapshot.smart_account(&account.smart_account)?.id, account)
+    })
+}
 
-    /// Refuses a new tag that looks like one of the catalog, or like one of `own`, which are not saved yet.
-    pub(crate) fn check_tag<'a>(&self, tag: &str, own: impl IntoIterator<Item = &'a String>) -> Result<()> {
-        let mut known: BTreeSet<String> = own.into_iter().cloned().collect();
-        if known.contains(tag) {
-            return Ok(());
-        }
-        known.extend(self.catalog()?.licenses().map(|license| license.tag.clone()));
-        check_distinct("license tag", tag, known)
+/// Refuses a new tag that looks like one of the catalog, or like one of `own`, which are not saved yet.
+pub fn check_tag<'a>(snapshot: &Snapshot, tag: &str, own: impl IntoIterator<Item = &'a String>) -> Result<()> {
+    let mut known: BTreeSet<String> = own.into_iter().cloned().collect();
+    if known.contains(tag) {
+        return Ok(());
     }
+    known.extend(load_catalog(snapshot)?.licenses().map(|license| license.tag.clone()));
+    check_distinct("license tag", tag, known)
 }
 
 impl Book {
@@ -62,16 +75,20 @@ impl Book {
         format!("{}/{}", self.account.smart_account, self.account.name)
     }
 
-    /// The licenses with all their terms, past and future ones too, sorted by tag.
+    /// The licenses with all their terms, past and future ones too, sorted by tag. Their rules are those of `now`.
     pub fn licenses(&self, now: Millis) -> Vec<LicenseTerms> {
-        let mut licenses = self.held.clone();
+        let mut lines = BTreeMap::<_, Vec<_>>::new();
         for line in self.orders.iter().flat_map(|order| &order.lines) {
-            if let Some(license) = licenses.get_mut(&line.tag) {
-                license.terms.extend(line.terms());
-            }
+            lines.entry(&line.tag).or_default().push(line);
         }
-        licenses.values_mut().for_each(|license| join_layers(&mut license.terms, now));
-        licenses.into_values().collect()
+        let mut licenses: Vec<_> = self.held.values().cloned().collect();
+        for license in &mut licenses {
+            let own = lines.get(&license.tag).into_iter().flatten().copied();
+            license.terms.extend(own.clone().flat_map(OrderLine::terms));
+            license.policy = policy_at(&license.policy, own, now);
+            join_layers(&mut license.terms, now);
+        }
+        licenses
     }
 
     /// The same without the terms that have ended.
@@ -82,25 +99,25 @@ impl Book {
     }
 
     /// The lines of one license, oldest order first.
-    pub(super) fn lines(&self, tag: &str) -> impl Iterator<Item = (Place, &OrderLine)> {
+    pub(crate) fn lines(&self, tag: &str) -> impl Iterator<Item = (Place, &OrderLine)> {
         let orders = self.orders.iter().enumerate();
         let lines = orders.flat_map(|(o, order)| order.lines.iter().enumerate().map(move |(l, line)| ((o, l), line)));
         lines.filter(move |(_, line)| line.tag == tag)
     }
 
-    pub(super) fn line(&self, (order, line): Place) -> &OrderLine {
+    pub(crate) fn line(&self, (order, line): Place) -> &OrderLine {
         &self.orders[order].lines[line]
     }
 
     /// The last renewal of a line, or the line itself.
-    pub(super) fn newest(&self, place: Place) -> Place {
+    pub(crate) fn newest(&self, place: Place) -> Place {
         let own = self.line(place);
         let series = self.lines(&own.tag).filter(|(_, line)| line.series == own.series && !line.is_void());
         series.max_by_key(|(_, line)| line.start).map_or(place, |(place, _)| place)
     }
 
     /// The series of a line that ends where `new` starts, and has no renewal yet.
-    pub(super) fn series_before(&self, new: &OrderLine) -> Option<u64> {
+    pub(crate) fn series_before(&self, new: &OrderLine) -> Option<u64> {
         let ending = self.lines(&new.tag).filter(|(_, old)| old.ends() == Some(new.start) && !old.is_void());
         let free = ending.filter(|(place, _)| self.newest(*place) == *place);
         free.map(|(_, old)| old).min_by_key(|old| old.billing != new.billing).map(|old| old.series)
@@ -124,19 +141,19 @@ impl Book {
             smart_account: self.account.smart_account.clone(),
             virtual_account: self.account.name.clone(),
             lines,
-            history: vec![event(change, what)],
+            history: vec![order_event(change, what)],
         });
         self.orders.len() - 1
     }
 
     /// Changes a line. If that has an effect, the words that `edit` returns go into the history of its order.
-    pub(super) fn edit(&mut self, (order, index): Place, change: &Change, edit: impl FnOnce(&mut OrderLine) -> String) {
+    pub(crate) fn edit(&mut self, (order, index): Place, change: &Change, edit: impl FnOnce(&mut OrderLine) -> String) {
         let order = &mut self.orders[order];
         let line = &mut order.lines[index];
         let before = line.clone();
         let what = edit(line);
         if *line != before {
-            order.history.push(event(change, format!("line {} ({}): {what}", index + 1, line.tag)));
+            order.history.push(order_event(change, format!("line {} ({}): {what}", index + 1, line.tag)));
         }
     }
 
@@ -161,8 +178,8 @@ impl Book {
         if let Some(license) = licenses.iter().find(|license| license.purchased() > MAX_COUNT) {
             return full(format!("{MAX_COUNT} of {}", license.tag));
         }
-        let size = delivery::least_size(&licenses);
-        if size > delivery::ROOM && size > delivery::least_size(&before.open_licenses(now)) {
+        let size = least_size(&licenses);
+        if size > ROOM && size > least_size(&before.open_licenses(now)) {
             return full("one synchronization can carry".into());
         }
         Ok(())
@@ -186,12 +203,16 @@ impl Book {
                 record.license.terms.retain(|term| !term.has_ended(now) || (term.end != Some(now.0) && differs(term)));
                 record
             };
-            change.order(old.as_ref().map(|old| listed(old, Some(&new))).as_ref(), Some(&listed(&new, old.as_ref())));
+            change.order(
+                self,
+                old.as_ref().map(|old| listed(old, Some(&new))).as_ref(),
+                Some(&listed(&new, old.as_ref())),
+            );
         }
         Ok(())
     }
 
-    pub(super) fn write(&self, before: &Self, change: &mut Change) {
+    pub(crate) fn write(&self, before: &Self, change: &mut Change) {
         let same = |tag: &String| {
             before.held.get(tag) == self.held.get(tag) && before.exceptions.get(tag) == self.exceptions.get(tag)
         };
@@ -206,7 +227,7 @@ impl Book {
     }
 
     /// What has happened to the orders since `before`: a sentence for each.
-    pub(super) fn news(&self, before: &Self) -> Vec<String> {
+    pub(crate) fn news(&self, before: &Self) -> Vec<String> {
         let sentences = self.orders.iter().enumerate().filter_map(|(n, order)| {
             let known = before.orders.get(n).map_or(0, |old| old.history.len());
             let new: Vec<_> = order.history[known..].iter().map(|event| event.what.as_str()).collect();
@@ -222,7 +243,7 @@ impl Book {
     }
 }
 
-pub(super) fn event(change: &Change, what: String) -> OrderEvent {
+pub fn order_event(change: &Change, what: String) -> OrderEvent {
     OrderEvent { at: change.now, actor: change.actor.clone(), reference: None, what }
 }
 
@@ -245,14 +266,6 @@ fn join_layers(terms: &mut Vec<TermTerms>, now: Millis) {
             open -= 1;
         }
     }
-}
-
-pub(super) fn check_license(tag: &str, name: &str) -> Result<()> {
-    check_text("license tag", tag)?;
-    if tag.len() > MAX_TAG {
-        return Err(invalid("license tag", format!("a tag has at most {MAX_TAG} bytes")));
-    }
-    check_text("license name", name)
 }
 
 pub fn check_term(quantity: u64, start: Millis, end: Option<Millis>) -> Result<()> {

@@ -1,11 +1,10 @@
 //! `entitle` says what the quantity of a term shall be. This finds the orders and changes that lead there.
 
-use super::book::{Place, check_term};
-use super::{Book, Day, Description, OrderLine, SetLicense};
-use crate::admin::{AdminReply, SetPolicy};
-use crate::change::Change;
+use super::{Book, OrderLine, Place, SetLicense, SetPolicy, check_term, load_book};
+use crate::catalog::{Description, PolicyChange, load_catalog};
+use crate::day::Day;
 use crate::refusal::{Result, invalid, refused};
-use crate::service::Service;
+use crate::store::{Change, Snapshot};
 use documents::{BillingKind, RefusalReason, TermTerms};
 use license::Millis;
 
@@ -34,51 +33,51 @@ impl Meant<'_> {
     }
 }
 
-impl Service {
-    pub(crate) fn entitle(&self, asked: SetLicense, change: &mut Change) -> Result<AdminReply> {
-        let SetLicense { tag, name, quantity, billing, export_controlled, covered_by, policy, .. } = asked;
-        if asked.first_day.and(asked.term_start).or(asked.last_day.and(asked.term_end)).is_some() {
-            return Err(invalid("", "give first_day or term_start, and last_day or term_end, not both"));
-        }
-        let start = asked.first_day.map(Day::start).or(asked.term_start);
-        let end = asked.last_day.map(Day::end).or(asked.term_end);
-        check_term(quantity.unwrap_or_default(), start.unwrap_or(change.now), end)?;
-        let before = self.book(&asked.smart_account, &asked.virtual_account)?;
-        let mut book = before.clone();
-        let mut catalog = self.catalog()?;
-        // As in release 0.1, a new tag is export-controlled only for this customer. So the catalog gets the name first.
-        let named = Description { name, export_controlled: None, covered_by: None, policy: Default::default() };
-        book.describe(&mut catalog, &tag, named)?;
-        book.describe(&mut catalog, &tag, Description { name: None, export_controlled, covered_by, policy })?;
-        catalog.save(change);
-        let meant = Meant { tag: &tag, start, end, billing };
-        match quantity {
-            Some(0) => book.remove_term(&meant, change)?,
-            Some(quantity) => book.set_term(&meant, quantity, change),
-            None if start.or(end).is_none() && billing.is_none() => {}
-            None => return Err(invalid("quantity", "the days and the billing of a term need its quantity")),
-        }
-        book.save(&before, change)?;
-        let what = quantity.map_or_else(|| tag.clone(), |quantity| format!("{quantity} of {tag}"));
-        change.audit("entitle", &format!("{}: {what}", book.customer()));
-        Ok(AdminReply::Done(book.confirmation(&book.news(&before).join("\n"), &book.holdings(&[&tag], change.now))))
+pub fn entitle(snapshot: &Snapshot, asked: SetLicense, change: &mut Change) -> Result<String> {
+    let SetLicense { tag, name, quantity, billing, export_controlled, covered_by, policy, .. } = asked;
+    if asked.first_day.and(asked.term_start).or(asked.last_day.and(asked.term_end)).is_some() {
+        return Err(invalid("", "give first_day or term_start, and last_day or term_end, not both"));
     }
+    let start = asked.first_day.map(Day::start).or(asked.term_start);
+    let end = asked.last_day.map(Day::end).or(asked.term_end);
+    check_term(quantity.unwrap_or_default(), start.unwrap_or(change.now), end)?;
+    let before = load_book(snapshot, &asked.smart_account, &asked.virtual_account)?;
+    let mut book = before.clone();
+    let mut catalog = load_catalog(snapshot)?;
+    // As in release 0.1, a new tag is export-controlled only for this customer. So the catalog gets the name first.
+    let named = Description { name, export_controlled: None, covered_by: None, policy: Default::default() };
+    book.describe(&mut catalog, &tag, named)?;
+    book.describe(
+        &mut catalog,
+        &tag,
+        Description { name: None, export_controlled, covered_by, policy: PolicyChange::default() },
+    )?;
+    book.set_policy(&catalog, &tag, policy, change)?;
+    catalog.save(change);
+    let meant = Meant { tag: &tag, start, end, billing };
+    match quantity {
+        Some(0) => book.remove_term(&meant, change)?,
+        Some(quantity) => book.set_term(&meant, quantity, change),
+        None if start.or(end).is_none() && billing.is_none() => {}
+        None => return Err(invalid("quantity", "the days and the billing of a term need its quantity")),
+    }
+    book.save(&before, change)?;
+    let what = quantity.map_or_else(|| tag.clone(), |quantity| format!("{quantity} of {tag}"));
+    change.audit("entitle", &format!("{}: {what}", book.customer()));
+    Ok(book.confirmation(&book.news(&before).join("\n"), &book.holdings(&[&tag], change.now)))
+}
 
-    pub(crate) fn set_policy(&self, asked: SetPolicy, change: &mut Change) -> Result<AdminReply> {
-        let SetPolicy { smart_account: smart, virtual_account: va, tag, policy } = asked;
-        let before = self.book(&smart, &va)?;
-        if !before.held.contains_key(&tag) {
-            let message = format!("{smart}/{va} has no license {tag}; entitle it first");
-            return Err(refused(RefusalReason::NotFound, message));
-        }
-        let mut book = before.clone();
-        let new = Description { name: None, export_controlled: None, covered_by: None, policy };
-        book.describe(&mut self.catalog()?, &tag, new)?;
-        book.save(&before, change)?;
-        Ok(AdminReply::Done(format!(
-            "The policy of {tag} is saved. {smart}/{va} receives it with the next synchronization."
-        )))
+pub fn set_policy(snapshot: &Snapshot, asked: SetPolicy, change: &mut Change) -> Result<String> {
+    let SetPolicy { smart_account: smart, virtual_account: va, tag, policy } = asked;
+    let before = load_book(snapshot, &smart, &va)?;
+    if !before.held.contains_key(&tag) {
+        let message = format!("{smart}/{va} has no license {tag}; entitle it first");
+        return Err(refused(RefusalReason::NotFound, message));
     }
+    let mut book = before.clone();
+    book.set_policy(&load_catalog(snapshot)?, &tag, policy, change)?;
+    book.save(&before, change)?;
+    Ok(format!("The policy of {tag} is saved. {smart}/{va} receives it with the next synchronization."))
 }
 
 impl Book {

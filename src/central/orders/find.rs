@@ -1,15 +1,14 @@
 //! Finds and shows orders, and says what a customer has.
 
-use super::line::Reference;
-use super::{Book, Day, FindOrders, OrderEvent, OrderLine, OrderRecord};
-use crate::admin::{AdminReply, Caller};
-use crate::records::{Order, SmartAccount, VirtualAccount};
+use super::{Book, FindOrders, OrderEvent, OrderLine, OrderRecord, Quote, Reference, book_of};
+use crate::caller::Caller;
+use crate::day::Day;
 use crate::refusal::{CentralError, Result, invalid, refused};
-use crate::service::Service;
-use crate::store::decode;
+use crate::store::{Index, Page, SEPARATOR, SmartAccount, Snapshot, VirtualAccount, Window, ascending, descending};
 use documents::{BillingKind, RefusalReason};
 use license::Millis;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
 use std::fmt;
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -21,6 +20,9 @@ pub struct OrderRow {
     pub lines: Vec<LineRow>,
     /// Oldest first.
     pub history: Vec<OrderEvent>,
+    /// The ids stay the same when an account is renamed.
+    pub smart_account_id: Option<u64>,
+    pub virtual_account_id: Option<u64>,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -38,6 +40,17 @@ pub struct LineRow {
     pub cancelled_from: Option<Day>,
     /// The changes that are still to come.
     pub planned: Vec<QuantityFrom>,
+    /// The rules that this line has sold, in words.
+    #[serde(default)]
+    pub rules: Vec<String>,
+}
+
+impl OrderRow {
+    /// One order for each line, without the history.
+    pub(crate) fn split(mut self) -> impl Iterator<Item = Self> {
+        self.history.clear();
+        std::mem::take(&mut self.lines).into_iter().map(move |line| Self { lines: vec![line], ..self.clone() })
+    }
 }
 
 impl LineRow {
@@ -104,6 +117,11 @@ pub struct OrderReply {
     pub repeated: bool,
     /// Lines for people.
     pub done: String,
+    /// The orders that renew its lines, oldest first.
+    #[serde(default)]
+    pub renewals: Vec<OrderRow>,
+    /// What the request has changed, or would change.
+    pub quote: Option<Quote>,
 }
 
 impl OrderRecord {
@@ -122,6 +140,7 @@ impl OrderRecord {
                 _ => "active",
             }
             .into(),
+            rules: line.rules.iter().flat_map(|rules| rules.in_words()).collect(),
             cancelled_from: line.cancelled.map(Day::of),
             planned: line.steps().filter(|(from, _)| *from > now).map(Into::into).collect(),
         };
@@ -132,12 +151,14 @@ impl OrderRecord {
             virtual_account: self.virtual_account.clone(),
             lines: (1..).zip(&self.lines).map(row).collect(),
             history: self.history.clone(),
+            smart_account_id: Some(self.smart_account_id),
+            virtual_account_id: Some(self.virtual_account_id),
         }
     }
 }
 
 impl Book {
-    pub(super) fn holdings(&self, tags: &[&String], now: Millis) -> Vec<Holding> {
+    pub(crate) fn holdings(&self, tags: &[&String], now: Millis) -> Vec<Holding> {
         let licenses = self.open_licenses(now).into_iter().filter(|license| tags.contains(&&license.tag));
         let holdings = licenses.map(|license| Holding {
             today: license.purchased_at(now),
@@ -150,16 +171,20 @@ impl Book {
         holdings.collect()
     }
 
-    pub(super) fn confirmation(&self, done: &str, holdings: &[Holding]) -> String {
+    pub(crate) fn confirmation(&self, done: &str, holdings: &[Holding]) -> String {
         let has = holdings.iter().map(|holding| format!("{} has {holding}", self.customer()));
         done.lines().map(str::to_owned).chain(has).collect::<Vec<_>>().join("\n")
     }
 
-    pub(super) fn reply(&self, order: usize, done: &str, now: Millis) -> Box<OrderReply> {
+    pub(crate) fn reply(&self, order: usize, done: &str, now: Millis) -> Box<OrderReply> {
         let order = &self.orders[order];
         let holdings = self.holdings(&order.lines.iter().map(|line| &line.tag).collect::<Vec<_>>(), now);
         let done = self.confirmation(done, &holdings);
-        Box::new(OrderReply { order: order.row(now), holdings, repeated: false, done })
+        let series: BTreeSet<_> = order.lines.iter().map(|line| (&line.tag, line.series)).collect();
+        let later = self.orders.iter().filter(|other| other.number > order.number);
+        let renewals = later.filter(|other| other.lines.iter().any(|line| series.contains(&(&line.tag, line.series))));
+        let renewals = renewals.map(|other| other.row(now)).collect();
+        Box::new(OrderReply { order: order.row(now), holdings, repeated: false, done, renewals, quote: None })
     }
 }
 
@@ -168,107 +193,116 @@ fn unknown(name: &str) -> CentralError {
     refused(RefusalReason::NotFound, message)
 }
 
-impl Service {
-    pub(super) fn numbered_order(&self, number: u64) -> Result<Option<OrderRecord>> {
-        let Some(key) = self.store.get::<String>(&OrderRecord::index_key(number))? else { return Ok(None) };
-        Ok(self.store.get(&key)?)
-    }
+pub fn numbered_order(snapshot: &Snapshot, number: u64) -> Result<Option<OrderRecord>> {
+    let Some(key) = snapshot.get::<String>(&OrderRecord::index_key(number))? else { return Ok(None) };
+    Ok(snapshot.get(&key)?)
+}
 
-    /// The reference of a change names no order: who cancels it does not mean the whole order.
-    pub(super) fn find_order(&self, name: &str) -> Result<OrderRecord> {
-        let found = match (OrderRecord::number_of(name), self.store.get::<Reference>(&Reference::key(name))?) {
-            (Some(number), _) => self.numbered_order(number)?,
-            (None, Some(used)) => self.numbered_order(used.order)?.filter(|o| o.reference.as_deref() == Some(name)),
-            (None, None) => None,
-        };
-        found.ok_or_else(|| unknown(name))
-    }
+/// The reference of a change names no order: who cancels it does not mean the whole order.
+pub fn find_order(snapshot: &Snapshot, name: &str) -> Result<OrderRecord> {
+    let found = match (OrderRecord::number_of(name), snapshot.get::<Reference>(&Reference::key(name))?) {
+        (Some(number), _) => numbered_order(snapshot, number)?,
+        (None, Some(used)) => numbered_order(snapshot, used.order)?.filter(|o| o.reference.as_deref() == Some(name)),
+        (None, None) => None,
+    };
+    found.ok_or_else(|| unknown(name))
+}
 
-    /// The book of an order, and its index there. `None` if its account was deleted.
-    pub(super) fn book_with(&self, order: &OrderRecord) -> Result<Option<(Book, usize)>> {
-        let key = VirtualAccount::key(&order.smart_account, &order.virtual_account);
-        let Some(account) = self.store.get(&key)? else { return Ok(None) };
-        let book = self.book_of(account)?;
-        let index = book.orders.iter().position(|known| known.number == order.number);
-        Ok(index.map(|index| (book, index)))
-    }
+/// The book of an order, and its index there. `None` if its account was deleted.
+pub fn book_with(snapshot: &Snapshot, order: &OrderRecord) -> Result<Option<(Book, usize)>> {
+    let key = VirtualAccount::key(&order.smart_account, &order.virtual_account);
+    let Some(account) = snapshot.get(&key)? else { return Ok(None) };
+    let book = book_of(snapshot, account)?;
+    let index = book.orders.iter().position(|known| known.number == order.number);
+    Ok(index.map(|index| (book, index)))
+}
 
-    pub(super) fn order_reply(&self, order: &OrderRecord, done: &str, now: Millis) -> Result<Box<OrderReply>> {
-        let Some((book, index)) = self.book_with(order)? else {
-            let done = format!("{done}\nThe account of this order was deleted.").trim_start().to_owned();
-            return Ok(Box::new(OrderReply { order: order.row(now), holdings: Vec::new(), repeated: false, done }));
-        };
-        Ok(book.reply(index, done, now))
-    }
+pub fn order_reply(snapshot: &Snapshot, order: &OrderRecord, done: &str, now: Millis) -> Result<Box<OrderReply>> {
+    let Some((book, index)) = book_with(snapshot, order)? else {
+        let done = format!("{done}\nThe account of this order was deleted.").trim_start().to_owned();
+        return Ok(Box::new(OrderReply {
+            order: order.row(now),
+            holdings: Vec::new(),
+            repeated: false,
+            done,
+            renewals: Vec::new(),
+            quote: None,
+        }));
+    };
+    Ok(book.reply(index, done, now))
+}
 
-    /// The only smart account that the caller sees.
-    fn own_account(&self, caller: &Caller) -> Result<Option<SmartAccount>> {
-        caller.smart_account.as_deref().map(|name| self.smart_account(name)).transpose()
+pub fn show_order(snapshot: &Snapshot, caller: &Caller, name: &str, now: Millis) -> Result<Box<OrderReply>> {
+    let order = find_order(snapshot, name)?;
+    if snapshot.own_account(caller)?.is_some_and(|own| own.id != order.smart_account_id) {
+        return Err(unknown(name));
     }
+    order_reply(snapshot, &order, "", now)
+}
 
-    /// Since when the caller's smart account has its name. Older records with that name are those of another customer.
-    pub(crate) fn named_since(&self, caller: &Caller) -> Result<Millis> {
-        let Some(own) = self.own_account(caller)? else { return Ok(Millis(0)) };
-        Ok(self.store.get(&own.renamed_key())?.unwrap_or(own.created))
-    }
+/// Newest first.
+pub fn order_book(snapshot: &Snapshot, caller: &Caller, wanted: &FindOrders, now: Millis) -> Result<Vec<OrderRow>> {
+    let scope = Scope::of(snapshot, caller, wanted.smart_account.as_deref(), wanted.virtual_account.as_deref())?;
+    let before = wanted.before.as_deref().map_or(Some(u64::MAX), OrderRecord::number_of);
+    let before = before.ok_or_else(|| invalid("before", "before takes the id of an order, such as ord_17"))?;
+    let (index, value) = match (scope.customer.as_deref(), wanted.license.as_deref()) {
+        (None, None) => (Index::Orders, None),
+        (None, tag) => (Index::OrdersByLicense, tag),
+        (id, _) => (Index::OrdersByCustomer, id),
+    };
+    let matches = |order: &OrderRecord| {
+        scope.has(&order.smart_account, &order.virtual_account, Some(order.virtual_account_id))
+            && wanted.license.as_ref().is_none_or(|tag| order.lines.iter().any(|line| line.tag == *tag))
+    };
+    let from = descending(before.saturating_sub(1));
+    let orders = snapshot.find(index, value.as_slice(), &from, wanted.limit.unwrap_or(u64::MAX), matches)?;
+    Ok(orders.iter().map(|order| order.row(now)).collect())
+}
 
-    pub(crate) fn show_order(&self, caller: &Caller, name: &str, now: Millis) -> Result<AdminReply> {
-        let order = self.find_order(name)?;
-        if self.own_account(caller)?.is_some_and(|own| own.id != order.smart_account_id) {
-            return Err(unknown(name));
-        }
-        Ok(AdminReply::Order(self.order_reply(&order, "", now)?))
-    }
+/// The accounts whose orders a caller wants and may see. Ids decide, and names only for deleted accounts.
+pub struct Scope<'a> {
+    /// The id, as in an index.
+    pub customer: Option<String>,
+    deleted_customer: Option<&'a str>,
+    virtual_account: Option<&'a str>,
+    virtual_account_id: Option<u64>,
+}
 
-    /// Newest first.
-    pub(crate) fn order_book(&self, caller: &Caller, wanted: &FindOrders, now: Millis) -> Result<AdminReply> {
-        let own = self.own_account(caller)?;
-        let before = wanted.before.as_deref().map_or(Some(u64::MAX), OrderRecord::number_of);
-        let before = before.ok_or_else(|| invalid("before", "before takes the id of an order, such as ord_17"))?;
-        let mut orders = self.store.scan::<OrderRecord>(&[OrderRecord::TABLE])?;
-        orders.retain(|order| {
-            order.number < before
-                && own.as_ref().is_none_or(|own| own.id == order.smart_account_id)
-                && is(wanted.smart_account.as_deref(), &order.smart_account)
-                && is(wanted.virtual_account.as_deref(), &order.virtual_account)
-                && order.lines.iter().any(|line| is(wanted.license.as_deref(), &line.tag))
-        });
-        orders.sort_by_key(|order| std::cmp::Reverse(order.number));
-        let rows = (0..wanted.limit.unwrap_or(u64::MAX)).zip(&orders).map(|(_, order)| order.row(now));
-        Ok(AdminReply::OrderBook(rows.collect()))
-    }
-
-    /// The changes of the given smart account, virtual account and license, newest first.
-    pub(crate) fn list_changes(
-        &self,
+impl<'a> Scope<'a> {
+    pub fn of(
+        snapshot: &Snapshot,
         caller: &Caller,
-        (smart, va, tag): (Option<&str>, Option<&str>, Option<&str>),
-        limit: u64,
-    ) -> Result<AdminReply> {
-        let last = self.meta()?.last_order;
-        let since = self.named_since(caller)?;
-        // Most entries are those of others, and a search is much faster than reading them.
-        let quoted = smart.or(caller.smart_account.as_deref()).map(|name| serde_json::json!(name).to_string());
-        let mut orders = Vec::new();
-        for seq in (last.saturating_sub(Order::RING) + 1..=last).rev() {
-            let key = Order::key(seq);
-            let Some(bytes) = self.store.bytes(&key)? else { break };
-            if quoted.as_deref().is_some_and(|name| str::from_utf8(&bytes).is_ok_and(|text| !text.contains(name))) {
-                continue;
-            }
-            let order: Order = decode(&key, &bytes)?;
-            let named = is(smart, &order.smart_account) && is(va, &order.virtual_account) && is(tag, &order.tag);
-            if named && caller.sees(&order.smart_account) && order.at >= since {
-                orders.push(order);
-            }
-            if orders.len() as u64 >= limit {
-                break;
-            }
-        }
-        Ok(AdminReply::Orders(orders))
+        smart: Option<&'a str>,
+        virtual_account: Option<&'a str>,
+    ) -> Result<Self> {
+        let name = smart.unwrap_or_default();
+        let named = snapshot.get::<SmartAccount>(&SmartAccount::key(name))?.filter(|_| caller.sees(name));
+        let account =
+            snapshot.get::<VirtualAccount>(&VirtualAccount::key(name, virtual_account.unwrap_or_default()))?;
+        Ok(Self {
+            deleted_customer: smart.filter(|_| named.is_none()),
+            customer: snapshot.own_account(caller)?.or(named).map(|customer| ascending(customer.id)),
+            virtual_account,
+            virtual_account_id: account.map(|account| account.id),
+        })
+    }
+
+    /// For a record that the index has under [`Self::customer`].
+    pub fn has(&self, smart: &str, va: &str, va_id: Option<u64>) -> bool {
+        let renamed = va_id.is_some() && va_id == self.virtual_account_id;
+        self.deleted_customer.is_none_or(|name| name == smart)
+            && (renamed || self.virtual_account.is_none_or(|name| name == va))
     }
 }
 
-fn is(wanted: Option<&str>, found: &str) -> bool {
-    wanted.is_none_or(|wanted| wanted == found)
+/// The lines of all orders, newest order first. Each row is an order with only that line.
+pub fn list_order_lines(snapshot: &Snapshot, window: Window) -> Result<Page<OrderRow>> {
+    let page = snapshot.entries(Index::OrderLines, &[], window)?;
+    let mut rows = Vec::new();
+    for entries in page.rows.chunk_by(|a, b| a.1 == b.1) {
+        let (entry, key) = &entries[0];
+        let first = entry.rsplit(SEPARATOR).next().and_then(|line| line.parse().ok()).unwrap_or(0);
+        rows.extend(snapshot.require::<OrderRecord>(key)?.row(snapshot.now).split().skip(first).take(entries.len()));
+    }
+    Ok(Page { rows, total: page.total })
 }

@@ -1,5 +1,6 @@
 //! The stored orders, and the terms that their lines give.
 
+use super::{Anniversary, LineRules};
 use crate::store::key;
 use documents::{BillingKind, Digest, TermTerms};
 use license::Millis;
@@ -33,14 +34,16 @@ pub struct OrderEvent {
 
 /// The request that has used a reference.
 #[derive(Serialize, Deserialize)]
-pub(super) struct Reference {
+pub struct Reference {
     pub order: u64,
     pub request: Digest,
 }
 
 impl Reference {
+    pub const TABLE: &str = "order-reference";
+
     pub fn key(reference: &str) -> String {
-        key(&["order-reference", reference])
+        key(&[Self::TABLE, reference])
     }
 }
 
@@ -87,6 +90,11 @@ pub struct OrderLine {
     pub changes: Vec<(Millis, u64)>,
     /// The line ends at this time instead.
     pub cancelled: Option<Millis>,
+    /// Only for a term in months or years.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub anniversary: Option<Anniversary>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rules: Option<Box<LineRules>>,
 }
 
 impl OrderLine {
@@ -100,6 +108,8 @@ impl OrderLine {
             end: term.end.map(Millis),
             changes: Vec::new(),
             cancelled: None,
+            anniversary: None,
+            rules: None,
         }
     }
 
@@ -110,6 +120,10 @@ impl OrderLine {
     /// Whether it gives nothing from `at` on.
     pub fn is_over(&self, at: Millis) -> bool {
         self.ends().is_some_and(|end| end <= at.max(self.start))
+    }
+
+    pub fn runs(&self, at: Millis) -> bool {
+        self.start <= at && !self.is_over(at)
     }
 
     /// Whether it was cancelled before it began.

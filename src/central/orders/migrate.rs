@@ -1,70 +1,69 @@
 //! Older stores have terms instead of orders, and no catalog.
 
-use super::catalog::bare;
-use super::{Book, OrderLine, Rule};
-use crate::change::Change;
-use crate::records::{Meta, VirtualAccount};
+use super::{Book, OrderLine, book_of};
+use crate::catalog::{Rule, bare, load_catalog};
 use crate::refusal::Result;
 use crate::service::Service;
+use crate::store::{Change, Order, SmartAccount, Snapshot, VirtualAccount};
 use documents::{Digest, LicenseTerms};
 use std::collections::BTreeMap;
 
-impl Service {
-    /// One commit changes all records and the format, so no older program can overwrite what orders say.
-    pub(crate) fn turn_terms_into_orders(&self) -> Result<()> {
-        let mut change = self.begin("upgrade")?;
-        for account in self.store.scan::<VirtualAccount>(&["virtual-account"])? {
-            self.order_terms_of(account, &mut change)?;
-        }
-        (change.meta.format, change.meta.tidied) = (Meta::FORMAT, change.now);
-        self.finish(change)
+/// One commit changes all records and the format, so no older program can overwrite what orders say.
+pub fn turn_terms_into_orders(service: &Service) -> Result<()> {
+    let snapshot = &service.snapshot()?;
+    let mut change = service.begin("upgrade")?;
+    for account in snapshot.scan::<VirtualAccount>(&["virtual-account"])? {
+        order_terms_of(snapshot, account, &mut change)?;
     }
+    (change.meta.format, change.meta.tidied) = (2, change.now);
+    service.finish(change)
+}
 
-    fn order_terms_of(&self, account: VirtualAccount, change: &mut Change) -> Result<()> {
-        let before = self.book_of(account)?;
+fn order_terms_of(snapshot: &Snapshot, account: VirtualAccount, change: &mut Change) -> Result<()> {
+    let before = book_of(snapshot, account)?;
+    let mut book = before.clone();
+    book.held.values_mut().for_each(|license| license.terms.clear());
+    for license in before.held.values() {
+        let mut lines: Vec<_> = license.terms.iter().map(|term| OrderLine::new(&license.tag, term)).collect();
+        lines.sort_by_key(|line| line.start);
+        for mut line in lines {
+            line.series = book.series_before(&line).unwrap_or_else(|| series(&line));
+            book.add(vec![line], "takes over the term", change);
+        }
+    }
+    book.write(&before, change);
+    Ok(())
+}
+
+/// Makes the catalog from the licenses of the customers, if there is none. No license changes: where one differs
+/// from the catalog, that is noted as an exception.
+pub fn found_catalog(service: &Service) -> Result<()> {
+    let snapshot = &service.snapshot()?;
+    let mut catalog = load_catalog(snapshot)?;
+    if catalog.licenses().next().is_some() || snapshot.keys(&["entitlement"])?.is_empty() {
+        return Ok(());
+    }
+    let accounts = snapshot.scan::<VirtualAccount>(&["virtual-account"])?;
+    let books = accounts.into_iter().map(|account| book_of(snapshot, account)).collect::<Result<Vec<_>>>()?;
+    let mut sold = BTreeMap::<_, Vec<_>>::new();
+    for book in &books {
+        book.held.iter().for_each(|(tag, license)| sold.entry(tag.as_str()).or_default().push((book, license)));
+    }
+    for (tag, copies) in sold {
+        let mut license = usual(&copies);
+        license.covered_by.retain(|cover| !catalog.with_covers(cover).contains(&tag));
+        catalog.put(license);
+    }
+    let mut change = service.begin("upgrade")?;
+    for before in &books {
         let mut book = before.clone();
-        book.held.values_mut().for_each(|license| license.terms.clear());
-        for license in before.held.values() {
-            let mut lines: Vec<_> = license.terms.iter().map(|term| OrderLine::new(&license.tag, term)).collect();
-            lines.sort_by_key(|line| line.start);
-            for mut line in lines {
-                line.series = book.series_before(&line).unwrap_or_else(|| series(&line));
-                book.add(vec![line], "takes over the term", change);
-            }
+        for (tag, own) in &before.held {
+            book.exceptions.insert(tag.clone(), Rule::differing(&before.standard(&catalog, own), own));
         }
-        book.write(&before, change);
-        Ok(())
+        book.write(before, &mut change);
     }
-
-    /// Makes the catalog from the licenses of the customers, if there is none. No license changes: where one differs
-    /// from the catalog, that is noted as an exception.
-    pub(crate) fn found_catalog(&self) -> Result<()> {
-        let mut catalog = self.catalog()?;
-        if catalog.licenses().next().is_some() || self.store.keys(&["entitlement"])?.is_empty() {
-            return Ok(());
-        }
-        let accounts = self.store.scan::<VirtualAccount>(&["virtual-account"])?;
-        let books = accounts.into_iter().map(|account| self.book_of(account)).collect::<Result<Vec<_>>>()?;
-        let mut sold = BTreeMap::<_, Vec<_>>::new();
-        for book in &books {
-            book.held.iter().for_each(|(tag, license)| sold.entry(tag.as_str()).or_default().push((book, license)));
-        }
-        for (tag, copies) in sold {
-            let mut license = usual(&copies);
-            license.covered_by.retain(|cover| !catalog.with_covers(cover).contains(&tag));
-            catalog.put(license);
-        }
-        let mut change = self.begin("upgrade")?;
-        for before in &books {
-            let mut book = before.clone();
-            for (tag, own) in &before.held {
-                book.exceptions.insert(tag.clone(), Rule::differing(&before.standard(&catalog, own), own));
-            }
-            book.write(before, &mut change);
-        }
-        catalog.save(&mut change);
-        self.finish(change)
-    }
+    catalog.save(&mut change);
+    service.finish(change)
 }
 
 /// Each rule as more than half of the `copies` of a license have it, or else the default.
@@ -96,4 +95,16 @@ fn usual(copies: &[(&Book, &LicenseTerms)]) -> LicenseTerms {
 fn series(line: &OrderLine) -> u64 {
     let term = format!("{} {} {}", line.start.0, line.end.unwrap_or_default().0, line.billing.as_str());
     Digest::of(term.as_bytes()).0[..6].iter().fold(1, |series, byte| (series << 8) | u64::from(*byte))
+}
+
+/// Format 2 had only names in the list of changes. An entry from before a customer had its name is about another one.
+pub fn identify_changes(snapshot: &Snapshot, change: &mut Change) -> Result<()> {
+    for mut entry in snapshot.scan::<Order>(&["order"])? {
+        let Some(customer) = snapshot.get::<SmartAccount>(&SmartAccount::key(&entry.smart_account))? else { continue };
+        if entry.at >= snapshot.get(&customer.renamed_key())?.unwrap_or(customer.created) {
+            entry.smart_account_id = Some(customer.id);
+            change.batch.put(&Order::key(entry.seq), &entry);
+        }
+    }
+    Ok(())
 }

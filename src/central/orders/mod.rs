@@ -1,21 +1,36 @@
 //! Orders are the truth about what a customer has. The terms in lists, documents and proofs are computed from them.
 
 mod book;
-mod catalog;
+mod booking;
+mod catalog_changes;
+mod changes;
+mod conversions;
 mod entitle;
+mod exceptions;
+mod expiry;
 mod find;
+mod length;
 mod line;
+mod line_rules;
 mod migrate;
+mod quote;
 mod request;
-mod rules;
 mod sell;
+mod size;
 
-pub(crate) use book::{Book, check_purchase, check_term};
-pub(crate) use catalog::Catalog;
-pub use find::{Holding, LineRow, OrderReply, OrderRow, QuantityFrom};
-pub use line::OrderEvent;
-pub(crate) use line::{OrderLine, OrderRecord};
+pub use book::*;
+pub use booking::*;
+pub use catalog_changes::*;
+pub use changes::*;
+pub use conversions::*;
+pub use entitle::*;
+pub use expiry::*;
+pub use find::*;
+pub use length::*;
+pub use line::*;
+pub use line_rules::*;
+pub use migrate::*;
+pub use quote::*;
 pub use request::*;
-pub use rules::rules_in_words;
-pub(crate) use rules::{Description, Rule};
-pub(crate) use sell::end_of;
+pub use sell::*;
+pub use size::*;

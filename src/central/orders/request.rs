@@ -1,72 +1,10 @@
 //! The requests that change orders. REST takes them as JSON, with these names.
 
-use crate::admin::{Entitle, PolicyChange};
+use crate::catalog::PolicyChange;
+use crate::day::Day;
 use documents::BillingKind;
 use license::Millis;
 use serde::{Deserialize, Serialize};
-use std::fmt;
-
-/// A day in UTC, written `2028-12-31`. Commands, pages and REST all read their dates with it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(try_from = "String", into = "String")]
-pub struct Day(u64);
-
-impl Day {
-    /// 9999-12-31. Programs may give later moments, but later days cannot be read.
-    const LATEST: u64 = 2_932_896;
-
-    #[must_use]
-    pub fn of(at: Millis) -> Self {
-        Self((at.0 / Millis::DAY).min(Self::LATEST))
-    }
-
-    /// The last day of a term with this end.
-    #[must_use]
-    pub fn before(end: Millis) -> Self {
-        Self::of(Millis(end.0.saturating_sub(1)))
-    }
-
-    #[must_use]
-    pub const fn start(self) -> Millis {
-        Millis(self.0 * Millis::DAY)
-    }
-
-    /// The end of a term with this last day: the first moment of the next day.
-    #[must_use]
-    pub fn end(self) -> Millis {
-        // RFC 3339 has no year 10000.
-        self.start().plus(Millis::DAY - u64::from(self.0 == Self::LATEST))
-    }
-}
-
-impl fmt::Display for Day {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.start().day())
-    }
-}
-
-impl std::str::FromStr for Day {
-    type Err = &'static str;
-
-    fn from_str(text: &str) -> Result<Self, Self::Err> {
-        let start = machine::parse_date(text).filter(|start| start.0 > 0 || text.starts_with("1970"));
-        start.map(Self::of).ok_or("expected a date like 2028-12-31, between 1970 and 9999")
-    }
-}
-
-impl TryFrom<String> for Day {
-    type Error = &'static str;
-
-    fn try_from(text: String) -> Result<Self, Self::Error> {
-        text.parse()
-    }
-}
-
-impl From<Day> for String {
-    fn from(day: Day) -> Self {
-        day.to_string()
-    }
-}
 
 /// The text of a variant names an order, by its id or its reference.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -76,18 +14,6 @@ pub enum OrderRequest {
     Renew(String, RenewOrder),
     Change(String, ChangeOrder),
     Cancel(String, CancelOrder),
-}
-
-impl OrderRequest {
-    /// The shop's name for this request. Central carries out each one once.
-    pub(super) fn reference(&self) -> Option<&str> {
-        match self {
-            Self::Add(AddOrder { reference, .. })
-            | Self::Renew(_, RenewOrder { reference, .. })
-            | Self::Change(_, ChangeOrder { reference, .. })
-            | Self::Cancel(_, CancelOrder { reference, .. }) => reference.as_deref(),
-        }
-    }
 }
 
 /// Sells licenses, in addition to what the customer has.
@@ -107,16 +33,18 @@ pub struct NewLine {
     pub quantity: u64,
     /// `None`: now.
     pub first_day: Option<Day>,
-    /// Without it and without `days`, the line is perpetual.
+    /// Without it and without a length, the line is perpetual.
     pub last_day: Option<Day>,
     /// The length of the term. The first day counts.
     pub days: Option<u64>,
     /// `None`: as in the customer's last order of this license, or prepaid.
     pub billing: Option<BillingKind>,
-    /// This and the following values are for all of the customer's licenses with this tag. `None`: no change.
+    /// The name, export control and substitution are for all of the customer's licenses with this tag.
+    /// `None`: no change.
     pub name: Option<String>,
     pub export_controlled: Option<bool>,
     pub covered_by: Option<Vec<String>>,
+    /// These rules start and end with the line.
     #[serde(default)]
     pub policy: PolicyChange,
 }
@@ -137,7 +65,7 @@ pub struct RenewOrder {
     pub reference: Option<String>,
     /// Lines are numbered from 1. `None`: all that have a last day and are not cancelled.
     pub line: Option<u64>,
-    /// Either this or `days` is needed.
+    /// Either this or a length is needed.
     pub last_day: Option<Day>,
     pub days: Option<u64>,
     /// `None`: that of the old line on its last day.
@@ -220,4 +148,39 @@ impl From<Entitle> for SetLicense {
             policy: entitle.policy,
         }
     }
+}
+
+/// Sets the purchased quantity of one license of a virtual account.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Entitle {
+    pub smart_account: String,
+    pub virtual_account: String,
+    pub tag: String,
+    pub name: String,
+    /// See [`SetLicense::quantity`].
+    pub quantity: u64,
+    #[serde(default)]
+    pub term_start: Option<Millis>,
+    #[serde(default)]
+    pub term_end: Option<Millis>,
+    pub billing: BillingKind,
+    /// `false`: no change. [`SetLicense`] can switch it off.
+    #[serde(default)]
+    pub export_controlled: bool,
+    /// The tags of the licenses that cover this one, in order of preference. `None`: no change.
+    #[serde(default)]
+    pub covered_by: Option<Vec<String>>,
+    #[serde(default)]
+    pub policy: PolicyChange,
+}
+
+/// Changes only the policy of a license.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct SetPolicy {
+    pub smart_account: String,
+    pub virtual_account: String,
+    pub tag: String,
+    pub policy: PolicyChange,
 }

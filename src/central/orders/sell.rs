@@ -1,126 +1,150 @@
 //! Adds, renews, changes and cancels orders.
 
-use super::book::{Place, check_term, event};
-use super::line::Reference;
 use super::{
-    AddOrder, Book, CancelOrder, Catalog, ChangeOrder, Day, Description, NewLine, OrderLine, OrderRecord, OrderRequest,
-    RenewOrder,
+    Book, Booking, CancelOrder, ChangeOrder, Length, OrderAction, OrderLine, OrderRecord, OrderReply, Place, Reference,
+    Renewal, Sale, SaleLine, book_of, book_with, check_term, find_order, numbered_order, order_event, order_reply,
 };
-use crate::admin::{AdminReply, fingerprint};
-use crate::change::Change;
+use crate::catalog::{Catalog, Description, PolicyChange, load_catalog};
+use crate::day::Day;
+use crate::fingerprint::fingerprint;
 use crate::refusal::{CentralError, Refusal, Result, check_text, invalid, refused};
-use crate::service::Service;
+use crate::store::{Change, Snapshot, VirtualAccount};
 use documents::{BillingKind, Digest, RefusalReason, TermTerms};
 use license::Millis;
 
-/// About a thousand years. Any longer term is a typing error.
-const MAX_DAYS: u64 = 365_000;
-
-impl Service {
-    pub(crate) fn order(&self, mut request: OrderRequest, change: &mut Change) -> Result<AdminReply> {
-        use OrderRequest as R;
-        // It is the same request whether it names the order by its id or by its reference.
-        if let R::Renew(name, _) | R::Change(name, _) | R::Cancel(name, _) = &mut request {
-            *name = self.find_order(name)?.id();
-        }
-        let (reference, digest) = (request.reference().map(str::to_owned), fingerprint(&request));
-        if let Some(reference) = &reference
-            && let Some(repeat) = self.repeat(reference, digest, change.now)?
-        {
-            return Ok(repeat);
-        }
-        let (before, named) = match &request {
-            R::Add(add) => (self.book(&add.smart_account, &add.virtual_account)?, 0),
-            R::Renew(id, _) | R::Change(id, _) | R::Cancel(id, _) => {
-                let deleted = || refused(RefusalReason::InUse, format!("the account of order {id} was deleted"));
-                self.book_with(&self.find_order(id)?)?.ok_or_else(deleted)?
-            }
-        };
-        let mut book = before.clone();
-        let (action, index) = match request {
-            R::Add(add) => ("order-add", self.add_order(&mut book, add, change)?),
-            R::Renew(_, asked) => ("order-renew", book.renew(named, &asked, change)?),
-            R::Change(_, asked) => ("order-change", book.change(named, &asked, change)?),
-            R::Cancel(_, asked) => ("order-cancel", book.cancel(named, &asked, change)?),
-        };
-        match (reference, before.orders.get(index)) {
-            (Some(reference), None) => book.refer(index, reference, digest, change),
-            (Some(reference), Some(old)) => book.refer_events(index, old.history.len(), &reference, digest, change),
-            (None, _) => {}
-        }
-        let unchanged = format!("Order {}: nothing to change.", book.orders[index].id());
-        book.save(&before, change)?;
-        let news = book.news(&before).pop();
-        news.iter().for_each(|news| change.audit(action, &format!("{}: {news}", book.customer())));
-        Ok(AdminReply::Order(book.reply(index, &news.unwrap_or(unchanged), change.now)))
+pub fn apply_order(snapshot: &Snapshot, mut booking: Booking, change: &mut Change) -> Result<Box<OrderReply>> {
+    use OrderAction as R;
+    let change = if booking.options.dry_run { &mut change.clone() } else { change };
+    // It is the same request whether it names the order by its id or by its reference.
+    if let R::Renew(name, _) | R::Change(name, _) | R::Cancel(name, _) = &mut booking.action {
+        *name = find_order(snapshot, name)?.id();
     }
-
-    /// Checks a reference. If it was used, returns the number of the order and the digest of the request.
-    pub(crate) fn referred(&self, reference: &str) -> Result<Option<(u64, Digest)>> {
-        check_text("reference", reference)?;
-        if OrderRecord::number_of(reference).is_some() {
-            return Err(invalid("reference", format!("{reference} looks like an order's id; use another reference")));
+    let mut identity = booking.action.clone();
+    if let R::Add(Sale { smart_account, virtual_account, virtual_account_id: Some(_), .. }) = &mut identity {
+        // The names may change between two attempts.
+        smart_account.clear();
+        virtual_account.clear();
+    }
+    let reference = identity.reference().map(str::to_owned);
+    let digest = fingerprint(&identity);
+    if let Some(reference) = &reference
+        && let Some(repeat) = repeat(snapshot, reference, digest, change.now)?
+    {
+        return Ok(repeat);
+    }
+    let (before, named) = match &booking.action {
+        R::Add(add) => (book_of(snapshot, buyer_of(snapshot, add)?)?, 0),
+        R::Renew(id, _) | R::Change(id, _) | R::Cancel(id, _) => {
+            let deleted = || refused(RefusalReason::InUse, format!("the account of order {id} was deleted"));
+            book_with(snapshot, &find_order(snapshot, id)?)?.ok_or_else(deleted)?
         }
-        Ok(self.store.get::<Reference>(&Reference::key(reference))?.map(|used| (used.order, used.request)))
+    };
+    let mut book = before.clone();
+    let now = change.now;
+    change.now = booking.effective_time(change)?;
+    let (action, index) = match booking.action {
+        R::Add(add) => ("order-add", add_order(snapshot, &mut book, add, change)?),
+        R::Renew(_, asked) => ("order-renew", book.renew(named, &asked, change)?),
+        R::Change(_, asked) => ("order-change", book.change(named, &asked, change)?),
+        R::Cancel(_, asked) => ("order-cancel", book.cancel(named, &asked, change)?),
+    };
+    change.now = now;
+    let quote = book.quote(&before, index, &snapshot.usage(&book.account)?, now);
+    if booking.options.quote.is_some_and(|confirmed| confirmed != quote.id) {
+        let message = "the result is no longer the one that you confirmed. Nothing was booked; check it again";
+        return Err(refused(RefusalReason::Changed, message));
     }
+    match (reference, before.orders.get(index)) {
+        (Some(reference), None) => book.refer(index, reference, digest, change),
+        (Some(reference), Some(old)) => book.refer_events(index, old.history.len(), &reference, digest, change),
+        (None, _) => {}
+    }
+    let unchanged = format!("Order {}: nothing to change.", book.orders[index].id());
+    book.save(&before, change)?;
+    let news = book.news(&before).pop();
+    news.iter().for_each(|news| change.audit(action, &format!("{}: {news}", book.customer())));
+    let mut reply = book.reply(index, &news.unwrap_or(unchanged), now);
+    reply.quote = Some(quote);
+    Ok(reply)
+}
 
-    /// The reply to a request whose reference was used before.
-    fn repeat(&self, reference: &str, request: Digest, now: Millis) -> Result<Option<AdminReply>> {
-        let Some((number, used)) = self.referred(reference)? else { return Ok(None) };
-        let Some(order) = self.numbered_order(number)? else { return Ok(None) };
-        let id = order.id();
-        if used != request {
-            let first = order.history.iter().find(|event| event.reference.as_deref() == Some(reference));
-            let message = format!(
-                "the reference {reference} was used for another request, in order {id} of {}/{}: {}. Nothing was \
-                 changed; use a new reference, or change that order",
-                order.smart_account,
-                order.virtual_account,
-                first.map_or("", |event| &event.what),
-            );
-            return Err(Refusal { reason: RefusalReason::Exists, message, field: "reference" }.into());
-        }
-        let done = format!("{reference} was already carried out, in order {id}. Nothing was changed.");
-        let mut reply = self.order_reply(&order, &done, now)?;
-        reply.repeated = true;
-        Ok(Some(AdminReply::Order(reply)))
-    }
+pub fn preview_order(snapshot: &Snapshot, booking: Booking) -> Result<Box<OrderReply>> {
+    apply_order(snapshot, booking, &mut Change::new(snapshot.meta()?, snapshot.now, ""))
+}
 
-    fn add_order(&self, book: &mut Book, add: AddOrder, change: &mut Change) -> Result<usize> {
-        let mut catalog = self.catalog()?;
-        let index = book.sell(&mut catalog, add.lines, change)?;
-        catalog.save(change);
-        Ok(index)
+pub fn buyer_of(snapshot: &Snapshot, sale: &Sale) -> Result<VirtualAccount> {
+    let Some(id) = sale.virtual_account_id else {
+        return snapshot.virtual_account(&sale.smart_account, &sale.virtual_account);
+    };
+    let unknown = || refused(RefusalReason::NotFound, format!("no virtual account has the id {id}; see GET /accounts"));
+    snapshot.virtual_account_by_id(id)?.ok_or_else(unknown)
+}
+
+/// Checks a reference. If it was used, returns the number of the order and the digest of the request.
+pub fn find_reference(snapshot: &Snapshot, reference: &str) -> Result<Option<(u64, Digest)>> {
+    check_text("reference", reference)?;
+    if OrderRecord::number_of(reference).is_some() {
+        return Err(invalid("reference", format!("{reference} looks like an order's id; use another reference")));
     }
+    Ok(snapshot.get::<Reference>(&Reference::key(reference))?.map(|used| (used.order, used.request)))
+}
+
+/// The reply to a request whose reference was used before.
+fn repeat(snapshot: &Snapshot, reference: &str, request: Digest, now: Millis) -> Result<Option<Box<OrderReply>>> {
+    let Some((number, used)) = find_reference(snapshot, reference)? else { return Ok(None) };
+    let Some(order) = numbered_order(snapshot, number)? else { return Ok(None) };
+    let id = order.id();
+    if used != request {
+        let first = order.history.iter().find(|event| event.reference.as_deref() == Some(reference));
+        let message = format!(
+            "the reference {reference} was used for another request, in order {id} of {}/{}: {}. Nothing was \
+             changed; use a new reference, or change that order",
+            order.smart_account,
+            order.virtual_account,
+            first.map_or("", |event| &event.what),
+        );
+        return Err(Refusal { reason: RefusalReason::Exists, message, field: "reference" }.into());
+    }
+    let done = format!("{reference} was already carried out, in order {id}. Nothing was changed.");
+    let mut reply = order_reply(snapshot, &order, &done, now)?;
+    reply.repeated = true;
+    Ok(Some(reply))
+}
+
+fn add_order(snapshot: &Snapshot, book: &mut Book, add: Sale, change: &mut Change) -> Result<usize> {
+    let mut catalog = load_catalog(snapshot)?;
+    let index = book.sell(&mut catalog, add.lines, change)?;
+    catalog.save(change);
+    Ok(index)
 }
 
 /// The verbs return the index of the order that they have made or changed.
 impl Book {
-    pub fn sell(&mut self, catalog: &mut Catalog, asked: Vec<NewLine>, change: &mut Change) -> Result<usize> {
+    pub fn sell(
+        &mut self,
+        catalog: &mut Catalog,
+        asked: Vec<impl Into<SaleLine>>,
+        change: &mut Change,
+    ) -> Result<usize> {
         if !(1..=OrderRecord::MAX_LINES).contains(&asked.len()) {
             return Err(invalid("lines", format!("an order has 1 to {} lines", OrderRecord::MAX_LINES)));
         }
         let mut lines = Vec::new();
-        for new in asked {
+        for SaleLine { line: mut new, months, years } in asked.into_iter().map(Into::into) {
             let (tag, quantity) = (&new.tag, new.quantity);
             let start = new.first_day.map_or(change.now, Day::start);
-            let end = end_of(start, new.last_day, new.days)?;
+            let length = Length::of(new.last_day, new.days, months, years)?;
+            let end = length.end(start)?;
             check_line(quantity, start, end)?;
             let (name, export_controlled, covered_by) = (new.name, new.export_controlled, new.covered_by);
-            let sold = self.held.get(tag).map(|license| license.policy.clone());
-            self.describe(catalog, tag, Description { name, export_controlled, covered_by, policy: new.policy })?;
-            if sold.zip(self.held.get(tag)).is_some_and(|(sold, now)| now.policy.is_stricter_than(&sold))
-                && self.lines(tag).any(|(_, line)| !line.is_over(change.now))
-            {
-                let message = format!(
-                    "this policy would also restrict the earlier orders of {tag}; leave it out, sell another license, \
-                     or first change the policy for all with `licraft central entitle`"
-                );
-                return Err(refused(RefusalReason::InUse, message));
-            }
+            // The order that introduces a tag defines the license, so its rules also hold for later orders.
+            let policy =
+                if catalog.get(tag).is_none() { std::mem::take(&mut new.policy) } else { PolicyChange::default() };
+            self.describe(catalog, tag, Description { name, export_controlled, covered_by, policy })?;
             let billing = new.billing.unwrap_or_else(|| self.last_billing(tag));
             let term = TermTerms { quantity, start: start.0, end: end.map(|end| end.0), billing, series: 0 };
-            lines.push(OrderLine::new(tag, &term));
+            let line = OrderLine { anniversary: length.anniversary(start, None), ..OrderLine::new(tag, &term) };
+            lines.push(OrderLine { rules: self.rules_for(&line, new.policy, change.now)?, ..line });
         }
         Ok(self.add(lines, "adds", change))
     }
@@ -135,31 +159,29 @@ impl Book {
     fn refer_events(&mut self, index: usize, known: usize, reference: &str, request: Digest, change: &mut Change) {
         let order = &mut self.orders[index];
         if order.history.len() == known {
-            order.history.push(event(change, "nothing to change".into()));
+            order.history.push(order_event(change, "nothing to change".into()));
         }
         order.history[known..].iter_mut().for_each(|event| event.reference = Some(reference.to_owned()));
         change.batch.put(&Reference::key(reference), &Reference { order: order.number, request });
     }
 
     fn last_billing(&self, tag: &str) -> BillingKind {
-        self.lines(tag).last().map_or(BillingKind::Prepaid, |(_, line)| line.billing)
+        self.orders
+            .iter()
+            .flat_map(|order| &order.lines)
+            .rfind(|line| line.tag == tag)
+            .map_or(BillingKind::Prepaid, |line| line.billing)
     }
 
-    fn renew(&mut self, order: usize, asked: &RenewOrder, change: &mut Change) -> Result<usize> {
+    fn renew(&mut self, order: usize, renewal: &Renewal, change: &mut Change) -> Result<usize> {
+        let asked = &renewal.order;
         let id = self.orders[order].id();
         let mut lines = Vec::new();
         for place in self.chosen(order, asked.line)? {
             let old = self.line(self.newest(place));
-            let Some(start) = old.end.filter(|_| old.cancelled.is_none()) else { continue };
-            let end = end_of(start, asked.last_day, asked.days)?
-                .ok_or_else(|| invalid("last day", "a renewal needs its last day, or a number of days"))?;
-            if end <= start {
-                let (tag, paid) = (&old.tag, start.last_day());
-                return Err(invalid("last day", format!("{tag} is already ordered until {paid}; choose a later day")));
+            if let Some(paid_until) = old.end.filter(|_| old.cancelled.is_none()) {
+                lines.push(next_term(old, paid_until, renewal, change.now)?);
             }
-            let quantity = asked.quantity.unwrap_or(old.level(start));
-            check_line(quantity, start, Some(end))?;
-            lines.push(OrderLine { quantity, start, end: Some(end), changes: Vec::new(), ..old.clone() });
         }
         if lines.is_empty() {
             let message = format!("order {id}: what is perpetual or cancelled cannot be renewed; add a new order");
@@ -265,13 +287,34 @@ impl Book {
     }
 }
 
-pub fn end_of(start: Millis, last_day: Option<Day>, days: Option<u64>) -> Result<Option<Millis>> {
-    match (last_day, days) {
-        (day, None) => Ok(day.map(Day::end)),
-        (None, Some(days @ 1..=MAX_DAYS)) => Ok(Some(Day::of(start).start().plus(days * Millis::DAY))),
-        (None, Some(_)) => Err(invalid("days", format!("a term has 1 to {MAX_DAYS} days"))),
-        (Some(_), Some(_)) => Err(invalid("days", "give the last day or the number of days, not both")),
+/// The line that renews `old`, with the same rules.
+fn next_term(old: &OrderLine, paid_until: Millis, renewal: &Renewal, now: Millis) -> Result<OrderLine> {
+    let tag = &old.tag;
+    let too_early =
+        |field| invalid(field, format!("{tag} is already ordered until {}; choose a later day", paid_until.last_day()));
+    if renewal.first_day.is_some_and(|day| day < Day::of(paid_until)) {
+        return Err(too_early("first day"));
     }
+    let start = renewal.first_day.map_or(paid_until, Day::start).max(paid_until);
+    let length = Length::of(renewal.order.last_day, renewal.order.days, renewal.months, renewal.years)?;
+    let end = length.end_after(start, old.anniversary)?;
+    let end =
+        end.ok_or_else(|| invalid("last day", "a renewal needs its last day, or a number of days, months or years"))?;
+    if end <= paid_until {
+        return Err(too_early("last day"));
+    }
+    if end <= now && renewal.first_day.is_none() {
+        let [first, last, today] = [start.day(), end.last_day(), now.day()];
+        let message = format!(
+            "this renewal of {tag} would cover only past days, {first} to {last}. Set its first day: {today} to start \
+             today, or {first} to book the past days"
+        );
+        return Err(invalid("first day", message));
+    }
+    let quantity = renewal.order.quantity.unwrap_or(old.level(paid_until));
+    check_line(quantity, start, Some(end))?;
+    let anniversary = length.anniversary(start, old.anniversary);
+    Ok(OrderLine { quantity, start, end: Some(end), changes: Vec::new(), anniversary, ..old.clone() })
 }
 
 /// When a change takes effect. What a customer has had stays true, and a grace counts from the real end.

@@ -1,7 +1,9 @@
 //! Customers with their licenses and usage, and the first page, which says who needs attention.
 
-use super::{Answer, App, Viewer, policy, registrations, renewals, servers, sorted_by, unexpected};
-use crate::admin::{AccountRow, AdminReply, AdminRequest, Balance, Renewals, rules_in_words};
+use super::{Answer, App, Viewer, policy, registrations, renewals, servers, sorted_by};
+use crate::catalog::rules_in_words;
+use crate::customers::{AccountRow, Balance, Renewals, list_accounts};
+use crate::store::Window;
 use axum::Extension;
 use axum::extract::State;
 use axum::http::Uri;
@@ -30,10 +32,10 @@ const COLUMNS: &[Column] = &[
 const SHOWN: usize = 10;
 
 pub async fn accounts(app: &App, viewer: &Viewer) -> Result<Vec<AccountRow>, Response> {
-    match app.ask(viewer, AdminRequest::ListAccounts).await? {
-        AdminReply::Accounts(rows) => Ok(rows),
-        _ => Err(unexpected()),
-    }
+    Ok(app
+        .read(viewer, |snapshot, caller| list_accounts(snapshot, caller.smart_account.as_deref(), Window::ALL))
+        .await?
+        .rows)
 }
 
 /// A link to the page of a customer.

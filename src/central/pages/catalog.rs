@@ -1,9 +1,10 @@
 //! The catalog, and the page of one of its licenses. A change is confirmed with the number of customers that it reaches.
 
 use super::values::{confirmed, text};
-use super::{Answer, App, Viewer, customer, entered, not_found, policy, unexpected};
-use crate::admin::{AdminReply, AdminRequest, CatalogRow, SalesReply, SalesRequest, SetCatalog, rules_in_words};
-use crate::orders::Description;
+use super::{Answer, App, Viewer, customer, entered, not_found, policy};
+use crate::api::{AdminReply, AdminRequest, SalesReply, SalesRequest};
+use crate::catalog::{Description, rules_in_words};
+use crate::orders::{CatalogRow, SetCatalog, list_catalog};
 use axum::Extension;
 use axum::extract::{Path, State};
 use axum::http::Uri;
@@ -27,8 +28,7 @@ pub fn page_of(tag: &str) -> String {
 }
 
 pub async fn all(app: &App, viewer: &Viewer) -> Result<Vec<CatalogRow>, Response> {
-    let SalesReply::Catalog(rows) = app.sales(viewer, SalesRequest::Catalog).await? else { return Err(unexpected()) };
-    Ok(rows)
+    app.read(viewer.operator()?, |snapshot, _| list_catalog(snapshot)).await
 }
 
 pub async fn named(app: &App, viewer: &Viewer, tag: &str) -> Result<CatalogRow, Response> {
@@ -129,7 +129,7 @@ pub async fn save(
     };
     match saved.await {
         Ok(AdminReply::Sales(SalesReply::Reach(reach))) if dry_run => {
-            let fields = confirmed(&form, policy::NAMES, "Change license", &reach.done).cancel(&page_of(&tag));
+            let fields = confirmed(&form, policy::NAMES, "Change license", &reach.done, None).cancel(&page_of(&tag));
             let shell = viewer.shell(HREF, "Confirm").lead("Nothing is changed yet. This will be the result.");
             Ok(shell.form(fields.says("Servers get it with their next synchronization.")).page())
         }

@@ -1,8 +1,8 @@
 //! The page of one customer. It has the first rows of each list; a long list also has a page of its own.
 
-use super::accounts::{self, customer};
-use super::{Answer, App, Viewer, not_found, orders, registrations, servers, unexpected};
-use crate::admin::{AccountRow, Customer, SalesReply, SalesRequest};
+use super::accounts::customer;
+use super::{Answer, App, Viewer, accounts, connect, not_found, orders, registrations, servers};
+use crate::customers::{AccountRow, Customer, customer_history, show_customer};
 use axum::Extension;
 use axum::extract::{Path, State};
 use axum::http::Uri;
@@ -31,10 +31,8 @@ pub fn place(smart: &str, va: &str) -> Cell {
 }
 
 pub async fn named(app: &App, viewer: &Viewer, name: &str) -> Result<Customer, Response> {
-    match app.sales(viewer, SalesRequest::Customer { smart_account: name.to_owned() }).await? {
-        SalesReply::Customer(found) => Ok(*found),
-        _ => Err(unexpected()),
-    }
+    let name = name.to_owned();
+    app.read(viewer, move |snapshot, caller| show_customer(snapshot, caller, &name, snapshot.now)).await
 }
 
 struct List {
@@ -104,15 +102,24 @@ fn sites(of: &Customer, viewer: &Viewer) -> List {
     let bound: BTreeMap<_, _> = of.servers.iter().map(|server| (&server.virtual_account, server)).collect();
     let rows = of.accounts.iter().map(|account| {
         let va = name_of(account);
+        let verb =
+            |text, path| viewer.is_operator().then(|| Verb::link(text, href(path, [("smart", &*of.name), ("va", va)])));
+        let verbs = [
+            verb("New code", "/accounts/new"),
+            verb("Offline terms", "/customer/offline"),
+            verb("Rename", "/customer/rename"),
+        ]
+        .into_iter()
+        .flatten();
         let Some(server) = bound.get(&account.virtual_account) else {
-            let verbs = [("New code", "/accounts/new"), ("Host", "/customer/host")];
-            let verbs = verbs.map(|(text, path)| Verb::link(text, href(path, [("smart", &*of.name), ("va", va)])));
-            let cells = cells![va, Badge(Tone::Plain, "No server"), "", "", ""];
-            return Row::new(cells, verbs.into_iter().filter(|_| viewer.is_operator()));
+            return Row::new(
+                cells![va, Badge(Tone::Plain, "No server"), "", "", ""],
+                verbs.chain(verb("Host", "/customer/host")),
+            );
         };
         let name = Cell::from(&server.server).class("mono").below(server.account.as_ref());
         let cells = cells![va, servers::status(server, viewer.now), Time(server.heard()), server.instances, name];
-        Row::new(cells, servers::verbs(server, viewer))
+        Row::new(cells, verbs.chain(servers::verbs(server, viewer)))
     });
     let columns = vec![
         column("Virtual Account"),
@@ -138,10 +145,8 @@ async fn lists(app: &App, viewer: &Viewer, of: &Customer) -> Result<Vec<List>, R
         let columns = vec![column("User"), column("Created")];
         lists.push(List { title: "Users", empty: "Nobody of this customer can sign in here.", columns, rows });
     }
-    let SalesReply::History(all) = app.sales(viewer, SalesRequest::History { smart_account: of.name.clone() }).await?
-    else {
-        return Err(unexpected());
-    };
+    let name = of.name.clone();
+    let all = app.read(viewer, move |snapshot, caller| customer_history(snapshot, caller, &name, snapshot.now)).await?;
     let rows = all.into_iter().map(|one| {
         let order = one.order.map(|id| link(&id, orders::page_of(&id)));
         cells![Time(one.at), Cell::from(order).and(one.what), one.actor].into()
@@ -157,12 +162,17 @@ fn summary(of: &Customer) -> String {
         0 => "Every license in use is covered".into(),
         missing => format!("Short of {}", counted(missing, "license", "licenses")),
     };
-    format!("{state}. Customer since {}.", of.created.day())
+    format!("{state}. Customer since {}, with the ID {}.", of.created.day(), of.id)
 }
 
 pub async fn show(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>, uri: Uri) -> Answer {
     let found = named(&app, &viewer, &query(&uri, "name")).await?;
-    let verbs = [("New order", "/orders/new"), ("New virtual account", "/accounts/new"), ("New user", "/users")];
+    let verbs = [
+        ("New order", "/orders/new"),
+        ("New virtual account", "/accounts/new"),
+        ("New user", "/users"),
+        ("Rename", "/customer/rename"),
+    ];
     let verbs = verbs.map(|(text, path)| Verb::link(text, href(path, [("smart", &*found.name)])));
     let mut shell = viewer.shell("/customers", &found.name).lead(summary(&found));
     shell.crumb = link("Customers", "/customers");
@@ -172,6 +182,12 @@ pub async fn show(State(app): State<Arc<App>>, Extension(viewer): Extension<View
         shell =
             shell.heading(title).table(Table::small(&columns, rows.into_iter().take(SHOWN)).empty(empty)).part(more);
     }
+    let code =
+        if viewer.is_operator() { "Create one with \"New code\" under Servers." } else { "Ask the vendor for one." };
+    let says = format!("A server needs this URL, the root certificate and a registration code. {code}");
+    shell = shell
+        .part(Some(Copies { title: "Connect a server", says, values: connect::values(&app) }))
+        .part(Some(connect::root_link()));
     Ok(shell.verbs(verbs.into_iter().filter(|_| viewer.is_operator())).page())
 }
 

@@ -1,8 +1,8 @@
 //! The list of customers, with one row for each.
 
-use super::accounts::{self, customer};
-use super::{Answer, App, Viewer, sorted_by};
-use crate::admin::AccountRow;
+use super::accounts::customer;
+use super::{Answer, App, Viewer, accounts, sorted_by};
+use crate::customers::{AccountRow, accounts_by_customer};
 use axum::Extension;
 use axum::extract::State;
 use axum::http::Uri;
@@ -10,7 +10,7 @@ use std::sync::Arc;
 use web::cell::Cell;
 use web::cells;
 use web::list::href;
-use web::table::{Column, Row, Table, Verb, column, numbers};
+use web::table::{Column, Row, Verb, column, numbers};
 
 const COLUMNS: &[Column] = &[
     column("Customer"),
@@ -38,10 +38,10 @@ fn row(accounts: &[AccountRow], tag: &str, viewer: &Viewer) -> Row {
 
 /// The same list is the first step of a new order. There, `show` carries the chosen tag through searches and pages.
 pub async fn show(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>, uri: Uri) -> Answer {
-    let (asked, all) = (sorted_by(&uri, "Customer"), accounts::accounts(&app, &viewer).await?);
-    let rows =
-        all.chunk_by(|a, b| a.smart_account == b.smart_account).map(|own| row(own, asked.filter("show"), &viewer));
-    let table = Table::of(&asked, COLUMNS, rows).search("Customer").empty("No customers yet.").counting_all();
+    let asked = sorted_by(&uri, "Customer");
+    let row = |own: Vec<AccountRow>| row(&own, asked.filter("show"), &viewer);
+    let table = app.table(&viewer, &asked, (COLUMNS, "Customer"), accounts_by_customer, row).await?;
+    let table = table.search("Customer").empty("No customers yet.").counting_all();
     let shell = match uri.path() {
         "/customers" => accounts::frame(&viewer, "/customers", "Customers"),
         _ => viewer

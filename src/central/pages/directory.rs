@@ -2,9 +2,9 @@
 
 use super::App;
 use super::sign_in::{admitted, failed, failure, refuse};
-use crate::operate::sign_in::OPERATOR;
-use crate::records::UserRecord;
-use crate::service::Service;
+use crate::access::{admit_person, all_users, note_check};
+use crate::settings::{OPERATOR, load_settings, settings_with_key};
+use crate::store::UserRecord;
 use axum::extract::State;
 use axum::http::{HeaderMap, Uri};
 use axum::response::Response;
@@ -23,13 +23,13 @@ use web::sign_in::{Failure, Source};
 use web::view::see_other;
 
 pub async fn directories(app: &App) -> Result<Directories<'_>, Failure> {
-    let (settings, sealer) = app.shared.run(Service::settings_with_key).await.map_err(failure)?;
+    let (settings, sealer) = app.shared.read(settings_with_key).await.map_err(failure)?;
     Ok(Directories { settings, sealer, cache: &app.directory_cache })
 }
 
 pub async fn uses(app: &App, directory: Directory) -> bool {
     // An error of the store stops central.
-    app.shared.run(Service::settings).await.is_ok_and(|settings| is_set_up(directory, &settings))
+    app.shared.read(load_settings).await.is_ok_and(|settings| is_set_up(directory, &settings))
 }
 
 /// The role of a person, or why there is none.
@@ -48,7 +48,7 @@ async fn admit(
 ) -> Result<UserRecord, Failure> {
     role(&person, directory, settings).map_err(Failure::Wrong)?;
     let token = to_store(kept, settings);
-    app.shared.run(move |service| service.admit_person(person, directory, &token)).await.map_err(failure)
+    app.shared.run(move |service| admit_person(service, person, directory, &token)).await.map_err(failure)
 }
 
 pub async fn by_ldap(
@@ -100,7 +100,7 @@ pub async fn watch(app: Arc<App>) {
             continue;
         }
         last = Instant::now();
-        let Ok(mut users) = app.shared.run(Service::users).await else { return };
+        let Ok(mut users) = app.shared.read(all_users).await else { return };
         users.retain(|user| user.directory.is_some() && app.sessions.has(&user.name, user.password_changed));
         let checks = futures::stream::iter(users).for_each_concurrent(CHECKED_AT_ONCE, |user| async move {
             if let Err(error) = check(app, user.clone()).await {
@@ -128,7 +128,7 @@ async fn check(app: &App, user: UserRecord) -> anyhow::Result<()> {
     };
     let token = to_store(kept, &directories.settings);
     if left || token != old {
-        app.shared.run(move |service| service.note_check(&user, &token, left)).await.map_err(failure)?;
+        app.shared.run(move |service| note_check(service, &user, &token, left)).await.map_err(failure)?;
     }
     standing.map(drop)
 }

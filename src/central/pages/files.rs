@@ -1,15 +1,15 @@
 //! The upload of request files. The answer is the response file, with the same bytes as over the network.
 
-use super::{App, Viewer, unexpected};
-use crate::admin::{AdminReply, AdminRequest};
+use super::{App, Viewer};
 use crate::serve::DOCUMENT_TYPE;
 use askama::Template;
 use axum::Extension;
 use axum::extract::multipart::MultipartError;
 use axum::extract::{Multipart, State};
-use axum::http::StatusCode;
+use axum::http::{StatusCode, Uri};
 use axum::response::Response;
 use std::sync::Arc;
+use web::form::query;
 use web::shell::Shell;
 use web::sign_in::sentence;
 use web::view::{download, page};
@@ -19,10 +19,12 @@ use web::view::{download, page};
 struct FilesPage {
     shell: Shell,
     error: Option<String>,
+    /// The response is ready, but lacks newer orders.
+    outdated: bool,
 }
 
 fn show(viewer: &Viewer, status: StatusCode, error: Option<String>) -> Response {
-    page(status, &FilesPage { shell: viewer.shell("/files", "Request Files"), error })
+    page(status, &FilesPage { shell: viewer.shell("/files", "Request Files"), error, outdated: false })
 }
 
 pub async fn form(Extension(viewer): Extension<Viewer>) -> Response {
@@ -32,6 +34,7 @@ pub async fn form(Extension(viewer): Extension<Viewer>) -> Response {
 pub async fn answer(
     State(app): State<Arc<App>>,
     Extension(viewer): Extension<Viewer>,
+    uri: Uri,
     mut upload: Multipart,
 ) -> Response {
     let document = match read(&mut upload).await {
@@ -46,9 +49,15 @@ pub async fn answer(
         Ok(document) => document,
         Err(why) => return show(&viewer, StatusCode::BAD_REQUEST, Some(sentence(&why.to_string()))),
     };
-    match app.shared.admin(viewer.caller(), AdminRequest::Answer { document }).await {
-        Ok(AdminReply::Document(response)) => download(DOCUMENT_TYPE, "response.json", response),
-        Ok(_) => unexpected(),
+    match app.shared.answer_file(viewer.caller(), document).await {
+        Ok((_, Some(warning))) if query(&uri, "outdated").is_empty() => {
+            let error = Some(format!("{warning} To download the response, upload the request file again."));
+            page(
+                StatusCode::CONFLICT,
+                &FilesPage { shell: viewer.shell("/files", "Request Files"), error, outdated: true },
+            )
+        }
+        Ok((response, _)) => download(DOCUMENT_TYPE, "response.json", response),
         Err(problem) => {
             let status = StatusCode::from_u16(problem.status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
             show(&viewer, status, Some(sentence(&problem.detail)))

@@ -1,6 +1,7 @@
 //! Finds the session of a request.
 
 use super::{App, Viewer};
+use crate::access::find_user;
 use axum::extract::{Request, State};
 use axum::http::HeaderMap;
 use axum::middleware::Next;
@@ -35,7 +36,7 @@ pub async fn viewer(app: &App, headers: &HeaderMap) -> Result<Option<Viewer>, Re
     let Some(token) = session_token(headers).map(str::to_owned) else { return Ok(None) };
     let Some(session) = app.sessions.touch(&token) else { return Ok(None) };
     let name = session.user.clone();
-    let found = app.shared.run(move |service| service.user(&name)).await;
+    let found = app.shared.read(move |snapshot| find_user(snapshot, &name)).await;
     let user = found.map_err(|problem| super::refused(&problem))?;
     Ok(user.filter(|user| session.begun >= user.password_changed).map(|user| Viewer {
         user,

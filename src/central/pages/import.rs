@@ -1,7 +1,7 @@
 //! The import of a spreadsheet: the file, then its questions, errors or preview, then the result.
 
 use super::{Answer, App, Viewer, entered, unexpected};
-use crate::admin::{AdminReply, ShopReply, ShopRequest};
+use crate::api::{AdminReply, ShopReply, ShopRequest};
 use crate::import::{Column, Import, MAX_FILE, PreviewRow, Reading, Report};
 use axum::body::Bytes;
 use axum::extract::multipart::MultipartError;

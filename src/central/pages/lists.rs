@@ -1,8 +1,11 @@
 //! The history: changes of licenses, usage, events and the audit log, newest first.
 
 use super::accounts::customer;
-use super::{Answer, App, Viewer, unexpected};
-use crate::admin::{AdminReply, AdminRequest, AuditRow, CentralEvent, MeterSum, Order};
+use super::{Answer, App, Viewer};
+use crate::events::{AuditRow, events_after, last_audit, list_audit};
+use crate::orders::list_changes;
+use crate::servers::{MeterSum, list_metered};
+use crate::store::{CentralEvent, Order, Window};
 use axum::Extension;
 use axum::extract::State;
 use axum::http::Uri;
@@ -44,8 +47,8 @@ fn show(shell: Shell, uri: &Uri, columns: [&'static str; 3], rows: Vec<Row>) -> 
 }
 
 pub async fn changes(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>, uri: Uri) -> Answer {
-    let request = AdminRequest::Orders { smart_account: None, virtual_account: None, tag: None, limit: NEWEST };
-    let AdminReply::Orders(orders) = app.ask(&viewer, request).await? else { return Err(unexpected()) };
+    let orders =
+        app.read(&viewer, |snapshot, caller| list_changes(snapshot, caller, (None, None, None), NEWEST)).await?;
     let columns = ["By", "License", "Change"];
     let shell = super::orders::frame(&viewer, "/orders/changes");
     let shell = newest(shell, orders.len() as u64 >= NEWEST, "licraft central order list");
@@ -68,9 +71,7 @@ fn order(order: Order) -> Row {
 }
 
 pub async fn usage(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>, uri: Uri) -> Answer {
-    let AdminReply::Metered(mut sums) = app.ask(&viewer, AdminRequest::Metered).await? else {
-        return Err(unexpected());
-    };
+    let mut sums = app.read(&viewer, |snapshot, caller| list_metered(snapshot, caller, Window::ALL)).await?.rows;
     sums.sort_by(|a, b| b.period.cmp(&a.period));
     let row = |sum: MeterSum| Row {
         time: Time(sum.changed),
@@ -87,7 +88,7 @@ pub async fn usage(State(app): State<Arc<App>>, Extension(viewer): Extension<Vie
 }
 
 pub async fn events(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>, uri: Uri) -> Answer {
-    let AdminReply::Events(events) = app.ask(&viewer, AdminRequest::Events).await? else { return Err(unexpected()) };
+    let events = app.read(viewer.operator()?, |snapshot, _| events_after(snapshot, 0, u64::MAX)).await?;
     let row = |event: CentralEvent| {
         let of = [event.account.as_str(), &event.server].join(" ").trim().to_owned();
         Row { time: Time(event.at), who: of.into(), what: event.kind.into(), about: event.message }
@@ -104,9 +105,8 @@ pub async fn events(State(app): State<Arc<App>>, Extension(viewer): Extension<Vi
 }
 
 pub async fn audit(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>, uri: Uri) -> Answer {
-    let last = app.shared.run(|service| service.last_audit()).await.map_err(|problem| super::refused(&problem))?;
-    let request = AdminRequest::Audit { after: last.saturating_sub(NEWEST) };
-    let AdminReply::Audit(entries) = app.ask(&viewer, request).await? else { return Err(unexpected()) };
+    let last = app.read(viewer.operator()?, |snapshot, _| last_audit(snapshot)).await?;
+    let entries = app.read(&viewer, move |snapshot, _| list_audit(snapshot, last.saturating_sub(NEWEST))).await?;
     let row = |entry: AuditRow| Row {
         time: Time(entry.at),
         who: entry.actor.into(),

@@ -4,8 +4,10 @@
 // The error of a handler is a whole page, and is returned once.
 #![allow(clippy::result_large_err)]
 
+mod account_forms;
 mod accounts;
 mod catalog;
+mod connect;
 mod customer;
 mod customers;
 mod directory;
@@ -15,12 +17,14 @@ mod import;
 mod lists;
 mod new_customer;
 mod old_licenses;
+mod order_confirmation;
 mod order_forms;
 mod orders;
 mod people;
 mod policy;
 mod registrations;
 mod renewals;
+mod search;
 mod servers;
 mod sessions;
 mod settings;
@@ -29,9 +33,11 @@ mod two_factor;
 mod values;
 mod webhooks;
 
-use super::admin::{AdminReply, AdminRequest, Caller, SalesReply, SalesRequest};
-use super::records::UserRecord;
-use super::shared::{Shared, limit};
+use crate::api::{AdminReply, AdminRequest};
+use crate::caller::Caller;
+use crate::refusal::CentralError;
+use crate::shared::{Shared, limit};
+use crate::store::{Page, Snapshot, UserRecord, Window};
 use axum::Router;
 use axum::extract::DefaultBodyLimit;
 use axum::http::{StatusCode, Uri};
@@ -41,8 +47,7 @@ use axum::routing::{get, post};
 use connectors::directory::Cache;
 use documents::MAX_DOCUMENT_BYTES;
 use machine::Clock;
-use net::Problem;
-use net::{AdminError, Kind};
+use net::{AdminError, Kind, Problem};
 use sessions::Sessions;
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -53,6 +58,7 @@ use web::list::Asked;
 use web::one_time_tokens::OneTimeTokens;
 use web::shell::{Link, Shell};
 use web::sign_in::SignInGuard;
+use web::table::{Column, Row, Table};
 use web::view::problem;
 use web::{assets, shield};
 
@@ -154,11 +160,38 @@ impl App {
         self.shared.admin(viewer.caller(), request).await.map_err(|problem| refused(&problem))
     }
 
-    async fn sales(&self, viewer: &Viewer, request: SalesRequest) -> Result<SalesReply, Response> {
-        match self.ask(viewer, AdminRequest::Sales(request)).await? {
-            AdminReply::Sales(reply) => Ok(reply),
-            _ => Err(unexpected()),
+    /// Reads from a snapshot. `work` must limit its result to what the caller may see.
+    async fn read<T: Send + 'static>(
+        &self,
+        viewer: &Viewer,
+        work: impl FnOnce(&Snapshot, &Caller) -> Result<T, CentralError> + Send + 'static,
+    ) -> Result<T, Response> {
+        let caller = viewer.caller();
+        self.shared.read(move |snapshot| work(snapshot, &caller)).await.map_err(|problem| refused(&problem))
+    }
+
+    /// The table of a list whose own order is `sorted_by`. Without a search or another order, it reads only one page.
+    async fn table<T: Send + 'static>(
+        &self,
+        viewer: &Viewer,
+        asked: &Asked,
+        (columns, sorted_by): (&[Column], &str),
+        list: impl Fn(&Snapshot, &Caller, Window) -> Result<Page<T>, CentralError> + Clone + Send + 'static,
+        row: impl Fn(T) -> Row,
+    ) -> Result<Table, Response> {
+        let fetch = |offset: u64, limit: u64| {
+            let list = list.clone();
+            let window = Window { offset: offset as usize, limit: limit as usize };
+            self.read(viewer, move |snapshot, caller| {
+                list(snapshot, caller, window).map(|page| (page.rows, page.total as u64))
+            })
+        };
+        if !asked.search.is_empty() || asked.sort != sorted_by {
+            let (all, _) = fetch(0, u64::MAX).await?;
+            return Ok(Table::of(asked, columns, all.into_iter().map(row)));
         }
+        let columns: Vec<_> = columns.iter().map(|column| column.by_title()).collect();
+        Table::fetched(asked, &columns, fetch, row).await
     }
 }
 
@@ -183,6 +216,9 @@ pub fn router(shared: Shared, clock: Clock, tasks: &mut JoinSet<()>) -> Router {
         .route("/accounts/new", get(new_customer::customer_form).post(new_customer::customer))
         .route("/customers", get(customers::show))
         .route("/customer", get(customer::show))
+        .route("/search", get(search::show))
+        .route(connect::ROOT_FILE, get(connect::root_file))
+        .merge(account_forms::routes())
         .route("/customer/host", get(customer::host))
         .route("/customer/~{name}/{list}", get(customer::list))
         .route("/catalog", get(catalog::show))
@@ -191,6 +227,7 @@ pub fn router(shared: Shared, clock: Clock, tasks: &mut JoinSet<()>) -> Router {
         .route("/catalog/remove", get(catalog::confirm_remove).post(catalog::remove))
         .route("/renewals", get(renewals::show))
         .route("/renewals/over-use", get(renewals::show))
+        .route("/renewals/lapsed", get(renewals::show))
         .route("/renewals/unmet", get(renewals::show))
         .route("/renewals/silent", get(renewals::show))
         .route("/orders/for", get(customers::show))

@@ -1,8 +1,8 @@
 //! New customers with their registration codes.
 
 use super::customer::{named, page_of};
-use super::{Answer, App, Viewer, entered};
-use crate::admin::AdminRequest;
+use super::{Answer, App, Viewer, connect, entered};
+use crate::api::AdminRequest;
 use axum::Extension;
 use axum::extract::State;
 use axum::http::Uri;
@@ -77,10 +77,14 @@ pub async fn customer(
     let says = format!(
         "Send them with your root certificate. The code is valid for {CODE_DAYS} days, and is not shown again."
     );
-    let values = vec![
+    let mut values = vec![
         ("smart", "Smart account", smart),
         ("va", "Virtual account", va),
         ("code", "Registration code", code.to_string()),
     ];
-    Ok(shell.part(Some(Copies { title: "Values for the customer", says, values })).page())
+    values.extend(connect::values(&app));
+    Ok(shell
+        .part(Some(Copies { title: "Values for the customer", says, values }))
+        .part(Some(connect::root_link()))
+        .page())
 }

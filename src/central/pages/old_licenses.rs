@@ -1,7 +1,8 @@
 //! The list of old licenses.
 
-use super::{Answer, App, Viewer, entered, unexpected};
-use crate::admin::{AdminReply, AdminRequest, OldLicense, SetOldLicense};
+use super::{Answer, App, Viewer, entered};
+use crate::api::AdminRequest;
+use crate::orders::{OldLicense, SetOldLicense};
 use axum::Extension;
 use axum::extract::State;
 use axum::http::Uri;
@@ -18,9 +19,8 @@ use web::view::{Time, see_other};
 const HREF: &str = "/old-licenses";
 
 async fn catalog(app: &App, viewer: &Viewer, uri: &Uri, entered: Entered) -> Answer {
-    let AdminReply::OldLicenses(mut all) = app.ask(viewer, AdminRequest::OldLicenses).await? else {
-        return Err(unexpected());
-    };
+    let mut all: Vec<OldLicense> =
+        app.read(viewer.operator()?, |snapshot, _| Ok(snapshot.scan(&[OldLicense::TABLE])?)).await?;
     all.sort_by_key(|old| std::cmp::Reverse(old.changed));
     let row = |old: OldLicense| {
         let converted = old.converted.as_ref().map(|by| super::accounts::customer(old.status(), &by.smart_account));

@@ -2,27 +2,35 @@
 
 use super::orders::{named, page_of};
 use super::values::{confirmed, number, text, value};
-use super::{Answer, App, Viewer, catalog, customer, entered, unexpected};
-use crate::admin::{
-    AddOrder, AdminReply, AdminRequest, CancelOrder, CatalogRow, ChangeOrder, Customer, Day, NewLine, OrderReply,
-    OrderRequest, OrderRow, PolicyChange, RenewOrder, tag_and_quantity,
+use super::{Answer, App, Viewer, customer, entered, order_confirmation, unexpected};
+use crate::api::{AdminReply, AdminRequest};
+use crate::catalog::{Catalog, PolicyChange, load_catalog};
+use crate::customers::Customer;
+use crate::day::Day;
+use crate::orders::{
+    Booking, BookingOptions, CancelOrder, ChangeOrder, NewLine, OrderAction, OrderRow, RenewOrder, Renewal, Sale,
+    SaleLine, preview_order,
 };
 use axum::Extension;
 use axum::extract::State;
 use axum::http::Uri;
-use documents::BillingKind;
+use axum::response::Response;
+use documents::{BillingKind, RefusalReason};
 use license::{MAX_COUNT, MAX_GRACE_DAYS};
 use net::Problem;
 use std::sync::Arc;
 use web::cell::link;
-use web::fields::{Entered, Field, Fields, field};
+use web::fields::{Entered, Field, Fields, field, hidden, side_by_side};
 use web::form::{Form, query};
 use web::list::href;
 use web::view::see_other;
 
-/// The fields of all four forms, which the confirmation carries along.
-const NAMES: &str =
-    "place reference tag quantity more first last days billing over-use grace versions maintenance line from";
+/// The fields of all four forms, apart from the lines of a new order. The confirmation carries them along.
+const NAMES: &str = "smart place reference quantity first last days months years perpetual billing over-use grace \
+                     versions maintenance line from";
+/// The most lines in the form of a new order, and where its button for one more line sends it.
+const MAX_LINES: usize = 25;
+const ADD_LINE: &str = "/orders/new?add=line";
 /// With a larger catalog, the tag is typed, so that the page stays small.
 const MAX_CHOICES: usize = 500;
 
@@ -58,12 +66,54 @@ fn quantity() -> Field {
     field("quantity", "Quantity").number(1, MAX_COUNT, "")
 }
 
-fn last_day() -> Field {
-    field("last", "Last day").about("last day").kind("date").hint("The term includes this day (UTC).")
+fn last_day(label: &str) -> Field {
+    field("last", label).about("last day").kind("date").hint("The term includes this day (UTC).")
 }
 
-fn days() -> Field {
-    field("days", "Or the number of days").kind("number").with("min", 1).hint("The first day counts.")
+fn length() -> [Field; 3] {
+    let units = [("years", "Years"), ("months", "Or months"), ("days", "Or days")];
+    side_by_side(units.map(|(name, label)| field(name, label).kind("number").with("min", 1)))
+}
+
+/// The names of the license and the quantity of a line, which count from 1.
+fn line_names(line: usize) -> [String; 2] {
+    ["tag", "quantity"].map(|name| if line == 1 { name.to_owned() } else { format!("{name}-{line}") })
+}
+
+fn line_count(form: &Form) -> usize {
+    (2..=MAX_LINES).rfind(|line| !form.all(&line_names(*line)[0]).is_empty()).unwrap_or(1)
+}
+
+fn line_fields(line: usize, licenses: &[(String, String)], uri: &Uri) -> [Field; 2] {
+    let [tag, count] = line_names(line);
+    let number = if line == 1 { String::new() } else { format!(" {line}") };
+    let license = field(tag, format!("License{number}"));
+    let count = field(count, format!("Quantity{number}")).number(1, MAX_COUNT, "");
+    let license = match line {
+        _ if licenses.len() > MAX_CHOICES => license.hint("Enter its tag."),
+        1 => choice(license, licenses.to_vec(), &query(uri, "tag")),
+        _ => license.select([(String::new(), "None".to_owned())].into_iter().chain(licenses.to_vec())),
+    };
+    if line > 1 {
+        return side_by_side([license, count]);
+    }
+    let license = license.value(query(uri, "tag")).hint(link("Add a license to the catalog", "/catalog/edit"));
+    side_by_side([license, count.value(query(uri, "quantity")).required()])
+}
+
+/// An order for missing licenses ends together with the customer's subscription.
+fn subscription_end(of: &Customer, uri: &Uri) -> Option<Day> {
+    let [va, tag, missing] = ["va", "tag", "quantity"].map(|name| query(uri, name));
+    let lines = of
+        .orders
+        .iter()
+        .filter(|order| !missing.is_empty() && order.virtual_account == va)
+        .flat_map(|order| &order.lines);
+    lines.filter(|line| line.tag == tag && line.is_open()).filter_map(|line| line.last_day).max()
+}
+
+async fn read_catalog(app: &App, viewer: &Viewer) -> Result<Catalog, Response> {
+    app.read(viewer.operator()?, |snapshot, _| load_catalog(snapshot)).await
 }
 
 fn reference() -> Field {
@@ -77,33 +127,32 @@ fn choice(field: Field, values: Vec<(String, String)>, wanted: &str) -> Field {
     field.select(none.into_iter().chain(values)).value(wanted).required()
 }
 
-fn new_fields(of: &Customer, catalog: &[CatalogRow], uri: &Uri) -> Vec<Field> {
+fn new_fields(of: &Customer, catalog: &Catalog, uri: &Uri, lines: usize) -> Vec<Field> {
     let place = |va: &str| if va.is_empty() { String::new() } else { format!("{}/{va}", of.name) };
     let places = of.accounts.iter().filter_map(|row| row.virtual_account.clone()).map(|va| (place(&va), va));
     let mut licenses: Vec<_> =
-        catalog.iter().map(|row| (row.tag.clone(), format!("{} ({})", row.name, row.tag))).collect();
+        catalog.licenses().map(|row| (row.tag.clone(), format!("{} ({})", row.name, row.tag))).collect();
     licenses.sort_by(|a, b| a.1.cmp(&b.1));
-    let license = match licenses.len() {
-        ..=MAX_CHOICES => choice(field("tag", "License"), licenses, &query(uri, "tag")),
-        _ => field("tag", "License tag").value(query(uri, "tag")).required(),
-    };
-    vec![
+    let mut fields = vec![
+        hidden("smart", &of.name),
         choice(field("place", "Virtual account"), places.collect(), &place(&query(uri, "va"))),
-        license.hint(link("Add a license to the catalog", "/catalog/edit")),
-        quantity().value(query(uri, "quantity")).required().hint("In addition to what the customer has."),
-        field("more", "More licenses").kind("textarea").hint("One in each line, such as LIC_BASE=10."),
-        field("first", "First day").kind("date").hint("Empty: now."),
-        last_day().hint("Empty: perpetual."),
-        days(),
+    ];
+    fields.extend((1..=lines).flat_map(|line| line_fields(line, &licenses, uri)));
+    fields.push(field("first", "First day").kind("date").hint("Empty: now."));
+    fields.extend(length());
+    fields.extend([
+        last_day("Or the last day").value(subscription_end(of, uri).map(String::from).unwrap_or_default()),
+        field("perpetual", "Or perpetual: the licenses never expire").kind("checkbox"),
         reference(),
         field("billing", "Billing").select([("", "As before, or prepaid"), ("prepaid", "Prepaid"), ("usage", "Usage")]),
         field("over-use", "Over-use")
             .select([("", "No change"), ("allow", "Allow"), ("refuse", "Refuse")])
-            .hint("This rule and the next three are exceptions to the catalog, for all of the customer's orders."),
+            .hint("This rule and the next three start and end with this order."),
         field("grace", "Grace").number(0, MAX_GRACE_DAYS, "days").hint("0 for a trial. Empty: no change."),
         field("versions", "Versions").hint("Such as 4.x or 2..4. Empty: no change."),
         field("maintenance", "Last day of maintenance").kind("date").hint("Empty: no change."),
-    ]
+    ]);
+    fields
 }
 
 fn order_form(action: Action, order: &OrderRow, uri: &Uri) -> (String, Fields) {
@@ -118,12 +167,22 @@ fn order_form(action: Action, order: &OrderRow, uri: &Uri) -> (String, Fields) {
         Action::Add | Action::Renew => (
             "Renew",
             "The new order starts when this one, or its last renewal, ends.",
-            vec![last_day(), days(), quantity().hint("Empty: as at the end of this order, or of its last renewal.")],
+            length()
+                .into_iter()
+                .chain([
+                    last_day("Or the last day"),
+                    field("first", "First day")
+                        .about("first day")
+                        .kind("date")
+                        .hint("For a late renewal. Empty: the day after the last term."),
+                    quantity().hint("Empty: as at the end of this order, or of its last renewal."),
+                ])
+                .collect(),
         ),
         Action::Change => (
             "Change",
             "Give a new quantity, a new last day, or both. Renewals stay as they are.",
-            vec![quantity(), from("First day with this quantity"), last_day()],
+            vec![quantity(), from("First day with this quantity"), last_day("Last day")],
         ),
         Action::Cancel => (
             "Cancel",
@@ -137,7 +196,8 @@ fn order_form(action: Action, order: &OrderRow, uri: &Uri) -> (String, Fields) {
 
 /// The customer of a new order.
 fn buyer(uri: &Uri, form: &Form) -> String {
-    form.text("place").split_once('/').map_or_else(|| query(uri, "smart"), |(smart, _)| smart.to_owned())
+    let named = text(form, "smart").unwrap_or_else(|| query(uri, "smart"));
+    if named.is_empty() { form.text("place").split('/').next().unwrap_or_default().to_owned() } else { named }
 }
 
 fn back(uri: &Uri, form: &Form) -> String {
@@ -153,8 +213,12 @@ async fn form_page(app: &App, viewer: &Viewer, uri: &Uri, entered: Entered) -> A
             if found.accounts.is_empty() {
                 return Ok(see_other(&href("/accounts/new", [("smart", &*smart)])));
             }
-            let fields = new_fields(&found, &catalog::all(app, viewer).await?, uri);
-            (link(&smart, &back), (format!("New order for {smart}"), Fields::new("", "", "Continue", fields)))
+            let lines = (line_count(&entered.form) + usize::from(!query(uri, "add").is_empty())).clamp(2, MAX_LINES);
+            let fields = new_fields(&found, &read_catalog(app, viewer).await?, uri, lines);
+            let form = Fields::new("", "/orders/new", "Continue", fields)
+                .says("The licenses are added to what the customer has.")
+                .or((lines < MAX_LINES).then_some(("Add a line", ADD_LINE)));
+            (link(&smart, &back), (format!("New order for {smart}"), form))
         }
         action => {
             let order = named(app, viewer, uri).await?.order;
@@ -170,13 +234,15 @@ pub async fn show(State(app): State<Arc<App>>, Extension(viewer): Extension<View
     form_page(&app, viewer.operator()?, &uri, Entered::default()).await
 }
 
-fn new_order(form: &Form, catalog: &[CatalogRow]) -> Result<AddOrder, Problem> {
-    let place = form.text("place");
-    let (smart, va) = place.split_once('/').ok_or_else(|| Problem::invalid("choose a virtual account").at("place"))?;
-    let listed = |tag: String, field| match catalog.iter().any(|row| row.tag == tag) {
-        true => Ok(tag),
-        false => Err(Problem::invalid(format!("the catalog has no tag {tag:?}; check it, or add it there")).at(field)),
-    };
+fn new_order(form: &Form, smart_account: String, catalog: &Catalog) -> Result<Sale, Problem> {
+    let virtual_account = form.text("place").strip_prefix(&format!("{smart_account}/")).map(str::to_owned);
+    let virtual_account = virtual_account.ok_or_else(|| Problem::invalid("choose a virtual account").at("place"))?;
+    let has_term = ["last", "days", "months", "years"].iter().any(|name| text(form, name).is_some());
+    if has_term == text(form, "perpetual").is_some() {
+        return Err(
+            Problem::invalid("either give the length or the last day of the term, or choose perpetual").at("perpetual")
+        );
+    }
     let shared = NewLine {
         first_day: value(form, "first")?,
         last_day: value(form, "last")?,
@@ -191,55 +257,75 @@ fn new_order(form: &Form, catalog: &[CatalogRow]) -> Result<AddOrder, Problem> {
         },
         ..NewLine::default()
     };
-    let quantity = number(form, "quantity")?.unwrap_or_default();
-    let mut lines = vec![NewLine { tag: listed(form.text("tag"), "tag")?, quantity, ..shared.clone() }];
-    for line in form.text("more").lines().filter(|line| !line.trim().is_empty()) {
-        let (tag, quantity) = tag_and_quantity(line).map_err(|why| Problem::invalid(why).at("more"))?;
-        lines.push(NewLine { tag: listed(tag, "more")?, quantity, ..shared.clone() });
+    let mut lines = Vec::new();
+    for n in 1..=line_count(form) {
+        let [tag, quantity] = line_names(n).map(|name| form.text(&name));
+        if n > 1 && tag.is_empty() && quantity.is_empty() {
+            continue;
+        }
+        let wrong = |field, why: String| {
+            if n == 1 { Problem::invalid(why).at(field) } else { Problem::invalid(format!("line {n}: {why}")) }
+        };
+        if catalog.get(&tag).is_none() {
+            return Err(wrong("tag", format!("the catalog has no tag {tag:?}; choose a license, or add it there")));
+        }
+        let quantity = quantity.parse().map_err(|_| wrong("quantity", "the quantity must be a whole number".into()))?;
+        let line = NewLine { tag, quantity, ..shared.clone() };
+        lines.push(SaleLine { line, months: number(form, "months")?, years: number(form, "years")? });
     }
-    Ok(AddOrder {
-        smart_account: smart.to_owned(),
-        virtual_account: va.to_owned(),
-        reference: text(form, "reference"),
-        lines,
-    })
+    Ok(Sale { smart_account, virtual_account, virtual_account_id: None, reference: text(form, "reference"), lines })
 }
 
-fn request(form: &Form, uri: &Uri, catalog: &[CatalogRow]) -> Result<OrderRequest, Problem> {
+fn request(form: &Form, uri: &Uri, catalog: &Catalog) -> Result<OrderAction, Problem> {
     let (order, reference) = (query(uri, "order"), text(form, "reference"));
     let (line, quantity, days) = (number(form, "line")?, number(form, "quantity")?, number(form, "days")?);
     let (from, last_day) = (value::<Day>(form, "from")?, value::<Day>(form, "last")?);
     Ok(match Action::of(uri) {
-        Action::Add => OrderRequest::Add(new_order(form, catalog)?),
-        Action::Renew => OrderRequest::Renew(order, RenewOrder { reference, line, last_day, days, quantity }),
-        Action::Change => OrderRequest::Change(order, ChangeOrder { reference, line, quantity, from, last_day }),
-        Action::Cancel => OrderRequest::Cancel(order, CancelOrder { reference, line, from }),
+        Action::Add => OrderAction::Add(new_order(form, buyer(uri, form), catalog)?),
+        Action::Renew => OrderAction::Renew(
+            order,
+            Renewal {
+                order: RenewOrder { reference, line, last_day, days, quantity },
+                first_day: value(form, "first")?,
+                months: number(form, "months")?,
+                years: number(form, "years")?,
+            },
+        ),
+        Action::Change => OrderAction::Change(order, ChangeOrder { reference, line, quantity, from, last_day }),
+        Action::Cancel => OrderAction::Cancel(order, CancelOrder { reference, line, from }),
     })
-}
-
-fn confirmation(viewer: &Viewer, uri: &Uri, form: &Form, preview: &OrderReply) -> Answer {
-    let fields = confirmed(form, NAMES, Action::of(uri).button(), &preview.done).cancel(&back(uri, form));
-    let fields = fields.says("The server of the customer gets this with its next synchronization.");
-    let shell = viewer.shell("/orders", "Confirm").lead("Nothing is changed yet. This will be the result.");
-    Ok(shell.form(fields).page())
 }
 
 /// Each confirmation has its own key, so one that is sent twice is carried out once.
 pub async fn send(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>, uri: Uri, form: Form) -> Answer {
-    let catalog = catalog::all(&app, viewer.operator()?).await?;
-    let confirmed = text(&form, "confirmed");
-    let done = async {
-        let asked = request(&form, &uri, &catalog)?;
-        let request = match confirmed.clone() {
-            Some(key) => AdminRequest::Once { key, request: Box::new(AdminRequest::Order(asked)) },
-            None => AdminRequest::PreviewOrder(asked),
-        };
-        app.shared.admin(viewer.caller(), request).await
-    };
-    match done.await {
-        Ok(AdminReply::Order(reply)) if confirmed.is_some() => Ok(see_other(&page_of(&reply.order.id))),
-        Ok(AdminReply::Order(preview)) => confirmation(&viewer, &uri, &form, &preview),
-        Ok(_) => Err(unexpected()),
-        Err(problem) => form_page(&app, &viewer, &uri, entered(form, problem)).await,
+    let catalog = read_catalog(&app, &viewer).await?;
+    if !query(&uri, "add").is_empty() {
+        return form_page(&app, &viewer, &uri, Entered { error: None, form }).await;
     }
+    let action = match request(&form, &uri, &catalog) {
+        Ok(action) => action,
+        Err(problem) => return form_page(&app, &viewer, &uri, entered(form, problem)).await,
+    };
+    let mut shell = viewer.shell("/orders", "Confirm");
+    if let Some(key) = text(&form, "confirmed") {
+        let options = BookingOptions { quote: text(&form, "quote"), ..BookingOptions::default() };
+        let request = Box::new(Booking { action: action.clone(), options }.into());
+        match app.shared.admin(viewer.caller(), AdminRequest::Once { key, request }).await {
+            Ok(AdminReply::Order(reply)) => return Ok(see_other(&page_of(&reply.order.id))),
+            Ok(_) => return Err(unexpected()),
+            Err(problem) if RefusalReason::of(&problem) == Some(RefusalReason::Changed) => {
+                shell = shell.entered(entered(Form::default(), problem))
+            }
+            Err(problem) => return form_page(&app, &viewer, &uri, entered(form, problem)).await,
+        }
+    }
+    let preview = match app.shared.read(|snapshot| preview_order(snapshot, action.into())).await {
+        Ok(preview) => preview,
+        Err(problem) => return form_page(&app, &viewer, &uri, entered(form, problem)).await,
+    };
+    let more_lines: Vec<_> = (2..=line_count(&form)).flat_map(line_names).collect();
+    let names = format!("{NAMES} tag {}", more_lines.join(" "));
+    let quote = preview.quote.as_ref().map(|quote| quote.id.as_str());
+    let fields = confirmed(&form, &names, Action::of(&uri).button(), &preview.done, quote).cancel(&back(&uri, &form));
+    Ok(order_confirmation::page(shell, &preview, fields))
 }

@@ -1,8 +1,10 @@
 //! The order book, and the page of one order.
 
 use super::accounts::customer;
-use super::{Answer, App, Viewer, unexpected};
-use crate::admin::{AdminReply, AdminRequest, FindOrders, LineRow, OrderReply, OrderRow};
+use super::{Answer, App, Viewer};
+use crate::caller::Caller;
+use crate::orders::{FindOrders, LineRow, OrderReply, OrderRow, list_order_lines, order_book, show_order};
+use crate::store::{Page, Snapshot};
 use axum::Extension;
 use axum::extract::State;
 use axum::http::Uri;
@@ -46,42 +48,52 @@ pub fn line_cells(line: &LineRow) -> Vec<Cell> {
     };
     let quantity = Cell::from(line.quantity).below(line.plans_in_words());
     let last_day = line.last_day.map_or_else(|| "perpetual".into(), String::from);
-    cells![&line.tag, quantity, line.first_day.to_string(), last_day, line.billing.as_str(), status]
+    let license = Cell::from(&line.tag).below(line.rules.join("; "));
+    cells![license, quantity, line.first_day.to_string(), last_day, line.billing.as_str(), status]
 }
 
 fn customer_of(order: &OrderRow) -> Cell {
     customer(format!("{}/{}", order.smart_account, order.virtual_account), &order.smart_account)
 }
 
+fn columns() -> Vec<Column> {
+    let for_import = ["Virtual Account", "Customer ID", "Virtual Account ID"].map(|title| column(title).optional());
+    [&["Order", "Reference", "Customer"].map(column), LINE, &for_import].concat()
+}
+
+/// For an order with one line; see [`OrderRow::split`].
+fn row(order: OrderRow) -> Row {
+    let head = cells![link(&order.id, page_of(&order.id)), order.reference.as_ref(), customer_of(&order)];
+    let [customer_id, account_id] =
+        [order.smart_account_id, order.virtual_account_id].map(|id| id.map(|id| id.to_string()));
+    [head, line_cells(&order.lines[0]), cells![&order.virtual_account, customer_id, account_id]].concat().into()
+}
+
+pub fn table_of(orders: Vec<OrderRow>) -> Table {
+    Table::small(&columns(), orders.into_iter().flat_map(OrderRow::split).map(row))
+}
+
 pub async fn all(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>, uri: Uri) -> Answer {
-    let AdminReply::OrderBook(orders) = app.ask(&viewer, AdminRequest::OrderBook(FindOrders::default())).await? else {
-        return Err(unexpected());
-    };
-    let lines = |status: &str| -> Vec<(&OrderRow, &LineRow)> {
-        let all = orders.iter().flat_map(|order| order.lines.iter().map(move |line| (order, line)));
-        all.filter(|(_, line)| status.is_empty() || line.status == status).collect()
-    };
-    let quick =
-        [("", "All"), ("active", "Active"), ("future", "Future"), ("ended", "Ended"), ("cancelled", "Cancelled")];
     let asked = Asked::read(&uri);
-    let rows = lines(asked.filter("show")).into_iter().map(|(order, line)| {
-        let head = cells![link(&order.id, page_of(&order.id)), order.reference.as_ref(), customer_of(order)];
-        [head, line_cells(line)].concat()
-    });
-    let table = Table::of(&asked, &[&["Order", "Reference", "Customer"].map(column), LINE].concat(), rows)
-        .search("Order, customer or license")
-        .empty("No orders yet.")
-        .quick(quick.map(|(status, text)| (status, text, lines(status).len() as u64)))
-        .counting_all();
-    Ok(frame(&viewer, "/orders").table(table).page())
+    let status = asked.filter("show").to_owned();
+    let list = move |snapshot: &Snapshot, caller: &Caller, window| {
+        if status.is_empty() && caller.smart_account.is_none() {
+            return list_order_lines(snapshot, window);
+        }
+        let lines =
+            order_book(snapshot, caller, &FindOrders::default(), snapshot.now)?.into_iter().flat_map(OrderRow::split);
+        Ok(Page::of(lines.filter(|order| status.is_empty() || order.lines[0].status == status).collect(), window))
+    };
+    let statuses = [("active", "Active"), ("future", "Future"), ("ended", "Ended"), ("cancelled", "Cancelled")];
+    let table = app.table(&viewer, &asked, (&columns(), ""), list, row).await?;
+    let table = table.search("Order, customer or license").choice("show", "Any status", statuses);
+    Ok(frame(&viewer, "/orders").table(table.empty("No orders yet.").counting_all()).page())
 }
 
 /// The order that the URL names.
 pub async fn named(app: &App, viewer: &Viewer, uri: &Uri) -> Result<OrderReply, Response> {
-    match app.ask(viewer, AdminRequest::ShowOrder { order: query(uri, "order") }).await? {
-        AdminReply::Order(reply) => Ok(*reply),
-        _ => Err(unexpected()),
-    }
+    let name = query(uri, "order");
+    Ok(*app.read(viewer, move |snapshot, caller| show_order(snapshot, caller, &name, snapshot.now)).await?)
 }
 
 /// What an operator can do with one line, or with all.
@@ -96,7 +108,7 @@ pub fn verbs(order: &OrderRow, line: Option<&LineRow>) -> Vec<Verb> {
 }
 
 pub async fn one(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>, uri: Uri) -> Answer {
-    let OrderReply { order, holdings, .. } = named(&app, &viewer, &uri).await?;
+    let OrderReply { order, holdings, renewals, .. } = named(&app, &viewer, &uri).await?;
     let offered = viewer.is_operator() && !holdings.is_empty();
     let lines = order.lines.iter().map(|line| {
         let cells = [cells![line.line.to_string()], line_cells(line)].concat();
@@ -109,11 +121,15 @@ pub async fn one(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewe
     let has = Table::small(&[column("License"), numbers("Today"), column("Next Change"), sentences("Policy")], has);
     let history = order.history.iter().rev();
     let history = history.map(|event| cells![Time(event.at), &event.actor, event.reference.as_ref(), &event.what]);
-    Ok(viewer
+    let mut shell = viewer
         .shell("/orders", &format!("Order {}", order.id))
         .lead(customer_of(&order).and(order.reference.as_ref().map(|reference| format!("· Reference {reference}"))))
         .verbs(verbs(&order, None).into_iter().filter(|_| offered))
-        .table(Table::small(&[&[column("Line")], LINE].concat(), lines))
+        .table(Table::small(&[&[column("Line")], LINE].concat(), lines));
+    if !renewals.is_empty() {
+        shell = shell.heading("Renewals").table(table_of(renewals));
+    }
+    Ok(shell
         .heading("What the customer has, by all orders")
         .table(has.empty("The account was deleted."))
         .heading("History")

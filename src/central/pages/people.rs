@@ -1,10 +1,10 @@
 //! The users of the pages, and the tokens of programs.
 
 use super::accounts::customer;
-use super::{Answer, App, Viewer, entered, not_found, refused, unexpected};
-use crate::admin::{AdminReply, AdminRequest, OperateRequest, TokenRow};
-use crate::records::UserRecord;
-use crate::service::Service;
+use super::{Answer, App, Viewer, entered, not_found, refused};
+use crate::access::{TokenRow, all_users, list_tokens};
+use crate::api::{AdminReply, AdminRequest, OperateRequest};
+use crate::store::UserRecord;
 use axum::extract::{Path, State};
 use axum::http::Uri;
 use axum::routing::get;
@@ -24,6 +24,7 @@ use web::table::{Row, Table, Verb, column};
 use web::view::{Badge, Time, Tone};
 
 const USERS: &str = "/users";
+const BILLING: (&str, &str) = ("billing", "Billing: customers and orders");
 const TOKENS: &str = "/tokens";
 
 /// The changes of a user: path, button, and consequence.
@@ -46,10 +47,11 @@ fn sees(smart_account: Option<&String>) -> Cell {
 }
 
 /// An empty field alone must not make an operator.
-fn access_fields(uri: &Uri) -> [Field; 2] {
+fn access_fields(uri: &Uri, more_roles: &[(&str, &str)]) -> [Field; 2] {
+    let roles = [&[("customer", "View one customer")], more_roles, &[("operator", "Operator: everything")]];
     [
-        field("access", "Access").select([("customer", "View one customer"), ("operator", "Operator: everything")]),
-        field("smart", "Customer").value(query(uri, "smart")).hint("Leave it empty for an operator."),
+        field("access", "Access").select(roles.concat()),
+        field("smart", "Customer").value(query(uri, "smart")).hint("Only for access to one customer."),
     ]
 }
 
@@ -103,10 +105,10 @@ fn user_row(user: &UserRecord, viewer: &Viewer) -> Row {
 }
 
 async fn users(app: &App, viewer: &Viewer, shell: Shell, uri: &Uri) -> Answer {
-    let all = app.shared.run(Service::users).await.map_err(|problem| refused(&problem))?;
+    let all = app.shared.read(all_users).await.map_err(|problem| refused(&problem))?;
     let columns = ["User", "Access", "Sign-in", "Second Factor", "Created"].map(column);
     let table = Table::of(&Asked::read(uri), &columns, all.iter().map(|user| user_row(user, viewer)));
-    let fields = [field("name", "Name").about("user").required()].into_iter().chain(access_fields(uri));
+    let fields = [field("name", "Name").about("user").required()].into_iter().chain(access_fields(uri, &[]));
     let form = Fields::new("New user", USERS, "Create", fields).folded(query(uri, "smart").is_empty());
     Ok(shell.form(form).table(table.search("Search users")).page())
 }
@@ -166,15 +168,16 @@ async fn change_user(
 }
 
 async fn tokens(app: &App, viewer: &Viewer, shell: Shell, uri: &Uri) -> Answer {
-    let AdminReply::Tokens(all) = app.ask(viewer, AdminRequest::ListTokens).await? else { return Err(unexpected()) };
+    let all = app.read(viewer.operator()?, |snapshot, _| list_tokens(snapshot)).await?;
     let row = |token: &TokenRow| {
         let name = Cell::from(&token.description).below(Cell::from(&token.id).class("mono"));
         let revoke = Verb::link("Revoke", href("/tokens/revoke", [("id", token.id.as_str())]));
-        Row::new(cells![name, sees(token.smart_account.as_ref()), Time(token.created), &token.created_by], [revoke])
+        let access = if token.billing { "Billing".into() } else { sees(token.smart_account.as_ref()) };
+        Row::new(cells![name, access, Time(token.created), &token.created_by], [revoke])
     };
     let table =
         Table::of(&Asked::read(uri), &["Token", "Access", "Created", "Created By"].map(column), all.iter().map(row));
-    let fields = [field("description", "Description").required()].into_iter().chain(access_fields(uri));
+    let fields = [field("description", "Description").required()].into_iter().chain(access_fields(uri, &[BILLING]));
     let form = Fields::new("New token", TOKENS, "Create", fields).folded(!all.is_empty());
     let shell = shell.lead("With a token, your shop or another program calls the REST API.");
     Ok(shell.form(form).table(table.search("Search tokens").empty("No tokens yet.")).page())
@@ -194,7 +197,11 @@ async fn create_token(
     let once = Some(form.text("once")).filter(|once| !once.is_empty()).unwrap_or_else(random::token);
     let (id, secret) = (hex::encode(&pki::sha256(once.as_bytes())[..16]), random::token());
     let (description, hash) = (form.text("description"), Digest::of(secret.as_bytes()));
-    let request = access(&form).map(|smart_account| AdminRequest::CreateToken { id, description, smart_account, hash });
+    let request = match form.text("access") == BILLING.0 {
+        true if form.text("smart").is_empty() => Ok(AdminRequest::CreateBillingToken { id, description, hash }),
+        true => Err(Problem::invalid("a billing token is for all customers; leave this empty").at("smart")),
+        false => access(&form).map(|smart_account| AdminRequest::CreateToken { id, description, smart_account, hash }),
+    };
     let shell = act(&app, &viewer, viewer.shell(TOKENS, "Tokens"), form, request, Some(("Bearer token", secret))).await;
     tokens(&app, &viewer, shell, &uri).await
 }

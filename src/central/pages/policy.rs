@@ -2,8 +2,10 @@
 
 use super::values::{number, text, value};
 use super::{Answer, App, Viewer, catalog, customer, entered, not_found};
-use crate::admin::{AccountRow, AdminRequest, Grace, PolicyChange, SalesRequest, SetLicense, attribute};
-use crate::orders::Description;
+use crate::api::{AdminRequest, SalesRequest};
+use crate::catalog::{Description, Grace, PolicyChange, attribute};
+use crate::customers::AccountRow;
+use crate::orders::SetLicense;
 use axum::Extension;
 use axum::extract::State;
 use axum::http::Uri;

@@ -2,8 +2,10 @@
 
 use super::accounts::customer;
 use super::servers::Action;
-use super::{Answer, App, Viewer, unexpected};
-use crate::admin::{AdminReply, AdminRequest, RegistrationRow};
+use super::{Answer, App, Viewer};
+use crate::caller::Caller;
+use crate::servers::{RegistrationRow, list_registrations};
+use crate::store::{Snapshot, Window};
 use axum::Extension;
 use axum::extract::State;
 use axum::http::Uri;
@@ -12,25 +14,20 @@ use std::sync::Arc;
 use web::cell::Cell;
 use web::cells;
 use web::list::Asked;
-use web::table::{Column, Row, Table, Verb, column};
+use web::table::{Column, Row, Verb, column};
 use web::view::{Badge, Time, Tone};
 
 pub const COLUMNS: &[Column] =
     &[column("ID"), column("Status"), column("Customer"), column("Account"), column("Expires")];
 
 pub async fn all(app: &App, viewer: &Viewer) -> Result<Vec<RegistrationRow>, Response> {
-    match app.ask(viewer, AdminRequest::ListRegistrations).await? {
-        AdminReply::Registrations(rows) => Ok(rows),
-        _ => Err(unexpected()),
-    }
+    Ok(app.read(viewer.operator()?, |snapshot, _| list_registrations(snapshot, None, Window::ALL)).await?.rows)
 }
 
 pub async fn show(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>, uri: Uri) -> Answer {
-    let rows = all(&app, &viewer).await?.into_iter().map(row);
-    let table = Table::of(&Asked::read(&uri), COLUMNS, rows)
-        .search("ID or account")
-        .empty("No registrations yet.")
-        .counting_all();
+    let list = |snapshot: &Snapshot, _: &Caller, window| list_registrations(snapshot, None, window);
+    let table = app.table(viewer.operator()?, &Asked::read(&uri), (COLUMNS, ""), list, row).await?;
+    let table = table.search("ID or account").empty("No registrations yet.").counting_all();
     Ok(viewer
         .shell("/registrations", "Registrations")
         .verbs([Verb::link("New code", "/accounts/new")])

@@ -1,9 +1,10 @@
 //! What ends soon, who uses more than was bought, who was denied licenses, and who is silent.
 
 use super::accounts::customer;
-use super::servers::{self, Action};
-use super::{Answer, App, Viewer, orders, unexpected};
-use crate::admin::{Ending, OverUsed, RENEWAL_DAYS, Renewals, SalesReply, SalesRequest, ServerRow, Unmet};
+use super::servers::Action;
+use super::{Answer, App, Viewer, orders, servers};
+use crate::customers::{Ending, OverUsed, RENEWAL_DAYS, Renewals, list_renewals};
+use crate::servers::{ServerRow, Unmet};
 use axum::Extension;
 use axum::extract::State;
 use axum::http::Uri;
@@ -49,10 +50,7 @@ const SILENT: &[Column] =
     &[column("Customer"), PLACE, column("Status"), numbers("Days Silent"), column("Last Heard"), column("Server")];
 
 pub async fn due(app: &App, viewer: &Viewer) -> Result<Renewals, Response> {
-    match app.sales(viewer, SalesRequest::Renewals { days: RENEWAL_DAYS }).await? {
-        SalesReply::Renewals(due) => Ok(due),
-        _ => Err(unexpected()),
-    }
+    app.read(viewer, |snapshot, caller| list_renewals(snapshot, caller, RENEWAL_DAYS, snapshot.now)).await
 }
 
 fn row(smart: &str, va: &str, cells: Vec<Cell>, verb: Verb, viewer: &Viewer) -> Row {
@@ -114,6 +112,12 @@ pub async fn show(State(app): State<Arc<App>>, Extension(viewer): Extension<View
             Table::of(&asked, OVER_USE, due.over_use.iter().map(|over| over_use(over, &viewer)))
                 .empty("Every license in use is covered."),
         ),
+        "/renewals/lapsed" => (
+            "Lapsed subscriptions",
+            "What has expired in the last year without a renewal.".into(),
+            Table::of(&asked, ENDING, due.lapsed.iter().map(|line| ending(line, &viewer)))
+                .empty("No subscription has lapsed."),
+        ),
         "/renewals/unmet" => (
             "Unmet demand",
             "What denied products needed at the last synchronization, with the denials and waits of 30 days.".into(),
@@ -134,6 +138,7 @@ pub async fn show(State(app): State<Arc<App>>, Extension(viewer): Extension<View
     };
     let tabs = [
         ("/renewals", "Ending", due.ending.len()),
+        ("/renewals/lapsed", "Lapsed", due.lapsed.len()),
         ("/renewals/over-use", "Over-use", due.over_use.len()),
         ("/renewals/unmet", "Unmet demand", due.unmet.len()),
         ("/renewals/silent", "Silent", due.silent.len()),

@@ -2,8 +2,10 @@
 
 use super::accounts::customer;
 use super::{Answer, App, Viewer, unexpected};
-use crate::admin::{AdminReply, AdminRequest, ServerRow};
-use crate::operate::restore::{AHEAD, RESUME};
+use crate::api::{AdminReply, AdminRequest};
+use crate::caller::Caller;
+use crate::servers::{ServerRow, list_servers};
+use crate::store::{AHEAD, Page, RESUME, Snapshot, Window};
 use axum::Extension;
 use axum::extract::State;
 use axum::http::{StatusCode, Uri};
@@ -15,7 +17,7 @@ use web::cells;
 use web::fields::{Fields, field, hidden};
 use web::form::{Form, query};
 use web::list::{Asked, href};
-use web::table::{Column, Row, Table, Verb, column, numbers};
+use web::table::{Column, Row, Verb, column, numbers};
 use web::view::{Badge, MaybeTime, Time, Tone, problem};
 
 pub const COLUMNS: &[Column] = &[
@@ -30,25 +32,23 @@ pub const COLUMNS: &[Column] = &[
 
 /// The servers, and with `closed` also the accounts that have ended.
 pub async fn servers(app: &App, viewer: &Viewer, closed: bool) -> Result<Vec<ServerRow>, Response> {
-    match app.ask(viewer, AdminRequest::ListServers { closed }).await? {
-        AdminReply::Servers(rows) => Ok(rows),
-        _ => Err(unexpected()),
-    }
+    Ok(app.read(viewer, move |snapshot, caller| list_servers(snapshot, caller, closed, Window::ALL)).await?.rows)
 }
 
 pub async fn show(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>, uri: Uri) -> Answer {
-    let rows = servers(&app, &viewer, false).await?;
-    let (asked, silent) = (Asked::read(&uri), |row: &&ServerRow| needs_attention(row, viewer.now));
-    let quick =
-        [("", "All", rows.len() as u64), ("silent", "Silent or contested", rows.iter().filter(silent).count() as u64)];
-    let rows =
-        rows.into_iter().filter(|row| asked.filter("show") != "silent" || silent(&row)).map(|one| row(one, &viewer));
-    let table = Table::of(&asked, COLUMNS, rows)
-        .search("Server or account")
-        .empty("No servers yet.")
-        .quick(quick)
-        .counting_all();
-    Ok(viewer.shell("/servers", "Servers").table(table).page())
+    let asked = Asked::read(&uri);
+    let only_silent = asked.filter("show") == "silent";
+    let list = move |snapshot: &Snapshot, caller: &Caller, window| {
+        if !only_silent {
+            return list_servers(snapshot, caller, false, window);
+        }
+        let mut all = list_servers(snapshot, caller, false, Window::ALL)?.rows;
+        all.retain(|row| needs_attention(row, snapshot.now));
+        Ok(Page::of(all, window))
+    };
+    let table = app.table(&viewer, &asked, (COLUMNS, ""), list, |server| row(server, &viewer)).await?;
+    let table = table.search("Server or account").choice("show", "Any status", [("silent", "Silent or contested")]);
+    Ok(viewer.shell("/servers", "Servers").table(table.empty("No servers yet.").counting_all()).page())
 }
 
 /// Whether central refuses the server, or will do so if it stays silent.

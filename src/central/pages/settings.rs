@@ -2,9 +2,10 @@
 
 use super::directory::{directories, role};
 use super::{Answer, App, Viewer, refused};
-use crate::admin::OperateRequest;
-use crate::operate::settings::{BACKUP_FOLDER, GROUPS};
-use crate::service::Service;
+use crate::access::all_users;
+use crate::api::OperateRequest;
+use crate::backups::last_backup;
+use crate::settings::{BACKUP_FOLDER, GROUPS, load_settings};
 use axum::extract::{Request, State};
 use axum::routing::get;
 use axum::{Extension, Router};
@@ -26,7 +27,7 @@ pub fn routes() -> Router<Arc<App>> {
 }
 
 async fn page_of(app: &App, shell: Shell) -> Answer {
-    let read = app.shared.run(|service| Ok((service.settings()?, service.last_backup()?))).await;
+    let read = app.shared.read(|snapshot| Ok((load_settings(snapshot)?, last_backup(snapshot)?))).await;
     let (settings, backup) = read.map_err(|problem| refused(&problem))?;
     let state = match (backup.failure, backup.saved) {
         _ if BACKUP_FOLDER.value(&settings).is_empty() => Cell::from(Badge(Tone::Warn, "No daily backup")),
@@ -49,7 +50,7 @@ async fn test(app: &App, form: &Form) -> Result<Option<Tested>, String> {
     if name.is_empty() {
         return directories.test(directory_of(form)).await.map(|()| None);
     }
-    let mut others = app.shared.run(Service::users).await.map_err(|problem| problem.detail)?;
+    let mut others = app.shared.read(all_users).await.map_err(|problem| problem.detail)?;
     others.retain(|user| user.directory_kind() != Some(Directory::Ldap));
     let role = |person: &Person| match others.iter().any(|user| user.name.eq_ignore_ascii_case(&person.name)) {
         true => Err("Another user of central has this name."),
@@ -61,7 +62,7 @@ async fn test(app: &App, form: &Form) -> Result<Option<Tested>, String> {
 async fn commit(app: &App, viewer: &Viewer, form: &mut Form) -> Result<(), AdminError> {
     let invalid = |problem: Problem| AdminError::new(Kind::Invalid, problem.detail).at(problem.field);
     let _lock = app.edits.lock("settings", "").await;
-    let settings = app.shared.run(Service::settings).await.map_err(invalid)?;
+    let settings = app.shared.read(load_settings).await.map_err(invalid)?;
     let request = OperateRequest::SetSettings(changes(&GROUPS, &settings, form)?);
     app.shared.admin(viewer.caller(), request.into()).await.map(drop).map_err(invalid)
 }

@@ -4,8 +4,11 @@ use super::directory::{by_ldap, uses};
 use super::guard::viewer;
 use super::two_factor::use_code;
 use super::{App, Viewer};
-use crate::admin::{AdminRequest, Caller};
-use crate::records::UserRecord;
+use crate::access::{all_users, find_user};
+use crate::api::AdminRequest;
+use crate::caller::Caller;
+use crate::events::{note_failed_sign_in, note_sign_in};
+use crate::store::UserRecord;
 use axum::Extension;
 use axum::extract::State;
 use axum::http::header::{LOCATION, SET_COOKIE};
@@ -79,7 +82,7 @@ pub async fn sign_in(State(app): State<Arc<App>>, Source(source): Source, form: 
 /// The user who has got this token for the password, if the code is right.
 async fn second_step(app: &App, source: IpAddr, token: &str, form: &Form) -> Result<UserRecord, Failure> {
     let (name, hash) = app.one_time_tokens.user(token, Instant::now()).ok_or(Failure::Late)?;
-    let user = app.shared.run(move |service| service.user(&name)).await.map_err(failure)?;
+    let user = app.shared.read(move |snapshot| find_user(snapshot, &name)).await.map_err(failure)?;
     let user =
         user.filter(|user| user.password_hash.as_bytes() == hash && user.has_second_factor()).ok_or(Failure::Late)?;
     use_code(app, source, &user.name, form).await?;
@@ -90,7 +93,7 @@ async fn second_step(app: &App, source: IpAddr, token: &str, form: &Form) -> Res
 /// Records a sign-in, and starts its session.
 pub async fn admitted(app: &App, user: &UserRecord, source: IpAddr, next: &str) -> Result<Response, Failure> {
     let name = user.name.clone();
-    app.shared.run(move |service| service.note_sign_in(&name, source)).await.map_err(failure)?;
+    app.shared.run(move |service| note_sign_in(service, &name, source)).await.map_err(failure)?;
     tracing::info!(user = user.name, %source, "signed in");
     Ok(with_session(app, user, source, local_path(next)))
 }
@@ -157,7 +160,7 @@ pub async fn check(
     password: Zeroizing<String>,
     wrong: &'static str,
 ) -> Result<UserRecord, Failure> {
-    let mut local = app.shared.run(crate::Service::users).await.map_err(failure)?;
+    let mut local = app.shared.read(all_users).await.map_err(failure)?;
     local.retain(|user| user.directory.is_none() && user.name.eq_ignore_ascii_case(name));
     // The password of a local user is never sent to the directory, which may be down.
     if local.is_empty() && uses(app, Directory::Ldap).await {
@@ -177,7 +180,11 @@ pub async fn check(
 pub fn failed(app: &App, name: &str, source: IpAddr) {
     let (shared, name) = (app.shared.clone(), name.to_owned());
     tokio::spawn(async move {
-        shared.run(move |service| service.note_failed_sign_in(service.user(&name)?.map(|user| user.name), source)).await
+        shared
+            .run(move |service| {
+                note_failed_sign_in(service, find_user(&service.snapshot()?, &name)?.map(|user| user.name), source)
+            })
+            .await
     });
 }
 

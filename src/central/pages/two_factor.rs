@@ -2,7 +2,9 @@
 
 use super::sign_in::{check, failed, failure, with_session};
 use super::{App, Viewer};
-use crate::admin::{Caller, OperateRequest};
+use crate::access::{enrol_totp, use_totp_code};
+use crate::api::OperateRequest;
+use crate::caller::Caller;
 use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::Response;
@@ -35,7 +37,7 @@ fn answer(viewer: &Viewer, result: Result<Response, Failure>) -> Response {
 pub async fn use_code(app: &App, source: IpAddr, name: &str, form: &Form) -> Result<(), Failure> {
     app.sign_in_guard.try_code(source, name)?;
     let (user, code) = (name.to_owned(), form.get("code"));
-    if !app.shared.run(move |service| service.use_code(&user, &code)).await.map_err(failure)? {
+    if !app.shared.run(move |service| use_totp_code(service, &user, &code)).await.map_err(failure)? {
         failed(app, name, source);
         return Err(Failure::Wrong(WRONG_CODE));
     }
@@ -55,7 +57,7 @@ async fn enrol(
 ) -> Response {
     let made = async {
         let user = check(&app, source, &viewer.user.name, form.get("current"), WRONG).await?;
-        let seed = app.shared.run(move |service| service.enrol_totp(&user.name)).await.map_err(failure)?;
+        let seed = app.shared.run(move |service| enrol_totp(service, &user.name)).await.map_err(failure)?;
         // An authenticator may also have this name for a server.
         let uri = seed.uri(&format!("{} at central", viewer.user.name));
         Ok(page(StatusCode::OK, &own_page(&viewer, None).showing(seed.secret(), uri)))

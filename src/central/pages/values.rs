@@ -2,7 +2,7 @@
 
 use net::Problem;
 use std::str::FromStr;
-use web::fields::{Fields, SHOWN, hidden};
+use web::fields::{Fields, SHOWN, field, hidden};
 use web::form::Form;
 
 pub fn text(form: &Form, name: &str) -> Option<String> {
@@ -19,10 +19,11 @@ pub fn number(form: &Form, name: &'static str) -> Result<Option<u64>, Problem> {
 }
 
 /// A form that says the `result`, and sends the fields with these `names` again, with a new key in `confirmed`.
-pub fn confirmed(form: &Form, names: &'static str, button: &'static str, result: &str) -> Fields {
+pub fn confirmed(form: &Form, names: &str, button: &'static str, result: &str, quote: Option<&str>) -> Fields {
     // Empty fields too: the merge takes a missing field for one that the user did not touch.
     let sent = names.split(' ').chain([SHOWN]).filter(|name| !form.all(name).is_empty());
-    let carried = sent.map(|name| hidden(name, form.text(name)));
+    let carried = sent.map(|name| field(name, "").kind("hidden").value(form.text(name)));
+    let carried = carried.chain(quote.map(|id| hidden("quote", id)));
     let fields = Fields::new("", "", button, carried.chain([hidden("confirmed", pki::random::token())]));
     result.lines().fold(fields, Fields::says)
 }

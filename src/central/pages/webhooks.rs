@@ -1,7 +1,8 @@
 //! The addresses that get central's events.
 
 use super::{Answer, App, Viewer, entered, unexpected};
-use crate::admin::{AddWebhook, AdminReply, EVENT_KINDS, NewWebhook, ShopReply, ShopRequest, WebhookRow};
+use crate::api::{AdminReply, ShopReply, ShopRequest};
+use crate::events::{AddWebhook, EVENT_KINDS, NewWebhook, WebhookRow, list_webhooks};
 use axum::extract::State;
 use axum::http::Uri;
 use axum::routing::{get, post};
@@ -49,9 +50,7 @@ fn row(hook: WebhookRow) -> Row {
 }
 
 async fn list(app: &App, viewer: &Viewer, shell: Shell) -> Answer {
-    let AdminReply::Shop(ShopReply::Webhooks(all)) = app.ask(viewer, ShopRequest::Webhooks.into()).await? else {
-        return Err(unexpected());
-    };
+    let all = app.read(viewer.operator()?, |snapshot, _| list_webhooks(snapshot)).await?;
     let fields = [
         field("name", "Name").required(),
         field("url", "Address").kind("url").required().hint("It begins with https://."),

@@ -3,13 +3,14 @@
 use super::call::{Answer, Call, Sent, body};
 use super::list::List;
 use super::{Named, Wanted, at, invalid, read};
-use crate::admin::{AdminReply, AdminRequest, RENEWAL_DAYS, SalesRequest, ShopReply, ShopRequest};
+use crate::api::{AdminReply, AdminRequest, SalesRequest, ShopReply, ShopRequest};
+use crate::customers::{RENEWAL_DAYS, list_customers};
 use crate::import::{Import, Reading, Report};
 use crate::shared::Shared;
 use axum::extract::{Path, Query};
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
-use axum::routing::{delete, get, post};
+use axum::routing::{delete, get, patch, post};
 use axum::{Json, Router};
 use documents::Der;
 use net::{PROBLEM_JSON, Problem};
@@ -28,6 +29,7 @@ pub fn routes() -> Router<Shared> {
         .route(&at("/catalog"), get(catalog).post(set_catalog))
         .route(&at("/catalog/{tag}"), delete(remove_from_catalog))
         .route(&at("/accounts/{smart_account}/virtual-accounts/{virtual_account}/exceptions/{tag}"), delete(follow))
+        .route(&at("/accounts/{smart_account}/virtual-accounts/{virtual_account}/offline"), patch(offline))
         .route(&at("/renewals"), get(renewals))
         .route(&at("/events"), get(events))
         .route(&at("/webhooks"), get(|call: Call| call.ask(ShopRequest::Webhooks.into())).post(add_webhook))
@@ -58,7 +60,10 @@ struct NewCustomer {
 
 async fn customers(list: List) -> Answer {
     let super::After { after } = list.filters()?;
-    list.limited(CUSTOMERS).by("after", "id").ask(ShopRequest::Customers { after }.into()).await
+    let list = list.limited(CUSTOMERS).by("after", "id");
+    let request = ShopRequest::Customers { after }.into();
+    list.paged("customers", request, move |snapshot, caller, window| list_customers(snapshot, caller, after, window))
+        .await
 }
 
 async fn customer(call: Call, path: Named<u64>) -> Answer {
@@ -87,6 +92,11 @@ async fn remove_from_catalog(call: Call, path: Named<String>) -> Answer {
 async fn follow(call: Call, path: Named<(String, String, String)>) -> Answer {
     let Path((smart_account, virtual_account, tag)) = path.map_err(invalid)?;
     call.ask(AdminRequest::Sales(SalesRequest::FollowCatalog { smart_account, virtual_account, tag })).await
+}
+
+async fn offline(call: Call, path: Named<(String, String)>, Sent(body): Sent) -> Answer {
+    let Path((smart_account, virtual_account)) = path.map_err(invalid)?;
+    call.ask(AdminRequest::SetOfflineTerms { smart_account, virtual_account, terms: read(&body)? }).await
 }
 
 async fn renewals(call: Call, query: Wanted<WantedRenewals>) -> Answer {

@@ -1,9 +1,12 @@
 //! What all calls share: `Idempotency-Key`, entity tags, and the form of an answer.
 
 use super::{invalid, no_token};
-use crate::admin::{AdminReply, AdminRequest, Caller, Day, ShopReply, ShopRequest};
+use crate::api::{AdminReply, AdminRequest, ShopReply, ShopRequest, check_rights, entity_tag, is_for_billing};
+use crate::caller::{BillingToken, Caller};
+use crate::day::Day;
+use crate::refusal::CentralError;
 use crate::shared::Shared;
-use crate::shop::tag;
+use crate::store::Snapshot;
 use axum::Json;
 use axum::body::Bytes;
 use axum::extract::{FromRequest, FromRequestParts, Request};
@@ -11,6 +14,7 @@ use axum::http::header::{ETAG, IF_MATCH, IF_NONE_MATCH};
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, HeaderName, StatusCode};
 use axum::response::{IntoResponse, Response};
+use documents::RefusalReason;
 use license::Millis;
 use net::Problem;
 use serde_json::{Value, json};
@@ -18,9 +22,11 @@ use serde_json::{Value, json};
 pub type Answer = Result<Response, Problem>;
 
 /// The caller and the headers of one call.
+#[derive(Clone)]
 pub struct Call {
     shared: Shared,
     caller: Caller,
+    billing: bool,
     /// The `Idempotency-Key` of a change.
     key: Option<String>,
     /// The `If-Match` of a change.
@@ -40,6 +46,7 @@ impl FromRequestParts<Shared> for Call {
         Ok(Self {
             shared: shared.clone(),
             caller,
+            billing: parts.extensions.get::<BillingToken>().is_some(),
             key: key.map(str::to_owned),
             expected: if changes { tags(&parts.headers, IF_MATCH) } else { Vec::new() },
             known: tags(&parts.headers, IF_NONE_MATCH),
@@ -72,7 +79,27 @@ impl Call {
         Self { key: None, ..self }
     }
 
+    fn check_role(&self, request: &AdminRequest) -> Result<(), Problem> {
+        if self.billing && !is_for_billing(request) {
+            let message = "a billing token manages only customers and orders; use the token of an operator";
+            return Err(RefusalReason::Denied.problem(message.to_owned()));
+        }
+        Ok(())
+    }
+
+    /// Reads a part of what `request` would return, with the same rights.
+    pub async fn read<T: Send + 'static>(
+        self,
+        request: AdminRequest,
+        work: impl FnOnce(&Snapshot, &Caller) -> Result<T, CentralError> + Send + 'static,
+    ) -> Result<T, Problem> {
+        self.check_role(&request)?;
+        let Self { shared, caller, .. } = self;
+        shared.read(move |snapshot| check_rights(&caller, &request).and_then(|()| work(snapshot, &caller))).await
+    }
+
     pub async fn reply(self, mut request: AdminRequest) -> Result<AdminReply, Problem> {
+        self.check_role(&request)?;
         if !self.expected.is_empty() {
             request = ShopRequest::IfMatch { tags: self.expected, request: request.into() }.into();
         }
@@ -87,11 +114,16 @@ impl Call {
         Ok(Json(body(&self.reply(request).await?)).into_response())
     }
 
+    pub async fn answer_file(self, document: String) -> Result<(Vec<u8>, Option<String>), Problem> {
+        self.check_role(&AdminRequest::Answer { document: String::new() })?;
+        self.shared.answer_file(self.caller, document).await
+    }
+
     /// Answers with one record and its tag.
     pub async fn show(mut self, request: AdminRequest) -> Answer {
         let known = std::mem::take(&mut self.known);
         let reply = self.reply(request).await?;
-        let tag = tag(&reply);
+        let tag = entity_tag(&reply);
         // A proxy that compresses answers makes their tags weak.
         Ok(match known.iter().any(|known| known == "*" || known.trim_start_matches("W/") == tag) {
             true => (StatusCode::NOT_MODIFIED, [(ETAG, tag)]).into_response(),
@@ -112,7 +144,7 @@ pub fn body(reply: &AdminReply) -> Value {
 }
 
 /// Gives each term its first and last day, as commands and pages show them. Its `end` is a moment of the day after.
-fn add_days(value: &mut Value) {
+pub fn add_days(value: &mut Value) {
     match value {
         Value::Array(items) => items.iter_mut().for_each(add_days),
         Value::Object(members) => {

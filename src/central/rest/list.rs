@@ -1,25 +1,28 @@
 //! Search and paging, the same for all lists.
 
-use super::call::{Answer, Call, body};
+use super::call::{Answer, Call, add_days, body};
 use super::invalid;
-use crate::admin::AdminRequest;
+use crate::api::AdminRequest;
+use crate::caller::Caller;
+use crate::refusal::CentralError;
 use crate::shared::Shared;
+use crate::store::{Page, Snapshot, Window};
 use axum::Json;
 use axum::extract::{FromRequestParts, Query};
 use axum::http::Uri;
 use axum::http::request::Parts;
-use axum::response::{AppendHeaders, IntoResponse};
+use axum::response::{AppendHeaders, IntoResponse, Response};
 use input::name::look;
 use net::Problem;
-use serde::Deserialize;
 use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 /// The highest `limit`.
 const MAX_ROWS: usize = 10_000;
 
 #[derive(Deserialize)]
-struct Page {
+struct Paging {
     search: Option<String>,
     limit: Option<usize>,
     #[serde(default)]
@@ -30,7 +33,7 @@ struct Page {
 pub struct List {
     call: Call,
     uri: Uri,
-    page: Page,
+    page: Paging,
     /// The parameter that asks for the next page, and the member of the last row that is its value.
     cursor: Option<(&'static str, &'static str)>,
     /// The reply has all rows, so that they can be counted.
@@ -88,18 +91,42 @@ impl List {
         if self.whole { u64::MAX } else { self.page.offset.saturating_add(limit + 1) as u64 }
     }
 
+    fn window(&self) -> Window {
+        Window { offset: self.page.offset, limit: self.page.limit.map_or(usize::MAX, |limit| limit.min(MAX_ROWS)) }
+    }
+
+    /// Searches the reply to `request`, and cuts out the page.
     pub async fn ask(self, request: AdminRequest) -> Answer {
-        let mut body = body(&self.call.reply(request).await?);
-        let rows = body.as_object_mut().and_then(|members| members.values_mut().next()?.as_array_mut());
-        let rows = rows.ok_or_else(|| Problem::failed("the answer is not a list"))?;
-        let Page { search, limit, offset } = self.page;
-        if let Some(wanted) = search.as_deref().map(look) {
+        let mut body = body(&self.call.clone().reply(request).await?);
+        let Some((name, Value::Array(rows))) = body.as_object_mut().and_then(|members| members.iter_mut().next())
+        else {
+            return Err(Problem::failed("the answer is not a list"));
+        };
+        if let Some(wanted) = self.page.search.as_deref().map(look) {
             rows.retain(|row| contains(row, &wanted));
         }
-        let total = rows.len();
-        let end = limit.map_or(total, |limit| offset.saturating_add(limit.min(MAX_ROWS)));
-        rows.truncate(end);
-        rows.drain(..offset.min(total));
+        Ok(self.respond(name, Page::of(std::mem::take(rows), self.window())))
+    }
+
+    /// As [`Self::ask`], but without a search it reads only the page. `name` is the field of the response.
+    pub async fn paged<T: Serialize + Send + 'static>(
+        self,
+        name: &str,
+        request: AdminRequest,
+        list: impl FnOnce(&Snapshot, &Caller, Window) -> Result<Page<T>, CentralError> + Send + 'static,
+    ) -> Answer {
+        if self.page.search.is_some() {
+            return self.ask(request).await;
+        }
+        let window = self.window();
+        let page = self.call.clone().read(request, move |snapshot, caller| list(snapshot, caller, window)).await?;
+        let mut page = page.map(|row| serde_json::json!(row));
+        page.rows.iter_mut().for_each(add_days);
+        Ok(self.respond(name, page))
+    }
+
+    fn respond(&self, name: &str, Page { rows, total }: Page<Value>) -> Response {
+        let end = self.page.offset.saturating_add(self.window().limit);
         let next = rows.last().filter(|_| end < total).map(|last| {
             let (name, value) =
                 self.cursor.map_or(("offset", end.into()), |(name, member)| (name, last[member].clone()));
@@ -107,6 +134,6 @@ impl List {
             ("link", format!("<{}>; rel=\"next\"", changed(&self.uri, &["offset", name], Some(&pair))))
         });
         let count = (self.whole || total <= end).then(|| ("x-total-count", total.to_string()));
-        Ok((AppendHeaders(next.into_iter().chain(count)), Json(body)).into_response())
+        (AppendHeaders(next.into_iter().chain(count)), Json(serde_json::json!({ name: rows }))).into_response()
     }
 }

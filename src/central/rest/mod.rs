@@ -7,16 +7,24 @@ mod list;
 mod openapi;
 mod schemas;
 
-use super::admin::{AdminReply, AdminRequest, Caller, Day, FindOrders, OrderRequest, SetOldLicense, ShopRequest};
-use super::serve::DOCUMENT_TYPE;
-use super::shared::Shared;
+use crate::access::find_token;
+use crate::api::{AdminRequest, ShopRequest};
+use crate::caller::{BillingToken, Caller};
+use crate::customers::list_accounts;
+use crate::day::Day;
+use crate::metrics::{METRICS_PATH, metrics_page};
+use crate::orders::{Booking, BookingOptions, FindOrders, OldLicense, OrderAction, SetOldLicense};
+use crate::serve::DOCUMENT_TYPE;
+use crate::servers::{list_metered, list_registrations, list_servers};
+use crate::shared::Shared;
+use crate::store::Index;
 use axum::extract::rejection::{PathRejection, QueryRejection};
 use axum::extract::{DefaultBodyLimit, Path, Query, Request, State};
 use axum::http::{HeaderMap, header};
-use axum::middleware::{self, Next};
-use axum::response::{IntoResponse, Response};
+use axum::middleware::Next;
+use axum::response::{AppendHeaders, IntoResponse, Response};
 use axum::routing::{delete, get, patch, post};
-use axum::{Extension, Json, Router};
+use axum::{Extension, Json, Router, middleware};
 use call::{Answer, Call, Sent};
 use documents::MAX_DOCUMENT_BYTES;
 use list::List;
@@ -54,8 +62,8 @@ pub fn router(shared: Shared) -> Router {
         .route(&at("/orders/{order}/renew"), post(renew_order))
         .route(&at("/orders/{order}/change"), post(change_order))
         .route(&at("/orders/{order}/cancel"), post(cancel_order))
-        .route(&at("/usage"), get(|list: List| list.ask(AdminRequest::Metered)))
-        .route(&at("/old-licenses"), get(|list: List| list.ask(AdminRequest::OldLicenses)).post(set_old_license))
+        .route(&at("/usage"), get(|list: List| list.paged("metered", AdminRequest::Metered, list_metered)))
+        .route(&at("/old-licenses"), get(old_licenses).post(set_old_license))
         .route(&at("/registrations"), get(registrations).post(create_registration))
         .route(&at("/registrations/{id}"), delete(revoke_registration))
         .route(&at("/registrations/{id}/approve"), post(approve_registration))
@@ -65,7 +73,7 @@ pub fn router(shared: Shared) -> Router {
         .route(&at("/servers/{server}/accounts/{account}"), delete(release))
         .route(&at("/audit"), get(audit))
         .route(&at("/answer"), post(answer))
-        .route(crate::operate::metrics::PATH, get(crate::operate::metrics::page))
+        .route(METRICS_PATH, get(metrics_page))
         .method_not_allowed_fallback(wrong_method)
         .layer(middleware::from_fn_with_state(shared.clone(), admit))
         .route(&at("/openapi.json"), get(|| async { Json(openapi::document()) }))
@@ -81,7 +89,7 @@ async fn admit(
     next: Next,
 ) -> Response {
     let found = match bearer(request.headers()) {
-        Some(secret) => shared.run(move |service| service.token(&secret)).await,
+        Some(secret) => shared.read(move |snapshot| find_token(snapshot, &secret)).await,
         None => Ok(None),
     };
     let token = match found {
@@ -95,6 +103,9 @@ async fn admit(
     recognise(request.extensions());
     let caller = Caller { actor: format!("token {}", token.id), smart_account: token.smart_account };
     request.extensions_mut().insert(caller);
+    if token.billing {
+        request.extensions_mut().insert(BillingToken);
+    }
     next.run(request).await
 }
 
@@ -170,7 +181,10 @@ type Named<T> = Result<Path<T>, PathRejection>;
 type Wanted<T> = Result<Query<T>, QueryRejection>;
 
 async fn accounts(list: List) -> Answer {
-    list.ask(AdminRequest::ListAccounts).await
+    list.paged("accounts", AdminRequest::ListAccounts, |snapshot, caller, window| {
+        list_accounts(snapshot, caller.smart_account.as_deref(), window)
+    })
+    .await
 }
 
 async fn create_account(call: Call, Sent(body): Sent) -> Answer {
@@ -207,6 +221,13 @@ async fn set_policy(call: Call, Sent(body): Sent) -> Answer {
     call.ask(AdminRequest::SetPolicy(read(&body)?)).await
 }
 
+async fn old_licenses(list: List) -> Answer {
+    list.paged("old-licenses", AdminRequest::OldLicenses, |snapshot, _, window| {
+        Ok(snapshot.page::<OldLicense>(Index::OldLicenses, &[], window)?)
+    })
+    .await
+}
+
 async fn set_old_license(call: Call, Sent(body): Sent) -> Answer {
     let mut members: serde_json::Map<String, Value> = read(&body)?;
     let last_day: Option<Day> = read(members.remove("last_day").unwrap_or_default().to_string().as_bytes())?;
@@ -217,21 +238,28 @@ async fn set_old_license(call: Call, Sent(body): Sent) -> Answer {
     call.ask(AdminRequest::SetOldLicense(asked)).await
 }
 
-async fn add_order(call: Call, Sent(body): Sent) -> Answer {
-    call.ask(AdminRequest::Order(OrderRequest::Add(read(&body)?))).await
+async fn book(call: Call, options: Wanted<BookingOptions>, action: OrderAction) -> Answer {
+    let Query(options) = options.map_err(invalid)?;
+    // A dry run leaves the key free for the order itself.
+    let call = if options.dry_run { call.without_key() } else { call };
+    call.ask(Booking { action, options }.into()).await
 }
 
-async fn renew_order(call: Call, path: Named<String>, Sent(body): Sent) -> Answer {
-    call.ask(AdminRequest::Order(OrderRequest::Renew(path.map_err(invalid)?.0, read(&body)?))).await
+async fn add_order(call: Call, options: Wanted<BookingOptions>, Sent(body): Sent) -> Answer {
+    book(call, options, OrderAction::Add(read(&body)?)).await
 }
 
-async fn change_order(call: Call, path: Named<String>, Sent(body): Sent) -> Answer {
-    call.ask(AdminRequest::Order(OrderRequest::Change(path.map_err(invalid)?.0, read(&body)?))).await
+async fn renew_order(call: Call, options: Wanted<BookingOptions>, path: Named<String>, Sent(body): Sent) -> Answer {
+    book(call, options, OrderAction::Renew(path.map_err(invalid)?.0, read(&body)?)).await
 }
 
-async fn cancel_order(call: Call, path: Named<String>, Sent(body): Sent) -> Answer {
+async fn change_order(call: Call, options: Wanted<BookingOptions>, path: Named<String>, Sent(body): Sent) -> Answer {
+    book(call, options, OrderAction::Change(path.map_err(invalid)?.0, read(&body)?)).await
+}
+
+async fn cancel_order(call: Call, options: Wanted<BookingOptions>, path: Named<String>, Sent(body): Sent) -> Answer {
     let asked = if body.is_empty() { Default::default() } else { read(&body)? };
-    call.ask(AdminRequest::Order(OrderRequest::Cancel(path.map_err(invalid)?.0, asked))).await
+    book(call, options, OrderAction::Cancel(path.map_err(invalid)?.0, asked)).await
 }
 
 async fn show_order(call: Call, path: Named<String>) -> Answer {
@@ -251,7 +279,10 @@ async fn orders(mut list: List) -> Answer {
 }
 
 async fn registrations(list: List) -> Answer {
-    list.ask(AdminRequest::ListRegistrations).await
+    list.paged("registrations", AdminRequest::ListRegistrations, |snapshot, _, window| {
+        list_registrations(snapshot, None, window)
+    })
+    .await
 }
 
 #[derive(Deserialize)]
@@ -279,7 +310,10 @@ async fn revoke_registration(call: Call, path: Named<String>) -> Answer {
 
 async fn servers(list: List) -> Answer {
     let WantedServers { closed } = list.filters()?;
-    list.ask(AdminRequest::ListServers { closed }).await
+    list.paged("servers", AdminRequest::ListServers { closed }, move |snapshot, caller, window| {
+        list_servers(snapshot, caller, closed, window)
+    })
+    .await
 }
 
 async fn readopt(call: Call, path: Named<String>, query: Wanted<WantedCopy>) -> Answer {
@@ -306,8 +340,7 @@ async fn audit(call: Call, query: Wanted<After>) -> Answer {
 async fn answer(call: Call, Sent(body): Sent) -> Result<Response, Problem> {
     let document =
         input::text::signed(&body).map_err(|why| invalid(format!("the body is not a request file: {why}")))?;
-    match call.without_key().reply(AdminRequest::Answer { document }).await? {
-        AdminReply::Document(response) => Ok(([(header::CONTENT_TYPE, DOCUMENT_TYPE)], response).into_response()),
-        _ => Err(Problem::failed("the answer is not a document")),
-    }
+    let (response, warning) = call.answer_file(document).await?;
+    let warning = AppendHeaders(warning.map(|text| ("licraft-warning", text)));
+    Ok(([(header::CONTENT_TYPE, DOCUMENT_TYPE)], warning, response).into_response())
 }

@@ -29,6 +29,8 @@ const JSON: &str = "application/json";
 const ORDER: &str = "order:Order";
 const VIRTUAL_ACCOUNT: &str = "/accounts/{smart_account}/virtual-accounts/{virtual_account}";
 const EXCEPTIONS: &str = "/accounts/{smart_account}/virtual-accounts/{virtual_account}/exceptions/{tag}";
+const OFFLINE: &str = "/accounts/{smart_account}/virtual-accounts/{virtual_account}/offline";
+const BOOKING_QUERY: &str = "dry_run?:boolean quote? ordered_on?:day";
 const CHANGES_QUERY: &str = "smart_account? virtual_account? license?";
 const BOOK_QUERY: &str = "smart_account? virtual_account? license? before?";
 const IMPORT_QUERY: &str =
@@ -80,6 +82,7 @@ const SERVERS: &[Call] = &[
     ("post", "/servers/{server}/readopt", "Readopt a server", "copy?", "done", Once),
     ("post", "/servers/{server}/revoke", "Revoke a server", "", "done", Once),
     ("delete", "/servers/{server}/accounts/{account}", "Release an account", "", "done", Once),
+    ("patch", OFFLINE, "Set the offline terms", "OfflineTerms", "done", IfMatch),
     ("post", "/answer", "Answer a request file", "", "", Plain),
 ];
 
@@ -110,6 +113,9 @@ const MEANINGS: &[(&str, &str)] = &[
     ("after", "Only rows with a higher `seq` or `id`."),
     ("before", "Only orders that are older than the one with this id."),
     ("dry_run", "Gives the preview, and changes nothing."),
+    ("quote", "The id of the quote of a dry run. The request is refused with 412 if its result would differ."),
+    ("ordered_on", "To replay a request that a restore of central has lost: the day on which it was first made."),
+    ("Licraft-Warning", "Says that a repeated response lacks newer orders."),
     ("encoding", "Of a file that is not Unicode, such as `windows-1252`."),
     ("column", "`TITLE=COLUMN` or `TITLE=ignore`, for a column with another title."),
     ("Idempotency-Key", "A repeat with this key changes nothing and gets the first answer, for 30 days."),
@@ -184,6 +190,7 @@ fn call(group: &str, &(method, path, summary, input, answer, kind): &Call) -> Va
         "/answer" => ("", Some(content(DOCUMENT_TYPE, &schema("object")))),
         // Generators of clients know no `text/csv`. Central takes any type.
         "/import" => (input, Some(content("application/octet-stream", &schema("file")))),
+        _ if answer == ORDER && method == "post" => (BOOKING_QUERY, Some(content(JSON, &schema(input)))),
         _ if input.starts_with(char::is_uppercase) => ("", Some(content(JSON, &schema(input)))),
         _ => (input, None),
     };
@@ -220,6 +227,7 @@ fn responses(method: &str, answer: &str, kind: Kind) -> Value {
     let headers = match kind {
         List => "Link X-Total-Count:count",
         Tagged => "ETag",
+        _ if answer.is_empty() => "Licraft-Warning",
         _ => "",
     };
     let headers: Value = members(headers).map(|(name, _, kind)| (name, described(name, kind))).collect();

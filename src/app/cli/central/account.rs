@@ -5,7 +5,7 @@ use super::super::output::Format;
 use super::super::terminal::Yes;
 use super::ask;
 use super::print::{done, list};
-use central::admin::AdminRequest;
+use central::admin::{AdminRequest, OfflineTerms};
 use clap::Subcommand;
 use std::path::Path;
 
@@ -42,7 +42,7 @@ enum Verb {
         /// Name of the smart account.
         smart_account: String,
     },
-    /// Rename a smart account or a virtual account that no on-prem account uses.
+    /// Rename a smart account or a virtual account. Its servers and registration codes keep working.
     #[command(after_help = "Examples:
   licraft central account rename Example Sample
   licraft central account rename Example --virtual-account Lab Laboratory")]
@@ -54,6 +54,23 @@ enum Verb {
         virtual_account: Option<String>,
         /// The new name.
         name: String,
+    },
+    /// Show or set how long an air-gapped customer may go without central.
+    #[command(after_help = "Examples:
+  licraft central account offline Example --virtual-account Default --days 400
+  licraft central account offline Example --virtual-account Default --permanent-proof true")]
+    Offline {
+        /// Name of the smart account.
+        smart_account: String,
+        /// Name of the virtual account.
+        #[arg(long, value_name = "NAME")]
+        virtual_account: String,
+        /// Longest time between two synchronizations: 90 (at first) to 3650. Proofs last correspondingly longer.
+        #[arg(long, value_name = "N")]
+        days: Option<u64>,
+        /// Sign proofs for perpetual licenses that never expire. A delivered proof cannot be taken back.
+        #[arg(long, value_name = "BOOL")]
+        permanent_proof: Option<bool>,
     },
     /// Delete an empty smart account or virtual account: no on-prem account uses it, and it has no purchased licenses.
     #[command(after_help = "Examples:
@@ -74,6 +91,12 @@ pub async fn run(dir: &Path, args: Args, format: Format) -> Result<(), CliError>
     let request = match args.verb {
         Verb::Create { smart_account, virtual_accounts } => {
             AdminRequest::CreateAccount { smart_account, virtual_accounts }
+        }
+        Verb::Offline { smart_account, virtual_account, days, permanent_proof } => {
+            let mut terms = OfflineTerms::default();
+            terms.days = days;
+            terms.permanent_proof = permanent_proof;
+            AdminRequest::SetOfflineTerms { smart_account, virtual_account, terms }
         }
         Verb::List => return list(format, ask(dir, AdminRequest::ListAccounts).await?),
         Verb::Show { smart_account } => return super::overview::show(dir, smart_account, format).await,

@@ -7,8 +7,8 @@ use super::entitle::{BillingArg, LicenseArgs};
 use super::print::list;
 use super::{ask, unexpected};
 use central::admin::{
-    AddOrder, AdminReply, AdminRequest, CancelOrder, ChangeOrder, Day, FindOrders, LineRow, NewLine, OrderEvent,
-    OrderReply, OrderRequest, OrderRow, RenewOrder, tag_and_quantity,
+    AddOrder, AdminReply, AdminRequest, Booking, CancelOrder, ChangeOrder, Day, FindOrders, LineRow, NewLine,
+    OrderAction, OrderEvent, OrderReply, OrderRow, RenewOrder, Renewal, Sale, tag_and_quantity,
 };
 use clap::{ArgGroup, Subcommand};
 use serde_json::json;
@@ -37,18 +37,21 @@ enum Verb {
   licraft central order add --smart-account Example --virtual-account Default \\
       --license LIC_TRIAL --name Trial --quantity 5 --days 14 --over-use refuse --grace 0
 
-Name, substitution, export control and policy are for all of the customer's licenses with this tag.
-What is not named stays as it is.")]
+The policy options start and end with this order, unless its tag is new to the catalog. Name, substitution and export
+control are for all of the customer's licenses with this tag.")]
     Add(Box<AddArgs>),
     /// Make a new order that starts when an order, or its last renewal, ends.
-    #[command(group(ArgGroup::new("length").args(["last_day", "days"]).required(true)), after_help = "Examples:
-  licraft central order renew INV-1 --last-day 2029-12-31 --reference INV-2
+    #[command(group(ArgGroup::new("length").args(["last_day", "days", "months", "years"]).required(true)), after_help = "Examples:
+  licraft central order renew INV-1 --years 1 --reference INV-2
   licraft central order renew ord_1 --line 2 --days 30 --quantity 15")]
     Renew {
         #[command(flatten)]
         of: Target,
         #[command(flatten)]
         end: End,
+        /// First day of a late renewal (YYYY-MM-DD, UTC). Default: the day after the last term.
+        #[arg(long, value_name = "DATE")]
+        first_day: Option<Day>,
         /// Default: the quantity on the old last day.
         #[arg(long, value_name = "N")]
         quantity: Option<u64>,
@@ -128,6 +131,12 @@ struct Sending {
     reference: Option<String>,
     #[command(flatten)]
     yes: Yes,
+    /// Show the result, and change nothing.
+    #[arg(long)]
+    dry_run: bool,
+    /// To repeat a request that a restore of central has lost: the day on which it was first made.
+    #[arg(long, value_name = "DATE", requires = "reference")]
+    ordered_on: Option<Day>,
 }
 
 #[derive(clap::Args, Debug)]
@@ -149,6 +158,12 @@ struct End {
     /// Length of the term. Its first day counts.
     #[arg(long, value_name = "N", conflicts_with = "last_day")]
     days: Option<u64>,
+    /// Length of the term in calendar months.
+    #[arg(long, value_name = "N", conflicts_with_all = ["last_day", "days"])]
+    months: Option<u64>,
+    /// Length of the term in calendar years.
+    #[arg(long, value_name = "N", conflicts_with_all = ["last_day", "days", "months"])]
+    years: Option<u64>,
 }
 
 #[derive(clap::Args, Debug)]
@@ -163,7 +178,7 @@ struct AddArgs {
     /// Quantity of each line.
     #[arg(long, value_name = "N")]
     quantity: Option<u64>,
-    /// First day of the term (YYYY-MM-DD, UTC). Default: now. Without --last-day or --days, it is perpetual.
+    /// First day of the term (YYYY-MM-DD, UTC). Default: now. Without a last day or a length, it is perpetual.
     #[arg(long, alias = "term-start", value_name = "DATE")]
     first_day: Option<Day>,
     #[command(flatten)]
@@ -178,7 +193,7 @@ struct AddArgs {
 }
 
 impl AddArgs {
-    fn order(self) -> Result<AddOrder, CliError> {
+    fn order(self) -> Result<(OrderAction, Sending), CliError> {
         if self.rules.name.is_some() && self.license.len() > 1 {
             return Err(CliError::usage("--name is for an order with one license")
                 .hint("name each new license first, with `licraft central entitle` and no quantity"));
@@ -206,24 +221,38 @@ impl AddArgs {
             lines.push(NewLine { tag, quantity, ..shared.clone() });
         }
         let (smart_account, virtual_account) = (self.smart_account, self.virtual_account);
-        Ok(AddOrder { smart_account, virtual_account, reference: self.sending.reference, lines })
+        let mut sale =
+            Sale::from(AddOrder { smart_account, virtual_account, reference: self.sending.reference.clone(), lines });
+        for line in &mut sale.lines {
+            line.months = self.end.months;
+            line.years = self.end.years;
+        }
+        Ok((OrderAction::Add(sale), self.sending))
     }
 }
 
 pub async fn run(dir: &Path, args: Args, format: Format) -> Result<(), CliError> {
-    let request = match args.verb {
-        Verb::Add(args) => OrderRequest::Add(args.order()?),
-        Verb::Renew { of: Target { order, line, sending }, end: End { last_day, days }, quantity } => {
-            OrderRequest::Renew(order, RenewOrder { reference: sending.reference, line, last_day, days, quantity })
+    let (action, sending) = match args.verb {
+        Verb::Add(args) => args.order()?,
+        Verb::Renew {
+            of: Target { order, line, sending },
+            end: End { last_day, days, months, years },
+            first_day,
+            quantity,
+        } => {
+            let mut renewal =
+                Renewal::from(RenewOrder { reference: sending.reference.clone(), line, last_day, days, quantity });
+            renewal.first_day = first_day;
+            renewal.months = months;
+            renewal.years = years;
+            (OrderAction::Renew(order, renewal), sending)
         }
         Verb::Change { of: Target { order, line, sending }, quantity, from, last_day } => {
-            OrderRequest::Change(order, ChangeOrder { reference: sending.reference, line, quantity, from, last_day })
+            let change = ChangeOrder { reference: sending.reference.clone(), line, quantity, from, last_day };
+            (OrderAction::Change(order, change), sending)
         }
         Verb::Cancel { of: Target { order, line, sending }, from } => {
-            let request = OrderRequest::Cancel(order, CancelOrder { reference: sending.reference, line, from });
-            let preview = ask_order(dir, AdminRequest::PreviewOrder(request.clone())).await?;
-            sending.yes.confirm(&format!("This would be the result:\n{}\nCancel these licenses?", preview.done))?;
-            request
+            (OrderAction::Cancel(order, CancelOrder { reference: sending.reference.clone(), line, from }), sending)
         }
         Verb::Show { order } => {
             show(format, &ask_order(dir, AdminRequest::ShowOrder { order }).await?);
@@ -234,12 +263,39 @@ pub async fn run(dir: &Path, args: Args, format: Format) -> Result<(), CliError>
             return list(format, ask(dir, AdminRequest::Orders { smart_account, virtual_account, tag, limit }).await?);
         }
     };
-    let reply = ask_order(dir, AdminRequest::Order(request)).await?;
+    send(dir, action.into(), &sending, format).await
+}
+
+async fn send(dir: &Path, mut booking: Booking, sending: &Sending, format: Format) -> Result<(), CliError> {
+    booking.options.ordered_on = sending.ordered_on;
+    if matches!(booking.action, OrderAction::Cancel(..)) && !sending.dry_run {
+        booking.options.dry_run = true;
+        let preview = ask_order(dir, booking.clone().into()).await?;
+        sending.yes.confirm(&format!("{}\nCancel these licenses?", preview_text(&preview)))?;
+        booking.options.quote = preview.quote.map(|quote| quote.id);
+    }
+    booking.options.dry_run = sending.dry_run;
+    let reply = ask_order(dir, booking.into()).await?;
     match format {
+        Format::Table if sending.dry_run => {
+            put(&format!("{}\n", preview_text(&reply)));
+            return Ok(());
+        }
         Format::Table => put(&format!("{}\n", reply.done)),
         Format::Json | Format::Plain => show(format, &reply),
     }
+    warnings(&reply).for_each(|warning| eprintln!("{warning}"));
     Ok(())
+}
+
+fn warnings(reply: &OrderReply) -> impl Iterator<Item = String> {
+    reply.quote.iter().flat_map(|quote| &quote.warnings).map(|warning| format!("Warning: {warning}"))
+}
+
+fn preview_text(reply: &OrderReply) -> String {
+    let effects = reply.quote.iter().flat_map(|quote| &quote.effects).map(|effect| format!("  {effect}"));
+    let head = format!("This would be the result:\n{}", reply.done);
+    [head].into_iter().chain(effects).chain(warnings(reply)).collect::<Vec<_>>().join("\n")
 }
 
 async fn ask_order(dir: &Path, request: AdminRequest) -> Result<OrderReply, CliError> {
@@ -274,10 +330,16 @@ fn show(format: Format, reply: &OrderReply) {
             |has| json!({ "license": has.tag, "name": has.name, "today": has.today, "nextChange": has.next_change }),
         );
         let row = whole(order).with("holdings", holdings.collect()).with("repeated", cell(reply.repeated));
+        let row = row.with("renewals", json!(reply.renewals.iter().map(whole).collect::<Vec<_>>()));
+        let row = row.with("warnings", json!(reply.quote.iter().flat_map(|quote| &quote.warnings).collect::<Vec<_>>()));
         return print_json(&row.with("done", cell(reply.done.as_str())));
     }
     print_list(format, "lines", &line_rows(order));
     if format == Format::Table {
+        if !reply.renewals.is_empty() {
+            put("\nRenewals:\n");
+            print_list(format, "renewals", &reply.renewals.iter().flat_map(line_rows).collect::<Vec<_>>());
+        }
         put("\n");
         print_list(format, "history", &history(order));
         put(&format!("\n{}\n", reply.done));
@@ -294,6 +356,8 @@ fn head(order: &OrderRow) -> Row {
         .with("reference", cell(order.reference.clone()))
         .with("smartAccount", cell(order.smart_account.as_str()))
         .with("virtualAccount", cell(order.virtual_account.as_str()))
+        .json_only("smartAccountId", cell(order.smart_account_id))
+        .json_only("virtualAccountId", cell(order.virtual_account_id))
 }
 
 fn whole(order: &OrderRow) -> Row {
@@ -311,6 +375,7 @@ fn lines(head: &Row, order: &OrderRow) -> Vec<Row> {
             .with("billing", json!(line.billing))
             .with("status", cell(line.status.as_str()))
             .with("next", text_or_none(&line.plans_in_words()))
+            .json_only("rules", json!(line.rules))
             .json_only("planned", json!(line.planned))
             .json_only("cancelledFrom", json!(line.cancelled_from))
     };

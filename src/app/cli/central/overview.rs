@@ -112,6 +112,7 @@ pub async fn renewals(dir: &Path, RenewalsArgs { days }: RenewalsArgs, format: F
     let ends = format!("Ends in the next {days} days (`licraft central order renew`)");
     let lists = vec![
         ("ending", ends.as_str(), due.ending.into_iter().map(ending).collect()),
+        ("lapsed", "Expired in the last year without a renewal", due.lapsed.into_iter().map(ending).collect()),
         ("overUse", "Over-use (`licraft central order add`)", due.over_use.into_iter().map(over_use).collect()),
         ("unmet", "Unmet demand (denials and waits of 30 days)", due.unmet.into_iter().map(unmet).collect()),
         ("silent", "Silent (ask them to synchronize)", due.silent.into_iter().map(server_row).collect()),

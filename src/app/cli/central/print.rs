@@ -53,6 +53,8 @@ pub fn list(format: Format, reply: AdminReply) -> Result<(), CliError> {
                         .json_only("smartAccount", cell(e.smart_account))
                         .json_only("virtualAccount", cell(e.virtual_account))
                         .json_only("order", cell(e.order))
+                        .json_only("smartAccountId", cell(e.smart_account_id))
+                        .json_only("virtualAccountId", cell(e.virtual_account_id))
                 })
                 .collect();
             print_list(format, "events", &rows);
@@ -106,10 +108,12 @@ pub fn list(format: Format, reply: AdminReply) -> Result<(), CliError> {
         }
         AdminReply::Tokens(tokens) => {
             let row = |token: TokenRow| {
+                let scope = if token.billing { "customers and orders" } else { "everything" };
                 Row::new()
                     .with("id", cell(token.id))
                     .with("description", text_or_none(&token.description))
-                    .with("sees", cell(token.smart_account.unwrap_or_else(|| "everything".into())))
+                    .with("sees", cell(token.smart_account.unwrap_or_else(|| scope.into())))
+                    .json_only("billing", cell(token.billing))
                     .with("created", time(token.created.0))
                     .with("createdBy", cell(token.created_by))
             };
@@ -134,7 +138,9 @@ pub fn account_rows(account: AccountRow) -> Vec<Row> {
         .with("smartAccount", cell(account.smart_account))
         .with("virtualAccount", cell(account.virtual_account))
         .with("account", cell(account.account))
-        .json_only("server", cell(account.server));
+        .json_only("server", cell(account.server))
+        .json_only("smartAccountId", cell(account.smart_account_id))
+        .json_only("virtualAccountId", cell(account.virtual_account_id));
     if account.licenses.is_empty() {
         return vec![
             head.with("license", cell(None::<String>))

@@ -14,7 +14,7 @@ use std::path::Path;
 /// Access tokens for programs that call the REST API of central.
 #[derive(clap::Args, Debug)]
 #[command(after_help = "Examples:
-  licraft central token create --description 'order system'
+  licraft central token create --billing --description 'order system'
   licraft central token list")]
 pub struct Args {
     #[command(subcommand)]
@@ -25,12 +25,15 @@ pub struct Args {
 enum Verb {
     /// Create an access token. It is shown only once.
     #[command(after_help = "Examples:
-  licraft central token create --description 'order system'
+  licraft central token create --billing --description 'order system'
   licraft central token create --smart-account Example")]
     Create {
         /// Only for this smart account: view it, and upload its request files. Default: all rights of an operator.
         #[arg(long, value_name = "NAME")]
         smart_account: Option<String>,
+        /// For a billing system: manage customers and orders, but not servers or keys.
+        #[arg(long, conflicts_with = "smart_account")]
+        billing: bool,
         /// Description of the token.
         #[arg(long, default_value = "")]
         description: String,
@@ -53,10 +56,13 @@ enum Verb {
 pub async fn run(dir: &Path, args: Args, format: Format) -> Result<(), CliError> {
     match args.verb {
         Verb::List => list(format, ask(dir, AdminRequest::ListTokens).await?),
-        Verb::Create { smart_account, description } => {
+        Verb::Create { smart_account, billing, description } => {
             let (id, secret) = (format!("{:032x}", random::u128()), random::token());
             let hash = Digest::of(secret.as_bytes());
-            let request = AdminRequest::CreateToken { id: id.clone(), description, smart_account, hash };
+            let request = match billing {
+                true => AdminRequest::CreateBillingToken { id: id.clone(), description, hash },
+                false => AdminRequest::CreateToken { id: id.clone(), description, smart_account, hash },
+            };
             let AdminReply::Done(_) = ask(dir, request).await? else { return Err(unexpected()) };
             match format {
                 Format::Table => put(&format!("Token ID:     {id}\nBearer token: {secret} (shown once)\n")),

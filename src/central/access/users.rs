@@ -1,0 +1,107 @@
+//! The users of the web UI.
+
+use super::all_users;
+use crate::refusal::{Result, check_distinct, check_name, refused};
+use crate::store::{Change, Index, Snapshot, UserRecord};
+use documents::RefusalReason;
+use license::Millis;
+use serde::{Deserialize, Serialize};
+
+/// A user of the pages.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct UserRow {
+    pub name: String,
+    /// `None`: an operator.
+    pub smart_account: Option<String>,
+    pub must_change: bool,
+    pub created: Millis,
+}
+
+pub fn find_user(snapshot: &Snapshot, name: &str) -> Result<Option<UserRecord>> {
+    // A name with a separator could be the key of another record.
+    if check_name("user", name).is_err() {
+        return Ok(None);
+    }
+    Ok(snapshot.get(&UserRecord::key(name))?)
+}
+
+/// An operator without a password, if the name is free. The caller stores it.
+pub fn new_user(snapshot: &Snapshot, name: &str, now: Millis) -> Result<UserRecord> {
+    check_name("user", name)?;
+    check_distinct("user", name, snapshot.names(&["user"])?)?;
+    if find_user(snapshot, name)?.is_some() {
+        return Err(refused(RefusalReason::Exists, format!("there already is a user {name:?}")));
+    }
+    if snapshot.count(Index::UsersByCustomer)? >= UserRecord::MAX {
+        let message = format!("there are already {} users, the maximum", UserRecord::MAX);
+        return Err(refused(RefusalReason::Invalid, message));
+    }
+    Ok(UserRecord { name: name.to_owned(), created: now, password_changed: now, ..UserRecord::default() })
+}
+
+pub fn create_user(
+    snapshot: &Snapshot,
+    name: &str,
+    smart_account: Option<String>,
+    password_hash: String,
+    must_change: bool,
+    change: &mut Change,
+) -> Result<String> {
+    let new = new_user(snapshot, name, change.now)?;
+    if let Some(smart_account) = &smart_account {
+        snapshot.smart_account(smart_account)?;
+    }
+    let may = match &smart_account {
+        Some(smart_account) => format!("sees smart account {smart_account}"),
+        None => "is an operator".into(),
+    };
+    let user = UserRecord { smart_account, password_hash, must_change, ..new };
+    change.batch.put(&UserRecord::key(&user.name), &user);
+    Ok(format!("User {} {may}.", user.name))
+}
+
+impl UserRow {
+    pub(crate) fn of(UserRecord { name, smart_account, must_change, created, .. }: UserRecord) -> Self {
+        Self { name, smart_account, must_change, created }
+    }
+}
+
+pub fn list_users(snapshot: &Snapshot) -> Result<Vec<UserRow>> {
+    Ok(all_users(snapshot)?.into_iter().map(UserRow::of).collect())
+}
+
+/// Sets a password. All sessions with the old password end.
+pub fn set_password(
+    snapshot: &Snapshot,
+    name: &str,
+    password_hash: String,
+    must_change: bool,
+    change: &mut Change,
+) -> Result<String> {
+    let user = known_user(snapshot, name)?;
+    if user.directory.is_some() {
+        return Err(refused(
+            RefusalReason::Invalid,
+            format!("the password of {name} is in the directory; change it there"),
+        ));
+    }
+    let user = UserRecord { password_hash, must_change, password_changed: change.now, ..user };
+    change.batch.put(&UserRecord::key(name), &user);
+    Ok(format!("The password of user {name} is set."))
+}
+
+pub fn delete_user(snapshot: &Snapshot, name: &str, change: &mut Change) -> Result<String> {
+    known_user(snapshot, name)?;
+    change.batch.remove(&UserRecord::key(name));
+    Ok(format!("User {name} is deleted."))
+}
+
+pub fn known_user(snapshot: &Snapshot, name: &str) -> Result<UserRecord> {
+    let unknown =
+        || refused(RefusalReason::NotFound, format!("there is no user {name:?}; see `licraft central user list`"));
+    find_user(snapshot, name)?.ok_or_else(unknown)
+}
+
+pub fn users_of(snapshot: &Snapshot, smart_account: &str) -> Result<Vec<UserRecord>> {
+    Ok(snapshot.lookup(Index::UsersByCustomer, smart_account)?)
+}

@@ -1,0 +1,55 @@
+//! Removes old records once a day, so that the store does not grow for ever. `docs/central.md` has each retention.
+
+use super::KeptReply;
+use crate::orders::OrderRecord;
+use crate::refusal::Result;
+use crate::servers::{fold_sums, forget_usage_records, withdraw_registrations};
+use crate::service::Service;
+use crate::store::{AccountRecord, BOOKS_KEPT, Change, Registration, ServerRecord, Snapshot, TlsIssuer, decode};
+use license::Millis;
+
+///  The caller must hold `writer`.
+pub fn tidy_if_due(service: &Service) -> Result<()> {
+    let snapshot = &service.snapshot()?;
+    let mut change = service.begin("")?;
+    if change.now.0.abs_diff(change.meta.tidied.0) < Millis::DAY {
+        return Ok(());
+    }
+    // Ages count up to the run before this one. So a clock that is wrong for less than a day removes nothing.
+    let then = change.meta.tidied.min(change.now);
+    change.meta.tidied = change.now;
+    snapshot.each(&[KeptReply::TABLE], |key, value| {
+        if decode::<KeptReply>(key, value)?.at.plus(KeptReply::KEPT) < then {
+            change.batch.remove(key);
+        }
+        Ok(())
+    })?;
+    let cut = Millis(then.0.saturating_sub(BOOKS_KEPT));
+    snapshot.each(&[OrderRecord::TABLE], |key, value| {
+        let order: OrderRecord = decode(key, value)?;
+        if order.lines.iter().all(|line| line.is_over(cut)) && order.history.iter().all(|event| event.at < cut) {
+            order.all_keys().for_each(|key| change.batch.remove(&key));
+        }
+        Ok(())
+    })?;
+    forget_servers(snapshot, cut, &mut change)?;
+    forget_usage_records(snapshot, then, &mut change)?;
+    fold_sums(snapshot, cut, &mut change)?;
+    service.finish(change)
+}
+
+fn forget_servers(snapshot: &Snapshot, cut: Millis, change: &mut Change) -> Result<()> {
+    // With its old right, a forgotten account could register again.
+    withdraw_registrations(snapshot, change, |known: &Registration| known.created < cut)?;
+    for server in snapshot.scan::<ServerRecord>(&["server"])? {
+        let accounts = snapshot.scan::<AccountRecord>(&["account", &server.uid])?;
+        let old: Vec<_> = accounts.iter().filter(|account| account.closed.is_some_and(|at| at < cut)).collect();
+        let mut keys: Vec<_> = old.iter().flat_map(|account| account.all_keys()).collect();
+        if old.len() == accounts.len() && server.last_contact < cut && !server.revoked {
+            keys.extend([ServerRecord::key(&server.uid), TlsIssuer::key(&server.uid)]);
+            keys.extend(snapshot.keys(&["closed", &server.uid])?);
+        }
+        keys.iter().for_each(|key| change.batch.remove(key));
+    }
+    Ok(())
+}

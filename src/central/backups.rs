@@ -1,0 +1,121 @@
+//! Backups while central runs: a copy of its folder on request, and an encrypted file each day.
+
+use crate::founding::{Founding, make_private_folder};
+use crate::keys::Keys;
+use crate::refusal::{Result, invalid};
+use crate::service::Service;
+use crate::settings::{BACKUP_FOLDER, load_sealer};
+use crate::store::{Batch, Meta, Snapshot, Store, StoreError, is_store};
+use backup::{CentralBackup, Daily};
+use connectors::settings::{BACKUP_KEEP, BACKUP_PASSPHRASE, unseal};
+use license::{Millis, Settings};
+use serde::{Deserialize, Serialize};
+use std::fs;
+use std::fs::File;
+use std::io::Write;
+use std::os::unix::fs::OpenOptionsExt;
+use std::path::Path;
+
+/// How the daily backups go.
+#[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct LastBackup {
+    pub saved: Option<Millis>,
+    pub failure: Option<String>,
+}
+
+impl LastBackup {
+    const KEY: &str = "last-backup";
+}
+
+/// The caller must hold `writer`.
+fn capture(snapshot: &Snapshot) -> anyhow::Result<CentralBackup> {
+    let (mut files, mut records) = (Vec::new(), snapshot.under("")?);
+    // A later record replaces an earlier one.
+    records.push((Meta::KEY.to_owned(), serde_json::to_vec(&Meta { copy: true, ..snapshot.meta()? })?));
+    for entry in fs::read_dir(&snapshot.dir)? {
+        let (entry, is_backup) = (entry?, |path: &Path| path.extension().is_some_and(|end| end == "backup"));
+        if entry.file_type()?.is_file() && !is_store(&entry.path()) && !is_backup(&entry.path()) {
+            files.push((entry.file_name().to_string_lossy().into_owned(), fs::read(entry.path())?));
+        }
+    }
+    Ok(CentralBackup { files, records })
+}
+
+/// Copies everything into the new folder `to`. Another central can start from it.
+pub fn back_up(snapshot: &Snapshot, to: &Path) -> Result<String> {
+    let copy = || -> anyhow::Result<()> {
+        make_private_folder(to)?;
+        Ok(unpack(capture(snapshot)?, to)?)
+    };
+    // As an error of the store, a full or missing disk there would stop central.
+    copy().map_err(|error| invalid("", error.to_string()))?;
+    let done = format!("{} contains a copy of central with its keys. Protect it like central itself.", to.display());
+    Ok(done)
+}
+
+pub fn last_backup(snapshot: &Snapshot) -> Result<LastBackup> {
+    Ok(snapshot.get(LastBackup::KEY)?.unwrap_or_default())
+}
+
+pub fn back_up_daily(service: &Service, settings: &Settings) -> Result<()> {
+    let (saved, before) = (save_if_due(service, settings), last_backup(&service.snapshot()?)?);
+    let _one_at_a_time = service.writer.lock();
+    let mut change = service.begin("")?;
+    let mut last = LastBackup { failure: None, ..before.clone() };
+    match saved {
+        Ok(None) => {}
+        // A backup lacks the record of itself.
+        Ok(Some((_, false))) => {
+            let today = Millis(change.now.0 / Millis::DAY * Millis::DAY);
+            last.saved = last.saved.max(Some(today));
+        }
+        Ok(Some((daily, true))) => {
+            last.saved = Some(change.now);
+            change.note("backup-saved", "", "", format!("{} was saved", daily.file.display()));
+        }
+        Err(error) => {
+            tracing::error!(%error, "the daily backup failed");
+            let why = format!("no backup could be saved in {}: {error}", BACKUP_FOLDER.value(settings));
+            change.note("backup-failed", "", "", why.clone());
+            // One event is enough until it works again.
+            last.failure = before.failure.clone().or(Some(why));
+        }
+    }
+    change.batch.put(LastBackup::KEY, &last);
+    if last == before { Ok(()) } else { service.finish(change) }
+}
+
+/// Today's backup, and whether it is new. `None` if backups are off.
+fn save_if_due(service: &Service, settings: &Settings) -> anyhow::Result<Option<(Daily, bool)>> {
+    let prefix = format!("licraft-central-{:.8}-", service.keys().fingerprint().replace(':', ""));
+    let folder = BACKUP_FOLDER.value(settings);
+    let daily = Daily::new(folder, prefix, machine::date((service.clock)()));
+    if folder.is_empty() || daily.file.try_exists()? {
+        return Ok((!folder.is_empty()).then_some((daily, false)));
+    }
+    let sealed = settings.secrets.get(BACKUP_PASSPHRASE.key);
+    let passphrase = unseal(&load_sealer(&service.snapshot()?)?, BACKUP_PASSPHRASE.context(), sealed)?;
+    let snapshot = {
+        let _one_at_a_time = service.writer.lock();
+        capture(&service.snapshot()?)?
+    };
+    daily.save(BACKUP_KEEP.value(settings).parse()?, |file| snapshot.write(&passphrase, file))?;
+    Ok(Some((daily, true)))
+}
+
+/// Until it has finished, central does not start from `dir`.
+pub fn unpack(backup: CentralBackup, dir: &Path) -> Result<()> {
+    let founding = Founding::begin(dir, &Keys::root_key_file(dir))?;
+    for (name, content) in backup.files {
+        let path = dir.join(name);
+        let mode = if path == Keys::root_file(dir) { 0o644 } else { 0o600 };
+        let file = File::options().write(true).create(true).truncate(true).mode(mode).open(&path);
+        file.and_then(|mut file| file.write_all(&content).and_then(|()| file.sync_all()))
+            .map_err(|source| StoreError::Io { what: format!("writing {}", path.display()), source })?;
+    }
+    let mut batch = Batch::default();
+    backup.records.into_iter().for_each(|(key, value)| batch.put_bytes(&key, value));
+    Store::create(dir)?.commit(batch)?;
+    founding.finish()
+}

@@ -1,0 +1,132 @@
+//! Whom the vendor should call: terms that end, use beyond the purchase, unmet demand, and silent servers.
+
+use super::account_row;
+use crate::caller::Caller;
+use crate::day::Day;
+use crate::orders::book_of;
+use crate::refusal::{Result, invalid};
+use crate::servers::{ServerRow, Unmet, load_shortfalls, server_of};
+use crate::store::{Snapshot, VirtualAccount};
+use license::Millis;
+use serde::{Deserialize, Serialize};
+use std::cmp::Reverse;
+
+/// How far the list looks ahead, unless it is told otherwise: a quarter.
+pub const RENEWAL_DAYS: u64 = 90;
+/// Ten years. More is a typing error.
+const MAX_DAYS: u64 = 3_653;
+
+/// How long an expired term stays in the list.
+const LAPSED_KEPT: u64 = 366 * Millis::DAY;
+
+/// Each list has the most urgent first.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct Renewals {
+    pub ending: Vec<Ending>,
+    pub over_use: Vec<OverUsed>,
+    pub silent: Vec<ServerRow>,
+    #[serde(default)]
+    pub unmet: Vec<Unmet>,
+    /// The terms that have expired in the last year without a renewal, the latest first.
+    #[serde(default)]
+    pub lapsed: Vec<Ending>,
+}
+
+/// A line of an order after which nothing follows.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Ending {
+    pub smart_account: String,
+    pub virtual_account: String,
+    pub order: String,
+    pub reference: Option<String>,
+    pub line: u64,
+    pub tag: String,
+    pub name: String,
+    /// On its last day.
+    pub quantity: u64,
+    /// Of the license, by all orders.
+    pub in_use: u64,
+    pub last_day: Day,
+    /// 0 on the last day, and negative after it.
+    pub days_left: i64,
+    /// It ends by a cancellation.
+    pub cancelled: bool,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct OverUsed {
+    pub smart_account: String,
+    pub virtual_account: String,
+    pub tag: String,
+    pub name: String,
+    pub purchased: u64,
+    pub in_use: u64,
+    /// After substitution.
+    pub missing: u64,
+}
+
+pub fn list_renewals(snapshot: &Snapshot, caller: &Caller, days: u64, now: Millis) -> Result<Renewals> {
+    if days > MAX_DAYS {
+        return Err(invalid("days", format!("the list looks at most {MAX_DAYS} days ahead")));
+    }
+    let (mut all, today) = (Renewals::default(), Day::of(now));
+    let seen: Vec<_> = ["virtual-account"].into_iter().chain(caller.smart_account.as_deref()).collect();
+    for account in snapshot.scan::<VirtualAccount>(&seen)? {
+        let book = book_of(snapshot, account)?;
+        let row = account_row(snapshot, &book, now)?;
+        let (balances, smart, va) = (row.balances(), &book.account.smart_account, &book.account.name);
+        let period = Millis(now.0.saturating_sub(LAPSED_KEPT))..=today.end().plus(days * Millis::DAY);
+        for (order, number, line, end) in book.unrenewed(period, now) {
+            if end <= now && line.cancelled.is_some() {
+                continue;
+            }
+            let list = if end <= now { &mut all.lapsed } else { &mut all.ending };
+            let (balance, last_day) = (balances.get(line.tag.as_str()).copied().unwrap_or_default(), Day::before(end));
+            list.push(Ending {
+                smart_account: smart.clone(),
+                virtual_account: va.clone(),
+                order: order.id(),
+                reference: order.reference.clone(),
+                line: number,
+                tag: line.tag.clone(),
+                name: balance.name().to_owned(),
+                quantity: line.level(end),
+                in_use: balance.in_use,
+                last_day,
+                days_left: (last_day.start().0 / Millis::DAY).cast_signed() - (now.0 / Millis::DAY).cast_signed(),
+                cancelled: line.cancelled.is_some(),
+            });
+        }
+        all.over_use.extend(balances.values().filter(|balance| balance.missing() > 0).map(|balance| OverUsed {
+            smart_account: smart.clone(),
+            virtual_account: va.clone(),
+            tag: balance.tag.to_owned(),
+            name: balance.name().to_owned(),
+            purchased: balance.purchased,
+            in_use: balance.in_use,
+            missing: balance.missing(),
+        }));
+        let server = server_of(snapshot, caller, &book.account, now)?;
+        for (tag, shortfall) in load_shortfalls(snapshot, &book)?.into_iter().filter(|_| server.is_some()) {
+            let balance = balances.get(tag.as_str()).copied().unwrap_or_default();
+            all.unmet.push(Unmet {
+                smart_account: smart.clone(),
+                virtual_account: va.clone(),
+                tag,
+                name: balance.name().to_owned(),
+                purchased: balance.purchased,
+                in_use: balance.in_use,
+                unmet: shortfall.unmet,
+                denials: shortfall.denials,
+                waits: shortfall.waits,
+            });
+        }
+        all.silent.extend(server.filter(|row| row.is_overdue(now)));
+    }
+    all.ending.sort_by_key(|ending| ending.last_day);
+    all.lapsed.sort_by_key(|lapsed| Reverse(lapsed.last_day));
+    all.over_use.sort_by_key(|over| Reverse(over.missing));
+    all.unmet.sort_by_key(|row| Reverse((row.unmet, row.denials, row.waits)));
+    all.silent.sort_by_key(ServerRow::heard);
+    Ok(all)
+}

@@ -1,0 +1,72 @@
+//! The events of central. Their numbers only grow, so a program can ask for those after the last one that it knows.
+
+use crate::refusal::Result;
+use crate::store::{CentralEvent, Change, Snapshot};
+
+/// The kinds that a webhook can choose.
+pub const EVENT_KINDS: &[&str] = &[
+    "customer-created",
+    "customer-renamed",
+    "customer-deleted",
+    "virtual-account-created",
+    "virtual-account-renamed",
+    "virtual-account-deleted",
+    "order-added",
+    "order-renewed",
+    "order-changed",
+    "order-cancelled",
+    "term-ended",
+    "license-changed",
+    "catalog-changed",
+    "old-license-converted",
+    "imported",
+    "registration-waits",
+    "account-registered",
+    "account-closed",
+    "account-released",
+    "freed-early",
+    "old-usage-repeated",
+    "server-silent",
+    "server-readopted",
+    "server-revoked",
+    "twin-refused",
+    "fork-refused",
+    "issuing-ca-changed",
+    "backup-saved",
+    "backup-failed",
+    "restored",
+    "upgraded",
+];
+
+/// The numbers that a restored central leaves out. With whole rounds of the ring, the next event has the next place.
+pub const SKIPPED_EVENTS: u64 = 100 * CentralEvent::RING;
+
+/// Oldest first.
+pub fn events_after(snapshot: &Snapshot, after: u64, limit: u64) -> Result<Vec<CentralEvent>> {
+    let last = snapshot.meta()?.last_event;
+    // Events from before a restore have lower numbers than their places, so the first one is searched.
+    let (mut low, mut high) = (last.saturating_sub(CentralEvent::RING).max(after).min(last) + 1, last + 1);
+    while low < high {
+        let middle = low.midpoint(high);
+        match event_at(snapshot, middle)?.is_some_and(|event| event.seq > after) {
+            true => high = middle,
+            false => low = middle + 1,
+        }
+    }
+    (low..=last).zip(0..limit).filter_map(|(place, _)| event_at(snapshot, place).transpose()).collect()
+}
+
+/// An event of release 0.1 has no number but its place.
+fn event_at(snapshot: &Snapshot, place: u64) -> Result<Option<CentralEvent>> {
+    let event = snapshot.get::<CentralEvent>(&CentralEvent::key(place))?;
+    Ok(event.map(|event| if event.seq == 0 { CentralEvent { seq: place, ..event } } else { event }))
+}
+
+/// After a restore. A shop has seen numbers that the copy does not have, and would miss new events with them.
+pub fn skip_event_numbers(snapshot: &Snapshot, change: &mut Change) -> Result<()> {
+    for event in events_after(snapshot, 0, u64::MAX)? {
+        change.batch.put(&CentralEvent::key(event.seq), &event);
+    }
+    change.meta.last_event += SKIPPED_EVENTS;
+    Ok(())
+}

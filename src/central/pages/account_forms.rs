@@ -1,0 +1,104 @@
+//! Renames a customer or a virtual account, and sets the offline terms of a virtual account.
+
+use super::customer::{page_of, place};
+use super::values::number;
+use super::{Answer, App, Viewer, entered};
+use crate::api::AdminRequest;
+use crate::servers::{OFFLINE_DAYS, OfflineTerms};
+use axum::extract::State;
+use axum::http::Uri;
+use axum::response::Response;
+use axum::routing::get;
+use axum::{Extension, Router};
+use license::Millis;
+use std::sync::Arc;
+use web::fields::{Entered, Field, Fields, field, merge};
+use web::form::{Form, query};
+use web::view::see_other;
+
+pub fn routes() -> Router<Arc<App>> {
+    Router::new()
+        .route("/customer/rename", get(show_rename).post(rename))
+        .route("/customer/offline", get(show_offline).post(set_offline))
+}
+
+fn names(uri: &Uri) -> [String; 2] {
+    ["smart", "va"].map(|name| query(uri, name))
+}
+
+fn rename_page(viewer: &Viewer, uri: &Uri, entered: Entered) -> Answer {
+    let [smart, va] = names(uri);
+    let (what, name) = if va.is_empty() { ("smart account", &smart) } else { ("virtual account", &va) };
+    let form = Fields::new("", "", "Rename", [field("name", "New name").about(what).value(name).required()])
+        .says("Orders, servers and registration codes keep working. Programs that use the old name need the new one.");
+    Ok(viewer
+        .operator()?
+        .shell("/customers", &format!("Rename {name}"))
+        .entered(entered)
+        .form(form.cancel(&page_of(&smart)))
+        .page())
+}
+
+async fn show_rename(Extension(viewer): Extension<Viewer>, uri: Uri) -> Answer {
+    rename_page(&viewer, &uri, Entered::default())
+}
+
+async fn rename(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>, uri: Uri, form: Form) -> Answer {
+    let [smart_account, virtual_account] = names(&uri);
+    let name = form.text("name");
+    let (back, request) = match virtual_account.is_empty() {
+        true => (page_of(&name), AdminRequest::RenameAccount { smart_account, name }),
+        false => (page_of(&smart_account), AdminRequest::RenameVirtualAccount { smart_account, virtual_account, name }),
+    };
+    let Err(problem) = app.shared.admin(viewer.caller(), request).await else { return Ok(see_other(&back)) };
+    rename_page(&viewer, &uri, entered(form, problem))
+}
+
+async fn offline_fields(app: &App, viewer: &Viewer, uri: &Uri) -> Result<[Field; 2], Response> {
+    let [smart, va] = names(uri);
+    let account = app.read(viewer.operator()?, move |snapshot, _| snapshot.virtual_account(&smart, &va)).await?;
+    Ok([
+        field("days", "Offline period")
+            .number(*OFFLINE_DAYS.start(), *OFFLINE_DAYS.end(), "days")
+            .value(account.silence() / Millis::DAY)
+            .required()
+            .hint("How long the server may go without a synchronization. A refund can take as long to reach it."),
+        field("permanent", "Sign permanent proofs")
+            .kind("checkbox")
+            .value(if account.permanent_proof { "yes" } else { "" })
+            .hint("Perpetual licenses then work without central. You cannot take back a delivered proof."),
+    ])
+}
+
+async fn offline_page(app: &App, viewer: &Viewer, uri: &Uri, entered: Entered) -> Answer {
+    let [smart, va] = names(uri);
+    let form = Fields::new("", "", "Save", offline_fields(app, viewer, uri).await?).editing();
+    let mut shell = viewer.shell("/customers", "Offline terms").entered(entered);
+    shell.crumb = place(&smart, &va);
+    Ok(shell.form(form.cancel(&page_of(&smart))).page())
+}
+
+async fn show_offline(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>, uri: Uri) -> Answer {
+    offline_page(&app, &viewer, &uri, Entered::default()).await
+}
+
+async fn set_offline(
+    State(app): State<Arc<App>>,
+    Extension(viewer): Extension<Viewer>,
+    uri: Uri,
+    mut form: Form,
+) -> Answer {
+    let [smart_account, virtual_account] = names(&uri);
+    let back = page_of(&smart_account);
+    let _lock = app.edits.lock("offline terms", &smart_account).await;
+    if let Err(error) = merge(&offline_fields(&app, &viewer, &uri).await?, &mut form) {
+        return offline_page(&app, &viewer, &uri, Entered::refused(form, error)).await;
+    }
+    let saved = async {
+        let terms =
+            OfflineTerms { days: number(&form, "days")?, permanent_proof: Some(form.text("permanent") == "yes") };
+        app.shared.admin(viewer.caller(), AdminRequest::SetOfflineTerms { smart_account, virtual_account, terms }).await
+    };
+    let Err(problem) = saved.await else { return Ok(see_other(&back)) };
+    offline_page(&app, &viewer, &uri, entered(form, problem)).await
+}

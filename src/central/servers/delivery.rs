@@ -1,0 +1,126 @@
+//! What a response says about the licenses of an account: the terms for its server, and the proofs for its products.
+
+use crate::orders::{Book, ROOM, to_json};
+use crate::refusal::Result;
+use crate::store::{ServerRecord, Snapshot};
+use documents::{LicenseTerms, TermTerms, WITH_TIME_RULES};
+use license::{AUTHORIZATION_LIFE, MAX_COUNT, MAX_OPEN_TERMS, MAX_TERMS, Millis, Policy, Proofs, Term};
+use pki::ca;
+use pki::jws::{Header, Jws};
+use serde::Serialize;
+use std::collections::{BTreeMap, BTreeSet};
+
+const PROOF_TYP: &str = "licraft-proof+jws";
+/// With the largest policy, a proof then stays below [`license::MAX_PROOF`].
+const MAX_PROOF_TERMS: usize = 64;
+/// How long a server receives an ended term. It is longer than the longest grace.
+const ENDED_SENT: u64 = 400 * Millis::DAY;
+/// For each license: how many ended terms it has at most, and how many terms its proof has. The first that fits is used.
+const DETAIL: [(usize, usize); 3] = [(MAX_OPEN_TERMS, MAX_PROOF_TERMS), (8, 16), (1, 2)];
+
+#[derive(Serialize)]
+struct Proof<'a> {
+    account: &'a str,
+    tag: &'a str,
+    issued: Millis,
+    expires: Millis,
+    policy: &'a Policy,
+    terms: Vec<Span>,
+}
+
+#[derive(Clone, Copy, Debug, Serialize)]
+struct Span {
+    quantity: u64,
+    start: Millis,
+    end: Option<Millis>,
+}
+
+/// The licenses and proofs for the account whose CA has the certificate `ca_cert`.
+pub fn deliver(snapshot: &Snapshot, book: &Book, ca_cert: &[u8], now: Millis) -> Result<(Vec<LicenseTerms>, Proofs)> {
+    let all = book.licenses(now);
+    // A CA from `37524fa` names no account, so products would take any proof for a forged one.
+    let account = ca::uris(ca_cert)?.into_iter().find(|uri| uri.starts_with(ca::ACCOUNT_URI));
+    let open = for_server(&all, 0, 0, now);
+    let room = if documents::version_for(&open) < WITH_TIME_RULES { MAX_TERMS } else { MAX_OPEN_TERMS };
+    for (ended, spans) in DETAIL {
+        let proofs = account.as_ref().map(|account| prove(snapshot, book, &all, account, spans, now)).transpose()?;
+        let delivered = (for_server(&all, ended, room, now), proofs.unwrap_or_default());
+        if to_json(&delivered).len() <= ROOM {
+            return Ok(delivered);
+        }
+    }
+    // Only terms from before the check of the size can cause this. They must still reach the server.
+    tracing::error!(account = book.customer(), "too many licenses and terms: the response has no room for proofs");
+    Ok((open, Proofs::default()))
+}
+
+fn prove(
+    snapshot: &Snapshot,
+    book: &Book,
+    all: &[LicenseTerms],
+    account: &str,
+    most: usize,
+    now: Millis,
+) -> Result<Proofs> {
+    let keys = snapshot.signing_keys();
+    let (key, chain) = keys.signer();
+    let mut licenses = BTreeMap::new();
+    for LicenseTerms { tag, policy, .. } in all {
+        let covers = book.with_covers(tag);
+        let terms = all.iter().filter(|other| covers.contains(&other.tag.as_str())).flat_map(|other| &other.terms);
+        // An answer from the last day before the next synchronization must be provable to its end.
+        let answer_life = AUTHORIZATION_LIFE.max(policy.longest_borrow() * Millis::DAY);
+        let expires = now.plus(ServerRecord::SILENCE + answer_life);
+        let since = Millis(now.0.saturating_sub(policy.grace()));
+        let terms = spans(terms.map(Term::from).collect(), (since, expires), most);
+        let proof = Proof { account, tag, issued: now, expires, policy, terms };
+        licenses.insert(tag.clone(), Jws::sign(key, Header::typ(PROOF_TYP), &to_json(&proof))?.compact());
+    }
+    let chain = Header::default().with_chain(chain).x5c.filter(|_| !licenses.is_empty());
+    Ok(Proofs { chain: chain.unwrap_or_default(), licenses })
+}
+
+/// All terms that have not ended, and the newest `most_ended` others while a license has fewer than `room`.
+fn for_server(all: &[LicenseTerms], most_ended: usize, room: usize, now: Millis) -> Vec<LicenseTerms> {
+    let oldest = Millis(now.0.saturating_sub(ENDED_SENT));
+    let mut licenses = all.to_vec();
+    for license in &mut licenses {
+        let mut ended: Vec<TermTerms> = license.terms.extract_if(.., |term| term.has_ended(now)).collect();
+        ended.sort_by_key(|term| std::cmp::Reverse(term.end));
+        for term in ended.into_iter().filter(|term| !term.has_ended(oldest)).take(most_ended) {
+            if license.terms.len() < room && license.purchased() + term.quantity <= MAX_COUNT {
+                license.terms.push(term);
+            }
+        }
+    }
+    licenses
+}
+
+/// At most `most` terms that never give less than `terms` in the time for which a proof matters.
+fn spans(mut terms: Vec<Term>, (since, until): (Millis, Millis), most: usize) -> Vec<Span> {
+    // The last end before that time tells a product since when nothing is paid.
+    let last_end = terms.iter().filter_map(|term| term.end).filter(|end| *end <= since).max();
+    terms.retain(|term| term.end.is_none() || term.end >= last_end);
+    if terms.len() <= most {
+        return terms.iter().map(|term| Span { quantity: term.quantity, start: term.start, end: term.end }).collect();
+    }
+    let edges: BTreeSet<Millis> = terms.iter().flat_map(|term| [Some(term.start), term.end]).flatten().collect();
+    let ends = edges.iter().copied().skip(1).map(Some).chain([None]);
+    let steps = edges.iter().zip(ends);
+    let steps = steps.map(|(&start, end)| Span { quantity: license::quantity_at(&terms, start), start, end });
+    let mut spans: Vec<_> = steps.filter(|span| span.quantity > 0).collect();
+    let worth = |span: Span| {
+        let length = span.end.unwrap_or(until).min(until).0.saturating_sub(span.start.max(since).0);
+        u128::from(length) * u128::from(span.quantity)
+    };
+    let joined = |a: Span, b: Span| Span { quantity: a.quantity.max(b.quantity), start: a.start, end: b.end };
+    // Join the neighbours that give away the least.
+    let gift = |a: Span, b: Span| worth(joined(a, b)) - worth(a) - worth(b);
+    while spans.len() > most
+        && let Some(n) = (1..spans.len()).rev().min_by_key(|n| gift(spans[n - 1], spans[*n]))
+    {
+        let later = spans.remove(n);
+        spans[n - 1] = joined(spans[n - 1], later);
+    }
+    spans
+}

@@ -1,0 +1,116 @@
+//! The list of servers and their accounts.
+
+use crate::caller::Caller;
+use crate::refusal::Result;
+use crate::store::{AccountRecord, Index, Page, SEPARATOR, ServerRecord, Snapshot, VirtualAccount, Window};
+use license::{Millis, SYNC_DUE};
+use serde::{Deserialize, Serialize};
+
+/// An account of an on-prem server, or a server without accounts.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct ServerRow {
+    pub server: String,
+    /// `active`, `revoked`, `silent`, or `contested` after a copy of it was refused.
+    pub status: String,
+    pub incarnation: u64,
+    pub account: Option<String>,
+    pub smart_account: Option<String>,
+    pub virtual_account: Option<String>,
+    pub seq: u64,
+    pub instances: u64,
+    pub synchronized: Option<Millis>,
+    pub last_contact: Millis,
+    /// Only if it is contested: what a re-adoption means.
+    pub contested: Option<String>,
+    /// When the account ended.
+    pub closed: Option<Millis>,
+    /// How long it may go without a synchronization, if the vendor has chosen a longer period.
+    pub offline_days: Option<u64>,
+}
+
+impl ServerRow {
+    fn new(caller: &Caller, server: &ServerRecord, now: Millis) -> Self {
+        // One server can host several customers, and the details name their accounts.
+        let told = |details| match caller.smart_account {
+            None => details,
+            Some(_) => "Central has refused a copy of this server. Ask the vendor.".to_owned(),
+        };
+        Self {
+            server: server.uid.clone(),
+            status: server.status(now).into(),
+            incarnation: server.life.incarnation,
+            account: None,
+            smart_account: None,
+            virtual_account: None,
+            seq: 0,
+            instances: 0,
+            synchronized: None,
+            last_contact: server.last_contact,
+            contested: server.contested(now).map(told),
+            closed: None,
+            offline_days: server.offline_days,
+        }
+    }
+
+    fn with(self, account: AccountRecord) -> Self {
+        Self {
+            account: Some(account.name),
+            smart_account: Some(account.smart_account),
+            virtual_account: Some(account.virtual_account),
+            seq: account.line.seq,
+            instances: account.instances,
+            synchronized: account.synchronized,
+            closed: account.closed,
+            ..self
+        }
+    }
+
+    /// The last sign of this account. Other accounts of its server may have been heard later.
+    #[must_use]
+    pub fn heard(&self) -> Millis {
+        self.synchronized.unwrap_or(self.last_contact)
+    }
+
+    /// Whether it has missed a synchronization.
+    #[must_use]
+    pub fn is_overdue(&self, now: Millis) -> bool {
+        let extension = self.offline_days.map_or(0, |days| (days * Millis::DAY).saturating_sub(ServerRecord::SILENCE));
+        self.status != "revoked" && self.heard().plus(SYNC_DUE + extension) < now
+    }
+}
+
+/// The server that uses a virtual account.
+pub fn server_of(snapshot: &Snapshot, caller: &Caller, of: &VirtualAccount, now: Millis) -> Result<Option<ServerRow>> {
+    let Some(bound) = &of.bound else { return Ok(None) };
+    let row = ServerRow::new(caller, &snapshot.server(&bound.server)?, now);
+    Ok(snapshot.account(&bound.server, &bound.account)?.map(|account| row.with(account)))
+}
+
+/// With `closed`, also the accounts that have ended.
+pub fn list_servers(snapshot: &Snapshot, caller: &Caller, closed: bool, window: Window) -> Result<Page<ServerRow>> {
+    let bare_row = |uid: &str| -> Result<_> { Ok(ServerRow::new(caller, &snapshot.server(uid)?, snapshot.now)) };
+    let row = |account: AccountRecord| -> Result<_> { Ok(bare_row(&account.server)?.with(account)) };
+    if let Some(customer) = &caller.smart_account {
+        let since = snapshot.named_since(caller)?;
+        let mut accounts = snapshot.lookup::<AccountRecord>(Index::AccountsByCustomer, customer)?;
+        accounts.retain(|account| account.closed.is_none_or(|at| closed && at >= since));
+        return Page::of(accounts, window).try_map(row);
+    }
+    if !closed {
+        return snapshot.entries(Index::ServerRows, &[], window)?.try_map(|(entry, key)| {
+            match entry.strip_suffix(SEPARATOR) {
+                Some(uid) => bare_row(uid),
+                None => row(snapshot.require(&key)?),
+            }
+        });
+    }
+    let mut rows = Vec::new();
+    for uid in snapshot.names(&["server"])? {
+        let server = bare_row(&uid)?;
+        let accounts =
+            [snapshot.scan::<AccountRecord>(&["account", &uid])?, snapshot.scan(&["closed", &uid])?].concat();
+        rows.extend(accounts.is_empty().then(|| server.clone()));
+        rows.extend(accounts.into_iter().map(|account| server.clone().with(account)));
+    }
+    Ok(Page::of(rows, window))
+}

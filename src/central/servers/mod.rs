@@ -1,0 +1,33 @@
+//! The customers' servers: registration, synchronization, and what they report.
+
+mod admission;
+mod certificates;
+mod checks;
+mod codes;
+mod delivery;
+mod freed;
+mod list;
+mod manage;
+mod meters;
+mod offline;
+mod permit;
+mod register;
+mod restore;
+mod synchronize;
+mod unmet;
+
+pub use admission::*;
+pub use certificates::*;
+pub use checks::*;
+pub use codes::*;
+pub use delivery::*;
+pub use freed::*;
+pub use list::*;
+pub use manage::*;
+pub use meters::*;
+pub use offline::*;
+pub use permit::*;
+pub use register::*;
+pub use restore::*;
+pub use synchronize::*;
+pub use unmet::*;

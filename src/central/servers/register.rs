@@ -1,0 +1,206 @@
+//! Registers an account of a server. A repeated request receives the same response.
+
+use super::{
+    account_closed, account_exists, admit_registration, check_key, check_registration, deliver,
+    issue_server_certificate, permit, refuse_dropped, sign, stored,
+};
+use crate::caller::Caller;
+use crate::orders::book_of;
+use crate::refusal::{CentralError, Result, refused};
+use crate::service::Service;
+use crate::store::{
+    AccountRecord, Binding, Change, Line, ServerRecord, SmartAccount, Snapshot, VirtualAccount, new_virtual_account,
+};
+use documents::{
+    Der, Digest, DocumentError, RefusalReason, RegistrationRequest, RegistrationResponse, Unverified, Verified,
+};
+use license::Millis;
+use pki::ca;
+use pki::jws::Jwk;
+
+pub fn register(service: &Service, document: &Unverified, caller: &Caller) -> Result<Vec<u8>> {
+    let snapshot = &service.snapshot()?;
+    let claims: RegistrationRequest = document.claims()?;
+    let ca_key = ca::csr_public_key(&claims.ca_csr.0).map_err(DocumentError::from)?;
+    let request: Verified<RegistrationRequest> = document.verify(&ca_key)?;
+    let signed = document.signed_request()?;
+    let body = &request.body;
+    check_registration(body)?;
+    caller.require(&body.smart_account)?;
+    let mut change = service.begin(&caller.actor)?;
+    let account = snapshot.account(&body.server, &body.account)?;
+    // A client that has not proved its right must not learn what exists here.
+    if account.as_ref().is_none_or(|account| account.registration != request.digest) {
+        permit(service, body, &signed, &ca_key, &mut change)?;
+    }
+    let by = signed.by;
+    let mut server = snapshot.get::<ServerRecord>(&ServerRecord::key(&body.server))?;
+    server.iter().try_for_each(|server| check_key(server, &by))?;
+    refuse_dropped(service, server.as_ref())?;
+    let same_keys = |a: &AccountRecord| Ok::<_, CentralError>(ca::certificate_key(&a.ca_cert.0)? == ca_key);
+    match &account {
+        Some(account) if account.closed.is_some() => {
+            if same_keys(account)? {
+                return Err(account_closed(account));
+            }
+            keep_closed(snapshot, account, &mut change)?;
+        }
+        Some(account) if account.registration == request.digest => {
+            return stored(snapshot, &AccountRecord::registration_blob(&body.server, &body.account));
+        }
+        // The same keys are accepted before the first synchronization: this is a new life of a server that
+        // never received the response.
+        Some(account) if account.line.seq > 0 || !same_keys(account)? => return Err(account_exists(body)),
+        _ => {}
+    }
+    let known = account.filter(|account| account.closed.is_none()).map(|account| account.id);
+    if let Some(server) = &mut server {
+        admit_registration(service, server, &request, known.is_some())?;
+        server.key = Some(by.key.clone());
+    }
+    let server = server.unwrap_or_else(|| new_server(body, by.key, change.now));
+    let signed = certify_registration(snapshot, &request, known, server, &mut change)?;
+    if caller.is_person() {
+        change.audit("answer", &format!("registration of account {} of server {}", body.account, body.server));
+    }
+    service.finish(change)?;
+    Ok(signed)
+}
+
+/// Changes all records for an accepted registration, and returns the response. `known` is the number of the
+/// account if it already has one.
+fn certify_registration(
+    snapshot: &Snapshot,
+    request: &Verified<RegistrationRequest>,
+    known: Option<u64>,
+    mut server: ServerRecord,
+    change: &mut Change,
+) -> Result<Vec<u8>> {
+    let (body, now) = (&request.body, change.now);
+    let (smart_account, virtual_account) = bind(snapshot, body, change)?;
+    let id = known.unwrap_or(change.meta.last_id + 1);
+    change.meta.last_id = change.meta.last_id.max(id);
+    let chain = snapshot.signing_keys().certify_account(&body.ca_csr.0, id, &body.account, now)?;
+    let (certificate, delegate) = issue_server_certificate(snapshot, &body.server, body.certificate.as_ref(), change)?;
+    let book = book_of(snapshot, virtual_account)?;
+    let (entitlements, proofs) = deliver(snapshot, &book, &chain[0], now)?;
+    let response = documents::text(&RegistrationResponse {
+        version: documents::version_for(&entitlements),
+        request: request.digest,
+        server: body.server.clone(),
+        account: body.account.clone(),
+        smart_account_id: smart_account,
+        virtual_account_id: book.account.id,
+        ca_chain: chain.iter().cloned().map(Der).collect(),
+        entitlements,
+        certificate,
+        delegate,
+        time: now.0,
+        proofs,
+    });
+    let signed = sign::<RegistrationResponse>(snapshot, &response)?;
+    let record = new_account(request, id, &chain, &response, now);
+    change.batch.put(&AccountRecord::key(&body.server, &body.account), &record);
+    change.batch.put_bytes(&AccountRecord::registration_blob(&body.server, &body.account), signed.clone());
+    server.heard(now);
+    server.offline_days = server.offline_days.max(book.account.offline_days);
+    change.batch.put(&ServerRecord::key(&body.server), &server);
+    let message = format!("account {} registered for {}/{}", body.account, body.smart_account, body.virtual_account);
+    change.note_account("account-registered", &record, message);
+    Ok(signed)
+}
+
+/// Binds the virtual account, and creates it if necessary. Returns it after the id of its smart account.
+fn bind(snapshot: &Snapshot, body: &RegistrationRequest, change: &mut Change) -> Result<(u64, VirtualAccount)> {
+    let (smart, name) = (&body.smart_account, &body.virtual_account);
+    let binding = Binding { server: body.server.clone(), account: body.account.clone() };
+    let smart_account = snapshot.get::<SmartAccount>(&SmartAccount::key(smart))?.ok_or_else(|| {
+        refused(
+            RefusalReason::SmartAccountUnknown,
+            format!("there is no smart account {smart:?}; check its spelling with the vendor"),
+        )
+    })?;
+    let key = VirtualAccount::key(smart, name);
+    let mut account = match snapshot.get::<VirtualAccount>(&key)? {
+        Some(account) => account,
+        None => new_virtual_account(snapshot, change, smart, name)?,
+    };
+    if let Some(other) = account.bound.as_ref().filter(|b| **b != binding) {
+        return Err(refused(
+            RefusalReason::VirtualAccountBound,
+            format!(
+                "virtual account {name:?} of {smart:?} is bound to account {:?} of another on-prem registration \
+                 (server {}); choose another virtual account, or ask the vendor to release this one",
+                other.account, other.server
+            ),
+        ));
+    }
+    account.bound = Some(binding);
+    change.batch.put(&key, &account);
+    Ok((smart_account.id, account))
+}
+
+/// Moves an ended account to the history, because a new account has its name.
+fn keep_closed(snapshot: &Snapshot, account: &AccountRecord, change: &mut Change) -> Result<()> {
+    change.meta.last_id += 1;
+    let kept = snapshot.keys(&["closed", &account.server])?;
+    if kept.len() >= AccountRecord::MAX_CLOSED
+        && let Some(oldest) = kept.first()
+    {
+        change.batch.remove(oldest);
+    }
+    change.batch.put(&AccountRecord::closed_key(&account.server, change.meta.last_id), account);
+    change.batch.remove(&AccountRecord::sync_blob(&account.server, &account.name));
+    Ok(())
+}
+
+fn new_server(body: &RegistrationRequest, key: Jwk, now: Millis) -> ServerRecord {
+    ServerRecord {
+        uid: body.server.clone(),
+        key: Some(key),
+        life: body.life,
+        chosen: false,
+        retired: Vec::new(),
+        revoked: false,
+        registered: now,
+        last_contact: now,
+        refused: Vec::new(),
+        readopted: None,
+        silence_noted: false,
+        offline_days: None,
+    }
+}
+
+fn new_account(
+    request: &Verified<RegistrationRequest>,
+    id: u64,
+    chain: &[Vec<u8>],
+    response: &str,
+    now: Millis,
+) -> AccountRecord {
+    let body = &request.body;
+    AccountRecord {
+        id,
+        server: body.server.clone(),
+        name: body.account.clone(),
+        smart_account: body.smart_account.clone(),
+        virtual_account: body.virtual_account.clone(),
+        registered: now,
+        registration: request.digest,
+        ca_cert: Der(chain[0].clone()),
+        signer_key: body.signer_key.clone(),
+        former_signers: Vec::new(),
+        line: Line {
+            life: body.life,
+            seq: 0,
+            request: request.digest,
+            response: Digest::of(response.as_bytes()),
+            previous: Digest::default(),
+            reopened: None,
+            restored: None,
+        },
+        instances: 0,
+        synchronized: None,
+        closed: None,
+    }
+}

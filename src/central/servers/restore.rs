@@ -1,0 +1,85 @@
+//! Central starts from a backup, and meets servers that know more than it does.
+//!
+//! Such a server may have licenses from orders that the backup lacks, and a synchronization would take them away. So it
+//! waits until the vendor has entered them again, and resumes all servers at once.
+
+use crate::events::skip_event_numbers;
+use crate::refusal::Result;
+use crate::service::Service;
+use crate::store::{AHEAD, AccountRecord, Change, Registration, Restored, ServerRecord, Snapshot};
+use license::Millis;
+use std::collections::BTreeSet;
+
+/// More numbers than central can have assigned since the copy was made.
+const SKIPPED: u64 = 1_000_000;
+
+/// Runs at the first start of a copy. Numbers that central has assigned since then must not be assigned again. Open
+/// registration codes are revoked, because they may have been used.
+pub fn begin_copy(service: &Service) -> Result<()> {
+    let _one_at_a_time = service.writer.lock();
+    let snapshot = &service.snapshot()?;
+    let mut change = service.begin("")?;
+    change.meta.copy = false;
+    // The copy is not older than the last daily cleanup in it.
+    change.meta.lost = Some((change.meta.tidied, change.now));
+    change.meta.last_id += SKIPPED;
+    change.meta.last_order_number += SKIPPED;
+    skip_event_numbers(snapshot, &mut change)?;
+    hold_servers(snapshot, &mut change)?;
+    let codes = snapshot.scan::<Registration>(&["registration"])?.into_iter();
+    let open: Vec<String> = codes.filter(|code| code.status(change.now) == "open").map(|code| code.id).collect();
+    open.iter().for_each(|id| change.batch.remove(&Registration::key(id)));
+    let message = format!("central was started from a copy; {} open registration codes were revoked", open.len());
+    change.audit("restore", &message);
+    change.note("restored", "", "", message);
+    service.finish(change)
+}
+
+fn hold_servers(snapshot: &Snapshot, change: &mut Change) -> Result<()> {
+    let servers = snapshot.scan::<ServerRecord>(&["server"])?;
+    let copied = servers.iter().map(|server| server.last_contact).fold(change.meta.tidied, Millis::max);
+    for mut server in servers.into_iter().filter(|server| !server.revoked && !server.silent(copied)) {
+        // Its later contacts are unknown, so its silence counts from now.
+        server.readopted = Some(change.now);
+        change.batch.put(&ServerRecord::key(&server.uid), &server);
+        for mut account in snapshot.scan::<AccountRecord>(&["account", &server.uid])? {
+            account.line.restored = account.closed.is_none().then_some(Restored::Held);
+            change.batch.put(&AccountRecord::key(&server.uid, &account.name), &account);
+        }
+    }
+    Ok(())
+}
+
+pub fn resume_servers(snapshot: &Snapshot, change: &mut Change) -> Result<String> {
+    let (mut resumed, mut contested) = (0, Vec::new());
+    for mut server in snapshot.scan::<ServerRecord>(&["server"])? {
+        let mut held = snapshot.scan::<AccountRecord>(&["account", &server.uid])?;
+        held.retain(|account| account.line.restored == Some(Restored::Held));
+        if held.is_empty() || server.revoked {
+            continue;
+        }
+        // One server repeats one request for each account.
+        let mut seen = BTreeSet::new();
+        if !server.refused.iter().all(|twin| twin.why == AHEAD && seen.insert(twin.account.clone())) {
+            contested.push(server.uid);
+            continue;
+        }
+        for mut account in held {
+            account.line.restored = Some(Restored::Resumed);
+            change.batch.put(&AccountRecord::key(&server.uid, &account.name), &account);
+        }
+        server.refused.clear();
+        change.batch.put(&ServerRecord::key(&server.uid), &server);
+        resumed += 1;
+    }
+    let servers = web::view::counted(resumed, "server", "servers");
+    change.audit("servers-resume", &servers);
+    let done = format!("{servers} can synchronize again.");
+    Ok(match (resumed, contested.join(", ").as_str()) {
+        (0, "") => "No server waits after a restore.".to_owned(),
+        (_, "") => done,
+        (_, list) => {
+            format!("{done} These have several copies; choose one with `licraft central server readopt`: {list}.")
+        }
+    })
+}

@@ -1,0 +1,125 @@
+//! Answers a synchronization. It checks everything first, then commits one batch, and then sends the response. If a
+//! response is lost, the repeated request receives the same bytes.
+
+use super::{
+    Shortfalls, account_closed, account_unknown, admit_keys, admit_life, admit_sequence, check_sync, count_records,
+    deliver, issue_server_certificate, note_freed_early, note_shortfalls, refuse_dropped, signer, take_keys, unbind,
+};
+use crate::caller::Caller;
+use crate::orders::{convert_old_licenses, load_book};
+use crate::refusal::Result;
+use crate::service::Service;
+use crate::store::{AccountRecord, Change, Line, ServerRecord, Snapshot, StoreError};
+use documents::{Body, Digest, FullSyncRequest, SyncRequest, SyncResponse, Unverified, Verified};
+use pki::jws::Header;
+
+pub fn synchronize(service: &Service, document: &Unverified, caller: &Caller) -> Result<Vec<u8>> {
+    let snapshot = &service.snapshot()?;
+    let FullSyncRequest { request: claims, shortfalls, .. } = document.claims()?;
+    let unknown = || account_unknown(&claims);
+    let mut account = snapshot.account(&claims.server, &claims.account)?.ok_or_else(unknown)?;
+    let signer = signer(&account, document, &claims)?;
+    let signed = document.signed_request()?;
+    let (request, by) = (Verified { body: claims, digest: signed.digest() }, signed.by);
+    caller.require(&account.smart_account)?;
+    let key = ServerRecord::key(&request.body.server);
+    let mut server = snapshot.get::<ServerRecord>(&key)?.ok_or_else(|| account_unknown(&request.body))?;
+    admit_keys(service, &server, &mut account, &request, (&by, signer))?;
+    refuse_dropped(service, Some(&server))?;
+    check_sync(&request.body)?;
+    if request.body.seq == account.line.seq && request.digest == account.line.request {
+        return stored(snapshot, &AccountRecord::sync_blob(&server.uid, &account.name));
+    }
+    if account.closed.is_some() && !request.body.closing {
+        return Err(account_closed(&account));
+    }
+    admit_life(service, &mut server, request.body.life, &request.body.account, request.digest)?;
+    admit_sequence(service, &server, &account, &request)?;
+    server.key = Some(by.key);
+
+    let mut change = service.begin(&caller.actor)?;
+    if caller.is_person() {
+        let (seq, name) = (request.body.seq, &account.name);
+        change.audit("answer", &format!("synchronization {seq} of account {name} of server {}", server.uid));
+    }
+    server.heard(change.now);
+    change.batch.put(&ServerRecord::key(&server.uid), &server);
+    let signed = take_sync(snapshot, &request, shortfalls, account, &mut change)?;
+    service.finish(change)?;
+    Ok(signed)
+}
+
+/// Changes all records of the account for an accepted synchronization, and returns the response.
+fn take_sync(
+    snapshot: &Snapshot,
+    request: &Verified<SyncRequest>,
+    shortfalls: Shortfalls,
+    mut account: AccountRecord,
+    change: &mut Change,
+) -> Result<Vec<u8>> {
+    let (body, now) = (&request.body, change.now);
+    let (certificate, delegate) =
+        issue_server_certificate(snapshot, &account.server, body.certificate.as_ref(), change)?;
+    let ca_chain = body.keys.as_ref().map(|keys| take_keys(snapshot, &mut account, keys, now)).transpose()?;
+    let totals = count_records(snapshot, &account, &body.reports, change)?;
+    let (mut conversions, mut delivered) = Default::default();
+    // The virtual account of a closed account may be gone, or belong to another one.
+    if account.closed.is_none() {
+        let mut book = load_book(snapshot, &account.smart_account, &account.virtual_account)?;
+        note_freed_early(snapshot, &account, &book, &body.freed_early, change)?;
+        note_shortfalls(snapshot, &book, shortfalls, change)?;
+        conversions = convert_old_licenses(snapshot, &mut book, &body.conversions, change)?;
+        if !body.closing {
+            delivered = deliver(snapshot, &book, &account.ca_cert.0, now)?;
+        }
+    }
+    let (entitlements, proofs) = delivered;
+    let response = documents::text(&SyncResponse {
+        version: documents::version_for(&entitlements),
+        request: request.digest,
+        server: account.server.clone(),
+        account: account.name.clone(),
+        seq: body.seq,
+        entitlements,
+        certificate,
+        delegate,
+        ca_chain: ca_chain.unwrap_or_default(),
+        receipts: license::Receipts { conversions, totals },
+        proofs,
+        time: now.0,
+    });
+    let signed = sign::<SyncResponse>(snapshot, &response)?;
+    change.batch.put_bytes(&AccountRecord::sync_blob(&account.server, &account.name), signed.clone());
+    account.line = Line {
+        life: body.life,
+        seq: body.seq,
+        request: request.digest,
+        response: Digest::of(response.as_bytes()),
+        previous: body.previous,
+        reopened: None,
+        restored: None,
+    };
+    account.instances = body.instances;
+    account.synchronized = Some(now);
+    change.batch.put(&AccountRecord::usage_blob(&account.server, &account.name), &body.usage);
+    // A later life of the server may repeat this, but an account ends only once.
+    if body.closing && account.closed.is_none() {
+        account.closed = Some(now);
+        unbind(snapshot, &account, change)?;
+        let message = format!("account {} ended; its virtual account is free again", account.name);
+        change.note_account("account-closed", &account, message);
+    }
+    change.batch.put(&AccountRecord::key(&account.server, &account.name), &account);
+    Ok(signed)
+}
+
+pub fn stored(snapshot: &Snapshot, blob: &str) -> Result<Vec<u8>> {
+    let missing = || StoreError::Damaged { key: blob.replace('\0', "/"), why: "it is missing".into() };
+    Ok(snapshot.bytes(blob)?.ok_or_else(missing)?)
+}
+
+pub fn sign<T: Body>(snapshot: &Snapshot, payload: &str) -> Result<Vec<u8>> {
+    let keys = snapshot.signing_keys();
+    let (key, chain) = keys.signer();
+    Ok(documents::sign::<T>(payload, key, Header::default().with_chain(chain))?)
+}

@@ -1,0 +1,45 @@
+//! What customers needed and did not get. With a hard limit, that never shows as overage.
+
+use crate::orders::Book;
+use crate::refusal::Result;
+use crate::store::{Change, Snapshot, key};
+use license::Shortfall;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+/// The figures of the last synchronization, by tag.
+pub type Shortfalls = BTreeMap<String, Shortfall>;
+
+/// A license that products of a customer were denied, or had to wait for.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Unmet {
+    pub smart_account: String,
+    pub virtual_account: String,
+    pub tag: String,
+    pub name: String,
+    pub purchased: u64,
+    pub in_use: u64,
+    /// How many denied products needed at the last synchronization.
+    pub unmet: u64,
+    /// In the 30 days before it.
+    pub denials: u64,
+    pub waits: u64,
+}
+
+pub fn shortfalls_key(virtual_account: u64) -> String {
+    key(&["shortfalls", &virtual_account.to_string()])
+}
+
+pub fn note_shortfalls(snapshot: &Snapshot, book: &Book, mut reported: Shortfalls, change: &mut Change) -> Result<()> {
+    // Only the vendor's tags count, so a server cannot fill the disk.
+    reported.retain(|tag, _| book.held.contains_key(tag));
+    if reported != load_shortfalls(snapshot, book)? {
+        change.batch.put(&shortfalls_key(book.account.id), &reported);
+    }
+    Ok(())
+}
+
+pub fn load_shortfalls(snapshot: &Snapshot, book: &Book) -> Result<Shortfalls> {
+    Ok(snapshot.get(&shortfalls_key(book.account.id))?.unwrap_or_default())
+}

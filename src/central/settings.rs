@@ -1,0 +1,170 @@
+//! The settings of central, and the key that seals their secrets.
+
+use crate::refusal::{CentralError, Result, invalid, refused};
+use crate::store::{Change, Snapshot, StoreError};
+use backup::Daily;
+use connectors::directory::rules;
+use connectors::settings::{
+    BACKUP_KEEP, BACKUP_PASSPHRASE, DIRECTORY_CHECK, Group, Input, LDAP, OPENID, OUTGOING, Setting, TRUST,
+    check_together, setting,
+};
+use documents::RefusalReason;
+use license::{Sealed, Settings};
+use net::AdminError;
+use pki::seal::Sealer;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::io::Write;
+use std::os::unix::fs::{MetadataExt, fchown};
+
+const SEALING_KEY: &str = "sealing.key";
+
+pub const BACKUP_FOLDER: Setting = setting(
+    "backup-folder",
+    "Folder",
+    Input::Text,
+    "",
+    "central saves a backup there each day, as in /var/backups/licraft-central; empty: off",
+);
+const ROLES: Setting = setting(
+    "directory-roles",
+    "Roles of groups",
+    Input::Lines,
+    "",
+    "one in each line: `GROUP => operator`; an LDAP group is its DN",
+);
+
+pub const GROUPS: [Group; 6] = [
+    ("Automatic backups", &[BACKUP_FOLDER, BACKUP_PASSPHRASE, BACKUP_KEEP]),
+    OPENID,
+    LDAP,
+    ("Directory groups", &[ROLES, DIRECTORY_CHECK]),
+    OUTGOING,
+    TRUST,
+];
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct SettingRow {
+    pub key: String,
+    /// For a secret, only whether it is set.
+    pub value: String,
+    pub description: String,
+}
+
+/// The fields of [`Settings`] that central uses.
+#[derive(Default, Serialize, Deserialize)]
+#[serde(default)]
+struct Stored {
+    proxy: String,
+    proxy_login: Option<Sealed>,
+    named: BTreeMap<String, String>,
+    secrets: BTreeMap<String, Sealed>,
+}
+
+impl Stored {
+    const KEY: &str = "settings";
+}
+
+fn all() -> impl Iterator<Item = &'static Setting> {
+    GROUPS.into_iter().flat_map(|group| group.1)
+}
+
+fn find(key: &str) -> Result<&'static Setting> {
+    all().find(|setting| setting.key == key).ok_or_else(|| {
+        refused(RefusalReason::NotFound, format!("there is no setting `{key}`; see `licraft central settings get`"))
+    })
+}
+
+fn refusal(error: AdminError) -> CentralError {
+    invalid(error.field, format!("{}: {}", error.message, error.why).trim_end_matches(": "))
+}
+
+fn checked(setting: &Setting, text: &str) -> std::result::Result<String, String> {
+    let text = setting.checked(input::typed::trim(&input::text::clean(text)))?;
+    match setting.key {
+        _ if text.is_empty() => {}
+        key if key == ROLES.key => check_rules(&text)?,
+        key if key == BACKUP_PASSPHRASE.key => backup::check_passphrase(&text).map_err(|error| error.to_string())?,
+        key if key == BACKUP_FOLDER.key => Daily::try_folder(&text).map_err(|error| match error.kind() {
+            std::io::ErrorKind::NotFound => "it does not exist; create it, and let central write there".to_owned(),
+            kind => format!("central cannot write there ({kind}); allow that, or choose another one"),
+        })?,
+        _ => {}
+    }
+    Ok(text)
+}
+
+pub fn load_settings(snapshot: &Snapshot) -> Result<Settings> {
+    let Stored { proxy, proxy_login, named, secrets } = snapshot.get(Stored::KEY)?.unwrap_or_default();
+    Ok(Settings { proxy, proxy_login, named, secrets, ..Settings::default() })
+}
+
+/// The settings, and the key for their secrets.
+pub fn settings_with_key(snapshot: &Snapshot) -> Result<(Settings, Sealer)> {
+    Ok((load_settings(snapshot)?, load_sealer(snapshot)?))
+}
+
+/// The first call makes the key.
+pub fn load_sealer(snapshot: &Snapshot) -> Result<Sealer> {
+    let file = snapshot.dir.join(SEALING_KEY);
+    let make = || -> std::io::Result<()> {
+        let (mut new, folder) = (tempfile::NamedTempFile::new_in(&snapshot.dir)?, File::open(&snapshot.dir)?);
+        // Root may run a command while central is stopped.
+        if new.as_file().metadata()?.uid() == 0 {
+            fchown(new.as_file(), Some(folder.metadata()?.uid()), None)?;
+        }
+        new.write_all(&Sealer::generate().to_bytes())?;
+        new.as_file().sync_all()?;
+        match new.persist_noclobber(&file) {
+            Err(failed) if !file.exists() => Err(failed.error),
+            _ => folder.sync_all(),
+        }
+    };
+    if !file.exists() {
+        make().map_err(|source| StoreError::Io { what: format!("making {}", file.display()), source })?;
+    }
+    Ok(Sealer::load(&file)?)
+}
+
+pub fn list_settings(snapshot: &Snapshot, key: Option<&str>) -> Result<Vec<SettingRow>> {
+    key.map(find).transpose()?;
+    let settings = load_settings(snapshot)?;
+    let row = |one: &Setting| SettingRow {
+        key: one.key.into(),
+        value: one.shown(&settings),
+        description: one.description.into(),
+    };
+    Ok(all().filter(|one| key.is_none_or(|key| key == one.key)).map(row).collect())
+}
+
+pub fn set_settings(snapshot: &Snapshot, asked: Vec<(String, String)>, change: &mut Change) -> Result<String> {
+    let (mut settings, sealer) = settings_with_key(snapshot)?;
+    for (key, text) in asked {
+        let (setting, before) = (find(&key)?, settings.clone());
+        let text = checked(setting, &text).map_err(|why| refusal(setting.invalid(why)))?;
+        if let Input::Secret(_) = setting.input {
+            let sealed = (!text.is_empty()).then(|| sealer.seal(setting.context(), text.as_bytes()));
+            setting.put_secret(&mut settings, sealed);
+        } else {
+            setting.put(&mut settings, text);
+        }
+        if settings != before {
+            change.audit("settings-set", &format!("{key}: {:?}", setting.shown(&settings)));
+        }
+    }
+    check_together(&settings).map_err(refusal)?;
+    let Settings { proxy, proxy_login, named, secrets, .. } = settings;
+    change.batch.put(Stored::KEY, &Stored { proxy, proxy_login, named, secrets });
+    Ok("The settings are saved.".into())
+}
+
+/// The vendor's directory has only the vendor's people, so it gives only this role.
+pub const OPERATOR: &str = "operator";
+
+fn check_rules(text: &str) -> std::result::Result<(), String> {
+    rules(text).try_for_each(|rule| match rule? {
+        rule if rule.gives == OPERATOR => Ok(()),
+        rule => Err(format!("the role in `{}` is not {OPERATOR}", rule.line)),
+    })
+}

@@ -1,0 +1,98 @@
+//! What an operation reads, and the lookups that all subjects need.
+
+use super::{AccountRecord, Index, Meta, Reader, ServerRecord, SmartAccount, VirtualAccount, ascending};
+use crate::caller::Caller;
+use crate::keys::Keys;
+use crate::refusal::{Result, refused};
+use documents::{RefusalReason, TagUsage};
+use license::Millis;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+/// All records at one moment, with the keys and the time of that moment. It does not see an uncommitted change.
+pub struct Snapshot {
+    reader: Reader,
+    signing_keys: Arc<Keys>,
+    pub dir: PathBuf,
+    pub now: Millis,
+}
+
+impl std::ops::Deref for Snapshot {
+    type Target = Reader;
+
+    fn deref(&self) -> &Reader {
+        &self.reader
+    }
+}
+
+impl Snapshot {
+    pub const fn new(reader: Reader, signing_keys: Arc<Keys>, dir: PathBuf, now: Millis) -> Self {
+        Self { reader, signing_keys, dir, now }
+    }
+
+    pub fn signing_keys(&self) -> &Keys {
+        &self.signing_keys
+    }
+
+    pub fn meta(&self) -> Result<Meta> {
+        Ok(self.require(Meta::KEY)?)
+    }
+
+    pub fn smart_account(&self, name: &str) -> Result<SmartAccount> {
+        self.smart_account_for(&Caller::on_prem(), name)
+    }
+
+    /// A caller does not learn whether another customer exists.
+    pub fn smart_account_for(&self, caller: &Caller, name: &str) -> Result<SmartAccount> {
+        let unknown = || {
+            let message = format!("there is no smart account {name:?}; see `licraft central account list`");
+            crate::refusal::Refusal { reason: RefusalReason::NotFound, message, field: "smart account" }.into()
+        };
+        self.get(&SmartAccount::key(name))?.filter(|_| caller.sees(name)).ok_or_else(unknown)
+    }
+
+    /// The only smart account that the caller sees.
+    pub fn own_account(&self, caller: &Caller) -> Result<Option<SmartAccount>> {
+        caller.smart_account.as_deref().map(|name| self.smart_account(name)).transpose()
+    }
+
+    /// Since when the caller's smart account has its name. Older records with that name are those of another customer.
+    pub fn named_since(&self, caller: &Caller) -> Result<Millis> {
+        let Some(own) = self.own_account(caller)? else { return Ok(Millis(0)) };
+        Ok(self.get(&own.renamed_key())?.unwrap_or(own.created))
+    }
+
+    pub fn virtual_account(&self, smart: &str, name: &str) -> Result<VirtualAccount> {
+        let unknown = || {
+            let message =
+                format!("there is no virtual account {smart}/{name}; create it with `licraft central account create`");
+            refused(RefusalReason::NotFound, message)
+        };
+        self.get(&VirtualAccount::key(smart, name))?.ok_or_else(unknown)
+    }
+
+    pub fn server(&self, uid: &str) -> Result<ServerRecord> {
+        let unknown = || {
+            refused(RefusalReason::NotFound, format!("there is no server {uid:?}; see `licraft central server list`"))
+        };
+        self.get(&ServerRecord::key(uid))?.ok_or_else(unknown)
+    }
+
+    pub fn account(&self, server: &str, name: &str) -> Result<Option<AccountRecord>> {
+        Ok(self.get(&AccountRecord::key(server, name))?)
+    }
+
+    pub fn smart_account_by_id(&self, id: u64) -> Result<Option<SmartAccount>> {
+        Ok(self.lookup(Index::CustomersById, &ascending(id))?.pop())
+    }
+
+    pub fn virtual_account_by_id(&self, id: u64) -> Result<Option<VirtualAccount>> {
+        Ok(self.lookup(Index::VirtualAccountsById, &ascending(id))?.pop())
+    }
+
+    /// The usage from the last synchronization.
+    pub fn usage(&self, account: &VirtualAccount) -> Result<Vec<TagUsage>> {
+        let Some(bound) = &account.bound else { return Ok(Vec::new()) };
+        Ok(self.get(&AccountRecord::usage_blob(&bound.server, &bound.account))?.unwrap_or_default())
+    }
+}
