@@ -2,12 +2,15 @@
 //! licensing state with a ledger in memory.
 
 mod backup;
+mod bookings;
 mod catalog;
 mod closing;
 mod customer_pages;
 mod import;
 mod keys;
 mod limits;
+mod line_rules;
+mod lists;
 mod models;
 mod once;
 mod operate;

@@ -45,7 +45,8 @@ fn wins_customer(vendor: &Browser, name: &str, quantity: &str) -> String {
     step(vendor, &[], "New order", &format!("New order for {name}"));
     vendor.click("#tag option[value=STUDIO]");
     let has = format!("{name}/Default has {quantity} of STUDIO (Studio) today");
-    step(vendor, &[("quantity", quantity), ("days", "30")], "Continue", &has);
+    step(vendor, &[("quantity", quantity)], "Add a line", "License 3");
+    step(vendor, &[("days", "30")], "Continue", &has);
     step(vendor, &[], "Place order", "What the customer has");
     step(vendor, &[], &format!("{name}/Default"), "No server");
     code
@@ -81,7 +82,8 @@ fn a_vendor_sells_renews_refunds_and_hosts() {
     step(vendor, &[], "Renewals", "is not renewed yet");
     assert_eq!(faults_here(vendor, "central-renewals"), [""; 0]);
     step(vendor, &[], "Renew North & Co", "The new order starts");
-    step(vendor, &[("days", "365"), ("quantity", "8")], "Continue", "today, and 8 from");
+    assert_eq!(faults_here(vendor, "central-renew"), [""; 0]);
+    step(vendor, &[("years", "1"), ("quantity", "8")], "Continue", "today, and 8 from");
     step(vendor, &[], "Renew order", "What the customer has");
     step(vendor, &[], "Renewals", "Nothing ends soon.");
 
@@ -92,13 +94,17 @@ fn a_vendor_sells_renews_refunds_and_hosts() {
     vendor.until_says("What the customer has");
     step(vendor, &[], "Cancel licenses", "First day without the licenses");
     step(vendor, &[], "Continue", "has 0 of STUDIO (Studio) today, and 8 from");
+    vendor.says("3 of STUDIO were in use at the last synchronization");
+    assert_eq!(faults_here(vendor, "central-refund"), [""; 0]);
     step(vendor, &[], "Remove licenses", "What the customer has");
+    assert_eq!(faults_here(vendor, "central-refunded"), [""; 0]);
     synchronize();
     asks(&lab, "north", 3, "Out of Compliance");
     step(vendor, &[], "Renewals", "is not renewed yet");
     vendor.click("a[href='/renewals/over-use']");
     step(vendor, &[], "Order North & Co", "New order for");
     assert_eq!(["#tag", "#quantity"].map(|field| vendor.value(field)), ["STUDIO", "3"]);
+    assert_ne!(vendor.value("#last"), "", "it ends with the subscription");
 
     hosts(&lab, vendor);
     step(vendor, &[], "Catalog", "What you sell.");

@@ -373,14 +373,16 @@ async fn an_order_of_an_operator_adds_licenses_once() {
     };
     let mut ann = signed_in(&scene.central, &["ann"]).await;
     let says = "Example/Default has 15 of BASE (BASE License) today.";
-    let form = [("place", "Example/Default"), ("tag", "BASE"), ("quantity", "5"), ("confirmed", "once")];
-    ann.post("/orders/new", &form[..3]).await.says(says);
+    let form =
+        [("place", "Example/Default"), ("tag", "BASE"), ("quantity", "5"), ("perpetual", "yes"), ("confirmed", "once")];
+    ann.post("/orders/new", &form[..3]).await.says("or choose perpetual");
+    ann.post("/orders/new", &form[..4]).await.says(says);
     for (wrong, error) in [
         (("tag", "base"), "catalog has no tag"),
-        (("more", "OTHER=1"), "catalog has no tag"),
+        (("tag-2", "OTHER"), "catalog has no tag"),
         (("last", "2020-01-01"), "must end after it starts"),
     ] {
-        ann.post("/orders/new", &[wrong, form[0], form[1], form[2]]).await.says(error);
+        ann.post("/orders/new", &[wrong, form[0], form[1], form[2], ("last", "2999-01-01")]).await.says(error);
     }
     let mut customer = signed_in(&scene.central, &["bob", "--smart-account", "Example"]).await;
     assert_eq!(customer.get("/orders/new").await.status, 403);
@@ -400,7 +402,7 @@ async fn an_order_is_renewed_changed_and_cancelled_on_the_pages() {
     for (path, form, says) in [
         (
             "/orders/new?smart=Example",
-            "place=Example/Default tag=LAB quantity=5 more=BASE=2 last=2998-12-31 grace=120 reference=A",
+            "place=Example/Default tag=LAB quantity=5 tag-2=BASE quantity-2=2 last=2998-12-31 grace=120 reference=A",
             "has 12 of BASE (BASE License) today, and 10 from 2999-01-01",
         ),
         ("/orders/renew?order=A", "line=1 days=31", "has 5 of LAB (LAB License) today, and 0 from 2999-02-01"),
@@ -414,7 +416,7 @@ async fn an_order_is_renewed_changed_and_cancelled_on_the_pages() {
         assert_eq!(ann.post(path, &hidden.map(|parts| (parts[1], parts[3])).collect::<Vec<_>>()).await.status, 303);
     }
     ann.get("/orders/show?order=A").await.says("2998-12-31 prepaid Active");
-    ann.get("/orders?show=future").await.says("LAB 5 2999-01-01 2999-01-31");
+    ann.get("/orders?show=future").await.says("LAB grace: 120 days 5 2999-01-01 2999-01-31");
     let csv = ann.get("/accounts?format=csv").await.text;
     assert!(csv.contains("LAB License,5,0,0,5,") && csv.contains("BASE License,10,0,0,10,"), "{csv}");
 

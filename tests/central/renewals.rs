@@ -46,7 +46,7 @@ async fn over_use_and_silence_are_listed_only_for_those_who_may_see_them() {
     shop.sell_to("Exam", json!({"tag": "X"}));
     let other = Caller { smart_account: Some("Exam".into()), ..operator() };
     let ask = |request: Value| shop.ask_as(&other, json!({"sales": request}));
-    let nothing = json!({"ending": [], "over_use": [], "silent": [], "unmet": []});
+    let nothing = json!({"ending": [], "over_use": [], "silent": [], "unmet": [], "lapsed": []});
     assert_eq!(ask(json!({"renewals": {"days": 90}})).unwrap()["renewals"], nothing);
     for list in ["customer", "history"] {
         refuses(ask(json!({list: {"smart_account": "Example"}})), "there is no smart account");
@@ -69,4 +69,25 @@ fn a_customer_does_not_inherit_the_history_of_a_name() {
     for list in [json!({"orders": {"limit": 9}}), json!({"sales": {"history": {"smart_account": "Example"}}})] {
         assert!(!shop.ask_as(&heir, list).unwrap().to_string().contains("Secret"));
     }
+}
+
+#[test]
+fn an_expired_term_is_an_event_and_stays_listed_until_its_renewal() {
+    let shop = Shop::new();
+    let lapsed = |shop: &Shop| due(shop, "lapsed", ["reference", "days_left"]);
+    for reference in ["lapses", "renewed", "refunded"] {
+        shop.add(reference, json!([{"tag": "X", "quantity": 5, "last_day": "2030-01-31"}])).unwrap();
+    }
+    shop.act("renew", "renewed", json!({"days": 365})).unwrap();
+    shop.go_to("2030-01-31");
+    shop.act("cancel", "refunded", json!({})).unwrap();
+    assert_eq!((lapsed(&shop), shop.events("term-ended").len()), (json!([]), 0));
+
+    shop.go_to("2030-02-01");
+    let shop = shop.with_store(|_| {});
+    shop.go_to("2030-02-10");
+    assert_eq!(shop.events("term-ended"), ["Order ord_1: 5 of X expired on 2030-01-31 without a renewal."]);
+    assert_eq!(lapsed(&shop), json!([["lapses", -10]]));
+    shop.book(json!({"renew": ["lapses", {"first_day": "2030-02-10", "years": 1}]}), json!({})).unwrap();
+    assert_eq!(lapsed(&shop), json!([]));
 }

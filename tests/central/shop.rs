@@ -121,6 +121,10 @@ impl Shop {
         Unverified::parse(&response).unwrap().claims().unwrap()
     }
 
+    pub async fn request_file(&self) -> Vec<u8> {
+        self.node.request(self.account, "admin").await.unwrap().document
+    }
+
     /// The server's next request, to change it for [`Self::send`].
     pub async fn next_request(&self) -> SyncRequest {
         let request = self.node.request(self.account, "admin").await.unwrap();

@@ -79,3 +79,33 @@ fn each_group_uses_only_the_groups_below_it() {
     let above_raft: Vec<_> = crates.keys().filter(|name| reaches(&crates, name, "raft")).collect();
     assert_eq!(above_raft, ["ha", "licraft", "node"]);
 }
+
+/// A subject of central uses only the subjects before it, and none uses the layers above them.
+#[test]
+fn the_subjects_of_central_have_no_import_cycle() {
+    let layers = [
+        "store",
+        "events",
+        "access",
+        "catalog",
+        "orders",
+        "servers",
+        "customers",
+        "import",
+        "api",
+        "admin",
+        "shared",
+        "jobs",
+        "rest",
+        "pages",
+    ];
+    for (n, subject) in layers.iter().enumerate().take_while(|(_, name)| **name != "admin") {
+        let files = std::fs::read_dir(format!("src/central/{subject}")).unwrap().map(|entry| entry.unwrap().path());
+        for file in files.filter(|file| file.is_file()) {
+            let text = std::fs::read_to_string(&file).unwrap();
+            for above in &layers[n + 1..] {
+                assert!(!text.contains(&format!("crate::{above}")), "{} uses {above}", file.display());
+            }
+        }
+    }
+}
