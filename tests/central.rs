@@ -20,6 +20,7 @@ mod pages;
 mod programs;
 mod proofs;
 mod proxy;
+mod reconnect;
 mod registration;
 mod renewals;
 mod rest;

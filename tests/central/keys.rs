@@ -5,7 +5,7 @@ use licraft::central::next_server_key;
 use licraft::pki::seal::fresh_key;
 
 /// Replaces the keys in the same way as the active node after a removal.
-fn replace_keys(scene: &Scene) {
+pub fn replace_keys(scene: &Scene) {
     let (state, sealer) = (scene.ledger.state(), &scene.sealer);
     let key = sealer.add(fresh_key());
     let own = state.server_certificate().own_key.as_ref().unwrap();
@@ -29,7 +29,7 @@ fn replace_keys(scene: &Scene) {
 }
 
 /// The data of a removed data node, or of a backup.
-fn stolen(scene: &Scene) -> (Arc<Memory>, Upstream) {
+pub fn stolen(scene: &Scene) -> (Arc<Memory>, Upstream) {
     let sealer = Sealer::from_bytes(&scene.sealer.to_bytes()).unwrap();
     let ledger = memory(State::clone(&scene.ledger.state()));
     let node = node(&ledger, &sealer, scene.central.root());

@@ -71,6 +71,24 @@ fn the_renewal_or_refund_of_one_line_leaves_another_with_the_same_dates_alone() 
 }
 
 #[test]
+fn a_transfer_survives_the_replay_of_its_order() {
+    let perpetual = |from, series| Term { end: None, ..term(10, from, 0, series) };
+    for (lost, replayed, shares) in [
+        (vec![perpetual(0, 1)], vec![perpetual(5, 8), perpetual(40, 9)], [[6, 4], [16, 4]]),
+        (vec![term(10, 0, 60, 1)], vec![term(10, 5, 60, 9)], [[6, 4]; 2]),
+        (vec![term(10, 0, 30, 1), term(10, 30, 60, 1)], vec![term(10, 5, 36, 9), term(10, 36, 66, 9)], [[6, 4]; 2]),
+        // A refund and a new order are no replay.
+        (vec![term(10, 0, 60, 1)], vec![term(10, 0, 5, 1), term(10, 4, 60, 9)], [[10, 0]; 2]),
+    ] {
+        let mut server = Server::selling(seats(), &lost);
+        server.give_lab(4, None);
+        server.now = day(6).0;
+        server.terms(&replayed);
+        assert_eq!([6, 50].map(|on| server.shares(on)), shares, "{replayed:?}");
+    }
+}
+
+#[test]
 fn a_future_term_moves_alone_and_stays() {
     let terms = [term(10, 0, 30, 1), term(10, 30, 600, 1)];
     let mut server = Server::selling(seats(), &terms);

@@ -23,6 +23,55 @@ impl Server {
     }
 }
 
+/// Central loses the account and an order. The replayed order has another series and a later start.
+fn reconnect(server: &mut Server, account: AccountId) {
+    let sell = |server: &mut Server, series| {
+        let Outcome::SyncBegun { seq } = server.run(Command::BeginSync { account }) else { panic!() };
+        let term = Term { quantity: 5, start: server.state.now(), end: None, billing: Billing::Prepaid, series };
+        let entitlements = vec![Entitlement {
+            tag: "LOST".into(),
+            name: "Lost".into(),
+            export_controlled: false,
+            terms: vec![term],
+            covered_by: Vec::new(),
+            policy: Policy::default(),
+        }];
+        let complete = Command::CompleteSync {
+            account,
+            seq,
+            entitlements,
+            response: [6; 32],
+            signed: None,
+            certified: None,
+            receipts: Receipts::default(),
+        };
+        assert_eq!(server.run(complete), Outcome::Done);
+    };
+    sell(server, 1);
+    let license = server.state.license_by_tag(account, "LOST").unwrap().id;
+    let from = server.state.account(account).unwrap().default_va;
+    let Outcome::Created(to) = server.run(Command::CreateVirtualAccount { account, name: "Replayed".into() }) else {
+        panic!()
+    };
+    let to = VirtualAccountId(to);
+    server.run(Command::TransferLicense { license, from, to, quantity: 2 });
+    server.run(Command::ReconnectAccount {
+        account,
+        smart_account: "Nordlys A/S".into(),
+        virtual_account: "Oslo".into(),
+        code: Sealed(vec![6]),
+    });
+    sell(server, 2);
+    assert_eq!(server.state.pool(to, license).unwrap().purchased, 2);
+    for length in [200, 201] {
+        server.run(Command::SetCentralNames {
+            account,
+            smart_account: "Я".repeat(length),
+            virtual_account: "R/D".into(),
+        });
+    }
+}
+
 pub fn requests() -> Vec<Requests> {
     let before = pinned(5).pop().unwrap();
     let mut state = State::default();
@@ -92,6 +141,7 @@ pub fn requests() -> Vec<Requests> {
     });
     groups.into_iter().for_each(|group| _ = server.run(Command::DeleteGroup { group }));
     server.run(Command::BeginSync { account });
+    reconnect(&mut server, account);
     for denial in ["ByRule", "UserCapped", "Reserved"] {
         assert!(server.outcomes.contains(denial), "{denial}");
     }

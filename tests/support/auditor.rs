@@ -395,6 +395,8 @@ impl Auditor {
             | Command::EndLeases { .. }
             | Command::ForJobs { .. }
             | Command::CorrectAccount { .. }
+            | Command::ReconnectAccount { .. }
+            | Command::SetCentralNames { .. }
             | Command::FailRegistration { .. }
             | Command::CancelWait { .. }
             | Command::SetAllocationRule { .. }

@@ -40,7 +40,8 @@ enum Verb {
     /// Approve a requested account and register it with central.
     #[command(after_help = "Examples:\n  licraft account approve TEST")]
     Approve(Named),
-    /// Correct the code or the names of an account that central has not accepted yet.
+    /// Correct the code or the names of an account that central has not accepted yet, or reconnect it with
+    /// a new code.
     #[command(after_help = "Examples:\n  licraft account correct TEST --code CODE")]
     Correct(Corrected),
     /// Reject a requested account.
@@ -215,9 +216,13 @@ async fn correct(args: Corrected, context: &Context) -> Result<(), CliError> {
     let Corrected { account, smart_account, virtual_account, code } = args;
     let asked = CorrectAccountRequest { account, smart_account, virtual_account, code: code.map(secret).transpose()? };
     let account = context.call(asked, |c, r| async move { AccountsClient::new(c).correct(r).await }).await?;
+    let synchronized = account.last_synchronization.as_ref().and_then(proto::millis);
+    let is_answered = synchronized >= account.changed.as_ref().and_then(proto::millis);
     let next = match account.status() {
         AccountStatus::Requested => "waits for approval",
         AccountStatus::Approved => "waits for central",
+        _ if !is_answered => "reconnects with its next synchronization; run `licraft sync export-request FILE`",
+        AccountStatus::Inactive => "is inactive",
         _ => "is active",
     };
     context.done(&format!("Account {} is corrected, and {next}.", account.name), &account);

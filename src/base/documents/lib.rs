@@ -2,10 +2,14 @@
 //! 7.2.2). Signatures and digests are made and checked over the sent bytes, which may have fields of a newer version.
 
 mod body;
+mod owner;
+mod recovery;
 mod refusal;
 mod terms;
 
 pub use body::*;
+pub use owner::{Owner, WithOwner};
+pub use recovery::{AccountClaim, Reconnection, Recovery};
 pub use refusal::RefusalReason;
 pub use terms::{BillingKind, LicenseTerms, TermTerms};
 
@@ -13,6 +17,7 @@ use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD as B64;
 use license::{MAX_SERVER_KEYS_BEFORE, MAX_TERMS, Millis, SealingKeyId, ServerCertificate, ServerKey};
 use pki::jws::{Algorithm, Header, Jwk, Jws, PublicKey, SigningKey};
+use pki::registration::RegistrationCode;
 use pki::seal::Sealer;
 use pki::{PkiError, ca, chain};
 use serde::Deserialize;
@@ -124,6 +129,13 @@ impl ServerSignature {
 
 fn signature(text: &str) -> Result<Vec<u8>, DocumentError> {
     B64.decode(text).map_err(|_| DocumentError::Invalid("signature is not base64url".into()))
+}
+
+impl Proof {
+    #[must_use]
+    pub fn new(code: &RegistrationCode, text: &str) -> Self {
+        Self { code: code.name(), mac: Digest(code.key().proof(text.as_bytes())) }
+    }
 }
 
 impl SignedRequest {

@@ -165,6 +165,12 @@ impl State {
             Command::CorrectAccount { account: id, smart_account, virtual_account, .. } => {
                 ("account-correct", format!("{} for {smart_account}/{virtual_account}", account(*id)))
             }
+            Command::ReconnectAccount { account: id, smart_account, virtual_account, .. } => {
+                ("account-reconnect", format!("{} for {smart_account}/{virtual_account}", account(*id)))
+            }
+            Command::SetCentralNames { account: id, smart_account, virtual_account } => {
+                ("account-central-names", format!("{} for {smart_account}/{virtual_account}", account(*id)))
+            }
             Command::ApproveAccount { account: id, .. } => ("account-approve", account(*id)),
             Command::RejectAccount { account: id, reason } => ("account-reject", format!("{}: {reason}", account(*id))),
             Command::ActivateAccount { account: id, entitlements, .. } => {

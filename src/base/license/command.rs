@@ -533,6 +533,19 @@ pub enum Command {
         address: String,
         command: Box<Command>,
     },
+    /// Stores a new registration code for a registered account. Synchronizations send it until one succeeds.
+    ReconnectAccount {
+        account: AccountId,
+        smart_account: String,
+        virtual_account: String,
+        code: Sealed,
+    },
+    /// The vendor has renamed the customer or the virtual account of a registered account.
+    SetCentralNames {
+        account: AccountId,
+        smart_account: String,
+        virtual_account: String,
+    },
     #[cfg(feature = "next")]
     NoteUser {
         name: String,

@@ -2,6 +2,7 @@
 
 use super::*;
 use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// What is purchased at a time. Central and servers both count with this.
 #[must_use]
@@ -59,8 +60,20 @@ const BY_DATES: [Sign; 2] = [
     |old, new| (old.start, old.billing) == (new.start, new.billing),
 ];
 
-/// Takes from `terms` what each place has `held` before.
-fn recognize(mut held: Vec<Vec<Term>>, terms: &mut [Term], signs: &[Sign]) -> Vec<Vec<Term>> {
+/// By how much the same number of months can differ in length, with a first day that has already begun.
+const LENGTH_TOLERANCE: u64 = 4 * Millis::DAY;
+/// A replayed order may start at another moment. It has the same last day, or the same length.
+const BY_REPLAY: [Sign; 2] = [
+    |old, new| old.end == new.end,
+    |old, new| {
+        let length = |term: &Term| term.end.map(|end| end.0.saturating_sub(term.start.0));
+        let same_length = length(old).zip(length(new)).is_some_and(|(old, new)| old.abs_diff(new) <= LENGTH_TOLERANCE);
+        same_length && (old.in_force(new.start) || new.in_force(old.start))
+    },
+];
+
+/// Takes from `terms` what each place has `held` before. What is not recognized stays in `held`.
+fn recognize(held: &mut [Vec<Term>], terms: &mut [Term], signs: &[impl Fn(&Term, &Term) -> bool]) -> Vec<Vec<Term>> {
     let mut kept = vec![Vec::new(); held.len()];
     for same in signs {
         for (held, kept) in held.iter_mut().zip(&mut kept) {
@@ -74,18 +87,39 @@ fn recognize(mut held: Vec<Vec<Term>>, terms: &mut [Term], signs: &[Sign]) -> Ve
     kept.into_iter().map(normal).collect()
 }
 
-/// Distributes the terms of central among places that have `held` others. The last place is the default one.
-pub(crate) fn share(held: Vec<Vec<Term>>, mut terms: Vec<Term>) -> Vec<Vec<Term>> {
+/// The same for orders that were replayed after a restore of central: their series is gone, and a new one has appeared.
+fn recognize_replayed(held: &mut [Vec<Term>], terms: &mut [Term], now: Millis) -> Vec<Vec<Term>> {
+    let before: BTreeSet<u64> = held.iter().flatten().map(|term| term.series).collect();
+    let after: BTreeSet<u64> = terms.iter().map(|term| term.series).collect();
+    let replaces = |old: &Term, new: &Term| {
+        let is_lost = old.series != 0 && !after.contains(&old.series);
+        is_lost && !before.contains(&new.series) && old.billing == new.billing
+    };
+    // A place with a running term must not get a future one instead. Central's clock may be a little ahead.
+    let is_future = |term: &Term| term.start > now.plus(Millis::HOUR);
+    let same_phase = |old: &Term, new: &Term| is_future(old) == is_future(new);
+    let signs = BY_REPLAY
+        .map(|same| move |old: &Term, new: &Term| same(old, new) && same_phase(old, new) && replaces(old, new));
+    recognize(held, terms, &signs)
+}
+
+/// Distributes the terms of central among places that have `held` others. The last place is the default one. With the
+/// time `replays_at`, from data version 6, replayed orders stay in their places, too.
+pub(crate) fn share(mut held: Vec<Vec<Term>>, mut terms: Vec<Term>, replays_at: Option<Millis>) -> Vec<Vec<Term>> {
     // Of a term that was split, the earlier places keep the part that lasts longer.
     terms.sort_by_key(|term| Reverse(term.end.unwrap_or(Millis(u64::MAX))));
-    let kept = recognize(held, &mut terms, &[&BY_SERIES[..], &BY_DATES].concat());
+    let mut kept = recognize(&mut held, &mut terms, &[&BY_SERIES[..], &BY_DATES].concat());
+    if let Some(now) = replays_at {
+        let replayed = recognize_replayed(&mut held, &mut terms, now);
+        kept = kept.into_iter().zip(replayed).map(|(kept, replayed)| normal([kept, replayed].concat())).collect();
+    }
     place_renewals(kept, terms)
 }
 
 /// The same before data version 4, where renewals go to the default place.
 pub(crate) fn share_by_dates(mut held: Vec<Vec<Term>>, mut terms: Vec<Term>) -> Vec<Vec<Term>> {
     held.pop();
-    let mut kept = recognize(held, &mut terms, &BY_DATES);
+    let mut kept = recognize(&mut held, &mut terms, &BY_DATES);
     kept.push(normal(terms));
     kept
 }
@@ -100,7 +134,7 @@ pub(crate) fn place_renewals(mut places: Vec<Vec<Term>>, new: Vec<Term>) -> Vec<
     let placed = places.iter_mut().enumerate().flat_map(|(n, terms)| terms.drain(..).map(move |term| (Some(n), term)));
     let mut all: Vec<_> = placed.chain(new.into_iter().map(|term| (None, term))).collect();
     all.sort_by_key(|(_, term)| Reverse(term.start));
-    let starts: std::collections::BTreeMap<_, _> = all.iter().map(|(_, term)| (term.series, term.start)).collect();
+    let starts: BTreeMap<_, _> = all.iter().map(|(_, term)| (term.series, term.start)).collect();
     let is_first = |term: &Term| term.series == 0 || starts[&term.series] == term.start;
     let longest = |term: &Term| Reverse(term.end.unwrap_or(Millis(u64::MAX)));
     all.sort_by_key(|(place, term)| (term.start, is_first(term), place.is_none(), longest(term)));

@@ -26,6 +26,8 @@ impl Command {
             Self::SetAllocationRule { .. }
             | Self::ChangeGroup { .. }
             | Self::DeleteGroup { .. }
+            | Self::ReconnectAccount { .. }
+            | Self::SetCentralNames { .. }
             | Self::LimitOverage { .. } => 6,
             Self::RaiseAlert { alert: Alert { key, .. } }
             | Self::ClearAlert { key }

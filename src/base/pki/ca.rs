@@ -1,6 +1,8 @@
 //! Certificate authorities (X.509, RFC 5280): the vendor root, central's issuing CA, account CAs and the cluster CA
 //! are all an [`Authority`].
 
+mod derived;
+
 use super::PkiError;
 use super::jws::{Algorithm, SigningKey};
 pub use crypto::certificate::{ACCOUNT_URI, certificate_key, certificates_from_pem, csr, fingerprint, uris};

@@ -14,7 +14,7 @@ use Step::{Page, Terminal};
 
 /// By the first words of the command. The first matching line counts.
 const STEPS: &[(&[&str], Step)] = &[
-    (&["account request", "account correct"], Page("Account Requests", "/accounts/requests")),
+    (&["account request"], Page("Account Requests", "/accounts/requests")),
     (&["account", "central account"], Page("Accounts", "/accounts")),
     (&["admin-identity"], Page("Admin identities", "/security/identities")),
     (&["alert"], Page("Alerts", "/alerts")),

@@ -5,8 +5,8 @@ use super::link::{Link, LinkError};
 use super::schedule;
 use super::vendor_root::VendorRoot;
 use documents::{
-    Body, Der, Digest, DocumentError, LicenseTerms, RegistrationRequest, RegistrationResponse, Response, SyncRequest,
-    SyncResponse, Unverified, Verified,
+    Body, Der, Digest, DocumentError, LicenseTerms, Owner, RegistrationRequest, RegistrationResponse, Response,
+    SyncRequest, SyncResponse, Unverified, Verified, WithOwner,
 };
 use ledger::{Ledger, ProposeError};
 use license::{
@@ -21,7 +21,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// The name of central in events, as the one that confirms the clock.
+/// The name of central in events, as the one that confirms the clock or changes names.
 const CENTRAL: &str = "central";
 /// How often a command with an unknown outcome is sent, and the pause before each retry. Together they are
 /// longer than a change of leader.
@@ -81,6 +81,13 @@ pub struct Asked {
     /// The number of the synchronization. `None` for the registration of the account.
     pub seq: Option<u64>,
     pub document: Vec<u8>,
+}
+
+/// A verified response of central.
+struct Checked {
+    command: Command,
+    proofs: Proofs,
+    owner: Option<Owner>,
 }
 
 /// The connection of this server's accounts to central.
@@ -243,7 +250,7 @@ impl Upstream {
     pub fn registration_request(&self, id: AccountId) -> Result<Vec<u8>> {
         let account = self.account(id)?;
         let (request, ca_key) = self.signed_registration(&account)?;
-        Ok(documents::sign::<RegistrationRequest>(&request.payload(), &ca_key, Header::default())?)
+        Ok(documents::sign::<RegistrationRequest>(&self.payload(&account, &request)?, &ca_key, Header::default())?)
     }
 
     /// Returns the outstanding request of an account, or starts a synchronization. A request always has the same bytes.
@@ -258,7 +265,7 @@ impl Upstream {
         }
         let (account, outstanding) = self.outstanding(id)?;
         let (request, key) = self.signed_sync(&account, &outstanding)?;
-        Ok(documents::sign::<SyncRequest>(&request.payload(), &key, Header::default())?)
+        Ok(documents::sign::<SyncRequest>(&self.payload(&account, &request)?, &key, Header::default())?)
     }
 
     /// Makes the next synchronization request a new certificate for the product port, if the names have changed or the
@@ -324,26 +331,42 @@ impl Upstream {
         let id = self.addressee(response)?;
         let turn = self.turn(id);
         let _turn = turn.lock().await;
-        let (command, proofs) = self.check_response(id, response)?;
+        let checked = self.check_response(id, response)?;
         // A dry run must not promise what an unfinished upgrade refuses.
-        self.ledger.state().knows(&command).map_err(|refusal| UpstreamError::Refused(refusal.message))?;
-        let changes = match &command {
+        self.ledger.state().knows(&checked.command).map_err(|refusal| UpstreamError::Refused(refusal.message))?;
+        let changes = match &checked.command {
             Command::ActivateAccount { entitlements, .. } | Command::CompleteSync { entitlements, .. } => {
                 self.ledger.state().entitlement_changes_at(id, entitlements, self.now())
             }
             _ => Vec::new(),
         };
         if !dry_run {
-            self.commit(actor, self.with_proofs(command, proofs)).await?;
+            self.apply(id, checked, actor).await?;
             self.confirm_clock(response).await;
         }
         Ok((id, changes))
     }
 
     async fn take(&self, id: AccountId, response: &[u8], actor: &str) -> Result<()> {
-        let (command, proofs) = self.check_response(id, response)?;
-        self.commit(actor, self.with_proofs(command, proofs)).await?;
+        self.apply(id, self.check_response(id, response)?, actor).await?;
         self.confirm_clock(response).await;
+        Ok(())
+    }
+
+    async fn apply(&self, id: AccountId, checked: Checked, actor: &str) -> Result<()> {
+        self.commit(actor, self.with_proofs(checked.command, checked.proofs)).await?;
+        let Some(Owner { smart_account, virtual_account, .. }) = checked.owner else { return Ok(()) };
+        let state = self.ledger.state();
+        let is_renamed = state
+            .account(id)
+            .is_some_and(|old| old.smart_account != smart_account || old.virtual_account != virtual_account);
+        let command = Command::SetCentralNames { account: id, smart_account, virtual_account };
+        if is_renamed
+            && state.knows(&command).is_ok()
+            && let Err(error) = self.commit(CENTRAL, command).await
+        {
+            tracing::warn!(account = id.0, %error, "the new names could not be stored; the next response repeats them");
+        }
         Ok(())
     }
 
@@ -367,33 +390,33 @@ impl Upstream {
     }
 
     /// The command that applies `response` to the outstanding request of the account.
-    fn check_response(&self, id: AccountId, response: &[u8]) -> Result<(Command, Proofs)> {
+    fn check_response(&self, id: AccountId, response: &[u8]) -> Result<Checked> {
         match self.account(id)?.status {
             AccountStatus::Approved => self.check_registration(id, response),
             _ => self.check_sync(id, response),
         }
     }
 
-    fn check_registration(&self, id: AccountId, response: &[u8]) -> Result<(Command, Proofs)> {
+    fn check_registration(&self, id: AccountId, response: &[u8]) -> Result<Checked> {
         let account = self.account(id)?;
         let (request, ca_key) = self.signed_registration(&account)?;
-        let (body, digest) = self.verify::<RegistrationResponse>(&account, response, request.digest())?;
+        let (WithOwner { response: body, owner, .. }, digest) =
+            self.verify::<WithOwner<RegistrationResponse>>(&account, response, request.digest())?;
         let ca_chain: Vec<Vec<u8>> = body.ca_chain.into_iter().map(|c| c.0).collect();
         let keys = account.keys.as_ref().ok_or_else(|| status(&account, "it has no keys yet"))?;
         let signer_key = self.open(AccountKeys::SIGNER_KEY_CONTEXT, &keys.signer_key)?;
         let signer_cert = self.certify_signer(&account, &ca_chain, &ca_key, &signer_key)?;
         let (entitlements, response) = (self.entitlements(body.entitlements), digest.0);
         let signed = self.check_certificate(account.server.as_ref(), body.certificate, body.delegate)?;
-        Ok((
-            Command::ActivateAccount { account: id, ca_chain, signer_cert, entitlements, response, signed },
-            body.proofs,
-        ))
+        let command = Command::ActivateAccount { account: id, ca_chain, signer_cert, entitlements, response, signed };
+        Ok(Checked { command, proofs: body.proofs, owner })
     }
 
-    fn check_sync(&self, id: AccountId, response: &[u8]) -> Result<(Command, Proofs)> {
+    fn check_sync(&self, id: AccountId, response: &[u8]) -> Result<Checked> {
         let (account, outstanding) = self.outstanding(id)?;
         let (request, _) = self.signed_sync(&account, &outstanding)?;
-        let (body, digest) = self.verify::<SyncResponse>(&account, response, request.digest())?;
+        let (WithOwner { response: body, owner, .. }, digest) =
+            self.verify::<WithOwner<SyncResponse>>(&account, response, request.digest())?;
         let seq = outstanding.seq;
         if body.seq != seq {
             let (found, expected) = (body.seq.to_string(), seq.to_string());
@@ -404,10 +427,8 @@ impl Upstream {
         let certified = outstanding.renews_keys.then(|| self.certification(&account, chain)).transpose()?;
         let (entitlements, response) = (self.entitlements(body.entitlements), digest.0);
         let receipts = body.receipts;
-        Ok((
-            Command::CompleteSync { account: id, seq, entitlements, response, signed, certified, receipts },
-            body.proofs,
-        ))
+        let command = Command::CompleteSync { account: id, seq, entitlements, response, signed, certified, receipts };
+        Ok(Checked { command, proofs: body.proofs, owner })
     }
 
     /// While a node has an older version, a response counts without its proofs and the series of its terms.

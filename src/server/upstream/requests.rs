@@ -4,15 +4,13 @@
 use super::certify::before;
 use super::client::{Result, Upstream, UpstreamError, status};
 use documents::{
-    CertificateRequest, Der, DeviceRecords, Digest, FormerKey, FullSyncRequest, Life, NewKeys, OldQuestion, Proof,
-    RegistrationRequest, SignedRequest, SyncRequest, TagUsage,
+    AccountClaim, CertificateRequest, Der, DeviceRecords, Digest, FormerKey, FullSyncRequest, Life, NewKeys,
+    OldQuestion, Proof, Reconnection, Recovery, RegistrationRequest, SignedRequest, SyncRequest, TagUsage,
 };
-use license::{
-    Account, AccountKeys, AccountStatus, Sealed, ServerCertificate, ServerNames, ServerRequest, SyncOutstanding,
-};
+use license::{Account, AccountKeys, AccountStatus, ServerCertificate, ServerNames, ServerRequest, SyncOutstanding};
 use pki::jws::SigningKey;
 use pki::registration::RegistrationCode;
-use pki::{PkiError, sha256};
+use pki::sha256;
 
 impl Upstream {
     /// Made only from committed state, so every node always makes the same bytes. Returns it with the key that signs
@@ -41,12 +39,7 @@ impl Upstream {
             certificate: account.server.as_ref().map(certificate_request),
         };
         let request = documents::text(&body);
-        let prove = |code: &Sealed| {
-            let code = self.sealer.open(Account::CODE_CONTEXT, code)?;
-            let code = RegistrationCode::parse(std::str::from_utf8(&code).unwrap_or_default())?;
-            Ok::<_, PkiError>(Proof { code: code.name(), mac: Digest(code.key().proof(request.as_bytes())) })
-        };
-        let proof = account.code.as_ref().map(prove).transpose()?;
+        let proof = self.code(account)?.map(|code| Proof::new(&code, &request));
         Ok((self.signed(request, proof)?, ca_key))
     }
 
@@ -105,6 +98,31 @@ impl Upstream {
             state.licenses(account.id).filter_map(|license| Some((license.tag.clone(), license.shortfall_sent?)));
         let body = FullSyncRequest::new(body, shortfalls.collect());
         Ok((self.signed(documents::text(&body), None)?, signer))
+    }
+
+    /// The payload of a request document, with what central needs if it has lost the account or the TLS issuer.
+    pub(super) fn payload(&self, account: &Account, request: &SignedRequest) -> Result<String> {
+        let reconnection = self.reconnection(account, request)?;
+        let certificate = account.sync.outstanding.as_ref().map_or(&account.server, |outstanding| &outstanding.server);
+        let needs_issuer = certificate.is_some() || reconnection.is_some();
+        let state = self.ledger().state();
+        let issuer = state.server_certificate().issuer().filter(|_| needs_issuer);
+        Ok(Recovery::new(issuer.map(|der| Der(der.to_vec())), reconnection).payload(request))
+    }
+
+    fn reconnection(&self, account: &Account, request: &SignedRequest) -> Result<Option<Reconnection>> {
+        let Some(keys) = account.keys.as_ref().filter(|keys| !keys.ca_chain.is_empty()) else { return Ok(None) };
+        let Some(code) = self.code(account)? else { return Ok(None) };
+        let ca_key = self.open(AccountKeys::CA_KEY_CONTEXT, &keys.ca_key)?;
+        let signer = self.open(AccountKeys::SIGNER_KEY_CONTEXT, &keys.signer_key)?;
+        let claim = AccountClaim::new(request, account, keys, signer.public_key().to_jwk());
+        Ok(Some(Reconnection::new(&claim, &ca_key, &code)?))
+    }
+
+    fn code(&self, account: &Account) -> Result<Option<RegistrationCode>> {
+        let Some(sealed) = &account.code else { return Ok(None) };
+        let code = self.sealer.open(Account::CODE_CONTEXT, sealed)?;
+        Ok(Some(RegistrationCode::parse(&String::from_utf8_lossy(&code))?))
     }
 
     /// Signs the text of a request with the server's own key.

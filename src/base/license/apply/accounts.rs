@@ -5,14 +5,25 @@ use super::*;
 /// The virtual account that each new account has.
 const DEFAULT_VIRTUAL_ACCOUNT: &str = "Default";
 
+/// The characters in the name of a customer or of a virtual account at central. Legal names of companies fit.
+const MAX_CENTRAL_NAME: usize = 200;
+
+/// Checks a name at central. It is never a part of a path here, so it may contain `/`.
+fn central_name(what: &str, name: &str) -> Result<(), Refusal> {
+    if name.is_empty() || name.trim() != name || name.chars().count() > MAX_CENTRAL_NAME {
+        let message = format!("The {what} must have 1 to {MAX_CENTRAL_NAME} characters, and no space at its ends.");
+        return Err(refuse(Reason::Invalid, message));
+    }
+    inputs::text(what, name, usize::MAX)
+}
+
 impl Apply<'_> {
     /// Requests an account for a virtual account of a smart account.
     pub fn request_account(&mut self, request: &AccountRequest) -> Done {
         let AccountRequest { name, requested_by, smart_account, virtual_account, code, contact } = request;
         inputs::name("account name", name).map_err(at("name"))?;
         inputs::text("requester", requested_by, MAX_NAME)?;
-        inputs::name("smart account", smart_account).map_err(at("smart_account"))?;
-        inputs::name("virtual account", virtual_account).map_err(at("virtual_account"))?;
+        self.check_central_names(smart_account, virtual_account)?;
         inputs::text("contact", contact, MAX_TEXT).map_err(at("contact"))?;
         if let Some(code) = code {
             self.check_sealed("registration code", code)?;
@@ -56,6 +67,12 @@ impl Apply<'_> {
         Ok(Outcome::Created(id.0))
     }
 
+    fn check_central_names(&self, smart_account: &str, virtual_account: &str) -> Result<(), Refusal> {
+        let check = if self.state.data_version() >= 6 { central_name } else { inputs::name };
+        check("smart account", smart_account).map_err(at("smart_account"))?;
+        check("virtual account", virtual_account).map_err(at("virtual_account"))
+    }
+
     /// No account but `own` may use this virtual account of central.
     fn check_unbound(&self, own: Option<AccountId>, smart_account: &str, virtual_account: &str) -> Result<(), Refusal> {
         let bound = |a: &&Account| {
@@ -82,8 +99,7 @@ impl Apply<'_> {
         code: Option<&Sealed>,
     ) -> Done {
         self.require_status(id, &[AccountStatus::Requested, AccountStatus::Approved], "corrected")?;
-        inputs::name("smart account", smart).map_err(at("smart_account"))?;
-        inputs::name("virtual account", virtual_account).map_err(at("virtual_account"))?;
+        self.check_central_names(smart, virtual_account)?;
         if let Some(code) = code {
             self.check_sealed("registration code", code)?;
         }
@@ -94,6 +110,39 @@ impl Apply<'_> {
             account.code = code.cloned();
         });
         self.inform(id, "account-corrected", format!("The request for account \"{name}\" was corrected."));
+        Ok(Outcome::Done)
+    }
+
+    /// The account keeps its status, keys and outstanding request, so its products notice nothing.
+    pub fn reconnect_account(&mut self, id: AccountId, smart: &str, virtual_account: &str, code: &Sealed) -> Done {
+        self.require_status(id, &[AccountStatus::Active, AccountStatus::Inactive], "reconnected")?;
+        self.check_central_names(smart, virtual_account)?;
+        self.check_sealed("registration code", code)?;
+        let account = self.account(id)?;
+        if account.sync.closed {
+            return Err(refuse(Reason::State, format!("Central has closed account \"{}\"; delete it.", account.name)));
+        }
+        self.check_unbound(Some(id), smart, virtual_account)?;
+        let reason = account.status_reason.clone();
+        let name = self.set_status(id, account.status, &reason, |account| {
+            smart.clone_into(&mut account.smart_account);
+            virtual_account.clone_into(&mut account.virtual_account);
+            account.code = Some(code.clone());
+        });
+        self.inform(id, "account-corrected", format!("Account \"{name}\" has a new registration code."));
+        Ok(Outcome::Done)
+    }
+
+    /// Another account may have the same names until its own synchronization, if the vendor has swapped them.
+    pub fn set_central_names(&mut self, id: AccountId, smart: &str, virtual_account: &str) -> Done {
+        self.require_status(id, &[AccountStatus::Active, AccountStatus::Inactive], "renamed by central")?;
+        self.check_central_names(smart, virtual_account)?;
+        self.change_account(id, |account| {
+            smart.clone_into(&mut account.smart_account);
+            virtual_account.clone_into(&mut account.virtual_account);
+        });
+        let message = format!("The virtual account at central is now named \"{virtual_account}\" of \"{smart}\".");
+        self.inform(id, "account-renamed-at-central", inputs::cut(&message, MAX_MESSAGE).to_owned());
         Ok(Outcome::Done)
     }
 

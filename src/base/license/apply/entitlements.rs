@@ -28,7 +28,9 @@ impl Apply<'_> {
         let shares: Vec<(LicenseId, Vec<Term>)> = licenses
             .map(|l| (l.id, terms.get(l.tag.as_str()).map(|t| normal(t.to_vec())).unwrap_or_default()))
             .collect();
-        let share = if self.state.has_orders() { share } else { share_by_dates };
+        let has_orders = self.state.has_orders();
+        let replays_at = (self.state.data_version() >= 6).then_some(self.now);
+        let share = |held, terms| if has_orders { share(held, terms, replays_at) } else { share_by_dates(held, terms) };
         for (license, terms) in shares {
             self.share_terms(id, license, last_sync, |held| share(held, terms));
         }

@@ -204,6 +204,12 @@ impl<'a> Apply<'a> {
             Command::CorrectAccount { account, smart_account, virtual_account, code } => {
                 self.correct_account(*account, smart_account, virtual_account, code.as_ref())
             }
+            Command::ReconnectAccount { account, smart_account, virtual_account, code } => {
+                self.reconnect_account(*account, smart_account, virtual_account, code)
+            }
+            Command::SetCentralNames { account, smart_account, virtual_account } => {
+                self.set_central_names(*account, smart_account, virtual_account)
+            }
             Command::FailRegistration { account, reason } => self.fail_registration(*account, reason),
             Command::ApproveAccount { account, keys } => self.approve_account(*account, keys),
             Command::RejectAccount { account, reason } => self.reject_account(*account, reason),

@@ -113,6 +113,7 @@ impl Apply<'_> {
         let since = self.account(id)?.sync.last_success.unwrap_or(self.now);
         let now = self.now;
         self.change_account(id, |account| {
+            account.code = None;
             let sync = &mut account.sync;
             sync.backlog &= acknowledged;
             sync.outstanding = None;

@@ -72,7 +72,7 @@ pub struct Account {
     /// The keys that central must certify next. They can be new or the current ones.
     pub next_keys: Option<AccountKeys>,
     /// The registration code and the certificate request for the product ports, until central has registered the
-    /// account.
+    /// account. A registered account has a code while it waits to be reconnected.
     pub code: Option<Sealed>,
     pub server: Option<ServerRequest>,
     pub sync: SyncState,

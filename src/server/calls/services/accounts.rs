@@ -61,12 +61,27 @@ impl proto::calls::Accounts for Service {
             };
             let smart_account = smart_account.unwrap_or_else(|| old.smart_account.clone());
             let virtual_account = virtual_account.unwrap_or_else(|| old.virtual_account.clone());
-            Ok((permit, Command::CorrectAccount { account: old.id, smart_account, virtual_account, code }))
+            let is_registered = matches!(old.status, license::AccountStatus::Active | license::AccountStatus::Inactive);
+            let command = match code {
+                Some(code) if is_registered => {
+                    Command::ReconnectAccount { account: old.id, smart_account, virtual_account, code }
+                }
+                code => Command::CorrectAccount { account: old.id, smart_account, virtual_account, code },
+            };
+            Ok((permit, command))
         };
         self.change(&call, command).await?;
         let (id, permit) = managed(call.view(&self.state()), &account)?;
-        if self.account(Some(id))?.status() == AccountStatus::Approved {
-            self.sync(&permit).approve(id, &call.caller.actor).await?;
+        let is_online = !self.state().settings().central_url.is_empty();
+        match self.account(Some(id))?.status() {
+            AccountStatus::Approved => self.sync(&permit).approve(id, &call.caller.actor).await?,
+            AccountStatus::Active | AccountStatus::Inactive if is_online => {
+                let saved = |error: AdminError| {
+                    error.hint("the code is saved, and is sent with each synchronization, online or by files")
+                };
+                self.sync(&permit).sync_now(id, &call.caller.actor).await.map_err(saved)?;
+            }
+            _ => {}
         }
         self.account(Some(id))
     }

@@ -1,4 +1,4 @@
-//! Corrects the request of an account that central has not accepted yet.
+//! Corrects the request of an account that central has not accepted yet, or reconnects a registered account.
 
 use super::accounts::{self, named};
 use crate::App;
@@ -24,8 +24,23 @@ pub fn form(state: &State, viewer: &Viewer, account: &Account, action: String) -
     Some(Fields::new("", action, button, fields(account)).editing())
 }
 
-fn fields(account: &Account) -> Vec<Field> {
-    let fields = [
+/// `None` if the account is not registered, or this user may not reconnect it.
+pub fn reconnection(state: &State, viewer: &Viewer, account: &Account, action: String) -> Option<Fields> {
+    let code = field("code", "New registration code from the vendor").required().hint(match account.code {
+        Some(_) => "A code is saved. The next synchronization sends it, online or by files.",
+        None => "Only needed if central no longer knows this account or its keys. Products and transfers stay.",
+    });
+    let is_offered = is_registered(account) && viewer.may(Action::ManageAccounts, Place::Server, state);
+    is_offered
+        .then(|| Fields::new("Reconnect to central", action, "Reconnect", names(account).into_iter().chain([code])))
+}
+
+const fn is_registered(account: &Account) -> bool {
+    matches!(account.status, AccountStatus::Active | AccountStatus::Inactive) && !account.sync.closed
+}
+
+fn names(account: &Account) -> [Field; 2] {
+    [
         field("smart-account", "Smart account at central")
             .value(&account.smart_account)
             .required()
@@ -34,17 +49,20 @@ fn fields(account: &Account) -> Vec<Field> {
             .value(&account.virtual_account)
             .required()
             .about("virtual_account"),
-        field("code", "Registration code from the vendor")
-            .hint(account.code.is_some().then_some("Leave it empty to keep the code that was entered.")),
-    ];
+    ]
+}
+
+fn fields(account: &Account) -> Vec<Field> {
+    let code = field("code", "Registration code from the vendor")
+        .hint(account.code.is_some().then_some("Leave it empty to keep the code that was entered."));
     let without = field("without", "Use no code: the vendor approves the account").kind("checkbox");
-    fields.into_iter().chain(account.code.is_some().then_some(without)).collect()
+    names(account).into_iter().chain([code]).chain(account.code.is_some().then_some(without)).collect()
 }
 
 pub async fn correct(app: &App, viewer: &Viewer, form: &mut Form, id: u64) -> Result<Done, AdminError> {
     let _lock = app.edits.lock("account request", id).await;
-    let current = fields(accounts::find(&app.state(), viewer, id)?);
-    merge(&current, form)?;
+    let before = accounts::find(&app.state(), viewer, id)?.clone();
+    merge(&fields(&before), form)?;
     let typed = Some(form.text("code")).filter(|code| !code.is_empty());
     let asked = CorrectAccountRequest {
         account: named(id).account,
@@ -53,6 +71,10 @@ pub async fn correct(app: &App, viewer: &Viewer, form: &mut Form, id: u64) -> Re
         code: if form.text("without").is_empty() { typed } else { Some(String::new()) },
     };
     let account = Accounts::correct(&app.context.service, viewer.request(form, asked)).await?;
+    if is_registered(&before) {
+        let is_waiting = accounts::find(&app.state(), viewer, id)?.code.is_some();
+        return Ok(if is_waiting { Done::Saved } else { Done::Synchronized });
+    }
     Ok(if account.status() == proto::admin::AccountStatus::Active { Done::AccountActivated } else { Done::Saved })
 }
 

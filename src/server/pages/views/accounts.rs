@@ -284,6 +284,7 @@ pub async fn page_of(app: &App, viewer: &Viewer, id: u64, entered: Entered) -> A
         .heading("Events")
         .table(activity::recent(&scope, |entry| entry.account == Some(account.id)))
         .form(contact)
+        .form(account_correction::reconnection(&state, viewer, account, format!("{HREF}/{id}/correct")))
         .page())
 }
 

@@ -1,0 +1,57 @@
+//! The customer and the virtual account that a response is for.
+
+use super::{Body, Digest, Response};
+use serde::{Deserialize, Serialize};
+
+/// The ids of a customer and a virtual account at central, and their current names.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Owner {
+    pub smart_account_id: u64,
+    pub smart_account: String,
+    pub virtual_account_id: u64,
+    pub virtual_account: String,
+}
+
+impl Owner {
+    #[must_use]
+    pub fn new(
+        (smart_account_id, smart_account): (u64, String),
+        (virtual_account_id, virtual_account): (u64, String),
+    ) -> Self {
+        Self { smart_account_id, smart_account, virtual_account_id, virtual_account }
+    }
+}
+
+/// A response with the field that it cannot get itself, because callers build it. An older server ignores the field.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct WithOwner<T> {
+    #[serde(flatten)]
+    pub response: T,
+    /// `None` from an older central, and for a closed account.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub owner: Option<Owner>,
+}
+
+impl<T> WithOwner<T> {
+    #[must_use]
+    pub const fn new(response: T, owner: Option<Owner>) -> Self {
+        Self { response, owner }
+    }
+}
+
+impl<T: Response> Body for WithOwner<T> {
+    const TYP: &'static str = T::TYP;
+    const IS_REQUEST: bool = false;
+}
+
+impl<T: Response> Response for WithOwner<T> {
+    fn audience(&self) -> (&str, &str) {
+        self.response.audience()
+    }
+
+    fn request(&self) -> Digest {
+        self.response.request()
+    }
+}

@@ -1,0 +1,135 @@
+//! What a server sends so that central can recover records that it has lost or released. It is beside the text of the
+//! request, so an outstanding request keeps its digest, and an older central ignores it.
+
+use super::{Body, Der, Digest, DocumentError, Proof, SignedRequest, Unverified, VERSION, text};
+use license::{Account, AccountKeys, MAX_CHAIN, Millis};
+use pki::jws::{Header, Jwk, Jws, SigningKey};
+use pki::registration::RegistrationCode;
+use pki::{PkiError, ca, chain};
+use serde::{Deserialize, Serialize};
+
+/// The fields that the payload of a request has in addition to those of [`SignedRequest`].
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Recovery {
+    /// The certificate of the TLS issuer that the server's products trust.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub tls_issuer: Option<Der>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reconnection: Option<Reconnection>,
+}
+
+impl Recovery {
+    #[must_use]
+    pub const fn new(tls_issuer: Option<Der>, reconnection: Option<Reconnection>) -> Self {
+        Self { tls_issuer, reconnection }
+    }
+
+    /// The payload of the document for `request`.
+    ///
+    /// # Panics
+    /// Never: both are plain structs with string keys.
+    #[must_use]
+    pub fn payload(&self, request: &SignedRequest) -> String {
+        #[derive(Serialize)]
+        struct Payload<'a> {
+            #[serde(flatten)]
+            request: &'a SignedRequest,
+            #[serde(flatten)]
+            recovery: &'a Recovery,
+        }
+        serde_json::to_string(&Payload { request, recovery: self }).expect("plain structs always serialise")
+    }
+
+    /// Reads the fields without checking the signature of the document.
+    ///
+    /// # Errors
+    /// When they are malformed.
+    pub fn of(document: &Unverified) -> Result<Self, DocumentError> {
+        serde_json::from_slice(&document.payload()?).map_err(|e| DocumentError::Malformed(format!("a request: {e}")))
+    }
+}
+
+/// An account's statement of who it is, valid for one request of one server.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct AccountClaim {
+    version: u32,
+    request: Digest,
+    server_key: Jwk,
+    /// A certificate from the account CA. Its path to the vendor root shows that central has certified that CA.
+    signer_cert: Der,
+    ca_chain: Vec<Der>,
+    pub signer_key: Jwk,
+    pub smart_account: String,
+    pub virtual_account: String,
+}
+
+impl Body for AccountClaim {
+    const TYP: &'static str = "licraft-account-claim";
+    const IS_REQUEST: bool = false;
+}
+
+impl AccountClaim {
+    #[must_use]
+    pub fn new(request: &SignedRequest, account: &Account, keys: &AccountKeys, signer_key: Jwk) -> Self {
+        Self {
+            version: VERSION,
+            request: request.digest(),
+            server_key: request.by.key.clone(),
+            signer_cert: Der(keys.signer_cert.clone()),
+            ca_chain: keys.ca_chain.iter().cloned().map(Der).collect(),
+            signer_key,
+            smart_account: account.smart_account.clone(),
+            virtual_account: account.virtual_account.clone(),
+        }
+    }
+}
+
+/// A request to accept an account again. The key of its CA proves the right to the account id, and a new registration
+/// code proves the right to the virtual account.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Reconnection {
+    /// An [`AccountClaim`], signed with the key of the account CA.
+    claim: Jws,
+    /// Made over [`Self::proven`].
+    pub proof: Proof,
+}
+
+impl Reconnection {
+    /// # Errors
+    /// When signing fails.
+    pub fn new(claim: &AccountClaim, ca_key: &SigningKey, code: &RegistrationCode) -> Result<Self, PkiError> {
+        let claim = Jws::sign(ca_key, Header::typ(AccountClaim::TYP), text(claim).as_bytes())?;
+        Ok(Self { proof: Proof::new(code, &claim.payload), claim })
+    }
+
+    /// The text that the proof of the code covers.
+    #[must_use]
+    pub fn proven(&self) -> &str {
+        &self.claim.payload
+    }
+
+    /// Returns the claim, and the certificate of the account CA that has signed it.
+    ///
+    /// # Errors
+    /// When no CA below `root` has signed the claim, or it is for another request or server key.
+    pub fn verify(
+        &self,
+        request: &SignedRequest,
+        root: &[u8],
+        at: Millis,
+    ) -> Result<(AccountClaim, Der), DocumentError> {
+        let document = Unverified { header: self.claim.header()?, jws: self.claim.clone() };
+        let AccountClaim { signer_cert, ca_chain, .. } = document.claims()?;
+        let path: Vec<_> = ca_chain.into_iter().take(MAX_CHAIN).map(|der| der.0).collect();
+        let ca_cert = chain::issuer(&signer_cert.0, &path, &[root.to_vec()], at, chain::Use::DocumentSigner)?;
+        let ca_cert = ca_cert.ok_or_else(|| DocumentError::Invalid("claim has no account CA".into()))?;
+        let claim = document.verify::<AccountClaim>(&ca::certificate_key(&ca_cert)?)?.body;
+        if claim.request != request.digest() || claim.server_key != request.by.key {
+            return Err(DocumentError::Invalid("claim belongs to another request".into()));
+        }
+        Ok((claim, Der(ca_cert)))
+    }
+}
