@@ -222,8 +222,8 @@ impl Keys {
 ///
 /// # Errors
 /// When no key can be created.
-pub fn tls_issuer(uid: &str, now: Millis) -> Result<Authority, PkiError> {
-    Authority::self_signed(&format!("License Server {uid}"), ROOT_DAYS, now)
+pub fn tls_issuer(uid: &str, secret: &[u8], now: Millis) -> Result<Authority, PkiError> {
+    Authority::derived(secret, &format!("License Server {uid}"), ROOT_DAYS, now)
 }
 
 /// Issues the certificate of a server for products. Returns it with that of its issuer, and a CA certificate for the

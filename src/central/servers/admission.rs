@@ -1,12 +1,11 @@
 //! Decides who may send requests for a server, and which request may come next. These rules prevent two copies of a
 //! server from both synchronizing.
 
+use super::keys_unknown;
 use crate::refusal::{CentralError, Result, refused};
 use crate::service::Service;
 use crate::store::{AHEAD, AccountRecord, RefusedTwin, Restored, ServerRecord};
-use documents::{
-    Digest, DocumentError, Life, RefusalReason, RegistrationRequest, ServerSignature, SyncRequest, Unverified, Verified,
-};
+use documents::{Digest, Life, RefusalReason, ServerSignature, SyncRequest, Unverified, Verified};
 use license::Millis;
 use pki::jws::{Jwk, PublicKey};
 
@@ -44,31 +43,30 @@ pub fn refuse_dropped(service: &Service, server: Option<&ServerRecord>) -> Resul
 }
 
 /// Checks the registration of another account of a known server. Its keys do not yet prove that it belongs to the
-/// server, so it cannot raise the incarnation. Only an account that central already knows can do that.
-pub fn admit_registration(
+/// server, so it cannot raise the incarnation. Only an account that central has certified can do that.
+pub fn admit_new_account(
     service: &Service,
     server: &mut ServerRecord,
-    request: &Verified<RegistrationRequest>,
+    (life, account, request): (Life, &str, Digest),
     known: bool,
 ) -> Result<()> {
-    let body = &request.body;
     let accounts = service.snapshot()?.scan::<AccountRecord>(&["account", &server.uid])?;
     let first = accounts.iter().all(|account| account.closed.is_some());
-    if first && !server.retired.contains(&body.life) {
-        server.life = body.life;
+    if first && !server.retired.contains(&life) {
+        server.life = life;
         return Ok(());
     }
-    if !known && supersedes(body.life, server) {
+    if !known && supersedes(life, server) {
         return Err(refused(
             RefusalReason::Twin,
             format!(
                 "central knows this server as {}, but it now reports {}. First synchronize one of its active \
                  accounts, to prove that it is the same server",
-                server.life, body.life
+                server.life, life
             ),
         ));
     }
-    admit_life(service, server, body.life, &body.account, request.digest)
+    admit_life(service, server, life, account, request)
 }
 
 /// Checks the life in a request. The first request with a higher incarnation moves the server to that life.
@@ -208,8 +206,7 @@ pub fn signer(account: &AccountRecord, document: &Unverified, request: &SyncRequ
             }
         }
     }
-    signed_with(&account.signer_key)?;
-    Err(DocumentError::Invalid("signer is not the account's".into()).into())
+    Err(keys_unknown())
 }
 
 /// Whether this is a later life of the same server. A life after a restored backup counts as another server,

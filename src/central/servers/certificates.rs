@@ -1,6 +1,7 @@
 //! The certificates that central issues to servers and their accounts.
 
-use crate::keys::{certify_server, tls_issuer};
+use super::{Sender, create_issuer, find_issuer};
+use crate::keys::certify_server;
 use crate::refusal::{Result, refused};
 use crate::store::{AccountRecord, Change, Snapshot, TlsIssuer};
 use documents::{CertificateRequest, Der, NewKeys, RefusalReason};
@@ -13,23 +14,21 @@ use pki::{PkiError, ca};
 pub fn issue_server_certificate(
     snapshot: &Snapshot,
     uid: &str,
+    sender: &Sender,
     asked: Option<&CertificateRequest>,
     change: &mut Change,
 ) -> Result<(Vec<Der>, Option<Der>)> {
+    let issuer = find_issuer(snapshot, uid, sender, change)?;
     let Some(asked) = asked else { return Ok(Default::default()) };
     if asked.hosts.is_empty() || asked.hosts.len() > MAX_SERVER_HOSTS {
         let message = format!("a server's certificate has 1 to {MAX_SERVER_HOSTS} names, not {}", asked.hosts.len());
         return Err(refused(RefusalReason::Invalid, message));
     }
-    let (issuer, above) = match snapshot.get::<TlsIssuer>(&TlsIssuer::key(uid))? {
-        Some(TlsIssuer { certificate, key, above }) => (Authority::from_parts(certificate.0, key.0.into())?, above),
-        None => {
-            let issuer = tls_issuer(uid, change.now)?;
-            let (certificate, key) = (Der(issuer.cert_der().to_vec()), Der(issuer.key_pkcs8().to_vec()));
-            change.batch.put(&TlsIssuer::key(uid), &TlsIssuer { certificate, key, above: None });
-            (issuer, None)
-        }
+    let TlsIssuer { certificate, key, above } = match issuer {
+        Some(issuer) => issuer,
+        None => create_issuer(snapshot, uid, sender, change)?,
     };
+    let issuer = Authority::from_parts(certificate.0, key.0.into())?;
     let chain = certify_server(&issuer, &asked.csr.0, &asked.common_name, &asked.hosts, change.now);
     let chain = chain.map_err(|error| refused(RefusalReason::Invalid, format!("the server's certificate: {error}")))?;
     let [leaf, issuer, delegate] = chain.map(Der);

@@ -7,28 +7,31 @@ use input::shell::word;
 use license::MAX_LICENSES_PER_ACCOUNT;
 use pki::jws::PublicKey;
 
-pub fn account_exists(body: &RegistrationRequest) -> CentralError {
-    refused(
-        RefusalReason::AccountExists,
-        format!(
-            "account {:?} of server {} is registered with another key. If it was deleted on that server, ask the \
-             vendor to run `licraft central server release {} --account {}` first",
-            body.account,
-            body.server,
-            word(&body.server),
-            word(&body.account)
-        ),
-    )
+/// The next step for an account that central does not recognize. A server stores only 256 bytes of a refusal, so these
+/// texts leave out names that can be long.
+const RECONNECT: &str =
+    "Ask the vendor for a new registration code, then run `licraft account correct ACCOUNT --code CODE`";
+
+pub fn account_exists(server: &str, account: &str) -> CentralError {
+    let message = format!(
+        "this account is registered with another key. If it was deleted on this server, ask the vendor to run \
+         `licraft central server release {} --account {}` first",
+        word(server),
+        word(account)
+    );
+    refused(RefusalReason::AccountExists, message)
 }
 
-pub fn account_unknown(body: &SyncRequest) -> CentralError {
-    refused(
-        RefusalReason::AccountUnknown,
-        format!(
-            "server {} has no account {:?} at central; it may have been released. Register it again",
-            body.server, body.account
-        ),
-    )
+pub fn account_unknown() -> CentralError {
+    let message =
+        format!("this account is unknown: it was released, or central was restored from a backup. {RECONNECT}");
+    refused(RefusalReason::AccountUnknown, message)
+}
+
+pub fn keys_unknown() -> CentralError {
+    let message =
+        format!("the signature is from an unknown key: central may have been restored from a backup. {RECONNECT}");
+    refused(RefusalReason::Signature, message)
 }
 
 pub fn account_closed(account: &AccountRecord) -> CentralError {

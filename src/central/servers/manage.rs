@@ -1,8 +1,8 @@
 //! The on-prem servers and their accounts.
 
-use super::withdraw_registrations;
+use super::{release_issuer, remember_released, withdraw_registrations};
 use crate::refusal::{Result, refused};
-use crate::store::{AccountRecord, Binding, Change, ServerRecord, Snapshot, TlsIssuer, VirtualAccount};
+use crate::store::{AccountRecord, Binding, Change, ServerRecord, Snapshot, VirtualAccount};
 use documents::RefusalReason;
 
 /// Accepts a server again. If the server was silent, this does not decide about refused copies.
@@ -86,22 +86,23 @@ pub fn release_account(snapshot: &Snapshot, uid: &str, name: &str, change: &mut 
     })?;
     let others = snapshot.scan::<AccountRecord>(&["account", uid])?;
     if others.iter().all(|other| other.name == name || other.closed.is_some()) {
-        // The server may have lost its key. Remove also the issuer of its certificate for products,
-        // because products still trust it.
+        release_issuer(snapshot, &server, change)?;
+        // The server may have lost its key.
         change.batch.put(&ServerRecord::key(uid), &ServerRecord { key: None, ..server });
-        change.batch.remove(&TlsIssuer::key(uid));
     }
+    remember_released(snapshot, &account, change)?;
     account.all_keys().iter().for_each(|key| change.batch.remove(key));
     let done = format!("{}/{} is free again", account.smart_account, account.virtual_account);
     change.note("account-released", uid, name, done.clone());
-    Ok(format!("{done}; account {name} must register again."))
+    Ok(format!("{done}; to reconnect account {name}, give the customer a new registration code."))
 }
 
 /// Frees the virtual account of this account.
 pub fn unbind(snapshot: &Snapshot, account: &AccountRecord, change: &mut Change) -> Result<()> {
     let key = VirtualAccount::key(&account.smart_account, &account.virtual_account);
     let binding = Binding { server: account.server.clone(), account: account.name.clone() };
-    if let Some(known) = snapshot.get::<VirtualAccount>(&key)?
+    // An account can reconnect with its closing request.
+    if let Some(known) = change.batch.get::<VirtualAccount>(&key)?.or(snapshot.get(&key)?)
         && known.bound == Some(binding)
     {
         change.batch.put(&key, &VirtualAccount { bound: None, ..known });

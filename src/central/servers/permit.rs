@@ -1,11 +1,12 @@
 //! Decides who may register an account: one with a code for its virtual account, or one that the vendor has approved.
 //! All others do not learn whether a smart account, a server or an account exists.
 
+use crate::caller::Caller;
 use crate::refusal::{Result, refused};
 use crate::service::Service;
-use crate::store::{Change, Index, RegisteredBy, Registration, SmartAccount};
-use documents::{Digest, RefusalReason, RegistrationRequest, SignedRequest};
-use license::Millis;
+use crate::store::{Change, Index, RegisteredBy, Registration, SmartAccount, Snapshot};
+use documents::{Digest, Proof, RefusalReason, RegistrationRequest, SignedRequest};
+use license::{MAX_NAME, Millis};
 use pki::equal_secrets;
 use pki::jws::PublicKey;
 use pki::registration::ProofKey;
@@ -14,28 +15,54 @@ use pki::registration::ProofKey;
 const SHORT: usize = 32;
 
 /// Refuses an account that has no right to its virtual account. Otherwise records that the
-/// account has used its code.
+/// account has used its code. Returns the right, which has the current names.
 pub fn permit(
     service: &Service,
     body: &RegistrationRequest,
     signed: &SignedRequest,
     ca_key: &PublicKey,
+    caller: &Caller,
     change: &mut Change,
-) -> Result<()> {
+) -> Result<Registration> {
     let (server, account) = (body.server.clone(), body.account.clone());
     let by = RegisteredBy { key: Digest(ca_key.hash()), server, account };
-    let Some(proof) = &signed.proof else { return approved(service, body, by, change.now) };
-    let known = service.snapshot()?.get::<Registration>(&Registration::key(&proof.code))?;
+    let Some(proof) = &signed.proof else { return approved(service, body, by, caller, change.now) };
+    // An older server cannot store every name, so any other spelling stands for such a name.
+    let stands_for = |typed: &str, name: &str| typed == name || name.contains('/') || name.len() > MAX_NAME;
+    let fits = |code: &Registration| {
+        let is_respelled = stands_for(&body.smart_account, &code.smart_account)
+            && stands_for(&body.virtual_account, &code.virtual_account);
+        is_respelled || names_match(code, &body.smart_account, &body.virtual_account)
+    };
+    let code = use_code(&service.snapshot()?, (proof, &signed.request), by, fits, change)?;
+    caller.require(&code.smart_account)?;
+    Ok(code)
+}
+
+/// Whether the virtual account of the code has these names, or had them before a rename.
+pub fn names_match(code: &Registration, smart_account: &str, virtual_account: &str) -> bool {
+    let is_current = code.smart_account == smart_account && code.virtual_account == virtual_account;
+    is_current || code.former_names.iter().any(|(smart, name)| smart == smart_account && name == virtual_account)
+}
+
+/// Checks the proof of a code over `text`, and records which account has used the code.
+pub fn use_code(
+    snapshot: &Snapshot,
+    (proof, text): (&Proof, &str),
+    by: RegisteredBy,
+    fits: impl Fn(&Registration) -> bool,
+    change: &mut Change,
+) -> Result<Registration> {
+    let known = snapshot.get::<Registration>(&Registration::key(&proof.code))?;
     let holds = |code: &Registration| {
-        let right = |key: Digest| ProofKey(key.0).proof(signed.request.as_bytes());
+        let right = |key: Digest| ProofKey(key.0).proof(text.as_bytes());
         let key = code.key.is_some_and(|key| equal_secrets(&right(key), &proof.mac.0));
         // The same account may use it again, because the first answer may be lost.
         let free = match &code.account {
             Some(other) => *other == by,
             None => change.now < code.ends,
         };
-        let here = (&code.smart_account, &code.virtual_account) == (&body.smart_account, &body.virtual_account);
-        key && free && here
+        key && free && fits(code)
     };
     let Some(code) = known.filter(holds) else {
         let message = "the registration code is not valid: it is unknown, used, revoked, expired, or for another \
@@ -44,11 +71,17 @@ pub fn permit(
     };
     let code = Registration { account: Some(by), ..code };
     change.batch.put(&Registration::key(&code.id), &code);
-    Ok(())
+    Ok(code)
 }
 
 /// An account without a code waits until the vendor approves it.
-fn approved(service: &Service, body: &RegistrationRequest, by: RegisteredBy, now: Millis) -> Result<()> {
+fn approved(
+    service: &Service,
+    body: &RegistrationRequest,
+    by: RegisteredBy,
+    caller: &Caller,
+    now: Millis,
+) -> Result<Registration> {
     let snapshot = &service.snapshot()?;
     // The id is a hash of everything that an operator checks, so that none of it can change before the approval.
     let asked =
@@ -56,8 +89,9 @@ fn approved(service: &Service, body: &RegistrationRequest, by: RegisteredBy, now
     let id = Digest::of(asked.as_bytes()).to_string()[..SHORT].to_owned();
     let waits = |known: &Registration| !known.by.is_empty() || now < known.ends;
     let known = snapshot.get::<Registration>(&Registration::key(&id))?.filter(waits);
-    if known.as_ref().is_some_and(|known| !known.by.is_empty()) {
-        return Ok(());
+    caller.require(known.as_ref().map_or(&body.smart_account, |known| &known.smart_account))?;
+    if let Some(approval) = known.as_ref().filter(|known| !known.by.is_empty()) {
+        return Ok(approval.clone());
     }
     let customer = snapshot.get::<SmartAccount>(&SmartAccount::key(&body.smart_account))?;
     if known.is_none() && customer.is_some() {

@@ -1,7 +1,7 @@
 //! Registers an account of a server. A repeated request receives the same response.
 
 use super::{
-    account_closed, account_exists, admit_registration, check_key, check_registration, deliver,
+    Sender, account_closed, account_exists, admit_new_account, check_key, check_registration, deliver,
     issue_server_certificate, permit, refuse_dropped, sign, stored,
 };
 use crate::caller::Caller;
@@ -12,7 +12,8 @@ use crate::store::{
     AccountRecord, Binding, Change, Line, ServerRecord, SmartAccount, Snapshot, VirtualAccount, new_virtual_account,
 };
 use documents::{
-    Der, Digest, DocumentError, RefusalReason, RegistrationRequest, RegistrationResponse, Unverified, Verified,
+    Der, Digest, DocumentError, Life, Owner, RefusalReason, RegistrationRequest, RegistrationResponse, Unverified,
+    Verified, WithOwner,
 };
 use license::Millis;
 use pki::ca;
@@ -26,16 +27,31 @@ pub fn register(service: &Service, document: &Unverified, caller: &Caller) -> Re
     let signed = document.signed_request()?;
     let body = &request.body;
     check_registration(body)?;
-    caller.require(&body.smart_account)?;
+
     let mut change = service.begin(&caller.actor)?;
     let account = snapshot.account(&body.server, &body.account)?;
     // A client that has not proved its right must not learn what exists here.
-    if account.as_ref().is_none_or(|account| account.registration != request.digest) {
-        permit(service, body, &signed, &ca_key, &mut change)?;
-    }
-    let by = signed.by;
+    let (smart_account, virtual_account) =
+        match account.as_ref().filter(|account| account.registration == request.digest) {
+            Some(account) => {
+                caller.require(&account.smart_account)?;
+                (account.smart_account.clone(), account.virtual_account.clone())
+            }
+            None => {
+                let right = permit(service, body, &signed, &ca_key, caller, &mut change)?;
+                (right.smart_account, right.virtual_account)
+            }
+        };
+    // The request may have the names from before a rename.
+    let request = Verified {
+        body: RegistrationRequest { smart_account, virtual_account, ..request.body },
+        digest: request.digest,
+    };
+    let body = &request.body;
+    let sender = Sender::new(document, signed.by)?;
+    let by = &sender.by;
     let mut server = snapshot.get::<ServerRecord>(&ServerRecord::key(&body.server))?;
-    server.iter().try_for_each(|server| check_key(server, &by))?;
+    server.iter().try_for_each(|server| check_key(server, by))?;
     refuse_dropped(service, server.as_ref())?;
     let same_keys = |a: &AccountRecord| Ok::<_, CentralError>(ca::certificate_key(&a.ca_cert.0)? == ca_key);
     match &account {
@@ -50,16 +66,18 @@ pub fn register(service: &Service, document: &Unverified, caller: &Caller) -> Re
         }
         // The same keys are accepted before the first synchronization: this is a new life of a server that
         // never received the response.
-        Some(account) if account.line.seq > 0 || !same_keys(account)? => return Err(account_exists(body)),
+        Some(account) if account.line.seq > 0 || !same_keys(account)? => {
+            return Err(account_exists(&body.server, &body.account));
+        }
         _ => {}
     }
     let known = account.filter(|account| account.closed.is_none()).map(|account| account.id);
     if let Some(server) = &mut server {
-        admit_registration(service, server, &request, known.is_some())?;
+        admit_new_account(service, server, (body.life, &body.account, request.digest), known.is_some())?;
         server.key = Some(by.key.clone());
     }
-    let server = server.unwrap_or_else(|| new_server(body, by.key, change.now));
-    let signed = certify_registration(snapshot, &request, known, server, &mut change)?;
+    let server = server.unwrap_or_else(|| new_server(&body.server, body.life, by.key.clone(), change.now));
+    let signed = certify_registration(snapshot, &request, &sender, known, server, &mut change)?;
     if caller.is_person() {
         change.audit("answer", &format!("registration of account {} of server {}", body.account, body.server));
     }
@@ -72,19 +90,23 @@ pub fn register(service: &Service, document: &Unverified, caller: &Caller) -> Re
 fn certify_registration(
     snapshot: &Snapshot,
     request: &Verified<RegistrationRequest>,
+    sender: &Sender,
     known: Option<u64>,
     mut server: ServerRecord,
     change: &mut Change,
 ) -> Result<Vec<u8>> {
     let (body, now) = (&request.body, change.now);
-    let (smart_account, virtual_account) = bind(snapshot, body, change)?;
+    let binding = Binding { server: body.server.clone(), account: body.account.clone() };
+    let (smart_account, virtual_account) =
+        bind(snapshot, (&body.smart_account, &body.virtual_account), binding, change)?;
     let id = known.unwrap_or(change.meta.last_id + 1);
     change.meta.last_id = change.meta.last_id.max(id);
     let chain = snapshot.signing_keys().certify_account(&body.ca_csr.0, id, &body.account, now)?;
-    let (certificate, delegate) = issue_server_certificate(snapshot, &body.server, body.certificate.as_ref(), change)?;
+    let (certificate, delegate) =
+        issue_server_certificate(snapshot, &body.server, sender, body.certificate.as_ref(), change)?;
     let book = book_of(snapshot, virtual_account)?;
     let (entitlements, proofs) = deliver(snapshot, &book, &chain[0], now)?;
-    let response = documents::text(&RegistrationResponse {
+    let response = RegistrationResponse {
         version: documents::version_for(&entitlements),
         request: request.digest,
         server: body.server.clone(),
@@ -97,7 +119,10 @@ fn certify_registration(
         delegate,
         time: now.0,
         proofs,
-    });
+    };
+    let owner =
+        Owner::new((smart_account, body.smart_account.clone()), (book.account.id, body.virtual_account.clone()));
+    let response = documents::text(&WithOwner::new(response, Some(owner)));
     let signed = sign::<RegistrationResponse>(snapshot, &response)?;
     let record = new_account(request, id, &chain, &response, now);
     change.batch.put(&AccountRecord::key(&body.server, &body.account), &record);
@@ -111,9 +136,12 @@ fn certify_registration(
 }
 
 /// Binds the virtual account, and creates it if necessary. Returns it after the id of its smart account.
-fn bind(snapshot: &Snapshot, body: &RegistrationRequest, change: &mut Change) -> Result<(u64, VirtualAccount)> {
-    let (smart, name) = (&body.smart_account, &body.virtual_account);
-    let binding = Binding { server: body.server.clone(), account: body.account.clone() };
+pub fn bind(
+    snapshot: &Snapshot,
+    (smart, name): (&str, &str),
+    binding: Binding,
+    change: &mut Change,
+) -> Result<(u64, VirtualAccount)> {
     let smart_account = snapshot.get::<SmartAccount>(&SmartAccount::key(smart))?.ok_or_else(|| {
         refused(
             RefusalReason::SmartAccountUnknown,
@@ -129,7 +157,7 @@ fn bind(snapshot: &Snapshot, body: &RegistrationRequest, change: &mut Change) ->
         return Err(refused(
             RefusalReason::VirtualAccountBound,
             format!(
-                "virtual account {name:?} of {smart:?} is bound to account {:?} of another on-prem registration \
+                "the virtual account is bound to account {:?} of another on-prem registration \
                  (server {}); choose another virtual account, or ask the vendor to release this one",
                 other.account, other.server
             ),
@@ -141,7 +169,7 @@ fn bind(snapshot: &Snapshot, body: &RegistrationRequest, change: &mut Change) ->
 }
 
 /// Moves an ended account to the history, because a new account has its name.
-fn keep_closed(snapshot: &Snapshot, account: &AccountRecord, change: &mut Change) -> Result<()> {
+pub fn keep_closed(snapshot: &Snapshot, account: &AccountRecord, change: &mut Change) -> Result<()> {
     change.meta.last_id += 1;
     let kept = snapshot.keys(&["closed", &account.server])?;
     if kept.len() >= AccountRecord::MAX_CLOSED
@@ -154,11 +182,11 @@ fn keep_closed(snapshot: &Snapshot, account: &AccountRecord, change: &mut Change
     Ok(())
 }
 
-fn new_server(body: &RegistrationRequest, key: Jwk, now: Millis) -> ServerRecord {
+pub fn new_server(uid: &str, life: Life, key: Jwk, now: Millis) -> ServerRecord {
     ServerRecord {
-        uid: body.server.clone(),
+        uid: uid.to_owned(),
         key: Some(key),
-        life: body.life,
+        life,
         chosen: false,
         retired: Vec::new(),
         revoked: false,

@@ -3,15 +3,19 @@
 //! Such a server may have licenses from orders that the backup lacks, and a synchronization would take them away. So it
 //! waits until the vendor has entered them again, and resumes all servers at once.
 
+use super::keep_issuer_seed;
 use crate::events::skip_event_numbers;
-use crate::refusal::Result;
+use crate::refusal::{Result, refused};
 use crate::service::Service;
 use crate::store::{AHEAD, AccountRecord, Change, Registration, Restored, ServerRecord, Snapshot};
+use documents::RefusalReason;
 use license::Millis;
 use std::collections::BTreeSet;
 
 /// More numbers than central can have assigned since the copy was made.
 const SKIPPED: u64 = 1_000_000;
+/// This record exists from a restore until the vendor resumes the servers.
+const HOLD: &str = "restore-hold";
 
 /// Runs at the first start of a copy. Numbers that central has assigned since then must not be assigned again. Open
 /// registration codes are revoked, because they may have been used.
@@ -22,10 +26,13 @@ pub fn begin_copy(service: &Service) -> Result<()> {
     change.meta.copy = false;
     // The copy is not older than the last daily cleanup in it.
     change.meta.lost = Some((change.meta.tidied, change.now));
-    change.meta.last_id += SKIPPED;
+    // With the time, a second restore of the same backup does not assign the ids of the first one again.
+    change.meta.last_id = (change.meta.last_id + SKIPPED).max(change.now.0);
     change.meta.last_order_number += SKIPPED;
     skip_event_numbers(snapshot, &mut change)?;
     hold_servers(snapshot, &mut change)?;
+    change.batch.put(HOLD, &change.now);
+    keep_issuer_seed(snapshot, &mut change)?;
     let codes = snapshot.scan::<Registration>(&["registration"])?.into_iter();
     let open: Vec<String> = codes.filter(|code| code.status(change.now) == "open").map(|code| code.id).collect();
     open.iter().for_each(|id| change.batch.remove(&Registration::key(id)));
@@ -50,7 +57,19 @@ fn hold_servers(snapshot: &Snapshot, change: &mut Change) -> Result<()> {
     Ok(())
 }
 
+/// An account that reconnects before its orders are entered again would lose their licenses and its transfers.
+pub fn require_resumed(snapshot: &Snapshot) -> Result<()> {
+    if snapshot.bytes(HOLD)?.is_none() {
+        return Ok(());
+    }
+    let message = "central was restored from a backup. Ask the vendor to repeat the later orders and run \
+                   `licraft central server resume`, then synchronize again";
+    Err(refused(RefusalReason::SequenceGap, message))
+}
+
 pub fn resume_servers(snapshot: &Snapshot, change: &mut Change) -> Result<String> {
+    let was_held = snapshot.bytes(HOLD)?.is_some();
+    change.batch.remove(HOLD);
     let (mut resumed, mut contested) = (0, Vec::new());
     for mut server in snapshot.scan::<ServerRecord>(&["server"])? {
         let mut held = snapshot.scan::<AccountRecord>(&["account", &server.uid])?;
@@ -76,6 +95,7 @@ pub fn resume_servers(snapshot: &Snapshot, change: &mut Change) -> Result<String
     change.audit("servers-resume", &servers);
     let done = format!("{servers} can synchronize again.");
     Ok(match (resumed, contested.join(", ").as_str()) {
+        (0, "") if was_held => "Accounts can reconnect with a new registration code.".to_owned(),
         (0, "") => "No server waits after a restore.".to_owned(),
         (_, "") => done,
         (_, list) => {

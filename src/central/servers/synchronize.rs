@@ -2,28 +2,37 @@
 //! response is lost, the repeated request receives the same bytes.
 
 use super::{
-    Shortfalls, account_closed, account_unknown, admit_keys, admit_life, admit_sequence, check_sync, count_records,
-    deliver, issue_server_certificate, note_freed_early, note_shortfalls, refuse_dropped, signer, take_keys, unbind,
+    Sender, Shortfalls, account_closed, account_unknown, admit_keys, admit_life, admit_sequence, check_sync,
+    count_records, deliver, issue_server_certificate, note_freed_early, note_shortfalls, reconnect, refuse_dropped,
+    signer, take_keys, unbind,
 };
 use crate::caller::Caller;
 use crate::orders::{convert_old_licenses, load_book};
 use crate::refusal::Result;
 use crate::service::Service;
 use crate::store::{AccountRecord, Change, Line, ServerRecord, Snapshot, StoreError};
-use documents::{Body, Digest, FullSyncRequest, SyncRequest, SyncResponse, Unverified, Verified};
+use documents::{
+    Body, Digest, FullSyncRequest, Owner, Recovery, SyncRequest, SyncResponse, Unverified, Verified, WithOwner,
+};
 use pki::jws::Header;
 
 pub fn synchronize(service: &Service, document: &Unverified, caller: &Caller) -> Result<Vec<u8>> {
     let snapshot = &service.snapshot()?;
     let FullSyncRequest { request: claims, shortfalls, .. } = document.claims()?;
-    let unknown = || account_unknown(&claims);
-    let mut account = snapshot.account(&claims.server, &claims.account)?.ok_or_else(unknown)?;
-    let signer = signer(&account, document, &claims)?;
+    let known = snapshot.account(&claims.server, &claims.account)?.ok_or_else(account_unknown);
+    let recognized = known.and_then(|account| Ok((signer(&account, document, &claims)?, account)));
+    // A code counts only for an account that central does not recognize, so it overrides no rule against copies.
+    let (signer, mut account) = match recognized {
+        Ok(recognized) => recognized,
+        Err(refusal) => {
+            return reconnect(service, document, &Recovery::of(document)?.reconnection.ok_or(refusal)?, caller);
+        }
+    };
     let signed = document.signed_request()?;
     let (request, by) = (Verified { body: claims, digest: signed.digest() }, signed.by);
     caller.require(&account.smart_account)?;
     let key = ServerRecord::key(&request.body.server);
-    let mut server = snapshot.get::<ServerRecord>(&key)?.ok_or_else(|| account_unknown(&request.body))?;
+    let mut server = snapshot.get::<ServerRecord>(&key)?.ok_or_else(account_unknown)?;
     admit_keys(service, &server, &mut account, &request, (&by, signer))?;
     refuse_dropped(service, Some(&server))?;
     check_sync(&request.body)?;
@@ -35,7 +44,8 @@ pub fn synchronize(service: &Service, document: &Unverified, caller: &Caller) ->
     }
     admit_life(service, &mut server, request.body.life, &request.body.account, request.digest)?;
     admit_sequence(service, &server, &account, &request)?;
-    server.key = Some(by.key);
+    server.key = Some(by.key.clone());
+    let sender = Sender::new(document, by)?;
 
     let mut change = service.begin(&caller.actor)?;
     if caller.is_person() {
@@ -44,28 +54,32 @@ pub fn synchronize(service: &Service, document: &Unverified, caller: &Caller) ->
     }
     server.heard(change.now);
     change.batch.put(&ServerRecord::key(&server.uid), &server);
-    let signed = take_sync(snapshot, &request, shortfalls, account, &mut change)?;
+    let signed = take_sync(snapshot, &request, &sender, shortfalls, account, &mut change)?;
     service.finish(change)?;
     Ok(signed)
 }
 
 /// Changes all records of the account for an accepted synchronization, and returns the response.
-fn take_sync(
+pub fn take_sync(
     snapshot: &Snapshot,
     request: &Verified<SyncRequest>,
+    sender: &Sender,
     shortfalls: Shortfalls,
     mut account: AccountRecord,
     change: &mut Change,
 ) -> Result<Vec<u8>> {
     let (body, now) = (&request.body, change.now);
     let (certificate, delegate) =
-        issue_server_certificate(snapshot, &account.server, body.certificate.as_ref(), change)?;
+        issue_server_certificate(snapshot, &account.server, sender, body.certificate.as_ref(), change)?;
     let ca_chain = body.keys.as_ref().map(|keys| take_keys(snapshot, &mut account, keys, now)).transpose()?;
     let totals = count_records(snapshot, &account, &body.reports, change)?;
     let (mut conversions, mut delivered) = Default::default();
+    let mut owner = None;
     // The virtual account of a closed account may be gone, or belong to another one.
     if account.closed.is_none() {
         let mut book = load_book(snapshot, &account.smart_account, &account.virtual_account)?;
+        let customer = snapshot.smart_account(&account.smart_account)?;
+        owner = Some(Owner::new((customer.id, customer.name), (book.account.id, book.account.name.clone())));
         note_freed_early(snapshot, &account, &book, &body.freed_early, change)?;
         note_shortfalls(snapshot, &book, shortfalls, change)?;
         conversions = convert_old_licenses(snapshot, &mut book, &body.conversions, change)?;
@@ -74,7 +88,7 @@ fn take_sync(
         }
     }
     let (entitlements, proofs) = delivered;
-    let response = documents::text(&SyncResponse {
+    let response = SyncResponse {
         version: documents::version_for(&entitlements),
         request: request.digest,
         server: account.server.clone(),
@@ -87,7 +101,8 @@ fn take_sync(
         receipts: license::Receipts { conversions, totals },
         proofs,
         time: now.0,
-    });
+    };
+    let response = documents::text(&WithOwner::new(response, owner));
     let signed = sign::<SyncResponse>(snapshot, &response)?;
     change.batch.put_bytes(&AccountRecord::sync_blob(&account.server, &account.name), signed.clone());
     account.line = Line {

@@ -1,0 +1,219 @@
+//! Accepts an account again that central has lost in a restore or has released, or whose keys it does not know.
+//!
+//! The account sends its usual synchronization, with a new registration code and a claim that its CA has signed. It
+//! keeps the id in the certificate of that CA, because its products pin the id.
+
+use super::{
+    Sender, account_closed, account_exists, admit_new_account, bind, check_key, check_sync, keep_closed, names_match,
+    new_server, refuse_dropped, require_resumed, signer, take_sync, use_code,
+};
+use crate::caller::Caller;
+use crate::refusal::{Result, check_name, refused};
+use crate::service::Service;
+use crate::store::{
+    AccountRecord, Binding, Change, Line, RegisteredBy, Registration, ServerRecord, Snapshot, VirtualAccount, key,
+};
+use documents::{
+    AccountClaim, Der, Digest, DocumentError, FullSyncRequest, Reconnection, RefusalReason, SyncRequest, Unverified,
+    Verified,
+};
+use license::Millis;
+use pki::ca;
+use serde::{Deserialize, Serialize};
+
+/// A released account. Its id stays reserved for its server and its customer.
+#[derive(Serialize, Deserialize)]
+struct Released {
+    account: AccountRecord,
+    smart_account_id: u64,
+    virtual_account_id: u64,
+}
+
+impl Released {
+    fn key(id: u64) -> String {
+        key(&["released-account", &id.to_string()])
+    }
+}
+
+pub fn remember_released(snapshot: &Snapshot, account: &AccountRecord, change: &mut Change) -> Result<()> {
+    // The customer of a closed account may be gone.
+    let (smart_account_id, virtual_account_id) = match account.closed {
+        Some(_) => (0, 0),
+        None => (
+            snapshot.smart_account(&account.smart_account)?.id,
+            snapshot.virtual_account(&account.smart_account, &account.virtual_account)?.id,
+        ),
+    };
+    change
+        .batch
+        .put(&Released::key(account.id), &Released { account: account.clone(), smart_account_id, virtual_account_id });
+    Ok(())
+}
+
+pub fn reconnect(
+    service: &Service,
+    document: &Unverified,
+    reconnection: &Reconnection,
+    caller: &Caller,
+) -> Result<Vec<u8>> {
+    let snapshot = &service.snapshot()?;
+    let FullSyncRequest { request: body, shortfalls, .. } = document.claims()?;
+    let signed = document.signed_request()?;
+    let request = Verified { body, digest: signed.digest() };
+    let body = &request.body;
+    check_name("server", &body.server)?;
+    check_name("account", &body.account)?;
+    check_sync(body)?;
+    let mut change = service.begin(&caller.actor)?;
+    let (claim, ca_cert) = reconnection.verify(&signed, snapshot.signing_keys().root(), change.now)?;
+    let id = account_id(&ca_cert, &mut change)?;
+    let mut account = claimed_account(id, &request, claim, ca_cert, change.now);
+    signer(&account, document, body)?;
+    let place = permitted_place(snapshot, &account, reconnection, &mut change)?;
+    caller.require(&place.smart_account)?;
+    account.smart_account = place.smart_account;
+    account.virtual_account = place.name;
+    require_resumed(snapshot)?;
+    inherit(snapshot, &mut account, body, &mut change)?;
+
+    let sender = Sender::new(document, signed.by)?;
+    let binding = Binding { server: body.server.clone(), account: body.account.clone() };
+    bind(snapshot, (&account.smart_account, &account.virtual_account), binding, &mut change)?;
+    let known = snapshot.get::<ServerRecord>(&ServerRecord::key(&body.server))?;
+    let mut server = known.unwrap_or_else(|| new_server(&body.server, body.life, sender.by.key.clone(), change.now));
+    check_key(&server, &sender.by)?;
+    server.offline_days = server.offline_days.max(place.offline_days);
+    refuse_dropped(service, Some(&server))?;
+    admit_new_account(service, &mut server, (body.life, &body.account, request.digest), true)?;
+    server.key = Some(sender.by.key.clone());
+    server.heard(change.now);
+    change.batch.put(&ServerRecord::key(&server.uid), &server);
+
+    let message =
+        format!("account {} reconnected to {}/{}", account.name, account.smart_account, account.virtual_account);
+    change.note_account("account-reconnected", &account, message);
+    if caller.is_person() {
+        change.audit("answer", &format!("reconnection of account {} of server {}", body.account, body.server));
+    }
+    let response = take_sync(snapshot, &request, &sender, shortfalls, account, &mut change)?;
+    service.finish(change)?;
+    Ok(response)
+}
+
+/// The id in the certificate of an account CA. A CA from `37524fa` has none, so its products accept a new one.
+fn account_id(ca_cert: &Der, change: &mut Change) -> Result<u64> {
+    let uris = ca::uris(&ca_cert.0).map_err(DocumentError::from)?;
+    let certified = uris.iter().find_map(|uri| uri.strip_prefix(ca::ACCOUNT_URI)?.parse().ok());
+    let id = certified.unwrap_or(change.meta.last_id + 1);
+    change.meta.last_id = change.meta.last_id.max(id);
+    Ok(id)
+}
+
+/// The account as it describes itself. Its chain of synchronizations starts with this request.
+fn claimed_account(
+    id: u64,
+    request: &Verified<SyncRequest>,
+    claim: AccountClaim,
+    ca_cert: Der,
+    now: Millis,
+) -> AccountRecord {
+    let body = &request.body;
+    AccountRecord {
+        id,
+        server: body.server.clone(),
+        name: body.account.clone(),
+        smart_account: claim.smart_account,
+        virtual_account: claim.virtual_account,
+        registered: now,
+        registration: request.digest,
+        ca_cert,
+        signer_key: claim.signer_key,
+        former_signers: Vec::new(),
+        line: Line {
+            life: body.life,
+            seq: body.seq,
+            request: request.digest,
+            response: Digest::default(),
+            previous: body.previous,
+            reopened: None,
+            restored: None,
+        },
+        instances: 0,
+        synchronized: None,
+        closed: None,
+    }
+}
+
+/// Uses the code, and returns its virtual account. A mixed-up code is refused, because it would replace all licenses
+/// of the account, and so discard its transfers.
+fn permitted_place(
+    snapshot: &Snapshot,
+    account: &AccountRecord,
+    reconnection: &Reconnection,
+    change: &mut Change,
+) -> Result<VirtualAccount> {
+    let current = snapshot.account(&account.server, &account.name)?.filter(|known| known.id == account.id);
+    let released = snapshot.get::<Released>(&Released::key(account.id))?;
+    let former =
+        released.map(|released| snapshot.virtual_account_by_id(released.virtual_account_id)).transpose()?.flatten();
+    let fits = |code: &Registration| {
+        let is_for = |smart: &str, name: &str| code.smart_account == smart && code.virtual_account == name;
+        match &current {
+            Some(current) => is_for(&current.smart_account, &current.virtual_account),
+            None => {
+                names_match(code, &account.smart_account, &account.virtual_account)
+                    || former.as_ref().is_some_and(|former| is_for(&former.smart_account, &former.name))
+            }
+        }
+    };
+    let key = Digest(ca::certificate_key(&account.ca_cert.0)?.hash());
+    let by = RegisteredBy { key, server: account.server.clone(), account: account.name.clone() };
+    let code = use_code(snapshot, (&reconnection.proof, reconnection.proven()), by, fits, change)?;
+    let place = snapshot.get(&VirtualAccount::key(&code.smart_account, &code.virtual_account))?;
+    let message = "the virtual account of this code does not exist; ask the vendor to create it and enter its orders";
+    place.ok_or_else(|| refused(RefusalReason::NotFound, message))
+}
+
+/// Continues what central still knows under the id or the name of `account`. Refuses if it belongs to another account.
+fn inherit(snapshot: &Snapshot, account: &mut AccountRecord, body: &SyncRequest, change: &mut Change) -> Result<()> {
+    let taken = || {
+        let message = "central knows this account with another server, another customer or newer keys. Reconnect the \
+                       server that used it last, with a code for the same customer";
+        refused(RefusalReason::AccountExists, message)
+    };
+    match snapshot.account(&account.server, &account.name)?.filter(|other| other.id != account.id) {
+        Some(other) if other.closed.is_some() => keep_closed(snapshot, &other, change)?,
+        Some(other) => return Err(account_exists(&other.server, &other.name)),
+        None => {}
+    }
+    let mut known = match snapshot.get::<Released>(&Released::key(account.id))? {
+        Some(released) => {
+            // The vendor may have renamed the customer, or deleted it and created it again.
+            let same_id = snapshot.smart_account(&account.smart_account)?.id == released.smart_account_id;
+            if !same_id && released.account.smart_account != account.smart_account {
+                return Err(taken());
+            }
+            change.batch.remove(&Released::key(account.id));
+            released.account
+        }
+        None => {
+            // Only a valid code leads to this search, so it needs no index.
+            let mut all = snapshot.scan::<AccountRecord>(&["account"])?.into_iter().chain(snapshot.scan(&["closed"])?);
+            let Some(known) = all.find(|known| known.id == account.id) else { return Ok(()) };
+            known
+        }
+    };
+    let repeats_new_keys = body.keys.as_ref().is_some_and(|keys| keys.signer_key == known.signer_key);
+    let has_older_ca = ca::not_before(&account.ca_cert.0)? < ca::not_before(&known.ca_cert.0)?;
+    let has_old_keys = (has_older_ca || known.former_signers.contains(&account.signer_key)) && !repeats_new_keys;
+    if known.server != account.server || known.name != account.name || has_old_keys {
+        return Err(taken());
+    }
+    if known.closed.is_some() {
+        return Err(account_closed(&known));
+    }
+    known.go_on_with(account.signer_key.clone());
+    account.former_signers = known.former_signers;
+    account.registered = known.registered;
+    Ok(())
+}
