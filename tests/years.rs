@@ -24,7 +24,8 @@ const EXPECTED: &str = "order, future order, repeated order, renewal, late renew
     synchronization, transfer, future transfer, reservation, failover, removal, override, offline, restart, granted, \
     granted by substitution, refused, refused as reserved, refused as elsewhere, refused as held back, borrowed, \
     borrowed until the last day, borrowing refused, refused after a transfer, renewal stayed, used in the grace, \
-    taken back, ended offline, learned of its removal, old report";
+    taken back, ended offline, learned of its removal, old report, scheduled synchronization, renewal arrived in time, \
+    renewal from today, rule of a line, rename, restore, reconnection";
 
 #[test]
 fn three_years_agree_with_the_model() {

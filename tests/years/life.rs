@@ -1,11 +1,11 @@
 //! The days of a customer: random steps of administrators and products, and what must agree each evening.
 
 use super::model::{BASE, Holder, Model, OPEN, PRO, SEAT, Shown, TAGS, Tag, used};
-use super::orders::{MEMORY, Part, Plan};
+use super::orders::{Line, MEMORY, Part, Plan};
 use super::rig::{Product, Rig, counts, time};
 use super::{DAY, HOUR, NEVER, PLACES, SECOND, START, day};
 use agent::Call;
-use licraft::central::admin::OrderRequest;
+use licraft::central::admin::Booking;
 use licraft::license::{Command, InstanceId, Millis, SeatRule};
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
@@ -20,7 +20,7 @@ pub struct Life {
     pub rig: Rig,
     pub model: Model,
     pub random: StdRng,
-    pub sent: Vec<OrderRequest>,
+    pub sent: Vec<Booking>,
     /// Central has the rule of substitution.
     pub covers: bool,
     /// Each with the time until which it has no network.
@@ -52,6 +52,7 @@ pub fn live(seed: u64, days: u64) -> Model {
     for day in 1..=days {
         // Each day starts a little later, so that no answer ends between two steps.
         life.wake(START + 12 * HOUR + day * (DAY + 20 * SECOND));
+        life.follow_schedule();
         (0..2).for_each(|_| life.administer());
         let first = life.random.random_range(0..PRODUCTS.len());
         (first..PRODUCTS.len()).chain(0..first).for_each(|n| life.work(n));
@@ -113,6 +114,44 @@ impl Life {
         self.model.woke(&self.plan());
     }
 
+    /// The server decides by itself whether it synchronizes today.
+    fn follow_schedule(&mut self) {
+        let now = self.model.now;
+        if now < self.central_away_until {
+            return;
+        }
+        if self.rig.sync_is_due() {
+            self.model.count("scheduled synchronization", true);
+            self.synchronize();
+        }
+        let continues = |line: &Line| {
+            self.model.known.iter().any(|old| old.series == line.series && old.end == line.start && old.start < old.end)
+        };
+        let due =
+            self.model.lines.iter().filter(|line| line.ordered < line.start && line.start <= now && continues(line));
+        for (tag, ordered) in due.map(|line| (line.tag, line.ordered)).collect::<Vec<_>>() {
+            self.model.require(ordered <= self.model.synchronized, "a punctual renewal arrives by its first day", tag);
+            self.model.count("renewal arrived in time", true);
+        }
+    }
+
+    fn check_rules(&mut self, tag: Tag) {
+        let running: Vec<_> =
+            self.model.lines.iter().filter(|line| line.tag == tag && line.at(self.model.now) > 0).collect();
+        if running.is_empty() {
+            return;
+        }
+        let sold = running
+            .iter()
+            .filter_map(|line| Some((line.series, line.edition.clone()?)))
+            .max()
+            .map(|(_, edition)| edition);
+        let delivered =
+            self.rig.state().license(self.rig.license(tag)).unwrap().policy.attributes.get("edition").cloned();
+        self.model.require(delivered == sold, "rules start and end with their order line", tag);
+        self.model.count("rule of a line", sold.is_some());
+    }
+
     fn administer(&mut self) {
         let now = self.rig.tick();
         self.model.now = now;
@@ -129,7 +168,17 @@ impl Life {
             step @ 20..25 => self.change(step - 19),
             25..28 => self.change(0),
             28..30 => self.repeat(),
-            30..45 if now >= self.central_away_until => self.synchronize(),
+            30..33 if now >= self.central_away_until => self.synchronize(),
+            33 => {
+                self.did("rename", String::new());
+                self.rig.rename();
+            }
+            34 if now >= self.central_away_until => self.restore_central(),
+            35 if now >= self.central_away_until => {
+                self.did("reconnection", String::new());
+                self.rig.reconnect();
+                self.synchronize();
+            }
             45 if now < self.model.synchronized + 10 * DAY => self.central_away_until = now + 25 * DAY,
             step @ 46..62 => self.transfer(step < 52),
             62..68 => self.reserve(),
@@ -141,19 +190,21 @@ impl Life {
                 self.model.failed_over();
                 self.failed_over = now;
             }
-            _ if now > self.model.synchronized + 40 * DAY => self.synchronize(),
+
             _ => {}
         }
         self.model.note_shortages(now);
     }
 
-    fn synchronize(&mut self) {
+    pub fn synchronize(&mut self) {
         self.did("synchronization", String::new());
         self.rig.synchronize();
         self.model.covers = self.covers;
         self.model.synchronized(self.plan());
+        assert_eq!(self.rig.state().account(self.rig.account).unwrap().smart_account, self.rig.customer);
         let central = self.rig.at_central();
         for tag in TAGS {
+            self.check_rules(tag);
             let reported: u64 = central.usage.iter().filter(|usage| usage.tag == tag).map(|usage| usage.in_use).sum();
             let in_use: u64 = (0..3).map(|place| self.rig.in_use(place, tag)).sum();
             self.model.require(reported == in_use, "central knows what is in use", tag);

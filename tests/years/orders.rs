@@ -22,6 +22,9 @@ pub struct Line {
     pub quantities: Vec<(u64, u64)>,
     pub cancelled: bool,
     pub renewed: bool,
+    /// The attribute that it has sold.
+    pub edition: Option<String>,
+    pub ordered: u64,
 }
 
 impl Line {

@@ -4,7 +4,9 @@ use super::{DAY, HOUR, PLACES, SECOND, START};
 use agent::message::{Answer, AnswerBody, PATHS, SignedAnswer};
 use agent::{Action, AgentError, Call, Core, Event, LicenseCount, Now, RootPin, Setup, Status};
 use axum::body::{Body, to_bytes};
-use licraft::central::admin::{AccountRow, AddOrder, AdminReply, AdminRequest, Caller, NewLine, OrderRequest};
+use licraft::central::admin::{
+    AccountRow, AddOrder, AdminReply, AdminRequest, Booking, Caller, NewLine, OrderRequest, ShopReply, ShopRequest,
+};
 use licraft::central::{Service, Upstream, UpstreamError, VendorRoot};
 use licraft::ledger::{Ledger, MemoryLedger};
 use licraft::license::{
@@ -16,12 +18,14 @@ use licraft::product::{Files, ProductContext, Serving, router, token_hash};
 use licraft::store::codec;
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use tower::ServiceExt;
 
 pub struct Rig {
     central: Service,
+    pub customer: String,
     pub ledger: Arc<MemoryLedger>,
     pub account: AccountId,
     pub places: Vec<VirtualAccountId>,
@@ -33,7 +37,7 @@ pub struct Rig {
     heard: BTreeMap<InstanceId, u64>,
     serial: u32,
     runtime: tokio::runtime::Runtime,
-    _dir: tempfile::TempDir,
+    dir: tempfile::TempDir,
 }
 
 pub struct Product {
@@ -101,7 +105,8 @@ impl Rig {
             heard: BTreeMap::new(),
             serial: 0,
             runtime: tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap(),
-            _dir: dir,
+            dir,
+            customer: "Example".into(),
         };
         rig.register_account();
         rig.places.push(rig.state().account(account).unwrap().default_va);
@@ -157,9 +162,44 @@ impl Rig {
     }
 
     /// Returns whether central took it as a repeat.
-    pub fn order(&self, request: OrderRequest) -> bool {
-        let AdminReply::Order(reply) = self.ask(AdminRequest::Order(request)) else { panic!() };
+    pub fn order(&self, request: impl Into<Booking>) -> bool {
+        let AdminReply::Order(reply) = self.ask(request.into().into()) else { panic!() };
         reply.repeated
+    }
+
+    pub fn sync_is_due(&self) -> bool {
+        let state = self.state();
+        upstream::schedule::is_due(&state, state.account(self.account).unwrap(), self.ledger.now())
+    }
+
+    pub fn rename(&mut self) {
+        let name = format!("Example {} A/S", self.now());
+        let smart_account = std::mem::replace(&mut self.customer, name.clone());
+        self.ask(AdminRequest::RenameAccount { smart_account, name });
+    }
+
+    pub fn back_up(&self) -> PathBuf {
+        let to = self.dir.path().join(self.now().to_string());
+        self.ask(AdminRequest::BackUp { to: to.clone() });
+        to
+    }
+
+    pub fn restore(&mut self, backup: &Path) {
+        self.central = Service::open(backup, self.ledger.clock()).unwrap();
+    }
+
+    /// The vendor releases the account by mistake, and gives the customer a new code.
+    pub fn reconnect(&self) {
+        self.ask(AdminRequest::Release { server: "01".repeat(16), account: "TEST".into() });
+        let request =
+            ShopRequest::AddCode { smart_account: self.customer.clone(), virtual_account: "Site".into(), days: 1 };
+        let AdminReply::Shop(ShopReply::Code { code, .. }) = self.ask(request.into()) else { panic!() };
+        self.ledger.must(Command::ReconnectAccount {
+            account: self.account,
+            smart_account: self.customer.clone(),
+            virtual_account: "Site".into(),
+            code: self.context.sealer.seal(license::Account::CODE_CONTEXT, code.as_bytes()),
+        });
     }
 
     pub fn at_central(&self) -> AccountRow {

@@ -3,9 +3,12 @@
 use super::life::Life;
 use super::model::{BASE, LEASE, OPEN, PRO, SEAT, Tag};
 use super::orders::Line;
-use super::rig::purchase;
+
 use super::{DAY, NEVER, SECOND, START, day};
-use licraft::central::admin::{CancelOrder, ChangeOrder, Day, Grace, NewLine, OrderRequest, PolicyChange, RenewOrder};
+use licraft::central::admin::{
+    AddOrder, Booking, CancelOrder, ChangeOrder, Day, Grace, NewLine, OperateRequest, OrderAction, OrderRequest,
+    PolicyChange, RenewOrder, Renewal,
+};
 use licraft::license::{Millis, OverUse};
 use rand::RngExt;
 
@@ -33,7 +36,8 @@ impl Life {
         format!("shop-{}", self.model.now)
     }
 
-    fn send(&mut self, request: OrderRequest) {
+    fn send(&mut self, request: impl Into<Booking>) {
+        let request = request.into();
         assert!(!self.rig.order(request.clone()));
         self.sent.push(request);
     }
@@ -49,7 +53,10 @@ impl Life {
         for (number, &tag) in (1..).zip(tags) {
             let ((start, first_day), quantity) = (self.soon(), self.random.random_range(1..=5));
             let end = if self.random.random_bool(0.1) { NEVER } else { self.end_after(start) };
+            // The first order defines the licenses.
+            let edition = (!self.sent.is_empty() && self.random.random_bool(0.3)).then(|| order.clone());
             let policy = PolicyChange {
+                attributes: edition.clone().map(|edition| [("edition".into(), edition)].into()),
                 over_use: (tag != OPEN).then_some(OverUse::Refuse),
                 lease_seconds: (tag == SEAT).then_some(LEASE / SECOND),
                 borrow_days: Some(60),
@@ -63,15 +70,53 @@ impl Life {
             let kind = if first_day.is_some() { "future order" } else { "order" };
             self.did(kind, format!("{quantity} {tag} {}..{}", day(start), day(end)));
             let (order, quantities) = (order.clone(), vec![(start, quantity)]);
-            sold.push(Line { order, number, tag, series: 0, start, end, quantities, cancelled: false, renewed: false });
+            sold.push(Line {
+                order,
+                number,
+                tag,
+                series: 0,
+                start,
+                end,
+                quantities,
+                cancelled: false,
+                renewed: false,
+                edition,
+                ordered: self.model.now,
+            });
         }
-        self.send(purchase(&order, lines));
-        let licenses = self.rig.at_central().licenses;
+        let smart_account = self.rig.customer.clone();
+        self.send(OrderRequest::Add(AddOrder {
+            smart_account,
+            virtual_account: "Site".into(),
+            reference: Some(order),
+            lines,
+        }));
         for line in sold {
-            let terms = &licenses.iter().find(|license| license.tag == line.tag).unwrap().terms;
-            let new = terms.iter().find(|term| self.model.lines.iter().all(|known| known.series != term.series));
-            self.model.lines.push(Line { series: new.unwrap().series, ..line });
+            self.model.lines.push(Line { series: self.new_series(line.tag), ..line });
         }
+    }
+
+    fn new_series(&self, tag: Tag) -> u64 {
+        let license = self.rig.at_central().licenses.into_iter().find(|license| license.tag == tag).unwrap();
+        license
+            .terms
+            .iter()
+            .find(|term| self.model.lines.iter().all(|known| known.series != term.series))
+            .unwrap()
+            .series
+    }
+
+    /// Central loses an order that the server already has, and the billing system replays it.
+    pub fn restore_central(&mut self) {
+        self.did("restore", String::new());
+        let backup = self.rig.back_up();
+        self.sell(&[OPEN]);
+        self.synchronize();
+        self.rig.restore(&backup);
+        assert!(!self.rig.order(self.sent.last().unwrap().clone()));
+        self.model.lines.last_mut().unwrap().series = self.new_series(OPEN);
+        self.rig.ask(OperateRequest::Resume.into());
+        self.synchronize();
     }
 
     pub fn renew(&mut self) {
@@ -79,16 +124,28 @@ impl Life {
         let due =
             |line: &Line| !line.cancelled && !line.renewed && (now - 15 * DAY..now + 40 * DAY).contains(&line.end);
         let Some((index, old)) = self.line(due) else { return };
-        let (order, start, end) = (self.reference(), old.end, self.end_after(old.end.max(now)));
+        let first_day = (old.end + DAY < now && self.random.random_bool(0.5)).then(|| Day::of(Millis(now)));
+        self.model.count("renewal from today", first_day.is_some());
+        let start = first_day.map_or(old.end, |day| day.start().0);
+        let (order, end) = (self.reference(), self.end_after(old.end.max(now)));
         let quantity = self.random.random_bool(0.3).then(|| self.random.random_range(1..=5));
-        let count = quantity.unwrap_or(old.at(start - 1));
+        let count = quantity.unwrap_or(old.at(old.end - 1));
         let what = format!("{count} {} #{} {}..{}", old.tag, old.series, day(start), day(end));
         self.did(if start < now { "late renewal" } else { "renewal" }, what);
         let (reference, line) = (Some(order.clone()), Some(old.number));
-        let renewal = RenewOrder { reference, line, last_day: last_day(end), quantity, days: None };
-        self.send(OrderRequest::Renew(old.order.clone(), renewal));
+        let mut renewal = Renewal::from(RenewOrder { reference, line, last_day: last_day(end), quantity, days: None });
+        renewal.first_day = first_day;
+        self.send(OrderAction::Renew(old.order.clone(), renewal));
         self.model.lines[index].renewed = true;
-        self.model.lines.push(Line { order, number: 1, start, end, quantities: vec![(start, count)], ..old });
+        self.model.lines.push(Line {
+            order,
+            number: 1,
+            start,
+            end,
+            quantities: vec![(start, count)],
+            ordered: now,
+            ..old
+        });
     }
 
     /// Gives a line another quantity. 0 is a refund.
