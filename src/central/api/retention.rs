@@ -48,6 +48,7 @@ fn forget_servers(snapshot: &Snapshot, cut: Millis, change: &mut Change) -> Resu
         if old.len() == accounts.len() && server.last_contact < cut && !server.revoked {
             keys.extend([ServerRecord::key(&server.uid), TlsIssuer::key(&server.uid)]);
             keys.extend(snapshot.keys(&["closed", &server.uid])?);
+            keys.extend(snapshot.keys(&["released-tls-issuer", &server.uid])?);
         }
         keys.iter().for_each(|key| change.batch.remove(key));
     }
