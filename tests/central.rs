@@ -29,6 +29,7 @@ mod rollover;
 mod shop;
 mod silence;
 mod substitution;
+mod sync_times;
 mod webhooks;
 
 use licraft::central::admin::{AdminReply, AdminRequest, Caller, Entitle, ServerRow};

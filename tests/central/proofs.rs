@@ -79,3 +79,26 @@ async fn each_increase_of_licenses_that_were_freed_early_is_on_record() {
     }
     assert!(shop.events("freed-early")[1].as_str().unwrap().contains("Example/Default freed 3 of X"));
 }
+
+#[tokio::test]
+async fn the_server_warns_before_and_after_its_proofs_expire() {
+    let shop = Shop::new();
+    shop.add("A", json!([{"tag": "X", "quantity": 1}])).unwrap();
+    shop.register().await;
+    let on = |day| shop.warnings_at(shop.now() + day * Millis::DAY);
+    assert_eq!(on(119), []);
+    assert_eq!(on(120), [(AlertKind::ProofExpiring, Severity::Minor)]);
+    assert_eq!(on(166), [(AlertKind::ProofExpiring, Severity::Major)]);
+    assert_eq!(on(180), [(AlertKind::ProofExpired, Severity::Major)]);
+    shop.ask(json!({"readopt": {"server": SERVER}})).unwrap();
+    shop.sync().await;
+    assert_eq!(on(181), []);
+}
+
+#[tokio::test]
+async fn the_proof_of_an_expired_subscription_causes_no_warning() {
+    let shop = Shop::new();
+    shop.add("A", json!([{"tag": "X", "quantity": 1, "days": 30}])).unwrap();
+    shop.register().await;
+    assert_eq!(shop.warnings_at(shop.now() + 181 * Millis::DAY), []);
+}

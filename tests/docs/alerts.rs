@@ -46,6 +46,15 @@ fn cause(kind: AlertKind) -> String {
             days(license::SYNC_DUE),
             days(license::SYNC_DROPPED)
         ),
+        ProofExpiring => format!(
+            "the vendor's [proofs](../synchronization.md#proofs) expire within {}; major in the last {}",
+            days(upstream::Deadlines::EARLY),
+            days(upstream::Deadlines::URGENT)
+        ),
+        ProofExpired => "the vendor's proofs have expired, so products that require them have no licenses".into(),
+        SynchronizationNeeded => "a term, new rules or the account's certificates need a \
+            [manual synchronization](../synchronization.md#when-to-synchronize-manually)"
+            .into(),
         SynchronizationFailed => "the last synchronization failed; the alert shows the reason".into(),
         AccountPending => "an account waits for approval, or for its registration with central".into(),
         CommonNamePending => "the certificate for products needs a synchronization to get the new common name".into(),

@@ -167,6 +167,10 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
             for one in shown.licenses.iter().filter(|one| one.terms.iter().any(|term| term.end.is_some())) {
                 one.terms.iter().for_each(|term| context.say(&format!("{}: {}.", one.virtual_account, dates(term))));
             }
+            if let Some(expires) = shown.proof_expires.as_ref().and_then(proto::millis) {
+                context
+                    .say(&format!("Expiry of the vendor's proof: {}. Each synchronization renews it.", expires.day()));
+            }
             let policy = shown.licenses.first().and_then(|license| license.policy.as_ref());
             if let Some(policy) = policy.filter(|policy| **policy != calls::policy(&license::Policy::default())) {
                 context.say("\nPolicy of the vendor:");

@@ -140,8 +140,8 @@ impl From<Of> for AccountRef {
     }
 }
 
-const COLUMNS: &[&str] = &["account", "lastSuccess", "due", "status", "lastFailureReason"];
-const SCHEDULE: &[&str] = &["account", "schedule", "next"];
+const COLUMNS: &[&str] = &["account", "lastSuccess", "due", "status", "lastFailureReason", "proofExpires"];
+const SCHEDULE: &[&str] = &["account", "schedule", "next", "nextReason"];
 const CHANGES: &[&str] = &["license", "purchased", "purchasedAfter", "inUse", "balanceAfter"];
 
 pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {

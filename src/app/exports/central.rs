@@ -35,7 +35,7 @@ pub mod import {
 }
 
 pub mod schedule {
-    pub use ::upstream::schedule::next;
+    pub use ::upstream::schedule::{is_due, next};
 }
 
 pub mod serve {

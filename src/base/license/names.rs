@@ -121,6 +121,9 @@ names!(AlertKind {
     Self::BackupFailed => "backup-failed",
     Self::NoticesDelayed => "notices-delayed",
     Self::LicensesDenied => "licenses-denied",
+    Self::ProofExpiring => "proof-expiring",
+    Self::ProofExpired => "proof-expired",
+    Self::SynchronizationNeeded => "synchronization-needed",
 });
 
 names!(Role {
@@ -193,8 +196,12 @@ impl AlertKind {
         Self::NoticesDelayed,
     ];
 
+    /// The kinds that data version 6 has added.
+    pub(crate) const OF_VERSION_6: [Self; 4] =
+        [Self::LicensesDenied, Self::ProofExpiring, Self::ProofExpired, Self::SynchronizationNeeded];
+
     pub fn all() -> impl Iterator<Item = Self> {
-        Self::ALL.into_iter().chain([Self::LicensesDenied])
+        Self::ALL.into_iter().chain(Self::OF_VERSION_6)
     }
 
     /// The title on pages. Operators and their scripts know it.
@@ -224,6 +231,9 @@ impl AlertKind {
             Self::BackupFailed => "Backup Failed",
             Self::NoticesDelayed => "Notices Delayed",
             Self::LicensesDenied => "Licenses Denied",
+            Self::ProofExpiring => "Proof Expiring",
+            Self::ProofExpired => "Proof Expired",
+            Self::SynchronizationNeeded => "Synchronization Needed",
         }
     }
 }

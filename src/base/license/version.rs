@@ -32,11 +32,15 @@ impl Command {
             Self::RaiseAlert { alert: Alert { key, .. } }
             | Self::ClearAlert { key }
             | Self::AcknowledgeAlert { key }
-                if key.kind == AlertKind::LicensesDenied =>
+                if AlertKind::OF_VERSION_6.contains(&key.kind) =>
             {
                 6
             }
-            Self::SetReceiver { receiver } if receiver.kinds.contains(&AlertKind::LicensesDenied) => 6,
+            Self::SetReceiver { receiver }
+                if receiver.kinds.iter().any(|kind| AlertKind::OF_VERSION_6.contains(kind)) =>
+            {
+                6
+            }
             Self::CancelWait { .. } | Self::Numbered { action: InstanceAction::AuthorizeSeparately { .. }, .. } => 5,
             Self::WithProofs { command, .. } | Self::ForJobs { command } => command.data_version().max(4),
             Self::TransferTerms { .. } | Self::CorrectAccount { .. } | Self::FailRegistration { .. } => 4,
@@ -177,6 +181,12 @@ impl State {
     /// Whether all nodes support groups, allocation rules, unmet demand, and user names without case.
     #[must_use]
     pub fn has_allocation(&self) -> bool {
+        self.data_version() >= 6
+    }
+
+    /// Whether all nodes know the alerts about proofs and needed synchronizations.
+    #[must_use]
+    pub fn has_deadline_alerts(&self) -> bool {
         self.data_version() >= 6
     }
 

@@ -2,6 +2,7 @@
 //! and when the keys may be known to others.
 
 use super::client::{Result, Upstream, UpstreamError, status};
+use super::deadlines::Deadlines;
 use documents::{DocumentError, FormerKey};
 use license::{
     Account, AccountCertificates, AccountId, AccountKeys, CERTIFICATE_BACKDATE, Command, Millis, ServerKey, UPKEEP,
@@ -16,6 +17,9 @@ const SIGNER_DAYS: u64 = 10 * 365;
 /// An account CA is renewed this long before its certificate ends. The ID certificates that it issues are valid for a
 /// year, and its site may be without a connection to central for just as long.
 const ACCOUNT_CA_RENEWAL: u64 = 2 * 365 * Millis::DAY;
+/// An account CA that would expire before the account's proofs is renewed at this age. Any synchronization may be the
+/// last one, and should leave most of the certificate's life.
+const ACCOUNT_CA_REFRESH: u64 = 365 * Millis::DAY;
 
 impl Upstream {
     /// Renews the certificates of account CAs that end soon. The next synchronization requests them for the same keys,
@@ -27,7 +31,11 @@ impl Upstream {
         let (state, now) = (self.ledger().state(), self.now());
         for account in state.accounts() {
             let Some(keys) = account.keys.as_ref().filter(|keys| !keys.ca_chain.is_empty()) else { continue };
-            if now.plus(ACCOUNT_CA_RENEWAL) >= ca::not_after(&keys.ca_chain[0])?
+            let expires = ca::not_after(&keys.ca_chain[0])?;
+            let outlasts = |license| Deadlines::of_license(license).proof_expires > Some(expires);
+            let limits_proofs = now >= ca::not_before(&keys.ca_chain[0])?.plus(ACCOUNT_CA_REFRESH)
+                && state.licenses(account.id).any(outlasts);
+            if (now.plus(ACCOUNT_CA_RENEWAL) >= expires || limits_proofs)
                 && !account.sync.renew_keys
                 && account.next_keys.is_none()
             {

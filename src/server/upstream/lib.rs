@@ -3,6 +3,7 @@
 
 mod certify;
 mod client;
+mod deadlines;
 mod link;
 mod requests;
 pub mod schedule;
@@ -10,6 +11,7 @@ mod scheduler;
 mod vendor_root;
 
 pub use client::{Asked, Synchronized, Upstream, UpstreamError};
+pub use deadlines::Deadlines;
 pub use link::LinkError;
 pub use scheduler::SyncService;
 pub use vendor_root::VendorRoot;

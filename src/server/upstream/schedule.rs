@@ -4,17 +4,59 @@
 use jiff::civil::DateTime;
 use jiff::tz::TimeZone;
 use jiff::{Timestamp, ToSpan};
-use license::{Account, AccountStatus, Millis, Schedule, State};
+use license::{Account, AccountStatus, DemandKind, Denial, Millis, Pool, Schedule, State, UnmetDemand};
 use pki::sha256;
 
+const MINUTE: u64 = Millis::MINUTE;
+const HOUR: u64 = Millis::HOUR;
+const DAY: u64 = Millis::DAY;
+
 /// The largest random delay after the planned time, so that not all sites connect to central at once.
-const JITTER: u64 = 30 * Millis::MINUTE;
+const JITTER: u64 = 30 * MINUTE;
 /// More days than between two times of any schedule.
 const DAYS: i64 = 32;
+/// How long before and after an unrenewed term expires the server asks for the renewal. Billing systems often charge on
+/// the last day, and retry a failed payment for two weeks.
+const BEFORE_LAPSE: [u64; 3] = [DAY, 6 * HOUR, 10 * MINUTE];
+const AFTER_LAPSE: [u64; 9] = [15 * MINUTE, HOUR, 4 * HOUR, 12 * HOUR, DAY, 2 * DAY, 4 * DAY, 8 * DAY, 16 * DAY];
+/// The same before any start or end of a term, because its order may have changed.
+const BEFORE_BOUNDARY: u64 = HOUR;
+/// Central chooses the rules by its own clock, which may be a little behind.
+const CLOCK_MARGIN: u64 = MINUTE;
+/// Together with [`CLOCK_MARGIN`], it keeps the last attempt before the end of the term.
+const TERM_JITTER: u64 = 8 * MINUTE;
+/// Denials cause a synchronization at most this often. The pause grows with the time for which they have lasted, up to
+/// one limit if there are new denials, and another if the same products keep asking.
+const FIRST_DENIAL_PAUSE: u64 = 5 * MINUTE;
+const NEW_DENIAL_PAUSE: u64 = HOUR;
+const OLD_DENIAL_PAUSE: u64 = 6 * HOUR;
+/// Short, because a user is waiting.
+const DENIAL_JITTER: u64 = MINUTE;
+
+/// What causes an automatic synchronization.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
+pub enum Trigger {
+    Schedule,
+    Term,
+    Denial,
+}
+
+impl Trigger {
+    #[must_use]
+    pub const fn in_words(self) -> &'static str {
+        match self {
+            Self::Schedule => "schedule",
+            Self::Term => "start or end of a term",
+            Self::Denial => "denied license",
+        }
+    }
+}
 
 /// Whether an account must synchronize now: a request is outstanding, or its time has come. It also synchronizes at
 /// once after its keys were replaced, so that a thief with the old keys does not reach central first.
-pub(super) fn is_due(state: &State, account: &Account, now: Millis) -> bool {
+#[must_use]
+pub fn is_due(state: &State, account: &Account, now: Millis) -> bool {
     let sync = &account.sync;
     sync.outstanding.is_some()
         || sync.lacks_keys()
@@ -24,16 +66,84 @@ pub(super) fn is_due(state: &State, account: &Account, now: Millis) -> bool {
 /// The next time, which may be in the past. `None` if the account does not synchronize automatically.
 #[must_use]
 pub fn next(state: &State, account: &Account) -> Option<Millis> {
-    if !matches!(account.status, AccountStatus::Active | AccountStatus::Inactive) || account.sync.closed {
+    plan(state, account).map(|(time, _)| time)
+}
+
+/// The time of [`next`], and its cause. All times count from the last success, so one that was missed stays due.
+#[must_use]
+pub fn plan(state: &State, account: &Account) -> Option<(Millis, Trigger)> {
+    let sync = &account.sync;
+    if !matches!(account.status, AccountStatus::Active | AccountStatus::Inactive) || sync.closed {
         return None;
     }
-    let sync = &account.sync;
-    let after = sync.last_success.unwrap_or_default().max(sync.scheduled_since).max(account.changed_at);
-    let time = occurrence(sync.schedule, after)?;
-    let seed = format!("{} {} {}", state.meta().server_uid, account.id.0, time.0);
-    let seed = sha256(seed.as_bytes());
-    let jitter = seed.first_chunk().map_or(0, |first| u64::from_le_bytes(*first)) % JITTER;
-    Some(time.plus(jitter))
+    let spread = |time: Millis, jitter: u64| {
+        let seed = sha256(format!("{} {} {}", state.meta().server_uid, account.id.0, time.0).as_bytes());
+        time.plus(seed.first_chunk().map_or(0, |first| u64::from_le_bytes(*first)) % jitter)
+    };
+    let last = sync.last_success.unwrap_or_default();
+    let regular = occurrence(sync.schedule, last.max(sync.scheduled_since).max(account.changed_at))?;
+    let regular = (spread(regular, JITTER), Trigger::Schedule);
+    // An inactive account serves no product, and an outstanding request is retried anyway.
+    if account.status == AccountStatus::Inactive || sync.outstanding.is_some() {
+        return Some(regular);
+    }
+    let for_term = pools(state, account).filter_map(|pool| around_terms(state, pool, last)).min();
+    let for_term = for_term.map(|time| (spread(time.plus(CLOCK_MARGIN), TERM_JITTER), Trigger::Term));
+    let for_denial = after_denials(state, account, last).map(|time| (spread(time, DENIAL_JITTER), Trigger::Denial));
+    [Some(regular), for_term, for_denial].into_iter().flatten().min()
+}
+
+pub(super) fn pools<'a>(state: &'a State, account: &Account) -> impl Iterator<Item = &'a Pool> {
+    state.virtual_accounts(account.id).flat_map(|va| state.pools(va.id))
+}
+
+/// The first time after `last` that the terms of a pool call for.
+fn around_terms(state: &State, pool: &Pool, last: Millis) -> Option<Millis> {
+    let before = |time: Millis, lead: u64| Millis(time.0.saturating_sub(lead));
+    let ends = || pool.terms.iter().filter_map(|term| term.end);
+    // Products keep their licenses, and the rules of their order, until the grace period is over.
+    let grace = state.license(pool.license)?.policy.grace();
+    let boundaries = pool.terms.iter().map(|term| term.start).chain(ends().flat_map(|end| [end, end.plus(grace)]));
+    let times = boundaries.flat_map(|boundary| [before(boundary, BEFORE_BOUNDARY), boundary]);
+    let mut first = times.filter(|time| *time > last).min();
+    for end in ends() {
+        let attempts = BEFORE_LAPSE.map(|lead| before(end, lead)).into_iter();
+        let mut attempts = attempts.chain(AFTER_LAPSE.map(|delay| end.plus(delay)));
+        let is_unrenewed = || pool.purchased_at(end.max(last)) < pool.purchased_at(before(end, 1));
+        if let Some(attempt) = attempts.find(|time| *time > last)
+            && first.is_none_or(|first| attempt < first)
+            && is_unrenewed()
+        {
+            first = Some(attempt);
+        }
+    }
+    first
+}
+
+/// The time after `last` that denials call for.
+fn after_denials(state: &State, account: &Account, last: Millis) -> Option<Millis> {
+    let demands = state.virtual_accounts(account.id).flat_map(|va| state.unmet_demands(va.id));
+    let mut denials: Vec<_> = demands.filter(|demand| order_could_meet(demand)).map(|demand| demand.since).collect();
+    let is_unmet = !denials.is_empty();
+    // The demand of a job is forgotten after minutes, but the log keeps its denial.
+    for pool in pools(state, account).filter(|pool| state.pool_totals(pool).is_some_and(|totals| totals.denials > 0)) {
+        let log = state.demand_log(pool.va, pool.license).rev();
+        let recent = log.take_while(|entry| entry.at.plus(2 * NEW_DENIAL_PAUSE) > last);
+        denials.extend(recent.filter(|entry| entry.kind == DemandKind::Denied).map(|entry| entry.at));
+    }
+    let lasted = last.0.saturating_sub(denials.iter().min()?.0);
+    let after_pause = |longest| last.plus(lasted.clamp(FIRST_DENIAL_PAUSE, longest));
+    match denials.into_iter().filter(|time| *time > last).min() {
+        Some(new) => Some(new.max(after_pause(NEW_DENIAL_PAUSE))),
+        None => is_unmet.then(|| after_pause(OLD_DENIAL_PAUSE)),
+    }
+}
+
+/// The customer's own caps and deny rules are no reason to ask central.
+const fn order_could_meet(demand: &UnmetDemand) -> bool {
+    use Denial::{BorrowingUnpaid, MaintenanceEnded, Unknown, VersionNotAllowed};
+    demand.reason.is_shortage()
+        || matches!(demand.reason, Unknown | VersionNotAllowed | MaintenanceEnded | BorrowingUnpaid)
 }
 
 /// The first time of the schedule that is later than `after`.

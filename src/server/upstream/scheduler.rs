@@ -11,7 +11,7 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
-/// How often the accounts are checked. Each check reads at most a thousand records.
+/// How often the accounts are checked. Each check reads their terms and recent denials.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 /// How often the accounts' certificates are checked. They end only once in years.
 const RENEW_EVERY: Duration = Duration::from_secs(60);

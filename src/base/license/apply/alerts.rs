@@ -24,6 +24,9 @@ fn kept(key: &AlertKey) -> bool {
         | AlertKind::Conflict
         | AlertKind::LicensesRunningOut
         | AlertKind::LicensesDenied
+        | AlertKind::ProofExpiring
+        | AlertKind::ProofExpired
+        | AlertKind::SynchronizationNeeded
         | AlertKind::BackupFailed
         | AlertKind::NoticesDelayed
         | AlertKind::NodeMoved => false,

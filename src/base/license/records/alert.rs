@@ -101,6 +101,11 @@ pub enum AlertKind {
     NoticesDelayed,
     /// Products were denied a license, or have waited long for it.
     LicensesDenied,
+    /// The vendor's proofs of an account expire soon.
+    ProofExpiring,
+    ProofExpired,
+    /// A term, the vendor's rules or the account's certificates need a synchronization by a certain day.
+    SynchronizationNeeded,
 }
 
 /// The identity of an alert. There is one for each kind and source.

@@ -3,6 +3,7 @@
 
 mod backup_keys;
 mod backups;
+mod deadlines;
 mod denials;
 pub(crate) mod notices;
 mod thresholds;
@@ -26,6 +27,7 @@ impl Service {
             self.send_notices(),
             self.watch_thresholds(),
             self.watch_denials(),
+            self.watch_deadlines(),
             self.back_up_daily(),
             self.watch_directory()
         );

@@ -3,11 +3,12 @@
 use crate::build_info::Build;
 use crate::caller::Permit;
 use crate::service::{Call, Service};
-use license::{Action, Millis, State};
+use license::{AccountStatus, Action, Millis, State};
 use net::{AdminError, Kind};
 use operations::{ClusterState, FailoverTiming, NodeDigest};
 use proto::admin::{BundleReply, Check, CheckResult, DoctorReply};
 use tonic::Request;
+use upstream::Deadlines;
 
 /// How many findings a check names. It only counts the others.
 const SHOWN: usize = 10;
@@ -40,8 +41,9 @@ impl Service {
         let state = self.state();
         // With a hundred thousand instances, this takes some time, so it does not run on a thread that serves requests.
         let counted = state.clone();
-        let findings = tokio::task::spawn_blocking(move || counted.check());
-        let findings = findings.await.map_err(|_| AdminError::new(Kind::Internal, "the recount ended unexpectedly"))?;
+        let findings = tokio::task::spawn_blocking(move || (counted.check(), first_proof_expiry(&counted)));
+        let (findings, proof_expiry) =
+            findings.await.map_err(|_| AdminError::new(Kind::Internal, "the recount ended unexpectedly"))?;
         let status = self.cluster_status().await;
         let built = Build::this().map(|this| ("build", build(this, &status.this_node)));
         let checks = [
@@ -52,6 +54,7 @@ impl Service {
             ("failover timing", timing(&state, self.now())),
             ("clock", clock(state.meta().clock_ahead)),
             ("alerts", alerts(state.alerts().filter(|a| a.acknowledged.is_none()).count())),
+            ("proofs", proofs(proof_expiry, state.time(self.now()))),
         ];
         let check =
             |(name, (result, detail)): (&str, Found)| Check { name: name.into(), result: result.into(), detail };
@@ -149,6 +152,31 @@ fn clock(ahead: u64) -> Found {
     }
 }
 
+/// With the name of its account.
+fn first_proof_expiry(state: &State) -> Option<(Millis, String)> {
+    let active = state.accounts().filter(|account| account.status == AccountStatus::Active);
+    active
+        .filter_map(|account| Some((Deadlines::of_account(state, account).proof_expires?, account.name.clone())))
+        .min()
+}
+
+fn proofs(first_expiry: Option<(Millis, String)>, now: Millis) -> Found {
+    let Some((expires, account)) = first_expiry else {
+        return (CheckResult::Passed, "no proof expires before its license".to_owned());
+    };
+    let day = expires.day();
+    if expires > now.plus(Deadlines::EARLY) {
+        return (CheckResult::Passed, format!("the vendor's proofs are valid until {day}"));
+    }
+    let (result, expire) =
+        if expires <= now { (CheckResult::Failed, "expired") } else { (CheckResult::Warning, "expire") };
+    let detail = format!(
+        "the vendor's proofs for account {account} {expire} on {day}, which stops products that require them; \
+         synchronize the account"
+    );
+    (result, detail)
+}
+
 fn alerts(open: usize) -> Found {
     match open {
         0 => (CheckResult::Passed, "all alerts are acknowledged".to_owned()),
@@ -184,6 +212,12 @@ mod tests {
         let fast = Build { commit: "0123456789abcdef", profile: "dist", optimized: true };
         assert_eq!(build(fast, "a"), (CheckResult::Passed, "a runs commit 0123456789ab, profile dist".to_owned()));
         assert_eq!(build(Build { optimized: false, ..fast }, "a").0, CheckResult::Warning);
+    }
+
+    #[test]
+    fn proofs_warn_before_they_fail() {
+        let on = |day| proofs(Some((Millis(180 * Millis::DAY), "A".into())), Millis(day * Millis::DAY)).0;
+        assert_eq!([119, 120, 180].map(on), [CheckResult::Passed, CheckResult::Warning, CheckResult::Failed]);
     }
 
     #[test]

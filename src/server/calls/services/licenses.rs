@@ -145,7 +145,8 @@ fn detail(view: View<'_>, named: &LicenseRef) -> Result<LicenseDetail, AdminErro
         .into_iter()
         .flat_map(|(_, va)| state.loans(va.id, license.id).into_iter().map(move |l| loan(va, l)))
         .collect();
-    Ok(LicenseDetail { licenses, loans, ..Default::default() })
+    let proof_expires = time(upstream::Deadlines::of_license(license).proof_expires);
+    Ok(LicenseDetail { licenses, loans, proof_expires, ..Default::default() })
 }
 
 /// The requested licenses as current or former pools.

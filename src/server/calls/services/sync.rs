@@ -13,7 +13,8 @@ use proto::admin::{
 };
 use proto::time;
 use tonic::Request;
-use upstream::Asked;
+use upstream::schedule::Trigger;
+use upstream::{Asked, Deadlines};
 
 impl proto::calls::Sync for Service {
     async fn list(
@@ -140,6 +141,7 @@ fn change(change: license::EntitlementChange) -> EntitlementChange {
 fn message(state: &State, account: &Account) -> Synchronization {
     let sync = &account.sync;
     let (last_failure, last_failure_reason) = sync.last_failure.clone().unzip();
+    let (next, trigger) = upstream::schedule::plan(state, account).unzip();
     Synchronization {
         account_id: account.id.0,
         account: account.name.clone(),
@@ -153,6 +155,17 @@ fn message(state: &State, account: &Account) -> Synchronization {
         last_failure: time(last_failure),
         last_failure_reason: last_failure_reason.unwrap_or_default(),
         schedule: sync.schedule.to_string(),
-        next: time(upstream::schedule::next(state, account)),
+        next: time(next),
+        next_reason: next_reason(state, account, trigger).to_owned(),
+        proof_expires: time(Deadlines::of_account(state, account).proof_expires),
+    }
+}
+
+fn next_reason(state: &State, account: &Account, trigger: Option<Trigger>) -> &'static str {
+    match trigger {
+        None => "",
+        Some(_) if state.settings().central_url.is_empty() => "will not run: central-url is not set",
+        Some(_) if account.sync.outstanding.is_some() => "the open request is retried within 15 minutes",
+        Some(trigger) => trigger.in_words(),
     }
 }

@@ -208,6 +208,8 @@ struct LicensePage {
     shell: Shell,
     id: u64,
     license: License,
+    /// The day on which the vendor's proof expires, and whether it has.
+    proof: Option<(String, bool)>,
     figures: [(&'static str, Cell); 4],
     /// With the number of all rows.
     demand: Option<(Table, usize)>,
@@ -342,6 +344,7 @@ impl LicensePage {
                 .form(may_transfer.then(|| Fields::new("", format!("{HREF}/{id}/labels"), "Add label", [label]))),
             id,
             license: license.clone(),
+            proof: upstream::Deadlines::of_license(license).proof_expires.map(|at| (at.day(), at <= state.now())),
             figures: facts![
                 ("In Use", sum(|one| one.in_use)),
                 ("Purchased", sum(|one| one.purchased)),

@@ -57,7 +57,8 @@ const COLUMNS: [&str; 6] =
 fn values(row: &Synchronization) -> Vec<Cell> {
     let last = Cell::from(when(&row.last_success))
         .below(row.outstanding.then(|| format!("number {} waits for the response from central", row.number)));
-    let schedule = Cell::from(&row.schedule).below(row.next.map(|_| Cell::from("next").and(when(&row.next))));
+    let schedule = Cell::from(&row.schedule)
+        .below(row.next.map(|_| Cell::from("next").and(when(&row.next)).and(format!("({})", row.next_reason))));
     cells![
         link(&row.account, format!("{HREF}/{}", row.account_id)),
         format!("{} / {}", row.smart_account, row.virtual_account),
@@ -121,9 +122,10 @@ fn schedule_fields(state: &State, id: u64) -> [Field; 3] {
 async fn account_page(app: &App, viewer: &Viewer, id: u64, entered: Entered) -> Answer {
     let state = app.state();
     let row = Sync::show(&app.context.service, viewer.look(named(id))).await?;
-    let shell = frame(&state, viewer, HREF, &row.account)
-        .entered(entered)
-        .facts(COLUMNS.into_iter().zip(values(&row)).skip(1).chain(facts![("Sequence number", row.number)]));
+    let proof = row.proof_expires.map(|_| ("Proof expiry", Cell::from(when(&row.proof_expires))));
+    let shell = frame(&state, viewer, HREF, &row.account).entered(entered).facts(
+        COLUMNS.into_iter().zip(values(&row)).skip(1).chain(proof).chain(facts![("Sequence number", row.number)]),
+    );
     if !may_synchronize(id, viewer, &state) {
         return Ok(shell.page());
     }

@@ -1,0 +1,169 @@
+//! What stops working when an account does not synchronize, and the alerts that announce it.
+
+use super::schedule;
+use license::{Account, AccountStatus, Alert, AlertKey, AlertKind, License, Millis, Schedule, Severity, State};
+use pki::ca;
+use pki::jws::Jws;
+use serde_json::Value;
+
+const SYNCHRONIZE: &str =
+    "Synchronize the account: `licraft sync now`, or `licraft sync export-request` without a network.";
+/// An automatic synchronization has fetched new rules this long after they have changed.
+const RULES_FETCHED: u64 = Millis::HOUR;
+
+/// The dates in central's last response for an account or a license. Only the next response changes them.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Deadlines {
+    /// When the first proof expires whose license is still usable then.
+    pub proof_expires: Option<Millis>,
+    /// When the vendor's rules change, because an order line starts or ends.
+    pub rules_change: Option<Millis>,
+    /// When the account's certificate chain expires. Products accept no response after that.
+    pub chain_expires: Option<Millis>,
+}
+
+impl Deadlines {
+    /// The kinds of [`Self::alerts`].
+    pub const ALERT_KINDS: [AlertKind; 3] =
+        [AlertKind::ProofExpiring, AlertKind::ProofExpired, AlertKind::SynchronizationNeeded];
+    /// The lead of the first warning. It leaves time to have the vendor re-adopt an overdue server.
+    pub const EARLY: u64 = 60 * Millis::DAY;
+    /// The lead of a major alert. It leaves time to carry files to the vendor and back.
+    pub const URGENT: u64 = 14 * Millis::DAY;
+
+    /// The earliest dates of an account. This decodes all of its proofs.
+    #[must_use]
+    pub fn of_account(state: &State, account: &Account) -> Self {
+        let licenses: Vec<_> = state.licenses(account.id).map(Self::of_license).collect();
+        let chain = account.keys.iter().flat_map(|keys| &keys.ca_chain);
+        Self {
+            proof_expires: licenses.iter().filter_map(|license| license.proof_expires).min(),
+            rules_change: licenses.iter().filter_map(|license| license.rules_change).min(),
+            // The chain was verified when it arrived.
+            chain_expires: chain.filter_map(|certificate| ca::not_after(certificate).ok()).min(),
+        }
+    }
+
+    /// The dates in the proof of a license.
+    #[must_use]
+    pub fn of_license(license: &License) -> Self {
+        if license.proof.is_empty() {
+            return Self::default();
+        }
+        Self::read(license).unwrap_or_else(|error| {
+            tracing::warn!(tag = license.tag, %error, "the vendor's proof cannot be read; synchronize the account");
+            Self::default()
+        })
+    }
+
+    /// The proof arrived in a signed response, so its own signature is left to the products.
+    fn read(license: &License) -> Result<Self, Box<dyn std::error::Error>> {
+        let proof: Value = serde_json::from_slice(&Jws::from_compact(&license.proof)?.payload_unverified()?)?;
+        let time = |value: &Value| value.as_u64().map(Millis);
+        let expires = time(&proof["expires"]).ok_or("it has no expiry date")?;
+        let terms = proof["terms"].as_array().ok_or("it has no terms")?;
+        let is_usable_after = |at: &Millis| {
+            terms.iter().any(|term| time(&term["end"]).is_none_or(|end| end.plus(license.policy.grace()) > *at))
+        };
+        Ok(Self {
+            proof_expires: Some(expires).filter(is_usable_after),
+            rules_change: time(&proof["rules_change"]).filter(is_usable_after),
+            chain_expires: None,
+        })
+    }
+
+    /// The alerts that an account with these dates needs at `now`.
+    #[must_use]
+    pub fn alerts(&self, state: &State, account: &Account, now: Millis) -> Vec<Alert> {
+        if account.status != AccountStatus::Active {
+            return Vec::new();
+        }
+        let is_manual = account.sync.schedule == Schedule::Off || state.settings().central_url.is_empty();
+        let warnings = [
+            ("proofs", self.proof_expires.and_then(|due| about_proofs(due, now))),
+            ("certificates", self.chain_expires.and_then(|due| about_chain(due, now))),
+            ("rules", self.rules_change.and_then(|due| about_rules(due, now, is_manual))),
+            ("terms", is_manual.then(|| about_terms(state, account)).flatten()),
+        ];
+        let alert = |(subject, warning): (&str, Option<Warning>)| {
+            let Warning { kind, severity, due, message } = warning?;
+            Some(Alert {
+                key: AlertKey { kind, source: format!("{}: {subject}", account.name) },
+                severity,
+                account: Some(account.id),
+                raised: now,
+                due: Some(due),
+                message,
+                action: SYNCHRONIZE.to_owned(),
+                acknowledged: None,
+            })
+        };
+        warnings.into_iter().filter_map(alert).collect()
+    }
+}
+
+/// The parts of an alert that depend on its cause.
+struct Warning {
+    kind: AlertKind,
+    severity: Severity,
+    due: Millis,
+    message: String,
+}
+
+/// `None` while `due` is far away.
+fn urgency(due: Millis, now: Millis) -> Option<Severity> {
+    let severity = if due <= now.plus(Deadlines::URGENT) { Severity::Major } else { Severity::Minor };
+    (due <= now.plus(Deadlines::EARLY)).then_some(severity)
+}
+
+fn about_proofs(due: Millis, now: Millis) -> Option<Warning> {
+    let severity = urgency(due, now)?;
+    let (kind, expire, lose) = match due <= now {
+        true => (AlertKind::ProofExpired, "expired", "have lost"),
+        false => (AlertKind::ProofExpiring, "expire", "then lose"),
+    };
+    let message = format!(
+        "The vendor's proofs {expire} on {}. Products that require a proof {lose} their licenses, even perpetual ones.",
+        due.day()
+    );
+    Some(Warning { kind, severity, due, message })
+}
+
+fn about_chain(due: Millis, now: Millis) -> Option<Warning> {
+    let severity = urgency(due, now)?;
+    let message = format!(
+        "The account's certificates are valid until {}. After that, products cannot register or renew their licenses.",
+        due.day()
+    );
+    Some(Warning { kind: AlertKind::SynchronizationNeeded, severity, due, message })
+}
+
+fn about_rules(due: Millis, now: Millis, is_manual: bool) -> Option<Warning> {
+    let is_needed = if is_manual { due <= now.plus(Deadlines::URGENT) } else { due.plus(RULES_FETCHED) <= now };
+    is_needed.then(|| Warning {
+        kind: AlertKind::SynchronizationNeeded,
+        severity: if due <= now { Severity::Major } else { Severity::Minor },
+        due,
+        message: format!(
+            "An order sets new rules for a license from {}. They take effect with a synchronization on or after that day.",
+            due.day()
+        ),
+    })
+}
+
+/// Once the term has expired, the Licenses Expired alert takes over.
+fn about_terms(state: &State, account: &Account) -> Option<Warning> {
+    let horizon = state.meta().expiry.plus(Deadlines::URGENT);
+    let lapses = schedule::pools(state, account).filter_map(|pool| {
+        let (end, _) = pool.expiring(horizon.0.saturating_sub(pool.evaluated.0))?;
+        Some((end, &state.license(pool.license)?.tag))
+    });
+    let (due, tag) = lapses.min()?;
+    let message = format!(
+        "The last day of a term of \"{tag}\" is {}, and the account does not synchronize automatically. A renewal takes \
+         effect only after a synchronization.",
+        due.last_day()
+    );
+    Some(Warning { kind: AlertKind::SynchronizationNeeded, severity: Severity::Major, due, message })
+}
