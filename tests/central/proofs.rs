@@ -30,6 +30,7 @@ async fn a_proof_has_the_policy_and_the_terms_of_all_that_cover_the_license() {
     let expected = json!({
         "account": ca::uris(&sent.ca_chain[0].0).unwrap()[0], "tag": "X", "issued": now,
         "expires": now + 210 * Millis::DAY, "policy": shop.license().policy, "terms": terms,
+        "rules_change": midnight("2030-02-03"),
     });
     assert_eq!((sent.version, proof(&shop, &sent.proofs, "X")), (3, expected));
     assert_eq!(proof(&shop, &sent.proofs, "TOP")["terms"], json!([terms[1]]));
@@ -101,4 +102,48 @@ async fn the_proof_of_an_expired_subscription_causes_no_warning() {
     shop.add("A", json!([{"tag": "X", "quantity": 1, "days": 30}])).unwrap();
     shop.register().await;
     assert_eq!(shop.warnings_at(shop.now() + 181 * Millis::DAY), []);
+}
+
+fn allow_offline(shop: &Shop, terms: Value) {
+    shop.ask(json!({"set-offline-terms": of_customer(json!({"terms": terms}))})).unwrap();
+}
+
+#[tokio::test]
+async fn proofs_follow_the_offline_period() {
+    let shop = Shop::new();
+    shop.add("A", json!([{"tag": "X", "quantity": 1}])).unwrap();
+    allow_offline(&shop, json!({"days": 400}));
+    assert_eq!(proof(&shop, &shop.register().await.proofs, "X")["expires"], shop.now() + 490 * Millis::DAY);
+    assert_eq!(shop.warnings_at(shop.now() + 400 * Millis::DAY), []);
+}
+
+#[tokio::test]
+async fn a_permanent_proof_makes_no_subscription_perpetual() {
+    let shop = Shop::new();
+    let subscription = json!({"tag": "SUB", "name": "Sub", "quantity": 1, "last_day": "2032-12-31"});
+    shop.add("A", json!([{"tag": "X", "quantity": 2}, subscription])).unwrap();
+    shop.add("B", (1..100).map(|days| json!({"tag": "X", "quantity": 1, "days": days})).collect()).unwrap();
+    allow_offline(&shop, json!({"permanent_proof": true}));
+    let proofs = shop.register().await.proofs;
+    let mixed = proof(&shop, &proofs, "X");
+    assert!(mixed["expires"].as_u64() > Some(midnight("2130-01-01")));
+    assert_eq!(mixed["terms"][63], json!({"quantity": 2, "start": midnight("2030-04-19"), "end": null}));
+    assert_eq!(proof(&shop, &proofs, "SUB")["expires"], midnight("2033-01-01") + 90 * Millis::DAY);
+    assert_eq!(shop.warnings_at(midnight("2039-01-01")), []);
+    let about_account_ca = (AlertKind::SynchronizationNeeded, Severity::Minor);
+    assert_eq!(shop.warnings_at(midnight("2039-12-01")), [about_account_ca]);
+}
+
+#[tokio::test]
+async fn a_temporary_upgrade_is_announced_and_not_proven_for_ever() {
+    let shop = Shop::new();
+    shop.add("A", json!([{"tag": "X", "quantity": 2}])).unwrap();
+    let policy = json!({"attributes": {"edition": "pro"}});
+    shop.add("B", json!([{"tag": "X", "quantity": 1, "last_day": "2030-02-28", "policy": policy}])).unwrap();
+    allow_offline(&shop, json!({"permanent_proof": true}));
+    let end = midnight("2030-03-01");
+    assert_eq!(proof(&shop, &shop.register().await.proofs, "X")["expires"], end + 180 * Millis::DAY);
+    assert_eq!(shop.warnings_at(end), [(AlertKind::SynchronizationNeeded, Severity::Major)]);
+    assert!(proof(&shop, &shop.sync().await.proofs, "X")["expires"].as_u64() > Some(midnight("2130-01-01")));
+    assert_eq!(shop.warnings_at(end), []);
 }

@@ -2,7 +2,7 @@
 
 use crate::orders::{Book, ROOM, to_json};
 use crate::refusal::Result;
-use crate::store::{ServerRecord, Snapshot};
+use crate::store::Snapshot;
 use documents::{LicenseTerms, TermTerms, WITH_TIME_RULES};
 use license::{AUTHORIZATION_LIFE, MAX_COUNT, MAX_OPEN_TERMS, MAX_TERMS, Millis, Policy, Proofs, Term};
 use pki::ca;
@@ -15,6 +15,8 @@ const PROOF_TYP: &str = "licraft-proof+jws";
 const MAX_PROOF_TERMS: usize = 64;
 /// How long a server receives an ended term. It is longer than the longest grace.
 const ENDED_SENT: u64 = 400 * Millis::DAY;
+/// The life of a permanent proof. Released SDKs require an expiry, and a duration in Go ends at 292 years.
+const PERMANENT: u64 = 36_525 * Millis::DAY;
 /// For each license: how many ended terms it has at most, and how many terms its proof has. The first that fits is used.
 const DETAIL: [(usize, usize); 3] = [(MAX_OPEN_TERMS, MAX_PROOF_TERMS), (8, 16), (1, 2)];
 
@@ -26,6 +28,9 @@ struct Proof<'a> {
     expires: Millis,
     policy: &'a Policy,
     terms: Vec<Span>,
+    /// When `policy` changes next. Products ignore it; the server tells its administrator to synchronize then.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    rules_change: Option<Millis>,
 }
 
 #[derive(Clone, Copy, Debug, Serialize)]
@@ -64,20 +69,53 @@ fn prove(
 ) -> Result<Proofs> {
     let keys = snapshot.signing_keys();
     let (key, chain) = keys.signer();
+    let changes = policy_changes(book, all, now);
     let mut licenses = BTreeMap::new();
     for LicenseTerms { tag, policy, .. } in all {
         let covers = book.with_covers(tag);
         let terms = all.iter().filter(|other| covers.contains(&other.tag.as_str())).flat_map(|other| &other.terms);
+        let terms: Vec<_> = terms.map(Term::from).collect();
+        let PolicyChanges { next: rules_change, withdrawal } = changes.get(tag.as_str()).copied().unwrap_or_default();
         // An answer from the last day before the next synchronization must be provable to its end.
-        let answer_life = AUTHORIZATION_LIFE.max(policy.longest_borrow() * Millis::DAY);
-        let expires = now.plus(ServerRecord::SILENCE + answer_life);
+        let life = book.account.silence() + AUTHORIZATION_LIFE.max(policy.longest_borrow() * Millis::DAY);
+        let mut expires = now.plus(life);
+        if book.account.permanent_proof {
+            // A proof has one policy, so it must not make a temporary upgrade permanent.
+            let limit = withdrawal.map(|at| at.plus(life)).into_iter().fold(now.plus(PERMANENT), Millis::min);
+            let ends = terms.iter().map(|term| term.end.map_or(limit, |end| end.plus(policy.grace()).min(limit)));
+            expires = ends.fold(expires, Millis::max);
+        }
         let since = Millis(now.0.saturating_sub(policy.grace()));
-        let terms = spans(terms.map(Term::from).collect(), (since, expires), most);
-        let proof = Proof { account, tag, issued: now, expires, policy, terms };
+        let terms = spans(terms, (since, expires), most);
+        let proof = Proof { account, tag, issued: now, expires, policy, terms, rules_change };
         licenses.insert(tag.clone(), Jws::sign(key, Header::typ(PROOF_TYP), &to_json(&proof))?.compact());
     }
     let chain = Header::default().with_chain(chain).x5c.filter(|_| !licenses.is_empty());
     Ok(Proofs { chain: chain.unwrap_or_default(), licenses })
+}
+
+/// When the present policy of a license stops applying.
+#[derive(Clone, Copy, Default)]
+struct PolicyChanges {
+    next: Option<Millis>,
+    /// The first change that takes something away.
+    withdrawal: Option<Millis>,
+}
+
+fn policy_changes<'a>(book: &Book, all: &'a [LicenseTerms], now: Millis) -> BTreeMap<&'a str, PolicyChanges> {
+    let mut changes = BTreeMap::<_, PolicyChanges>::new();
+    for at in book.rule_changes(now) {
+        for (present, later) in
+            all.iter().zip(book.licenses(at)).filter(|(present, later)| present.policy != later.policy)
+        {
+            let change = changes.entry(present.tag.as_str()).or_default();
+            change.next.get_or_insert(at);
+            if later.policy.is_stricter_than(&present.policy) || later.policy.attributes != present.policy.attributes {
+                change.withdrawal.get_or_insert(at);
+            }
+        }
+    }
+    changes
 }
 
 /// All terms that have not ended, and the newest `most_ended` others while a license has fewer than `room`.
@@ -114,10 +152,11 @@ fn spans(mut terms: Vec<Term>, (since, until): (Millis, Millis), most: usize) ->
         u128::from(length) * u128::from(span.quantity)
     };
     let joined = |a: Span, b: Span| Span { quantity: a.quantity.max(b.quantity), start: a.start, end: b.end };
-    // Join the neighbours that give away the least.
+    // Join the neighbours that give away the least. A perpetual span stays apart, or a subscription would never end.
     let gift = |a: Span, b: Span| worth(joined(a, b)) - worth(a) - worth(b);
     while spans.len() > most
-        && let Some(n) = (1..spans.len()).rev().min_by_key(|n| gift(spans[n - 1], spans[*n]))
+        && let Some(n) =
+            (1..spans.len()).rev().filter(|n| spans[*n].end.is_some()).min_by_key(|n| gift(spans[n - 1], spans[*n]))
     {
         let later = spans.remove(n);
         spans[n - 1] = joined(spans[n - 1], later);
