@@ -66,7 +66,7 @@ async fn offline_fields(app: &App, viewer: &Viewer, uri: &Uri) -> Result<[Field;
         field("permanent", "Sign permanent proofs")
             .kind("checkbox")
             .value(if account.permanent_proof { "yes" } else { "" })
-            .hint("Perpetual licenses then work without central. You cannot take back a delivered proof."),
+            .hint("Perpetual licenses then work without central for up to ten years. A delivered proof is final."),
     ])
 }
 

@@ -18,7 +18,7 @@ pub const OFFLINE_DAYS: std::ops::RangeInclusive<u64> = ServerRecord::SILENCE / 
 pub struct OfflineTerms {
     /// How long its server may go without a synchronization. Proofs last correspondingly longer.
     pub days: Option<u64>,
-    /// Whether the proofs of its perpetual licenses never expire.
+    /// Whether the proofs of its perpetual licenses are permanent.
     pub permanent_proof: Option<bool>,
 }
 
@@ -37,7 +37,7 @@ pub fn set_offline_terms(
     }
     account.offline_days = terms.days.or(account.offline_days);
     account.permanent_proof = terms.permanent_proof.unwrap_or(account.permanent_proof);
-    let proofs = if account.permanent_proof { ", and the proofs of its perpetual licenses never expire" } else { "" };
+    let proofs = if account.permanent_proof { ", and gets permanent proofs" } else { "" };
     let summary = format!("{smart}/{va} may stay offline for {} days{proofs}", account.silence() / Millis::DAY);
     if terms.days.is_none() && terms.permanent_proof.is_none() {
         return Ok(format!("{summary}."));

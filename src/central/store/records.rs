@@ -80,7 +80,7 @@ pub struct VirtualAccount {
     /// How long its server may go without a synchronization. `None`: [`ServerRecord::SILENCE`].
     #[serde(default)]
     pub offline_days: Option<u64>,
-    /// The proofs of its perpetual licenses never expire.
+    /// The proofs of its perpetual licenses are permanent.
     #[serde(default)]
     pub permanent_proof: bool,
 }

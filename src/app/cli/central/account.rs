@@ -68,7 +68,7 @@ enum Verb {
         /// Longest time between two synchronizations: 90 (at first) to 3650. Proofs last correspondingly longer.
         #[arg(long, value_name = "N")]
         days: Option<u64>,
-        /// Sign proofs for perpetual licenses that never expire. A delivered proof cannot be taken back.
+        /// Sign permanent proofs for perpetual licenses. A delivered proof cannot be taken back.
         #[arg(long, value_name = "BOOL")]
         permanent_proof: Option<bool>,
     },
