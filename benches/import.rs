@@ -12,16 +12,23 @@ use std::time::{Duration, Instant};
 
 const ROUNDS: usize = 5;
 const TARGET: f64 = 12.0;
-const HEADER: &str = "Customer;Reference;License;License name;Quantity;First day;Last day;Serial number";
+const HEADER: &str =
+    "Customer;Reference;License;License name;Quantity;First day;Last day;Serial number;Virtual account";
 
 type Row = fn(usize) -> String;
 
-const SHAPES: [(&str, Row); 5] = [
+/// Shapes that have a limit reach it with 10,000 rows.
+const SHAPES: [(&str, Row); 10] = [
     ("a customer for each row", |n| format!("Customer {n};INV-{n};L{};Base;5;13.01.2020;31.12.2999;", n % 20)),
     ("one customer, running terms", |n| format!("One;INV-{n};L{};Base;5;13.01.2020;31.12.2999;", n % 20)),
     ("one customer, ended terms", |n| format!("One;INV-{n};L;Base;5;13.01.2020;31.12.2020;")),
     ("one customer, no references", |n| format!("One;;L;Base;{};;;", n % 50 + 1)),
     ("old licenses", |n| format!(";;L;Base;5;;;PAK-{n}")),
+    ("one customer, many virtual accounts", |n| format!("One;INV-{n};L;Base;5;;31.12.2999;;Site {}", n / 10)),
+    ("one customer, many licenses", |n| format!("One;INV-{n};L{};Base;5;;31.12.2999;", n / 17)),
+    ("a license for each row", |n| format!("Customer {n};INV-{n};L{n};Base;5;;31.12.2999;")),
+    ("ten orders with many lines", |n| format!("One;INV-{};L{};Base;{};;31.12.2999;", n % 10, n % 20, n + 1)),
+    ("ten old licenses with many lines", |n| format!(";;L{};Base;5;;;PAK-{}", n / 10, n % 10)),
 ];
 
 /// Seconds on the clock and of the CPU: for the import, and then for its repeat.
@@ -55,7 +62,7 @@ fn main() -> anyhow::Result<()> {
         }
         let [small, large] = best;
         let ratios = [0, 1, 2, 3].map(|n| format!("{:.1}", large[n] / small[n])).join(" | ");
-        let verdict = if large[0] <= TARGET * small[0] { "met" } else { "MISSED" };
+        let verdict = if [0, 2].iter().all(|n| large[*n] <= TARGET * small[*n]) { "met" } else { "MISSED" };
         println!("| {name} | {:.0} ms | {:.0} ms | {ratios} | {verdict} |", small[0] * 1e3, large[0] * 1e3);
     }
     Ok(())

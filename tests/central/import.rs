@@ -49,6 +49,19 @@ fn has_errors(report: &Report, expected: &[&str]) {
     assert!(same && !report.imported, "{found:#?}");
 }
 
+/// The import stops with one question, which offers this answer.
+#[track_caller]
+fn asks(report: &Report, (option, answer): (&str, &str)) {
+    let [question] = &report.questions[..] else { panic!("{report:#?}") };
+    let offered = question.option == option && question.choices.iter().any(|choice| choice.value == answer);
+    assert!(offered && !report.imported, "{report:#?}");
+}
+
+#[track_caller]
+fn adds_nothing(report: &Report, known_rows: u64) {
+    assert!(!report.is_refused() && !report.has_news() && report.known_rows == known_rows, "{report:#?}");
+}
+
 #[tokio::test]
 async fn a_file_is_imported_once_and_reaches_the_server() {
     let shop = Shop::new();
@@ -134,7 +147,7 @@ fn each_error_has_its_row_and_column_and_nothing_is_imported() {
         &["row 4: \"Printed on Monday\" looks like a footnote"],
     );
     has_errors(&import(&shop, &"A,,,X,,1,,2031-01-01,\n".repeat(1_001)), &["row 1002, column B (Virtual account): A/"]);
-    has_errors(&send(&shop, b"PK\x03\x04\x14\0\x06\0", &[], false), &["this is an Office document; save the sheet"]);
+    has_errors(&send(&shop, b"PK\x03\x04\x14\0\x06\0", &[], false), &["this is not a readable Excel workbook"]);
     has_errors(&send(&shop, "Customer,License\nA,X", &[], false), &["row 1: the header needs a column \"Quantity\""]);
     assert_eq!(everything(&shop), before);
 }
@@ -197,9 +210,7 @@ fn what_can_be_read_in_two_ways_is_a_question() {
         (b"Ablauf\nA;X;1;31.12.2030", "column", "Ablauf=Last day", "last_day", json!("2030-12-31")),
         (b"Virtual acount\nA;X;1;Lab", "column", "Virtual acount=ignore", "virtual_account", json!("Default")),
     ] {
-        let report = send(&shop, file(rest), &[], false);
-        let [question] = &report.questions[..] else { panic!("{answer}: {report:#?}") };
-        assert!(!report.imported && question.option == option && question.choices.iter().any(|c| c.value == answer));
+        asks(&send(&shop, file(rest), &[], false), (option, answer));
         assert_eq!(preview(&shop, file(rest), &[(option, answer)])[0][member], expected);
     }
     let shown = preview(&shop, file(b"End\nA;X;2.000;03/04/2031\nB;X;5;13/04/2031"), &[]);
@@ -207,7 +218,7 @@ fn what_can_be_read_in_two_ways_is_a_question() {
     let mixed = send(&shop, file(b"End\nA;X;1;13/04/2031\nB;X;1;04/13/2031"), &[], false);
     has_errors(&mixed, &["row 3, column D (End): \"04/13/2031\" is not day-first"]);
     assert_eq!(send(&shop, file(b"Laufzeit\nA;X;1;12"), &[], true).questions.len(), 1);
-    assert_eq!(send(&shop, file(b"Notes\nA;X;1;call"), &[], true).notes, ["Column D (Notes) is not read."]);
+    assert_eq!(send(&shop, file(b"Notes;Days\nA;X;1;call;9"), &[], true).notes, ["Column D (Notes) is not read."]);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -250,7 +261,7 @@ fn a_stray_quote_hides_no_rows() {
         has_errors(&send(&shop, file(notes), &[], true), &["row 2, column D: a quote opens here and hides"]);
     }
     let valid = file(["\"call\nAnn; Bob; Cy; Di\"", "\"\"\"\"", "19\" rack"]);
-    assert_eq!(preview(&shop, valid, &[]).as_array().unwrap().len(), 3);
+    assert_eq!(preview(&shop, valid, &[("column", "Notes=ignore")]).as_array().unwrap().len(), 3);
 }
 
 #[test]
@@ -263,4 +274,180 @@ fn a_value_that_looks_like_a_title_is_no_header() {
         assert!(report.questions[0].choices.iter().any(|choice| choice.value == "Kunde=Customer"), "{report:#?}");
         assert_eq!(send(&shop, &file, &answers, true).rows, 3);
     }
+}
+
+#[test]
+fn an_end_is_read_refused_or_asked_about_but_never_dropped() {
+    let shop = Shop::new();
+    let file = |titles: &str, cells: &str| format!("Customer,License,Quantity{titles}\nA,X,5{cells}");
+    for (titles, cells, last_day) in [
+        (",Valid through", ",20401231", "2040-12-31"),
+        (",End,Term (months)", ",,12", "2031-01-09"),
+        (",Start,Months", ",2032-02-01,1", "2032-02-29"),
+        (",Start,Years", ",2031-03-01,1", "2032-02-29"),
+        (",End,Years", ",2040-12-31,1", "2040-12-31"),
+    ] {
+        assert_eq!(preview(&shop, file(titles, cells), &[])[0]["last_day"], last_day);
+    }
+    for (titles, cells) in [
+        (",Expiration", ",Dec 2040"),
+        (",Expires on", ",12/2040"),
+        (",Last day", ""),
+        (",Ablauf", ""),
+        (",End,Months", ",perpetual,12"),
+        (",Months", ",99999999999"),
+        (",Months,Years", ",6,1"),
+    ] {
+        has_errors(&send(&shop, file(titles, cells), &[], false), &["row 2, column "]);
+    }
+    for (titles, cells, answer) in [
+        (",current_period_end", ",2240524800", "current_period_end=ignore"),
+        (",End,Plan", ",,annual", "Plan=ignore"),
+        (",Start,", ",2026-01-01,2040-12-31", "Column E=Last day"),
+    ] {
+        asks(&send(&shop, file(titles, cells), &[], false), ("column", answer));
+        let rows = preview(&shop, file(titles, cells), &[("column", answer)]);
+        assert_eq!(rows[0]["last_day"].is_null(), answer.ends_with("ignore"));
+    }
+    for (titles, cells) in [("", ""), (",End", ","), (",End,Notes", ",Perpetual,call")] {
+        let report = send(&shop, file(titles, cells), &[], true);
+        assert!(report.has_news() && report.notes[0].starts_with("1 new row is perpetual"), "{report:#?}");
+    }
+}
+
+#[test]
+fn a_length_is_part_of_what_was_sold() {
+    let shop = Shop::new();
+    let sell = |months: u32| {
+        let file = format!("Customer,Reference,License,Quantity,Months\nA,R,X,5,{months}\nB,,X,5,{months}");
+        send(&shop, file, &[], false)
+    };
+    assert!(sell(12).imported);
+    shop.go_to("2030-06-01");
+    adds_nothing(&sell(12), 2);
+    has_errors(&sell(24), &["row 2, column B (Reference): central has", "row 3, column B (Reference): central has"]);
+    adds_nothing(&send(&shop, "Customer,Reference,License,Quantity,Years\nA,R,X,5,1\nB,,X,5,1", &[], false), 2);
+}
+
+#[test]
+fn a_row_that_resembles_an_order_is_a_question() {
+    let shop = Shop::new();
+    assert!(import(&shop, "A,,,X,,5,2030-01-01,2030-12-31,\nB,,R1,X,,5,2030-01-01,2030-12-31,").imported);
+    for edited in ["A,,,X,,5,2030-01-02", "A,Lab,,X,,5,2030-01-01", "A,,R2,X,,5,2030-01-01", "B,,,X,,5,2030-01-01"] {
+        let file = format!("{HEADER}{edited},2030-12-31,");
+        asks(&send(&shop, &file, &[], false), ("similar", "skip"));
+        let sold = ["skip", "add"].map(|answer| send(&shop, &file, &[("similar", answer)], true).new.orders);
+        assert_eq!(sold, [0, 1], "{edited}");
+    }
+    assert!(import(&shop, "B,,R3,X,,5,2030-01-01,2030-12-31,").imported, "two references are two purchases");
+}
+
+#[test]
+fn a_file_finds_its_accounts_after_a_rename() {
+    let shop = Shop::new();
+    let rows = "Example,Default,,X,,5,,,\nExample,,R1,X,,6,,,\nExample,,,X,,7,,,PAK-1";
+    assert!(import(&shop, rows).imported);
+    let rename = json!({"smart_account": "Example", "virtual_account": "Default", "name": "R/D"});
+    shop.ask(json!({"rename-virtual-account": rename})).unwrap();
+    shop.ask(json!({"rename-account": {"smart_account": "Example", "name": "Nordlys A/S"}})).unwrap();
+    adds_nothing(&import(&shop, rows), 3);
+    adds_nothing(&import(&shop, &rows.replace("Example", "Nordlys A/S").replace("Default", "R/D")), 3);
+    adds_nothing(&send(&shop, "Customer ID,Customer,License,Quantity\n1,Example,X,5", &[], false), 1);
+
+    shop.create_customer();
+    asks(&import(&shop, "Example,Default,,X,,5,,,"), ("similar", "skip"));
+}
+
+#[test]
+fn ids_and_real_names_find_accounts() {
+    let shop = Shop::new();
+    let file =
+        |row: &str| format!("Customer ID,Customer,Virtual account ID,Virtual account,License,Quantity\n{row},X,1");
+    for row in ["1,,,", "1,,2,", "1,Example,2,Default", ",Example,2,"] {
+        let shown = &preview(&shop, file(row), &[])[0];
+        assert!(shown["smart_account"] == "Example" && shown["virtual_account"] == "Default", "{shown}");
+    }
+    for (row, column) in [("9,,,", 'A'), ("1,Other,,", 'A'), ("C-1,Example,,", 'A'), ("1,,9,", 'C'), ("1,,2,Lab", 'C')]
+    {
+        has_errors(&send(&shop, file(row), &[], false), &[&format!("row 2, column {column}")]);
+    }
+    for name in ["Nordlys A/S".to_owned(), "Я".repeat(200)] {
+        assert_eq!(preview(&shop, file(&format!(",{name},,{name}")), &[])[0]["smart_account"], name);
+    }
+    has_errors(&send(&shop, file(&format!(",{},,", "Я".repeat(201))), &[], false), &["row 2, column B"]);
+}
+
+#[test]
+fn a_workbook_is_read_as_excel_shows_it() {
+    let shop = Shop::new();
+    let report = send(&shop, include_bytes!("workbooks/dates-1904.xlsx"), &[], false);
+    let rows: Value = report.preview.iter().map(|row| json!([row.smart_account, row.quantity, row.last_day])).collect();
+    assert_eq!(rows, json!([["Müller", 1200, "2040-12-31"], ["B", 3, "2040-12-31"], ["C", 1, null]]), "{report:#?}");
+    assert!(report.notes.iter().any(|note| note.contains("hidden sheet \"Old\"")));
+    adds_nothing(&send(&shop, include_bytes!("workbooks/dates-1900.xlsx"), &[], false), 3);
+    adds_nothing(&import(&shop, "Müller,,,X,,1200,,2040-12-31,"), 1);
+
+    let sheets = include_bytes!("workbooks/sheets.xlsx");
+    let sheet = |name| send(&shop, sheets, &[("sheet", name)], true);
+    asks(&send(&shop, sheets, &[], false), ("sheet", "Digits"));
+    assert_eq!(json!(sheet("Digits").preview[0].last_day), "2040-12-31");
+    asks(&sheet("Untitled"), ("column", "Column E=Last day"));
+    has_errors(&sheet("Far"), &["row 1048576: \"stray\" looks like a footnote"]);
+    has_errors(&sheet("Wide"), &["the workbook is too large"]);
+    has_errors(&sheet("Other"), &["the workbook has no sheet"]);
+    has_errors(&send(&shop, &sheets[..sheets.len() / 2], &[], true), &["this is not a readable Excel workbook"]);
+}
+
+#[test]
+fn a_cell_without_a_clear_value_is_an_error() {
+    let expected = [
+        "row 2, column D (Last day): this formula has no stored result",
+        "row 3, column D (Last day): \"#N/A\" is an error",
+        "row 5, column D (Last day): this cell is merged",
+        "row 6, column C (Quantity): \"1.234\" is not a whole number",
+        "row 7, column D (Last day): \"50039\" is a number",
+        "row 8, column A (Customer): \"1.234567890123457E+19\" was rounded",
+    ];
+    has_errors(&send(&Shop::new(), include_bytes!("workbooks/flaws.xlsx"), &[], false), &expected);
+}
+
+#[test]
+fn the_csv_of_the_orders_page_is_sold_once_in_each_central() {
+    let header = "Order,Reference,Customer,License,Quantity,First Day,Last Day,Billing,Status,Customer ID,Next\n";
+    let file = format!(
+        "{header}ord_3,R3,Example/Default,X,9,2030-01-10,perpetual,prepaid,Cancelled,1,\n\
+         ord_2,'+R2,Example/Default,X,7,2030-01-10,2030-12-31,prepaid,Active,1,\n\
+         ord_1,,Example/Default,X,5,2030-01-10,perpetual,prepaid,Active,1,"
+    );
+    let same = Shop::new();
+    same.entitle(json!({"quantity": 5})).unwrap();
+    same.add("+R2", json!([{"tag": "X", "quantity": 7, "last_day": "2030-12-31"}])).unwrap();
+    adds_nothing(&send(&same, &file, &[], false), 2);
+    has_errors(&send(&same, file.replace(",5,", ",6,"), &[], false), &["row 4, column B (Reference): central has"]);
+
+    // Here, the id 1 belongs to another customer.
+    let other = Shop::new();
+    let file = file.replace("Example/", "Acme/");
+    has_errors(&send(&other, format!("{file}2 from 2031-01-01"), &[], false), &["row 4: the quantity of this line"]);
+    has_errors(&send(&other, file.rsplit_once("perpetual").unwrap().0, &[], false), &["row 4, column I (Status)"]);
+    assert_eq!(send(&other, &file, &[], false).done, "Imported 1 customer, 1 virtual account, 2 orders.");
+    adds_nothing(&send(&other, &file, &[], false), 2);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_orders_page_exports_what_the_import_reads() {
+    let central = Central::start().await;
+    let path = central.dir.path().join("orders.csv");
+    let import_file = |text: &str| {
+        std::fs::write(&path, text).unwrap();
+        let (code, shown, said) = central_cli(&central.home(), &["import", path.to_str().unwrap(), "--yes"]);
+        assert_eq!(code, 0, "{text}{said}");
+        shown
+    };
+    import_file(&format!("{HEADER}Nordlys A/S,R/D,,BASE,,1200,,2999-12-31,"));
+    let export = pages::signed_in(&central, &["olga"]).await.get("/orders?format=csv").await.text;
+    assert_eq!(import_file(&export).trim(), "Nothing to import. Central already had 2 rows.");
+    let row = &preview(&Shop::new(), export.replace("BASE", "X"), &[])[0];
+    let values = ["smart_account", "virtual_account", "quantity", "last_day"].map(|field| &row[field]);
+    assert_eq!(json!(values), json!(["Nordlys A/S", "R/D", 1200, "2999-12-31"]));
 }

@@ -292,3 +292,26 @@ async fn a_running_central_names_who_is_on_its_socket() {
     let none = entries.iter().all(|entry| !entry.actor.is_empty());
     assert!(none, "requests of servers are not actions of an administrator");
 }
+
+#[test]
+fn the_order_book_is_imported_once_in_each_format_and_each_central() {
+    let first = Offline::new();
+    first.entitle("Default", "7", &[]);
+    first.entitle("Lab", "5", &["--term-end", "2999-12-31"]);
+    let add = ["order", "add", "--smart-account", "Example", "--virtual-account", "Lab", "--reference", "INV 1"];
+    first.ok(&[&add[..], &["--license", "BASE=2", "--license", "BASE=3", "--days", "30"]].concat());
+    let copy = |from: &Offline, to: &Offline, format: &str| {
+        let file = from.home.with_file_name("orders");
+        std::fs::write(&file, from.ok(&["order", "book", "-o", format])).unwrap();
+        let report = to.json(&["import", file.to_str().unwrap(), "--yes"]);
+        [&report["new"]["orders"], &report["knownRows"]].map(|count| count.as_u64().unwrap())
+    };
+    let second = Offline::new();
+    second.ok(&["catalog", "set", "BASE", "--name", "Base License", "--yes"]);
+    assert_eq!(copy(&first, &second, "table"), [3, 0]);
+    for format in ["table", "plain", "json"] {
+        for (from, to) in [(&first, &first), (&first, &second), (&second, &first)] {
+            assert_eq!(copy(from, to, format), [0, 4], "{format}");
+        }
+    }
+}

@@ -1,6 +1,7 @@
 //! Makes customers, licenses and old licenses of the rows. Later rows need what earlier ones have added, so all that
 //! is touched stays in memory. No step looks through all customers or orders again.
 
+use super::Reading;
 use super::columns::Column as C;
 use super::report::{MAX_PREVIEW, PreviewRow, Report, quoted};
 use super::rows::{Row, Table};
@@ -14,6 +15,7 @@ use indexmap::IndexMap;
 use input::name::look;
 use license::Millis;
 use std::collections::{BTreeMap, HashMap, HashSet};
+use web::view::counted;
 
 /// The virtual account of a customer for which the file names none.
 const DEFAULT: &str = "Default";
@@ -31,8 +33,17 @@ struct Customer {
 
 /// A virtual account, and the rows with its orders.
 pub struct Place<'a> {
+    pub customer: u64,
     pub book: Book,
     pub sales: Vec<Sale<'a>>,
+}
+
+/// An old license that the file names.
+struct Listed {
+    old: OldLicense,
+    /// The positions in `old.becomes`, by tag.
+    positions: HashMap<String, usize>,
+    changed: bool,
 }
 
 pub struct Run<'a> {
@@ -42,6 +53,9 @@ pub struct Run<'a> {
     pub catalog: Catalog,
     /// The first row of each reference.
     pub references: HashMap<&'a str, u64>,
+    /// The numbers of the orders that rows of the file are.
+    pub claimed: HashSet<u64>,
+    pub add_similar: Option<bool>,
     table: &'a Table,
     /// The names of all customers, by their looks.
     names: HashMap<String, String>,
@@ -51,7 +65,13 @@ pub struct Run<'a> {
     new: BTreeMap<u64, (&'a Row, Option<String>)>,
 }
 
-pub fn run(snapshot: &Snapshot, table: &Table, change: &mut Change, report: &mut Report) -> Result<()> {
+pub fn run(
+    snapshot: &Snapshot,
+    table: &Table,
+    reading: &Reading,
+    change: &mut Change,
+    report: &mut Report,
+) -> Result<()> {
     let mut run = Run {
         snapshot,
         change,
@@ -60,6 +80,8 @@ pub fn run(snapshot: &Snapshot, table: &Table, change: &mut Change, report: &mut
         catalog: load_catalog(snapshot)?,
         names: by_looks(snapshot.names(&["smart-account"])?),
         references: HashMap::new(),
+        claimed: HashSet::new(),
+        add_similar: reading.add_similar,
         customers: HashMap::new(),
         places: IndexMap::new(),
         new: BTreeMap::new(),
@@ -71,14 +93,18 @@ pub fn run(snapshot: &Snapshot, table: &Table, change: &mut Change, report: &mut
         let placed = run.place(row);
         run.at(row, placed)?;
     }
-    for place in std::mem::take(&mut run.places).into_values() {
-        run.orders(&place)?;
-    }
+    let places: Vec<_> = std::mem::take(&mut run.places).into_values().collect();
+    run.orders(&places)?;
     run.old_licenses()?;
     run.catalog.save(run.change);
     run.report.known_rows = (table.rows.len() - run.new.len()) as u64;
+    if run.report.is_refused() {
+        return Ok(());
+    }
+    run.note_perpetual();
     let now = run.change.now;
-    run.report.preview = run.new.into_values().take(MAX_PREVIEW).map(|(row, va)| preview(row, va, now)).collect();
+    run.report.preview =
+        run.new.into_values().take(MAX_PREVIEW).map(|(row, va)| preview(row, va, now)).collect::<Result<_>>()?;
     Ok(())
 }
 
@@ -90,11 +116,10 @@ fn by_looks(names: Vec<String>) -> HashMap<String, String> {
     names.into_iter().map(|name| (look(&name), name)).collect()
 }
 
-fn preview(row: &Row, virtual_account: Option<String>, now: Millis) -> PreviewRow {
+fn preview(row: &Row, virtual_account: Option<String>, now: Millis) -> Result<PreviewRow> {
     let line = row.line.as_ref();
     let first_day = line.filter(|_| row.old.is_none()).map(|line| line.first_day.unwrap_or(Day::of(now)));
-    let after = |days: u64| Some(Day::before(first_day?.start().plus(days.saturating_mul(Millis::DAY))));
-    PreviewRow {
+    Ok(PreviewRow {
         row: row.number,
         kind: if row.old.is_some() { "old-license" } else { line.map_or("customer", |_| "order") }.into(),
         smart_account: row.customer.clone(),
@@ -103,8 +128,8 @@ fn preview(row: &Row, virtual_account: Option<String>, now: Millis) -> PreviewRo
         tag: line.map(|line| line.tag.clone()),
         quantity: line.map(|line| line.quantity),
         first_day,
-        last_day: line.and_then(|line| line.last_day.or_else(|| after(line.days?))),
-    }
+        last_day: row.length.end(first_day.map_or(now, Day::start))?.map(Day::before),
+    })
 }
 
 impl<'a> Run<'a> {
@@ -119,6 +144,8 @@ impl<'a> Run<'a> {
             "quantity" => C::Quantity,
             "last day" => C::LastDay,
             "days" => C::Days,
+            "months" if self.table.columns.has(C::Months) => C::Months,
+            "months" => C::Years,
             "serial number" if self.table.columns.has(C::Serial) => C::Serial,
             "serial number" => C::Sha256,
             _ => C::VirtualAccount,
@@ -129,6 +156,16 @@ impl<'a> Run<'a> {
 
     pub fn adds(&mut self, row: &'a Row, virtual_account: Option<&str>) {
         self.new.insert(row.number, (row, virtual_account.map(str::to_owned)));
+    }
+
+    /// This note comes first, because the preview and the list of notes are both cut short.
+    fn note_perpetual(&mut self) {
+        let mut rows = self.new.values().filter(|(row, _)| row.is_perpetual());
+        let Some((first, _)) = rows.next() else { return };
+        let count = counted(1 + rows.count() as u64, "new row is", "new rows are");
+        self.report
+            .notes
+            .insert(0, format!("{count} perpetual and will never expire (first in row {}).", first.number));
     }
 
     fn sales(&self) -> impl Iterator<Item = Sale<'a>> + use<'a> {
@@ -202,7 +239,7 @@ impl<'a> Run<'a> {
         let key = (smart, row.virtual_account.clone().or_else(|| customer.usual.clone()).ok_or_else(which)?);
         if !self.places.contains_key(&key) {
             let book = self.book(row, (smart, &key.1), customer)?;
-            self.places.insert(key.clone(), Place { book, sales: Vec::new() });
+            self.places.insert(key.clone(), Place { customer: customer.id, book, sales: Vec::new() });
         }
         let line = row.line.as_ref().filter(|line| row.old.is_none() && self.catalog.get(&line.tag).is_some());
         self.places[&key].sales.extend(line.map(|line| (row, line)));
@@ -225,17 +262,19 @@ impl<'a> Run<'a> {
     }
 
     fn old_licenses(&mut self) -> Result<()> {
-        let mut changed = IndexMap::new();
+        let mut listed = IndexMap::new();
         for (row, line) in self.sales() {
-            let added = self.old_license((row, line), &mut changed);
+            let added = self.old_license((row, line), &mut listed);
             self.at(row, added)?;
         }
-        self.report.new.old_licenses = changed.len() as u64;
-        changed.values().for_each(|old| self.change.batch.put(&OldLicense::key(old.sha256), old));
+        for Listed { old, .. } in listed.values().filter(|listed| listed.changed) {
+            self.change.batch.put(&OldLicense::key(old.sha256), old);
+            self.report.new.old_licenses += 1;
+        }
         Ok(())
     }
 
-    fn old_license(&mut self, (row, line): Sale<'a>, changed: &mut IndexMap<Digest, OldLicense>) -> Result<()> {
+    fn old_license(&mut self, (row, line): Sale<'a>, listed: &mut IndexMap<Digest, Listed>) -> Result<()> {
         let (Some((sha256, description)), Some(license)) = (row.old.clone(), self.catalog.get(&line.tag)) else {
             return Ok(());
         };
@@ -243,23 +282,32 @@ impl<'a> Run<'a> {
         let refuse = |why: String| Err(invalid("serial number", format!("this old license {why}")));
         let owner = row.customer.as_deref().and_then(|name| self.customers.get(name)).map(|customer| customer.id);
         let (now, end, quantity) = (self.change.now, line.last_day.map(Day::end), line.quantity);
-        let stored = || self.snapshot.get(&OldLicense::key(sha256));
-        let known = changed.get(&sha256).cloned().map_or_else(stored, |old| Ok(Some(old)))?;
-        let mut old = known.unwrap_or(OldLicense { sha256, description, owner, ..OldLicense::default() });
+        if !listed.contains_key(&sha256) {
+            let stored = self.snapshot.get(&OldLicense::key(sha256))?;
+            let old = stored.unwrap_or(OldLicense { sha256, description, owner, ..OldLicense::default() });
+            let positions = old.becomes.iter().map(|license| license.tag.clone()).zip(0..).collect();
+            listed.insert(sha256, Listed { old, positions, changed: false });
+        }
+        let Listed { old, positions, changed } = &mut listed[&sha256];
         if old.owner != owner {
             return refuse("is already listed, with another customer or without one; correct this row".into());
         }
         let term =
             TermTerms { quantity, start: now.0, end: end.map(|end| end.0), billing: BillingKind::Prepaid, series: 0 };
-        match old.becomes.iter().find(|known| known.tag == line.tag) {
+        match positions.get(&line.tag).map(|position| &old.becomes[*position]) {
             Some(known) if known.terms.iter().all(|t| (t.quantity, t.end) == (quantity, term.end)) => return Ok(()),
-            Some(_) => return refuse(format!("already becomes {}; an import changes nothing", old.in_words())),
+            Some(known) => {
+                let terms = known.terms_in_words();
+                return refuse(format!("already becomes {}: {terms}; an import changes nothing", known.tag));
+            }
             None if old.converted.is_some() => return refuse(format!("is already {}; add an order", old.status())),
             None => check_purchase((&line.tag, &license.name), quantity, now, end)?,
         }
         let (tag, name) = (line.tag.clone(), license.name.clone());
+        positions.insert(tag.clone(), old.becomes.len());
         old.becomes.push(LicenseTerms { tag, name, terms: vec![term], ..LicenseTerms::default() });
-        changed.insert(sha256, OldLicense { changed: now, ..old });
+        old.changed = now;
+        *changed = true;
         self.adds(row, None);
         Ok(())
     }

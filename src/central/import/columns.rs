@@ -1,10 +1,11 @@
 //! Finds out from the header what each column means.
 
+use super::export::Layout;
 use super::report::{Report, quoted};
-use super::sheet::Record;
+use super::sheet::{Flaw, Record};
 use super::{Reading, dates};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Stands for a column in an answer, if it is not to be read.
 pub const IGNORE: &str = "ignore";
@@ -27,12 +28,16 @@ pub enum Column {
     Billing,
     Serial,
     Sha256,
+    Months,
+    Years,
+    CustomerId,
+    VirtualAccountId,
 }
 
 use Column as C;
 
 /// In the order of the variants: the title, and the [`key`]s of other usual titles.
-const TITLES: [(Column, &str, &str); 12] = [
+const TITLES: [(Column, &str, &str); 16] = [
     (C::Customer, "Customer", "smartaccount customername company companyname account accountname client"),
     (C::VirtualAccount, "Virtual account", "site"),
     (C::Reference, "Reference", "ref order orderreference ordernumber orderno orderid invoice invoicenumber invoiceno"),
@@ -40,12 +45,26 @@ const TITLES: [(Column, &str, &str); 12] = [
     (C::LicenseName, "License name", "name productname"),
     (C::Quantity, "Quantity", "qty count seats"),
     (C::FirstDay, "First day", "start startdate termstart from validfrom"),
-    (C::LastDay, "Last day", "end enddate termend until validuntil validto expires expiry expirydate expirationdate"),
-    (C::Days, "Days", ""),
+    (
+        C::LastDay,
+        "Last day",
+        "end enddate termend until validuntil validto expires expiry expirydate expirationdate \
+         expiration expireson validthrough",
+    ),
+    (C::Days, "Days", "termdays termindays durationdays"),
     (C::Billing, "Billing", ""),
     (C::Serial, "Serial number", "serial oldlicense"),
     (C::Sha256, "SHA-256", ""),
+    (C::Months, "Months", "termmonths terminmonths durationmonths"),
+    (C::Years, "Years", "termyears terminyears durationyears"),
+    (C::CustomerId, "Customer ID", "smartaccountid"),
+    (C::VirtualAccountId, "Virtual account ID", ""),
 ];
+
+/// The columns that give the length of a term.
+pub const LENGTHS: [Column; 3] = [C::Days, C::Months, C::Years];
+/// The columns that give the end of a term.
+const ENDS: [Column; 4] = [C::LastDay, C::Days, C::Months, C::Years];
 
 impl Column {
     #[must_use]
@@ -60,8 +79,11 @@ impl Column {
     }
 
     fn of(title: &str) -> Option<Self> {
-        // A remark may follow, as in "Last day (UTC)".
-        let wanted = key(title.split(['(', '[']).next().unwrap_or(title));
+        // Brackets hold a unit, as in "Term (months)", or a remark, as in "Last day (UTC)".
+        Self::with_key(&key(title)).or_else(|| Self::with_key(&key(title.split_once(['(', '['])?.0)))
+    }
+
+    fn with_key(wanted: &str) -> Option<Self> {
         let fits =
             |own: &str, others: &str| others.split_whitespace().any(|other| other == wanted) || key(own) == wanted;
         TITLES.iter().find(|(_, own, others)| fits(own, others)).map(|(column, ..)| *column)
@@ -102,22 +124,38 @@ pub fn letter(index: usize) -> String {
 
 pub struct Columns {
     pub header: Record,
+    pub export: Option<Layout>,
     places: BTreeMap<Column, usize>,
+    /// The last column that has, or may have, the end of a term.
+    last_end: Option<usize>,
+}
+
+/// What the cells of an unknown column hold.
+#[derive(Default)]
+struct Content {
+    has_dates: bool,
+    /// The first row that has a value here, and would be perpetual without it.
+    endless_row: Option<u64>,
 }
 
 impl Columns {
     pub fn find(header: Record, rows: &[Record], reading: &Reading, report: &mut Report) -> Option<Self> {
-        let mut found = Self { header, places: BTreeMap::new() };
-        let mut unknown = found.place(reading, report);
-        unknown.retain(|index| rows.iter().any(|row| !row.cell(*index).is_empty()));
+        let mut found = Self { export: Layout::find(&header, rows), header, places: BTreeMap::new(), last_end: None };
+        let unknown = found.place(reading, report);
+        let last_unknown = unknown.iter().rfind(|index| !found.header.cell(**index).is_empty());
+        found.last_end = ENDS.iter().filter_map(|column| found.places.get(column)).max().or(last_unknown).copied();
         let missing = found.missing();
-        for (n, index) in unknown.into_iter().enumerate() {
-            let (title, name) = (found.title_at(index), found.name_at(index));
-            if key(&title).is_empty() || (missing.is_none() && !found.may_matter(index, rows)) {
+        for (n, (index, content)) in found.contents(&unknown, rows).into_iter().enumerate() {
+            let title = found.title_at(index);
+            let name = found.name_at(index);
+            let may_matter = found.is_titled(index) && (missing.is_some() || found.may_be_missing(index, &content));
+            if !may_matter && content.endless_row.is_none() {
                 report.note(format!("Column {name} is not read."));
-                report.unread_columns.extend((n < MAX_UNKNOWN && !key(&title).is_empty()).then_some(title));
+                report.unread_columns.extend((n < MAX_UNKNOWN).then_some(title));
             } else if report.questions.len() < MAX_UNKNOWN {
-                report.ask("column", format!("What is in column {name}?"), Column::choices(&title));
+                let risk = content.endless_row.map(|row| format!(" Without an end, row {row} is perpetual."));
+                let text = format!("What is in column {name}?{}", risk.unwrap_or_default());
+                report.ask("column", text, Column::choices(&title));
             }
         }
         match missing.map(Column::title) {
@@ -133,8 +171,12 @@ impl Columns {
     /// An answer counts before a column's own title, and that before another usual one. Returns the unknown columns.
     fn place(&mut self, reading: &Reading, report: &mut Report) -> Vec<usize> {
         let (mut claims, mut unknown) = (Vec::new(), Vec::new());
+        let mut unused: BTreeSet<_> = reading.columns.keys().collect();
         for (index, title) in self.header.cells.iter().enumerate() {
-            match (reading.columns.get(&key(title)), Column::of(title)) {
+            let own_key = key(&self.title_at(index));
+            unused.remove(&own_key);
+            match (reading.columns.get(&own_key), Column::of(title)) {
+                _ if self.export.is_some_and(|export| export.has(index)) => {}
                 (Some(answer), _) => claims.extend(answer.map(|column| (column, 0, index))),
                 (None, Some(column)) => claims.push((column, 1 + u8::from(key(title) != key(column.title())), index)),
                 (None, None) => unknown.push(index),
@@ -155,7 +197,7 @@ impl Columns {
         if !self.has(C::License) {
             unknown.extend(self.places.remove(&C::LicenseName));
         }
-        for title in reading.columns.keys().filter(|title| self.header.filled().all(|cell| key(cell) != **title)) {
+        for title in unused {
             report.fail(Some(self.header.number), None, format!("the header has no column {}", quoted(title)));
         }
         unknown.sort_unstable();
@@ -165,23 +207,50 @@ impl Columns {
     fn missing(&self) -> Option<Column> {
         let old = self.has(C::Serial) || self.has(C::Sha256);
         let sells = old || self.has(C::License) || self.has(C::Quantity);
-        let needs = [(C::Customer, !old), (C::License, sells), (C::Quantity, sells)];
+        let needs = [(C::Customer, !old && !self.has(C::CustomerId)), (C::License, sells), (C::Quantity, sells)];
         needs.into_iter().find(|(column, needed)| *needed && !self.has(*column)).map(|(column, _)| column)
     }
 
-    /// Whether an unknown column could be one that is missing. Without its last day, a license would be perpetual.
-    fn may_matter(&self, index: usize, rows: &[Record]) -> bool {
+    /// Those of the `unknown` columns that have values.
+    fn contents(&self, unknown: &[usize], rows: &[Record]) -> BTreeMap<usize, Content> {
+        let mut contents = BTreeMap::<_, Content>::new();
+        for row in rows {
+            let endless_row = self.lacks_end(row).then_some(row.number);
+            let within = unknown.iter().copied().take_while(|index| *index < row.cells.len());
+            for index in within.filter(|index| !row.cell(*index).is_empty()) {
+                let content = contents.entry(index).or_default();
+                content.has_dates = content.has_dates || dates::looks_like_one(row.cell(index));
+                content.endless_row = content.endless_row.or(endless_row);
+            }
+        }
+        contents
+    }
+
+    /// Whether an unknown column could be an optional one that the file does not have.
+    fn may_be_missing(&self, index: usize, content: &Content) -> bool {
         let title = key(self.header.cell(index));
         let similar = |own: &str| strsim::osa_distance(&title, &key(own)) <= own.len() / 5;
-        let endless = !self.has(C::LastDay) && !self.has(C::Days);
-        // In any language, a length is a short number, perhaps with its unit.
-        let is_length =
-            |cell: &str| cell.split(char::is_alphabetic).next().is_some_and(|n| n.trim().parse::<u16>().is_ok());
-        let length = ["term", "month", "year", "duration"].iter().any(|word| title.contains(word))
-            || rows.iter().any(|row| is_length(row.cell(index)));
-        let dated = || rows.iter().any(|row| dates::looks_like_one(row.cell(index)));
-        TITLES.iter().any(|(column, own, _)| !self.has(*column) && similar(own))
-            || (self.has(C::License) && ((endless && length) || ((endless || !self.has(C::FirstDay)) && dated())))
+        // "Customer no" and "Year" are common, and are not typing errors.
+        let is_exempt = |column: &Column| matches!(column, C::CustomerId | C::Months | C::Years);
+        let misspelled = TITLES.iter().any(|(column, own, _)| !self.has(*column) && !is_exempt(column) && similar(own));
+        misspelled || (self.has(C::License) && !self.has(C::FirstDay) && content.has_dates)
+    }
+
+    /// Whether the row sells a license and says nothing about its end. In an export, an empty end means perpetual.
+    fn lacks_end(&self, record: &Record) -> bool {
+        !self.cell(record, C::License).is_empty()
+            && ENDS.iter().all(|column| self.cell(record, *column).is_empty())
+            && self.export.and_then(|export| export.read(record)).is_none()
+    }
+
+    /// The column that a row without an end does not reach.
+    pub fn cut_off(&self, record: &Record) -> Option<usize> {
+        self.last_end.filter(|index| !record.is_whole && record.cells.len() <= *index && self.lacks_end(record))
+    }
+
+    pub fn flaws(&self, record: &Record, column: Column) -> impl Iterator<Item = Flaw> {
+        let position = self.places.get(&column);
+        record.flaws.iter().filter(move |(index, _)| Some(index) == position).map(|(_, flaw)| *flaw)
     }
 
     pub fn has(&self, column: Column) -> bool {
@@ -201,14 +270,19 @@ impl Columns {
         self.places.get(&column).map_or_else(|| format!("\"{}\"", column.title()), |index| self.name_at(*index))
     }
 
+    fn is_titled(&self, index: usize) -> bool {
+        !key(self.header.cell(index)).is_empty()
+    }
+
+    /// The title by which an answer names the column.
     fn title_at(&self, index: usize) -> String {
+        if !self.is_titled(index) {
+            return format!("Column {}", letter(index));
+        }
         self.header.cell(index).chars().take(MAX_TITLE).map(|c| if c.is_control() { ' ' } else { c }).collect()
     }
 
-    fn name_at(&self, index: usize) -> String {
-        match self.title_at(index).as_str() {
-            "" => letter(index),
-            title => format!("{} ({title})", letter(index)),
-        }
+    pub fn name_at(&self, index: usize) -> String {
+        if self.is_titled(index) { format!("{} ({})", letter(index), self.title_at(index)) } else { letter(index) }
     }
 }

@@ -1,15 +1,19 @@
 //! Imports customers, orders and old licenses from a spreadsheet. [`sheet`] finds the cells, [`columns`] their meaning,
-//! [`rows`] their values, and [`apply`] makes one change of them.
+//! [`rows`] their values, [`identity`] their accounts, and [`apply`] makes one change of them.
 
 mod apply;
 mod columns;
 mod dates;
+mod export;
+mod identity;
 mod numbers;
 mod orders;
+mod pool;
 mod report;
 mod rows;
 mod sheet;
 mod spelling;
+mod workbook;
 
 pub use columns::{Column, IGNORE};
 pub use report::{Choice, Counts, Fault, PreviewRow, Question, Report};
@@ -25,7 +29,7 @@ pub const MAX_FILE: usize = documents::MAX_DOCUMENT_BYTES;
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Import {
-    /// The bytes of the CSV file.
+    /// The bytes of a CSV file, an Excel workbook, or the output of `order book`.
     pub file: Der,
     pub reading: Reading,
     /// Gives the same report, and changes nothing.
@@ -38,6 +42,9 @@ pub struct Reading {
     dates: Option<dates::Order>,
     decimal: Option<char>,
     encoding: Option<String>,
+    sheet: Option<String>,
+    /// Whether a row that resembles an existing order is a further purchase.
+    add_similar: Option<bool>,
     /// By title. `None`: it is ignored.
     columns: BTreeMap<String, Option<Column>>,
 }
@@ -55,8 +62,11 @@ impl Reading {
             ("decimal", _) => return Err("decimal is point or comma".into()),
             ("encoding", _) if sheet::code_page(value).is_some() => self.encoding = Some(value.to_owned()),
             ("encoding", _) => return Err(format!("{value:?} is not an encoding such as windows-1252 or shift_jis")),
+            ("sheet", _) => self.sheet = Some(value.to_owned()),
+            ("similar", "add" | "skip") => self.add_similar = Some(value == "add"),
+            ("similar", _) => return Err("similar is add or skip".into()),
             ("column", _) => self.columns.extend([columns::assignment(value)?]),
-            _ => return Err(format!("{option:?} is not one of the options dates, decimal, encoding and column")),
+            _ => return Err(format!("{option:?} is not dates, decimal, encoding, sheet, similar or column")),
         }
         Ok(())
     }
@@ -67,7 +77,8 @@ pub(crate) fn import_file(snapshot: &Snapshot, asked: &Import, change: &mut Chan
     let (mut report, mut draft) = (Report::default(), change.clone());
     if let Some(mut table) = rows::read(&asked.file.0, &asked.reading, &mut report) {
         spelling::settle(snapshot, &mut table.rows, &mut report)?;
-        apply::run(snapshot, &table, &mut draft, &mut report)?;
+        identity::settle(snapshot, &mut table, &mut report)?;
+        apply::run(snapshot, &table, &asked.reading, &mut draft, &mut report)?;
     }
     report.conclude(asked.dry_run);
     if report.imported {

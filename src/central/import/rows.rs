@@ -1,13 +1,14 @@
 //! Reads the values of all rows. Dates and numbers are read in one way in the whole file.
 
-use super::columns::{Column as C, Columns, letter};
+use super::columns::{Column as C, Columns, LENGTHS, letter};
 use super::dates::Order;
+use super::export::Exported;
 use super::numbers::SIGNS;
 use super::report::{Report, quoted};
-use super::sheet::Record;
+use super::sheet::{Flaw, Record};
 use super::{Reading, dates, numbers, sheet};
 use crate::day::Day;
-use crate::orders::NewLine;
+use crate::orders::{Length, NewLine};
 use documents::{BillingKind, Digest};
 
 /// What people write as the last day of a perpetual license.
@@ -25,12 +26,27 @@ pub struct Row {
     pub number: u64,
     pub customer: Option<String>,
     pub virtual_account: Option<String>,
+    pub customer_id: Option<u64>,
+    pub virtual_account_id: Option<u64>,
     pub reference: Option<String>,
     pub license_name: Option<String>,
     /// `None`: the row has only a customer.
     pub line: Option<NewLine>,
     /// The old license that becomes `line`, and its description.
     pub old: Option<(Digest, String)>,
+    /// The term of `line`.
+    pub length: Length,
+    pub exported: Option<Exported>,
+}
+
+impl Row {
+    pub const fn months(&self) -> Option<u64> {
+        if let Length::Months(months) = self.length { Some(months) } else { None }
+    }
+
+    pub fn is_perpetual(&self) -> bool {
+        self.line.is_some() && self.length == Length::Perpetual
+    }
 }
 
 /// `None` if the report has a question, or a fault of the whole file.
@@ -38,15 +54,19 @@ pub fn read(file: &[u8], reading: &Reading, report: &mut Report) -> Option<Table
     let (header, mut records) = sheet::read(file, reading, report)?;
     let columns = Columns::find(header, &records, reading, report)?;
     leave_out_remarks(&columns, &mut records, report);
+    if let Some(export) = columns.export {
+        export.clean(&mut records, report);
+    }
     report.rows = records.len() as u64;
-    let cells = |which: [C; 2]| {
-        let all = records.iter().flat_map(|record| which.map(|column| (record, column)));
+    let cells = |which: &[C]| {
+        let all = records.iter().flat_map(|record| which.iter().map(move |column| (record, *column)));
         all.map(|(record, column)| (record.number, column, columns.cell(record, column))).collect::<Vec<_>>()
     };
-    let days = cells([C::FirstDay, C::LastDay]);
+    let days = cells(&[C::FirstDay, C::LastDay]);
     let order = reading.dates.unwrap_or_else(|| order_of_dates(&days, &columns, report));
     let sign = SIGNS.iter().position(|(sign, _)| Some(*sign) == reading.decimal);
-    let sign = sign.unwrap_or_else(|| decimal_sign(&cells([C::Quantity, C::Days]), &columns, report));
+    let sign =
+        sign.unwrap_or_else(|| decimal_sign(&cells(&[C::Quantity, C::Days, C::Months, C::Years]), &columns, report));
     if !report.questions.is_empty() {
         return None;
     }
@@ -145,6 +165,22 @@ fn decimal_sign(cells: &[Cell<'_>], columns: &Columns, report: &mut Report) -> u
     })
 }
 
+/// Why a cell with this flaw cannot be used in `column`.
+fn objection(flaw: Flaw, column: C, cell: &str) -> Option<String> {
+    Some(match flaw {
+        Flaw::Error => format!("{} is an error of the spreadsheet; correct its formula", quoted(cell)),
+        Flaw::Uncalculated => "this formula has no stored result, or 0; recalculate the workbook, and save it".into(),
+        Flaw::Merged => "this cell is merged with another one; unmerge them, and give each its own value".into(),
+        Flaw::Number { fraction: true, .. } if column == C::Quantity || LENGTHS.contains(&column) => {
+            format!("{} is not a whole number above 0", quoted(cell))
+        }
+        Flaw::Number { from_1904: true, .. } if matches!(column, C::FirstDay | C::LastDay) => {
+            format!("{} is a number, and this workbook counts days from 1904; enter it as a date", quoted(cell))
+        }
+        Flaw::Number { .. } => return None,
+    })
+}
+
 struct Reader<'a> {
     columns: &'a Columns,
     record: &'a Record,
@@ -161,18 +197,48 @@ impl Reader<'_> {
             return None;
         }
         let old = self.old_license();
-        let of_line = [C::License, C::LicenseName, C::Quantity, C::FirstDay, C::LastDay, C::Days, C::Serial, C::Sha256];
-        let sells = of_line.into_iter().any(|column| self.text(column).is_some());
-        let row = Row {
+        let of_line = [C::License, C::LicenseName, C::Quantity, C::FirstDay, C::LastDay, C::Serial, C::Sha256];
+        let sells = of_line.into_iter().chain(LENGTHS).any(|column| self.text(column).is_some());
+        let needs_name = old.is_none() && self.text(C::CustomerId).is_none();
+        let customer = if needs_name { self.needed(C::Customer) } else { self.text(C::Customer) };
+        let line = sells.then(|| self.line());
+        let mut row = Row {
             number: self.record.number,
-            customer: if old.is_some() { self.text(C::Customer) } else { self.needed(C::Customer) },
+            customer,
             virtual_account: self.text(C::VirtualAccount),
+            customer_id: self.id(C::CustomerId),
+            virtual_account_id: self.id(C::VirtualAccountId),
             reference: self.text(C::Reference),
             license_name: self.text(C::LicenseName),
-            line: sells.then(|| self.line()),
+            length: line.as_ref().map_or(Some(Length::Perpetual), |line| self.length(line))?,
+            line,
             old,
+            exported: self.columns.export.and_then(|export| export.read(self.record)),
         };
+        if self.columns.export.is_some_and(|export| export.joins_names) {
+            self.split_names(&mut row);
+        }
         (self.report.errors.len() == faults).then_some(row)
+    }
+
+    /// Takes `customer/virtual account` apart. Either name may contain a slash too.
+    fn split_names(&mut self, row: &mut Row) {
+        let Some(joined) = row.customer.clone() else { return };
+        if let Some(account) = &row.virtual_account {
+            match joined.strip_suffix(&format!("/{account}")) {
+                Some(customer) => row.customer = Some(customer.to_owned()),
+                None if row.exported.is_some() && joined.contains('/') => {
+                    self.wrong(C::Customer, "does not end with the virtual account of its row; correct one of them");
+                }
+                None => {}
+            }
+        } else if let Some((customer, account)) = joined.split_once('/') {
+            if account.contains('/') || row.exported.is_none() {
+                self.wrong(C::Customer, "can be read in several ways; fill in the column \"Virtual account\"");
+            }
+            row.customer = Some(customer.to_owned());
+            row.virtual_account = Some(account.to_owned());
+        }
     }
 
     fn check_cells(&mut self) {
@@ -181,23 +247,61 @@ impl Reader<'_> {
             let message = "this row has more cells than the header; put a value that contains the separator in quotes";
             self.report.fail(Some(record.number), Some(letter(index)), message);
         }
+        if let Some(index) = columns.cut_off(record) {
+            let message =
+                "the row stops before this column, so its end may be cut off; write its last day, or \"perpetual\"";
+            self.report.fail(Some(record.number), Some(columns.name_at(index)), message);
+        }
+        if let Some(export) = columns.export.filter(|export| export.lacks_status(record)) {
+            let message = "the status is not future, active, ended or cancelled; export the orders again";
+            self.report.fail(Some(record.number), Some(columns.name_at(export.status)), message);
+        }
         for column in columns.all() {
             let cell = columns.cell(record, column);
-            if cell.starts_with('#') && (cell.ends_with(['!', '?', '#']) || ["#N/A", "#NV", "#N/D"].contains(&cell)) {
-                self.wrong(column, "is an error of the spreadsheet; correct its formula");
+            let shows_error =
+                cell.starts_with('#') && (cell.ends_with(['!', '?', '#']) || ["#N/A", "#NV", "#N/D"].contains(&cell));
+            let mut flaws = columns.flaws(record, column).chain(shows_error.then_some(Flaw::Error));
+            if let Some(message) = flaws.find_map(|flaw| objection(flaw, column, cell)) {
+                self.fail(column, message);
             } else if numbers::is_rounded(cell) {
                 self.wrong(column, "was rounded by the spreadsheet; format the column as text, and enter it again");
             }
         }
     }
 
+    fn says_perpetual(&self) -> bool {
+        self.text(C::LastDay).is_some_and(|text| NO_END.contains(&text.to_lowercase().as_str()))
+    }
+
+    /// `None` after an error.
+    fn length(&mut self, line: &NewLine) -> Option<Length> {
+        let Some(column) = LENGTHS.into_iter().find(|column| self.text(*column).is_some()) else {
+            return Some(line.last_day.map_or(Length::Perpetual, Length::Until));
+        };
+        if self.says_perpetual() {
+            self.wrong(column, "is a length, but the row is perpetual; empty one of the two cells");
+            return None;
+        }
+        // Billing systems list the nominal term beside the exact end.
+        if let Some(day) = line.last_day.filter(|_| column != C::Days) {
+            self.report.note(format!("Column {} is not read in rows that have a last day.", self.columns.name(column)));
+            return Some(Length::Until(day));
+        }
+        let length = Length::of(line.last_day, line.days, self.number(C::Months), self.number(C::Years));
+        length.map_err(|error| self.fail(column, error.to_string())).ok()
+    }
+
+    fn id(&mut self, column: C) -> Option<u64> {
+        let why = "is not an id of central; correct it, or remove a column with another system's ids";
+        self.value(column, why, |text| text.parse().ok())
+    }
+
     fn line(&mut self) -> NewLine {
-        let endless = self.text(C::LastDay).is_some_and(|text| NO_END.contains(&text.to_lowercase().as_str()));
         NewLine {
             tag: self.needed(C::License).unwrap_or_default(),
             quantity: self.needed(C::Quantity).and_then(|_| self.number(C::Quantity)).unwrap_or_default(),
             first_day: self.day(C::FirstDay),
-            last_day: if endless { None } else { self.day(C::LastDay) },
+            last_day: if self.says_perpetual() { None } else { self.day(C::LastDay) },
             days: self.number(C::Days),
             billing: self.value(C::Billing, "is not prepaid or usage", |text| {
                 [BillingKind::Prepaid, BillingKind::Usage].into_iter().find(|k| text.eq_ignore_ascii_case(k.as_str()))
@@ -212,7 +316,7 @@ impl Reader<'_> {
             if serial.as_ref().is_some_and(|text| text.starts_with("sha256:")) { C::Serial } else { C::Sha256 };
         let hash = self.value(hashed, "is not a SHA-256 of 64 hexadecimal digits", input::typed::fingerprint);
         let hash = hash.map(Digest).or_else(|| serial.as_deref().map(Digest::of_text))?;
-        for column in [C::Reference, C::FirstDay, C::Days, C::Billing] {
+        for column in [C::Reference, C::FirstDay, C::Billing].into_iter().chain(LENGTHS) {
             self.value(
                 column,
                 "cannot be used for an old license; empty this cell or the serial number",

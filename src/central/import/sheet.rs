@@ -1,7 +1,7 @@
-//! Finds the encoding, the separator, the header and the cells of a CSV file.
+//! Finds the encoding, the separator, the header and the cells of a file.
 
 use super::report::{Report, quoted};
-use super::{MAX_FILE, Reading, columns};
+use super::{MAX_FILE, Reading, columns, export, workbook};
 use encoding_rs::Encoding;
 use input::Unusable;
 use std::cmp::Reverse;
@@ -10,7 +10,7 @@ use std::cmp::Reverse;
 const SEPARATORS: [char; 5] = ['\0', ',', ';', '\t', '|'];
 /// The header is among so many rows with content.
 const TOP: usize = 50;
-/// Central answers nothing else during an import.
+/// Other changes wait during an import.
 const MAX_ROWS: usize = 100_000;
 
 /// What the type "CSV" of Excel is on the systems of the world. The first [`LATIN`] ones share many letters.
@@ -33,11 +33,28 @@ const CODE_PAGES: [(&str, &str); 15] = [
 ];
 const LATIN: usize = 4;
 
-#[derive(Clone)]
+/// What the text of a workbook's cell does not show.
+#[derive(Clone, Copy)]
+pub enum Flaw {
+    Error,
+    Uncalculated,
+    Merged,
+    /// It is stored as a number. So `1.234` is not 1,234, and as a date it depends on the workbook's date system.
+    Number {
+        fraction: bool,
+        from_1904: bool,
+    },
+}
+
+#[derive(Clone, Default)]
 pub struct Record {
     /// As the spreadsheet numbers it: a cell with line breaks is in one row.
     pub number: u64,
     pub cells: Vec<String>,
+    /// With the positions of their cells.
+    pub flaws: Vec<(usize, Flaw)>,
+    /// Whether missing cells at its end are empty. In a CSV file, they may have been cut off.
+    pub is_whole: bool,
     /// Its last cell starts with a quote that never ends.
     unclosed: bool,
     /// The first cell whose quotes enclose other rows by accident.
@@ -45,6 +62,10 @@ pub struct Record {
 }
 
 impl Record {
+    pub fn whole(number: u64, cells: Vec<String>) -> Self {
+        Self { number, cells, is_whole: true, ..Self::default() }
+    }
+
     pub fn cell(&self, index: usize) -> &str {
         self.cells.get(index).map_or("", String::as_str)
     }
@@ -56,20 +77,24 @@ impl Record {
 
 /// The header, and the rows with content below it.
 pub fn read(file: &[u8], reading: &Reading, report: &mut Report) -> Option<(Record, Vec<Record>)> {
-    let text = decode(file, reading, report)?;
-    // Excel obeys this line, and does not show it.
-    let (separators, text) = match text.strip_prefix("sep=").and_then(|rest| rest.split_once('\n')) {
-        Some((named, rest)) => (vec![named.chars().next().unwrap_or('\t')], rest),
-        None => (SEPARATORS.to_vec(), text.as_str()),
+    if file.len() > MAX_FILE {
+        report.fail(None, None, Unusable::TooLarge(MAX_FILE).to_string());
+        return None;
+    }
+    let found = if workbook::is_one(file) {
+        with_header(workbook::read(file, reading, report)?, reading)
+    } else {
+        let text = decode(file, reading, report)?;
+        match export::order_book(&text) {
+            Some(records) => with_header(records.map_err(|why| report.fail(None, None, why)).ok()?, reading),
+            None => separated(&text, reading),
+        }
     };
-    let tops = separators.into_iter().flat_map(|by| records(text, by).take(TOP).map(move |record| (by, record)));
-    let tops: Vec<_> = tops.collect();
-    let Some((separator, header)) = find_header(&tops, reading).cloned() else {
+    let Some((header, all)) = found else {
         report.fail(None, None, "the file is empty");
         return None;
     };
-    let (above, mut rows): (Vec<_>, Vec<_>) =
-        records(text, separator).take(TOP + MAX_ROWS + 1).partition(|record| record.number <= header.number);
+    let (above, mut rows): (Vec<_>, Vec<_>) = all.into_iter().partition(|record| record.number <= header.number);
     if above.len() > 1 {
         report.note(format!("The header is row {}. The rows above it are not read.", header.number));
     }
@@ -90,8 +115,29 @@ pub fn read(file: &[u8], reading: &Reading, report: &mut Report) -> Option<(Reco
         report.fail(Some(header.number), None, "there is no row below this header");
     }
     // Files that were joined have it several times.
-    rows.retain(|record| !record.filled().eq(header.filled()));
+    let titles: Vec<_> = header.filled().collect();
+    rows.retain(|record| !record.filled().eq(titles.iter().copied()));
     (!report.is_refused()).then_some((header, rows))
+}
+
+/// The header and all rows of a CSV file.
+fn separated(text: &str, reading: &Reading) -> Option<(Record, Vec<Record>)> {
+    // Excel obeys this line, and does not show it.
+    let (separators, text) = match text.strip_prefix("sep=").and_then(|rest| rest.split_once('\n')) {
+        Some((named, rest)) => (vec![named.chars().next().unwrap_or('\t')], rest),
+        None => (SEPARATORS.to_vec(), text),
+    };
+    let tops = separators.into_iter().flat_map(|by| records(text, by).take(TOP).map(move |record| (by, record)));
+    let (separator, header) = find_header(&tops.collect::<Vec<_>>(), reading)?.clone();
+    Some((header, records(text, separator).take(TOP + MAX_ROWS + 1).collect()))
+}
+
+/// The header and all rows of a table that needs no separator. Cells right of the header are in untitled columns.
+fn with_header(records: Vec<Record>, reading: &Reading) -> Option<(Record, Vec<Record>)> {
+    let tops: Vec<_> = records.iter().take(TOP).map(|record| (SEPARATORS[0], record.clone())).collect();
+    let mut header = find_header(&tops, reading)?.1.clone();
+    header.cells.resize(records.iter().map(|record| record.cells.len()).max()?, String::new());
+    Some((header, records))
 }
 
 /// The row with the most known titles, unless it is data below a header in another language. `tops` has the first rows
@@ -122,11 +168,12 @@ pub fn code_page(name: &str) -> Option<&'static Encoding> {
 }
 
 fn decode(file: &[u8], reading: &Reading, report: &mut Report) -> Option<String> {
-    let text = if file.len() > MAX_FILE { Err(Unusable::TooLarge(MAX_FILE)) } else { input::text::decode(file) };
-    let why = match text {
+    let why = match input::text::decode(file) {
         Ok(text) => return Some(text),
         Err(Unusable::Encoding(line)) => return decode_code_page(file, line, reading, report),
-        Err(Unusable::Kind { kind, .. }) => format!("this is {kind}; save the sheet with the type \"CSV UTF-8\""),
+        Err(Unusable::Kind { kind, .. }) => {
+            format!("this is {kind}; save the sheet as .xlsx without a password, or as \"CSV UTF-8\"")
+        }
         Err(why) => why.to_string(),
     };
     report.fail(None, None, why);
@@ -196,7 +243,7 @@ fn records(text: &str, separator: char) -> impl Iterator<Item = Record> {
         cells.push(value(&cell));
         let stray = multiline.iter().find(|(_, text, ends_cell)| !ends_cell || encloses_rows(text, separator, &cells));
         let stray_quote = stray.map(|(index, ..)| *index);
-        Some(Record { number, cells, unclosed: inside, stray_quote })
+        Some(Record { number, cells, unclosed: inside, stray_quote, ..Record::default() })
     });
     all.filter(|record| record.filled().next().is_some())
 }

@@ -51,17 +51,20 @@ pub fn routes() -> Router<Arc<App>> {
 }
 
 fn file_form(title: &'static str) -> Fields {
-    let file = field("file", "CSV file").kind("file").required().hint("You see a preview before anything changes.");
+    let file = field("file", "Excel workbook or CSV file")
+        .kind("file")
+        .required()
+        .hint("You see a preview before anything changes.");
     Fields::new(title, HREF, "Check file", [file.hint(link("Example file", EXAMPLE))])
 }
 
 fn start(viewer: &Viewer, error: Option<String>) -> Answer {
     let kinds = [
-        cells!["A customer", "Customer", "Virtual account"],
+        cells!["A customer", "Customer", "Virtual account, Customer ID, Virtual account ID"],
         cells![
             "A line of an order",
             "Customer, License, Quantity",
-            "Virtual account, Reference, License name, First day, Last day or Days, Billing"
+            "Virtual account, Reference, License name, First day, Last day (or Days, Months, Years), Billing"
         ],
         cells!["An old license", "Serial number or SHA-256, License, Quantity", "Customer, License name, Last day"],
     ];
@@ -217,7 +220,7 @@ fn errors(shell: Shell, report: &Report) -> Shell {
 
 fn preview(shell: Shell, report: Report) -> Shell {
     let row = |row: PreviewRow| {
-        let until = row.last_day.map_or_else(|| "no end".into(), |day| format!("until {day}"));
+        let until = row.last_day.map_or_else(|| "perpetual".into(), |day| format!("until {day}"));
         let term = row.first_day.map_or_else(|| "Old license".into(), |day| format!("From {day}"));
         let term = row.tag.is_some().then(|| format!("{term}, {until}"));
         cells![

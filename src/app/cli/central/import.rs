@@ -12,16 +12,17 @@ use input::shell::word;
 use serde_json::{Value, json};
 use std::path::{Path, PathBuf};
 
-/// Import customers, orders and old licenses from a CSV file: all rows or none, and nothing twice.
+/// Import customers, orders and old licenses from a spreadsheet: all rows or none, and nothing twice.
 ///
 /// The columns are Customer, Virtual account, Reference, License, License name, Quantity, First day, Last day, Days,
-/// Billing, Serial number and SHA-256. A row with a license is a line of an order, or with a serial number an old license.
+/// Months, Years, Billing, Serial number, SHA-256, Customer ID and Virtual account ID. A row with a license is a line of
+/// an order, or with a serial number an old license.
 #[derive(clap::Args, Debug)]
 #[command(after_help = "Examples:
   licraft central import orders.csv --dry-run
   licraft central import orders.csv --dates day-first --column Kunde=Customer --yes")]
 pub struct Args {
-    /// The CSV file, or - for standard input.
+    /// A CSV or .xlsx file, the output of `order book`, or - for standard input.
     file: PathBuf,
     /// Show the preview, and change nothing.
     #[arg(long)]
@@ -35,6 +36,12 @@ pub struct Args {
     /// The encoding of a file that is not Unicode, such as windows-1252.
     #[arg(long, value_name = "NAME")]
     encoding: Option<String>,
+    /// The sheet of a workbook. Needed only if several sheets have content.
+    #[arg(long, value_name = "NAME")]
+    sheet: Option<String>,
+    /// Whether rows that resemble existing orders are further purchases (add) or the same ones (skip).
+    #[arg(long, value_name = "ACTION", value_parser = ["add", "skip"])]
+    similar: Option<String>,
     /// What a column with another title is, or TITLE=ignore; may be repeated.
     #[arg(long, value_name = "TITLE=COLUMN")]
     column: Vec<String>,
@@ -48,6 +55,8 @@ pub async fn run(dir: &Path, args: Args, format: Format) -> Result<(), CliError>
         ("dates", args.dates.as_slice()),
         ("decimal", args.decimal.as_slice()),
         ("encoding", args.encoding.as_slice()),
+        ("sheet", args.sheet.as_slice()),
+        ("similar", args.similar.as_slice()),
         ("column", args.column.as_slice()),
     ];
     for (option, values) in given {
@@ -65,7 +74,7 @@ pub async fn run(dir: &Path, args: Args, format: Format) -> Result<(), CliError>
     if format != Format::Json {
         report.notes.iter().for_each(|note| eprintln!("{note}"));
         if import.dry_run && report.has_news() {
-            print_list(format, "rows", &report.preview.iter().map(row).collect::<Vec<_>>());
+            print_list(format, "rows", &report.preview.iter().map(|new| row(new, format)).collect::<Vec<_>>());
             let more = report.rows - report.known_rows - report.preview.len() as u64;
             if more > 0 {
                 eprintln!("… and {more} more.");
@@ -108,7 +117,8 @@ fn refusal(report: &Report) -> CliError {
     failed.because(texts.join(" ")).hint(format!("repeat it with one of these:{}", choices.collect::<String>()))
 }
 
-fn row(row: &PreviewRow) -> Row {
+fn row(row: &PreviewRow, format: Format) -> Row {
+    let perpetual = row.tag.is_some() && row.last_day.is_none();
     Row::new()
         .with("row", cell(row.row))
         .with("kind", json!(row.kind))
@@ -118,7 +128,7 @@ fn row(row: &PreviewRow) -> Row {
         .with("license", json!(row.tag))
         .with("quantity", cell(row.quantity))
         .with("firstDay", json!(row.first_day))
-        .with("lastDay", json!(row.last_day))
+        .with("lastDay", if perpetual && format == Format::Table { cell("perpetual") } else { json!(row.last_day) })
 }
 
 /// With the names as all commands write them.
