@@ -13,6 +13,7 @@ pub mod list;
 pub mod one_time_tokens;
 pub mod preferences;
 pub mod qr;
+pub mod realm;
 pub mod settings;
 pub mod shell;
 pub mod shield;

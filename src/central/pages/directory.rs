@@ -1,35 +1,26 @@
 //! The sign-in by the vendor's directory, and the checks that end a session when a person leaves.
 
 use super::App;
-use super::sign_in::{admitted, failed, failure, refuse};
+use super::sign_in::failure;
 use crate::access::{admit_person, all_users, note_check};
-use crate::settings::{OPERATOR, load_settings, settings_with_key};
+use crate::settings::{OPERATOR, settings_with_key};
 use crate::store::UserRecord;
-use axum::extract::State;
-use axum::http::{HeaderMap, Uri};
-use axum::response::Response;
 use connectors::Person;
-use connectors::directory::{CHECKED_AT_ONCE, Directories, is_set_up, matching, to_store};
+use connectors::directory::{CHECKED_AT_ONCE, Directories, matching, to_store};
 use connectors::oidc::{Kept, Standing};
 use connectors::settings::{DIRECTORY_CHECK, unseal};
 use futures::{FutureExt, StreamExt};
 use license::{Directory, DirectoryEntry, Settings};
-use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Instant;
-use web::directory::{NO_ROLE, Visit, signed_in, unavailable};
-use web::form::local_path;
-use web::sign_in::{Failure, Source};
-use web::view::see_other;
+use web::directory::NO_ROLE;
+use web::sign_in::Failure;
+
+pub use web::realm::{from_provider as finish, to_provider as begin};
 
 pub async fn directories(app: &App) -> Result<Directories<'_>, Failure> {
     let (settings, sealer) = app.shared.read(settings_with_key).await.map_err(failure)?;
     Ok(Directories { settings, sealer, cache: &app.directory_cache })
-}
-
-pub async fn uses(app: &App, directory: Directory) -> bool {
-    // An error of the store stops central.
-    app.shared.read(load_settings).await.is_ok_and(|settings| is_set_up(directory, &settings))
 }
 
 /// The role of a person, or why there is none.
@@ -40,7 +31,7 @@ pub fn role(person: &Person, directory: Directory, settings: &Settings) -> Resul
         .map_or(Ok(OPERATOR), Err)
 }
 
-async fn admit(
+pub async fn admit(
     app: &App,
     (person, kept): (Person, Kept),
     directory: Directory,
@@ -49,47 +40,6 @@ async fn admit(
     role(&person, directory, settings).map_err(Failure::Wrong)?;
     let token = to_store(kept, settings);
     app.shared.run(move |service| admit_person(service, person, directory, &token)).await.map_err(failure)
-}
-
-pub async fn by_ldap(
-    app: &App,
-    source: IpAddr,
-    name: &str,
-    password: &str,
-    wrong: &'static str,
-) -> Result<UserRecord, Failure> {
-    let (name, directories) = (name.to_lowercase(), directories(app).await?);
-    let Some(person) = app.sign_in_guard.ask_ldap(&directories, source, &name, password).await? else {
-        failed(app, &name, source);
-        return Err(Failure::Wrong(wrong));
-    };
-    admit(app, (person, Kept::parse("")), Directory::Ldap, &directories.settings).await
-}
-
-pub async fn begin(State(app): State<Arc<App>>, headers: HeaderMap, uri: Uri) -> Response {
-    if !uses(&app, Directory::OpenId).await {
-        return see_other("/sign-in");
-    }
-    let visit = Visit::new(&headers, &uri);
-    let provider = async { directories(&app).await?.provider().await.map_err(unavailable) };
-    match provider.await {
-        Ok(provider) => visit.begin(&provider.sign_in_page(&visit.attempt())),
-        Err(failure) => refuse(&app, &visit.next, "", failure).await,
-    }
-}
-
-pub async fn finish(State(app): State<Arc<App>>, Source(source): Source, headers: HeaderMap, uri: Uri) -> Response {
-    let visit = Visit::of(&headers, &uri);
-    let redirect = async {
-        let (code, directories) = (visit.code(&uri)?, directories(&app).await?);
-        let found = app.sign_in_guard.ask_provider(&directories, source, &visit.attempt(), &code).await?;
-        let user = admit(&app, found, Directory::OpenId, &directories.settings).await?;
-        admitted(&app, &user, source, &visit.next).await
-    };
-    Visit::end(match redirect.await {
-        Ok(redirect) => signed_in(&redirect, local_path(&visit.next)),
-        Err(failure) => refuse(&app, &visit.next, "", failure).await,
-    })
 }
 
 /// Asks the directory about each user who is signed in. If it does not answer, the sessions continue.

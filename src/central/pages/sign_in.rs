@@ -1,44 +1,139 @@
-//! Sign-in, sign-out, and the change of one's own password.
+//! Central's users and sessions for the shared sign-in, sign-out, and the change of one's own password.
 
-use super::directory::{by_ldap, uses};
+use super::directory::{admit, directories};
 use super::guard::viewer;
-use super::two_factor::use_code;
 use super::{App, Viewer};
-use crate::access::{all_users, find_user};
+use crate::access::{all_users, find_user, use_totp_code};
 use crate::api::AdminRequest;
 use crate::caller::Caller;
 use crate::events::{note_failed_sign_in, note_sign_in};
+use crate::settings::load_settings;
 use crate::store::UserRecord;
 use axum::Extension;
 use axum::extract::State;
-use axum::http::header::{LOCATION, SET_COOKIE};
-use axum::http::{HeaderMap, StatusCode, Uri};
-use axum::response::{IntoResponse, Response};
+use axum::http::{HeaderMap, StatusCode};
+use axum::response::Response;
+use connectors::directory::is_set_up;
+use connectors::oidc::{Attempt, Kept};
 use license::{Directory, MIN_PASSWORD_BYTES};
 use net::Problem;
 use std::net::IpAddr;
 use std::sync::Arc;
-use std::time::Instant;
-use web::form::{Form, local_path, query};
-use web::shield::{no_session_cookie, session_cookie};
-use web::sign_in::{Failure, PasswordPage, SignInPage, Source, WRONG, check_new, sentence};
-use web::view::{page, see_other};
+use web::directory::unavailable;
+use web::form::Form;
+use web::one_time_tokens::OneTimeTokens;
+use web::realm::{self, Credentials, Login, Realm, async_trait};
+use web::sign_in::{Failure, PasswordPage, Source, sentence};
+use web::two_factor::WRONG_CODE;
+use web::view::page;
 use zeroize::Zeroizing;
 
-async fn sign_in_page(app: &App, next: &str, name: &str, error: Option<&Failure>) -> SignInPage {
-    let mut page = SignInPage::new(next, name, error);
-    (page.central, page.provider) = (true, uses(app, Directory::OpenId).await);
-    page
-}
+pub use web::realm::{form, sign_in};
 
-fn code_page(next: &str, token: String, error: Option<&Failure>) -> SignInPage {
-    let mut page = SignInPage::second(next, token, error);
-    page.central = true;
-    page
-}
+#[async_trait]
+impl Realm for App {
+    type User = UserRecord;
 
-pub async fn refuse(app: &App, next: &str, name: &str, failure: Failure) -> Response {
-    failure.answer(&sign_in_page(app, next, name, Some(&failure)).await)
+    const CENTRAL: bool = true;
+
+    fn credentials(user: &UserRecord) -> Credentials<'_> {
+        Credentials {
+            name: &user.name,
+            password_hash: user.password_hash.as_bytes(),
+            has_second_factor: user.has_second_factor(),
+        }
+    }
+
+    fn one_time_tokens(&self) -> &OneTimeTokens {
+        &self.one_time_tokens
+    }
+
+    async fn uses(&self, directory: Directory) -> bool {
+        // An error of the store stops central.
+        self.shared.read(load_settings).await.is_ok_and(|settings| is_set_up(directory, &settings))
+    }
+
+    async fn enabled_user(&self, name: &str) -> Result<Option<UserRecord>, Failure> {
+        let name = name.to_owned();
+        self.shared.read(move |snapshot| find_user(snapshot, &name)).await.map_err(failure)
+    }
+
+    async fn is_local(&self, name: &str) -> Result<bool, Failure> {
+        let users = self.shared.read(all_users).await.map_err(failure)?;
+        Ok(users.iter().any(|user| user.directory.is_none() && user.name.eq_ignore_ascii_case(name)))
+    }
+
+    async fn check_local(&self, login: Login<'_>) -> Result<UserRecord, Failure> {
+        let Login { source, name, password, wrong } = login;
+        let user = self.enabled_user(name).await?.filter(|user| user.directory.is_none());
+        let hash = user.as_ref().map(|user| user.password_hash.clone());
+        let checked = self.sign_in_guard.check(source, name, password, hash, wrong).await;
+        if matches!(checked, Err(Failure::Wrong(_))) {
+            failed(self, name, source);
+        }
+        checked?;
+        user.ok_or(Failure::Wrong(wrong))
+    }
+
+    async fn check_ldap(&self, login: Login<'_>) -> Result<UserRecord, Failure> {
+        let name = login.name.to_lowercase();
+        let directories = directories(self).await?;
+        let Some(person) = self.sign_in_guard.ask_ldap(&directories, login.source, &name, &login.password).await?
+        else {
+            failed(self, &name, login.source);
+            return Err(Failure::Wrong(login.wrong));
+        };
+        admit(self, (person, Kept::parse("")), Directory::Ldap, &directories.settings).await
+    }
+
+    async fn begin_openid(&self, attempt: &Attempt<'_>) -> Result<String, Failure> {
+        Ok(directories(self).await?.provider().await.map_err(unavailable)?.sign_in_page(attempt))
+    }
+
+    async fn finish_openid(&self, source: IpAddr, attempt: &Attempt<'_>, code: &str) -> Result<UserRecord, Failure> {
+        let directories = directories(self).await?;
+        let found = self.sign_in_guard.ask_provider(&directories, source, attempt, code).await?;
+        admit(self, found, Directory::OpenId, &directories.settings).await
+    }
+
+    async fn use_code(&self, source: IpAddr, user: &UserRecord, code: &str) -> Result<(), Failure> {
+        self.sign_in_guard.try_code(source, &user.name)?;
+        let name = user.name.clone();
+        let code = Zeroizing::new(code.to_owned());
+        if !self.shared.run(move |service| use_totp_code(service, &name, &code)).await.map_err(failure)? {
+            failed(self, &user.name, source);
+            return Err(Failure::Wrong(WRONG_CODE));
+        }
+        self.sign_in_guard.code_was_right(source, &user.name);
+        Ok(())
+    }
+
+    async fn set_password(&self, name: &str, password: Zeroizing<String>) -> Result<(), Failure> {
+        let password_hash = self.sign_in_guard.passwords.hash(name, password, MIN_PASSWORD_BYTES).await?;
+        let request = AdminRequest::SetPassword { name: name.to_owned(), password_hash, must_change: false };
+        // A user needs no operator rights to change the own password.
+        let changed = self.shared.admin(Caller::operator(name), request).await;
+        changed
+            .map(drop)
+            .map_err(|problem| Failure::Unavailable(format!("The password was not changed: {}.", problem.detail)))
+    }
+
+    async fn record_sign_in(&self, user: &UserRecord, source: IpAddr) -> Result<(), Failure> {
+        let name = user.name.clone();
+        self.shared.run(move |service| note_sign_in(service, &name, source)).await.map_err(failure)
+    }
+
+    async fn begin_session(&self, user: &UserRecord, source: IpAddr) -> Result<String, Failure> {
+        Ok(self.sessions.begin(&user.name, source))
+    }
+
+    async fn session_user(&self, headers: &HeaderMap) -> Result<Option<UserRecord>, Response> {
+        Ok(viewer(self, headers).await?.map(|viewer| viewer.user))
+    }
+
+    async fn end_replaced_session(&self, token: &str) {
+        self.sessions.end(token);
+    }
 }
 
 pub fn failure(problem: Problem) -> Failure {
@@ -46,62 +141,22 @@ pub fn failure(problem: Problem) -> Failure {
     if problem.status < 500 { Failure::Invalid(text) } else { Failure::Unavailable(text) }
 }
 
-pub async fn form(State(app): State<Arc<App>>, headers: HeaderMap, uri: Uri) -> Response {
-    let next = query(&uri, "next");
-    match viewer(&app, &headers).await {
-        Ok(Some(_)) => see_other(local_path(&next)),
-        Ok(None) => page(StatusCode::OK, &sign_in_page(&app, &next, "", None).await),
-        Err(page) => page,
-    }
-}
-
-pub async fn sign_in(State(app): State<Arc<App>>, Source(source): Source, form: Form) -> Response {
-    let (name, next) = (form.text("name"), form.get("next").to_string());
-    let token = form.get("token").to_string();
-    let answer = async {
-        if !token.is_empty() {
-            let user = second_step(&app, source, &token, &form).await?;
-            return admitted(&app, &user, source, &next).await;
-        }
-        let user = check(&app, source, &name, form.get("password"), WRONG).await?;
-        if !user.has_second_factor() {
-            return admitted(&app, &user, source, &next).await;
-        }
-        let token = app.one_time_tokens.give(&user.name, user.password_hash.as_bytes(), Instant::now());
-        Ok(page(StatusCode::OK, &code_page(&next, token, None)))
-    };
-    match answer.await {
-        Ok(response) => response,
-        Err(failure) if token.is_empty() || matches!(failure, Failure::Late) => {
-            refuse(&app, &next, &name, failure).await
-        }
-        Err(failure) => failure.answer(&code_page(&next, token.clone(), Some(&failure))),
-    }
-}
-
-/// The user who has got this token for the password, if the code is right.
-async fn second_step(app: &App, source: IpAddr, token: &str, form: &Form) -> Result<UserRecord, Failure> {
-    let (name, hash) = app.one_time_tokens.user(token, Instant::now()).ok_or(Failure::Late)?;
-    let user = app.shared.read(move |snapshot| find_user(snapshot, &name)).await.map_err(failure)?;
-    let user =
-        user.filter(|user| user.password_hash.as_bytes() == hash && user.has_second_factor()).ok_or(Failure::Late)?;
-    use_code(app, source, &user.name, form).await?;
-    app.one_time_tokens.used(token);
-    Ok(user)
-}
-
-/// Records a sign-in, and starts its session.
-pub async fn admitted(app: &App, user: &UserRecord, source: IpAddr, next: &str) -> Result<Response, Failure> {
-    let name = user.name.clone();
-    app.shared.run(move |service| note_sign_in(service, &name, source)).await.map_err(failure)?;
-    tracing::info!(user = user.name, %source, "signed in");
-    Ok(with_session(app, user, source, local_path(next)))
+/// Records a failed sign-in in the background: the response time must not show which users exist.
+fn failed(app: &App, name: &str, source: IpAddr) {
+    let (shared, name) = (app.shared.clone(), name.to_owned());
+    tokio::spawn(async move {
+        shared
+            .run(move |service| {
+                note_failed_sign_in(service, find_user(&service.snapshot()?, &name)?.map(|user| user.name), source)
+            })
+            .await
+    });
 }
 
 /// Ends the session on the server and in the browser.
 pub async fn sign_out(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Response {
     app.sessions.end(&viewer.token);
-    (StatusCode::SEE_OTHER, [(LOCATION, "/sign-in".to_owned()), (SET_COOKIE, no_session_cookie())]).into_response()
+    realm::without_session()
 }
 
 fn password_page(viewer: &Viewer, error: Option<String>) -> PasswordPage {
@@ -128,68 +183,6 @@ pub async fn change_password(
     Source(source): Source,
     form: Form,
 ) -> Response {
-    match replace_password(&app, &viewer, source, &form).await {
-        Ok(()) => {
-            tracing::info!(user = viewer.user.name, %source, "password changed");
-            with_session(&app, &viewer.user, source, "/")
-        }
-        Err(failure) => failure.answer(&password_page(&viewer, Some(failure.to_string()))),
-    }
-}
-
-/// Changes the password. All sessions of this user end.
-async fn replace_password(app: &App, viewer: &Viewer, source: IpAddr, form: &Form) -> Result<(), Failure> {
-    let (current, new, repeated) = (form.get("current"), form.get("new"), form.get("repeated"));
-    let name = &viewer.user.name;
-    check_new(&current, &new, &repeated).map_err(Failure::Invalid)?;
-    check(app, source, name, current, "The current password is wrong.").await?;
-    let password_hash = app.sign_in_guard.passwords.hash(name, new, MIN_PASSWORD_BYTES).await?;
-    let request = AdminRequest::SetPassword { name: name.clone(), password_hash, must_change: false };
-    // A user needs no operator rights to change the own password.
-    let changed = app.shared.admin(Caller::operator(name), request).await;
-    changed
-        .map(drop)
-        .map_err(|problem| Failure::Unavailable(format!("The password was not changed: {}.", problem.detail)))
-}
-
-/// The user, if the password is right.
-pub async fn check(
-    app: &App,
-    source: IpAddr,
-    name: &str,
-    password: Zeroizing<String>,
-    wrong: &'static str,
-) -> Result<UserRecord, Failure> {
-    let mut local = app.shared.read(all_users).await.map_err(failure)?;
-    local.retain(|user| user.directory.is_none() && user.name.eq_ignore_ascii_case(name));
-    // The password of a local user is never sent to the directory, which may be down.
-    if local.is_empty() && uses(app, Directory::Ldap).await {
-        return by_ldap(app, source, name, &password, wrong).await;
-    }
-    let user = local.into_iter().find(|user| user.name == name);
-    let hash = user.as_ref().map(|u| u.password_hash.clone());
-    let checked = app.sign_in_guard.check(source, name, password, hash, wrong).await;
-    if matches!(checked, Err(Failure::Wrong(_))) {
-        failed(app, name, source);
-    }
-    checked?;
-    user.ok_or(Failure::Wrong(wrong))
-}
-
-/// Records a failed sign-in in the background: the response time must not show which users exist.
-pub fn failed(app: &App, name: &str, source: IpAddr) {
-    let (shared, name) = (app.shared.clone(), name.to_owned());
-    tokio::spawn(async move {
-        shared
-            .run(move |service| {
-                note_failed_sign_in(service, find_user(&service.snapshot()?, &name)?.map(|user| user.name), source)
-            })
-            .await
-    });
-}
-
-/// Starts a new session and redirects to `path`.
-pub fn with_session(app: &App, user: &UserRecord, source: IpAddr, path: &str) -> Response {
-    let cookie = session_cookie(&app.sessions.begin(&user.name, source));
-    (StatusCode::SEE_OTHER, [(LOCATION, path.to_owned()), (SET_COOKIE, cookie)]).into_response()
+    let changed = realm::change_password(&*app, &viewer.user.name, source, &form).await;
+    changed.unwrap_or_else(|failure| failure.answer(&password_page(&viewer, Some(failure.to_string()))))
 }

@@ -1,8 +1,8 @@
 //! The user's own second factor. Each change needs the password, so that an open browser is not enough.
 
-use super::sign_in::{check, failed, failure, with_session};
+use super::sign_in::failure;
 use super::{App, Viewer};
-use crate::access::{enrol_totp, use_totp_code};
+use crate::access::enrol_totp;
 use crate::api::OperateRequest;
 use crate::caller::Caller;
 use axum::extract::State;
@@ -10,11 +10,11 @@ use axum::http::StatusCode;
 use axum::response::Response;
 use axum::routing::{get, post};
 use axum::{Extension, Router};
-use std::net::IpAddr;
 use std::sync::Arc;
 use web::form::Form;
+use web::realm::{Realm, check_password, with_session};
 use web::sign_in::{Failure, Source};
-use web::two_factor::{HREF, TITLE, TwoFactorPage, WRONG, WRONG_CODE};
+use web::two_factor::{HREF, TITLE, TwoFactorPage, WRONG};
 use web::view::page;
 
 pub fn routes() -> Router<Arc<App>> {
@@ -33,18 +33,6 @@ fn answer(viewer: &Viewer, result: Result<Response, Failure>) -> Response {
     result.unwrap_or_else(|failure| failure.answer(&own_page(viewer, Some(&failure))))
 }
 
-/// Checks the code in a form, and records it so that it cannot be used again.
-pub async fn use_code(app: &App, source: IpAddr, name: &str, form: &Form) -> Result<(), Failure> {
-    app.sign_in_guard.try_code(source, name)?;
-    let (user, code) = (name.to_owned(), form.get("code"));
-    if !app.shared.run(move |service| use_totp_code(service, &user, &code)).await.map_err(failure)? {
-        failed(app, name, source);
-        return Err(Failure::Wrong(WRONG_CODE));
-    }
-    app.sign_in_guard.code_was_right(source, name);
-    Ok(())
-}
-
 async fn show(Extension(viewer): Extension<Viewer>) -> Response {
     page(StatusCode::OK, &own_page(&viewer, None))
 }
@@ -56,7 +44,7 @@ async fn enrol(
     form: Form,
 ) -> Response {
     let made = async {
-        let user = check(&app, source, &viewer.user.name, form.get("current"), WRONG).await?;
+        let user = check_password(&*app, source, &viewer.user.name, form.get("current"), WRONG).await?;
         let seed = app.shared.run(move |service| enrol_totp(service, &user.name)).await.map_err(failure)?;
         // An authenticator may also have this name for a server.
         let uri = seed.uri(&format!("{} at central", viewer.user.name));
@@ -71,8 +59,11 @@ async fn confirm(
     Source(source): Source,
     form: Form,
 ) -> Response {
-    let used = use_code(&app, source, &viewer.user.name, &form).await;
-    answer(&viewer, used.map(|()| with_session(&app, &viewer.user, source, HREF)))
+    let confirmed = async {
+        app.use_code(source, &viewer.user, &form.get("code")).await?;
+        with_session(&*app, &viewer.user, source, HREF).await
+    };
+    answer(&viewer, confirmed.await)
 }
 
 async fn remove(
@@ -82,11 +73,11 @@ async fn remove(
     form: Form,
 ) -> Response {
     let removed = async {
-        let user = check(&app, source, &viewer.user.name, form.get("current"), WRONG).await?;
-        use_code(&app, source, &user.name, &form).await?;
+        let user = check_password(&*app, source, &viewer.user.name, form.get("current"), WRONG).await?;
+        app.use_code(source, &user, &form.get("code")).await?;
         let request = OperateRequest::ResetTotp { name: user.name.clone() };
         app.shared.admin(Caller::operator(&user.name), request.into()).await.map_err(failure)?;
-        Ok(with_session(&app, &user, source, HREF))
+        with_session(&*app, &user, source, HREF).await
     };
     answer(&viewer, removed.await)
 }

@@ -8,7 +8,6 @@ mod act;
 mod guard;
 mod live;
 mod nav;
-mod openid;
 mod sessions;
 mod several;
 mod sign_in;
@@ -33,6 +32,7 @@ use sessions::Sessions;
 use std::sync::Arc;
 use web::fields::EditLocks;
 use web::one_time_tokens::OneTimeTokens;
+use web::realm;
 use web::{assets, shield};
 
 /// What the pages need from the node.
@@ -103,9 +103,9 @@ pub fn router(context: PagesContext) -> Router {
         .fallback(views::not_found)
         .layer(from_fn_with_state(Arc::clone(&app), guard::require_session));
     let pages = Router::new()
-        .route("/sign-in/provider", get(openid::begin))
-        .route(web::directory::BACK, get(openid::finish))
-        .route("/sign-in", get(sign_in::form).post(sign_in::sign_in))
+        .route("/sign-in/provider", get(realm::to_provider::<App>))
+        .route(web::directory::BACK, get(realm::from_provider::<App>))
+        .route("/sign-in", get(realm::form::<App>).post(realm::sign_in::<App>))
         .merge(signed_in)
         .layer(from_fn(shield::same_origin))
         .layer(from_fn_with_state(Arc::clone(&app), guard::serving))

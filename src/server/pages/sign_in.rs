@@ -4,132 +4,143 @@ use super::App;
 use super::act::{Done, Posted};
 use super::guard::viewer;
 use super::nav;
-use super::view::{Viewer, frame, page, see_other};
+use super::view::{Viewer, frame, page};
 use super::views;
 use axum::Extension;
 use axum::extract::State;
-use axum::response::{IntoResponse, Response};
-use http::header::{LOCATION, SET_COOKIE};
-use http::{HeaderMap, StatusCode, Uri};
+use axum::response::Response;
+use connectors::oidc::Attempt;
+use http::{HeaderMap, StatusCode};
 use ledger::ProposeError;
-use license::{Command, Directory, Outcome, Totp, User, UserChange};
+use license::{Command, Directory, Outcome, User, UserChange};
 use pki::totp::Seed;
 use pki::{passwords, random};
 use std::net::IpAddr;
 use std::sync::Arc;
-use std::time::Instant;
-use web::form::{Form, local_path, query};
-use web::shield::{no_session_cookie, session_cookie, session_token};
-use web::sign_in::{Failure, PasswordPage, SignInPage, Source, WRONG, check_new};
+use web::one_time_tokens::OneTimeTokens;
+use web::realm::{self, Credentials, Login, Realm, async_trait};
+use web::sign_in::{Failure, PasswordPage, Source};
 use web::two_factor::WRONG_CODE;
 use zeroize::Zeroizing;
 
-pub async fn form(State(app): State<Arc<App>>, headers: HeaderMap, uri: Uri) -> Response {
-    let next = query(&uri, "next");
-    if let Some(viewer) = viewer(&app, &headers, true) {
-        return see_other(way(&app, &viewer.user, &next));
-    }
-    page(StatusCode::OK, &sign_in_page(&app, &next, "", None))
-}
+#[async_trait]
+impl Realm for App {
+    type User = User;
 
-pub(super) fn sign_in_page(app: &App, next: &str, name: &str, error: Option<&Failure>) -> SignInPage {
-    let mut page = SignInPage::new(next, name, error).saying(&app.state().settings().message_of_the_day);
-    page.provider = app.context.service.uses(Directory::OpenId);
-    page
-}
+    const CENTRAL: bool = false;
 
-pub async fn sign_in(State(app): State<Arc<App>>, Source(source): Source, headers: HeaderMap, form: Form) -> Response {
-    let answer = match form.get("token").is_empty() {
-        true => first_step(&app, source, &form).await,
-        false => second_step(&app, source, &form).await,
-    };
-    // The browser has a new session now, so end the old one.
-    if answer.status() == StatusCode::SEE_OTHER
-        && let Some(old) = session_token(&headers)
-        && let Some(user) = app.sessions.user(old, false)
-        && let Err(error) = app.sessions.end(old, &user.name).await
-    {
-        tracing::warn!(user = user.name, %error, "the old session of this browser could not be ended");
-    }
-    answer
-}
-
-/// Checks the password. Without two-factor authentication, this is the only step.
-async fn first_step(app: &App, source: IpAddr, form: &Form) -> Response {
-    let (name, next) = (form.text("name"), form.get("next").to_string());
-    let refused = |failure: Failure| failure.answer(&sign_in_page(app, &next, &name, Some(&failure)));
-    match check(app, source, &name, form.get("password"), WRONG).await {
-        Err(failure) => refused(failure),
-        Ok(user) if user.second_factor().is_some() => {
-            let token = app.one_time_tokens.give(&user.name, &user.password_hash.0, Instant::now());
-            page(StatusCode::OK, &SignInPage::second(&next, token, None))
-        }
-        Ok(user) => {
-            tracing::info!(user = user.name, %source, "signed in");
-            with_session(app, &user, source, way(app, &user, &next)).await.unwrap_or_else(refused)
+    fn credentials(user: &User) -> Credentials<'_> {
+        Credentials {
+            name: &user.name,
+            password_hash: &user.password_hash.0,
+            has_second_factor: user.second_factor().is_some(),
         }
     }
-}
 
-/// The page after the sign-in: the requested page, or the user's start page.
-pub(super) fn way<'a>(app: &App, user: &User, next: &'a str) -> &'a str {
-    match local_path(next) {
-        "/" => {
-            let viewer = Viewer::new(user.clone(), app.context.retired);
-            nav::start(&app.state(), &viewer, user.preferences.start)
+    fn one_time_tokens(&self) -> &OneTimeTokens {
+        &self.one_time_tokens
+    }
+
+    fn message_of_the_day(&self) -> String {
+        self.state().settings().message_of_the_day.clone()
+    }
+
+    fn start_page(&self, user: &User) -> &'static str {
+        nav::start(&self.state(), &Viewer::new(user.clone(), self.context.retired), user.preferences.start)
+    }
+
+    async fn uses(&self, directory: Directory) -> bool {
+        self.context.service.uses(directory)
+    }
+
+    async fn enabled_user(&self, name: &str) -> Result<Option<User>, Failure> {
+        Ok(self.context.ledger.state().user(name).filter(|user| !user.disabled).cloned())
+    }
+
+    async fn is_local(&self, name: &str) -> Result<bool, Failure> {
+        Ok(self.state().users().any(|user| user.directory.is_none() && user.name.eq_ignore_ascii_case(name)))
+    }
+
+    async fn check_local(&self, login: Login<'_>) -> Result<User, Failure> {
+        let Login { source, name, password, wrong } = login;
+        self.context.service.check_password(source, name, password, &*self.context.password_hash, wrong).await
+    }
+
+    async fn check_ldap(&self, login: Login<'_>) -> Result<User, Failure> {
+        self.context.service.sign_in_by_ldap(login.source, login.name, &login.password, login.wrong).await
+    }
+
+    async fn begin_openid(&self, attempt: &Attempt<'_>) -> Result<String, Failure> {
+        self.context.service.begin_openid(attempt).await
+    }
+
+    async fn finish_openid(&self, source: IpAddr, attempt: &Attempt<'_>, code: &str) -> Result<User, Failure> {
+        self.context.service.finish_openid(source, attempt, code).await
+    }
+
+    async fn use_code(&self, source: IpAddr, user: &User, code: &str) -> Result<(), Failure> {
+        let name = user.name.as_str();
+        let totp = user.second_factor().ok_or_else(|| Failure::Invalid("Two-factor authentication is off.".into()))?;
+        self.context.service.sign_in_guard.try_code(source, name)?;
+        let sealer = (self.context.sealer)().ok_or_else(|| {
+            Failure::Unavailable("This node has no keys any more and cannot check codes. Use the active node.".into())
+        })?;
+        let seed = Seed::open(&sealer, &totp.seed).map_err(|error| {
+            tracing::error!(user = name, %error, "a second factor cannot be opened");
+            Failure::Unavailable("The code could not be checked. See the log of the node.".into())
+        })?;
+        let Some(step) = seed.step(code.trim(), (self.context.clock)()) else {
+            tracing::warn!(user = name, %source, "a wrong code was given");
+            self.context.service.sign_in_failed(Some(name), source);
+            return Err(Failure::Wrong(WRONG_CODE));
+        };
+        let command = Command::UseTotp { name: name.to_owned(), id: totp.id, step };
+        let used = self.context.ledger.propose(random::u128(), name, command).await;
+        match used.map_err(|error| not_recorded(&error))? {
+            Outcome::Refused(refusal) => return Err(Failure::Invalid(refusal.message)),
+            _ => self.context.service.sign_in_guard.code_was_right(source, name),
         }
-        path => path,
+        Ok(())
     }
-}
 
-/// Checks the code after the password.
-async fn second_step(app: &App, source: IpAddr, form: &Form) -> Response {
-    let (token, next) = (form.get("token").to_string(), form.get("next").to_string());
-    let signed_in = async {
-        let user = check_code(app, source, &token, &form.get("code")).await?;
-        app.one_time_tokens.used(&token);
-        tracing::info!(user = user.name, %source, "signed in with a code");
-        with_session(app, &user, source, way(app, &user, &next)).await
-    };
-    signed_in.await.unwrap_or_else(|failure| match failure {
-        Failure::Late => failure.answer(&sign_in_page(app, &next, "", Some(&failure))),
-        _ => failure.answer(&SignInPage::second(&next, token.clone(), Some(&failure))),
-    })
-}
-
-/// The user of the token, if the code is right and was not used before.
-async fn check_code(app: &App, source: IpAddr, token: &str, code: &str) -> Result<User, Failure> {
-    let state = app.context.ledger.state();
-    let (name, hash) = app.one_time_tokens.user(token, Instant::now()).ok_or(Failure::Late)?;
-    let same = |user: &&User| user.password_hash.0 == hash && !user.disabled;
-    let user = state.user(&name).filter(same).cloned().ok_or(Failure::Late)?;
-    let totp = user.second_factor().ok_or(Failure::Late)?;
-    use_code(app, source, &name, totp, code).await?;
-    Ok(user)
-}
-
-/// Checks a code of the user `name`, and records it so that it cannot be used again.
-pub(super) async fn use_code(app: &App, source: IpAddr, name: &str, totp: &Totp, code: &str) -> Result<(), Failure> {
-    app.context.service.sign_in_guard.try_code(source, name)?;
-    let sealer = (app.context.sealer)().ok_or_else(|| {
-        Failure::Unavailable("This node has no keys any more and cannot check codes. Use the active node.".into())
-    })?;
-    let seed = Seed::open(&sealer, &totp.seed).map_err(|error| {
-        tracing::error!(user = name, %error, "a second factor cannot be opened");
-        Failure::Unavailable("The code could not be checked. See the log of the node.".into())
-    })?;
-    let Some(step) = seed.step(code.trim(), (app.context.clock)()) else {
-        tracing::warn!(user = name, %source, "a wrong code was given");
-        app.context.service.sign_in_failed(Some(name), source);
-        return Err(Failure::Wrong(WRONG_CODE));
-    };
-    let command = Command::UseTotp { name: name.to_owned(), id: totp.id, step };
-    let used = app.context.ledger.propose(random::u128(), name, command).await;
-    match used.map_err(|error| not_recorded(&error))? {
-        Outcome::Refused(refusal) => return Err(Failure::Invalid(refusal.message)),
-        _ => app.context.service.sign_in_guard.code_was_right(source, name),
+    async fn set_password(&self, name: &str, password: Zeroizing<String>) -> Result<(), Failure> {
+        let shortest = self.context.ledger.state().settings().min_password_bytes;
+        let hash = self.context.service.sign_in_guard.passwords.hash(name, password, shortest).await?;
+        let sealer = (self.context.sealer)().ok_or_else(|| {
+            Failure::Unavailable("This node has no keys any more. Change the password on the active node.".into())
+        })?;
+        let hash = passwords::seal(&sealer, &hash);
+        let change = UserChange::Password { hash, must_change: false };
+        match self
+            .context
+            .ledger
+            .propose(random::u128(), name, Command::ChangeUser { name: name.to_owned(), change })
+            .await
+        {
+            Ok(Outcome::Refused(refusal)) => Err(Failure::Invalid(refusal.message)),
+            Ok(_) => Ok(()),
+            Err(error) => Err(Failure::Unavailable(format!("The password may not have been changed: {error}."))),
+        }
     }
-    Ok(())
+
+    async fn begin_session(&self, user: &User, source: IpAddr) -> Result<String, Failure> {
+        self.sessions.begin(user, source).await.map_err(|error| {
+            tracing::warn!(user = user.name, %error, "a session could not be started");
+            not_recorded(&error)
+        })
+    }
+
+    async fn session_user(&self, headers: &HeaderMap) -> Result<Option<User>, Response> {
+        Ok(viewer(self, headers, true).map(|viewer| viewer.user))
+    }
+
+    async fn end_replaced_session(&self, token: &str) {
+        if let Some(user) = self.sessions.user(token, false)
+            && let Err(error) = self.sessions.end(token, &user.name).await
+        {
+            tracing::warn!(user = user.name, %error, "the old session of this browser could not be ended");
+        }
+    }
 }
 
 fn not_recorded(error: &ProposeError) -> Failure {
@@ -154,7 +165,7 @@ fn signed_out(viewer: &Viewer, ended: Result<(), ProposeError>) -> Response {
         let text = "The change could not be recorded. Go back and sign out again.";
         return views::problem(StatusCode::SERVICE_UNAVAILABLE, "You are still signed in", text);
     }
-    (StatusCode::SEE_OTHER, [(LOCATION, "/sign-in".to_owned()), (SET_COOKIE, no_session_cookie())]).into_response()
+    realm::without_session()
 }
 
 /// Ends all other sessions of this user.
@@ -196,55 +207,6 @@ pub async fn change_password(
     Source(source): Source,
     Posted { viewer, form }: Posted,
 ) -> Response {
-    let changed = async {
-        let user = replace_password(&app, &viewer, source, &form).await?;
-        tracing::info!(user = user.name, %source, "password changed");
-        with_session(&app, &user, source, "/").await
-    };
+    let changed = realm::change_password(&*app, &viewer.user.name, source, &form);
     changed.await.unwrap_or_else(|failure| failure.answer(&password_page(&app, &viewer, Some(failure.to_string()))))
-}
-
-/// Changes the password. All sessions of this user end.
-async fn replace_password(app: &App, viewer: &Viewer, source: IpAddr, form: &Form) -> Result<User, Failure> {
-    let (current, new, repeated) = (form.get("current"), form.get("new"), form.get("repeated"));
-    let name = &viewer.user.name;
-    check_new(&current, &new, &repeated).map_err(Failure::Invalid)?;
-    let user = check(app, source, name, current, "The current password is wrong.").await?;
-    let shortest = app.context.ledger.state().settings().min_password_bytes;
-    let hash = app.context.service.sign_in_guard.passwords.hash(name, new, shortest).await?;
-    let sealer = (app.context.sealer)().ok_or_else(|| {
-        Failure::Unavailable("This node has no keys any more. Change the password on the active node.".into())
-    })?;
-    let hash = passwords::seal(&sealer, &hash);
-    let change = UserChange::Password { hash, must_change: false };
-    match app.context.ledger.propose(random::u128(), name, Command::ChangeUser { name: name.clone(), change }).await {
-        Ok(Outcome::Refused(refusal)) => Err(Failure::Invalid(refusal.message)),
-        Ok(_) => Ok(user),
-        Err(error) => Err(Failure::Unavailable(format!("The password may not have been changed: {error}."))),
-    }
-}
-
-/// The user, if the password is right.
-pub(super) async fn check(
-    app: &App,
-    source: IpAddr,
-    name: &str,
-    password: Zeroizing<String>,
-    wrong: &'static str,
-) -> Result<User, Failure> {
-    // The password of a local user is never sent to the directory, which may be down.
-    let local = app.state().users().any(|user| user.directory.is_none() && user.name.eq_ignore_ascii_case(name));
-    if !local && app.context.service.uses(Directory::Ldap) {
-        return app.context.service.sign_in_by_ldap(source, name, &password, wrong).await;
-    }
-    app.context.service.check_password(source, name, password, &*app.context.password_hash, wrong).await
-}
-
-/// Starts a new session and redirects to `path`.
-pub(super) async fn with_session(app: &App, user: &User, source: IpAddr, path: &str) -> Result<Response, Failure> {
-    let token = app.sessions.begin(user, source).await.map_err(|error| {
-        tracing::warn!(user = user.name, %error, "a session could not be started");
-        not_recorded(&error)
-    })?;
-    Ok((StatusCode::SEE_OTHER, [(LOCATION, path.to_owned()), (SET_COOKIE, session_cookie(&token))]).into_response())
 }

@@ -3,7 +3,6 @@
 
 use super::App;
 use super::act::{Done, Posted};
-use super::sign_in::{check, use_code, with_session};
 use super::view::{Viewer, frame, page};
 use axum::Extension;
 use axum::extract::State;
@@ -13,6 +12,7 @@ use net::{AdminError, Kind};
 use proto::admin::{ConfirmTotpRequest, TotpSecret, UserRef};
 use proto::calls::Users;
 use std::sync::Arc;
+use web::realm::{Realm, check_password, with_session};
 use web::sign_in::{Failure, Source, sentence};
 use web::two_factor::{HREF, TITLE, TwoFactorPage, WRONG};
 
@@ -31,7 +31,7 @@ pub async fn enrol(State(app): State<Arc<App>>, Source(source): Source, Posted {
     let made = async {
         writable(&viewer)?;
         let name = viewer.user.name.clone();
-        check(&app, source, &name, form.get("current"), WRONG).await?;
+        check_password(&*app, source, &name, form.get("current"), WRONG).await?;
         Users::enrol_totp(&app.context.service, viewer.request(&form, UserRef { name })).await.map_err(failure)
     };
     match made.await {
@@ -52,7 +52,7 @@ pub async fn confirm(State(app): State<Arc<App>>, Source(source): Source, Posted
         Users::confirm_totp(&app.context.service, asked).await.map_err(failure)?;
         app.context.service.sign_in_guard.code_was_right(source, &name);
         tracing::info!(user = name, %source, "a second factor was turned on");
-        with_session(&app, &viewer.user, source, &Done::FactorInForce.address(HREF)).await
+        with_session(&*app, &viewer.user, source, &Done::FactorInForce.address(HREF)).await
     };
     confirmed.await.unwrap_or_else(|failure| again(&app, &viewer, &failure))
 }
@@ -61,13 +61,12 @@ pub async fn confirm(State(app): State<Arc<App>>, Source(source): Source, Posted
 pub async fn remove(State(app): State<Arc<App>>, Source(source): Source, Posted { viewer, form }: Posted) -> Response {
     let removed = async {
         writable(&viewer)?;
-        let user = check(&app, source, &viewer.user.name, form.get("current"), WRONG).await?;
-        let totp = user.second_factor().ok_or_else(|| Failure::Invalid("Two-factor authentication is off.".into()))?;
-        use_code(&app, source, &user.name, totp, &form.get("code")).await?;
+        let user = check_password(&*app, source, &viewer.user.name, form.get("current"), WRONG).await?;
+        app.use_code(source, &user, &form.get("code")).await?;
         let asked = UserRef { name: user.name.clone() };
         Users::reset_totp(&app.context.service, viewer.request(&form, asked)).await.map_err(failure)?;
         tracing::info!(user = user.name, %source, "a second factor was removed");
-        with_session(&app, &user, source, &Done::FactorRemoved.address(HREF)).await
+        with_session(&*app, &user, source, &Done::FactorRemoved.address(HREF)).await
     };
     removed.await.unwrap_or_else(|failure| again(&app, &viewer, &failure))
 }
