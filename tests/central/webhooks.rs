@@ -1,8 +1,9 @@
 //! Central's webhooks, with a receiver that uses the official library of Standard Webhooks.
 
 use super::rest::Rest;
-use super::shop::{Value, json, of_customer};
+use super::shop::{Shop, Value, json, of_customer};
 use super::*;
+use licraft::central::{Batch, Store};
 use testkit::wait::until;
 
 struct Receiver {
@@ -119,4 +120,39 @@ async fn other_tools_check_events_that_arrive_in_order_through_failures_and_a_ki
     run(&["webhook", "delete", "all", "--yes"]);
     rest.ok("DELETE", "/webhooks/refunds", None).await;
     assert_eq!(run(&["webhook", "list"]), json!([]));
+}
+
+#[test]
+fn new_and_upgraded_secrets_are_stored_only_encrypted() {
+    let add = json!({"shop": {"add-webhook": {"name": "billing", "url": "https://127.0.0.1/"}}});
+    let request = json!({"once": {"key": "first", "request": add}});
+    let shop = Shop::new();
+    let reply = shop.ask(request.clone()).unwrap();
+    let secret = &reply["webhook"]["secret"];
+    assert!(secret.as_str().unwrap().starts_with("whsec_"));
+    assert_eq!(shop.ask(request.clone()).unwrap(), reply);
+    let sealed_records = |store: &Store| {
+        ["webhook", "kept-reply"].map(|table| {
+            let key = store.keys(&[table]).unwrap().remove(0);
+            let mut record: Value = store.get(&key).unwrap().unwrap();
+            assert!(!record.to_string().contains("whsec_"), "{record}");
+            record.as_object_mut().unwrap().remove("sealed_secret").unwrap();
+            (key, record)
+        })
+    };
+    let to_format_2 = |store: &Store| {
+        let [(hook_key, mut hook), (kept_key, mut kept)] = sealed_records(store);
+        let mut meta: Value = store.get("meta").unwrap().unwrap();
+        meta["format"] = 2.into();
+        hook["secret"] = secret.clone();
+        kept["reply"]["shop"] = reply.clone();
+        let mut batch = Batch::default();
+        batch.put("meta", &meta);
+        batch.put(&hook_key, &hook);
+        batch.put(&kept_key, &kept);
+        store.commit(batch).unwrap();
+    };
+    let shop = shop.with_store(to_format_2).with_store(|store| drop(sealed_records(store)));
+    assert_eq!(shop.ask(request).unwrap(), reply);
+    assert_eq!(shop.ask(json!({"shop": "webhooks"})).unwrap()["webhooks"][0]["name"], "billing");
 }

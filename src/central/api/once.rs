@@ -2,8 +2,10 @@
 
 use super::{AdminReply, AdminRequest, ShopReply, carry_out};
 use crate::caller::Caller;
+use crate::events::WebhookSecret;
 use crate::fingerprint::fingerprint;
 use crate::refusal::{Result, check_text, refused};
+use crate::settings::load_sealer;
 use crate::store::{Change, Snapshot, key};
 use documents::{Digest, RefusalReason};
 use license::Millis;
@@ -14,12 +16,36 @@ pub struct KeptReply {
     pub at: Millis,
     request: Digest,
     reply: AdminReply,
+    /// The secret of a new webhook, which is left empty in `reply`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    sealed_secret: Option<WebhookSecret>,
 }
 
 impl KeptReply {
     pub const TABLE: &str = "kept-reply";
     /// Shops repeat a call for a few days.
     pub const KEPT: u64 = 30 * Millis::DAY;
+
+    fn new(snapshot: &Snapshot, at: Millis, request: Digest, mut reply: AdminReply) -> Result<Self> {
+        let sealed_secret = match &mut reply {
+            AdminReply::Shop(ShopReply::Webhook(new)) => {
+                Some(WebhookSecret::seal(snapshot, &std::mem::take(&mut new.secret))?)
+            }
+            _ => None,
+        };
+        Ok(Self { at, request, reply, sealed_secret })
+    }
+
+    fn repeat(mut self, snapshot: &Snapshot) -> Result<AdminReply> {
+        match (&mut self.reply, self.sealed_secret) {
+            (AdminReply::Order(order), _) => order.repeated = true,
+            (AdminReply::Shop(ShopReply::Webhook(new)), Some(sealed)) => {
+                new.secret = sealed.open(&load_sealer(snapshot)?)?.to_string();
+            }
+            _ => {}
+        }
+        Ok(self.reply)
+    }
 }
 
 pub fn carry_out_once(
@@ -36,21 +62,18 @@ pub fn carry_out_once(
     for spelling in input::idempotency::spellings(name) {
         kept = kept.or(snapshot.get(&key(&[KeptReply::TABLE, &caller.actor, &spelling]))?);
     }
-    let Some(KeptReply { request: first, mut reply, .. }) = kept else {
+    let Some(kept) = kept else {
         let key = key(&[KeptReply::TABLE, &caller.actor, &bare]);
         let reply = carry_out(snapshot, caller, request, change)?;
         // A preview or a refused file leaves the key free for the import itself.
         if !matches!(&reply, AdminReply::Shop(ShopReply::Import(report)) if !report.imported) {
-            change.batch.put(&key, &KeptReply { at: change.now, request: digest, reply: reply.clone() });
+            change.batch.put(&key, &KeptReply::new(snapshot, change.now, digest, reply.clone())?);
         }
         return Ok(reply);
     };
-    if first != digest {
+    if kept.request != digest {
         let message = "this Idempotency-Key was used for another request. Nothing was changed; use a new key";
         return Err(refused(RefusalReason::IdempotencyKeyReused, message));
     }
-    if let AdminReply::Order(order) = &mut reply {
-        order.repeated = true;
-    }
-    Ok(reply)
+    kept.repeat(snapshot)
 }

@@ -3,10 +3,16 @@
 use super::{EVENT_KINDS, SKIPPED_EVENTS, events_after};
 use crate::refusal::{Refusal, Result, check_name, invalid, refused};
 use crate::service::Service;
+use crate::settings::load_sealer;
 use crate::store::{Batch, CentralEvent, Change, Snapshot, key};
+use connectors::settings::unseal;
 use documents::RefusalReason;
-use license::Millis;
+use license::{Millis, Sealed};
+use pki::PkiError;
+use pki::seal::Sealer;
 use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+use zeroize::Zeroizing;
 
 const TABLE: &str = "webhook";
 /// Each has a task of its own.
@@ -67,7 +73,40 @@ impl WebhookRow {
 pub struct Webhook {
     pub row: WebhookRow,
     /// It also tells this webhook from an earlier one with the same name.
-    pub secret: String,
+    pub sealed_secret: WebhookSecret,
+}
+
+/// The signing key of a webhook, encrypted with central's sealing key.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct WebhookSecret(Sealed);
+
+impl WebhookSecret {
+    const CONTEXT: &str = "central webhook secret";
+
+    pub fn seal(snapshot: &Snapshot, secret: &str) -> Result<Self> {
+        Ok(Self(load_sealer(snapshot)?.seal(Self::CONTEXT, secret.as_bytes())))
+    }
+
+    pub fn open(&self, sealer: &Sealer) -> std::result::Result<Zeroizing<String>, PkiError> {
+        unseal(sealer, Self::CONTEXT, Some(&self.0))
+    }
+}
+
+/// Encrypts the secrets that format 2 of the store has in plain text: in webhooks, and in kept idempotent replies.
+pub fn seal_webhook_secrets(snapshot: &Snapshot, change: &mut Change) -> Result<()> {
+    for (table, pointer) in [(TABLE, "/secret"), ("kept-reply", "/reply/shop/webhook/secret")] {
+        for key in snapshot.keys(&[table])? {
+            let mut record: Value = snapshot.require(&key)?;
+            if let Some(Value::String(secret)) = record.pointer_mut(pointer)
+                && !secret.is_empty()
+            {
+                let sealed = WebhookSecret::seal(snapshot, &std::mem::take(secret))?;
+                record["sealed_secret"] = json!(sealed);
+                change.batch.put(&key, &record);
+            }
+        }
+    }
+    Ok(())
 }
 
 fn check_url(text: &str) -> Result<String> {
@@ -112,7 +151,7 @@ pub fn add_webhook(snapshot: &Snapshot, asked: AddWebhook, change: &mut Change) 
     change.audit("webhook-add", &format!("{name}: {url}"));
     let (created, after, secret) = (change.now, change.meta.last_event, connectors::notice::new_secret());
     let row = WebhookRow { name: name.clone(), url, kinds, created, after, ..WebhookRow::default() };
-    change.batch.put(&key(&[TABLE, &name]), &Webhook { row, secret: secret.clone() });
+    change.batch.put(&key(&[TABLE, &name]), &Webhook { row, sealed_secret: WebhookSecret::seal(snapshot, &secret)? });
     Ok(NewWebhook { name, secret })
 }
 
@@ -125,7 +164,7 @@ pub fn delete_webhook(snapshot: &Snapshot, name: &str, change: &mut Change) -> R
 
 /// What `hook` is now. `None` if it was deleted.
 pub fn webhook_now(snapshot: &Snapshot, hook: &Webhook) -> Result<Option<Webhook>> {
-    Ok(snapshot.get::<Webhook>(&key(&[TABLE, &hook.row.name]))?.filter(|now| now.secret == hook.secret))
+    Ok(snapshot.get::<Webhook>(&key(&[TABLE, &hook.row.name]))?.filter(|now| now.sealed_secret == hook.sealed_secret))
 }
 
 pub fn update_webhook(service: &Service, hook: &Webhook, update: impl FnOnce(&mut WebhookRow)) -> Result<()> {

@@ -1,40 +1,41 @@
 //! Sends the events to each webhook: in order, and at least once, also across a restart.
 
 use crate::api::AdminReply;
-use crate::events::{Webhook, all_webhooks, find_webhook, next_event, update_webhook, webhook_now};
+use crate::events::{Webhook, WebhookSecret, all_webhooks, find_webhook, next_event, update_webhook, webhook_now};
 use crate::settings::settings_with_key;
 use crate::shared::Shared;
 use crate::store::CentralEvent;
-use connectors::notice::{Pause, post_signed};
+use anyhow::Context;
+use connectors::notice::{Backoff, Pause, post_signed};
 use connectors::outgoing::explain;
 use documents::RefusalReason;
 use net::Problem;
 use serde_json::json;
-use std::collections::HashMap;
 use std::time::Duration;
 use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::{Instant, sleep};
 
 /// How often the store is asked for new webhooks and events.
 const LOOK: Duration = Duration::from_millis(500);
-/// The pause after a failure doubles from the first to the second.
-const FIRST_PAUSE: Duration = Duration::from_secs(1);
+/// A receiver that works again gets its events within this time.
 const LONGEST_PAUSE: Duration = Duration::from_secs(300);
 
 /// Keeps a task for each webhook, so that a slow receiver delays no other.
 pub async fn deliver_events(shared: Shared) {
-    let (mut tasks, mut running) = (JoinSet::new(), HashMap::<String, AbortHandle>::new());
+    let (mut tasks, mut running) = (JoinSet::new(), Vec::<(WebhookSecret, AbortHandle)>::new());
     while shared.stop.run_until_cancelled(sleep(LOOK)).await.is_some() {
         while let Some(ended) = tasks.try_join_next() {
             if !matches!(ended, Ok(Ok(()))) {
                 tracing::error!(?ended, "the task of a webhook has failed, and starts again");
             }
         }
-        running.retain(|_, task| !task.is_finished());
+        running.retain(|(_, task)| !task.is_finished());
         // A failure of the store stops central, with its cause.
         let Ok(all) = shared.read(all_webhooks).await else { break };
         for hook in all {
-            running.entry(hook.secret.clone()).or_insert_with(|| tasks.spawn(follow(shared.clone(), hook)));
+            if running.iter().all(|(secret, _)| *secret != hook.sealed_secret) {
+                running.push((hook.sealed_secret.clone(), tasks.spawn(follow(shared.clone(), hook))));
+            }
         }
     }
     tasks.shutdown().await;
@@ -42,7 +43,8 @@ pub async fn deliver_events(shared: Shared) {
 
 /// Ends when the webhook is deleted.
 async fn follow(shared: Shared, mut hook: Webhook) -> Result<(), Problem> {
-    let (mut pause, mut not_before) = (FIRST_PAUSE, Instant::now());
+    let mut backoff = Backoff::default();
+    let mut not_before = Instant::now();
     while let Some(now) = shared.read(move |snapshot| webhook_now(snapshot, &hook)).await? {
         hook = now.clone();
         // A successful test ends a pause.
@@ -53,11 +55,8 @@ async fn follow(shared: Shared, mut hook: Webhook) -> Result<(), Problem> {
             continue;
         };
         match send(&shared, &hook, event).await? {
-            None => pause = FIRST_PAUSE,
-            Some(failure) => {
-                not_before = Instant::now() + pause.max(failure.pause);
-                pause = LONGEST_PAUSE.min(pause * 2);
-            }
+            None => backoff.succeeded(),
+            Some(failure) => not_before = Instant::now() + backoff.failed(LONGEST_PAUSE).max(failure.pause),
         }
     }
     Ok(())
@@ -75,10 +74,15 @@ async fn send(shared: &Shared, hook: &Webhook, event: CentralEvent) -> Result<Op
     let id = format!("evt_{}_{}", event.seq, event.at.0);
     let body = json!({ "type": event.kind, "timestamp": machine::rfc3339(event.at), "data": event });
     let (settings, sealer) = shared.read(settings_with_key).await?;
-    let http = connectors::Outgoing::new(&settings, &sealer).and_then(|outgoing| outgoing.http());
-    let error = async { post_signed(&http?, &hook.row.url, &hook.secret, &id, &body).await }.await.err();
-    let asked = error.as_ref().and_then(|error| error.downcast_ref::<Pause>()).map(|pause| pause.time);
-    let gone = asked == Some(Duration::MAX);
+    let attempt = async {
+        let secret =
+            hook.sealed_secret.open(&sealer).context("the secret cannot be decrypted; add the webhook again")?;
+        let http = connectors::Outgoing::new(&settings, &sealer)?.http()?;
+        post_signed(&http, &hook.row.url, &secret, &id, &body).await
+    };
+    let error = attempt.await.err();
+    let asked = error.as_ref().and_then(Pause::requested);
+    let gone = asked == Some(Pause::FOREVER);
     let why = match gone {
         true => Some("the receiver answered 410 Gone; nothing more is sent until a test succeeds".to_owned()),
         false => error.as_ref().map(explain),

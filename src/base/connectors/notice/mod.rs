@@ -2,9 +2,11 @@
 
 pub mod address;
 mod mail;
+mod retry;
 mod syslog;
 mod webhook;
 
+pub use retry::{Backoff, Pause};
 pub use syslog::client_certificate;
 pub use webhook::{new_secret, post_signed};
 
@@ -12,7 +14,6 @@ use crate::Outgoing;
 use anyhow::Result;
 use license::Receiver;
 use serde::Serialize;
-use std::time::Duration;
 use url::Url;
 
 /// The content of a notice. As JSON, it is the body of a webhook.
@@ -61,14 +62,6 @@ pub struct WrongValue {
 
 fn wrong(field: &'static str, why: impl Into<String>) -> WrongValue {
     WrongValue { field, why: why.into() }
-}
-
-/// A failure after which the receiver must be left alone.
-#[derive(Debug, thiserror::Error)]
-#[error("{why}")]
-pub struct Pause {
-    pub time: Duration,
-    why: String,
 }
 
 impl<'a> Target<'a> {

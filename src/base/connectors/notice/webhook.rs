@@ -118,7 +118,7 @@ async fn post(http: &Http, request: RequestBuilder) -> Result<()> {
         (status, _) if status.is_success() => Ok(()),
         (StatusCode::GONE, _) => {
             let why = format!("{why}; nothing more is sent until its address changes or a test succeeds");
-            Err(Pause { time: Duration::MAX, why }.into())
+            Err(Pause { time: Pause::FOREVER, why }.into())
         }
         (_, Some(seconds)) => {
             let why = format!("{why}, and asked for a pause of {seconds} seconds");

@@ -3,7 +3,7 @@
 
 use crate::service::Service;
 use crate::settings::{number, value};
-use connectors::notice::{Message, Pause, Target};
+use connectors::notice::{Backoff, Message, Pause, Target};
 use connectors::outgoing::explain;
 use license::{
     Alert, AlertKey, AlertKind, Command, DeliveryAttempt, Millis, Notice, Receiver, Rights, Role, Sent, Severity, State,
@@ -147,7 +147,7 @@ impl Service {
 
     /// Sends in order, until nothing waits.
     async fn send_waiting(self, name: String, queue: Queue) {
-        let mut wait = 1;
+        let mut backoff = Backoff::default();
         while self.is_active() {
             let (state, lists) = (self.state(), self.lists().clone());
             let Some(receiver) = state.receiver(&name).filter(|one| !self.pauses.holds(one)).cloned() else { return };
@@ -160,11 +160,11 @@ impl Service {
                 () = self.until_moved(&receiver) => continue,
             };
             match delivered {
-                Ok(delivery) if delivery.error.is_empty() => wait = 1,
+                Ok(delivery) if delivery.error.is_empty() => backoff.succeeded(),
                 Ok(DeliveryAttempt { error, .. }) | Err(AdminError { message: error, .. }) => {
                     tracing::warn!(receiver = name, error, "a notice was not delivered; it is tried again");
-                    tokio::time::sleep(Duration::from_secs(wait)).await;
-                    wait = number(self.state().settings(), "notice-retry-seconds").min(wait * 2);
+                    let longest = Duration::from_secs(number(self.state().settings(), "notice-retry-seconds"));
+                    tokio::time::sleep(backoff.failed(longest)).await;
                 }
             }
         }
@@ -216,7 +216,7 @@ impl Service {
     ) -> Result<DeliveryAttempt, AdminError> {
         let message = Message { link: self.link(&message), node: self.pages.0.to_string(), ..message };
         let result = self.send_one(receiver, &message, sent).await;
-        let pause = result.as_ref().err().and_then(|error| error.downcast_ref::<Pause>()).map(|pause| pause.time);
+        let pause = result.as_ref().err().and_then(Pause::requested);
         if let Some(time) = pause {
             self.pauses.0.lock().insert(receiver.name.clone(), (receiver.clone(), Instant::now(), time));
         } else if result.is_ok() && sent == Sent::Test {
