@@ -1,6 +1,7 @@
 //! Converts the store of an older version when central opens it. Each step is one commit.
 
 use crate::customers::index_looks;
+use crate::events::seal_webhook_secrets;
 use crate::orders::{found_catalog, identify_changes, turn_terms_into_orders};
 use crate::refusal::Result;
 use crate::servers::begin_copy;
@@ -55,6 +56,7 @@ fn convert_to_format_3(service: &Service) -> Result<()> {
         })?;
     }
     identify_changes(snapshot, &mut change)?;
+    seal_webhook_secrets(snapshot, &mut change)?;
     change.meta.announced_ends = ascending(change.now.0);
     change.meta.format = 3;
     service.finish(change)

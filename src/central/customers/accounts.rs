@@ -1,5 +1,6 @@
 //! Smart accounts and their virtual accounts.
 
+use super::FormerName;
 use crate::access::{tokens_of, users_of};
 use crate::orders::{EntitlementRecord, OldLicense, OrderRecord, book_of};
 use crate::refusal::{CentralError, Result, check_account_name, check_distinct, refused};
@@ -82,6 +83,7 @@ pub fn rename_account(snapshot: &Snapshot, old: &str, name: &str, change: &mut C
         change.batch.put(&TokenRecord::key(&token.id), &TokenRecord { smart_account, ..token });
     }
     rename_references(snapshot, old, |va| Some((name.to_owned(), va.to_owned())), change)?;
+    FormerName::Customer(old).remember(account.id, change);
     change.batch.put(&account.renamed_key(), &change.now);
     change.batch.remove(&SmartAccount::look_key(old));
     change.batch.put(&SmartAccount::look_key(name), &());
@@ -131,6 +133,7 @@ pub fn rename_virtual_account(
     for order in book_of(snapshot, account.clone())?.orders {
         change.batch.put(&order.key(), &OrderRecord { virtual_account: name.to_owned(), ..order });
     }
+    FormerName::VirtualAccount { customer: snapshot.smart_account(smart)?.id, name: old }.remember(account.id, change);
     move_virtual_account(snapshot, account, smart, Some(name), change)?;
     Ok(format!("Virtual account {smart}/{old} is renamed to {smart}/{name}."))
 }

@@ -198,7 +198,10 @@ impl Book {
             }
             // An ended term is listed only if this change is about it.
             let listed = |license: &LicenseTerms, other: Option<&LicenseTerms>| {
-                let differs = |term: &TermTerms| other.is_none_or(|other| !other.terms.contains(term));
+                let values =
+                    |term: &TermTerms| (term.quantity, term.start, term.end, term.billing.as_str(), term.series);
+                let others: BTreeSet<_> = other.iter().flat_map(|other| &other.terms).map(values).collect();
+                let differs = |term: &TermTerms| !others.contains(&values(term));
                 let mut record = self.record(license);
                 record.license.terms.retain(|term| !term.has_ended(now) || (term.end != Some(now.0) && differs(term)));
                 record

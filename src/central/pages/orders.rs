@@ -57,7 +57,8 @@ fn customer_of(order: &OrderRow) -> Cell {
 }
 
 fn columns() -> Vec<Column> {
-    let for_import = ["Virtual Account", "Customer ID", "Virtual Account ID"].map(|title| column(title).optional());
+    let for_import =
+        ["Virtual Account", "Customer ID", "Virtual Account ID", "Next"].map(|title| column(title).optional());
     [&["Order", "Reference", "Customer"].map(column), LINE, &for_import].concat()
 }
 
@@ -66,7 +67,10 @@ fn row(order: OrderRow) -> Row {
     let head = cells![link(&order.id, page_of(&order.id)), order.reference.as_ref(), customer_of(&order)];
     let [customer_id, account_id] =
         [order.smart_account_id, order.virtual_account_id].map(|id| id.map(|id| id.to_string()));
-    [head, line_cells(&order.lines[0]), cells![&order.virtual_account, customer_id, account_id]].concat().into()
+    let line = &order.lines[0];
+    [head, line_cells(line), cells![&order.virtual_account, customer_id, account_id, line.plans_in_words()]]
+        .concat()
+        .into()
 }
 
 pub fn table_of(orders: Vec<OrderRow>) -> Table {

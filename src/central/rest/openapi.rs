@@ -33,8 +33,8 @@ const OFFLINE: &str = "/accounts/{smart_account}/virtual-accounts/{virtual_accou
 const BOOKING_QUERY: &str = "dry_run?:boolean quote? ordered_on?:day";
 const CHANGES_QUERY: &str = "smart_account? virtual_account? license?";
 const BOOK_QUERY: &str = "smart_account? virtual_account? license? before?";
-const IMPORT_QUERY: &str =
-    "dry_run?:boolean dates?:day-first|month-first|year-first decimal?:point|comma encoding? column?:[string]";
+const IMPORT_QUERY: &str = "dry_run?:boolean dates?:day-first|month-first|year-first decimal?:point|comma encoding? \
+     column?:[string] sheet? similar?:add|skip";
 
 const CUSTOMERS: &[Call] = &[
     ("get", "/customers", "List customers", "after?:count", "customers:[CustomerRow]", List),
@@ -116,6 +116,7 @@ const MEANINGS: &[(&str, &str)] = &[
     ("quote", "The id of the quote of a dry run. The request is refused with 412 if its result would differ."),
     ("ordered_on", "To replay a request that a restore of central has lost: the day on which it was first made."),
     ("Licraft-Warning", "Says that a repeated response lacks newer orders."),
+    ("similar", "What to do with a row that resembles an existing order."),
     ("encoding", "Of a file that is not Unicode, such as `windows-1252`."),
     ("column", "`TITLE=COLUMN` or `TITLE=ignore`, for a column with another title."),
     ("Idempotency-Key", "A repeat with this key changes nothing and gets the first answer, for 30 days."),
