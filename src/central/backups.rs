@@ -9,6 +9,7 @@ use crate::store::{Batch, Meta, Snapshot, Store, StoreError, is_store};
 use backup::{CentralBackup, Daily};
 use connectors::settings::{BACKUP_KEEP, BACKUP_PASSPHRASE, unseal};
 use license::{Millis, Settings};
+use machine::Clock;
 use serde::{Deserialize, Serialize};
 use std::fs;
 use std::fs::File;
@@ -105,7 +106,7 @@ fn save_if_due(service: &Service, settings: &Settings) -> anyhow::Result<Option<
 }
 
 /// Until it has finished, central does not start from `dir`.
-pub fn unpack(backup: CentralBackup, dir: &Path) -> Result<()> {
+fn unpack(backup: CentralBackup, dir: &Path) -> Result<()> {
     let founding = Founding::begin(dir, &Keys::root_key_file(dir))?;
     for (name, content) in backup.files {
         let path = dir.join(name);
@@ -118,4 +119,15 @@ pub fn unpack(backup: CentralBackup, dir: &Path) -> Result<()> {
     backup.records.into_iter().for_each(|(key, value)| batch.put_bytes(&key, value));
     Store::create(dir)?.commit(batch)?;
     founding.finish()
+}
+
+impl Service {
+    /// Makes a central in the new or empty folder `dir`.
+    ///
+    /// # Errors
+    /// As [`Self::create`] and [`Self::open`].
+    pub fn restore(backup: CentralBackup, dir: &Path, clock: Clock) -> Result<Self> {
+        unpack(backup, dir)?;
+        Self::open(dir, clock)
+    }
 }

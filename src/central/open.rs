@@ -1,15 +1,13 @@
-//! Creates, opens and restores the directory of a central.
+//! Creates and opens the directory of a central.
 
-use crate::backups::unpack;
 use crate::caller::Caller;
 use crate::founding::{Founding, need_finished};
 use crate::keys::Keys;
-use crate::refusal::{CentralError, Result, check_name};
+use crate::refusal::*;
 use crate::service::Service;
 use crate::store::{Change, Meta, Store, StoreError, decode};
 use crate::upgrade::bring_up_to_date;
 use arc_swap::ArcSwap;
-use backup::CentralBackup;
 use documents::Digest;
 use machine::Clock;
 use parking_lot::Mutex;
@@ -91,14 +89,5 @@ impl Service {
         let mut service = Self { store, keys, dir: dir.to_owned(), clock, writer: Mutex::new(()), upgraded: None };
         service.upgraded = bring_up_to_date(&service, &meta)?;
         Ok(service)
-    }
-
-    /// Makes a central in the new or empty folder `dir`.
-    ///
-    /// # Errors
-    /// As [`Self::create`] and [`Self::open`].
-    pub fn restore(backup: CentralBackup, dir: &Path, clock: Clock) -> Result<Self> {
-        unpack(backup, dir)?;
-        Self::open(dir, clock)
     }
 }

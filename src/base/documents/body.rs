@@ -8,6 +8,7 @@ use base64::engine::general_purpose::STANDARD as B64;
 use license::{Digest32, LIVES, Proofs, RESTORE_MARK_SHIFT, Receipts, Udi, UsageRecord};
 use pki::jws::Jwk;
 use pki::sha256;
+use schemars::JsonSchema;
 use serde::de::{DeserializeOwned, Error as _};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::collections::BTreeMap;
@@ -281,7 +282,8 @@ pub struct CertificateRequest {
     pub csr: Der,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "Usage")]
 pub struct TagUsage {
     pub tag: String,
     pub in_use: u64,

@@ -2,10 +2,12 @@
 
 use super::body::is_zero;
 use license::{Billing, Entitlement, Millis, Policy, Term};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// One license of the catalog and its purchased terms. No terms: nothing is purchased.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "License")]
 pub struct LicenseTerms {
     pub tag: String,
     pub name: String,
@@ -77,7 +79,8 @@ impl LicenseTerms {
     }
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "Term")]
 pub struct TermTerms {
     pub quantity: u64,
     pub start: u64,
@@ -97,8 +100,9 @@ impl TermTerms {
 }
 
 /// [`Billing`] by its name in documents.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
+#[schemars(inline)]
 pub enum BillingKind {
     Prepaid,
     Usage,

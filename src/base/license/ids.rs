@@ -1,5 +1,6 @@
 //! Ids and units. All ids come from counters in [`super::Meta`] and are never used again.
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
@@ -47,7 +48,8 @@ id!(
 );
 
 /// Milliseconds since the Unix epoch, from the stamps of the leader. They never go back.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema)]
+#[schemars(inline)]
 pub struct Millis(pub u64);
 
 impl From<Millis> for u64 {

@@ -5,10 +5,12 @@ use crate::refusal::{Result, check_distinct, check_name, refused};
 use crate::store::{Change, Index, Snapshot, UserRecord};
 use documents::RefusalReason;
 use license::Millis;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// A user of the pages.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "User")]
 pub struct UserRow {
     pub name: String,
     /// `None`: an operator.

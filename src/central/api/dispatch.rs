@@ -1,7 +1,7 @@
 //! The requests of people and programs to central. The command line, the pages and the REST API use the same ones. The
 //! command line works directly on the store, or through the Unix socket in central's folder while `serve` runs.
 
-use super::{AdminReply, AdminRequest, carry_out_once, check_rights, operate, sales, shop, tidy_if_due};
+use super::{AdminReply, AdminRequest, answer_for, carry_out_once, check_rights, operate, sales, shop, tidy_if_due};
 use crate::access::{create_token, create_user, delete_user, list_tokens, list_users, revoke_token, set_password};
 use crate::backups::back_up;
 use crate::caller::Caller;
@@ -17,21 +17,13 @@ use crate::orders::{
 use crate::refusal::{Result, refused};
 use crate::servers::{
     approve_registration, create_registration, list_metered, list_registrations, list_servers, outdated_warning,
-    readopt_server, register, release_account, revoke_registration, revoke_server, set_offline_terms, synchronize,
+    readopt_server, release_account, revoke_registration, revoke_server, set_offline_terms,
 };
 use crate::service::Service;
 use crate::store::{CentralEvent, Change, Snapshot, Window};
-use documents::{Body, RefusalReason, RegistrationRequest, SyncRequest, Unverified};
+use documents::RefusalReason;
 
 impl Service {
-    /// Answers a request document with a response document. A repeated request receives the same bytes again.
-    ///
-    /// # Errors
-    /// [`CentralError::Refused`] when the request is wrong. All others are errors of central.
-    pub fn answer(&self, request: &[u8]) -> Result<Vec<u8>> {
-        answer_for(self, &Caller::on_prem(), request)
-    }
-
     /// Carries out a request. A change is committed together with its entry in the audit log.
     ///
     /// # Errors
@@ -63,21 +55,6 @@ impl Service {
             self.finish(change)?;
         }
         Ok(reply)
-    }
-}
-
-/// As [`Self::answer`], for a file that a user has uploaded. The user must be allowed to see its smart account.
-pub fn answer_for(service: &Service, caller: &Caller, request: &[u8]) -> Result<Vec<u8>> {
-    let document = Unverified::parse(request)?;
-    let _one_at_a_time = service.writer.lock();
-    catch_up(service)?;
-    match document.typ() {
-        RegistrationRequest::TYP => register(service, &document, caller),
-        SyncRequest::TYP => synchronize(service, &document, caller),
-        other => Err(refused(
-            RefusalReason::Invalid,
-            format!("a document of type {other:?} is not a request; send the file that the on-prem server exported"),
-        )),
     }
 }
 
@@ -184,7 +161,7 @@ pub fn carry_out(
 
 /// Does the work that time has made due. It runs before requests, because a central that only answers files has no
 /// timer. The caller must hold `writer`.
-fn catch_up(service: &Service) -> Result<()> {
+pub fn catch_up(service: &Service) -> Result<()> {
     tidy_if_due(service)?;
     let snapshot = service.snapshot()?;
     if due_ends(&snapshot)?.is_empty() {

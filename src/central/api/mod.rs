@@ -2,6 +2,7 @@
 //! operation of a subject, and records the change.
 
 mod announce;
+mod answer;
 mod condition;
 mod dispatch;
 mod once;
@@ -12,6 +13,7 @@ mod rights;
 mod sales;
 mod shop;
 
+pub use answer::*;
 pub use condition::*;
 pub use dispatch::*;
 pub use once::*;

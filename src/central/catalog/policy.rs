@@ -5,11 +5,12 @@ use crate::day::Day;
 use crate::refusal::{Result, invalid, refused};
 use documents::RefusalReason;
 use license::{Copies, CountedBy, Meter, OverUse, Policy, REPORT_DAYS};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// New rules for a [`Policy`]. `None`: no change.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct PolicyChange {
     pub over_use: Option<OverUse>,
@@ -124,4 +125,18 @@ impl PolicyChange {
 pub fn attribute(text: &str) -> std::result::Result<(String, String), &'static str> {
     let (name, value) = text.split_once('=').ok_or("an attribute is NAME=VALUE, for example edition=pro")?;
     Ok((name.trim().to_owned(), value.trim().to_owned()))
+}
+
+impl JsonSchema for Grace {
+    fn inline_schema() -> bool {
+        true
+    }
+
+    fn schema_name() -> std::borrow::Cow<'static, str> {
+        "Grace".into()
+    }
+
+    fn json_schema(_: &mut schemars::SchemaGenerator) -> schemars::Schema {
+        schemars::json_schema!({"anyOf": [{"type": "integer", "format": "uint64"}, {"const": "default"}]})
+    }
 }

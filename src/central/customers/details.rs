@@ -10,11 +10,12 @@ use crate::servers::{RegistrationRow, ServerRow, list_registrations, server_of};
 use crate::store::{CentralEvent, Index, Order, SmartAccount, Snapshot, VirtualAccount, Window};
 use documents::LicenseTerms;
 use license::Millis;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct Customer {
     pub id: u64,
     pub name: String,

@@ -7,12 +7,14 @@ use crate::servers::FreedEarly;
 use crate::store::{Index, Page, SEPARATOR, SmartAccount, Snapshot, Window, ascending};
 use documents::{LicenseTerms, TagUsage};
 use license::Millis;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 
 /// A virtual account and its licenses.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "Account")]
 pub struct AccountRow {
     pub smart_account: String,
     /// `None`: the smart account has no virtual account yet.
@@ -39,7 +41,7 @@ pub struct AccountRow {
     pub permanent_proof: bool,
 }
 
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct CustomerRow {
     pub id: u64,
     pub name: String,

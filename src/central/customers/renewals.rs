@@ -8,6 +8,7 @@ use crate::refusal::{Result, invalid};
 use crate::servers::{ServerRow, Unmet, load_shortfalls, server_of};
 use crate::store::{Snapshot, VirtualAccount};
 use license::Millis;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::cmp::Reverse;
 
@@ -20,7 +21,7 @@ const MAX_DAYS: u64 = 3_653;
 const LAPSED_KEPT: u64 = 366 * Millis::DAY;
 
 /// Each list has the most urgent first.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct Renewals {
     pub ending: Vec<Ending>,
     pub over_use: Vec<OverUsed>,
@@ -33,7 +34,7 @@ pub struct Renewals {
 }
 
 /// A line of an order after which nothing follows.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct Ending {
     pub smart_account: String,
     pub virtual_account: String,
@@ -53,7 +54,7 @@ pub struct Ending {
     pub cancelled: bool,
 }
 
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct OverUsed {
     pub smart_account: String,
     pub virtual_account: String,

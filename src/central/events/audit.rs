@@ -5,17 +5,20 @@ use crate::service::Service;
 use crate::store::{Audit, Meta, Snapshot};
 use documents::Digest;
 use license::{Access, AuditEntry, Millis};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::net::IpAddr;
 
 /// An entry of the audit log.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "AuditEntry")]
 pub struct AuditRow {
     pub seq: u64,
     pub at: Millis,
     pub actor: String,
     pub action: String,
     pub detail: String,
+    #[schemars(with = "String")]
     pub hash: Digest,
 }
 

@@ -10,6 +10,7 @@ use documents::RefusalReason;
 use license::{Millis, Sealed};
 use pki::PkiError;
 use pki::seal::Sealer;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use zeroize::Zeroizing;
@@ -22,24 +23,26 @@ const MAX_URL: usize = 2_000;
 /// So many events are searched for the next one of a wanted kind at a time.
 const AT_ONCE: u64 = 50;
 
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct AddWebhook {
     pub name: String,
     pub url: String,
     /// Empty: all, also those of later versions.
+    #[schemars(extend("items" = {"type": "string", "enum": EVENT_KINDS}))]
     #[serde(default)]
     pub kinds: Vec<String>,
 }
 
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct NewWebhook {
     pub name: String,
     /// It is shown only once.
     pub secret: String,
 }
 
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "Webhook")]
 pub struct WebhookRow {
     pub name: String,
     pub url: String,

@@ -1,6 +1,7 @@
 //! What an import has done or would do, and what keeps it from that.
 
 use crate::day::Day;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use web::view::counted;
@@ -11,7 +12,8 @@ pub(super) const MAX_PREVIEW: usize = 20;
 /// The most notes. A file can give one for each row.
 const MAX_NOTES: usize = 20;
 
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "ImportReport")]
 pub struct Report {
     /// Whether something was changed.
     pub imported: bool,
@@ -33,7 +35,8 @@ pub struct Report {
     pub preview: Vec<PreviewRow>,
 }
 
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "ImportCounts")]
 pub struct Counts {
     pub customers: u64,
     pub virtual_accounts: u64,
@@ -44,20 +47,23 @@ pub struct Counts {
 }
 
 /// Something that the file leaves open. The answer is the option with the value of a choice.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "ImportQuestion")]
 pub struct Question {
     pub option: String,
     pub text: String,
     pub choices: Vec<Choice>,
 }
 
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "ImportChoice")]
 pub struct Choice {
     pub value: String,
     pub text: String,
 }
 
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "ImportFault")]
 pub struct Fault {
     /// As the spreadsheet numbers it. `None`: the whole file.
     pub row: Option<u64>,
@@ -66,10 +72,12 @@ pub struct Fault {
     pub message: String,
 }
 
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "ImportRow")]
 pub struct PreviewRow {
     pub row: u64,
     /// `customer`, `order` or `old-license`.
+    #[schemars(extend("enum" = ["customer", "order", "old-license"]))]
     pub kind: String,
     pub smart_account: Option<String>,
     pub virtual_account: Option<String>,

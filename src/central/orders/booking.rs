@@ -6,6 +6,7 @@ use crate::day::Day;
 use crate::refusal::{Result, invalid};
 use crate::store::Change;
 use license::Millis;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// An order request with its conditions.
@@ -41,9 +42,10 @@ pub enum OrderAction {
 }
 
 /// A new order.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
+#[schemars(rename = "AddOrder")]
 pub struct Sale {
     pub smart_account: String,
     pub virtual_account: String,
@@ -54,9 +56,10 @@ pub struct Sale {
 }
 
 /// A line of a new order. Without a last day or a length, it is perpetual.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
+#[schemars(rename = "NewLine")]
 pub struct SaleLine {
     #[serde(flatten)]
     pub line: NewLine,
@@ -65,9 +68,10 @@ pub struct SaleLine {
 }
 
 /// The next term of an order.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
+#[schemars(rename = "RenewOrder")]
 pub struct Renewal {
     #[serde(flatten)]
     pub order: RenewOrder,

@@ -6,11 +6,13 @@ use crate::refusal::{Result, refused};
 use crate::store::{Change, Snapshot};
 use documents::{LicenseTerms, RefusalReason};
 use license::Policy;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use web::view::counted;
 
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "CatalogLicense")]
 pub struct CatalogRow {
     pub tag: String,
     pub name: String,
@@ -37,7 +39,8 @@ impl CatalogRow {
 }
 
 /// The rules of a customer's license that do not follow the catalog.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "LicenseException")]
 pub struct Exception {
     pub smart_account: String,
     pub virtual_account: String,
@@ -54,7 +57,7 @@ impl Exception {
 }
 
 /// Adds a license to the catalog, or changes it. `None`: no change.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct SetCatalog {
     pub tag: String,
@@ -69,7 +72,7 @@ pub struct SetCatalog {
 }
 
 /// What a change of the catalog means for customers.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct Reach {
     /// The smart accounts whose licenses change.
     pub customers: u64,

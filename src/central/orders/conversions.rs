@@ -6,10 +6,12 @@ use crate::refusal::{Result, check_text, refused};
 use crate::store::{CentralEvent, Change, Snapshot, key};
 use documents::{BillingKind, Digest, LicenseTerms, OldQuestion, RefusalReason, TermTerms};
 use license::{ConversionStatus, Millis, Verdict};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct OldLicense {
+    #[schemars(with = "String")]
     pub sha256: Digest,
     pub description: String,
     /// The id of the only smart account that can convert it.
@@ -20,17 +22,18 @@ pub struct OldLicense {
     pub converted: Option<Converted>,
 }
 
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct Converted {
     pub smart_account: String,
     pub virtual_account: String,
 }
 
 /// Sets one of the licenses that an old license becomes.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct SetOldLicense {
     /// Of the file, or see [`Digest::of_text`].
+    #[schemars(with = "String")]
     pub sha256: Digest,
     pub description: String,
     /// Only this customer can convert it. `None`: no change.

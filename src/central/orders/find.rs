@@ -7,11 +7,13 @@ use crate::refusal::{CentralError, Result, invalid, refused};
 use crate::store::{Index, Page, SEPARATOR, SmartAccount, Snapshot, VirtualAccount, Window, ascending, descending};
 use documents::{BillingKind, RefusalReason};
 use license::Millis;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::fmt;
 
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "Order")]
 pub struct OrderRow {
     pub id: String,
     pub reference: Option<String>,
@@ -25,7 +27,8 @@ pub struct OrderRow {
     pub virtual_account_id: Option<u64>,
 }
 
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "Line")]
 pub struct LineRow {
     pub line: u64,
     pub tag: String,
@@ -36,6 +39,7 @@ pub struct LineRow {
     pub last_day: Option<Day>,
     pub billing: BillingKind,
     /// `future`, `active`, `ended` or `cancelled`.
+    #[schemars(extend("enum" = ["future", "active", "ended", "cancelled"]))]
     pub status: String,
     pub cancelled_from: Option<Day>,
     /// The changes that are still to come.
@@ -67,7 +71,7 @@ impl LineRow {
     }
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct QuantityFrom {
     pub from: Day,
     pub quantity: u64,
@@ -86,7 +90,7 @@ impl fmt::Display for QuantityFrom {
 }
 
 /// What a customer has of one license, by all orders.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct Holding {
     pub tag: String,
     pub name: String,
@@ -108,7 +112,7 @@ impl fmt::Display for Holding {
 }
 
 /// An order, and what its customer has of its licenses.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct OrderReply {
     #[serde(flatten)]
     pub order: OrderRow,

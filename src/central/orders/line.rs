@@ -4,6 +4,7 @@ use super::{Anniversary, LineRules};
 use crate::store::key;
 use documents::{BillingKind, Digest, TermTerms};
 use license::Millis;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// Ids start with it, so that no id is mistaken for a reference of the shop.
@@ -24,7 +25,7 @@ pub struct OrderRecord {
 }
 
 /// Who did what with an order.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct OrderEvent {
     pub at: Millis,
     pub actor: String,

@@ -5,12 +5,13 @@ use crate::day::Day;
 use crate::fingerprint::fingerprint;
 use documents::TagUsage;
 use license::Millis;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::fmt;
 
 /// The result of a request that changes orders.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[non_exhaustive]
 pub struct Quote {
     /// A request with this id is refused if its result would be different.
@@ -20,7 +21,7 @@ pub struct Quote {
 }
 
 /// What the customer has of one license by all orders, on a day on which the order starts, changes or ends.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[non_exhaustive]
 pub struct Effect {
     pub tag: String,

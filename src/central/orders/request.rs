@@ -4,6 +4,7 @@ use crate::catalog::PolicyChange;
 use crate::day::Day;
 use documents::BillingKind;
 use license::Millis;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// The text of a variant names an order, by its id or its reference.
@@ -26,7 +27,7 @@ pub struct AddOrder {
     pub lines: Vec<NewLine>,
 }
 
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct NewLine {
     pub tag: String,
@@ -59,7 +60,7 @@ pub fn tag_and_quantity(text: &str) -> Result<(String, u64), String> {
 }
 
 /// Makes a new order, whose lines start when those of the old order, or of its last renewal, end.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct RenewOrder {
     pub reference: Option<String>,
@@ -73,7 +74,7 @@ pub struct RenewOrder {
 }
 
 /// Changes the quantity or the last day of one line.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ChangeOrder {
     pub reference: Option<String>,
@@ -85,7 +86,7 @@ pub struct ChangeOrder {
     pub last_day: Option<Day>,
 }
 
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct CancelOrder {
     pub reference: Option<String>,
@@ -109,7 +110,7 @@ pub struct FindOrders {
 }
 
 /// An [`Entitle`] in which values can be left out. They stay as they are.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct SetLicense {
     pub smart_account: String,
@@ -176,7 +177,7 @@ pub struct Entitle {
 }
 
 /// Changes only the policy of a license.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct SetPolicy {
     pub smart_account: String,

@@ -14,6 +14,7 @@ use axum::routing::{delete, get, patch, post};
 use axum::{Json, Router};
 use documents::Der;
 use net::{PROBLEM_JSON, Problem};
+use schemars::JsonSchema;
 use serde::Deserialize;
 use serde_json::json;
 
@@ -50,9 +51,9 @@ struct WantedRenewals {
     days: Option<u64>,
 }
 
-#[derive(Deserialize)]
+#[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-struct NewCustomer {
+pub struct NewCustomer {
     name: String,
     #[serde(default)]
     virtual_accounts: Vec<String>,

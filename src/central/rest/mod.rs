@@ -29,6 +29,7 @@ use call::{Answer, Call, Sent};
 use documents::MAX_DOCUMENT_BYTES;
 use list::List;
 use net::{Peer, Problem, recognise};
+use schemars::JsonSchema;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -135,7 +136,7 @@ async fn wrong_method() -> Problem {
     Problem::method_not_allowed(detail)
 }
 
-#[derive(Deserialize)]
+#[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 struct NewAccount {
     smart_account: String,
@@ -143,7 +144,7 @@ struct NewAccount {
     virtual_accounts: Vec<String>,
 }
 
-#[derive(Deserialize)]
+#[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 struct NewName {
     name: String,
@@ -285,7 +286,7 @@ async fn registrations(list: List) -> Answer {
     .await
 }
 
-#[derive(Deserialize)]
+#[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 struct NewRegistration {
     smart_account: String,

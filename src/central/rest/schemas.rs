@@ -1,149 +1,118 @@
-//! The bodies of the REST API, as JSON Schema.
+//! The bodies of the REST API, as JSON Schema. They are derived from the types.
 
+use super::business::NewCustomer;
+use super::{NewAccount, NewName, NewRegistration};
+use crate::customers::{Customer, CustomerRow, Renewals};
+use crate::events::{AddWebhook, AuditRow, NewWebhook, WebhookRow};
+use crate::import::Report;
+use crate::orders::{
+    CancelOrder, CatalogRow, ChangeOrder, OldLicense, OrderReply, Reach, Renewal, Sale, SetCatalog, SetLicense,
+    SetOldLicense, SetPolicy,
+};
+use crate::servers::{MeterSum, OfflineTerms};
+use crate::store::{CentralEvent, Order};
+use schemars::Schema;
+use schemars::generate::SchemaSettings;
+use schemars::transform::RecursiveTransform;
 use serde_json::{Map, Value, json};
 
-/// Members are written `name:type`, or `name?:type` if they can be missing or null. Without a type, they are texts.
-/// `[type]` is a list, `{type}` a map, and `a|b` a choice of words.
-const SCHEMAS: &[(&str, &str)] = &[
-    ("AddOrder", "smart_account virtual_account reference? lines:[NewLine]"),
-    (
-        "NewLine",
-        "tag quantity:count first_day?:day last_day?:day days?:count billing?:prepaid|usage name? \
-         export_controlled?:boolean covered_by?:[string] policy?:PolicyChange",
-    ),
-    ("RenewOrder", "reference? line?:count last_day?:day days?:count quantity?:count"),
-    ("ChangeOrder", "reference? line?:count quantity?:count from?:day last_day?:day"),
-    ("CancelOrder", "reference? line?:count from?:day"),
-    (
-        "SetLicense",
-        "smart_account virtual_account tag name? quantity?:count first_day?:day last_day?:day term_start?:time \
-         term_end?:end billing?:prepaid|usage export_controlled?:boolean covered_by?:[string] policy?:PolicyChange",
-    ),
-    ("SetPolicy", "smart_account virtual_account tag policy:PolicyChange"),
-    (
-        "PolicyChange",
-        "over_use?:over-use grace_days?:grace versions? maintenance_until? lease_seconds?:count \
-         copies?:warn|count-both|register-again attributes?:{string} borrow_days?:count \
-         counted_by?:instance|device|user meter? first_report_days?:count report_days?:count",
-    ),
-    (
-        "SetOldLicense",
-        "sha256 description smart_account? tag name quantity:count last_day?:day term_end?:end \
-         export_controlled?:boolean policy?:PolicyChange",
-    ),
-    ("NewAccount", "smart_account virtual_accounts?:[string]"),
-    ("NewName", "name"),
-    ("NewRegistration", "smart_account virtual_account days:count"),
-    (
-        "Order",
-        "id reference? smart_account virtual_account lines:[Line] history:[OrderEvent] holdings?:[Holding] \
-         repeated?:boolean done?",
-    ),
-    (
-        "Line",
-        "line:count tag quantity:count first_day:day last_day?:day billing:prepaid|usage \
-         status:future|active|ended|cancelled cancelled_from?:day planned:[QuantityFrom]",
-    ),
-    ("OrderEvent", "at:time actor reference? what"),
-    ("Holding", "tag name export_controlled:boolean rules:[string] today:count next_change?:QuantityFrom"),
-    ("QuantityFrom", "from:day quantity:count"),
-    ("Change", "seq:count at:time actor smart_account virtual_account tag before?:License after?:License"),
-    (
-        "Account",
-        "smart_account virtual_account? server? account? licenses:[License] usage:[Usage] purchased:{count} \
-         freed_early:{count}",
-    ),
-    ("License", "tag name export_controlled:boolean terms:[Term] covered_by?:[string] policy?:Policy"),
-    ("Term", "quantity:count first_day:day last_day?:day start:time end?:end billing:prepaid|usage series?:count"),
-    (
-        "Policy",
-        "over_use:over-use grace_days?:count versions?:Versions maintenance_until?:day lease_seconds:count copies \
-         attributes:{string} borrow_days?:count counted_by meter?:Meter",
-    ),
-    ("Versions", "from:[count] below:[count]"),
-    ("Meter", "unit period:hour|day|month first_report_days:count report_days:count"),
-    ("Usage", "tag in_use:count substitution?:integer"),
-    (
-        "MeterSum",
-        "smart_account virtual_account virtual_account_id:count tag period amount:count unit records:count changed:time",
-    ),
-    ("OldLicense", "sha256 description owner?:count becomes:[License] changed:time converted?:Converted"),
-    ("Converted", "smart_account virtual_account"),
-    ("Registration", "id status smart_account virtual_account server? account? created:time created_by ends:time"),
-    (
-        "Server",
-        "server status incarnation:count account? smart_account? virtual_account? seq:count instances:count \
-         synchronized?:time last_contact:time contested? closed?:time",
-    ),
-    ("Event", "seq:count at:time kind server account message smart_account? virtual_account? order? reference?"),
-    ("AuditEntry", "seq:count at:time actor action detail hash"),
-    ("NewCustomer", "name virtual_accounts?:[string]"),
-    ("CustomerRow", "id:count name created:time virtual_accounts:[string]"),
-    (
-        "Customer",
-        "id:count name created:time accounts:[Account] orders:[Order] servers:[Server] registrations:[Registration] \
-         users:[User] exceptions:[LicenseException]",
-    ),
-    ("User", "name smart_account? must_change:boolean created:time"),
-    ("LicenseException", "smart_account virtual_account tag rules:[string]"),
-    (
-        "CatalogLicense",
-        "tag name export_controlled:boolean covered_by:[string] policy:Policy customers:count \
-         exceptions:[LicenseException]",
-    ),
-    ("SetCatalog", "tag name? export_controlled?:boolean covered_by?:[string] policy?:PolicyChange dry_run?:boolean"),
-    ("Reach", "customers:count excepted:count done"),
-    ("Renewals", "ending:[Ending] over_use:[OverUsed] silent:[Server] unmet:[Unmet]"),
-    (
-        "Unmet",
-        "smart_account virtual_account tag name purchased:count in_use:count unmet:count denials:count waits:count",
-    ),
-    (
-        "Ending",
-        "smart_account virtual_account order reference? line:count tag name quantity:count in_use:count last_day:day \
-         days_left:integer cancelled:boolean",
-    ),
-    ("OverUsed", "smart_account virtual_account tag name purchased:count in_use:count missing:count"),
-    ("AddWebhook", "name url kinds?:[kind]"),
-    ("NewWebhook", "name secret"),
-    (
-        "Webhook",
-        "name url kinds:[string] created:time after:count delivered?:time failure? stopped:boolean missed:count",
-    ),
-    (
-        "ImportReport",
-        "imported:boolean done rows:count known_rows:count new:ImportCounts notes:[string] unread_columns:[string] \
-         questions:[ImportQuestion] errors:[ImportFault] error_count:count preview:[ImportRow]",
-    ),
-    ("ImportCounts", "customers:count virtual_accounts:count licenses:count orders:count old_licenses:count"),
-    ("ImportQuestion", "option text choices:[ImportChoice]"),
-    ("ImportChoice", "value text"),
-    ("ImportFault", "row?:count column? message"),
-    (
-        "ImportRow",
-        "row:count kind:customer|order|old-license smart_account? virtual_account? reference? tag? quantity?:count \
-         first_day?:day last_day?:day",
-    ),
-    ("Problem", "type code title status:count detail hint? retry_after_ms?:count import?:ImportReport"),
-];
-
-/// Members of requests that can only be left out.
-const NEVER_NULL: [&str; 4] = ["policy", "virtual_accounts", "kinds", "dry_run"];
-
-pub fn all() -> Value {
-    SCHEMAS.iter().map(|(name, members)| (*name, object(members))).collect()
+/// The schemas of these types, and of all types in them.
+macro_rules! derived {
+    ($contract:ident: $($kind:ty),+) => {{
+        let settings = SchemaSettings::draft2020_12().$contract().with_transform(RecursiveTransform(simplify));
+        let settings = settings.with(|settings| settings.definitions_path = "/components/schemas".into());
+        let mut generator = settings.into_generator();
+        $(generator.subschema_for::<$kind>();)+
+        generator.take_definitions(true)
+    }};
 }
 
-/// The name of each member, whether it is required, and its type.
+pub fn all() -> Value {
+    let mut responses = derived!(for_serialize: OrderReply, Order, MeterSum, OldLicense, CentralEvent, AuditRow,
+        CustomerRow, Customer, CatalogRow, Reach, Renewals, NewWebhook, WebhookRow, Report);
+    // An order has one schema, in which the fields that lists omit are optional.
+    let reply = responses.remove("OrderReply").unwrap_or_default();
+    responses["Order"]["properties"] = reply["properties"].clone();
+    responses.values_mut().for_each(allow_null_if_optional);
+    let requests = derived!(for_deserialize: Sale, Renewal, ChangeOrder, CancelOrder, SetLicense, SetPolicy, SetCatalog,
+        SetOldLicense, NewAccount, NewName, NewRegistration, NewCustomer, AddWebhook, OfflineTerms);
+    let mut all: Value = responses.into_iter().chain(requests).collect();
+
+    // The handlers add these to the JSON of the types.
+    all["Term"]["properties"]["first_day"] = schema("day");
+    all["Term"]["required"].as_array_mut().into_iter().for_each(|names| names.push("first_day".into()));
+    for name in ["Term", "SetOldLicense"] {
+        all[name]["properties"]["last_day"] = nullable(&schema("day"));
+    }
+    all["Problem"] = object("type code title status:count detail hint? retry_after_ms?:count import?:ImportReport");
+    all
+}
+
+fn nullable(schema: &Value) -> Value {
+    json!({ "anyOf": [schema, { "type": "null" }] })
+}
+
+/// Generated clients have nullable types for these fields since the first release.
+fn allow_null_if_optional(schema: &mut Value) {
+    let required = schema["required"].as_array().cloned().unwrap_or_default();
+    for (name, field) in schema["properties"].as_object_mut().into_iter().flatten() {
+        if !required.contains(&json!(name)) && field.get("anyOf").or(field.get("$ref")).is_none() {
+            *field = nullable(field);
+        }
+    }
+}
+
+/// Uses the forms that generators of clients understand, and that released clients were generated from.
+fn simplify(schema: &mut Schema) {
+    let Some(fields) = schema.as_object_mut() else { return };
+    fields.remove("default");
+    if let Some(Value::String(text)) = fields.get_mut("description") {
+        *text = text.replace("`None`", "Null");
+    }
+    if let Some(Value::Array(types)) = fields.get("type") {
+        fields["type"] = types[0].clone();
+        if let Some(Value::Array(words)) = fields.get_mut("enum") {
+            words.retain(|word| !word.is_null());
+        }
+        let mut outer: Map<_, _> = fields.remove_entry("description").into_iter().collect();
+        outer.insert("anyOf".into(), json!([fields, { "type": "null" }]));
+        *fields = outer;
+    }
+    match fields.get("format").and_then(Value::as_str) {
+        Some("uint64") => fields["format"] = "int64".into(),
+        Some("int64") => _ = fields.remove("format"),
+        _ => {}
+    }
+    // schemars gives each documented variant of an enum a schema of its own.
+    if let Some(Value::Array(variants)) = fields.remove("oneOf") {
+        let (words, mut others): (Vec<_>, Vec<_>) =
+            variants.into_iter().partition(|variant| variant["type"] == "string");
+        let words = words
+            .iter()
+            .flat_map(|variant| variant["enum"].as_array().into_iter().flatten().chain(variant.get("const")));
+        let words = Map::from_iter([("type".into(), "string".into()), ("enum".into(), words.cloned().collect())]);
+        if others.is_empty() {
+            fields.extend(words);
+        } else {
+            others.push(words.into());
+            fields.insert("anyOf".into(), others.into());
+        }
+    }
+}
+
+/// Parameters and the envelopes of responses are written `name:type`, or `name?:type` if they are optional. Without a
+/// type, they are texts. `[type]` is a list, and `a|b` a choice of words.
+///
+/// Returns the name of each one, whether it is required, and its type.
 pub fn members(text: &str) -> impl Iterator<Item = (&str, bool, &str)> {
     let members = text.split_whitespace().map(|member| member.split_once(':').unwrap_or((member, "string")));
     members.map(|(name, kind)| (name.trim_end_matches('?'), !name.ends_with('?'), kind))
 }
 
 pub fn object(text: &str) -> Value {
-    let properties = members(text).map(|(name, required, kind)| match required || NEVER_NULL.contains(&name) {
+    let properties = members(text).map(|(name, required, kind)| match required {
         true => (name.to_owned(), schema(kind)),
-        false => (name.to_owned(), json!({ "anyOf": [schema(kind), schema("null")] })),
+        false => (name.to_owned(), nullable(&schema(kind))),
     });
     let required: Vec<_> = members(text).filter_map(|(name, required, _)| required.then_some(name)).collect();
     json!({ "type": "object", "properties": properties.collect::<Map<_, _>>(), "required": required })
@@ -151,18 +120,11 @@ pub fn object(text: &str) -> Value {
 
 pub fn schema(kind: &str) -> Value {
     let inner = || schema(&kind[1..kind.len() - 1]);
-    let moment = |about: &str| json!({ "type": "integer", "format": "int64", "description": about });
     match kind {
         "count" => json!({ "type": "integer", "format": "int64", "minimum": 0 }),
         "day" => json!({ "type": "string", "format": "date", "description": "In UTC. The day itself is included." }),
-        "time" => moment("Milliseconds since 1970."),
-        "end" => moment("The first moment after the last day, in milliseconds since 1970."),
-        "kind" => json!({ "type": "string", "enum": crate::admin::EVENT_KINDS }),
         "file" => json!({ "type": "string", "format": "binary" }),
-        "grace" => json!({ "anyOf": [schema("count"), { "const": "default" }] }),
-        "over-use" => json!({ "anyOf": [schema("allow|refuse"), object("tolerate:count")] }),
         _ if kind.starts_with('[') => json!({ "type": "array", "items": inner() }),
-        _ if kind.starts_with('{') => json!({ "type": "object", "additionalProperties": inner() }),
         _ if kind.contains('|') => json!({ "type": "string", "enum": kind.split('|').collect::<Vec<_>>() }),
         _ if kind.starts_with(char::is_uppercase) => json!({ "$ref": format!("#/components/schemas/{kind}") }),
         _ => json!({ "type": kind }),

@@ -4,10 +4,12 @@ use crate::refusal::{Result, check_account_name, check_name, refused};
 use crate::store::{Change, Index, Page, Registration, Snapshot, Window};
 use documents::{Digest, RefusalReason};
 use license::Millis;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// A registration code, or an account that came without a code.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "Registration")]
 pub struct RegistrationRow {
     pub id: String,
     /// `open`, `used`, `over`, or `waits` for approval.

@@ -4,10 +4,12 @@ use crate::caller::Caller;
 use crate::refusal::Result;
 use crate::store::{AccountRecord, Index, Page, SEPARATOR, ServerRecord, Snapshot, VirtualAccount, Window};
 use license::{Millis, SYNC_DUE};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// An account of an on-prem server, or a server without accounts.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "Server")]
 pub struct ServerRow {
     pub server: String,
     /// `active`, `revoked`, `silent`, or `contested` after a copy of it was refused.

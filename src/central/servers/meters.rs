@@ -11,6 +11,7 @@ use crate::store::{
 };
 use documents::{DeviceRecords, RefusalReason};
 use license::{Millis, Period, UsageRecord};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -62,7 +63,7 @@ impl Forgotten {
 }
 
 /// The use of one license by one virtual account in one period.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct MeterSum {
     pub smart_account: String,
     pub virtual_account: String,

@@ -6,13 +6,14 @@ use crate::refusal::{Result, invalid};
 use crate::store::{AccountRecord, Change, ServerRecord, Snapshot, VirtualAccount};
 use documents::{Body, RegistrationResponse, SyncResponse, Unverified};
 use license::Millis;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// From the default to ten years, the life of an account's certificate.
 pub const OFFLINE_DAYS: std::ops::RangeInclusive<u64> = ServerRecord::SILENCE / Millis::DAY..=3_650;
 
 /// What a virtual account may do without central. Omitted fields keep their values.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct OfflineTerms {

@@ -4,6 +4,7 @@ use crate::orders::Book;
 use crate::refusal::Result;
 use crate::store::{Change, Snapshot, key};
 use license::Shortfall;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -11,7 +12,7 @@ use std::collections::BTreeMap;
 pub type Shortfalls = BTreeMap<String, Shortfall>;
 
 /// A license that products of a customer were denied, or had to wait for.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[non_exhaustive]
 pub struct Unmet {
     pub smart_account: String,

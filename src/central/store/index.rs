@@ -76,6 +76,13 @@ pub fn descending(number: u64) -> String {
     ascending(u64::MAX - number)
 }
 
+/// A name that sorts without regard to case, and with its numbers by their value.
+fn natural(name: &str) -> String {
+    let letters: Vec<_> = input::name::folded(name).chars().collect();
+    let runs = letters.chunk_by(|a, b| a.is_ascii_digit() && b.is_ascii_digit()).map(String::from_iter);
+    runs.map(|run| run.parse().map_or(run, ascending)).collect()
+}
+
 /// The entries of one record. It is read as plain JSON, because a restore also writes records of older formats.
 fn entries_of(record_key: &str, bytes: &[u8]) -> Vec<(Index, String)> {
     let Some((table, name)) = record_key.split_once(SEPARATOR).filter(|(table, _)| INDEXED.contains(table)) else {
@@ -90,7 +97,7 @@ fn entries_of(record_key: &str, bytes: &[u8]) -> Vec<(Index, String)> {
     match table {
         "smart-account" => {
             add(Index::CustomersById, &[&ascending(number("id")), name]);
-            add(Index::CustomersByName, &[&name.to_lowercase(), name]);
+            add(Index::CustomersByName, &[&natural(name), name]);
         }
         "virtual-account" => {
             add(Index::VirtualAccountsById, &[&ascending(number("id")), name]);

@@ -4,6 +4,7 @@ use super::key;
 use documents::{Der, Digest, LicenseTerms, Life};
 use license::{Directory, DirectoryEntry, Millis, Totp};
 use pki::jws::Jwk;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// Counters, and the format of the store.
@@ -383,7 +384,8 @@ pub enum Restored {
 }
 
 /// An event for the operators of central and their programs. Only the newest ones are kept.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "Event")]
 pub struct CentralEvent {
     #[serde(default)]
     pub seq: u64,
@@ -418,7 +420,8 @@ impl CentralEvent {
 }
 
 /// An entry in the list of changes: one license of a virtual account, before and after. Only the newest ones are kept.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "Change")]
 pub struct Order {
     pub seq: u64,
     pub at: Millis,

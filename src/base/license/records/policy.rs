@@ -1,8 +1,10 @@
 //! The vendor's rules for the use of a license. Central stores and sends them as JSON, with the names that they have here.
 
+use schemars::JsonSchema;
+
 use super::*;
 
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct Policy {
     pub over_use: OverUse,
@@ -19,12 +21,14 @@ pub struct Policy {
     pub grace_days: Option<u64>,
     pub versions: Option<Versions>,
     /// The last release date of a version that may run, as `2030-12-31`.
+    #[schemars(extend("format" = "date"))]
     pub maintenance_until: Option<String>,
 }
 
 /// Product instances with the same device or user share a license: only the highest of their counts is in use.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
+#[schemars(inline)]
 pub enum CountedBy {
     #[default]
     Instance,
@@ -34,7 +38,7 @@ pub enum CountedBy {
 }
 
 /// Products measure their use, and report it later.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Meter {
     pub unit: String,
     /// Central has one sum for each period.
@@ -45,8 +49,9 @@ pub struct Meter {
     pub report_days: u64,
 }
 
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
+#[schemars(inline)]
 pub enum Period {
     Hour,
     Day,
@@ -55,8 +60,9 @@ pub enum Period {
 }
 
 /// What happens when products ask for more licenses than there are.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
+#[schemars(inline)]
 pub enum OverUse {
     /// They receive them, and are Out of Compliance.
     #[default]
@@ -68,8 +74,9 @@ pub enum OverUse {
 }
 
 /// What happens when two copies of one product instance run. There is always an alert.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
+#[schemars(inline)]
 pub enum Copies {
     #[default]
     Warn,

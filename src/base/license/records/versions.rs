@@ -1,9 +1,11 @@
 //! A range of software versions. Only the numbers of a version count: `v4.2.1-rc1` is 4.2.1.
 
+use schemars::JsonSchema;
+
 use super::*;
 
 /// Each bound has no zeros at its end, so that lists compare like versions.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct Versions {
     pub from: Vec<u64>,
