@@ -16,12 +16,18 @@ impl Shop {
         ["customers", "excepted"].map(|count| reach[count].as_u64().unwrap())
     }
 
-    /// Creates the customer if it is new.
+    /// Creates the customer if it is new. The policy becomes the customer's exception.
     pub fn sell_to(&self, name: &str, mut line: Value) {
         _ = self.ask(json!({"create-account": {"smart_account": name, "virtual_accounts": ["Default"]}}));
         line["quantity"] = 1.into();
+        let policy = line.as_object_mut().unwrap().remove("policy");
         self.ask(json!({"order": {"add": {"smart_account": name, "virtual_account": "Default", "lines": [line]}}}))
             .unwrap();
+        if let Some(policy) = policy {
+            let request =
+                json!({"smart_account": name, "virtual_account": "Default", "tag": line["tag"], "policy": policy});
+            self.ask(json!({"set-policy": request})).unwrap();
+        }
     }
 
     fn rules_of(&self, name: &str, tag: &str) -> String {
@@ -162,7 +168,8 @@ async fn the_commands_ask_before_they_reach_a_customer() {
         ("catalog set BASE --over-use refuse", 2, "This reaches 1 customer."),
         ("catalog set BASE --over-use refuse --dry-run", 0, "It restricts licenses that are already sold.\nNothing"),
         ("catalog set BASE --over-use refuse --yes -o plain", 0, "1\t0\n"),
-        ("order add --smart-account Example --virtual-account Lab --license BASE=2 --days 9 --lease 60", 0, "refuse"),
+        ("order add --smart-account Example --virtual-account Lab --license BASE=2 --days 9", 0, "refuse"),
+        ("entitle --smart-account Example --virtual-account Lab --license BASE --lease 60", 0, "lease"),
         ("catalog list -o plain", 0, "BASE\tBASE License\t1\t1\tover-use: refuse\n"),
         ("account show Example -o plain", 0, "exceptions\tLab\tBASE\tlease\n"),
         ("account show Example", 0, "BASE of Default changes in: over-use"),

@@ -31,7 +31,7 @@ fn an_upgrade_starts_and_ends_with_its_line_and_its_renewals() {
     // The policy form sends all values. Only the changed one is for all orders.
     shop.entitle(json!({"policy": {"versions": "4..5", "over_use": {"tolerate": 10}}})).unwrap();
     let over_use = shop.license().policy.over_use;
-    assert_eq!(over_use.to_string(), "10%");
+    assert_eq!(over_use, OverUse::Tolerate(10));
     shop.act("cancel", "B", json!({})).unwrap();
     assert_eq!(shop.license().policy, Policy { over_use, ..standard });
 }

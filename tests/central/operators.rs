@@ -138,7 +138,7 @@ fn accounts_are_renamed_and_deleted_when_empty() {
     for (args, why) in [
         (&["account", "rename", "Sample", "--virtual-account", "Laboratory", "Default"][..], "there already is"),
         (&["account", "rename", "Nobody", "Else"], "there is no smart account \"Nobody\""),
-        (&["account", "rename", "Sample", "bad/name"], "must not contain"),
+        (&["account", "rename", "Sample", "bad\u{7}name"], "control character"),
         (
             &["account", "delete", "Sample", "--virtual-account", "Laboratory", "--yes"],
             "still has purchased licenses, BASE",
@@ -172,17 +172,18 @@ fn accounts_are_renamed_and_deleted_when_empty() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn accounts_in_use_cannot_be_renamed() {
+async fn accounts_in_use_can_be_renamed_but_not_deleted() {
     let scene = Scene::new().await;
     let home = scene.central.home();
     for args in [
         &["account", "rename", "Example", "Sample"][..],
-        &["account", "rename", "Example", "--virtual-account", "Default", "Other"],
-        &["account", "delete", "Example", "--virtual-account", "Default", "--yes"],
+        &["account", "rename", "Sample", "--virtual-account", "Default", "Other"],
     ] {
-        let (status, _, error) = central_cli(&home, args);
-        assert_eq!((status, error.contains("account \"TEST\" of server")), (1, true), "{args:?}: {error}");
+        assert_eq!(central_cli(&home, args).0, 0, "{args:?}");
     }
+    let (status, _, error) =
+        central_cli(&home, &["account", "delete", "Sample", "--virtual-account", "Other", "--yes"]);
+    assert_eq!((status, error.contains("account \"TEST\" of server")), (1, true), "{error}");
     scene.node.synchronize(scene.account, "admin").await.unwrap();
 }
 

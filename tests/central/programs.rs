@@ -62,6 +62,11 @@ async fn a_shop_finds_customers_by_id_and_reads_lists_in_pages() {
     assert_eq!(pages(&rest, &format!("/events?after={}", u64::MAX), "seq").await, json!([[]]));
 
     assert_eq!(rest.ok("GET", "/renewals", None).await["renewals"]["ending"].as_array().unwrap().len(), 4);
+    for account in rest.ok("GET", "/renewals", None).await["renewals"]["ending"].as_array().unwrap() {
+        let exception = json!({"smart_account": account["smart_account"], "virtual_account": "A", "tag": "BASE",
+            "policy": {"grace_days": 77}});
+        rest.ok("PATCH", "/entitlements", Some(exception)).await;
+    }
     rest.ok("DELETE", "/accounts/North/virtual-accounts/A/exceptions/BASE", None).await;
     let reach = rest.ok("POST", "/catalog", Some(json!({"tag": "BASE", "policy": {"grace_days": 9}}))).await;
     assert!(reach["reach"]["customers"] == 2 && reach["reach"]["excepted"] == 3, "{reach}");

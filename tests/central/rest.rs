@@ -143,7 +143,7 @@ async fn a_wrong_request_has_a_problem_as_answer_and_changes_nothing() {
     let before = rest.ok("GET", "/accounts", None).await;
     for (method, path, body, status, why) in [
         ("POST", "/accounts", json!({"smart": "X"}), 400, "unknown field `smart`"),
-        ("POST", "/accounts", json!({"smart_account": "a/b"}), 400, "must not contain"),
+        ("POST", "/accounts", json!({"smart_account": "a\nb"}), 400, "control characters"),
         ("PATCH", "/accounts/Nobody", json!({"name": "X"}), 404, "there is no smart account"),
         ("PATCH", "/accounts/Example", json!({"name": "X"}), 409, "uses virtual account"),
         ("POST", "/entitlements", json!({"tag": "X"}), 400, "missing field"),

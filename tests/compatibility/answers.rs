@@ -68,8 +68,9 @@ pub fn assert_has_all_commands(site: &Site) {
 pub fn values(of: &str, answer: &Value) -> Facts {
     let row = |row: &Value| {
         let keys: Vec<_> = KEYS.split(' ').filter_map(|key| row.get(key)).filter(|key| !key.is_null()).collect();
-        // A license has a row for each virtual account.
-        let place = row.get("virtualAccountId").filter(|_| row.get("purchased").is_some());
+        // On a server, a license has a row for each virtual account.
+        let place =
+            row.get("virtualAccountId").filter(|_| row.get("purchased").is_some() && row.get("smartAccount").is_none());
         let name = |key: Option<&Value>| {
             let parts = key.into_iter().chain(place).map(|key| key.to_string().replace('"', ""));
             parts.collect::<Vec<_>>().join("/")

@@ -96,7 +96,10 @@ fn differences(command: &str, words: Words, old: &Value, new: &Value) -> Vec<Str
         // Central's list of users has kept its names.
         let now = new.pointer(&format!("/{present}")).or(new.get(name)).unwrap_or(&Value::Null);
         let worded = words == Words::Today && ["message", "action", "detail", "hash"].contains(&name.as_str());
+        // The end of a term can now come before the regular time.
+        let is_earlier = name == "next_synchronization" && now.is_string() && now.as_str() < value.as_str();
         if !present.is_empty()
+            && !is_earlier
             && !(worded && (command != "audit export" || name != "action"))
             && !same(command, words, value, now)
         {
