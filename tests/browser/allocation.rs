@@ -129,7 +129,7 @@ fn a_hard_limit_cuts_products_off(site: &Site<'_>) {
     site.says("agent renew --dir products/calls-2", 0, "Enhanced User");
     until("the end of the alert", || !site.run("check").1.contains("Enhanced User"));
     site.says("agent request --dir products/calls-2 --license ESENTIAL=1", 1, "Did you mean \"ESSENTIAL\"?");
-    site.says("report show order-list --from 2030-01-01", 2, "has no filter");
+    site.says("report show order-list --from 2030-01-01", 1, "has no filter");
 }
 
 fn rules_decide(site: &Site<'_>) {
@@ -152,6 +152,7 @@ fn rules_decide(site: &Site<'_>) {
     browser.fill("#user", "EVE");
     browser.press("Explain");
     site.check_here("seats-explained", "Rule: deny group Interns.");
+    assert_eq!(browser.value("#user"), "EVE");
     assert_eq!(
         site.rest("GET", "licenses/CONSOLE/explanation?user=eve", &Value::Null),
         site.json("seat explain CONSOLE --user eve")
@@ -181,11 +182,12 @@ fn rules_decide(site: &Site<'_>) {
     site.json("group set interns --user eve");
 
     site.check(&(site.license_page("BASIC") + "/overage"), "license-overage", "can only be stricter");
+    browser.with("//*[@id='limit']", async |field| field.clear().await);
     browser.fill("#limit", "10 %");
     browser.press("Save");
     browser.until_says("Your own limit: tolerate 10 %");
     site.says("agent request --dir products/calls-2 --license BASIC=12", 1, "Rule: overage limit");
-    site.says("license overage CONSOLE 10%", 2, "can only be stricter");
+    site.says("license overage CONSOLE 10%", 1, "can only be stricter");
 }
 
 fn users_see_the_queue(site: &Site<'_>) {

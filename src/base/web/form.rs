@@ -108,6 +108,10 @@ impl Form {
         self.0.iter().filter(|(k, _)| k == name).map(|(_, v)| v.to_string()).collect()
     }
 
+    pub(crate) const fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
     /// Replaces all values of a field.
     pub(crate) fn set(&mut self, name: &str, values: &[String]) {
         self.0.retain(|(key, _)| key != name);

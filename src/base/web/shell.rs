@@ -145,7 +145,7 @@ impl Shell {
 
     /// A refused form. Call this before [`Self::form`]. An error that no form takes is shown below the title.
     pub fn entered(mut self, entered: Entered) -> Self {
-        if entered.error.is_some() {
+        if entered.error.is_some() || !entered.form.is_empty() {
             (self.body.status, self.body.entered) = (entered.status(), entered);
         }
         self
