@@ -37,7 +37,7 @@ impl From<DocumentError> for CentralError {
     }
 }
 
-pub type Result<T> = std::result::Result<T, CentralError>;
+pub(crate) type Result<T> = std::result::Result<T, CentralError>;
 
 pub fn refused(reason: RefusalReason, message: impl Into<String>) -> CentralError {
     Refusal { reason, message: message.into(), field: "" }.into()

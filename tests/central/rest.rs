@@ -145,7 +145,7 @@ async fn a_wrong_request_has_a_problem_as_answer_and_changes_nothing() {
         ("POST", "/accounts", json!({"smart": "X"}), 400, "unknown field `smart`"),
         ("POST", "/accounts", json!({"smart_account": "a\nb"}), 400, "control characters"),
         ("PATCH", "/accounts/Nobody", json!({"name": "X"}), 404, "there is no smart account"),
-        ("PATCH", "/accounts/Example", json!({"name": "X"}), 409, "uses virtual account"),
+        ("DELETE", "/accounts/Example/virtual-accounts/Default", json!({}), 409, "uses virtual account"),
         ("POST", "/entitlements", json!({"tag": "X"}), 400, "missing field"),
         ("PUT", "/accounts", json!({}), 405, "this method is not for this path"),
         ("POST", "/answer", json!({}), 400, "not a licraft document"),

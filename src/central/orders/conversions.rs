@@ -45,6 +45,7 @@ pub struct SetOldLicense {
     /// The first moment after the term.
     pub term_end: Option<Millis>,
     #[serde(default)]
+    #[schemars(with = "Option<bool>")]
     pub export_controlled: bool,
     #[serde(default)]
     pub policy: PolicyChange,
