@@ -93,10 +93,11 @@ pub fn key(license: &proto::admin::License) -> String {
 
 fn in_use(one: &proto::admin::License) -> Cell {
     let report = href("/reports/unmet-demand", [("q", &*one.tag), ("va", &one.virtual_account_id.to_string())]);
-    let unmet = (one.unmet > 0).then(|| link(Cell::from(format!("{} unmet", one.unmet)).class("short whole"), &report));
-    Cell::from(one.in_use)
-        .below(unmet)
-        .below((one.waiting > 0).then(|| link(format!("{} waiting", one.waiting), &report).class("whole")))
+    let unmet = (one.unmet > 0).then(|| Cell::from(format!("{} unmet", one.unmet)).class("short whole"));
+    let waiting = (one.waiting > 0).then(|| Cell::from(format!("{} waiting", one.waiting)).class("whole"));
+    let mut demand = unmet.into_iter().chain(waiting);
+    // Two links would be too close together for a finger.
+    Cell::from(one.in_use).below(demand.next().map(|first| link(first, &report))).below(demand.next())
 }
 
 fn row(all: &Scope<'_>, viewer: &Viewer, one: &proto::admin::License) -> Row {
