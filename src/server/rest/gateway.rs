@@ -238,7 +238,8 @@ pub async fn reply(
 /// Sets the default number of rows on a page.
 fn page(asked: &mut DynamicMessage, given: bool) -> Result<(), Problem> {
     let Some(limit) = asked.descriptor().get_field_by_name("limit") else { return Ok(()) };
-    let rows = asked.get_field(&limit).as_u64().unwrap_or_default();
+    // A limit that is no number, such as the overage limit, is not about paging.
+    let Some(rows) = asked.get_field(&limit).as_u64() else { return Ok(()) };
     match given {
         false => asked.set_field(&limit, Value::U64(PAGE as u64)),
         true if (1..=MAX_PAGE as u64).contains(&rows) => {}
