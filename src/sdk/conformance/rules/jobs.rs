@@ -41,9 +41,9 @@ fn life(run: &mut Run) -> Result<()> {
     as_job(run)?;
     ensure!(run.saw("register")?["must_understand"] == json!(["ephemeral"]), "an older server would keep this job");
     run.ok("request BASE=1 SEAT=2")?;
+    ensure!(run.saw("authorize")?["user"].is_string(), "a job without a user must send the login name");
     run.both_have("BASE", 0)?;
     run.both_have("SEAT", 2)?;
-    ensure!(run.saw("authorize")?["user"].is_string(), "a job without a user must send the login name");
     run.fails("measure TRAFFIC=1", "invalid")?;
     end_leases(run)?;
     run.both_have("SEAT", 0)?;
