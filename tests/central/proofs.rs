@@ -118,6 +118,29 @@ async fn proofs_follow_the_offline_period() {
 }
 
 #[tokio::test]
+async fn overdue_alerts_follow_the_offline_period() {
+    let shop = Shop::new();
+    allow_offline(&shop, json!({"days": 400}));
+    shop.register().await;
+    for (period, next_period) in [(400, 200), (200, 90), (90, 90)] {
+        let start = shop.ledger.now().0;
+        let alert_after = |days: u64| {
+            shop.advance_to(start + days * Millis::DAY);
+            let state = shop.ledger.state();
+            state
+                .alerts()
+                .find(|alert| alert.key.kind == AlertKind::SynchronizationOverdue)
+                .map(|alert| alert.action.clone())
+        };
+        assert_eq!(alert_after(period - 61), None);
+        assert!(alert_after(period - 59).unwrap().contains(&format!("after {period} days")));
+        shop.sync().await;
+        allow_offline(&shop, json!({"days": next_period}));
+        shop.sync().await;
+    }
+}
+
+#[tokio::test]
 async fn a_permanent_proof_makes_no_subscription_perpetual() {
     let shop = Shop::new();
     let subscription = json!({"tag": "SUB", "name": "Sub", "quantity": 1, "last_day": "2032-12-31"});

@@ -63,6 +63,7 @@ fn reconnect(server: &mut Server, account: AccountId) {
     });
     sell(server, 2);
     assert_eq!(server.state.pool(to, license).unwrap().purchased, 2);
+    server.run(Command::SetOfflinePeriod { account, days: 400 });
     for length in [200, 201] {
         server.run(Command::SetCentralNames {
             account,

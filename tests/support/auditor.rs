@@ -397,6 +397,7 @@ impl Auditor {
             | Command::CorrectAccount { .. }
             | Command::ReconnectAccount { .. }
             | Command::SetCentralNames { .. }
+            | Command::SetOfflinePeriod { .. }
             | Command::FailRegistration { .. }
             | Command::CancelWait { .. }
             | Command::SetAllocationRule { .. }

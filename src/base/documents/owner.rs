@@ -11,6 +11,9 @@ pub struct Owner {
     pub smart_account: String,
     pub virtual_account_id: u64,
     pub virtual_account: String,
+    /// How long the account may go without a synchronization, if the vendor has chosen a period.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub offline_days: Option<u64>,
 }
 
 impl Owner {
@@ -18,8 +21,9 @@ impl Owner {
     pub fn new(
         (smart_account_id, smart_account): (u64, String),
         (virtual_account_id, virtual_account): (u64, String),
+        offline_days: Option<u64>,
     ) -> Self {
-        Self { smart_account_id, smart_account, virtual_account_id, virtual_account }
+        Self { smart_account_id, smart_account, virtual_account_id, virtual_account, offline_days }
     }
 }
 

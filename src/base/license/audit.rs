@@ -303,6 +303,7 @@ impl State {
             | Command::NoteEvent { .. }
             | Command::BeginSync { .. }
             | Command::FailSync { .. }
+            | Command::SetOfflinePeriod { .. }
             | Command::FailRegistration { .. }
             | Command::Register { .. }
             | Command::Readmit { .. }

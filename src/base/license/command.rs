@@ -546,6 +546,11 @@ pub enum Command {
         smart_account: String,
         virtual_account: String,
     },
+    /// Central accepts the account for this many days after its last synchronization. The next one resets the period.
+    SetOfflinePeriod {
+        account: AccountId,
+        days: u64,
+    },
     #[cfg(feature = "next")]
     NoteUser {
         name: String,

@@ -28,6 +28,7 @@ impl Command {
             | Self::DeleteGroup { .. }
             | Self::ReconnectAccount { .. }
             | Self::SetCentralNames { .. }
+            | Self::SetOfflinePeriod { .. }
             | Self::LimitOverage { .. } => 6,
             Self::RaiseAlert { alert: Alert { key, .. } }
             | Self::ClearAlert { key }

@@ -120,8 +120,11 @@ fn certify_registration(
         time: now.0,
         proofs,
     };
-    let owner =
-        Owner::new((smart_account, body.smart_account.clone()), (book.account.id, body.virtual_account.clone()));
+    let owner = Owner::new(
+        (smart_account, body.smart_account.clone()),
+        (book.account.id, body.virtual_account.clone()),
+        book.account.offline_days,
+    );
     let response = documents::text(&WithOwner::new(response, Some(owner)));
     let signed = sign::<RegistrationResponse>(snapshot, &response)?;
     let record = new_account(request, id, &chain, &response, now);

@@ -79,7 +79,11 @@ pub fn take_sync(
     if account.closed.is_none() {
         let mut book = load_book(snapshot, &account.smart_account, &account.virtual_account)?;
         let customer = snapshot.smart_account(&account.smart_account)?;
-        owner = Some(Owner::new((customer.id, customer.name), (book.account.id, book.account.name.clone())));
+        owner = Some(Owner::new(
+            (customer.id, customer.name),
+            (book.account.id, book.account.name.clone()),
+            book.account.offline_days,
+        ));
         note_freed_early(snapshot, &account, &book, &body.freed_early, change)?;
         note_shortfalls(snapshot, &book, shortfalls, change)?;
         conversions = convert_old_licenses(snapshot, &mut book, &body.conversions, change)?;

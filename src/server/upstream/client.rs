@@ -355,17 +355,19 @@ impl Upstream {
 
     async fn apply(&self, id: AccountId, checked: Checked, actor: &str) -> Result<()> {
         self.commit(actor, self.with_proofs(checked.command, checked.proofs)).await?;
-        let Some(Owner { smart_account, virtual_account, .. }) = checked.owner else { return Ok(()) };
+        let Some(Owner { smart_account, virtual_account, offline_days, .. }) = checked.owner else { return Ok(()) };
         let state = self.ledger.state();
         let is_renamed = state
             .account(id)
             .is_some_and(|old| old.smart_account != smart_account || old.virtual_account != virtual_account);
-        let command = Command::SetCentralNames { account: id, smart_account, virtual_account };
-        if is_renamed
-            && state.knows(&command).is_ok()
-            && let Err(error) = self.commit(CENTRAL, command).await
-        {
-            tracing::warn!(account = id.0, %error, "the new names could not be stored; the next response repeats them");
+        let names = is_renamed.then_some(Command::SetCentralNames { account: id, smart_account, virtual_account });
+        let period = offline_days.map(|days| Command::SetOfflinePeriod { account: id, days });
+        for command in names.into_iter().chain(period) {
+            if state.knows(&command).is_ok()
+                && let Err(error) = self.commit(CENTRAL, command).await
+            {
+                tracing::warn!(account = id.0, %error, "the account's details could not be stored; the next response repeats them");
+            }
         }
         Ok(())
     }

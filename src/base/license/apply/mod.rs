@@ -245,6 +245,7 @@ impl<'a> Apply<'a> {
             Command::BeginResealing { .. } => self.begin_resealing(command),
             Command::Reseal { secrets } => self.reseal(secrets),
             Command::EndResealing { key } => self.end_resealing(*key),
+            Command::SetOfflinePeriod { account, days } => self.set_offline_period(*account, *days),
             Command::FailSync { account, seq, reason } => self.fail_sync(*account, *seq, reason),
             Command::Register { .. } => self.register(command),
             Command::Readmit { .. } => self.readmit(command),

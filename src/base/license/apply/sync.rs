@@ -170,6 +170,17 @@ impl Apply<'_> {
         Ok(Outcome::Done)
     }
 
+    /// Moves both overdue alerts, so that they keep their distance from the day on which central refuses the server.
+    pub fn set_offline_period(&mut self, id: AccountId, days: u64) -> Done {
+        let sync = &self.account(id)?.sync;
+        let Some(last) = sync.last_success.filter(|_| sync.due.is_some() && !sync.overdue) else {
+            return Err(refuse(Reason::State, "The account has not synchronized recently; synchronize it first."));
+        };
+        let extension = days.saturating_mul(Millis::DAY).saturating_sub(SYNC_DROPPED);
+        self.change_account(id, |account| account.sync.due = Some(last.plus(SYNC_DUE).plus(extension)));
+        Ok(Outcome::Done)
+    }
+
     pub fn set_sync_schedule(&mut self, id: AccountId, schedule: Schedule) -> Done {
         self.account(id)?;
         if !schedule.is_sound() {
@@ -220,21 +231,29 @@ impl Apply<'_> {
                 break;
             }
             let mut again = false;
+            let mut extension = 0;
+            let can_be_extended = self.state.has_deadline_alerts();
             self.change_account(id, |account| {
-                again = account.sync.overdue;
-                (account.sync.overdue, account.sync.dropped) = (true, again);
+                let sync = &mut account.sync;
+                again = sync.overdue;
+                (sync.overdue, sync.dropped) = (true, again);
+                if let Some((due, last)) = sync.due.zip(sync.last_success).filter(|_| can_be_extended) {
+                    extension = due.0.saturating_sub(last.plus(SYNC_DUE).0) / Millis::DAY;
+                }
             });
+            let limit = SYNC_DROPPED / Millis::DAY + extension;
             let (severity, days, action) = if again {
                 let action = "Synchronize the account, over the network or by files. If central refuses this server, \
                               ask the vendor to check it: `licraft central server list`.";
-                (Severity::Major, SYNC_DROPPED / Millis::DAY, action)
+                (Severity::Major, limit, action.to_owned())
             } else {
-                let action = "Synchronize the account, over the network or by files; after 90 days, central refuses \
-                              this server.";
-                (Severity::Minor, SYNC_DUE / Millis::DAY, action)
+                let action = format!(
+                    "Synchronize the account, over the network or by files; after {limit} days, central refuses this server."
+                );
+                (Severity::Minor, SYNC_DUE / Millis::DAY + extension, action)
             };
             let message = format!("The account has not synchronized with central for {days} days.");
-            self.alert_account(AlertKind::SynchronizationOverdue, id, severity, message.clone(), action);
+            self.alert_account(AlertKind::SynchronizationOverdue, id, severity, message.clone(), &action);
             self.event(severity, Some(id), "synchronization-overdue", message);
         }
     }

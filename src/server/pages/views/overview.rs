@@ -114,6 +114,16 @@ fn answer(mut shell: Shell, scope: &Scope<'_>, needs: &[Need<'_>], out: Option<(
         (denied > 0).then(|| Cell::from(format!("Products were denied {}.", counted(denied, "license", "licenses"))));
     let missing = counted(needs.iter().map(Need::missing).sum::<u64>(), "license is", "licenses are");
     let missing = format!("{missing} missing, of {}", counted(needs.len(), "kind", "kinds"));
+    let is_shown = |id| scope.vas.iter().any(|(_, va)| Some(va.account) == id);
+    let expired_proof = scope
+        .state
+        .alerts()
+        .find(|alert| alert.key.kind == license::AlertKind::ProofExpired && is_shown(alert.account));
+    if let Some(alert) = expired_proof.filter(|_| out.is_none() && needs.is_empty()) {
+        shell.heading = "Synchronize to keep your licenses".into();
+        shell.lead = Cell::from(&alert.message).class("dot bad").and(denials);
+        return shell;
+    }
     (shell.heading, shell.lead) = match out {
         None if !needs.is_empty() => (missing, Cell::from(denials).class("dot bad")),
         None if denied > 0 => (
