@@ -256,3 +256,22 @@ fn a_quoted_idempotency_key_is_the_same_key() {
     // The first one stores the key with its quotes, as earlier releases did.
     assert_eq!([r#""\"old\"""#, "\"old\"", "old"].map(repeated), [false, true, true]);
 }
+
+#[test]
+fn a_second_restore_of_one_backup_uses_new_numbers() {
+    let [first, second] = ["2030-01-11", "2030-01-12"].map(|day| {
+        let shop = Shop::new();
+        shop.go_to(day);
+        let shop = shop.with_store(|store| {
+            let mut meta = store.get::<Value>("meta").unwrap().unwrap();
+            meta["copy"] = true.into();
+            let mut batch = licraft::central::Batch::default();
+            batch.put("meta", &meta);
+            store.commit(batch).unwrap();
+        });
+        let order = shop.add("A", json!([{"tag": "X", "quantity": 1}])).unwrap();
+        let events = shop.ask(json!("events")).unwrap();
+        (order.order.id, events.as_array().unwrap().last().unwrap()["seq"].as_u64())
+    });
+    assert!(first.0 != second.0 && first.1 < second.1, "{first:?}, {second:?}");
+}

@@ -64,11 +64,12 @@ fn event_at(snapshot: &Snapshot, place: u64) -> Result<Option<CentralEvent>> {
     Ok(event.map(|event| if event.seq == 0 { CentralEvent { seq: place, ..event } } else { event }))
 }
 
-/// After a restore. A shop has seen numbers that the copy does not have, and would miss new events with them.
-pub fn skip_event_numbers(snapshot: &Snapshot, change: &mut Change) -> Result<()> {
+/// After a restore. A shop has seen numbers that the copy does not have, and would miss new events with them. An
+/// earlier restore of the same copy has used further numbers, so the gap grows with the age of the copy.
+pub fn skip_event_numbers(snapshot: &Snapshot, age_in_seconds: u64, change: &mut Change) -> Result<()> {
     for event in events_after(snapshot, 0, u64::MAX)? {
         change.batch.put(&CentralEvent::key(event.seq), &event);
     }
-    change.meta.last_event += SKIPPED_EVENTS;
+    change.meta.last_event += SKIPPED_EVENTS * (1 + age_in_seconds / 60);
     Ok(())
 }

@@ -14,6 +14,8 @@ use std::collections::BTreeSet;
 
 /// More numbers than central can have assigned since the copy was made.
 const SKIPPED: u64 = 1_000_000;
+/// More orders than central takes on average between two restores.
+const ORDERS_PER_SECOND: u64 = 100;
 /// This record exists from a restore until the vendor resumes the servers.
 const HOLD: &str = "restore-hold";
 
@@ -26,10 +28,11 @@ pub fn begin_copy(service: &Service) -> Result<()> {
     change.meta.copy = false;
     // The copy is not older than the last daily cleanup in it.
     change.meta.lost = Some((change.meta.tidied, change.now));
-    // With the time, a second restore of the same backup does not assign the ids of the first one again.
+    // With the time, a second restore of the same backup does not assign the numbers of the first one again.
     change.meta.last_id = (change.meta.last_id + SKIPPED).max(change.now.0);
-    change.meta.last_order_number += SKIPPED;
-    skip_event_numbers(snapshot, &mut change)?;
+    let age_in_seconds = change.now.0.saturating_sub(change.meta.tidied.0) / 1_000;
+    change.meta.last_order_number += SKIPPED + age_in_seconds * ORDERS_PER_SECOND;
+    skip_event_numbers(snapshot, age_in_seconds, &mut change)?;
     hold_servers(snapshot, &mut change)?;
     change.batch.put(HOLD, &change.now);
     keep_issuer_seed(snapshot, &mut change)?;
