@@ -31,6 +31,7 @@ mod silence;
 mod substitution;
 mod sync_times;
 mod webhooks;
+mod worklists;
 
 use licraft::central::admin::{AdminReply, AdminRequest, Caller, Entitle, ServerRow};
 use licraft::central::document::{

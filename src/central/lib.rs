@@ -28,6 +28,7 @@ mod settings;
 mod shared;
 mod store;
 mod upgrade;
+mod worklists;
 
 pub use keys::Keys;
 pub use refusal::{CentralError, Refusal};

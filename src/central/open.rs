@@ -51,6 +51,7 @@ impl Service {
             clock,
             writer: Mutex::new(()),
             upgraded: None,
+            touched: Mutex::default(),
         };
         service.finish(change)?;
         founding.finish()?;
@@ -86,7 +87,15 @@ impl Service {
             }
         })?;
         let keys = ArcSwap::from_pointee(keys);
-        let mut service = Self { store, keys, dir: dir.to_owned(), clock, writer: Mutex::new(()), upgraded: None };
+        let mut service = Self {
+            store,
+            keys,
+            dir: dir.to_owned(),
+            clock,
+            writer: Mutex::new(()),
+            upgraded: None,
+            touched: Mutex::default(),
+        };
         service.upgraded = bring_up_to_date(&service, &meta)?;
         Ok(service)
     }

@@ -144,6 +144,7 @@ pub async fn start(
     let failure = Arc::default();
     let shared = Shared {
         service: Arc::new(service),
+        worklists: Arc::default(),
         stop: stop.clone(),
         failure: Arc::clone(&failure),
         limiter: Arc::default(),

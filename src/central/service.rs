@@ -2,7 +2,7 @@
 
 use crate::keys::Keys;
 use crate::refusal::Result;
-use crate::store::{Change, Snapshot, Store};
+use crate::store::{Change, Snapshot, Store, Touched};
 use arc_swap::ArcSwap;
 use machine::Clock;
 use parking_lot::Mutex;
@@ -20,6 +20,7 @@ pub struct Service {
     /// One change at a time: each one reads, decides and commits.
     pub(crate) writer: Mutex<()>,
     pub(crate) upgraded: Option<String>,
+    pub(crate) touched: Mutex<Touched>,
 }
 
 impl fmt::Debug for Service {
@@ -53,7 +54,10 @@ impl Service {
     /// Commits the change.
     pub(crate) fn finish(&self, change: Change) -> Result<()> {
         let batch = change.into_batch(&self.store.reader()?)?;
-        Ok(self.store.commit(batch)?)
+        let subjects = Touched::subjects_of(&batch);
+        self.store.commit(batch)?;
+        self.touched.lock().add(subjects);
+        Ok(())
     }
 
     /// A consistent view of all records. It neither waits for a change nor delays one.

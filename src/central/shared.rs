@@ -8,6 +8,7 @@ use crate::servers::outdated_warning;
 use crate::service::Service;
 use crate::settings::load_settings;
 use crate::store::Snapshot;
+use crate::worklists::WorklistCache;
 use axum::Extension;
 use axum::extract::{Request, State};
 use axum::middleware::Next;
@@ -24,6 +25,7 @@ const LOOK: Duration = Duration::from_secs(1);
 #[derive(Clone)]
 pub struct Shared {
     pub service: Arc<Service>,
+    pub worklists: Arc<WorklistCache>,
     pub stop: CancellationToken,
     pub failure: Arc<parking_lot::Mutex<Option<String>>>,
     pub limiter: Arc<Limiter>,

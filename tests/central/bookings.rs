@@ -210,3 +210,44 @@ async fn a_repeated_response_says_that_it_lacks_newer_orders() {
     last_day(&shop, sale("A", json!({"years": 1})));
     assert!(warning().as_str().unwrap().contains("lacks newer orders"));
 }
+
+#[test]
+fn a_renewal_closes_the_gap_of_a_refund() {
+    let shop = Shop::new();
+    let book = |action| shop.book(action, json!({})).map(|reply| reply.quote.unwrap().warnings.concat());
+    book(sale("A", json!({"first_day": "2030-01-01", "years": 1}))).unwrap();
+    for reference in ["B", "C"] {
+        book(json!({"renew": ["A", {"years": 1, "reference": reference}]})).unwrap();
+    }
+    let gap = "a gap from 2031-01-01 to 2031-12-31";
+    assert!(book(json!({"cancel": ["B", {}]})).unwrap().contains(gap));
+    assert!(book(json!({"renew": ["A", {"years": 2}]})).unwrap().contains(gap));
+    assert!(
+        book(json!({"renew": ["A", {"years": 1, "first_day": "2031-02-01"}]}))
+            .unwrap_err()
+            .contains("end this renewal on 2031-12-31")
+    );
+    shop.go_to("2031-01-05");
+    assert_eq!(last_day(&shop, json!({"renew": ["A", {"months": 6}]})), "2031-06-30");
+    assert_eq!(book(json!({"renew": ["A", {"months": 6, "first_day": "2031-07-01"}]})).unwrap(), "");
+    assert_eq!(shop.has(["2031-01-05", "2031-12-31", "2032-01-01", "2034-12-31"]), [10; 4]);
+
+    book(sale("D", json!({"first_day": "2035-01-01", "years": 1}))).unwrap();
+    assert!(book(json!({"renew": ["A", {"years": 1}]})).unwrap().contains("already sells X from 2035-01-01"));
+}
+
+#[test]
+fn a_repeated_sale_is_recognized_after_a_rename() {
+    let shop = Shop::new();
+    let add = |name, reference, years| {
+        let mut action = sale(reference, json!({"years": years}));
+        action["add"]["smart_account"] = json!(name);
+        shop.book(action, json!({})).map(|reply| reply.repeated)
+    };
+    assert_eq!(add("Example", "A", 1), Ok(false));
+    shop.ask(json!({"rename-account": {"smart_account": "Example", "name": "New"}})).unwrap();
+    assert_eq!([add("Example", "A", 1), add("New", "A", 1)], [Ok(true), Ok(true)]);
+    assert!(add("New", "A", 2).unwrap_err().contains("another request"));
+    assert!(add("Other", "A", 1).unwrap_err().contains("another request"));
+    assert!(add("Example", "B", 1).unwrap_err().contains("renamed to New"));
+}

@@ -71,6 +71,6 @@ pub fn sales(snapshot: &Snapshot, caller: &Caller, request: SalesRequest, change
             return follow_catalog(snapshot, &load_book(snapshot, &smart_account, &virtual_account)?, &tag, change)
                 .map(AdminReply::Done);
         }
-        R::Renewals { days } => SalesReply::Renewals(list_renewals(snapshot, caller, days, now)?),
+        R::Renewals { days } => SalesReply::Renewals(list_renewals(snapshot, caller, days)?),
     }))
 }

@@ -1,14 +1,13 @@
 //! Smart accounts and their virtual accounts.
 
-use super::FormerName;
 use crate::access::{tokens_of, users_of};
 use crate::orders::{EntitlementRecord, OldLicense, OrderRecord, book_of};
 use crate::refusal::{CentralError, Result, check_account_name, check_distinct, refused};
 use crate::servers::{FreedEarly, shortfalls_key, withdraw_registrations};
 use crate::service::Service;
 use crate::store::{
-    AccountRecord, CentralEvent, Change, Index, Registration, SmartAccount, Snapshot, TokenRecord, UserRecord,
-    VirtualAccount, ascending, new_virtual_account,
+    AccountRecord, CentralEvent, Change, FormerName, Index, Registration, SmartAccount, Snapshot, TokenRecord,
+    UserRecord, VirtualAccount, ascending, new_virtual_account,
 };
 use documents::RefusalReason;
 

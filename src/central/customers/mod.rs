@@ -2,14 +2,12 @@
 
 mod accounts;
 mod details;
-mod former_names;
 mod list;
 mod renewals;
 mod search;
 
 pub use accounts::*;
 pub use details::*;
-pub use former_names::*;
 pub use list::*;
 pub use renewals::*;
 pub use search::*;

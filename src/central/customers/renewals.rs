@@ -1,9 +1,9 @@
 //! Whom the vendor should call: terms that end, use beyond the purchase, unmet demand, and silent servers.
 
-use super::account_row;
+use super::{AccountRow, account_row};
 use crate::caller::Caller;
 use crate::day::Day;
-use crate::orders::book_of;
+use crate::orders::{Book, book_of};
 use crate::refusal::{Result, invalid};
 use crate::servers::{ServerRow, Unmet, load_shortfalls, server_of};
 use crate::store::{Snapshot, VirtualAccount};
@@ -18,7 +18,7 @@ pub const RENEWAL_DAYS: u64 = 90;
 const MAX_DAYS: u64 = 3_653;
 
 /// How long an expired term stays in the list.
-const LAPSED_KEPT: u64 = 366 * Millis::DAY;
+pub const LAPSED_KEPT: u64 = 366 * Millis::DAY;
 
 /// Each list has the most urgent first.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
@@ -66,22 +66,43 @@ pub struct OverUsed {
     pub missing: u64,
 }
 
-pub fn list_renewals(snapshot: &Snapshot, caller: &Caller, days: u64, now: Millis) -> Result<Renewals> {
+pub fn list_renewals(snapshot: &Snapshot, caller: &Caller, days: u64) -> Result<Renewals> {
     if days > MAX_DAYS {
         return Err(invalid("days", format!("the list looks at most {MAX_DAYS} days ahead")));
     }
-    let (mut all, today) = (Renewals::default(), Day::of(now));
+    let mut all = Renewals::default();
     let seen: Vec<_> = ["virtual-account"].into_iter().chain(caller.smart_account.as_deref()).collect();
     for account in snapshot.scan::<VirtualAccount>(&seen)? {
         let book = book_of(snapshot, account)?;
-        let row = account_row(snapshot, &book, now)?;
+        let row = account_row(snapshot, &book, snapshot.now)?;
+        all.add(snapshot, caller, &book, &row, days)?;
+    }
+    all.ending.sort_by_key(|ending| ending.last_day);
+    all.lapsed.sort_by_key(|lapsed| Reverse(lapsed.last_day));
+    all.over_use.sort_by_key(|over| Reverse(over.missing));
+    all.unmet.sort_by_key(|row| Reverse((row.unmet, row.denials, row.waits)));
+    all.silent.sort_by_key(ServerRow::heard);
+    Ok(all)
+}
+
+impl Renewals {
+    /// Appends the rows of one virtual account.
+    pub(crate) fn add(
+        &mut self,
+        snapshot: &Snapshot,
+        caller: &Caller,
+        book: &Book,
+        row: &AccountRow,
+        days: u64,
+    ) -> Result<()> {
+        let now = snapshot.now;
         let (balances, smart, va) = (row.balances(), &book.account.smart_account, &book.account.name);
-        let period = Millis(now.0.saturating_sub(LAPSED_KEPT))..=today.end().plus(days * Millis::DAY);
+        let period = Millis(now.0.saturating_sub(LAPSED_KEPT))..=Day::of(now).end().plus(days * Millis::DAY);
         for (order, number, line, end) in book.unrenewed(period, now) {
             if end <= now && line.cancelled.is_some() {
                 continue;
             }
-            let list = if end <= now { &mut all.lapsed } else { &mut all.ending };
+            let list = if end <= now { &mut self.lapsed } else { &mut self.ending };
             let (balance, last_day) = (balances.get(line.tag.as_str()).copied().unwrap_or_default(), Day::before(end));
             list.push(Ending {
                 smart_account: smart.clone(),
@@ -98,7 +119,7 @@ pub fn list_renewals(snapshot: &Snapshot, caller: &Caller, days: u64, now: Milli
                 cancelled: line.cancelled.is_some(),
             });
         }
-        all.over_use.extend(balances.values().filter(|balance| balance.missing() > 0).map(|balance| OverUsed {
+        self.over_use.extend(balances.values().filter(|balance| balance.missing() > 0).map(|balance| OverUsed {
             smart_account: smart.clone(),
             virtual_account: va.clone(),
             tag: balance.tag.to_owned(),
@@ -108,9 +129,9 @@ pub fn list_renewals(snapshot: &Snapshot, caller: &Caller, days: u64, now: Milli
             missing: balance.missing(),
         }));
         let server = server_of(snapshot, caller, &book.account, now)?;
-        for (tag, shortfall) in load_shortfalls(snapshot, &book)?.into_iter().filter(|_| server.is_some()) {
+        for (tag, shortfall) in load_shortfalls(snapshot, book)?.into_iter().filter(|_| server.is_some()) {
             let balance = balances.get(tag.as_str()).copied().unwrap_or_default();
-            all.unmet.push(Unmet {
+            self.unmet.push(Unmet {
                 smart_account: smart.clone(),
                 virtual_account: va.clone(),
                 tag,
@@ -122,12 +143,7 @@ pub fn list_renewals(snapshot: &Snapshot, caller: &Caller, days: u64, now: Milli
                 waits: shortfall.waits,
             });
         }
-        all.silent.extend(server.filter(|row| row.is_overdue(now)));
+        self.silent.extend(server.filter(|row| row.is_overdue(now)));
+        Ok(())
     }
-    all.ending.sort_by_key(|ending| ending.last_day);
-    all.lapsed.sort_by_key(|lapsed| Reverse(lapsed.last_day));
-    all.over_use.sort_by_key(|over| Reverse(over.missing));
-    all.unmet.sort_by_key(|row| Reverse((row.unmet, row.denials, row.waits)));
-    all.silent.sort_by_key(ServerRow::heard);
-    Ok(all)
 }

@@ -3,10 +3,9 @@
 use super::columns::Column as C;
 use super::report::{Report, quoted};
 use super::rows::{Row, Table};
-use crate::customers::FormerName;
 use crate::orders::numbered_order;
 use crate::refusal::{CentralError, Result, invalid};
-use crate::store::{SmartAccount, Snapshot, VirtualAccount};
+use crate::store::{FormerName, SmartAccount, Snapshot, VirtualAccount};
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
 

@@ -3,12 +3,11 @@
 use super::apply::{Place, Run, Sale};
 use super::pool::{Pool, Values};
 use super::rows::Row;
-use crate::customers::FormerName;
 use crate::day::Day;
 use crate::fingerprint::fingerprint;
 use crate::orders::{Book, NewLine, OrderRecord, SaleLine, check_term, find_reference};
 use crate::refusal::{CentralError, Result, invalid};
-use crate::store::{Index, ascending};
+use crate::store::{FormerName, Index, ascending};
 use documents::{BillingKind, Digest};
 use indexmap::IndexMap;
 use license::Millis;

@@ -1,11 +1,13 @@
-//! Announces the ends of terms even if no request arrives.
+//! Announces the ends of terms and updates the worklists, even if no request arrives.
 
 use crate::api::current_snapshot;
 use crate::shared::Shared;
 
 pub async fn run_timer(shared: Shared) {
     while shared.next_turn().await.is_some() {
-        if let Err(problem) = shared.run(current_snapshot).await {
+        let worklists = shared.worklists.clone();
+        let done = shared.run(move |service| current_snapshot(service).and_then(|_| worklists.refresh(service)));
+        if let Err(problem) = done.await {
             tracing::error!(error = problem.detail, "the scheduled work failed");
         }
     }

@@ -253,22 +253,19 @@ pub fn order_event(change: &Change, what: String) -> OrderEvent {
 /// Many increases or conversions must not need more terms than every server accepts. So the newest running terms join
 /// older ones that end with them. That changes only the past. Terms that can be renewed keep their series.
 fn join_layers(terms: &mut Vec<TermTerms>, now: Millis) {
-    let mut open = terms.iter().filter(|term| !term.has_ended(now)).count();
+    let open = terms.iter().filter(|term| !term.has_ended(now)).count();
     let kind = |term: &TermTerms| (term.end, term.billing.as_str(), term.end.map(|_| term.series));
     let runs = |term: &TermTerms| term.start <= now.0 && !term.has_ended(now);
-    // The oldest of a kind has nothing to join. Searching for that would be quadratic.
-    let mut kinds = std::collections::HashSet::new();
-    let joins: Vec<bool> = terms.iter().map(|term| runs(term) && !kinds.insert(kind(term))).collect();
-    for n in (1..terms.len()).rev() {
-        if open > MAX_TERMS
-            && joins[n]
-            && let Some(below) = terms[..n].iter().rposition(|below| runs(below) && kind(below) == kind(&terms[n]))
-        {
-            let top = terms.remove(n);
-            terms[below].quantity += top.quantity;
-            open -= 1;
-        }
+    let mut newest = std::collections::HashMap::new();
+    let running = terms.iter().enumerate().filter(|(_, term)| runs(term));
+    let pairs: Vec<_> = running.filter_map(|(top, term)| Some((top, newest.insert(kind(term), top)?))).collect();
+    let mut stays = vec![true; terms.len()];
+    for (top, below) in pairs.into_iter().rev().take(open.saturating_sub(MAX_TERMS)) {
+        terms[below].quantity += terms[top].quantity;
+        stays[top] = false;
     }
+    let mut stays = stays.into_iter();
+    terms.retain(|_| stays.next() == Some(true));
 }
 
 pub fn check_term(quantity: u64, start: Millis, end: Option<Millis>) -> Result<()> {

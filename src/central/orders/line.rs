@@ -38,6 +38,9 @@ pub struct OrderEvent {
 pub struct Reference {
     pub order: u64,
     pub request: Digest,
+    /// For a sale: the digest of its lines, which stays the same when the buyer is renamed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub lines: Option<Digest>,
 }
 
 impl Reference {

@@ -14,6 +14,7 @@ mod line;
 mod line_rules;
 mod migrate;
 mod quote;
+mod renew;
 mod request;
 mod sell;
 mod size;

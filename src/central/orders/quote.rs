@@ -54,6 +54,13 @@ impl Book {
                 let edges = version.steps().map(|(at, _)| at).chain([now, version.start]).chain(version.ends());
                 moments.extend(edges.map(|at| (&line.tag, at.max(now))));
             }
+            warnings.extend(self.gaps(line, now).first().map(|gap| {
+                let [first, last] = [gap.start.day(), gap.end.last_day()];
+                format!(
+                    "The subscription to {} has a gap from {first} to {last}. A renewal with these days closes it.",
+                    line.tag
+                )
+            }));
             if old_lines.is_empty() {
                 warnings.extend(before.sale_warnings(line, now));
             }
@@ -93,7 +100,20 @@ impl Book {
         let subscribes = self.lines(tag).last().is_some_and(|(_, line)| line.end.is_some());
         let perpetual = (new.end.is_none() && subscribes)
             .then(|| format!("This line of {tag} is perpetual, but the last order of it had a term."));
-        past.into_iter().chain(perpetual)
+        let is_first = |line: &OrderLine| {
+            self.lines(tag).all(|(_, other)| other.series != line.series || other.start >= line.start)
+        };
+        let twin = self
+            .lines(tag)
+            .find(|(_, line)| is_renewal && line.start == new.start && !line.is_void() && is_first(line));
+        let twice = twin.map(|((order, _), _)| {
+            format!(
+                "Order {} already sells {tag} from {}. This renewal adds to it.",
+                self.orders[order].id(),
+                new.start.day()
+            )
+        });
+        past.into_iter().chain(perpetual).chain(twice)
     }
 }
 

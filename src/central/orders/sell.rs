@@ -1,14 +1,14 @@
-//! Adds, renews, changes and cancels orders.
+//! Adds, changes and cancels orders.
 
 use super::{
     Book, Booking, CancelOrder, ChangeOrder, Length, OrderAction, OrderLine, OrderRecord, OrderReply, Place, Reference,
-    Renewal, Sale, SaleLine, book_of, book_with, check_term, find_order, numbered_order, order_event, order_reply,
+    Sale, SaleLine, book_of, book_with, check_term, find_order, numbered_order, order_event, order_reply,
 };
 use crate::catalog::{Catalog, Description, PolicyChange, load_catalog};
 use crate::day::Day;
 use crate::fingerprint::fingerprint;
 use crate::refusal::{CentralError, Refusal, Result, check_text, invalid, refused};
-use crate::store::{Change, Snapshot, VirtualAccount};
+use crate::store::{Change, FormerName, SmartAccount, Snapshot, VirtualAccount};
 use documents::{BillingKind, Digest, RefusalReason, TermTerms};
 use license::Millis;
 
@@ -28,7 +28,7 @@ pub fn apply_order(snapshot: &Snapshot, mut booking: Booking, change: &mut Chang
     let reference = identity.reference().map(str::to_owned);
     let digest = fingerprint(&identity);
     if let Some(reference) = &reference
-        && let Some(repeat) = repeat(snapshot, reference, digest, change.now)?
+        && let Some(repeat) = repeat(snapshot, reference, &booking.action, digest)?
     {
         return Ok(repeat);
     }
@@ -55,7 +55,14 @@ pub fn apply_order(snapshot: &Snapshot, mut booking: Booking, change: &mut Chang
         return Err(refused(RefusalReason::Changed, message));
     }
     match (reference, before.orders.get(index)) {
-        (Some(reference), None) => book.refer(index, reference, digest, change),
+        (Some(reference), None) => {
+            let key = Reference::key(&reference);
+            book.refer(index, reference, digest, change);
+            if let R::Add(sale) = &identity {
+                let lines = Some(fingerprint(&sale.lines));
+                change.batch.put(&key, &Reference { order: book.orders[index].number, request: digest, lines });
+            }
+        }
         (Some(reference), Some(old)) => book.refer_events(index, old.history.len(), &reference, digest, change),
         (None, _) => {}
     }
@@ -74,10 +81,25 @@ pub fn preview_order(snapshot: &Snapshot, booking: Booking) -> Result<Box<OrderR
 
 pub fn buyer_of(snapshot: &Snapshot, sale: &Sale) -> Result<VirtualAccount> {
     let Some(id) = sale.virtual_account_id else {
+        refuse_former_name(snapshot, &sale.smart_account)?;
         return snapshot.virtual_account(&sale.smart_account, &sale.virtual_account);
     };
     let unknown = || refused(RefusalReason::NotFound, format!("no virtual account has the id {id}; see GET /accounts"));
     snapshot.virtual_account_by_id(id)?.ok_or_else(unknown)
+}
+
+/// Otherwise the error would advise creating the customer a second time.
+fn refuse_former_name(snapshot: &Snapshot, name: &str) -> Result<()> {
+    if snapshot.bytes(&SmartAccount::key(name))?.is_some() {
+        return Ok(());
+    }
+    for id in FormerName::Customer(name).holders(snapshot)? {
+        if let Some(customer) = snapshot.smart_account_by_id(id)? {
+            let message = format!("the customer {name} was renamed to {}; order with the new name", customer.name);
+            return Err(refused(RefusalReason::NotFound, message));
+        }
+    }
+    Ok(())
 }
 
 /// Checks a reference. If it was used, returns the number of the order and the digest of the request.
@@ -89,12 +111,26 @@ pub fn find_reference(snapshot: &Snapshot, reference: &str) -> Result<Option<(u6
     Ok(snapshot.get::<Reference>(&Reference::key(reference))?.map(|used| (used.order, used.request)))
 }
 
+/// Whether `action` is the sale that made `order`, with the buyer's current names or its id.
+fn is_same_sale(snapshot: &Snapshot, reference: &str, action: &OrderAction, order: &OrderRecord) -> Result<bool> {
+    let OrderAction::Add(sale) = action else { return Ok(false) };
+    let named = snapshot.get::<VirtualAccount>(&VirtualAccount::key(&sale.smart_account, &sale.virtual_account))?;
+    let buyer = sale.virtual_account_id.or(named.map(|account| account.id));
+    let used: Reference = snapshot.require(&Reference::key(reference))?;
+    Ok(buyer == Some(order.virtual_account_id) && used.lines == Some(fingerprint(&sale.lines)))
+}
+
 /// The reply to a request whose reference was used before.
-fn repeat(snapshot: &Snapshot, reference: &str, request: Digest, now: Millis) -> Result<Option<Box<OrderReply>>> {
+fn repeat(
+    snapshot: &Snapshot,
+    reference: &str,
+    action: &OrderAction,
+    request: Digest,
+) -> Result<Option<Box<OrderReply>>> {
     let Some((number, used)) = find_reference(snapshot, reference)? else { return Ok(None) };
     let Some(order) = numbered_order(snapshot, number)? else { return Ok(None) };
     let id = order.id();
-    if used != request {
+    if used != request && !is_same_sale(snapshot, reference, action, &order)? {
         let first = order.history.iter().find(|event| event.reference.as_deref() == Some(reference));
         let message = format!(
             "the reference {reference} was used for another request, in order {id} of {}/{}: {}. Nothing was \
@@ -106,7 +142,7 @@ fn repeat(snapshot: &Snapshot, reference: &str, request: Digest, now: Millis) ->
         return Err(Refusal { reason: RefusalReason::Exists, message, field: "reference" }.into());
     }
     let done = format!("{reference} was already carried out, in order {id}. Nothing was changed.");
-    let mut reply = order_reply(snapshot, &order, &done, now)?;
+    let mut reply = order_reply(snapshot, &order, &done, snapshot.now)?;
     reply.repeated = true;
     Ok(Some(reply))
 }
@@ -162,7 +198,7 @@ impl Book {
             order.history.push(order_event(change, "nothing to change".into()));
         }
         order.history[known..].iter_mut().for_each(|event| event.reference = Some(reference.to_owned()));
-        change.batch.put(&Reference::key(reference), &Reference { order: order.number, request });
+        change.batch.put(&Reference::key(reference), &Reference { order: order.number, request, lines: None });
     }
 
     fn last_billing(&self, tag: &str) -> BillingKind {
@@ -171,26 +207,6 @@ impl Book {
             .flat_map(|order| &order.lines)
             .rfind(|line| line.tag == tag)
             .map_or(BillingKind::Prepaid, |line| line.billing)
-    }
-
-    fn renew(&mut self, order: usize, renewal: &Renewal, change: &mut Change) -> Result<usize> {
-        let asked = &renewal.order;
-        let id = self.orders[order].id();
-        let mut lines = Vec::new();
-        for place in self.chosen(order, asked.line)? {
-            let old = self.line(self.newest(place));
-            if let Some(paid_until) = old.end.filter(|_| old.cancelled.is_none()) {
-                lines.push(next_term(old, paid_until, renewal, change.now)?);
-            }
-        }
-        if lines.is_empty() {
-            let message = format!("order {id}: what is perpetual or cancelled cannot be renewed; add a new order");
-            return Err(refused(RefusalReason::InUse, message));
-        }
-        if asked.quantity.is_some() && lines.len() > 1 {
-            return Err(self.which_line(order));
-        }
-        Ok(self.add(lines, &format!("renews {id} with"), change))
     }
 
     fn change(&mut self, order: usize, asked: &ChangeOrder, change: &Change) -> Result<usize> {
@@ -260,13 +276,13 @@ impl Book {
     }
 
     /// The line with this number, or all.
-    fn chosen(&self, order: usize, line: Option<u64>) -> Result<Vec<Place>> {
+    pub(super) fn chosen(&self, order: usize, line: Option<u64>) -> Result<Vec<Place>> {
         let indexes = (0..self.orders[order].lines.len()).filter(|n| line.is_none_or(|line| line == *n as u64 + 1));
         let places: Vec<_> = indexes.map(|index| (order, index)).collect();
         if places.is_empty() { Err(self.which_line(order)) } else { Ok(places) }
     }
 
-    fn which_line(&self, order: usize) -> CentralError {
+    pub(super) fn which_line(&self, order: usize) -> CentralError {
         let order = &self.orders[order];
         let lines: Vec<_> = (1..).zip(&order.lines).map(|(n, line)| format!("{n} for {}", line.tag)).collect();
         invalid("line", format!("choose a line of order {}: {}", order.id(), lines.join(", ")))
@@ -287,36 +303,6 @@ impl Book {
     }
 }
 
-/// The line that renews `old`, with the same rules.
-fn next_term(old: &OrderLine, paid_until: Millis, renewal: &Renewal, now: Millis) -> Result<OrderLine> {
-    let tag = &old.tag;
-    let too_early =
-        |field| invalid(field, format!("{tag} is already ordered until {}; choose a later day", paid_until.last_day()));
-    if renewal.first_day.is_some_and(|day| day < Day::of(paid_until)) {
-        return Err(too_early("first day"));
-    }
-    let start = renewal.first_day.map_or(paid_until, Day::start).max(paid_until);
-    let length = Length::of(renewal.order.last_day, renewal.order.days, renewal.months, renewal.years)?;
-    let end = length.end_after(start, old.anniversary)?;
-    let end =
-        end.ok_or_else(|| invalid("last day", "a renewal needs its last day, or a number of days, months or years"))?;
-    if end <= paid_until {
-        return Err(too_early("last day"));
-    }
-    if end <= now && renewal.first_day.is_none() {
-        let [first, last, today] = [start.day(), end.last_day(), now.day()];
-        let message = format!(
-            "this renewal of {tag} would cover only past days, {first} to {last}. Set its first day: {today} to start \
-             today, or {first} to book the past days"
-        );
-        return Err(invalid("first day", message));
-    }
-    let quantity = renewal.order.quantity.unwrap_or(old.level(paid_until));
-    check_line(quantity, start, Some(end))?;
-    let anniversary = length.anniversary(start, old.anniversary);
-    Ok(OrderLine { quantity, start, end: Some(end), changes: Vec::new(), anniversary, ..old.clone() })
-}
-
 /// When a change takes effect. What a customer has had stays true, and a grace counts from the real end.
 fn moment(from: Option<Day>, now: Millis) -> Result<Millis> {
     match from {
@@ -327,7 +313,7 @@ fn moment(from: Option<Day>, now: Millis) -> Result<Millis> {
     }
 }
 
-fn check_line(quantity: u64, start: Millis, end: Option<Millis>) -> Result<()> {
+pub fn check_line(quantity: u64, start: Millis, end: Option<Millis>) -> Result<()> {
     if quantity == 0 {
         return Err(invalid("quantity", "the quantity of a line is at least 1; to end a line, cancel it"));
     }

@@ -1,14 +1,15 @@
 //! Customers with their licenses and usage, and the first page, which says who needs attention.
 
-use super::{Answer, App, Viewer, policy, registrations, renewals, servers, sorted_by};
+use super::{Answer, App, Viewer, paged_table, policy, registrations, renewals, servers, sorted_by};
 use crate::catalog::rules_in_words;
-use crate::customers::{AccountRow, Balance, Renewals, list_accounts};
-use crate::store::Window;
+use crate::customers::{AccountRow, Balance, OverUsed, account_row};
+use crate::orders::book_of;
+use crate::store::{Page, VirtualAccount, Window};
+use crate::worklists::{Position, Worklists};
 use axum::Extension;
 use axum::extract::State;
 use axum::http::Uri;
 use axum::response::Response;
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use web::cell::{Cell, link};
 use web::cells;
@@ -30,13 +31,6 @@ const COLUMNS: &[Column] = &[
 ];
 /// How many rows of each kind the first page shows.
 const SHOWN: usize = 10;
-
-pub async fn accounts(app: &App, viewer: &Viewer) -> Result<Vec<AccountRow>, Response> {
-    Ok(app
-        .read(viewer, |snapshot, caller| list_accounts(snapshot, caller.smart_account.as_deref(), Window::ALL))
-        .await?
-        .rows)
-}
 
 /// A link to the page of a customer.
 pub fn customer(text: impl Into<Cell>, smart_account: &str) -> Cell {
@@ -88,13 +82,36 @@ fn row(account: &AccountRow, has: &Balance, viewer: &Viewer) -> Row {
     Row::new(cells, license_verbs(account, has, viewer))
 }
 
-/// Each license of each account. An account without licenses has one without a tag.
-fn balances(accounts: &[AccountRow]) -> impl Iterator<Item = (&AccountRow, Balance<'_>)> {
-    accounts.iter().flat_map(|account| {
-        let all = account.balances();
-        let none = all.is_empty().then(Balance::default);
-        all.into_values().chain(none).map(move |has| (account, has))
-    })
+/// Reads the current numbers of each position.
+async fn rows_at(app: &App, viewer: &Viewer, positions: Page<Position>) -> Result<Page<Row>, Response> {
+    let shown_to = viewer.clone();
+    let read = app.read(viewer, move |snapshot, _| {
+        let mut rows = Vec::new();
+        for same in
+            positions.rows.chunk_by(|a, b| a.smart_account == b.smart_account && a.virtual_account == b.virtual_account)
+        {
+            let Position { smart_account, virtual_account, .. } = &same[0];
+            let account = match snapshot.get(&VirtualAccount::key(smart_account, virtual_account))? {
+                Some(account) => account_row(snapshot, &book_of(snapshot, account)?, snapshot.now)?,
+                None => AccountRow { smart_account: smart_account.clone(), ..AccountRow::default() },
+            };
+            let balances = account.balances();
+            let balances = same.iter().map(|position| balances.get(position.tag.as_str()).copied().unwrap_or_default());
+            rows.extend(balances.map(|balance| row(&account, &balance, &shown_to)));
+        }
+        Ok(Page { rows, total: positions.total })
+    });
+    read.await
+}
+
+/// The positions of one license, or of all.
+fn positions(lists: &Worklists, tag: &str, only_short: bool, window: Window) -> Page<Position> {
+    let positions = match lists.licenses.get(tag) {
+        _ if tag.is_empty() => &lists.positions,
+        Some(license) => &license.positions,
+        None => return Page::of(Vec::new(), window),
+    };
+    if only_short { positions.short.page(window) } else { positions.all.page(window) }
 }
 
 fn verbs(viewer: &Viewer) -> impl Iterator<Item = Verb> {
@@ -104,17 +121,18 @@ fn verbs(viewer: &Viewer) -> impl Iterator<Item = Verb> {
 }
 
 pub async fn show(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>, uri: Uri) -> Answer {
-    let (asked, accounts) = (sorted_by(&uri, "Smart Account"), accounts(&app, &viewer).await?);
-    let all: Vec<_> = balances(&accounts).collect();
-    let quick = [
-        ("", "All", all.len() as u64),
-        ("short", "Insufficient", all.iter().filter(|(_, has)| has.missing() > 0).count() as u64),
-    ];
-    let wanted = |has: &Balance| {
-        (has.missing() > 0 || asked.filter("show") != "short") && ["", has.tag].contains(&asked.filter("label"))
+    let asked = sorted_by(&uri, "Smart Account");
+    let (all, short) =
+        app.worklists(&viewer, |lists| (lists.positions.all.total(), lists.positions.short.total())).await?;
+    let quick = [("", "All", all as u64), ("short", "Insufficient", short as u64)];
+    let only_short = asked.filter("show") == "short";
+    let fetch = |window| {
+        let tag = asked.filter("label").to_owned();
+        let page = app.worklists(&viewer, move |lists| positions(lists, &tag, only_short, window));
+        async { rows_at(&app, &viewer, page.await?).await }
     };
-    let rows = all.iter().filter(|(_, has)| wanted(has)).map(|(account, has)| row(account, has, &viewer));
-    let table = Table::of(&asked, COLUMNS, rows)
+    let table = paged_table(&asked, (COLUMNS, "Smart Account"), fetch, |row| row)
+        .await?
         .search("Account or license")
         .input("label", "Tag", "text")
         .empty("No customers yet.")
@@ -123,34 +141,46 @@ pub async fn show(State(app): State<Arc<App>>, Extension(viewer): Extension<View
     Ok(frame(&viewer, "/accounts", "Accounts").table(table).page())
 }
 
-pub async fn overview(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Answer {
-    let Renewals { ending, over_use: short, .. } = renewals::due(&app, &viewer).await?;
-    let mut shortest = Vec::new();
-    for over in short.iter().take(SHOWN) {
-        let mut own = super::customer::named(&app, &viewer, &over.smart_account).await?.accounts;
-        own.retain(|account| account.virtual_account.as_ref() == Some(&over.virtual_account));
-        let found = balances(&own).find(|(_, has)| has.tag == over.tag);
-        shortest.extend(found.map(|(account, has)| row(account, &has, &viewer)));
-    }
-    let mut silent = servers::servers(&app, &viewer, false).await?;
-    silent.retain(|row| servers::needs_attention(row, viewer.now));
-    let mut shell = viewer.shell("/", "Overview").verbs(verbs(&viewer));
-    shell.heading = match short.iter().map(|over| &over.smart_account).collect::<BTreeSet<_>>().len() {
+fn headline(lists: &Worklists) -> String {
+    let missing = lists.overage.rows().map(|over| over.missing).fold(0, u64::saturating_add);
+    match lists.overage.subjects() {
         0 => "Every license in use is covered".to_owned(),
         customers => format!(
             "{} short of {}",
             counted(customers, "customer is", "customers are"),
-            counted(short.iter().map(|over| over.missing).fold(0, u64::saturating_add), "license", "licenses")
+            counted(missing, "license", "licenses")
         ),
-    };
+    }
+}
+
+pub async fn overview(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Answer {
+    let first = Window { offset: 0, limit: SHOWN };
+    let lists = app.worklists(&viewer, move |lists| {
+        (
+            headline(lists),
+            lists.overage.page(first),
+            lists.troubled.page(first),
+            lists.ending.page(first),
+            lists.waiting.page(first),
+        )
+    });
+    let (heading, short, silent, ending, waiting) = lists.await?;
+    let short = short.map(|OverUsed { smart_account, virtual_account, tag, .. }| Position {
+        smart_account,
+        virtual_account,
+        tag,
+    });
+    let short = rows_at(&app, &viewer, short).await?;
+    let mut shell = viewer.shell("/", "Overview").verbs(verbs(&viewer));
+    shell.heading = heading;
     let more =
-        [(short.len(), "/accounts?show=short"), (silent.len(), "/servers?show=silent"), (ending.len(), "/renewals")];
+        [(short.total, "/accounts?show=short"), (silent.total, "/servers?show=silent"), (ending.total, "/renewals")];
     let [more_short, more_silent, more_ending] =
         more.map(|(all, href)| (all > SHOWN).then(|| link(format!("Show all {all}"), href).class("links")));
-    let short = Table::small(COLUMNS, shortest).empty("Nobody.");
-    let silent = Table::small(servers::COLUMNS, silent.into_iter().take(SHOWN).map(|row| servers::row(row, &viewer)))
+    let short = Table::small(COLUMNS, short.rows).empty("Nobody.");
+    let silent = Table::small(servers::COLUMNS, silent.rows.into_iter().map(|row| servers::row(row, &viewer)))
         .empty("Every server has synchronized in time.");
-    let ending = Table::small(renewals::ENDING, ending.iter().take(SHOWN).map(|line| renewals::ending(line, &viewer)));
+    let ending = Table::small(renewals::ENDING, ending.rows.iter().map(|line| renewals::ending(line, &viewer)));
     shell = shell
         .lead("As of the last synchronization of each server.")
         .heading("Who is short")
@@ -163,8 +193,7 @@ pub async fn overview(State(app): State<Arc<App>>, Extension(viewer): Extension<
         .table(silent)
         .part(more_silent);
     if viewer.is_operator() {
-        let waiting =
-            registrations::all(&app, &viewer).await?.into_iter().filter(|row| row.status == "waits").take(SHOWN);
+        let waiting = waiting.rows.into_iter();
         shell = shell
             .heading("Waiting for approval")
             .table(Table::small(registrations::COLUMNS, waiting.map(registrations::row)).empty("No account waits."));

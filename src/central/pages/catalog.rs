@@ -3,8 +3,10 @@
 use super::values::{confirmed, text};
 use super::{Answer, App, Viewer, customer, entered, not_found, policy};
 use crate::api::{AdminReply, AdminRequest, SalesReply, SalesRequest};
-use crate::catalog::{Description, rules_in_words};
-use crate::orders::{CatalogRow, SetCatalog, list_catalog};
+use crate::catalog::{Catalog, Description, load_catalog, rules_in_words};
+use crate::orders::{Exception, SetCatalog};
+use crate::store::Page;
+use crate::worklists::Worklists;
 use axum::Extension;
 use axum::extract::{Path, State};
 use axum::http::Uri;
@@ -27,33 +29,49 @@ pub fn page_of(tag: &str) -> String {
     format!("{HREF}/~{}", segment(tag))
 }
 
-pub async fn all(app: &App, viewer: &Viewer) -> Result<Vec<CatalogRow>, Response> {
-    app.read(viewer.operator()?, |snapshot, _| list_catalog(snapshot)).await
+async fn find(app: &App, viewer: &Viewer, tag: &str) -> Result<Option<LicenseTerms>, Response> {
+    let key = Catalog::key(tag);
+    app.read(viewer.operator()?, move |snapshot, _| Ok(snapshot.get(&key)?)).await
 }
 
-pub async fn named(app: &App, viewer: &Viewer, tag: &str) -> Result<CatalogRow, Response> {
-    all(app, viewer).await?.into_iter().find(|row| row.tag == tag).ok_or_else(not_found)
+pub async fn named(app: &App, viewer: &Viewer, tag: &str) -> Result<LicenseTerms, Response> {
+    find(app, viewer, tag).await?.ok_or_else(not_found)
 }
 
-pub fn rules(row: &CatalogRow) -> String {
-    let rules = rules_in_words(&row.license());
+/// How many customers have the license, and how many exceptions it has.
+fn counts(lists: &Worklists, tag: &str) -> (usize, usize) {
+    lists.licenses.get(tag).map(|license| (license.buyers.subjects(), license.exceptions.total())).unwrap_or_default()
+}
+
+pub fn rules(license: &LicenseTerms) -> String {
+    let rules = rules_in_words(license);
     if rules.is_empty() { "default rules".into() } else { rules.join("; ") }
 }
 
-fn verbs(row: &CatalogRow) -> [Verb; 2] {
+fn verbs(row: &LicenseTerms) -> [Verb; 2] {
     [("Change", "/catalog/edit"), ("Order", "/orders/new")]
         .map(|(text, to)| Verb::link(text, href(to, [("tag", &*row.tag)])))
 }
 
 pub async fn show(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>, uri: Uri) -> Answer {
-    let rows = all(&app, &viewer).await?.into_iter().map(|row| {
+    let catalog = app.read(viewer.operator()?, |snapshot, _| load_catalog(snapshot)).await?;
+    let counted = app.worklists(&viewer, move |lists| {
+        Vec::from_iter(catalog.licenses().map(|license| (license.clone(), counts(lists, &license.tag))))
+    });
+    let rows = counted.await?.into_iter().map(|(row, (customers, exceptions))| {
         let name = link(&row.name, page_of(&row.tag));
-        Row::new(cells![name, &row.tag, rules(&row), row.customers, row.exceptions.len()], verbs(&row))
+        Row::new(cells![name, &row.tag, rules(&row), customers, exceptions], verbs(&row))
     });
     let columns = [column("License"), column("Tag"), sentences("Rules"), numbers("Customers"), numbers("Exceptions")];
     let table = Table::of(&super::sorted_by(&uri, "License"), &columns, rows).search("License or rule").counting_all();
     let shell = viewer.shell(HREF, "Catalog").lead("What you sell. A customer's licenses follow these rules.");
     Ok(shell.verbs([Verb::link("New license", "/catalog/edit")]).table(table.empty("No licenses yet.")).page())
+}
+
+fn exception(Exception { smart_account: smart, virtual_account: va, tag, rules }: &Exception) -> Row {
+    let verbs = [("Policy", "/policy"), ("Remove exceptions", "/policy/follow")];
+    let verbs = verbs.map(|(text, path)| Verb::link(text, policy::about(path, [smart, va, tag])));
+    Row::new(cells![customer::place(smart, va), rules.join(", ")], verbs)
 }
 
 pub async fn one(
@@ -63,15 +81,17 @@ pub async fn one(
     uri: Uri,
 ) -> Answer {
     let row = named(&app, &viewer, &tag).await?;
-    let exceptions = row.exceptions.iter().map(|own| {
-        let (smart, va) = (&own.smart_account, &own.virtual_account);
-        let verbs = [("Policy", "/policy"), ("Remove exceptions", "/policy/follow")];
-        let verbs = verbs.map(|(text, path)| Verb::link(text, policy::about(path, [smart, va, &tag])));
-        Row::new(cells![customer::place(smart, va), own.rules.join(", ")], verbs)
-    });
-    let table = Table::of(&Asked::read(&uri), &[column("Customer"), sentences("Own Rules")], exceptions);
-    let customers = link(row.customers, href("/accounts", [("label", &*tag)]));
-    let remove = (row.customers == 0).then(|| Verb::link("Remove", href("/catalog/remove", [("tag", &*tag)])));
+    let listed = tag.clone();
+    let exceptions = move |lists: &Worklists, window| match lists.licenses.get(&listed) {
+        Some(license) => license.exceptions.page(window),
+        None => Page::of(Vec::new(), window),
+    };
+    let columns = [column("Customer"), sentences("Own Rules")];
+    let table = app.worklist(&viewer, &Asked::read(&uri), &columns, exceptions, |own, _| exception(own)).await?;
+    let listed = tag.clone();
+    let (buyers, _) = app.worklists(&viewer, move |lists| counts(lists, &listed)).await?;
+    let customers = link(buyers, href("/accounts", [("label", &*tag)]));
+    let remove = (buyers == 0).then(|| Verb::link("Remove", href("/catalog/remove", [("tag", &*tag)])));
     let mut shell = viewer.shell(HREF, &row.name).verbs(verbs(&row)).verbs(remove);
     shell.crumb = link("Catalog", HREF);
     Ok(shell
@@ -91,7 +111,7 @@ async fn form_page(app: &App, viewer: &Viewer, uri: &Uri, entered: Entered) -> A
             ("New license".into(), Fields::new("", "", "Add license", fields).cancel(HREF))
         }
         tag => {
-            let fields = policy::fields(&named(app, viewer, &tag).await?.license());
+            let fields = policy::fields(&named(app, viewer, &tag).await?);
             (format!("Change {tag}"), Fields::new("", "", "Continue", fields).editing().cancel(&page_of(&tag)))
         }
     };
@@ -111,9 +131,9 @@ pub async fn save(
     let new = query(&uri, "tag").is_empty();
     let tag = if new { form.text("tag") } else { query(&uri, "tag") };
     let _lock = app.edits.lock("license", &tag).await;
-    let taken = new && all(&app, &viewer).await?.iter().any(|row| row.tag == tag);
+    let taken = new && find(&app, &viewer, &tag).await?.is_some();
     if !new {
-        let current = named(&app, &viewer, &tag).await?.license();
+        let current = named(&app, &viewer, &tag).await?;
         if let Err(error) = merge(&policy::fields(&current), &mut form) {
             return form_page(&app, &viewer, &uri, Entered::refused(form, error)).await;
         }
@@ -139,7 +159,7 @@ pub async fn save(
 }
 
 pub async fn confirm_remove(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>, uri: Uri) -> Answer {
-    let CatalogRow { tag, name, .. } = named(&app, &viewer, &query(&uri, "tag")).await?;
+    let LicenseTerms { tag, name, .. } = named(&app, &viewer, &query(&uri, "tag")).await?;
     let form = Fields::new("", "", "Remove", []).says(&format!("Remove {tag} ({name}) from the catalog?"));
     Ok(viewer.shell(HREF, "Confirm").form(form.cancel(&page_of(&tag))).page())
 }

@@ -2,10 +2,11 @@
 
 use super::accounts::customer;
 use super::{Answer, App, Viewer};
+use crate::caller::Caller;
 use crate::events::{AuditRow, events_after, last_audit, list_audit};
 use crate::orders::list_changes;
-use crate::servers::{MeterSum, list_metered};
-use crate::store::{CentralEvent, Order, Window};
+use crate::servers::{MeterSum, latest_metered};
+use crate::store::{CentralEvent, Order, Page, Snapshot, Window};
 use axum::Extension;
 use axum::extract::State;
 use axum::http::Uri;
@@ -15,7 +16,7 @@ use web::cell::{Cell, prose};
 use web::cells;
 use web::list::Asked;
 use web::shell::Shell;
-use web::table::{Table, column, sentences};
+use web::table::{Column, Table, column, sentences};
 use web::view::{Time, number};
 
 /// How many entries a page searches. The command line shows older ones.
@@ -41,8 +42,14 @@ fn show(shell: Shell, uri: &Uri, columns: [&'static str; 3], rows: Vec<Row>) -> 
         .into_iter()
         .filter(|row| period.contains(&row.time.0))
         .map(|row| cells![row.time, row.who, row.what, row.about]);
-    let table =
-        Table::of(&asked, &[column("Time"), column(columns[0]), column(columns[1]), sentences(columns[2])], rows);
+    page(shell, Table::of(&asked, &layout(columns), rows))
+}
+
+const fn layout([who, what, about]: [&'static str; 3]) -> [Column; 4] {
+    [column("Time"), column(who), column(what), sentences(about)]
+}
+
+fn page(shell: Shell, table: Table) -> Response {
     shell.table(table.search("Any column").empty("Nothing yet.").period("From")).page()
 }
 
@@ -71,20 +78,24 @@ fn order(order: Order) -> Row {
 }
 
 pub async fn usage(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>, uri: Uri) -> Answer {
-    let mut sums = app.read(&viewer, |snapshot, caller| list_metered(snapshot, caller, Window::ALL)).await?.rows;
-    sums.sort_by(|a, b| b.period.cmp(&a.period));
-    let row = |sum: MeterSum| Row {
-        time: Time(sum.changed),
-        who: customer(format!("{} of {}/{}", sum.tag, sum.smart_account, sum.virtual_account), &sum.smart_account),
-        what: sum.period.into(),
-        about: format!("{} {}", sum.amount, sum.unit),
+    let asked = Asked::read(&uri);
+    let period = asked.period();
+    let is_filtered = ["from", "until"].iter().any(|name| !asked.filter(name).is_empty());
+    let list = move |snapshot: &Snapshot, caller: &Caller, window| {
+        if !is_filtered {
+            return latest_metered(snapshot, caller, window);
+        }
+        let mut sums = latest_metered(snapshot, caller, Window::ALL)?.rows;
+        sums.retain(|sum| period.contains(&sum.changed));
+        Ok(Page::of(sums, window))
     };
-    Ok(show(
-        viewer.shell("/usage", "Usage"),
-        &uri,
-        ["License", "Period (UTC)", "Sum"],
-        sums.into_iter().map(row).collect(),
-    ))
+    let row = |sum: MeterSum| {
+        let license =
+            customer(format!("{} of {}/{}", sum.tag, sum.smart_account, sum.virtual_account), &sum.smart_account);
+        cells![Time(sum.changed), license, sum.period, format!("{} {}", sum.amount, sum.unit)].into()
+    };
+    let table = app.table(&viewer, &asked, (&layout(["License", "Period (UTC)", "Sum"]), ""), list, row).await?;
+    Ok(page(viewer.shell("/usage", "Usage"), table))
 }
 
 pub async fn events(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>, uri: Uri) -> Answer {

@@ -38,6 +38,7 @@ use crate::caller::Caller;
 use crate::refusal::CentralError;
 use crate::shared::{Shared, limit};
 use crate::store::{Page, Snapshot, UserRecord, Window};
+use crate::worklists::Worklists;
 use axum::Router;
 use axum::extract::DefaultBodyLimit;
 use axum::http::{StatusCode, Uri};
@@ -170,29 +171,66 @@ impl App {
         self.shared.read(move |snapshot| work(snapshot, &caller)).await.map_err(|problem| refused(&problem))
     }
 
-    /// The table of a list whose own order is `sorted_by`. Without a search or another order, it reads only one page.
+    /// Takes rows from the viewer's worklists.
+    async fn worklists<T: Send + 'static>(
+        &self,
+        viewer: &Viewer,
+        work: impl FnOnce(&Worklists) -> T + Send + 'static,
+    ) -> Result<T, Response> {
+        let caller = viewer.caller();
+        let cache = self.shared.worklists.clone();
+        self.shared.run(move |service| cache.read(service, &caller, work)).await.map_err(|problem| refused(&problem))
+    }
+
+    /// A [`paged_table`] of stored records.
     async fn table<T: Send + 'static>(
         &self,
         viewer: &Viewer,
         asked: &Asked,
-        (columns, sorted_by): (&[Column], &str),
+        layout: (&[Column], &str),
         list: impl Fn(&Snapshot, &Caller, Window) -> Result<Page<T>, CentralError> + Clone + Send + 'static,
         row: impl Fn(T) -> Row,
     ) -> Result<Table, Response> {
-        let fetch = |offset: u64, limit: u64| {
+        let fetch = |window| {
             let list = list.clone();
-            let window = Window { offset: offset as usize, limit: limit as usize };
-            self.read(viewer, move |snapshot, caller| {
-                list(snapshot, caller, window).map(|page| (page.rows, page.total as u64))
-            })
+            self.read(viewer, move |snapshot, caller| list(snapshot, caller, window))
         };
-        if !asked.search.is_empty() || asked.sort != sorted_by {
-            let (all, _) = fetch(0, u64::MAX).await?;
-            return Ok(Table::of(asked, columns, all.into_iter().map(row)));
-        }
-        let columns: Vec<_> = columns.iter().map(|column| column.by_title()).collect();
-        Table::fetched(asked, &columns, fetch, row).await
+        paged_table(asked, layout, fetch, row).await
     }
+
+    /// A [`paged_table`] of a worklist.
+    async fn worklist<T: Send + 'static>(
+        &self,
+        viewer: &Viewer,
+        asked: &Asked,
+        columns: &[Column],
+        list: impl Fn(&Worklists, Window) -> Page<T> + Clone + Send + 'static,
+        row: impl Fn(&T, &Viewer) -> Row,
+    ) -> Result<Table, Response> {
+        let fetch = |window| {
+            let list = list.clone();
+            self.worklists(viewer, move |lists| list(lists, window))
+        };
+        paged_table(asked, (columns, ""), fetch, |record| row(&record, viewer)).await
+    }
+}
+
+/// The table of a list whose own order is `sorted_by`. Without a search or another order, it reads only one page.
+async fn paged_table<T, F: Future<Output = Result<Page<T>, Response>>>(
+    asked: &Asked,
+    (columns, sorted_by): (&[Column], &str),
+    fetch: impl Fn(Window) -> F,
+    row: impl Fn(T) -> Row,
+) -> Result<Table, Response> {
+    if !asked.search.is_empty() || asked.sort != sorted_by {
+        return Ok(Table::of(asked, columns, fetch(Window::ALL).await?.rows.into_iter().map(row)));
+    }
+    let fetch = |offset: u64, limit: u64| {
+        let page = fetch(Window { offset: offset as usize, limit: limit as usize });
+        async { page.await.map(|page| (page.rows, page.total as u64)) }
+    };
+    let columns: Vec<_> = columns.iter().map(|column| column.by_title()).collect();
+    Table::fetched(asked, &columns, fetch, row).await
 }
 
 /// The routes. Requests must have a [`net::Peer`] extension.

@@ -2,7 +2,9 @@
 
 use super::{Answer, App, Viewer, entered};
 use crate::api::AdminRequest;
+use crate::caller::Caller;
 use crate::orders::{OldLicense, SetOldLicense};
+use crate::store::{Index, Snapshot};
 use axum::Extension;
 use axum::extract::State;
 use axum::http::Uri;
@@ -13,24 +15,20 @@ use web::cells;
 use web::fields::{Entered, Fields, field};
 use web::form::Form;
 use web::list::Asked;
-use web::table::{Table, column};
+use web::table::column;
 use web::view::{Time, see_other};
 
 const HREF: &str = "/old-licenses";
 
 async fn catalog(app: &App, viewer: &Viewer, uri: &Uri, entered: Entered) -> Answer {
-    let mut all: Vec<OldLicense> =
-        app.read(viewer.operator()?, |snapshot, _| Ok(snapshot.scan(&[OldLicense::TABLE])?)).await?;
-    all.sort_by_key(|old| std::cmp::Reverse(old.changed));
+    let list = |snapshot: &Snapshot, _: &Caller, window| Ok(snapshot.page(Index::OldLicensesByChange, &[], window)?);
     let row = |old: OldLicense| {
         let converted = old.converted.as_ref().map(|by| super::accounts::customer(old.status(), &by.smart_account));
         cells![&old.description, old.in_words(), converted.unwrap_or_else(|| old.status().into()), Time(old.changed)]
+            .into()
     };
-    let table = Table::of(
-        &Asked::read(uri),
-        &["Old License", "Becomes", "Status", "Changed"].map(column),
-        all.into_iter().map(row),
-    );
+    let columns = ["Old License", "Becomes", "Status", "Changed"].map(column);
+    let table = app.table(viewer.operator()?, &Asked::read(uri), (&columns, ""), list, row).await?;
     let fields = [
         field("old", "Serial number")
             .about("description")

@@ -5,11 +5,10 @@ use super::servers::Action;
 use super::{Answer, App, Viewer};
 use crate::caller::Caller;
 use crate::servers::{RegistrationRow, list_registrations};
-use crate::store::{Snapshot, Window};
+use crate::store::Snapshot;
 use axum::Extension;
 use axum::extract::State;
 use axum::http::Uri;
-use axum::response::Response;
 use std::sync::Arc;
 use web::cell::Cell;
 use web::cells;
@@ -19,10 +18,6 @@ use web::view::{Badge, Time, Tone};
 
 pub const COLUMNS: &[Column] =
     &[column("ID"), column("Status"), column("Customer"), column("Account"), column("Expires")];
-
-pub async fn all(app: &App, viewer: &Viewer) -> Result<Vec<RegistrationRow>, Response> {
-    Ok(app.read(viewer.operator()?, |snapshot, _| list_registrations(snapshot, None, Window::ALL)).await?.rows)
-}
 
 pub async fn show(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>, uri: Uri) -> Answer {
     let list = |snapshot: &Snapshot, _: &Caller, window| list_registrations(snapshot, None, window);

@@ -3,19 +3,18 @@
 use super::accounts::customer;
 use super::servers::Action;
 use super::{Answer, App, Viewer, orders, servers};
-use crate::customers::{Ending, OverUsed, RENEWAL_DAYS, Renewals, list_renewals};
+use crate::customers::{Ending, OverUsed, RENEWAL_DAYS};
 use crate::servers::{ServerRow, Unmet};
 use axum::Extension;
 use axum::extract::State;
 use axum::http::Uri;
-use axum::response::Response;
 use license::Millis;
 use std::sync::Arc;
 use web::cell::{Cell, link};
 use web::cells;
 use web::list::{Asked, href};
 use web::shell::Link;
-use web::table::{Column, Row, Table, Verb, column, numbers};
+use web::table::{Column, Row, Verb, column, numbers};
 use web::view::Time;
 
 const PLACE: Column = column("Virtual Account").optional();
@@ -48,10 +47,6 @@ const UNMET: &[Column] = &[
 ];
 const SILENT: &[Column] =
     &[column("Customer"), PLACE, column("Status"), numbers("Days Silent"), column("Last Heard"), column("Server")];
-
-pub async fn due(app: &App, viewer: &Viewer) -> Result<Renewals, Response> {
-    app.read(viewer, |snapshot, caller| list_renewals(snapshot, caller, RENEWAL_DAYS, snapshot.now)).await
-}
 
 fn row(smart: &str, va: &str, cells: Vec<Cell>, verb: Verb, viewer: &Viewer) -> Row {
     let head = [customer(smart, smart).below(va), va.into()];
@@ -104,45 +99,54 @@ fn silent(server: &ServerRow, viewer: &Viewer) -> Row {
 }
 
 pub async fn show(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>, uri: Uri) -> Answer {
-    let (due, asked) = (due(&app, &viewer).await?, Asked::read(&uri));
+    let asked = Asked::read(&uri);
     let (title, lead, table) = match uri.path() {
         "/renewals/over-use" => (
             "Over-use",
             "Who uses more than was bought, as of the last synchronization.".into(),
-            Table::of(&asked, OVER_USE, due.over_use.iter().map(|over| over_use(over, &viewer)))
+            app.worklist(&viewer, &asked, OVER_USE, |lists, window| lists.overage.page(window), over_use)
+                .await?
                 .empty("Every license in use is covered."),
         ),
         "/renewals/lapsed" => (
             "Lapsed subscriptions",
             "What has expired in the last year without a renewal.".into(),
-            Table::of(&asked, ENDING, due.lapsed.iter().map(|line| ending(line, &viewer)))
+            app.worklist(&viewer, &asked, ENDING, |lists, window| lists.lapsed.page(window), ending)
+                .await?
                 .empty("No subscription has lapsed."),
         ),
         "/renewals/unmet" => (
             "Unmet demand",
             "What denied products needed at the last synchronization, with the denials and waits of 30 days.".into(),
-            Table::of(&asked, UNMET, due.unmet.iter().map(|one| unmet(one, &viewer)))
+            app.worklist(&viewer, &asked, UNMET, |lists, window| lists.unmet.page(window), unmet)
+                .await?
                 .empty("No product was denied a license, or had to wait."),
         ),
         "/renewals/silent" => (
             "Silent customers",
             "Who has missed a synchronization. Ask them to synchronize, or to send a request file.".into(),
-            Table::of(&asked, SILENT, due.silent.iter().map(|server| silent(server, &viewer)))
+            app.worklist(&viewer, &asked, SILENT, |lists, window| lists.overdue.page(window), silent)
+                .await?
                 .empty("Every server has synchronized in time."),
         ),
         _ => (
             "Renewals",
             format!("What ends in the next {RENEWAL_DAYS} days, and is not renewed yet."),
-            Table::of(&asked, ENDING, due.ending.iter().map(|line| ending(line, &viewer))).empty("Nothing ends soon."),
+            app.worklist(&viewer, &asked, ENDING, |lists, window| lists.ending.page(window), ending)
+                .await?
+                .empty("Nothing ends soon."),
         ),
     };
-    let tabs = [
-        ("/renewals", "Ending", due.ending.len()),
-        ("/renewals/lapsed", "Lapsed", due.lapsed.len()),
-        ("/renewals/over-use", "Over-use", due.over_use.len()),
-        ("/renewals/unmet", "Unmet demand", due.unmet.len()),
-        ("/renewals/silent", "Silent", due.silent.len()),
-    ];
+    let tabs = app.worklists(&viewer, |lists| {
+        [
+            ("/renewals", "Ending", lists.ending.total()),
+            ("/renewals/lapsed", "Lapsed", lists.lapsed.total()),
+            ("/renewals/over-use", "Over-use", lists.overage.total()),
+            ("/renewals/unmet", "Unmet demand", lists.unmet.total()),
+            ("/renewals/silent", "Silent", lists.overdue.total()),
+        ]
+    });
+    let tabs = tabs.await?;
     let mut shell = viewer.shell("/renewals", title).lead(lead);
     shell.heading = "Renewals".into();
     shell.tabs = tabs.map(|(to, text, count)| Link { count, ..super::tab(to, text, uri.path()) }).into();

@@ -4,8 +4,8 @@ use super::accounts::customer;
 use super::{Answer, App, Viewer, unexpected};
 use crate::api::{AdminReply, AdminRequest};
 use crate::caller::Caller;
-use crate::servers::{ServerRow, list_servers};
-use crate::store::{AHEAD, Page, RESUME, Snapshot, Window};
+use crate::servers::{ServerRow, list_servers, server_rows};
+use crate::store::{AHEAD, RESUME, Snapshot};
 use axum::Extension;
 use axum::extract::State;
 use axum::http::{StatusCode, Uri};
@@ -30,30 +30,17 @@ pub const COLUMNS: &[Column] = &[
     column("Last Contact"),
 ];
 
-/// The servers, and with `closed` also the accounts that have ended.
-pub async fn servers(app: &App, viewer: &Viewer, closed: bool) -> Result<Vec<ServerRow>, Response> {
-    Ok(app.read(viewer, move |snapshot, caller| list_servers(snapshot, caller, closed, Window::ALL)).await?.rows)
-}
-
 pub async fn show(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>, uri: Uri) -> Answer {
     let asked = Asked::read(&uri);
-    let only_silent = asked.filter("show") == "silent";
-    let list = move |snapshot: &Snapshot, caller: &Caller, window| {
-        if !only_silent {
-            return list_servers(snapshot, caller, false, window);
-        }
-        let mut all = list_servers(snapshot, caller, false, Window::ALL)?.rows;
-        all.retain(|row| needs_attention(row, snapshot.now));
-        Ok(Page::of(all, window))
+    let table = if asked.filter("show") == "silent" {
+        let row = |server: &ServerRow, viewer: &Viewer| row(server.clone(), viewer);
+        app.worklist(&viewer, &asked, COLUMNS, |lists, window| lists.troubled.page(window), row).await?
+    } else {
+        let list = |snapshot: &Snapshot, caller: &Caller, window| list_servers(snapshot, caller, false, window);
+        app.table(&viewer, &asked, (COLUMNS, ""), list, |server| row(server, &viewer)).await?
     };
-    let table = app.table(&viewer, &asked, (COLUMNS, ""), list, |server| row(server, &viewer)).await?;
     let table = table.search("Server or account").choice("show", "Any status", [("silent", "Silent or contested")]);
     Ok(viewer.shell("/servers", "Servers").table(table.empty("No servers yet.").counting_all()).page())
-}
-
-/// Whether central refuses the server, or will do so if it stays silent.
-pub fn needs_attention(row: &ServerRow, now: Millis) -> bool {
-    matches!(row.status.as_str(), "silent" | "contested") || row.is_overdue(now)
 }
 
 pub fn status(row: &ServerRow, now: Millis) -> Badge {
@@ -174,18 +161,22 @@ impl Action {
     }
 }
 
+async fn rows_of(app: &App, viewer: &Viewer, uid: &str) -> Result<Vec<ServerRow>, Response> {
+    let uid = uid.to_owned();
+    app.read(viewer.operator()?, move |snapshot, caller| server_rows(snapshot, caller, &snapshot.server(&uid)?)).await
+}
+
 pub async fn confirm(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>, uri: Uri) -> Answer {
     let action = Action::named(&query(&uri, "action")).ok_or_else(unknown_action)?;
     let (server, account) = (query(&uri, "server"), query(&uri, "account"));
     let (mut question, mut contested) = (action.question(&server, &account), false);
     if matches!(action, Action::Readopt) {
-        let rows = servers(&app, &viewer, true).await?;
-        let stakes = rows.into_iter().find(|row| row.server == server).and_then(|row| row.contested);
+        let stakes = rows_of(&app, &viewer, &server).await?.into_iter().find_map(|row| row.contested);
         contested = stakes.is_some();
         question = [question, stakes.unwrap_or_default()].join(" ");
     }
     if matches!(action, Action::Revoke) {
-        let accounts = servers(&app, &viewer, false).await?.iter().filter(|row| row.server == server).count();
+        let accounts = rows_of(&app, &viewer, &server).await?.len();
         question
             .extend((accounts > 1).then(|| format!(" This ends the synchronization of all its {accounts} accounts.")));
     }

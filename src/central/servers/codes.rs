@@ -24,6 +24,15 @@ pub struct RegistrationRow {
     pub ends: Millis,
 }
 
+impl RegistrationRow {
+    pub(crate) fn new(known: Registration, now: Millis) -> Self {
+        let status = known.status(now).to_owned();
+        let (server, account) = known.account.map(|by| (by.server, by.account)).unzip();
+        let Registration { id, smart_account, virtual_account, created, by, ends, .. } = known;
+        Self { id, status, smart_account, virtual_account, server, account, created, created_by: by, ends }
+    }
+}
+
 /// The longest validity of a code, in days.
 const MAX_DAYS: u64 = 365;
 
@@ -78,13 +87,7 @@ pub fn list_registrations(
     window: Window,
 ) -> Result<Page<RegistrationRow>> {
     let index = customer.map_or(Index::Registrations, |_| Index::RegistrationsByCustomer);
-    let row = |known: Registration| {
-        let status = known.status(snapshot.now).to_owned();
-        let (server, account) = known.account.map(|by| (by.server, by.account)).unzip();
-        let Registration { id, smart_account, virtual_account, created, by, ends, .. } = known;
-        RegistrationRow { id, status, smart_account, virtual_account, server, account, created, created_by: by, ends }
-    };
-    Ok(snapshot.page(index, customer.as_slice(), window)?.map(row))
+    Ok(snapshot.page(index, customer.as_slice(), window)?.map(|known| RegistrationRow::new(known, snapshot.now)))
 }
 
 pub fn approve_registration(snapshot: &Snapshot, id: &str, change: &mut Change) -> Result<String> {

@@ -76,9 +76,29 @@ impl ServerRow {
     /// Whether it has missed a synchronization.
     #[must_use]
     pub fn is_overdue(&self, now: Millis) -> bool {
-        let extension = self.offline_days.map_or(0, |days| (days * Millis::DAY).saturating_sub(ServerRecord::SILENCE));
-        self.status != "revoked" && self.heard().plus(SYNC_DUE + extension) < now
+        self.status != "revoked" && self.overdue_from() <= now
     }
+
+    pub(crate) fn overdue_from(&self) -> Millis {
+        let extension = self.offline_days.map_or(0, |days| (days * Millis::DAY).saturating_sub(ServerRecord::SILENCE));
+        self.heard().plus(SYNC_DUE + extension + 1)
+    }
+
+    /// Whether central refuses the server, or will do so if it stays silent.
+    pub(crate) fn needs_attention(&self, now: Millis) -> bool {
+        matches!(self.status.as_str(), "silent" | "contested") || self.is_overdue(now)
+    }
+}
+
+/// The open accounts of one server that the caller may see, or the server alone if it has none.
+pub fn server_rows(snapshot: &Snapshot, caller: &Caller, server: &ServerRecord) -> Result<Vec<ServerRow>> {
+    let row = ServerRow::new(caller, server, snapshot.now);
+    let mut accounts = snapshot.scan::<AccountRecord>(&["account", &server.uid])?;
+    accounts.retain(|account| account.closed.is_none() && caller.sees(&account.smart_account));
+    if accounts.is_empty() && caller.smart_account.is_none() {
+        return Ok(vec![row]);
+    }
+    Ok(accounts.into_iter().map(|account| row.clone().with(account)).collect())
 }
 
 /// The server that uses a virtual account.

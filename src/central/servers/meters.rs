@@ -227,7 +227,21 @@ pub fn list_metered(snapshot: &Snapshot, caller: &Caller, window: Window) -> Res
             Page::of(sums, window)
         }
     };
-    page.try_map(|sum: MeterSum| {
+    with_current_names(snapshot, page)
+}
+
+/// As [`list_metered`], with the latest period first.
+pub fn latest_metered(snapshot: &Snapshot, caller: &Caller, window: Window) -> Result<Page<MeterSum>> {
+    if caller.smart_account.is_none() {
+        return with_current_names(snapshot, snapshot.page(Index::MeterSumsByPeriod, &[], window)?);
+    }
+    let mut sums = list_metered(snapshot, caller, Window::ALL)?.rows;
+    sums.sort_by_key(|sum| std::cmp::Reverse((sum.period != EARLIER, sum.period.clone())));
+    Ok(Page::of(sums, window))
+}
+
+fn with_current_names(snapshot: &Snapshot, page: Page<MeterSum>) -> Result<Page<MeterSum>> {
+    page.try_map(|sum| {
         Ok(match snapshot.virtual_account_by_id(sum.virtual_account_id)? {
             Some(account) => MeterSum { smart_account: account.smart_account, virtual_account: account.name, ..sum },
             None => sum,

@@ -61,6 +61,10 @@ impl Batch {
         self.0.is_empty()
     }
 
+    pub(crate) fn keys(&self) -> impl Iterator<Item = &str> {
+        self.0.iter().map(|(key, _)| key.as_str())
+    }
+
     /// The value that this batch writes to `key`.
     pub(crate) fn get<T: DeserializeOwned>(&self, key: &str) -> Result<Option<T>, StoreError> {
         let written = self.0.iter().rfind(|(known, _)| known == key).and_then(|(_, value)| value.as_ref());

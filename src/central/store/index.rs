@@ -46,7 +46,9 @@ indexes! {
     UsersByCustomer "users-by-customer",
     TokensByHash "tokens-by-hash",
     MeterSums "meter-sums",
+    MeterSumsByPeriod "meter-sums-by-period",
     OldLicenses "old-licenses",
+    OldLicensesByChange "old-licenses-by-change",
 }
 
 /// The tables whose records are in an index.
@@ -77,10 +79,16 @@ pub fn descending(number: u64) -> String {
 }
 
 /// A name that sorts without regard to case, and with its numbers by their value.
-fn natural(name: &str) -> String {
+pub fn natural(name: &str) -> String {
     let letters: Vec<_> = input::name::folded(name).chars().collect();
     let runs = letters.chunk_by(|a, b| a.is_ascii_digit() && b.is_ascii_digit()).map(String::from_iter);
     runs.map(|run| run.parse().map_or(run, ascending)).collect()
+}
+
+/// A month, day or hour as the number YYYYMMDDHH. A period without digits is the oldest.
+fn first_hour(period: &str) -> u64 {
+    let digits = period.chars().filter_map(|letter| letter.to_digit(10)).chain(std::iter::repeat(0));
+    digits.take(10).fold(0, |number, digit| number * 10 + u64::from(digit))
 }
 
 /// The entries of one record. It is read as plain JSON, because a restore also writes records of older formats.
@@ -134,8 +142,14 @@ fn entries_of(record_key: &str, bytes: &[u8]) -> Vec<(Index, String)> {
         }
         "user" => add(Index::UsersByCustomer, &[text("smart_account"), name]),
         "token" => add(Index::TokensByHash, &[text("hash"), name]),
-        "meter" => add(Index::MeterSums, &[name]),
-        "old-license" => add(Index::OldLicenses, &[name]),
+        "meter" => {
+            add(Index::MeterSums, &[name]);
+            add(Index::MeterSumsByPeriod, &[&descending(first_hour(text("period"))), name]);
+        }
+        "old-license" => {
+            add(Index::OldLicenses, &[name]);
+            add(Index::OldLicensesByChange, &[&descending(number("changed")), name]);
+        }
         _ => {}
     }
     entries

@@ -2,14 +2,18 @@
 
 mod change;
 mod database;
+mod former_names;
 mod index;
 mod reader;
 mod records;
 mod snapshot;
+mod touched;
 
 pub use change::*;
 pub use database::*;
+pub use former_names::*;
 pub use index::*;
 pub use reader::*;
 pub use records::*;
 pub use snapshot::*;
+pub use touched::*;

@@ -204,7 +204,11 @@ impl ServerRecord {
 
     /// Whether the server is refused for its silence at `now`. This depends only on dates, so no timer can be missed.
     pub fn silent(&self, now: Millis) -> bool {
-        now >= self.last_contact.max(self.readopted.unwrap_or_default()).plus(self.silence())
+        now >= self.silent_from()
+    }
+
+    pub fn silent_from(&self) -> Millis {
+        self.last_contact.max(self.readopted.unwrap_or_default()).plus(self.silence())
     }
 
     /// How long this server may be silent, in milliseconds.

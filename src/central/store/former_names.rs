@@ -1,7 +1,7 @@
 //! The names that accounts had before a rename. With them, an old spreadsheet is not sold again to a "new" customer.
 
+use super::{Change, Snapshot, key};
 use crate::refusal::Result;
-use crate::store::{Change, Snapshot, key};
 use input::name::look;
 
 const TABLE: &str = "former-name";

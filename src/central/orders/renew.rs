@@ -1,0 +1,111 @@
+//! Renews orders. The lines of a subscription form a series, in which no two terms overlap.
+
+use super::{Book, Length, OrderLine, Place, Renewal, check_line};
+use crate::day::Day;
+use crate::refusal::{Result, invalid, refused};
+use crate::store::Change;
+use documents::RefusalReason;
+use license::Millis;
+
+/// The time between two terms of a series.
+pub(super) struct Gap<'a> {
+    previous: &'a OrderLine,
+    pub start: Millis,
+    pub end: Millis,
+    /// A cancelled renewal has left it, so it is no agreed pause.
+    is_refunded: bool,
+}
+
+impl Book {
+    /// Returns the index of the new order.
+    pub(super) fn renew(&mut self, order: usize, renewal: &Renewal, change: &mut Change) -> Result<usize> {
+        let request = &renewal.order;
+        let id = self.orders[order].id();
+        let mut lines = Vec::new();
+        let mut obstacle = format!("order {id}");
+        for place in self.chosen(order, request.line)? {
+            let newest = self.newest(place);
+            let old = self.line(newest);
+            if let Some(line) = self.fill_gap(place, renewal, change.now)? {
+                lines.push(line);
+            } else if let Some(paid_until) = old.end.filter(|_| old.cancelled.is_none()) {
+                lines.push(next_term(old, paid_until, renewal, change.now)?);
+            } else if newest != place {
+                obstacle = format!("order {}, the last renewal of {id}", self.orders[newest.0].id());
+            }
+        }
+        if lines.is_empty() {
+            let message = format!("{obstacle}: what is perpetual or cancelled cannot be renewed; add a new order");
+            return Err(refused(RefusalReason::InUse, message));
+        }
+        if request.quantity.is_some() && lines.len() > 1 {
+            return Err(self.which_line(order));
+        }
+        Ok(self.add(lines, &format!("renews {id} with"), change))
+    }
+
+    /// The gaps in the series of `line` that are not yet past, in order.
+    pub(super) fn gaps(&self, line: &OrderLine, now: Millis) -> Vec<Gap<'_>> {
+        let series =
+            self.lines(&line.tag).map(|(place, _)| self.line(place)).filter(|other| other.series == line.series);
+        let (void, mut terms): (Vec<_>, Vec<_>) = series.partition(|other| other.is_void());
+        terms.sort_by_key(|term| term.start);
+        let gaps = terms.windows(2).filter_map(|pair| {
+            let previous = pair[0];
+            let start = previous.ends()?;
+            let end = pair[1].start;
+            let is_refunded = void.iter().any(|refunded| refunded.start <= start && Some(start) < refunded.end);
+            (end > start.max(now)).then_some(Gap { previous, start, end, is_refunded })
+        });
+        gaps.collect()
+    }
+
+    /// A renewal goes into the gap that has its first day. Without a first day, it replaces a refunded one if it fits.
+    fn fill_gap(&self, place: Place, renewal: &Renewal, now: Millis) -> Result<Option<OrderLine>> {
+        let is_meant =
+            |gap: &Gap| renewal.first_day.map_or(gap.is_refunded, |day| gap.start < day.end() && day.start() < gap.end);
+        let Some(gap) = self.gaps(self.line(place), now).into_iter().find(is_meant) else { return Ok(None) };
+        let line = next_term(gap.previous, gap.start, renewal, now)?;
+        let fits = line.end <= Some(gap.end);
+        if !fits && renewal.first_day.is_some() {
+            let message = format!(
+                "{} is already ordered from {}; end this renewal on {}",
+                line.tag,
+                gap.end.day(),
+                gap.end.last_day()
+            );
+            return Err(invalid("last day", message));
+        }
+        Ok(fits.then_some(line))
+    }
+}
+
+/// The line that renews `old`, with the same rules.
+fn next_term(old: &OrderLine, paid_until: Millis, renewal: &Renewal, now: Millis) -> Result<OrderLine> {
+    let tag = &old.tag;
+    let too_early =
+        |field| invalid(field, format!("{tag} is already ordered until {}; choose a later day", paid_until.last_day()));
+    if renewal.first_day.is_some_and(|day| day < Day::of(paid_until)) {
+        return Err(too_early("first day"));
+    }
+    let start = renewal.first_day.map_or(paid_until, Day::start).max(paid_until);
+    let length = Length::of(renewal.order.last_day, renewal.order.days, renewal.months, renewal.years)?;
+    let end = length.end_after(start, old.anniversary)?;
+    let end =
+        end.ok_or_else(|| invalid("last day", "a renewal needs its last day, or a number of days, months or years"))?;
+    if end <= paid_until {
+        return Err(too_early("last day"));
+    }
+    if end <= now && renewal.first_day.is_none() {
+        let [first, last, today] = [start.day(), end.last_day(), now.day()];
+        let message = format!(
+            "this renewal of {tag} would cover only past days, {first} to {last}. Set its first day: {today} to start \
+             today, or {first} to book the past days"
+        );
+        return Err(invalid("first day", message));
+    }
+    let quantity = renewal.order.quantity.unwrap_or(old.level(paid_until));
+    check_line(quantity, start, Some(end))?;
+    let anniversary = length.anniversary(start, old.anniversary);
+    Ok(OrderLine { quantity, start, end: Some(end), changes: Vec::new(), cancelled: None, anniversary, ..old.clone() })
+}

@@ -1,0 +1,114 @@
+//! The web UI keeps its worklists in memory. They never differ from the CLI's lists, which read all records.
+
+use super::pages::{Browser, signed_in};
+use super::shop::*;
+use super::*;
+use rand::{RngExt, SeedableRng};
+use std::collections::BTreeSet;
+
+/// The reply without the names of its variants, or null after a refusal.
+async fn ask(central: &Central, request: Value, path: &str) -> Value {
+    let reply = serve::ask(&central.home(), &serde_json::from_value(request).unwrap()).await;
+    reply.map_or(Value::Null, |reply| json!(reply).pointer(path).unwrap().clone())
+}
+
+/// Some columns of a list, from its CSV file.
+async fn shown(browser: &mut Browser, path: &str, columns: &[usize]) -> Vec<Vec<String>> {
+    let file = browser.get(&format!("{path}format=csv")).await;
+    assert_eq!(file.status, 200, "{}", file.text);
+    let cell = |line: &str, n: usize| line.split(',').nth(n).unwrap().trim_start_matches('+').to_owned();
+    file.text.lines().skip(1).map(|line| columns.iter().map(|n| cell(line, *n)).collect()).collect()
+}
+
+/// Returns the lists that have rows.
+async fn compare(central: &Central, browser: &mut Browser) -> Vec<&'static str> {
+    let due = ask(central, json!({"sales": {"renewals": {"days": 90}}}), "/sales/renewals").await;
+    let catalog = ask(central, json!({"sales": "catalog"}), "/sales/catalog").await;
+    let mut positions = Vec::new();
+    for account in ask(central, json!("list-accounts"), "/accounts").await.as_array().unwrap() {
+        let purchased = account["purchased"].get("BASE");
+        positions.extend(purchased.map(|count| json!({"name": account["smart_account"], "count": count})));
+    }
+    let line = [(0, "smart_account"), (5, "days_left"), (6, "quantity"), (7, "in_use"), (8, "order")];
+    let lists: [(_, _, &[_]); 8] = [
+        ("/renewals?", &due["ending"], &line),
+        ("/renewals/lapsed?", &due["lapsed"], &line),
+        ("/renewals/over-use?", &due["over_use"], &[(0, "smart_account"), (6, "missing")]),
+        ("/renewals/silent?", &due["silent"], &[(0, "smart_account")]),
+        ("/servers?show=silent&", &due["silent"], &[(0, "server")]),
+        ("/catalog?", &catalog, &[(1, "tag"), (3, "customers")]),
+        ("/accounts?label=BASE&", &json!(positions), &[(0, "name"), (4, "count")]),
+        ("/accounts?show=short&", &due["over_use"], &[(0, "smart_account"), (5, "in_use")]),
+    ];
+    let mut filled = Vec::new();
+    for (path, rows, columns) in lists {
+        let (numbers, names): (Vec<_>, Vec<_>) = columns.iter().copied().unzip();
+        let cells = |row: &Value| Vec::from_iter(names.iter().map(|name| row[name].to_string().replace('"', "")));
+        let expected: Vec<_> = rows.as_array().unwrap().iter().map(cells).collect();
+        assert_eq!(shown(browser, path, &numbers).await, expected, "{path}");
+        filled.extend((!expected.is_empty()).then_some(path));
+    }
+    filled
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn worklists_follow_random_orders_renames_synchronizations_and_the_clock() {
+    let mut scene = Scene::new().await;
+    let home = scene.central.home();
+    scene.central.stop().await;
+    drop(reopen(&home).await);
+    // The clock stands between the steps, so that both sides see the same day. Sessions keep the real time.
+    let time = Arc::new(std::sync::atomic::AtomicU64::new(scene.ledger.now().0));
+    let clock = time.clone();
+    let service = Service::open(&home, Arc::new(move || Millis(clock.load(Ordering::SeqCst)))).unwrap();
+    let hosts = ["127.0.0.1".to_owned()];
+    scene.central.running =
+        Some(serve::start(service, &home, "127.0.0.1:0".parse().unwrap(), &hosts, wall_clock()).await.unwrap());
+    point_at(&scene.ledger, &scene.central.url());
+    let central = &scene.central;
+    let terms = json!({"smart_account": "Example", "virtual_account": "Default", "terms": {"days": 100}});
+    ask(central, json!({"set-offline-terms": terms}), "").await;
+    let mut browser = signed_in(central, &["ann"]).await;
+    let instance = product(&scene.ledger, scene.account().default_va, 1);
+
+    let mut random = rand::rngs::StdRng::seed_from_u64(1);
+    let mut filled = BTreeSet::new();
+    for step in 1..=150 {
+        let [name, other] = [(); 2].map(|()| ["Example", "Exam", "2", "A/S"][random.random_range(0..4)]);
+        let order = format!("ord_{}", random.random_range(1..=2 + step / 6));
+        let count = random.random_range(1..60);
+        let mut place = json!({"smart_account": name, "virtual_account": "Default"});
+        let request = match random.random_range(0..12) {
+            _ if step % 15 == 0 && step < 80 => {
+                let action = InstanceAction::Authorize { usage: vec![("BASE".into(), 5 * count)] };
+                scene.ledger.must(Command::Numbered {
+                    instance,
+                    number: step,
+                    digest: [1; 32],
+                    action,
+                    sender: Default::default(),
+                });
+                scene.node.synchronize(scene.account, "admin").await.unwrap();
+                json!("list-users")
+            }
+            0 => json!({"rename-account": {"smart_account": name, "name": other}}),
+            1 => json!({"create-account": {"smart_account": name, "virtual_accounts": ["Default"]}}),
+            2 => json!({"delete-virtual-account": place}),
+            3 => json!({"delete-account": {"smart_account": name}}),
+            4 => json!({"order": {"renew": [order, {"days": 3 * count}]}}),
+            5 => json!({"order": {"cancel": [order, {}]}}),
+            6..9 => {
+                place["lines"] = json!([{"tag": "BASE", "quantity": count, "days": random.random_range(1..120)}]);
+                json!({"order": {"add": place}})
+            }
+            _ => {
+                time.fetch_add(count * Millis::HOUR * if step < 80 { 1 } else { 20 }, Ordering::SeqCst);
+                json!("list-users")
+            }
+        };
+        println!("{step}: {request}");
+        ask(central, request, "").await;
+        filled.extend(compare(central, &mut browser).await);
+    }
+    assert_eq!(filled.len(), 8, "{filled:?}");
+}
