@@ -1,6 +1,7 @@
 //! The Debian package, the RPM, a release, and `cargo install`.
 
 mod release;
+mod site;
 mod targets;
 mod versions;
 
