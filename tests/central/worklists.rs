@@ -111,4 +111,6 @@ async fn worklists_follow_random_orders_renames_synchronizations_and_the_clock()
         filled.extend(compare(central, &mut browser).await);
     }
     assert_eq!(filled.len(), 8, "{filled:?}");
+    ask(central, json!({"create-account": {"smart_account": "Århus 7", "virtual_accounts": []}}), "").await;
+    assert_eq!(shown(&mut browser, "/customers?q=åRHUS+7&", &[0]).await, [["Århus 7"]]);
 }

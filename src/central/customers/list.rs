@@ -6,6 +6,7 @@ use crate::refusal::Result;
 use crate::servers::FreedEarly;
 use crate::store::{Index, Page, SEPARATOR, SmartAccount, Snapshot, Window, ascending};
 use documents::{LicenseTerms, TagUsage};
+use input::name::folded;
 use license::Millis;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -87,13 +88,26 @@ pub fn list_accounts(snapshot: &Snapshot, customer: Option<&str>, window: Window
     })
 }
 
-/// The customers in alphabetical order, each with its virtual accounts.
-pub fn accounts_by_customer(snapshot: &Snapshot, caller: &Caller, window: Window) -> Result<Page<Vec<AccountRow>>> {
-    let page = match snapshot.own_account(caller)? {
-        Some(own) => Page::of(vec![own], window),
-        None => snapshot.page(Index::CustomersByName, &[], window)?,
+/// The customers whose names contain `search`, in alphabetical order, each with its virtual accounts.
+pub fn accounts_by_customer(
+    snapshot: &Snapshot,
+    caller: &Caller,
+    search: &str,
+    window: Window,
+) -> Result<Page<Vec<AccountRow>>> {
+    let names = |window| -> Result<Page<String>> {
+        let page = snapshot.entries(Index::CustomersByName, &[], window)?;
+        Ok(page.map(|(_, key)| key.rsplit(SEPARATOR).take(1).collect()))
     };
-    page.try_map(|customer| Ok(list_accounts(snapshot, Some(&customer.name), Window::ALL)?.rows))
+    let wanted = folded(input::typed::trim(search));
+    let matching =
+        |all: Vec<String>| Page::of(all.into_iter().filter(|name| folded(name).contains(&wanted)).collect(), window);
+    let page = match &caller.smart_account {
+        Some(own) => matching(vec![own.clone()]),
+        None if wanted.is_empty() => names(window)?,
+        None => matching(names(Window::ALL)?.rows),
+    };
+    page.try_map(|name| Ok(list_accounts(snapshot, Some(&name), Window::ALL)?.rows))
 }
 
 pub fn account_row(snapshot: &Snapshot, book: &Book, now: Millis) -> Result<AccountRow> {

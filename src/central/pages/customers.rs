@@ -2,7 +2,9 @@
 
 use super::accounts::customer;
 use super::{Answer, App, Viewer, accounts, sorted_by};
+use crate::caller::Caller;
 use crate::customers::{AccountRow, accounts_by_customer};
+use crate::store::Snapshot;
 use axum::Extension;
 use axum::extract::State;
 use axum::http::Uri;
@@ -40,7 +42,10 @@ fn row(accounts: &[AccountRow], tag: &str, viewer: &Viewer) -> Row {
 pub async fn show(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>, uri: Uri) -> Answer {
     let asked = sorted_by(&uri, "Customer");
     let row = |own: Vec<AccountRow>| row(&own, asked.filter("show"), &viewer);
-    let table = app.table(&viewer, &asked, (COLUMNS, "Customer"), accounts_by_customer, row).await?;
+    let search = asked.search.clone();
+    let list =
+        move |snapshot: &Snapshot, caller: &Caller, window| accounts_by_customer(snapshot, caller, &search, window);
+    let table = app.table(&viewer, &asked, (COLUMNS, "Customer"), list, row).await?;
     let table = table.search("Customer").empty("No customers yet.").counting_all();
     let shell = match uri.path() {
         "/customers" => accounts::frame(&viewer, "/customers", "Customers"),
