@@ -265,6 +265,7 @@ fn a_second_restore_of_one_backup_uses_new_numbers() {
         let shop = shop.with_store(|store| {
             let mut meta = store.get::<Value>("meta").unwrap().unwrap();
             meta["copy"] = true.into();
+            meta["tidied"] = midnight("2030-01-10").into();
             let mut batch = licraft::central::Batch::default();
             batch.put("meta", &meta);
             store.commit(batch).unwrap();

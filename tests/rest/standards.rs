@@ -301,7 +301,7 @@ fn new_users_and_clients_can_be_read_and_deleted_at_their_location() {
 fn a_field_named_limit_need_not_be_a_page_size() {
     let api = Api::new();
     let token = api.token(&["--account", "TEST"]);
-    let license = || api.get("/api/v1/accounts/TEST/licenses", &token).ok()["licenses"][0].clone();
+    let license = || api.get("/api/v1/accounts/TEST/licenses", &token).ok()[0].clone();
     let path = format!("/api/v1/accounts/TEST/licenses/{}/overage-limit", license()["tag"].as_str().unwrap());
     let response = api.call(Method::PUT, &path, &token, &json!({"limit": "10%"}));
     assert!(response.status.is_success(), "{}", response.text);
