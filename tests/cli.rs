@@ -5,6 +5,7 @@ mod monitoring;
 mod offline;
 mod online;
 mod remote;
+mod usability;
 mod version;
 
 use snapbox::cmd::{Command, OutputAssert};

@@ -858,7 +858,7 @@ fn continuing_without_the_other_nodes() {
 fn status_in_all_forms() {
     let node = Node::active();
     let text = table(&node, &["ha", "status"]);
-    assert!(text.starts_with("Node Status:\n  primary-node: Online\n"), "{text}");
+    assert!(text.contains("\n\nNode Status:\n  primary-node: Online\n"), "{text}");
     assert!(text.ends_with(" 2/53CDB68\n(1 row)\n\nCluster is normal.\n"), "{text}");
     assert_eq!(
         json(&node, &["ha", "status"]),

@@ -61,6 +61,8 @@ pub fn assert_has_all_commands(site: &Site) {
             missing.insert(name.trim().to_owned());
         }
     }
+    // It is another name for `ha status`.
+    missing.remove("status");
     assert_eq!(Vec::from_iter(missing), WITHOUT_JSON, "story.txt must run each command that prints JSON");
 }
 

@@ -9,8 +9,8 @@ const INTRODUCTION: &str = "\
 
 `licraft COMMAND --help` and the manual pages explain each option, and have examples. Options in brackets can be left out.
 
-Exit codes: 0 done, 1 failed, 2 usage, 3 the state of the cluster forbids it. `licraft check` has those of a Nagios
-plug-in.
+Exit codes: 0 success, 1 failure, 2 usage error, 3 prevented by cluster state. `licraft check` uses the exit codes of a
+Nagios plug-in.
 ";
 
 fn program() -> Command {
@@ -100,7 +100,7 @@ fn unknown_word<'a>(program: &Command, line: &'a str) -> Option<&'a str> {
     for word in words.take_while(|word| !matches!(*word, "#" | "|" | "…" | "--" | "-->" | "COMMAND")) {
         if word.starts_with('-') && word != "-" {
             let is = |arg: &&Arg| {
-                arg.get_long().is_some_and(|long| word == format!("--{long}"))
+                arg.get_long_and_visible_aliases().into_iter().flatten().any(|long| word == format!("--{long}"))
                     || arg.get_short().is_some_and(|short| word == format!("-{short}"))
             };
             let Some(option) = command.get_arguments().find(is) else { return Some(word) };

@@ -217,7 +217,7 @@ fn a_node_without_its_public_link_hands_over() {
         let action = &status["failed_actions"][0];
         assert_eq!((&action["node"], &action["what"]), (&PRIMARY.into(), &"serving".into()), "{action}");
         assert!(action["why"].as_str().unwrap().contains("interface eth0 is down"), "{action}");
-        assert!(cluster.run(node, &["ha", "status"]).starts_with("Failed Actions:"));
+        assert!(cluster.run(node, &["ha", "status"]).contains("Failed Actions:"));
     }
     // The service cannot move back to a node with this problem.
     let said = cluster.refused(SECONDARY, &["ha", "switchover"]);

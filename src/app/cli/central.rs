@@ -59,6 +59,7 @@ pub struct Args {
 enum Command {
     Init(InitArgs),
     Serve(ServeArgs),
+    #[command(visible_alias = "customer")]
     Account(account::Args),
     Catalog(catalog::Args),
     Renewals(overview::RenewalsArgs),
@@ -68,6 +69,7 @@ enum Command {
     /// List the sums of the usage that products have reported.
     #[command(after_help = "Examples:\n  licraft central usage -o json")]
     Usage,
+    #[command(visible_alias = "legacy-license")]
     OldLicense(old_license::Args),
     Import(import::Args),
     Webhook(webhook::Args),

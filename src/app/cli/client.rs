@@ -7,6 +7,7 @@ use grpc::MAY_BE_OLD_KEY;
 use net::{KIND_KEY, Kind};
 use pki::{random, tls};
 use rustls_pki_types::ServerName;
+use std::ffi::OsString;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Once};
@@ -37,6 +38,12 @@ pub struct Connect {
     /// The cluster's CA certificate (PEM), for https.
     #[arg(long, env = "LICRAFT_CLUSTER_CA", global = true, value_name = "FILE", help_heading = "Connection")]
     cluster_ca: Option<PathBuf>,
+}
+
+/// Lets `--socket` override `LICRAFT_ENDPOINT`. The parser would report the two as a conflict.
+pub fn prefer_socket(parser: clap::Command, args: &[OsString]) -> clap::Command {
+    let has_socket = args.iter().any(|arg| arg == "--socket" || arg.as_encoded_bytes().starts_with(b"--socket="));
+    if has_socket { parser.mut_arg("endpoint", |endpoint| endpoint.env(None)) } else { parser }
 }
 
 /// The address of a node.

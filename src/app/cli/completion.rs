@@ -37,6 +37,7 @@ pub fn write_man(args: &ManArgs) -> Result<ExitCode, CliError> {
             .hint("use a folder that you can write to")
     };
     std::fs::create_dir_all(&args.dir).map_err(fail)?;
-    clap_mangen::generate_to(super::Cli::command(), &args.dir).map_err(fail)?;
+    let commands = super::help::hide_unused_options(super::Cli::command().disable_help_subcommand(true));
+    clap_mangen::generate_to(commands, &args.dir).map_err(fail)?;
     Ok(ExitCode::SUCCESS)
 }

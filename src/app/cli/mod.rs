@@ -24,9 +24,11 @@ mod doctor;
 mod error;
 mod event;
 mod files;
+mod fit;
 mod group;
 mod ha;
 mod health;
+mod help;
 mod init;
 mod instance;
 mod license;
@@ -49,7 +51,8 @@ mod user;
 mod version;
 mod virtual_account;
 
-use clap::{CommandFactory, Parser, Subcommand};
+use clap::error::ErrorKind;
+use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use error::CliError;
 use futures::future::LocalBoxFuture;
 use output::{Format, Row, print_list, print_one, put};
@@ -64,11 +67,10 @@ use tonic::{Request, Response, Status, Streaming};
 /// On-premises license manager.
 #[derive(Parser, Debug)]
 #[command(name = "licraft", version, arg_required_else_help = true, max_term_width = 100)]
-#[command(after_help = "Exit codes: 0 done, 1 failed, 2 usage, 3 the state of the cluster forbids it.
+#[command(after_help = "Exit codes: 0 success, 1 failure, 2 usage error, 3 prevented by cluster state.
 
 Examples:
   licraft demo
-  licraft ha status
   licraft token create --account TEST")]
 struct Cli {
     /// Output format.
@@ -86,6 +88,9 @@ enum Command {
     Init(init::Args),
     Node(node::Args),
     Ha(ha::Args),
+    /// Show the status of the cluster. Short for `licraft ha status`.
+    #[command(after_help = "Examples:\n  licraft status\n  licraft status -o json")]
+    Status,
     Account(account::Args),
     #[command(visible_alias = "va")]
     VirtualAccount(virtual_account::Args),
@@ -101,6 +106,7 @@ enum Command {
     Event(event::Args),
     Alert(alert::Args),
     Settings(settings::Args),
+    #[command(visible_alias = "notification")]
     Notice(notice::Args),
     Cert(cert::Args),
     User(user::Args),
@@ -209,7 +215,7 @@ pub fn run(args: impl IntoIterator<Item = OsString>) -> ExitCode {
         Ok(args) => args,
         Err(error) => return error.report(),
     };
-    let cli = match Cli::try_parse_from(&args) {
+    let cli = match parse(&args) {
         Ok(cli) => cli,
         Err(error) => {
             // Help and version go to standard output with exit code 0, errors to standard error with 2.
@@ -221,6 +227,18 @@ pub fn run(args: impl IntoIterator<Item = OsString>) -> ExitCode {
         }
     };
     dispatch(cli).unwrap_or_else(|error| error.report())
+}
+
+fn parse(args: &[OsString]) -> Result<Cli, clap::Error> {
+    let parser = || client::prefer_socket(Cli::command(), args);
+    let matches = parser().try_get_matches_from(args).or_else(|error| match error.kind() {
+        // Laying out the help visits every command, so it is only done on demand.
+        ErrorKind::DisplayHelp | ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand => {
+            help::for_terminal(parser()).try_get_matches_from(args)
+        }
+        _ => Err(error),
+    })?;
+    Cli::from_arg_matches(&matches)
 }
 
 /// Whether a command line with an error is for `licraft check`.
@@ -242,6 +260,7 @@ fn dispatch(cli: Cli) -> Result<ExitCode, CliError> {
         Command::Man(args) => return completion::write_man(&args),
         Command::Init(args) => Box::pin(init::run(args, &context)),
         Command::Ha(args) => Box::pin(ha::run(args, &context)),
+        Command::Status => Box::pin(ha::status::run(&context)),
         Command::Account(args) => Box::pin(account::run(args, &context)),
         Command::VirtualAccount(args) => Box::pin(virtual_account::run(args, &context)),
         Command::Token(args) => Box::pin(token::run(args, &context)),

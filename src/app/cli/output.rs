@@ -1,5 +1,6 @@
 //! Prints rows as a table, as JSON or as plain text. All three use the same definition of a row.
 
+use super::fit;
 use clap::ValueEnum;
 use comfy_table::{CellAlignment, Table};
 use prost::{Message, Name};
@@ -99,7 +100,7 @@ pub fn print_list(format: Format, things: &str, rows: &[Row]) {
         Format::Json => print_json(&rows),
         Format::Plain => put(&rows.iter().map(|r| r.plain() + "\n").collect::<String>()),
         Format::Table if rows.is_empty() => put(&format!("No {things}.\n")),
-        Format::Table => put(&format!("{}\n", table(rows))),
+        Format::Table => put(&format!("{}\n", layout(rows, fit::terminal_width()))),
     }
 }
 
@@ -151,20 +152,32 @@ pub fn put(text: &str) {
     }
 }
 
-fn table(rows: &[Row]) -> Table {
+/// The rows for people. Without a terminal width nothing is wrapped, because scripts read one line per row.
+fn layout(rows: &[Row], width: Option<usize>) -> String {
+    let headings = rows.first().map(|row| row.shown().map(|(key, _)| heading(key).to_uppercase()).collect());
+    let values = rows.iter().map(|row| row.shown().map(|(_, value)| text(value, "-")).collect());
+    let cells: Vec<Vec<String>> = headings.into_iter().chain(values).collect();
+    let Some(width) = width else { return table(rows, cells).to_string() };
+    match fit::wrap_columns(&cells, width) {
+        Some(wrapped) => table(rows, wrapped).trim_fmt(),
+        None => fit::records(&cells, width),
+    }
+}
+
+/// Aligns `cells`: the headings, then the text of `rows`.
+fn table(rows: &[Row], cells: Vec<Vec<String>>) -> Table {
     let mut table = Table::new();
     table.load_style(comfy_table::presets::NOTHING);
-    if let Some(first) = rows.first() {
-        table.set_header(first.shown().map(|(key, _)| heading(key).to_uppercase()));
+    let mut cells = cells.into_iter();
+    if let Some(headings) = cells.next() {
+        table.set_header(headings);
     }
-    for row in rows {
-        table.add_row(row.shown().map(|(_, v)| text(v, "-")));
-    }
+    table.add_rows(cells);
     let numeric = |i: usize| rows.iter().all(|r| r.shown().nth(i).is_some_and(|(_, v)| v.is_number()));
     let columns = table.column_count();
     for i in 0..columns {
         if let Some(column) = table.column_mut(i) {
-            column.set_padding((0, 2));
+            column.set_padding((0, fit::GAP));
             if numeric(i) {
                 column.set_cell_alignment(CellAlignment::Right);
             }
@@ -239,7 +252,7 @@ mod tests {
 
     #[test]
     fn tables_have_headings_and_dashes() {
-        let text = table(&[row()]).to_string();
+        let text = layout(&[row()], None);
         assert!(text.starts_with("ID  SMART ACCOUNT  DUE"), "{text}");
         assert!(text.lines().nth(1).unwrap().trim_end().ends_with('-'), "{text}");
     }

@@ -87,7 +87,7 @@ impl LicenseArgs {
 #[derive(clap::Args, Debug)]
 pub(super) struct PolicyArgs {
     /// When products ask for more than is purchased: allow (at first), refuse, or a percentage to tolerate, such as 10%.
-    #[arg(long, value_name = "RULE", help_heading = "Policy")]
+    #[arg(long, visible_alias = "overage", value_name = "RULE", help_heading = "Policy")]
     over_use: Option<OverUse>,
     /// How long products may go on after a term has ended or an order was cancelled: 0 to 365, or default (90).
     #[arg(long, value_name = "DAYS", help_heading = "Policy")]

@@ -11,7 +11,8 @@ mod provision;
 mod render;
 mod set_address;
 mod set_aside;
-mod status;
+pub mod status;
+mod summary;
 mod switchover;
 mod upgrade;
 

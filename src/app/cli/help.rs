@@ -1,0 +1,59 @@
+//! The layout of `--help`: commands grouped by task, and only the options that apply to a command.
+
+use clap::Command;
+
+/// Every visible top-level command, by task.
+const GROUPS: [(&str, &str); 9] = [
+    ("Get started", "demo, init, status"),
+    ("Manage licenses", "license, seat, group, report, conversion"),
+    ("Connect products", "token, instance, agent"),
+    ("Manage accounts", "account, virtual-account, sync"),
+    ("Operate a cluster", "ha, node, backup, settings, cert, clock"),
+    ("Monitor", "alert, notice, event, check, health, doctor"),
+    ("Control access", "user, api-client, admin-identity, audit"),
+    ("Sell licenses", "central"),
+    ("Other", "completion, version, help"),
+];
+
+/// Commands that never connect to a node, with their subcommands. `central host` is the one exception.
+const WITHOUT_NODE: [&str; 8] = ["demo", "node", "agent", "central", "completion", "version", "man", "backup verify"];
+/// Commands with only one output format.
+const WITHOUT_FORMAT: [&str; 6] = ["demo", "node", "check", "completion", "man", "central serve"];
+/// Commands that share the options of the agent, but write no request file.
+const WITHOUT_REQUEST_FILE: [&str; 4] = ["agent status", "agent run", "agent import", "agent measure"];
+
+/// Prepares `root` for printing the help of any command.
+pub fn for_terminal(root: Command) -> Command {
+    let style = *root.get_styles().get_header();
+    let groups: String = GROUPS.iter().map(|(task, commands)| format!("  {task:<19}{commands}\n")).collect();
+    hide_unused_options(root.help_template(format!(
+        "{{about}}\n\n{{usage-heading}} {{usage}}\n\n{style}Commands:{style:#}\n{groups}\n\
+         `licraft COMMAND --help` describes a command and its options, such as\n\
+         --output json for scripts and --endpoint for a remote node.{{after-help}}"
+    )))
+}
+
+/// Hides the shared options where they have no effect. The parser still accepts them, because scripts pass them.
+pub fn hide_unused_options(mut root: Command) -> Command {
+    // Building copies the global options into each subcommand.
+    root.build();
+    root.mut_subcommands(|command| hide_below("", command))
+}
+
+fn hide_below(parent: &str, command: Command) -> Command {
+    let path = format!("{parent}{} ", command.get_name());
+    command
+        .mut_args(|arg| if applies(arg.get_id().as_str(), &path) { arg } else { arg.hide(true) })
+        .mut_subcommands(|subcommand| hide_below(&path, subcommand))
+}
+
+/// Whether `option` affects the command at `path`, in which a space follows each word.
+fn applies(option: &str, path: &str) -> bool {
+    let is_in = |commands: &[&str]| commands.iter().any(|command| path.starts_with(&format!("{command} ")));
+    match option {
+        "endpoint" | "socket" | "identity" | "cluster_ca" => !is_in(&WITHOUT_NODE) || is_in(&["central host"]),
+        "output" => !is_in(&WITHOUT_FORMAT),
+        "to_file" => !is_in(&WITHOUT_REQUEST_FILE),
+        _ => true,
+    }
+}

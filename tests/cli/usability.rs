@@ -1,0 +1,95 @@
+//! Tests the help, the aliases, and the layout on a terminal.
+
+use super::fake::Node;
+use super::{licraft, stdout};
+use licraft::calls::ClusterState;
+use std::collections::BTreeSet;
+
+fn output(line: &str) -> String {
+    stdout(&licraft().args(line.split(' ')).assert().success())
+}
+
+#[test]
+fn the_help_has_every_command_on_one_screen() {
+    let help = output("--help");
+    assert!(help.lines().count() <= 24 && help.lines().all(|line| line.len() <= 80), "{help}");
+    let groups = help.lines().skip_while(|line| *line != "Commands:").skip(1).take_while(|line| !line.is_empty());
+    let listed: BTreeSet<_> = groups.flat_map(|line| line.rsplit("  ").next().unwrap().split(", ")).collect();
+    let root = licraft::cli::definition();
+    let visible = root.get_subcommands().filter(|command| !command.is_hide_set()).map(clap::Command::get_name);
+    assert_eq!(listed, visible.chain(["help"]).collect());
+    assert_eq!(output("help"), help);
+    licraft().assert().code(2).stderr_eq(help);
+}
+
+#[test]
+fn options_without_effect_are_hidden_but_accepted() {
+    for (command, connects, has_formats) in [
+        ("demo", false, false),
+        ("check", true, false),
+        ("central order add", false, true),
+        ("central host", true, true),
+    ] {
+        for help in [output(&format!("{command} -h")), output(&format!("help {command}"))] {
+            assert_eq!(
+                (help.contains("--cluster-ca <"), help.contains("--output <")),
+                (connects, has_formats),
+                "{help}"
+            );
+        }
+    }
+    assert_eq!(output("version --socket /nonexistent"), output("--socket /nonexistent version"));
+}
+
+#[test]
+fn aliases_lead_to_their_commands() {
+    assert_eq!(output("notification list -h"), output("notice list -h"));
+    assert_eq!(output("central customer list -h"), output("central account list -h"));
+    assert_eq!(output("central legacy-license list -h"), output("central old-license list -h"));
+    licraft::cli::definition().try_get_matches_from("licraft central catalog set A --overage 10%".split(' ')).unwrap();
+    let node = Node::active();
+    assert_eq!(stdout(&node.run(&["status"]).success()), stdout(&node.run(&["ha", "status"])));
+}
+
+#[test]
+fn the_socket_option_overrides_the_endpoint_variable() {
+    let node = Node::active();
+    licraft()
+        .env("LICRAFT_ENDPOINT", "unix:/nonexistent")
+        .arg("--socket")
+        .arg(node.socket())
+        .arg("status")
+        .assert()
+        .success();
+}
+
+#[test]
+fn the_status_of_a_running_cluster_opens_with_a_summary() {
+    let node = Node::active();
+    for (state, start) in [
+        (ClusterState::Normal, "Health:       Normal\nActive node:  primary-node\nAddress:      192.168.1.12\n\n"),
+        (ClusterState::Degraded, "Health:       Degraded\n"),
+        (ClusterState::NoQuorum, "Health:       No quorum\n"),
+        (ClusterState::Stopped, "Error: cluster is not currently running on this node\n"),
+    ] {
+        node.cluster.status.lock().cluster = state;
+        let text = stdout(&node.run(&["ha", "status"]));
+        assert!(text.starts_with(start), "{text}");
+    }
+}
+
+#[test]
+fn tables_fit_a_terminal_and_keep_their_layout_in_a_pipe() {
+    let node = Node::with_account();
+    node.run(&["token", "create", "--description", &["word"; 40].join(" ")]).success();
+    assert_eq!(stdout(&node.run(&["token", "list"])).lines().count(), 2);
+    for (width, is_table) in [(180, true), (50, false)] {
+        let line = format!(r#"stty cols {width}; "$BINARY" --socket "$SOCKET" token list"#);
+        let terminal = snapbox::cmd::Command::new("script").args(["-qec", &line, "/dev/null"]).env("SHELL", "/bin/sh");
+        let terminal = terminal.env("BINARY", env!("CARGO_BIN_EXE_licraft")).env("SOCKET", node.socket());
+        let text = stdout(&terminal.assert().success());
+        assert!(text.lines().all(|line| line.len() <= width), "{text}");
+        assert_eq!(text.matches("word").count(), 40, "{text}");
+        assert_eq!(text.lines().next().unwrap().contains("DESCRIPTION"), is_table, "{text}");
+    }
+}
