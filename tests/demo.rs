@@ -94,6 +94,21 @@ fn the_demo_has_90_days_of_history_that_end_with_the_numbers_of_the_guides() {
     lab.central(&["order", "renew", "DEMO-BRANCH-1", "--days", "365"]);
     lab.run(PRIMARY, &["sync", "now"]);
     assert!(!values(&node(&["alert", "list"]), "source").contains("TEST/Regional Office/CONFERENCE_PORT"));
+
+    for users in [node(&["user", "list"]), central(&["user", "list"])] {
+        assert_eq!(users[0]["mustChangePassword"], false, "{users}");
+    }
+    runs_the_printed_commands(&lab);
+}
+
+fn runs_the_printed_commands(lab: &Lab) {
+    let printed = std::fs::read_to_string(lab.path("demo.log")).unwrap();
+    assert!(printed.contains("user vendor, password "), "{printed}");
+    let lines = printed.lines().skip_while(|line| !line.starts_with("  export "));
+    let commands: Vec<_> = lines.filter(|line| line.starts_with("  ") && !line.starts_with("  kill ")).collect();
+    let output = Command::new("sh").args(["-ec", &commands.join("\n")]).output().unwrap();
+    assert!(output.status.success(), "{output:?}");
+    assert!(String::from_utf8_lossy(&output.stdout).contains("Active node:"), "{output:?}");
 }
 
 #[test]

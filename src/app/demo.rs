@@ -10,13 +10,13 @@ mod scene;
 mod setup;
 mod totals;
 mod vendor;
+mod welcome;
 
 pub use processes::end_with_parent;
 
 use anyhow::{Context, Result, bail};
-use input::shell::word;
 use plan::{Plan, Ports};
-use scene::{PRODUCTS, Scene};
+use scene::Scene;
 use setup::Start;
 use std::collections::VecDeque;
 use std::path::PathBuf;
@@ -97,57 +97,8 @@ async fn play(start: Start, args: DemoArgs) -> Result<ExitCode> {
         return Ok(ExitCode::SUCCESS);
     }
     jobs::start(&scene)?;
-    invite(&scene).await?;
+    welcome::print(&scene).await?;
     watch(&mut scene).await
-}
-
-/// Prints the addresses and passwords, and what to try next.
-async fn invite(scene: &Scene) -> Result<()> {
-    let plan = &scene.plan;
-    let active = scene.active().await?;
-    println!("\nEverything runs.\n");
-    println!("  Pages       {}   user admin, password {}", plan.gui_url(), scene.password);
-    println!(
-        "  CA file     {}   (the certificate of the pages and of the product port leads to it)",
-        scene.ca_file().display()
-    );
-    println!("  Products    {}", plan.product_url());
-    println!("  Data        {}", plan.dir.display());
-    println!("  Processes   {}", scene.process_ids());
-    let socket = plan.socket(&plan::NODES[0]);
-    // Use the name with which the demo was called: a new build is not in the PATH.
-    let licraft = word(std::env::args().next().unwrap_or_else(|| "licraft".to_owned()));
-    println!("\nTry:");
-    println!("  {licraft} --socket {} ha status", word(socket.display()));
-    println!("  {licraft} --socket {} license list", word(socket.display()));
-    println!("  {licraft} agent status --dir {}", word(scene.agent_dir(&PRODUCTS[0]).display()));
-    let product = scene.agent_dir(&PRODUCTS[3]);
-    println!(
-        "  {licraft} agent request --dir {} --license CONSOLE=1      # swap its licenses for a seat of 30 s",
-        word(product.display())
-    );
-    println!("  {licraft} --socket {} seat list", word(socket.display()));
-    if scene.job_token.is_some() {
-        println!("  {licraft} --socket {} license demand      # who waits, and who was denied", word(socket.display()));
-    }
-    if let Some(pid) = scene.pid(&active) {
-        println!("  kill -9 {pid}      # {active} is active: the other node takes over in about a second");
-    }
-    let authorities = pki::ca::certificates_from_pem(&std::fs::read(scene.ca_file())?)?;
-    let (url, ca, token, work) =
-        (plan.product_url(), agent::message::pins(&authorities), &scene.token, plan.dir.display());
-    println!("\nLicense a product of your own (the guide to the SDKs has C, Go, Java, Python and Rust):");
-    let connection = agent::ConnectionString::new(&url, &ca, token, false);
-    println!("  export URL={url} CA={ca} TOKEN={token} LICRAFT_CONNECTION={connection} WORK={}", word(work));
-    println!(r#"  {licraft} agent register --dir "$WORK/mine" --sn 1"#);
-    println!(r#"  {licraft} agent request --dir "$WORK/mine" --license ESSENTIAL=1"#);
-    println!("\nSee the vendor's side at https://{}/, with a user of your own:", plan.central_listen());
-    println!("  {licraft} central user create vendor --dir {}", word(plan.central_dir().display()));
-    println!(
-        "\nThe demo starts a dead node again after {} s; it comes back as standby. Ctrl-C ends everything.",
-        RESTART_AFTER.as_secs()
-    );
-    Ok(())
 }
 
 /// Restarts each process that dies, until Ctrl-C.

@@ -25,7 +25,7 @@ pub const DAYS: u64 = 90;
 const MORNING: u64 = 8 * Millis::HOUR;
 const STEP: u64 = 7 * 60_000;
 
-/// Writes the folders of central, of the first node and of the products. Sets the password and the token of `scene`.
+/// Writes the folders of central, of the first node and of the products. Sets the passwords and the token of `scene`.
 ///
 /// # Errors
 /// When a step is refused, or a folder cannot be written.
@@ -39,6 +39,7 @@ pub async fn play(scene: &mut Scene) -> Result<()> {
         others.live(&past, ago).await.with_context(|| format!("{ago} days ago"))?;
     }
     past.time.store(machine::now().0, Relaxed);
+    scene.central_password = Some(past.vendor.add_operator().await?);
     corp.hand_over(scene).await
 }
 

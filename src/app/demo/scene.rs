@@ -83,6 +83,8 @@ pub struct Scene {
     pub plan: Plan,
     pub program: Program,
     pub password: String,
+    /// The password of the operator at central, whom the bare demo does not have.
+    pub central_password: Option<String>,
     pub token: String,
     /// For the jobs of the second virtual account, which the bare demo does not have.
     pub job_token: Option<String>,
@@ -94,7 +96,15 @@ impl Scene {
     /// When this program cannot be found.
     pub fn new(plan: Plan) -> Result<Self> {
         let (password, token) = Default::default();
-        Ok(Self { plan, program: Program::this()?, password, token, job_token: None, processes: BTreeMap::new() })
+        Ok(Self {
+            plan,
+            program: Program::this()?,
+            password,
+            central_password: None,
+            token,
+            job_token: None,
+            processes: BTreeMap::new(),
+        })
     }
 
     /// Starts central or a node, and waits until it answers.

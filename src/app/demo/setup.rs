@@ -42,7 +42,12 @@ pub async fn build(plan: Plan, start: Start) -> Result<Scene> {
     account(&mut scene, start).await.context("setting up the account")?;
     products(&scene, start).await.context("bringing in the products")?;
     PRODUCTS.iter().fold(Totals::default(), Totals::with).check(&scene, &NODES[0]).await?;
-    let kept = serde_json::json!({ "password": scene.password, "token": scene.token, "job_token": scene.job_token });
+    let kept = serde_json::json!({
+        "password": scene.password,
+        "central_password": scene.central_password,
+        "token": scene.token,
+        "job_token": scene.job_token,
+    });
     write_private(&scene.plan.dir.join(DONE), kept.to_string().as_bytes())?;
     Ok(scene)
 }
@@ -57,6 +62,7 @@ pub async fn resume(plan: Plan) -> Result<Scene> {
     let mut scene = Scene::new(plan)?;
     scene.password = text(&kept, "password")?;
     scene.token = text(&kept, "token")?;
+    scene.central_password = kept["central_password"].as_str().map(str::to_owned);
     scene.job_token = kept["job_token"].as_str().map(str::to_owned);
     scene.start(CENTRAL)?;
     // The ports may differ from the last run.
@@ -113,7 +119,7 @@ async fn nodes(scene: &mut Scene, start: Start) -> Result<()> {
     scene.program.run(&["--socket", &socket, "ha", "deploy", "--vip", &vip]).await?;
     let normal = |status: &Value| status["cluster"] == "normal";
     let status = scene.until(primary, &["ha", "status"], "a normal cluster", normal).await?;
-    done(&format!("cluster deployed with the virtual address {VIP}: {}", status["verdict"].as_str().unwrap_or("")));
+    done(&format!("cluster deployed with the virtual IP {VIP}: {}", status["verdict"].as_str().unwrap_or("")));
     Ok(())
 }
 
@@ -163,7 +169,7 @@ async fn products(scene: &Scene, start: Start) -> Result<()> {
             Start::WithPast => scene.request(product).await?,
         }
     }
-    done("four product instances registered and licensed through the virtual address");
+    done("four product instances registered and licensed through the virtual IP");
     if start == Start::WithPast {
         for product in &AT_BRANCH {
             scene.request(product).await?;

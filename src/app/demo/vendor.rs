@@ -5,9 +5,12 @@ use anyhow::Result;
 use central::Service;
 use central::admin::{AdminReply, AdminRequest, Caller, PolicyChange, SetLicense};
 use documents::BillingKind;
-use license::{Copies, CountedBy, OverUse};
+use license::{Copies, CountedBy, MIN_PASSWORD_BYTES, OverUse};
 use machine::Clock;
+use pki::passwords::Passwords;
 
+/// The user for the web UI of central.
+pub const OPERATOR: &str = "vendor";
 pub const SMART_ACCOUNT: &str = "Example Corp";
 pub const VIRTUAL_ACCOUNT: &str = "Headquarters";
 
@@ -61,6 +64,19 @@ impl Vendor {
 
     pub fn ask(&self, request: AdminRequest) -> Result<AdminReply> {
         Ok(self.central.admin(&self.caller, request)?)
+    }
+
+    /// Creates the user [`OPERATOR`], and returns the password.
+    pub async fn add_operator(&self) -> Result<String> {
+        let password = pki::random::token();
+        let password_hash = Passwords::default().hash(OPERATOR, password.clone().into(), MIN_PASSWORD_BYTES).await?;
+        self.ask(AdminRequest::CreateUser {
+            name: OPERATOR.into(),
+            smart_account: None,
+            password_hash,
+            must_change: false,
+        })?;
+        Ok(password)
     }
 
     pub fn add_customer(&self, name: &str) -> Result<()> {

@@ -66,7 +66,7 @@ impl ExampleCorp {
         let sealer = identity.sealer.clone().context("a data node has no sealing key")?;
         let password = pki::random::token();
         let hash = Passwords::default().hash(ADMINISTRATOR, password.clone().into(), MIN_PASSWORD_BYTES).await?;
-        let user = User::new(ADMINISTRATOR.into(), Role::SystemAdministrator, passwords::seal(&sealer, &hash), true);
+        let user = User::new(ADMINISTRATOR.into(), Role::SystemAdministrator, passwords::seal(&sealer, &hash), false);
         let (_, mut first) = founder::first_commands(&config, &identity, user, past.step())?;
         let settings =
             Settings { host_common_name: VIP.to_string(), vendor_root: past.root.pem(), ..Settings::default() };

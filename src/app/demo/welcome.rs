@@ -1,0 +1,62 @@
+//! What the demo prints when it is ready: addresses, logins, and commands to try.
+
+use super::RESTART_AFTER;
+use super::plan::NODES;
+use super::scene::Scene;
+use super::vendor::OPERATOR;
+use anyhow::{Context, Result};
+use input::shell::word;
+
+pub async fn print(scene: &Scene) -> Result<()> {
+    let plan = &scene.plan;
+    let active = scene.active().await?;
+    let central_login =
+        scene.central_password.as_ref().map(|password| format!("   user {OPERATOR}, password {password}"));
+    println!("\nThe demo is running.\n");
+    println!("  Web UI      {}   user admin, password {}", plan.gui_url(), scene.password);
+    println!("  Central     https://{}/{}", plan.central_listen(), central_login.unwrap_or_default());
+    println!("  Products    {}", plan.product_url());
+    println!("  CA file     {}", scene.ca_file().display());
+    println!("  Data        {}", plan.dir.display());
+    println!("  Processes   {}", scene.process_ids());
+
+    // Use the name with which the demo was called: a new build is not in the PATH.
+    let licraft = word(std::env::args().next().unwrap_or_else(|| "licraft".to_owned()));
+    println!("\nIn a second terminal, paste the export line, then license a product of your own:");
+    println!("  {}", export_line(scene)?);
+    println!(r#"  {licraft} agent register --dir "$WORK/mine" --sn 1"#);
+    println!(r#"  {licraft} agent request --dir "$WORK/mine" --license ESSENTIAL=1"#);
+    println!("\nLook around:");
+    for command in ["status", "license list", "alert list", "seat list", "license demand", "central renewals"] {
+        println!("  {licraft} {command}");
+    }
+    if scene.central_password.is_none() {
+        println!("  {licraft} central user create {OPERATOR}      # a login for central");
+    }
+    if let Some(pid) = scene.pid(&active) {
+        println!("\nTest a failover:");
+        println!("  kill -9 {pid}      # {active} is active: the other node takes over in about a second");
+    }
+    println!("\nThe demo restarts a dead node as standby after {} s. Ctrl-C ends everything.", RESTART_AFTER.as_secs());
+    Ok(())
+}
+
+/// The variables for the command line and for the examples of the SDK guide.
+fn export_line(scene: &Scene) -> Result<String> {
+    let plan = &scene.plan;
+    let ca_file = std::fs::read(scene.ca_file()).context("reading the CA file")?;
+    let ca = agent::message::pins(&pki::ca::certificates_from_pem(&ca_file)?);
+    let url = plan.product_url();
+    let token = &scene.token;
+    let connection = agent::ConnectionString::new(&url, &ca, token, false);
+    // Both data nodes, so that commands still work after one is killed.
+    let data_nodes = NODES.iter().filter(|node| !node.witness);
+    let endpoints: Vec<_> = data_nodes.map(|node| format!("unix:{}", plan.socket(node).display())).collect();
+    Ok(format!(
+        "export WORK={} LICRAFT_ENDPOINT={} LICRAFT_CENTRAL_DIR={} LICRAFT_CONNECTION={connection} \
+         URL={url} CA={ca} TOKEN={token}",
+        word(plan.dir.display()),
+        word(endpoints.join(",")),
+        word(plan.central_dir().display()),
+    ))
+}
