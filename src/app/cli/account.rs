@@ -13,7 +13,7 @@ use proto::admin::{
 };
 use std::process::ExitCode;
 
-/// Local accounts: each is bound to one virtual account at the vendor's central service.
+/// Manage local accounts. Each is linked to one virtual account at central, the vendor's server.
 #[derive(clap::Args, Debug)]
 #[command(after_help = "Examples:
   licraft account list
@@ -32,7 +32,7 @@ enum Verb {
     /// Show one account.
     #[command(after_help = "Examples:\n  licraft account show TEST")]
     Show(Named),
-    /// Ask for a new account.
+    /// Request a new account.
     #[command(
         after_help = "Examples:\n  licraft account request TEST --smart-account example.com --virtual-account DEFAULT"
     )]
@@ -47,10 +47,10 @@ enum Verb {
     /// Reject a requested account.
     #[command(after_help = "Examples:\n  licraft account reject TEST --reason 'wrong smart account'")]
     Reject(Reasoned),
-    /// Take an account out of service; its products keep what they have.
+    /// Deactivate an account. Its products keep their current licenses.
     #[command(after_help = "Examples:\n  licraft account deactivate TEST --reason 'contract ended' --yes")]
     Deactivate(Reasoned),
-    /// Put a deactivated account back into service.
+    /// Reactivate a deactivated account.
     #[command(after_help = "Examples:\n  licraft account activate TEST")]
     Activate(Named),
     /// Set the contact of an account.
@@ -58,12 +58,11 @@ enum Verb {
     SetContact {
         /// Name, or id:ID.
         account: String,
-        /// For example a name and a phone number. An empty text removes the contact.
+        /// For example a name and a phone number. An empty string removes the contact.
         contact: String,
     },
-    /// Delete an account. If something prevents this, the command lists it. Otherwise it
-    /// deactivates the account, closes it at central, and deletes it. If central cannot be reached, exchange files with
-    /// `licraft sync export-request`, then run the command again.
+    /// Deactivate an account, close it at central, and delete it. The command lists anything that prevents this. If
+    /// central is unreachable, exchange files with `licraft sync export-request`, then run the command again.
     #[command(after_help = "Examples:
   licraft account delete TEST --yes
   licraft account delete TEST --reason 'contract ended' --yes
@@ -88,7 +87,7 @@ struct Corrected {
     /// Virtual account at central to use.
     #[arg(long, value_name = "NAME")]
     virtual_account: Option<String>,
-    /// Registration code from the vendor; `-` reads it from standard input. An empty text removes the code.
+    /// Registration code from the vendor; `-` reads it from standard input. An empty string removes the code.
     #[arg(long, value_name = "CODE")]
     code: Option<String>,
 }
@@ -97,7 +96,7 @@ struct Corrected {
 struct Deleted {
     /// Name, or id:ID.
     account: String,
-    /// Reason of the deactivation, for the event log.
+    /// Reason for the deactivation, for the event log.
     #[arg(long, default_value = "")]
     reason: String,
     /// Delete the account without telling central. The vendor must then release it there.
@@ -114,7 +113,7 @@ struct Deleted {
 struct Reasoned {
     /// Name, or id:ID.
     account: String,
-    /// Reason, for the event log and the pages.
+    /// Reason, for the event log and the web UI.
     #[arg(long)]
     reason: String,
     #[command(flatten)]

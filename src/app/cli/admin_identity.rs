@@ -17,7 +17,7 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use zeroize::Zeroizing;
 
-/// Admin identities: certificates to run this program on other machines.
+/// Manage admin identities: client certificates for running licraft commands remotely.
 #[derive(clap::Args, Debug)]
 #[command(after_help = "Examples:
   licraft admin-identity create ops --role system-operator
@@ -36,12 +36,12 @@ enum Verb {
     /// List admin identities with their roles and expiry dates.
     #[command(after_help = "Examples:\n  licraft admin-identity list -o json")]
     List,
-    /// Create a key on this machine and let the cluster certify it.
+    /// Generate a key on this machine and get a certificate for it from the cluster CA.
     #[command(after_help = "Examples:
   licraft admin-identity create ops --role system-operator
   licraft admin-identity create monitoring --days 365 --out /etc/monitoring/licraft.pem")]
     Create(Create),
-    /// Revoke an admin identity immediately, also on open connections.
+    /// Revoke an admin identity immediately, even on open connections.
     #[command(after_help = "Examples:\n  licraft admin-identity revoke ops --yes")]
     Revoke {
         name: String,
@@ -57,7 +57,7 @@ struct Create {
     /// system-administrator, system-operator or read-only.
     #[arg(long, default_value = "read-only", value_parser = role_named)]
     role: Role,
-    /// Number of days it is valid.
+    /// Validity period in days.
     #[arg(long, default_value_t = ADMIN_IDENTITY_DAYS, value_parser = clap::value_parser!(u64).range(1..=MAX_ADMIN_IDENTITY_DAYS))]
     days: u64,
     /// New file for the certificate and the key. Default: NAME.pem.

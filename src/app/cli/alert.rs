@@ -10,7 +10,7 @@ use proto::admin::{AlertRef, ListAlertsRequest, Severity};
 use std::process::ExitCode;
 use tonic::transport::Channel;
 
-/// Alerts: problems that exist now, and what to do.
+/// List and acknowledge alerts.
 #[derive(clap::Args, Debug)]
 #[command(after_help = "Examples:
   licraft alert list
@@ -30,7 +30,7 @@ enum Verb {
         /// Only alerts of this account.
         #[arg(long, value_name = "ACCOUNT")]
         account: Option<String>,
-        /// Show cleared alerts, the newest first.
+        /// Show cleared alerts, newest first.
         #[arg(long)]
         history: bool,
         /// Only alerts of this severity.
@@ -39,7 +39,7 @@ enum Verb {
         #[command(flatten)]
         search: Search,
     },
-    /// Acknowledge an alert. It stays in the list until its cause is gone.
+    /// Acknowledge an alert. It stays in the list until its cause is resolved.
     #[command(after_help = "Examples:\n  licraft alert ack cluster-degraded secondary-node")]
     Ack {
         /// Kind, as `list` shows it.

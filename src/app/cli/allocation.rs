@@ -13,7 +13,8 @@ use proto::admin::{
 
 #[derive(clap::Subcommand, Debug)]
 pub enum Verb {
-    /// Allow a license for a user, group or label. Once it has an allow rule, nobody gets it without one.
+    /// Allow a user, group or label to use a license. Once a license has an allow rule, requests that match no allow
+    /// rule are denied.
     #[command(
         after_help = "Examples:\n  licraft seat allow SOLVER --group design\n  licraft seat allow SOLVER ann --remove"
     )]
@@ -26,7 +27,7 @@ pub enum Verb {
         after_help = "Examples:\n  licraft seat reserve 'Operator Console' support 5\n  licraft seat reserve SOLVER --group design 4"
     )]
     Reserve(CountedRule),
-    /// Limit how many a user, group or label can have in all. The user * is each user without another cap.
+    /// Limit the total that a user, group or label can hold. The user * stands for each user who has no other cap.
     #[command(after_help = "Examples:
   licraft seat cap 'Operator Console' ann 2
   licraft seat cap 'Operator Console' ann --remove
@@ -35,7 +36,7 @@ pub enum Verb {
     /// List the allocation rules.
     #[command(after_help = "Examples:\n  licraft seat rules")]
     Rules(Place),
-    /// Say whether a user on a host would get a license now, and which rule decides. Nothing is changed.
+    /// Show whether a user on a host would get a license now, and which rule decides. Nothing is changed.
     #[command(after_help = "Examples:\n  licraft seat explain SOLVER --user ann --host lab-7 --address 192.0.2.7")]
     Explain(Inquiry),
 }
@@ -75,7 +76,7 @@ pub struct CountedRule {
 pub struct Inquiry {
     /// Name, entitlement tag or id:ID.
     license: String,
-    /// The user who asks.
+    /// The user who requests the license.
     #[arg(long, value_name = "NAME")]
     user: Option<String>,
     /// The host name that the product sends.
@@ -90,7 +91,7 @@ pub struct Inquiry {
     /// Number of licenses.
     #[arg(long, value_name = "N", default_value_t = 1)]
     count: u64,
-    /// ID of the product's token, if that fixes the user or the group.
+    /// ID of the product's token, if the token sets the user or the group.
     #[arg(long, value_name = "ID")]
     token_id: Option<u64>,
     #[command(flatten)]

@@ -13,7 +13,7 @@ use std::path::{Path, PathBuf};
 pub struct Args {
     /// The file that the product has written.
     file: PathBuf,
-    /// New file for the answer. Default: the same name with .answer.json.
+    /// New file for the response. Default: the same name with .answer.json.
     answer: Option<PathBuf>,
     #[command(flatten, next_help_heading = "For the first usage report of a product")]
     place: Place,

@@ -12,7 +12,7 @@ use proto::admin::api_clients_client::ApiClientsClient;
 use proto::admin::{AccountRef, ApiClientRef, CreateApiClientRequest, ListApiClientsRequest};
 use std::process::ExitCode;
 
-/// API clients: programs that can call the REST API, for one account or for the whole server.
+/// Manage REST API clients, for one account or for the whole server.
 #[derive(clap::Args, Debug)]
 #[command(after_help = "Examples:
   licraft api-client create --account TEST --description monitoring

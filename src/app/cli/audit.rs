@@ -9,7 +9,7 @@ use proto::admin::{ExportAuditRequest, VerifyAuditRequest};
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-/// The audit log: the protected list of all administrative changes.
+/// Verify and export the tamper-evident audit log of administrative changes.
 #[derive(clap::Args, Debug)]
 #[command(after_help = "Examples:
   licraft audit verify

@@ -24,7 +24,7 @@ use zeroize::Zeroizing;
 /// How much of the file is read at a time.
 const PART_BYTES: usize = 64 << 10;
 
-/// Backups: the whole server in one encrypted file, with accounts, products, users, certificates and keys.
+/// Back up and restore the server. One encrypted file holds accounts, products, users, certificates and keys.
 #[derive(clap::Args, Debug)]
 #[command(after_help = "Examples:
   licraft backup save licraft.backup
@@ -54,7 +54,7 @@ struct SaveArgs {
     passphrase: PassphraseFile,
 }
 
-/// Check a whole backup file; no node is needed.
+/// Verify a backup file; no node is needed.
 #[derive(clap::Args, Debug)]
 #[command(after_help = "Examples:
   licraft backup verify licraft.backup
@@ -65,7 +65,7 @@ struct VerifyArgs {
     passphrase: PassphraseFile,
 }
 
-/// Restore a backup on this node. It becomes a stand-alone server at the addresses of its own node file.
+/// Restore a backup on this node. It becomes a stand-alone server at the addresses of its own configuration file.
 #[derive(clap::Args, Debug)]
 #[command(after_help = "Examples:
   licraft backup restore licraft.backup
@@ -83,7 +83,7 @@ struct RestoreArgs {
 
 #[derive(clap::Args, Debug)]
 pub(super) struct PassphraseFile {
-    /// File with the passphrase; - for standard input. Default: ask on the terminal.
+    /// File with the passphrase; - for standard input. Default: prompt on the terminal.
     #[arg(long, value_name = "FILE")]
     passphrase_file: Option<PathBuf>,
 }

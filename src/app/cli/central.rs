@@ -32,7 +32,7 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-/// Run central, the server of the vendor: smart accounts, purchased licenses, and the on-prem servers.
+/// Run and manage central, the vendor's server: customers, orders, and on-prem servers.
 #[derive(clap::Args, Debug)]
 #[command(after_help = "Examples:
   licraft central init --dir /var/lib/central
@@ -44,7 +44,7 @@ use std::process::ExitCode;
 pub struct Args {
     #[command(subcommand)]
     command: Command,
-    /// Folder with the data of central.
+    /// Data directory of central.
     #[arg(
         long,
         global = true,
@@ -66,7 +66,7 @@ enum Command {
     Host(host::Args),
     Entitle(Box<entitle::Args>),
     Order(order::Args),
-    /// List the sums of the usage that products have reported.
+    /// List the usage totals that products have reported.
     #[command(after_help = "Examples:\n  licraft central usage -o json")]
     Usage,
     #[command(visible_alias = "legacy-license")]
@@ -95,7 +95,7 @@ struct InitArgs {
     #[arg(long, default_value = "Vendor")]
     name: String,
     /// New file for the private key of the vendor root. Central does not need it to run, so keep it offline. Default:
-    /// root-key.pem in the folder of central; move it away.
+    /// root-key.pem in the directory of central; move it away.
     #[arg(long, value_name = "FILE")]
     root_key: Option<PathBuf>,
 }
@@ -116,7 +116,7 @@ struct ServeArgs {
     metrics: Option<SocketAddr>,
 }
 
-/// Copy the data of central into a new folder, also while central runs. To start central from the copy: `licraft
+/// Copy the data of central into a new directory, even while central runs. To start central from the copy: `licraft
 /// central serve --dir COPY`.
 ///
 /// The copy contains the keys of central. If you start central from the copy, later changes are lost: on-prem servers
@@ -125,7 +125,7 @@ struct ServeArgs {
 #[command(after_help = "Examples:
   licraft central backup /srv/backups/central-2026-12-18")]
 struct BackupArgs {
-    /// New or empty folder.
+    /// New or empty directory.
     to: PathBuf,
 }
 

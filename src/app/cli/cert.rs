@@ -16,7 +16,7 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use zeroize::Zeroizing;
 
-/// Certificates for products and browsers, and the server keys.
+/// Manage TLS certificates for products and the web UI, and rotate the server keys.
 #[derive(clap::Args, Debug)]
 #[command(after_help = "Examples:
   licraft cert show
@@ -42,14 +42,14 @@ enum Verb {
         #[command(flatten)]
         yes: Yes,
     },
-    /// Import your own certificate for browsers.
+    /// Import your own TLS certificate for the web UI.
     ///
     /// The server first checks the key, the chain, the dates, and that it covers the host common name.
     #[command(after_help = "Examples:
   licraft cert import-browser browser.pem --key browser.key
   licraft cert import-browser browser.p12 --password-file password")]
     ImportBrowser(Import),
-    /// Remove your certificate for browsers. They then get one from the cluster CA.
+    /// Remove your own TLS certificate. The web UI then uses a certificate from the cluster CA.
     #[command(after_help = "Examples:\n  licraft cert reset-browser --yes")]
     ResetBrowser {
         #[command(flatten)]
@@ -75,7 +75,7 @@ struct Import {
     /// File with the private key, if FILE does not contain it.
     #[arg(long, value_name = "FILE")]
     key: Option<PathBuf>,
-    /// File with the password of FILE or of the key; - for standard input. Default: ask on the terminal.
+    /// File with the password of FILE or of the key; - for standard input. Default: prompt on the terminal.
     #[arg(long, value_name = "FILE")]
     password_file: Option<PathBuf>,
 }

@@ -16,7 +16,7 @@ const PATIENCE: Duration = Duration::from_secs(8);
 /// Monitoring plug-in: check the cluster and the open alerts. Prints one line with performance data, then one line for
 /// each alert. Acknowledged alerts do not count.
 #[derive(clap::Args, Debug)]
-#[command(after_help = "Exit codes, as monitoring knows them:
+#[command(after_help = "Exit codes, as for a Nagios plug-in:
   0 OK        the cluster is normal
   1 WARNING   it is degraded, or there is a minor alert
   2 CRITICAL  no licenses are served, the node is stopped or does not answer, or there is a major alert

@@ -12,8 +12,8 @@ use proto::admin::clock_client::ClockClient;
 use proto::millis;
 use std::process::ExitCode;
 
-/// The clock of the active node. If it jumps ahead and the new time is not confirmed, nothing expires until you correct
-/// or accept the clock.
+/// Show or accept the clock of the active node. After an unconfirmed jump ahead, nothing expires until you correct or
+/// accept the clock.
 #[derive(clap::Args, Debug)]
 #[command(after_help = "Examples:
   licraft clock show

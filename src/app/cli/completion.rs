@@ -21,7 +21,7 @@ pub fn run(args: &Args) -> ExitCode {
     ExitCode::SUCCESS
 }
 
-/// Write man pages into a folder, one for each command.
+/// Write man pages into a directory, one for each command.
 #[derive(clap::Args, Debug)]
 #[command(after_help = "Examples:
   licraft man /usr/local/share/man/man1")]

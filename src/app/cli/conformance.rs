@@ -13,7 +13,7 @@ pub struct Args {
     /// Check only these rules or groups.
     #[arg(long, value_name = "RULES", value_delimiter = ',', value_parser = known)]
     only: Vec<String>,
-    /// Leave out these rules or groups.
+    /// Skip these rules or groups.
     #[arg(long, value_name = "RULES", value_delimiter = ',', value_parser = known)]
     skip: Vec<String>,
     /// List the rules, and check nothing.

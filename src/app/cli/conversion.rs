@@ -13,7 +13,7 @@ use std::process::ExitCode;
 
 const COLUMNS: &[&str] = &["name", "account", "status", "detail"];
 
-/// Convert old licenses to entitlements (Convert to Smart Licensing).
+/// Convert legacy licenses to entitlements (Convert to Smart Licensing).
 #[derive(clap::Args, Debug)]
 #[command(after_help = "Examples:\n  licraft conversion add old.lic --serial PAK-4711\n  licraft conversion start")]
 pub struct Args {
@@ -26,23 +26,23 @@ pub struct Args {
 
 #[derive(clap::Subcommand, Debug)]
 enum Verb {
-    /// List the old licenses, and what each one becomes.
+    /// List the legacy licenses and what they convert to.
     #[command(after_help = "Examples:\n  licraft conversion list --search ready")]
     List(Search),
-    /// Ask central what old licenses become. Nothing is converted yet.
+    /// Ask central what legacy licenses convert to. Nothing is converted yet.
     #[command(after_help = "Examples:\n  licraft conversion add old.lic --serial PAK-4711")]
     Add {
-        /// Old license files. Only their SHA-256 is sent.
+        /// Legacy license files. Only their SHA-256 is sent.
         #[arg(required_unless_present = "serial")]
         files: Vec<PathBuf>,
-        /// Serial number or text of an old license; may be repeated.
+        /// Serial number or text of a legacy license; may be repeated.
         #[arg(long, value_name = "TEXT")]
         serial: Vec<String>,
     },
-    /// Convert old licenses. This cannot be undone.
+    /// Convert legacy licenses. This cannot be undone.
     #[command(after_help = "Examples:\n  licraft conversion start PAK-4711 --yes")]
     Start {
-        /// Their names in the list. Default: all that are ready.
+        /// Names from `conversion list`. Default: all that are ready.
         names: Vec<String>,
         #[command(flatten)]
         yes: Yes,

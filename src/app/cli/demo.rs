@@ -11,7 +11,7 @@ use std::process::ExitCode;
   licraft demo --dir /tmp/licraft-demo --port-base 20000
   licraft demo --non-interactive")]
 pub struct Args {
-    /// Folder for all data. Default: a new temporary folder. An old demo is resumed.
+    /// Data directory. An existing demo in it is resumed. Default: a new temporary directory.
     #[arg(long, value_name = "DIR")]
     dir: Option<PathBuf>,
     /// First port to use; the other ports follow it.

@@ -18,7 +18,7 @@ use std::process::ExitCode;
   licraft doctor -o json
   licraft doctor --bundle diagnostics.json")]
 pub struct Args {
-    /// Also write a diagnostic bundle for the support, without secrets, into this new file
+    /// Also write a support bundle, without secrets, to this new file.
     #[arg(long, value_name = "FILE")]
     bundle: Option<PathBuf>,
 }

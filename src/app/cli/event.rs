@@ -17,7 +17,7 @@ use tonic::Status;
 /// The wait before a new attempt after a change of the active node.
 const AGAIN: Duration = Duration::from_millis(500);
 
-/// The event log.
+/// Show the event log.
 #[derive(clap::Args, Debug)]
 #[command(after_help = "Examples:
   licraft event list --last 20
@@ -40,7 +40,7 @@ enum Verb {
         /// Only the newest N events.
         #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
         last: Option<u64>,
-        /// Show new events until Ctrl-C, also after a change of the active node.
+        /// Follow new events until Ctrl-C, even across a failover.
         #[arg(short, long, conflicts_with = "search")]
         follow: bool,
     },

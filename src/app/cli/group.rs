@@ -16,7 +16,7 @@ const MAX_FILE: usize = 4 << 20;
 /// How many members of each kind a table shows.
 const SHOWN: usize = 5;
 
-/// Groups of users, hosts and subnets, for the allocation rules of `licraft seat`.
+/// Manage groups of users, hosts and subnets for the allocation rules of `licraft seat`.
 #[derive(clap::Args, Debug)]
 #[command(
     after_help = "Examples:\n  licraft group add design --user ann,bob --host 'cad-*'\n  licraft seat allow SOLVER --group design"
@@ -45,7 +45,7 @@ enum Verb {
     /// Remove members from a group.
     #[command(after_help = "Examples:\n  licraft group remove design --user bob")]
     Remove(Members),
-    /// Delete a group that no rule and no valid token names.
+    /// Delete a group that no rule or valid token refers to.
     #[command(after_help = "Examples:\n  licraft group delete design --yes")]
     Delete {
         /// Name of the group.
@@ -61,13 +61,13 @@ enum Verb {
 struct Members {
     /// Name of the group.
     group: String,
-    /// Login names with commas, or @FILE with one in each line; may be repeated.
+    /// Comma-separated login names, or @FILE with one per line; may be repeated.
     #[arg(long = "user", value_name = "NAMES")]
     users: Vec<String>,
-    /// The same for host names, which can have one wildcard (*).
+    /// Comma-separated host names, or @FILE. A name can have one wildcard (*).
     #[arg(long = "host", value_name = "NAMES")]
     hosts: Vec<String>,
-    /// The same for subnets and single IP addresses.
+    /// Comma-separated subnets or IP addresses, or @FILE.
     #[arg(long = "subnet", value_name = "SUBNETS")]
     subnets: Vec<String>,
     #[command(flatten)]

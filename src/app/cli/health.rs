@@ -12,8 +12,8 @@ use std::time::Duration;
 /// Shorter than the 5 seconds that the image and the chart give a probe, so that it can say why it fails.
 const PATIENCE: Duration = Duration::from_secs(4);
 
-/// Probe for containers: check that this node does its part in a cluster that serves, as active node, standby or
-/// witness.
+/// Health probe for containers: check that this node is a working active node, standby or witness of a cluster that
+/// serves licenses.
 #[derive(clap::Args, Debug)]
 #[command(after_help = "Exit codes: 0 healthy, 1 not healthy.
 
@@ -21,7 +21,7 @@ Examples:
   licraft health
   licraft health --live")]
 pub struct Args {
-    /// Only check that the node's process answers. If it does, a restart would not help.
+    /// Liveness probe: only check that the node's process responds.
     #[arg(long)]
     live: bool,
 }

@@ -18,7 +18,7 @@ pub struct Args {
     /// Name of the first administrator.
     #[arg(long, value_name = "NAME", default_value = "admin")]
     administrator: String,
-    /// Name of this node. Default: the name in the node file, or primary-node.
+    /// Name of this node. Default: the name in the configuration file, or primary-node.
     #[arg(long = "name", value_name = "NAME")]
     node_name: Option<String>,
     #[command(flatten)]

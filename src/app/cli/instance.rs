@@ -18,7 +18,7 @@ const PAGE: u64 = 1_000;
 const COLUMNS: &[&str] =
     &["id", "name", "productType", "account", "virtualAccount", "lastContact", "inCompliance", "alerts"];
 
-/// Product instances: the registered devices and programs.
+/// Manage product instances: registered devices and applications.
 #[derive(clap::Args, Debug)]
 #[command(after_help = "Examples:
   licraft instance list
@@ -51,18 +51,18 @@ enum Verb {
     SetLocation {
         #[command(flatten)]
         named: Named,
-        /// For example a city, a room and a rack. An empty text removes the location.
+        /// For example a city, a room and a rack. An empty string removes the location.
         location: String,
     },
-    /// Answer the request file of a product without a network.
+    /// Create the response to the request file of an offline product.
     #[command(
         after_help = "Examples:\n  licraft instance answer request.json\n  licraft instance answer request.json answer.json"
     )]
     Answer(super::answer_file::Args),
     /// Remove a product instance and free its licenses.
     ///
-    /// Licenses with a limit are held back until the product learns of this, or its last answer ends. `licraft seat
-    /// free` overrides that.
+    /// Licenses with a limit are held back until the product learns of the removal or its last authorization expires.
+    /// `licraft seat free` releases them earlier.
     #[command(after_help = "Examples:\n  licraft instance remove 1042 --yes")]
     Remove {
         #[command(flatten)]
@@ -84,7 +84,7 @@ struct ListArgs {
     /// Only this software version.
     #[arg(long, value_name = "VERSION")]
     software_version: Option<String>,
-    /// Only those that use the license with this tag or name.
+    /// Only instances that use the license with this tag or name.
     #[arg(long, value_name = "LICENSE")]
     license: Option<String>,
     /// Maximum number of product instances.

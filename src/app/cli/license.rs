@@ -15,7 +15,7 @@ use proto::admin::{
 use proto::to_json;
 use std::process::ExitCode;
 
-/// Licenses: purchased, in use, balance.
+/// Show purchased licenses, usage and balances, and transfer licenses.
 #[derive(clap::Args, Debug)]
 #[command(after_help = "Examples:
   licraft license list
@@ -73,17 +73,17 @@ enum Verb {
         /// Number of licenses.
         #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
         quantity: u64,
-        /// Take the terms with this first day, such as next year's. Default: those in force.
+        /// Transfer the terms that start on this date, such as next year's. Default: the current terms.
         #[arg(long, value_name = "DATE")]
         term_start: Option<String>,
         /// Only show which terms would move, and the balances.
         #[arg(long)]
         dry_run: bool,
     },
-    /// List who was denied a license or waits for one, since when, and why.
+    /// List denied and queued requests: who, since when, and why.
     #[command(after_help = "Examples:\n  licraft license demand --license SOLVER")]
     Demand(super::seat::Filter),
-    /// Set an overage limit that is stricter than the vendor's. Products keep what they have.
+    /// Set an overage limit that is stricter than the vendor's. Products keep their current licenses.
     #[command(after_help = "Examples:\n  licraft license overage SOLVER refuse\n  licraft license overage SOLVER 10%")]
     Overage {
         #[command(flatten)]

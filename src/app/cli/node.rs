@@ -13,13 +13,13 @@ use std::process::ExitCode;
   licraft node --check
   licraft node --config /srv/licraft/node.toml")]
 pub struct Args {
-    /// The node file (TOML). It is optional: most hosts do not need one.
+    /// Configuration file (TOML). Most hosts do not need one.
     #[arg(long, value_name = "FILE", default_value = DEFAULT_FILE)]
     config: PathBuf,
-    /// Only check the file.
+    /// Validate the configuration file and exit.
     #[arg(long)]
     check: bool,
-    /// Remove the virtual address that a stopped node left on this host; for service managers.
+    /// Remove the virtual IP that a stopped node left on this host; for service managers.
     #[arg(long, hide = true, conflicts_with = "check")]
     clear_addresses: bool,
 }

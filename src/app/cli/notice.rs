@@ -8,7 +8,7 @@ use proto::admin::{ListNoticesRequest, ReceiverRef, SetReceiverRequest, Severity
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-/// Send alerts and reports by mail, as webhooks, to chats, or to syslog.
+/// Manage notifications: send alerts and reports by email, webhook, chat or syslog.
 #[derive(clap::Args, Debug)]
 #[command(after_help = "Examples:\n  licraft notice set siem syslog://logs.example.com\n  licraft notice test siem")]
 pub struct Args {
@@ -18,42 +18,42 @@ pub struct Args {
 
 #[derive(Subcommand, Debug)]
 enum Verb {
-    /// List the receivers.
+    /// List the notification channels.
     #[command(after_help = "Examples:\n  licraft notice list")]
     List,
-    /// Create a receiver, or replace the one with this name.
+    /// Create a notification channel, or replace the channel with this name.
     #[command(after_help = "Examples:
   licraft notice set team smtp://mail.example.com --from licraft@example.com --to ops@example.com
   licraft notice set tickets https://tickets.example.com/hook --secret-file key --severity major")]
     Set(Box<Set>),
-    /// Send a test notice now.
+    /// Send a test notification now.
     #[command(after_help = "Examples:\n  licraft notice test team")]
     Test {
-        /// Name of the receiver.
+        /// Name of the channel.
         name: String,
     },
-    /// Delete a receiver. Notices that wait for it are not sent.
+    /// Delete a channel. Its pending notifications are discarded.
     #[command(after_help = "Examples:\n  licraft notice delete team")]
     Delete {
-        /// Name of the receiver.
+        /// Name of the channel.
         name: String,
     },
-    /// Show the delivery log, the newest first.
+    /// Show the delivery log, newest first.
     #[command(after_help = "Examples:\n  licraft notice log")]
     Log,
 }
 
 #[derive(clap::Args, Debug)]
 struct Set {
-    /// Name of the receiver.
+    /// Name of the channel.
     name: String,
     /// smtp://HOST (STARTTLS), smtps://HOST, smtp+plain://HOST, https://HOST/PATH, slack://, teams://,
     /// pagerduty://events.pagerduty.com, syslog://HOST (TLS), syslog+tcp://HOST, or syslog+udp://HOST.
     url: String,
-    /// Sender of mails.
+    /// Sender address for email.
     #[arg(long, value_name = "ADDRESS")]
     from: Option<String>,
-    /// Recipient of mails. Can be repeated.
+    /// Recipient address for email; may be repeated.
     #[arg(long, value_name = "ADDRESS")]
     to: Vec<String>,
     /// User name at the mail server.
@@ -66,16 +66,16 @@ struct Set {
     /// Client certificate for syslog, as PEM or PKCS#12.
     #[arg(long, value_name = "FILE")]
     certificate: Option<PathBuf>,
-    /// Its key, if that is in another file.
+    /// Private key of the client certificate, if it is in a separate file.
     #[arg(long, value_name = "FILE", requires = "certificate")]
     key: Option<PathBuf>,
     /// Only alerts with at least this severity.
     #[arg(long, value_parser = super::alert::severity())]
     severity: Option<Severity>,
-    /// Only alerts of this kind. Can be repeated.
+    /// Only alerts of this kind; may be repeated.
     #[arg(long)]
     kind: Vec<String>,
-    /// Also send this report regularly, as in order-list.
+    /// Also send this report on a schedule, for example order-list.
     #[arg(long)]
     report: Option<String>,
     /// How often the report is sent.

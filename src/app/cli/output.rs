@@ -12,12 +12,12 @@ use std::io::Write;
 /// How data is printed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
 pub enum Format {
-    /// For people.
+    /// Human-readable text.
     #[default]
     Table,
-    /// For programs: an array of objects, or one object.
+    /// An array of objects, or one object.
     Json,
-    /// For shell scripts: tab-separated values without a heading.
+    /// Tab-separated values without a heading.
     Plain,
 }
 

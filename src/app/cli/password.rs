@@ -8,8 +8,8 @@ use zeroize::Zeroizing;
 /// `--password-file`.
 #[derive(clap::Args, Debug)]
 pub struct PasswordFile {
-    /// File with the password; - for standard input. Default: ask on the terminal. Without a terminal, or if you enter
-    /// nothing, a password is created and shown once.
+    /// File with the password; - for standard input. Default: prompt on the terminal. Without a terminal, or if you
+    /// enter nothing, a password is generated and shown once.
     #[arg(long, value_name = "FILE")]
     password_file: Option<PathBuf>,
 }

@@ -22,7 +22,7 @@ impl From<Place> for VirtualAccountRef {
 /// The search text for a list.
 #[derive(clap::Args, Debug)]
 pub struct Search {
-    /// Only rows with this text in one of their values, in upper or lower case.
+    /// Only rows that contain this text (case-insensitive).
     #[arg(long, value_name = "TEXT", default_value = "", hide_default_value = true)]
     pub search: String,
 }

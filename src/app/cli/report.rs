@@ -12,7 +12,7 @@ use std::process::ExitCode;
 
 const COLUMNS: &[&str] = &["id", "name", "account", "virtualAccount", "status", "due"];
 
-/// The reports of the web UI, and the usage reports of products (SL Using Policy).
+/// Print the reports of the web UI, and manage the usage reports of products (SL Using Policy).
 #[derive(clap::Args, Debug)]
 #[command(after_help = "Examples:\n  licraft report list\n  licraft report upload usage.json --account TEST")]
 pub struct Args {
@@ -23,7 +23,7 @@ pub struct Args {
 #[derive(clap::Subcommand, Debug)]
 enum Verb {
     Show(report_table::Args),
-    /// List the products that report, their amounts, and when the next report is due.
+    /// List the products that report usage, their totals, and when the next report is due.
     #[command(after_help = "Examples:\n  licraft report list --search overdue")]
     List {
         #[command(flatten)]
@@ -42,7 +42,7 @@ enum Verb {
         /// New file for the product.
         file: PathBuf,
     },
-    /// Remove a product from the list. Central keeps its sums.
+    /// Remove a product from the list. Central keeps its usage totals.
     #[command(after_help = "Examples:\n  licraft report remove router-7 --yes")]
     Remove {
         #[command(flatten)]

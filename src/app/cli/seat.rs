@@ -14,7 +14,7 @@ use std::process::ExitCode;
 const COLUMNS: &[&str] =
     &["license", "instance", "account", "virtualAccount", "count", "since", "user", "borrowedUntil", "heldBackUntil"];
 
-/// Floating seats and borrowed licenses: who holds which, who waits, and the allocation rules.
+/// Manage floating seats, borrowed licenses, the queue, and allocation rules.
 #[derive(clap::Args, Debug)]
 #[command(after_help = "Examples:\n  licraft seat list\n  licraft seat free desk-7 'Operator Console'")]
 pub struct Args {
@@ -27,12 +27,12 @@ enum Verb {
     /// List the seats that products hold.
     #[command(after_help = "Examples:\n  licraft seat list --license 'Operator Console'")]
     List(Filter),
-    /// List the products that wait for seats, in the order of their arrival.
+    /// List the products that are waiting for seats, in order of arrival.
     #[command(after_help = "Examples:\n  licraft seat queue --license 'Operator Console'")]
     Queue(Filter),
-    /// Take a waiting product out of the queue.
+    /// Remove a waiting product from the queue.
     ///
-    /// It keeps the seats that it holds. The repeats of its request are denied with wait-cancelled.
+    /// The product keeps the seats that it holds. Retries of its request are denied with wait-cancelled.
     #[command(after_help = "Examples:\n  licraft seat cancel ci-4711 --yes")]
     Cancel {
         #[command(flatten)]
@@ -40,9 +40,10 @@ enum Verb {
         #[command(flatten)]
         yes: Yes,
     },
-    /// Free the seats of a product that hangs, or licenses that are held back for a removed one.
+    /// Release the seats of an unresponsive product, or the licenses held back for a removed product.
     ///
-    /// A product that still runs can take its seats again. With a limit, the vendor sees how many were freed.
+    /// A product that is still running can take its seats again. For licenses with a limit, the vendor sees how many
+    /// were released.
     #[command(after_help = "Examples:\n  licraft seat free desk-7 'Operator Console' --yes")]
     Free {
         #[command(flatten)]

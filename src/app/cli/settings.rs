@@ -7,7 +7,7 @@ use proto::admin::settings_client::SettingsClient;
 use proto::admin::{ListSettingsRequest, SetSettingRequest};
 use std::process::ExitCode;
 
-/// Settings of the whole cluster.
+/// Show and change cluster-wide settings.
 #[derive(clap::Args, Debug)]
 #[command(after_help = "Examples:
   licraft settings get

@@ -16,7 +16,7 @@ use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-/// Synchronization with the vendor's central service.
+/// Synchronize with central, the vendor's server, online or with files.
 #[derive(clap::Args, Debug)]
 #[command(after_help = "Examples:
   licraft sync now --account TEST
@@ -44,8 +44,8 @@ enum Verb {
   licraft sync schedule --every monthly --on 15
   licraft sync schedule --every off")]
     Schedule(When),
-    /// Write a request file for central: the registration of an approved account, or a new synchronization. While a
-    /// request is open, the same request is written again.
+    /// Write a request file for offline (air-gapped) registration or synchronization with central. While a request is
+    /// pending, the same request is written again.
     #[command(after_help = "Examples:\n  licraft sync export-request request.json --account TEST")]
     ExportRequest {
         /// New file for the request.
@@ -70,7 +70,7 @@ enum Verb {
 struct When {
     #[command(flatten)]
     of: Of,
-    /// How often. The start is up to 30 minutes later, so that not all servers contact central at the same time.
+    /// How often to synchronize. The start is delayed by up to 30 minutes to spread the load on central.
     #[arg(long)]
     every: Option<Every>,
     /// Time of the day in UTC.

@@ -12,7 +12,7 @@ use proto::admin::tokens_client::TokensClient;
 use proto::admin::{CreateTokenRequest, ListTokensRequest, TokenRef, VirtualAccountRef};
 use std::process::ExitCode;
 
-/// Registration tokens, to register products.
+/// Manage the tokens that products register with.
 #[derive(clap::Args, Debug)]
 #[command(after_help = "Examples:
   licraft token create --account TEST --description 'branch routers' --max-uses 20
@@ -70,13 +70,14 @@ struct CreateArgs {
     /// Serial number of a registered device to replace, for example after a reset. The token can then be used once.
     #[arg(long, value_name = "SERIAL", conflicts_with = "max_uses")]
     replace: Option<String>,
-    /// For jobs, which hold only floating seats and vanish with their lease. --max-uses limits how many exist at once.
+    /// Create a token for jobs, which hold only floating seats and are removed when their lease expires. --max-uses
+    /// limits the number of concurrent jobs.
     #[arg(long, conflicts_with = "replace")]
     ephemeral: bool,
-    /// Its products count for this user, whatever user they send.
+    /// Assign the token's products to this user, regardless of the user that they send.
     #[arg(long, value_name = "NAME", value_parser = NonEmptyStringValueParser::new())]
     user: Option<String>,
-    /// Its products are in this group, and join no other one by the user or host name that they send.
+    /// Assign the token's products to this group. The user and host name that they send match no other group.
     #[arg(long, value_name = "NAME", value_parser = NonEmptyStringValueParser::new())]
     group: Option<String>,
 }

@@ -20,17 +20,17 @@ pub struct Args {
 
 #[derive(Subcommand, Debug)]
 enum Verb {
-    /// Set up two-factor authentication for a user. It is on after you confirm a first code.
+    /// Set up two-factor authentication for a user. It is enabled once you confirm the first code.
     #[command(after_help = "Examples:\n  licraft user totp enrol ann")]
     Enrol { name: String },
-    /// Confirm the set-up with a code from the authenticator. All sessions of the user end.
+    /// Confirm the setup with a code from the authenticator. The user is signed out everywhere.
     #[command(after_help = "Examples:\n  licraft user totp confirm ann 123456")]
     Confirm {
         name: String,
         /// Code that the authenticator shows now.
         code: String,
     },
-    /// Turn off two-factor authentication, if a user has lost the authenticator. All sessions of the user end.
+    /// Turn off two-factor authentication, if a user has lost the authenticator. The user is signed out everywhere.
     #[command(after_help = "Examples:\n  licraft user totp reset ann --yes")]
     Reset {
         name: String,

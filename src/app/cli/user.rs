@@ -16,7 +16,7 @@ use proto::admin::{
 };
 use std::process::ExitCode;
 
-/// Users who can sign in to the pages.
+/// Manage the users of the web UI and their roles.
 #[derive(clap::Args, Debug)]
 #[command(after_help = "Roles:
   system-administrator           everything
@@ -39,7 +39,7 @@ enum Verb {
     /// List users with their roles.
     #[command(after_help = "Examples:\n  licraft user list -o json")]
     List(Search),
-    /// Create a user. A password that is created here must be changed at the first sign-in.
+    /// Create a user. A generated password must be changed at the first sign-in.
     #[command(after_help = "Examples:
   licraft user create ann --role system-operator
   licraft user create bob --role local-account-administrator --account TEST
@@ -54,7 +54,7 @@ enum Verb {
         #[command(flatten)]
         password: PasswordFile,
     },
-    /// Change the password of a user. All sessions of the user end. On a node itself, this always works.
+    /// Change the password of a user. The user is signed out everywhere. On a node itself, this always works.
     #[command(
         after_help = "Examples:\n  licraft user passwd admin\n  licraft user passwd ann --password-file ann.password"
     )]
@@ -72,13 +72,13 @@ enum Verb {
         #[command(flatten)]
         places: Places,
     },
-    /// Disable a user. All sessions of the user end immediately.
+    /// Disable a user. The user is signed out everywhere immediately.
     #[command(after_help = "Examples:\n  licraft user disable ann --yes")]
     Disable(Change),
     /// Enable a disabled user.
     #[command(after_help = "Examples:\n  licraft user enable ann")]
     Enable(Named),
-    /// Two-factor authentication of a user.
+    /// Manage a user's two-factor authentication.
     Totp(totp::Args),
     /// End all sessions of a user.
     #[command(after_help = "Examples:\n  licraft user sign-out ann")]

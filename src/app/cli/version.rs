@@ -5,7 +5,7 @@ use super::output::{Format, Row, cell, print_one};
 use calls::Build;
 use std::process::ExitCode;
 
-/// Show the version, and the commit and the profile of the build.
+/// Show the version, commit and build profile.
 #[derive(clap::Args, Debug)]
 #[command(after_help = "Examples:
   licraft version

@@ -11,7 +11,7 @@ use proto::admin::{
 };
 use std::process::ExitCode;
 
-/// Virtual accounts: parts of an account with their own licenses, tokens and product instances.
+/// Manage virtual accounts: subdivisions of an account with their own licenses, tokens and product instances.
 #[derive(clap::Args, Debug)]
 #[command(after_help = "Examples:
   licraft virtual-account list

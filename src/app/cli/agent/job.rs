@@ -32,7 +32,7 @@ pub(super) struct Args {
     /// License and count for the command; may be repeated.
     #[arg(long = "license", value_name = "TAG=COUNT", requires = "command")]
     licenses: Vec<LicenseCount>,
-    /// Wait in the queue if too few seats are free. Default: without a time limit.
+    /// Wait in the queue if too few seats are free. Without a value, there is no timeout.
     #[arg(long, value_name = "SECONDS", requires = "command")]
     wait: Option<Option<u64>>,
     /// What happens to the command if a seat is lost.
@@ -56,9 +56,9 @@ enum OnLost {
     Terminate,
     /// Send KILL.
     Kill,
-    /// Stop it, wait in the queue, and let it continue.
+    /// Suspend the command, wait in the queue, then resume it.
     Pause,
-    /// Only warn, and ask for the seat again.
+    /// Print a warning and request the seat again.
     Continue,
 }
 

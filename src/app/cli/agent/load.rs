@@ -41,10 +41,10 @@ pub struct Args {
     pub requests: Option<u64>,
     #[arg(long = "license", value_name = "TAG=COUNT")]
     licenses: Vec<LicenseCount>,
-    /// Share of the answers whose signature is verified, 0 to 1.
+    /// Fraction of responses whose signature is verified, 0 to 1.
     #[arg(long, default_value_t = 1.0, value_parser = share)]
     verify: f64,
-    /// Time without an answer, in milliseconds, after which a request is repeated on a new connection.
+    /// Timeout in milliseconds, after which a request is retried on a new connection.
     #[arg(long, default_value_t = 2_000, value_name = "MS")]
     request_timeout: u64,
     /// Prefix of the serial numbers. Default: random, so that each run simulates new products. With an old prefix, the
@@ -54,7 +54,7 @@ pub struct Args {
     /// Take seats once, then renew them at this interval.
     #[arg(long, value_name = "SECONDS", conflicts_with = "take_turns")]
     renew_every: Option<u32>,
-    /// Give the licenses back when they are granted, then request them again.
+    /// Release the licenses as soon as they are granted, then request them again.
     #[arg(long)]
     take_turns: bool,
     /// Report the count of the first license as usage. Central counts it.

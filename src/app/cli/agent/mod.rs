@@ -26,7 +26,7 @@ const FOLDER: &str = "/var/lib/licraft-agent";
 /// How long a product that stops tries to give its seats back. This is enough for a failover.
 const RETURN_PATIENCE: Duration = Duration::from_secs(3);
 
-/// The product side: register a product, request licenses, renew.
+/// Act as a product: register, request licenses, and renew them.
 #[derive(clap::Args, Debug)]
 #[command(
     after_help = "Example:\n  LICRAFT_CONNECTION=licraft://TOKEN@10.0.0.12/sha256:HEX licraft agent register\n  \
@@ -44,7 +44,7 @@ enum Command {
     Register(Box<RegisterArgs>),
     /// Request licenses. Licenses that are not in the list are released.
     Request(RequestArgs),
-    /// Show the last known status, without contact to the server.
+    /// Show the last known status without contacting the server.
     Status(Connection),
     /// Show the free seats, their holders and the queue of this virtual account.
     Seats(Box<pools::Args>),
@@ -52,16 +52,16 @@ enum Command {
     Renew(RenewArgs),
     /// Release some or all licenses.
     Release(ReleaseArgs),
-    /// End the registration of this product and free its licenses.
+    /// Deregister this product and release its licenses.
     Deregister(Connection),
-    /// Renew authorization, seats and certificate until interrupted, then give the seats back.
+    /// Keep renewing the authorization, seats and certificate until interrupted, then release the seats.
     ///
-    /// With a COMMAND: hold licenses while it runs, and pass on signals and its exit code. The code is 75 if no seat came,
-    /// or if it was lost.
+    /// With a COMMAND: hlegacy licenses while it runs, forward signals to it, and return its exit code. The exit code
+    /// is 75 if no seat was granted or the seat was lost.
     Run(Box<job::Args>),
-    /// Store an amount that the product has used. This needs no registration and no server.
+    /// Record metered usage locally. This needs no registration and no server.
     Measure(Box<MeasureArgs>),
-    /// Send the stored amounts, and delete those that central has acknowledged.
+    /// Send the recorded usage, and delete the records that central has acknowledged.
     Report {
         #[command(flatten)]
         connection: Connection,
@@ -69,15 +69,15 @@ enum Command {
         #[arg(long, env = "LICRAFT_TOKEN", hide_env_values = true)]
         token: Option<String>,
     },
-    /// Import the answer to a request that was written with --to-file.
+    /// Import the response to a request that was written with --to-file.
     Import {
         #[command(flatten)]
         connection: Connection,
-        /// The answer file.
+        /// The response file.
         #[arg(conflicts_with = "to_file")]
         file: PathBuf,
     },
-    /// Simulate many products, to measure a server.
+    /// Simulate many products to load-test a server.
     Simulate(load::Args),
     /// Check an agent in any language against the rules of the protocol.
     Conformance(super::conformance::Args),
@@ -86,46 +86,49 @@ enum Command {
 /// The folder of the state, and the options that replace stored values.
 #[derive(clap::Args, Debug)]
 struct Connection {
-    /// Folder with the licensing data of the product.
-    #[arg(long, value_name = "FOLDER", default_value = FOLDER)]
+    /// Directory for the product's licensing data. If you cannot create the default directory,
+    /// ~/.local/state/licraft-agent is used instead.
+    #[arg(long, value_name = "DIR", default_value = FOLDER)]
     dir: PathBuf,
     /// Connection string of `licraft token create`, instead of --url, --ca and --token; `-` reads it from standard input.
     /// Default without --url: the environment variable LICRAFT_CONNECTION.
     #[arg(long = "connection", value_name = "STRING")]
     connection_string: Option<String>,
-    /// URL of the license server; may be repeated. Remembered for later calls.
+    /// URL of the license server; may be repeated. Saved for later calls.
     #[arg(long, value_name = "URL")]
     url: Vec<Url>,
-    /// CA that signed the TLS certificate of the server: a PEM file, or `sha256:` and its fingerprint. Remembered.
+    /// CA that signed the TLS certificate of the server: a PEM file, or `sha256:` and its fingerprint. Saved for later
+    /// calls.
     #[arg(long, value_name = "FILE|sha256:HEX")]
     ca: Option<String>,
     #[command(flatten)]
     root: RootArgs,
-    /// Count a license only with the vendor's proof. Not remembered: give it with each call, together with the root.
+    /// Accept a license only with the vendor's proof. This option is not saved: pass it on every call, together with
+    /// the vendor root.
     #[arg(long, requires = "RootArgs")]
     require_proof: bool,
-    /// Version of the product's software, after an update. Remembered.
+    /// Version of the product's software, after an update. Saved for later calls.
     #[arg(long, value_name = "VERSION")]
     software_version: Option<String>,
-    /// Day on which this version was released, for licenses with a maintenance date. Remembered.
+    /// Day on which this version was released, for licenses with a maintenance date. Saved for later calls.
     #[arg(long, value_name = "YYYY-MM-DD")]
     release_date: Option<String>,
-    /// HTTP proxy, e.g. http://proxy.example:3128. Remembered.
+    /// HTTP proxy, e.g. http://proxy.example:3128. Saved for later calls.
     #[arg(long, value_name = "URL")]
     proxy: Option<Url>,
-    /// Do not send the host name, nor the login name of a job. Remembered; `--private=false` reverts it.
+    /// Do not send the host name, nor the login name of a job. Saved for later calls; `--private=false` reverts it.
     #[arg(long, num_args = 0..=1, require_equals = true, default_missing_value = "true", value_name = "BOOL")]
     private: Option<bool>,
-    /// If the product is a cluster: the device on which this runs, unless it is the one that registered. Remembered.
+    /// For a clustered product: the device that runs this command, if another device registered. Saved for later calls.
     #[arg(long, value_name = "PID:SN")]
     as_device: Option<DeviceMember>,
-    /// User of the product: a name or a pseudonym. Remembered. Default for a job: the login name.
+    /// User of the product: a name or a pseudonym. Saved for later calls. Default for a job: the login name.
     #[arg(long, value_name = "NAME")]
     user: Option<String>,
-    /// Group of products for which an administrator can reserve seats. Remembered.
+    /// Group of products for which an administrator can reserve seats. Saved for later calls.
     #[arg(long)]
     label: Option<String>,
-    /// Write the request into this new file, for a product without a network.
+    /// Write the request to this new file, for an offline product.
     #[arg(long, value_name = "FILE")]
     to_file: Option<PathBuf>,
     /// How long to retry, in seconds.
@@ -137,10 +140,10 @@ struct Connection {
 /// pinned (trust on first use).
 #[derive(clap::Args, Debug)]
 struct RootArgs {
-    /// PEM file of the vendor root, to verify answers.
+    /// PEM file of the vendor root, to verify responses.
     #[arg(long, value_name = "FILE", conflicts_with = "root_fingerprint")]
     root: Option<PathBuf>,
-    /// SHA-256 fingerprint of the vendor root, to verify answers.
+    /// SHA-256 fingerprint of the vendor root, to verify responses.
     #[arg(long, value_name = "HEX")]
     root_fingerprint: Option<String>,
 }
@@ -193,23 +196,23 @@ impl Identity {
 }
 
 #[derive(clap::Args, Debug)]
-#[command(mut_arg("software_version", |arg| arg.default_value("1.0").help("Version of the software, for a new folder")))]
+#[command(mut_arg("software_version", |arg| arg.default_value("1.0").help("Version of the software, for a new directory")))]
 struct MeasureArgs {
     /// Entitlement tag and amount.
     #[arg(value_name = "TAG=AMOUNT", conflicts_with = "to_file")]
     used: LicenseCount,
-    /// The time until now in which it was used.
+    /// Length of the usage period, which ends now.
     #[arg(long, value_name = "SECONDS", default_value_t = 0)]
     during: u64,
     #[command(flatten)]
     connection: Connection,
-    #[command(flatten, next_help_heading = "For a new folder")]
+    #[command(flatten, next_help_heading = "For a new directory")]
     identity: Identity,
 }
 
 #[derive(clap::Args, Debug)]
 struct RequestArgs {
-    /// Use the licenses without a network for this long. Default with --to-file: as long as the vendor allows.
+    /// Borrow the licenses for offline use for this many days. Default with --to-file: the vendor's maximum.
     #[arg(long, value_name = "DAYS", value_parser = clap::value_parser!(u64).range(1..=license::MAX_BORROW_DAYS))]
     borrow: Option<u64>,
     #[command(flatten)]

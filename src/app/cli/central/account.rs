@@ -9,7 +9,7 @@ use central::admin::{AdminRequest, OfflineTerms};
 use clap::Subcommand;
 use std::path::Path;
 
-/// Manage smart accounts and their virtual accounts.
+/// Manage customers (smart accounts) and their virtual accounts.
 #[derive(clap::Args, Debug)]
 #[command(after_help = "Examples:
   licraft central account create Example --virtual-account Default
@@ -35,7 +35,7 @@ enum Verb {
     #[command(after_help = "Examples:
   licraft central account list -o json")]
     List,
-    /// Show all about one customer: licenses and their use, orders, servers, codes, users and history.
+    /// Show a customer's licenses, usage, orders, servers, registration codes, users and history.
     #[command(after_help = "Examples:
   licraft central account show Example")]
     Show {
@@ -55,7 +55,7 @@ enum Verb {
         /// The new name.
         name: String,
     },
-    /// Show or set how long an air-gapped customer may go without central.
+    /// Show or set how long an air-gapped customer may go without synchronizing.
     #[command(after_help = "Examples:
   licraft central account offline Example --virtual-account Default --days 400
   licraft central account offline Example --virtual-account Default --permanent-proof true")]
@@ -65,10 +65,10 @@ enum Verb {
         /// Name of the virtual account.
         #[arg(long, value_name = "NAME")]
         virtual_account: String,
-        /// Longest time between two synchronizations: 90 (at first) to 3650. Proofs last correspondingly longer.
+        /// Maximum time between synchronizations: 90 (initial value) to 3650. The validity of proofs grows accordingly.
         #[arg(long, value_name = "N")]
         days: Option<u64>,
-        /// Sign permanent proofs for perpetual licenses. A delivered proof cannot be taken back.
+        /// Sign permanent proofs for perpetual licenses. A delivered proof cannot be revoked.
         #[arg(long, value_name = "BOOL")]
         permanent_proof: Option<bool>,
     },

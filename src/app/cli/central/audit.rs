@@ -9,7 +9,7 @@ use clap::Subcommand;
 use proto::admin::AuditEntry;
 use std::path::{Path, PathBuf};
 
-/// The audit log of central: the protected list of all changes by users and programs.
+/// Verify and export the tamper-evident audit log of central.
 #[derive(clap::Args, Debug)]
 #[command(after_help = "Examples:
   licraft central audit verify

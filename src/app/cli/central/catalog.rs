@@ -13,7 +13,7 @@ use clap::Subcommand;
 use serde_json::json;
 use std::path::Path;
 
-/// The catalog: each license once, with its name, policy and substitution.
+/// Manage the license catalog: names, policies and substitution rules.
 #[derive(clap::Args, Debug)]
 #[command(after_help = "Examples:
   licraft central catalog set LIC_BASE --name \"Base License\"
@@ -37,7 +37,7 @@ enum Verb {
         #[command(flatten)]
         yes: Yes,
     },
-    /// Remove the exceptions of a customer's license, so that it has the rules of the catalog.
+    /// Remove a customer's exceptions for a license, so that the catalog's policy applies.
     #[command(after_help = "Examples:
   licraft central catalog follow LIC_BASE --smart-account Example --virtual-account Default --yes")]
     Follow {
@@ -54,7 +54,7 @@ enum Verb {
     },
 }
 
-/// Add a license, or change it for all customers. It asks first if the change reaches a customer.
+/// Add a license, or change it for all customers. Asks for confirmation if customers are affected.
 #[derive(clap::Args, Debug)]
 #[command(after_help = "Examples:
   licraft central catalog set LIC_SEAT --name \"Floating Seat\" --over-use refuse --lease 300
@@ -64,7 +64,7 @@ What is not named stays as it is. `licraft central entitle` makes an exception f
 struct SetArgs {
     /// Entitlement tag that products ask for.
     tag: String,
-    /// Only show the change, and how many customers it reaches.
+    /// Preview the change and the number of affected customers.
     #[arg(long)]
     dry_run: bool,
     #[command(flatten)]

@@ -36,7 +36,7 @@ pub struct Args {
     /// Entitlement tag that products ask for.
     #[arg(long, value_name = "TAG")]
     license: String,
-    /// 0 cancels the term with the last day --term-end, or without that option all terms.
+    /// Purchased quantity. 0 cancels the term that ends on --term-end, or all terms if you omit --term-end.
     #[arg(long, value_name = "N")]
     quantity: Option<u64>,
     /// First day with this quantity (YYYY-MM-DD, UTC). Default: now.
@@ -45,7 +45,7 @@ pub struct Args {
     /// Last day of the term (YYYY-MM-DD, UTC). Default: no end.
     #[arg(long, value_name = "DATE")]
     term_end: Option<Day>,
-    /// Billing of the term. Without this option, an existing term keeps its own.
+    /// Billing type of the term. If omitted, an existing term keeps its billing type.
     #[arg(long, value_parser = BillingParser, default_value = "prepaid")]
     billing: Typed,
     #[command(flatten)]
@@ -54,11 +54,11 @@ pub struct Args {
 
 #[derive(clap::Args, Debug)]
 pub(super) struct LicenseArgs {
-    /// Name of the license on the pages. Needed for a new tag.
+    /// Display name of the license. Required for a new tag.
     #[arg(long)]
     pub name: Option<String>,
-    /// Substitution rule: if there are too few, use free licenses with this tag; may be repeated, the preferred first.
-    /// Default: keep the present rules.
+    /// Substitution rule: cover a shortage with unused licenses of this tag; may be repeated, in order of preference.
+    /// Default: keep the current rules.
     #[arg(long, value_name = "TAG")]
     covered_by: Vec<String>,
     /// Remove all substitution rules of this license.
@@ -86,23 +86,24 @@ impl LicenseArgs {
 
 #[derive(clap::Args, Debug)]
 pub(super) struct PolicyArgs {
-    /// When products ask for more than is purchased: allow (at first), refuse, or a percentage to tolerate, such as 10%.
+    /// Overage policy, for requests beyond the purchased quantity: allow (initial value), refuse, or a percentage to
+    /// tolerate, such as 10%.
     #[arg(long, visible_alias = "overage", value_name = "RULE", help_heading = "Policy")]
     over_use: Option<OverUse>,
-    /// How long products may go on after a term has ended or an order was cancelled: 0 to 365, or default (90).
+    /// Grace period after a term expires or an order is cancelled: 0 to 365, or default (90).
     #[arg(long, value_name = "DAYS", help_heading = "Policy")]
     grace: Option<Grace>,
-    /// The versions that may run, such as 4.x, 2..4 or ">=2.1, <5"; or any (at first).
+    /// The versions that may run, such as 4.x, 2..4 or ">=2.1, <5"; or any (initial value).
     #[arg(long, value_name = "RANGE", help_heading = "Policy")]
     versions: Option<String>,
-    /// Only versions that were released until this day (YYYY-MM-DD) may run; or none (at first).
+    /// Only versions released on or before this date (YYYY-MM-DD) may run; or none (initial value).
     #[arg(long, value_name = "DATE", help_heading = "Policy")]
     maintenance_until: Option<String>,
-    /// Make it a floating seat, which is free again when its product was silent this long (5 to 604800).
-    /// 0: no floating seat.
+    /// Make the license a floating seat, which is released when its product has been inactive this long (5 to 604800).
+    /// 0: not floating.
     #[arg(long, value_name = "SECONDS", help_heading = "Policy")]
     lease: Option<u64>,
-    /// When two copies of a product run: warn (at first), count-both or register-again.
+    /// When two copies of a product run: warn (initial value), count-both or register-again.
     #[arg(long, value_name = "RULE", help_heading = "Policy")]
     copies: Option<Copies>,
     /// Signed data for the product, such as edition=pro; may be repeated. Replaces all attributes.
@@ -111,19 +112,19 @@ pub(super) struct PolicyArgs {
     /// Remove all attributes.
     #[arg(long, conflicts_with = "attribute", help_heading = "Policy")]
     no_attributes: bool,
-    /// Longest use without a network. At first: 90 without a lease, 0 with one.
+    /// Maximum borrowing period for offline use. Initial value: 90 without a lease, 0 with a lease.
     #[arg(long, value_name = "DAYS", help_heading = "Policy")]
     borrow: Option<u64>,
-    /// What needs its own license: each instance (at first), device or user.
+    /// What needs its own license: each instance (initial value), device or user.
     #[arg(long, value_name = "WHAT", help_heading = "Policy")]
     counted_by: Option<license::CountedBy>,
-    /// Products report amounts, which are added up by hour, day or month: for example GB/month, or none.
+    /// Unit and period (hour, day or month) of metered usage, such as GB/month; or none.
     #[arg(long, value_name = "UNIT/PERIOD", help_heading = "Policy")]
     meter: Option<String>,
-    /// When the first report is due. At first: 30.
+    /// When the first report is due. Initial value: 30.
     #[arg(long, value_name = "DAYS", help_heading = "Policy")]
     first_report: Option<u64>,
-    /// When each later report is due. At first: 30.
+    /// When each later report is due. Initial value: 30.
     #[arg(long, value_name = "DAYS", help_heading = "Policy")]
     report_every: Option<u64>,
 }

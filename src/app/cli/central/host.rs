@@ -22,7 +22,7 @@ const MINUTES_OF_A_DAY: u64 = 24 * 60;
 /// It has no factor in common with a day, so the accounts synchronize at different minutes.
 const MINUTES_APART: u64 = 7;
 
-/// Serve a customer without a server from your own cluster, and print the line that registers a product.
+/// Host a customer's licenses on your own cluster, and print the command that registers a product.
 #[derive(clap::Args, Debug)]
 #[command(after_help = "Examples:
   licraft central host --smart-account Example
@@ -35,16 +35,16 @@ pub struct Args {
     /// The customer.
     #[arg(long, value_name = "NAME")]
     smart_account: String,
-    /// Needed if the customer has several.
+    /// Virtual account; required if the customer has several.
     #[arg(long, value_name = "NAME")]
     virtual_account: Option<String>,
-    /// Name for a new account on the cluster. Default: that of the customer.
+    /// Name for a new account on the cluster. Default: the customer's name.
     #[arg(long, value_name = "NAME")]
     account: Option<String>,
-    /// Number of days in which products can register with the line.
+    /// Number of days the registration token is valid.
     #[arg(long, value_name = "DAYS", default_value_t = 30, value_parser = clap::value_parser!(u64).range(1..=365))]
     expires_days: u64,
-    /// How many products can register with it; 0: no limit.
+    /// Maximum number of products that can register with the token; 0: no limit.
     #[arg(long, value_name = "N", default_value_t = license::TOKEN_USES)]
     max_uses: u64,
     /// Allow export-controlled functionality on these products.

@@ -12,11 +12,12 @@ use input::shell::word;
 use serde_json::{Value, json};
 use std::path::{Path, PathBuf};
 
-/// Import customers, orders and old licenses from a spreadsheet: all rows or none, and nothing twice.
+/// Import customers, orders and legacy licenses from a spreadsheet. The import is atomic and skips rows that were
+/// already imported.
 ///
 /// The columns are Customer, Virtual account, Reference, License, License name, Quantity, First day, Last day, Days,
-/// Months, Years, Billing, Serial number, SHA-256, Customer ID and Virtual account ID. A row with a license is a line of
-/// an order, or with a serial number an old license.
+/// Months, Years, Billing, Serial number, SHA-256, Customer ID and Virtual account ID. A row with a license is a line
+/// of an order, or with a serial number a legacy license.
 #[derive(clap::Args, Debug)]
 #[command(after_help = "Examples:
   licraft central import orders.csv --dry-run
@@ -27,10 +28,10 @@ pub struct Args {
     /// Show the preview, and change nothing.
     #[arg(long)]
     dry_run: bool,
-    /// How to read 03/04/2030. Needed only if the file does not show it.
+    /// How to read dates such as 03/04/2030. Required only if the file is ambiguous.
     #[arg(long, value_name = "ORDER", value_parser = ["day-first", "month-first", "year-first"])]
     dates: Option<String>,
-    /// The decimal sign: with a comma, 1.000 is a thousand. Needed only if the file does not show it.
+    /// Decimal separator: with a comma, 1.000 is one thousand. Required only if the file is ambiguous.
     #[arg(long, value_name = "SIGN", value_parser = ["point", "comma"])]
     decimal: Option<String>,
     /// The encoding of a file that is not Unicode, such as windows-1252.
@@ -39,10 +40,10 @@ pub struct Args {
     /// The sheet of a workbook. Needed only if several sheets have content.
     #[arg(long, value_name = "NAME")]
     sheet: Option<String>,
-    /// Whether rows that resemble existing orders are further purchases (add) or the same ones (skip).
+    /// Whether rows that resemble existing orders are new purchases (add) or duplicates (skip).
     #[arg(long, value_name = "ACTION", value_parser = ["add", "skip"])]
     similar: Option<String>,
-    /// What a column with another title is, or TITLE=ignore; may be repeated.
+    /// Map a column title to a known column, or skip it with TITLE=ignore; may be repeated.
     #[arg(long, value_name = "TITLE=COLUMN")]
     column: Vec<String>,
     #[command(flatten)]

@@ -11,7 +11,7 @@ use clap::Subcommand;
 use machine::wall_clock;
 use std::path::{Path, PathBuf};
 
-/// The issuing CA, which signs everything that central issues.
+/// Show or replace the issuing certificate authority (CA), which signs everything that central issues.
 #[derive(clap::Args, Debug)]
 #[command(after_help = "Examples:
   licraft central issuing-ca show
@@ -23,7 +23,7 @@ pub struct Args {
 
 #[derive(Subcommand, Debug)]
 enum Verb {
-    /// Show the present issuing CA.
+    /// Show the current issuing CA.
     #[command(after_help = "Examples:
   licraft central issuing-ca show")]
     Show,

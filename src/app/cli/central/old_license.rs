@@ -10,7 +10,7 @@ use central::admin::{AdminReply, AdminRequest, Day, SetOldLicense};
 use documents::Digest;
 use std::path::{Path, PathBuf};
 
-/// The catalog of old licenses that customers can convert.
+/// Manage the legacy licenses that customers can convert.
 #[derive(clap::Args, Debug)]
 #[command(after_help = "Examples:\n  licraft central old-license list")]
 pub struct Args {
@@ -20,11 +20,11 @@ pub struct Args {
 
 #[derive(clap::Subcommand, Debug)]
 enum Verb {
-    /// Set what an old license becomes. If it becomes several licenses, run this once for each.
+    /// Define what a legacy license converts to. To convert it to several licenses, run this once for each.
     #[command(after_help = "Examples:
   licraft central old-license set --serial PAK-4711 --license LIC_BASE --name Base --quantity 25")]
     Set(Box<SetArgs>),
-    /// List the old licenses, and who has converted them.
+    /// List the legacy licenses, and who has converted them.
     #[command(after_help = "Examples:\n  licraft central old-license list -o json")]
     List,
 }
@@ -32,13 +32,13 @@ enum Verb {
 #[derive(clap::Args, Debug)]
 #[command(group(clap::ArgGroup::new("old").required(true)))]
 struct SetArgs {
-    /// The old license is this serial number or text.
+    /// Identify the legacy license by this serial number or text.
     #[arg(long, value_name = "TEXT", group = "old")]
     serial: Option<String>,
-    /// The old license is this file.
+    /// Identify the legacy license by this file.
     #[arg(long, group = "old")]
     file: Option<PathBuf>,
-    /// The old license is a file with this SHA-256.
+    /// Identify the legacy license by the SHA-256 of its file.
     #[arg(long, value_name = "HEX", group = "old")]
     sha256: Option<Digest>,
     /// Only this customer can convert it. Use this if serial numbers are easy to guess.
@@ -50,7 +50,7 @@ struct SetArgs {
     /// Name of the new license. If the customer already has it, its name and policy stay.
     #[arg(long)]
     name: String,
-    /// It is added to what the customer has. 0 removes the license from the catalog.
+    /// Quantity that the conversion adds to the customer's licenses. 0 removes the license from the catalog.
     #[arg(long, value_name = "N")]
     quantity: u64,
     /// Last day of the term (YYYY-MM-DD, UTC). Default: no end.

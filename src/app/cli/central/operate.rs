@@ -11,7 +11,7 @@ use central::admin::{AdminReply, OperateRequest};
 use std::io::BufReader;
 use std::path::{Path, PathBuf};
 
-/// Settings of central: daily backups, the directory, and outgoing connections.
+/// Show and change the settings of central: daily backups, SSO and LDAP login, and outgoing connections.
 #[derive(clap::Args, Debug)]
 #[command(after_help = "Examples:\n  licraft central settings get")]
 pub struct SettingsArgs {
@@ -39,7 +39,7 @@ enum Verb {
     },
 }
 
-/// Make a central from a daily backup, in the new or empty folder of --dir.
+/// Restore central from a daily backup into --dir, which must be new or empty.
 #[derive(clap::Args, Debug)]
 #[command(after_help = "Examples:\n  licraft central restore central.backup --passphrase-file passphrase.txt")]
 pub struct RestoreArgs {

@@ -14,7 +14,8 @@ use clap::{ArgGroup, Subcommand};
 use serde_json::json;
 use std::path::Path;
 
-/// Sell, renew, change and cancel licenses. What a customer has is computed from the orders.
+/// Sell, renew, change and cancel subscriptions and perpetual licenses. A customer's quantities are computed from the
+/// orders.
 #[derive(clap::Args, Debug)]
 #[command(after_help = "Examples:
   licraft central order add --smart-account Example --virtual-account Default \\
@@ -30,7 +31,7 @@ pub struct Args {
 
 #[derive(Subcommand, Debug)]
 enum Verb {
-    /// Sell licenses, in addition to what the customer has.
+    /// Create an order, which adds to the customer's existing licenses.
     #[command(after_help = "Examples:
   licraft central order add --smart-account Example --virtual-account Default \\
       --license LIC_BASE=100 --license LIC_SEAT=20 --last-day 2028-12-31 --reference INV-1
@@ -40,7 +41,7 @@ enum Verb {
 The policy options start and end with this order, unless its tag is new to the catalog. Name, substitution and export
 control are for all of the customer's licenses with this tag.")]
     Add(Box<AddArgs>),
-    /// Make a new order that starts when an order, or its last renewal, ends.
+    /// Renew an order. The renewal starts when the order, or its latest renewal, expires.
     #[command(group(ArgGroup::new("length").args(["last_day", "days", "months", "years"]).required(true)), after_help = "Examples:
   licraft central order renew INV-1 --years 1 --reference INV-2
   licraft central order renew ord_1 --line 2 --days 30 --quantity 15")]
@@ -52,11 +53,11 @@ control are for all of the customer's licenses with this tag.")]
         /// First day of a late renewal (YYYY-MM-DD, UTC). Default: the day after the last term.
         #[arg(long, value_name = "DATE")]
         first_day: Option<Day>,
-        /// Default: the quantity on the old last day.
+        /// Quantity to renew. Default: the quantity on the last day of the previous term.
         #[arg(long, value_name = "N")]
         quantity: Option<u64>,
     },
-    /// Change the quantity or the last day of one line. Its renewals stay as they are.
+    /// Change the quantity or the last day of an order line. Its renewals are not affected.
     #[command(group(ArgGroup::new("new").required(true).multiple(true)), after_help = "Examples:
   licraft central order change INV-1 --quantity 110 --from 2028-07-01
   licraft central order change ord_1 --line 2 --last-day 2029-01-31")]
@@ -69,11 +70,11 @@ control are for all of the customer's licenses with this tag.")]
         /// First day with the new quantity. Default: now.
         #[arg(long, value_name = "DATE", requires = "quantity")]
         from: Option<Day>,
-        /// The new last day. It replaces a cancellation that is still to come.
+        /// The new last day. It replaces a scheduled cancellation.
         #[arg(long, value_name = "DATE", group = "new")]
         last_day: Option<Day>,
     },
-    /// End an order or one line, for example after a refund. Other orders stay, also its renewals.
+    /// Cancel an order or one line, for example after a refund. Renewals and other orders are not affected.
     #[command(after_help = "Examples:
   licraft central order cancel INV-2 --yes
   licraft central order cancel ord_1 --line 2 --from 2028-07-01 --yes")]
@@ -84,7 +85,7 @@ control are for all of the customer's licenses with this tag.")]
         #[arg(long, value_name = "DATE")]
         from: Option<Day>,
     },
-    /// List the orders with their ids and lines, the newest first.
+    /// List the orders with their ids and lines, newest first.
     #[command(after_help = "Examples:
   licraft central order book --smart-account Example")]
     Book {
@@ -94,14 +95,14 @@ control are for all of the customer's licenses with this tag.")]
         #[arg(long, value_name = "ID")]
         before: Option<String>,
     },
-    /// Show an order, its history, and what the customer has.
+    /// Show an order, its history, and the customer's licenses.
     #[command(after_help = "Examples:
   licraft central order show INV-1")]
     Show {
         /// Id or reference of the order.
         order: String,
     },
-    /// List all changes of purchased licenses, the newest first: time, user, and the values before and after.
+    /// List all changes of purchased licenses, newest first: time, user, and the values before and after.
     #[command(after_help = "Examples:
   licraft central order list
   licraft central order list --smart-account Example --virtual-account Default --license LIC_BASE -o json
@@ -126,7 +127,7 @@ struct Filter {
 
 #[derive(clap::Args, Debug)]
 struct Sending {
-    /// Your name for this request, such as the number of an invoice. A repeat with it changes nothing.
+    /// Your reference, such as an invoice number. It is an idempotency key: repeating the request changes nothing.
     #[arg(long, value_name = "TEXT")]
     reference: Option<String>,
     #[command(flatten)]
@@ -134,7 +135,7 @@ struct Sending {
     /// Show the result, and change nothing.
     #[arg(long)]
     dry_run: bool,
-    /// To repeat a request that a restore of central has lost: the day on which it was first made.
+    /// Original date of the request, to re-enter a request that was lost in a restore of central.
     #[arg(long, value_name = "DATE", requires = "reference")]
     ordered_on: Option<Day>,
 }
@@ -155,7 +156,7 @@ struct End {
     /// Last day of the term (YYYY-MM-DD, UTC).
     #[arg(long, alias = "term-end", value_name = "DATE")]
     last_day: Option<Day>,
-    /// Length of the term. Its first day counts.
+    /// Length of the term in days, including the first day.
     #[arg(long, value_name = "N", conflicts_with = "last_day")]
     days: Option<u64>,
     /// Length of the term in calendar months.
@@ -183,7 +184,7 @@ struct AddArgs {
     first_day: Option<Day>,
     #[command(flatten)]
     end: End,
-    /// Default: as in the customer's last order of the license, or prepaid.
+    /// Billing type. Default: as in the customer's last order of the license, or prepaid.
     #[arg(long, value_enum)]
     billing: Option<BillingArg>,
     #[command(flatten)]

@@ -9,7 +9,7 @@ use central::admin::{Customer, Ending, Happening, OverUsed, RENEWAL_DAYS, SalesR
 use serde_json::json;
 use std::path::Path;
 
-/// List what ends soon and is not renewed, who uses or needs more than was bought, and who is silent.
+/// List upcoming renewals, overage, unmet demand, and inactive customers.
 #[derive(clap::Args, Debug)]
 #[command(after_help = "Examples:
   licraft central renewals

@@ -12,7 +12,7 @@ use input::shell::word;
 use pki::registration::RegistrationCode;
 use std::path::Path;
 
-/// Registrations: codes for customers, and accounts that wait for approval.
+/// Manage registration codes and accounts that are waiting for approval.
 #[derive(clap::Args, Debug)]
 #[command(after_help = "Examples:
   licraft central registration create --smart-account Example --virtual-account Default
@@ -39,7 +39,7 @@ The customer runs the printed command on their server, or enters the code on the
         #[arg(long, value_name = "DAYS", default_value_t = 30)]
         days: u64,
     },
-    /// List codes, and accounts that wait for approval.
+    /// List codes, and accounts that are waiting for approval.
     #[command(after_help = "Examples:
   licraft central registration list -o json")]
     List,

@@ -30,7 +30,7 @@ enum Verb {
         #[arg(long)]
         closed: bool,
     },
-    /// Accept a silent server again, or one copy of a contested server. Central then refuses every other copy.
+    /// Accept an inactive server again, or one copy of a contested server. Central then rejects every other copy.
     #[command(after_help = "Examples:
   licraft central server readopt 6f1c…
   licraft central server readopt 6f1c… --copy 09e1f2a4b5c6")]

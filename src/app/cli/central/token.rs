@@ -11,7 +11,7 @@ use documents::Digest;
 use pki::random;
 use std::path::Path;
 
-/// Access tokens for programs that call the REST API of central.
+/// Manage access tokens for the REST API of central.
 #[derive(clap::Args, Debug)]
 #[command(after_help = "Examples:
   licraft central token create --billing --description 'order system'

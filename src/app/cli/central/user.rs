@@ -12,7 +12,7 @@ use license::MIN_PASSWORD_BYTES;
 use pki::passwords::Passwords;
 use std::path::Path;
 
-/// Users of the pages of central: operators, and users who see one smart account.
+/// Manage the users of central's web UI: operators, and users who see one smart account.
 #[derive(clap::Args, Debug)]
 #[command(after_help = "Examples:
   licraft central user create ann
@@ -25,7 +25,7 @@ pub struct Args {
 
 #[derive(Subcommand, Debug)]
 enum Verb {
-    /// Create a user. A password that is created here is shown once, and must be changed at the first sign-in.
+    /// Create a user. A generated password is shown once, and must be changed at the first sign-in.
     #[command(after_help = "Examples:
   licraft central user create ann
   licraft central user create bob --smart-account Example --password-file password.txt")]
@@ -42,7 +42,7 @@ enum Verb {
     #[command(after_help = "Examples:
   licraft central user list -o json")]
     List,
-    /// Change the password of a user. All sessions of the user end.
+    /// Change the password of a user. The user is signed out everywhere.
     #[command(after_help = "Examples:
   licraft central user passwd ann
   licraft central user passwd ann --password-file -")]
@@ -52,14 +52,14 @@ enum Verb {
         #[command(flatten)]
         password: PasswordFile,
     },
-    /// Remove the second factor of a user who has lost the authenticator. All sessions of the user end.
+    /// Reset two-factor authentication for a user who has lost the authenticator. The user is signed out everywhere.
     #[command(after_help = "Examples:
   licraft central user reset-totp ann")]
     ResetTotp {
         /// The name to sign in with.
         name: String,
     },
-    /// Delete a user. All sessions of the user end immediately.
+    /// Delete a user. The user is signed out everywhere immediately.
     #[command(after_help = "Examples:
   licraft central user delete ann --yes")]
     Delete {

@@ -8,7 +8,7 @@ use super::print::done;
 use central::admin::{AddWebhook, AdminReply, NewWebhook, ShopReply, ShopRequest, WebhookRow};
 use std::path::Path;
 
-/// The addresses to which central sends its events, signed as in Standard Webhooks.
+/// Manage the webhooks that receive central's events, signed according to Standard Webhooks.
 #[derive(clap::Args, Debug)]
 #[command(after_help = "Examples:\n  licraft central webhook add shop --url https://shop.example.com/licraft")]
 pub struct Args {
@@ -18,23 +18,23 @@ pub struct Args {
 
 #[derive(clap::Subcommand, Debug)]
 enum Verb {
-    /// Add a webhook for the events from now on. Its signing secret is shown only once.
+    /// Add a webhook for future events. Its signing secret is shown only once.
     #[command(after_help = "Examples:
   licraft central webhook add shop --url https://shop.example.com/licraft --kind account-registered")]
     Add {
         /// Name of the webhook.
         name: String,
-        /// Address of the receiver, with https://.
+        /// HTTPS URL that receives the events.
         #[arg(long)]
         url: String,
         /// Only events of this kind; may be repeated. Default: all.
         #[arg(long = "kind", value_name = "KIND", value_delimiter = ',')]
         kinds: Vec<String>,
     },
-    /// List the webhooks, and why a delivery fails.
+    /// List the webhooks and their delivery errors.
     #[command(after_help = "Examples:\n  licraft central webhook list -o json")]
     List,
-    /// Send a test event. If it arrives, the events that wait follow at once.
+    /// Send a test event. If it is delivered, pending events are sent immediately.
     #[command(after_help = "Examples:\n  licraft central webhook test shop")]
     Test {
         /// Name of the webhook.

@@ -19,7 +19,7 @@ pub struct RemoveArgs {
     yes: Yes,
 }
 
-/// On the active node: end the cluster; the node becomes a stand-alone server. On another node: retire only this node.
+/// On the active node: dissolve the cluster and become a stand-alone server. On another node: retire only that node.
 #[derive(clap::Args, Debug)]
 #[command(after_help = "Examples:
   licraft ha teardown")]

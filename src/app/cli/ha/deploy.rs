@@ -16,7 +16,7 @@ use proto::admin::{
 };
 use std::process::ExitCode;
 
-/// On the active node: check all nodes, form the cluster, and set the virtual address or the name.
+/// On the active node: check all nodes, form the cluster, and set the virtual IP or the name.
 #[derive(clap::Args, Debug)]
 #[command(after_help = "Examples:
   licraft ha deploy --vip 10.0.0.12
@@ -26,12 +26,12 @@ use std::process::ExitCode;
   licraft ha deploy --name licenses.example.com:9443 --name lm.example.net
   licraft ha deploy")]
 pub struct Args {
-    /// Virtual address, or an IPv4 and an IPv6 address separated by a comma. The first time, this or --name is
-    /// required. They replace the present addresses and names, which stay only if both are left out.
+    /// Virtual IP (VIP), or an IPv4 and an IPv6 address separated by a comma. The first deployment requires --vip or
+    /// --name. Either option replaces all current addresses and names; omit both to keep them.
     #[arg(long, value_name = "ADDR[,ADDR6]", value_delimiter = ',')]
     vip: Vec<std::net::IpAddr>,
-    /// Name in the URL of the products, which a load balancer or DNS leads to the active node. Repeat it for several
-    /// names; printed commands use the first.
+    /// Host name in the products' URL, which a load balancer or DNS routes to the active node; may be repeated. Printed
+    /// commands use the first name.
     #[arg(long, value_name = "HOST[:PORT]", value_delimiter = ',')]
     name: Vec<String>,
     /// Network interface for the address. Default: the interface that reaches it.

@@ -20,7 +20,7 @@ use std::process::ExitCode;
 pub struct Args {
     #[command(flatten)]
     yes: Yes,
-    /// Test the fence command instead: it turns off the other of two nodes, which must then come back.
+    /// Test the fence command of a two-node cluster instead: it powers off the other node, which must then come back.
     #[arg(long)]
     fence: bool,
 }

@@ -7,7 +7,7 @@ use proto::admin::HistoryRequest;
 use proto::admin::cluster_client::ClusterClient;
 use std::process::ExitCode;
 
-/// Show past changes of the active node with their causes, and the time without service.
+/// Show past failovers and switchovers, with their causes and downtime.
 #[derive(clap::Args, Debug)]
 #[command(after_help = "Examples:
   licraft ha history

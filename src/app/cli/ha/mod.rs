@@ -21,7 +21,7 @@ use super::error::CliError;
 use clap::Subcommand;
 use std::process::ExitCode;
 
-/// Manage the cluster: set it up, show its status, switch over.
+/// Manage the high availability cluster: setup, status, switchover and upgrade.
 #[derive(clap::Args, Debug)]
 #[command(after_help = "Examples:
   licraft ha status

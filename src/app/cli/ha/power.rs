@@ -7,7 +7,7 @@ use proto::admin::cluster_client::ClusterClient;
 use proto::admin::{StartRequest, StopRequest};
 use std::process::ExitCode;
 
-/// Stop the cluster on this node. If it is active, it first switches over. It stays stopped, also after a restart,
+/// Stop the cluster on this node. If it is active, it first switches over. It stays stopped, even after a restart,
 /// until `licraft ha start`.
 #[derive(clap::Args, Debug)]
 #[command(after_help = "Examples:
@@ -15,7 +15,7 @@ use std::process::ExitCode;
   licraft ha stop --all
   licraft ha stop --force --yes")]
 pub struct StopArgs {
-    /// Stop even if no node can take over. Products then get no answers.
+    /// Stop even if no node can take over. Products are then no longer served.
     #[arg(long)]
     force: bool,
     /// Stop all nodes together, so that any two of three can start the cluster again.

@@ -16,15 +16,15 @@ use std::process::ExitCode;
   licraft ha promote
   licraft ha promote --accept-data-loss")]
 pub struct Args {
-    /// Promote this node even if it may not know all granted licenses.
+    /// Promote this node even if recent license grants may be lost.
     #[arg(long)]
     accept_data_loss: bool,
     #[command(flatten)]
     yes: Yes,
 }
 
-/// End a conflict after two nodes were promoted separately: choose whose data to keep. The other node sets its data
-/// aside and joins again.
+/// Resolve a split-brain after two nodes were promoted separately: choose whose data to keep. The other node sets its
+/// data aside and rejoins.
 #[derive(clap::Args, Debug)]
 #[command(after_help = "Examples:
   licraft ha resolve --keep primary-node")]

@@ -17,10 +17,11 @@ pub struct Args {
     /// Address to join, as `licraft ha generate-keys` printed it.
     #[arg(long, value_name = "ADDR")]
     join: String,
-    /// Pairing code from `licraft ha generate-keys`; `-` reads it from standard input. Default: ask on the terminal.
+    /// Pairing code from `licraft ha generate-keys`; `-` reads it from standard input. Default: prompt on the terminal.
     #[arg(long, value_name = "CODE", env = "LICRAFT_PAIRING_CODE", hide_env_values = true, default_value = "")]
     code: String,
-    /// Name of this node in the cluster. Default: the name in the node file, or secondary-node, witness and so on.
+    /// Name of this node in the cluster. Default: the name in the configuration file, or secondary-node, witness and so
+    /// on.
     #[arg(long, value_name = "NAME")]
     name: Option<String>,
     /// If this node has data, set it aside.

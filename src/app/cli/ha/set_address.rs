@@ -7,14 +7,15 @@ use proto::admin::SetAddressRequest;
 use proto::admin::cluster_client::ClusterClient;
 use std::process::ExitCode;
 
-/// Tell this node the new address of another one. Only needed if most nodes have moved at the same time.
+/// Tell this node the new address of another node. Only needed if most nodes have moved at the same time.
 #[derive(clap::Args, Debug)]
 #[command(after_help = "Examples:
   licraft ha set-address secondary-node 10.1.0.10")]
 pub struct Args {
     /// Name of the other node.
     node: String,
-    /// Its new cluster address: the first of `raft.host`, `raft.listen`, `host` and `address` in its node file.
+    /// Its new cluster address: the first of `raft.host`, `raft.listen`, `host` and `address` in its configuration
+    /// file.
     address: String,
     #[command(flatten)]
     _yes: Yes,

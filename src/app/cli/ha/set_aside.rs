@@ -9,7 +9,7 @@ use proto::admin::cluster_client::ClusterClient;
 use proto::admin::{ListSetAsideRequest, SetAside, SetAsideRef};
 use std::process::ExitCode;
 
-/// Set-aside data: old data that this node kept when it was provisioned again or promoted, or when another node was
+/// Manage set-aside data: old data that this node kept when it was reprovisioned or promoted, or when another node was
 /// promoted.
 #[derive(clap::Args, Debug)]
 #[command(after_help = "Examples:
@@ -27,7 +27,7 @@ enum Verb {
   licraft ha set-aside list
   licraft ha set-aside list -o json")]
     List,
-    /// Restore set-aside data. The present data is set aside.
+    /// Restore set-aside data. The current data is set aside.
     #[command(after_help = "Examples:
   licraft ha set-aside restore 2026-11-23T10:00:00Z")]
     Restore(Named),

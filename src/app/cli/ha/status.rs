@@ -10,8 +10,8 @@ use proto::admin::StatusRequest;
 use proto::admin::cluster_client::ClusterClient;
 use std::process::ExitCode;
 
-/// Show the cluster as this node sees it. It also works without a quorum, on a stopped node, and when the service does
-/// not run. Exit code 3: the cluster does not run on this node.
+/// Show the cluster as this node sees it. This works even without a quorum, on a stopped node, or when the service is
+/// down. Exit code 3: the cluster is not running on this node.
 #[derive(clap::Args, Debug)]
 #[command(after_help = "Examples:
   licraft ha status

@@ -18,8 +18,8 @@ use std::time::Duration;
 /// How long the command waits for a normal cluster before its first step.
 const AT_FIRST: Duration = Duration::from_secs(20);
 
-/// Restart the nodes on which another program is installed: the witness, the standby, and the active node last. Each is
-/// checked before the next. You can go back until the upgrade is finished.
+/// Run a rolling upgrade: restart each node that has a different binary installed, in the order witness, standby,
+/// active. Each node is checked before the next. You can roll back until the upgrade is finished.
 #[derive(clap::Args, Debug)]
 #[command(after_help = "Examples:
   licraft ha upgrade --dry-run
@@ -31,10 +31,10 @@ pub struct Args {
     /// Only check, and show what would be done.
     #[arg(long)]
     dry_run: bool,
-    /// Finish the upgrade: turn on the new features. The older program can then no longer read the data.
+    /// Finish the upgrade and enable the new features. The previous version can then no longer read the data.
     #[arg(long)]
     finish: bool,
-    /// How long each node may take until the cluster is normal again.
+    /// How long to wait, after each node, for the cluster to return to normal.
     #[arg(long, value_name = "SECONDS", default_value_t = 120, conflicts_with = "finish")]
     #[arg(value_parser = clap::value_parser!(u64).range(1..=86_400))]
     timeout: u64,
