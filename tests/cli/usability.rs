@@ -1,9 +1,10 @@
 //! Tests the help, the aliases, and the layout on a terminal.
 
 use super::fake::Node;
-use super::{licraft, stdout};
+use super::{licraft, stderr, stdout};
 use licraft::calls::ClusterState;
 use std::collections::BTreeSet;
+use std::path::Path;
 
 fn output(line: &str) -> String {
     stdout(&licraft().args(line.split(' ')).assert().success())
@@ -92,4 +93,23 @@ fn tables_fit_a_terminal_and_keep_their_layout_in_a_pipe() {
         assert_eq!(text.matches("word").count(), 40, "{text}");
         assert_eq!(text.lines().next().unwrap().contains("DESCRIPTION"), is_table, "{text}");
     }
+}
+
+#[test]
+fn an_agent_without_root_uses_the_home_directory() {
+    const NOBODY: u32 = 65_534;
+    let home = tempfile::tempdir_in("/tmp").unwrap();
+    let personal = home.path().join(".local/state/licraft-agent");
+    if Path::new("/var/lib/licraft-agent").exists() {
+        std::fs::create_dir_all(&personal).unwrap();
+    }
+    // A relative path, because the other user may not be allowed to enter the directories above.
+    let build = Path::new(env!("CARGO_BIN_EXE_licraft")).parent().unwrap();
+    let mut command = snapbox::cmd::Command::new("setpriv").current_dir(build).env("HOME", home.path());
+    if rustix::process::getuid().is_root() {
+        std::os::unix::fs::chown(home.path(), Some(NOBODY), None).unwrap();
+        command = command.arg(format!("--reuid={NOBODY}"));
+    }
+    let error = stderr(&command.args(["./licraft", "agent", "status"]).assert().code(1));
+    assert!(error.contains(&format!("{} contains no licensing data", personal.display())), "{error}");
 }

@@ -103,10 +103,9 @@ impl Args {
             let agent = open(&self.connection, None).map_err(|error| error.hint(JOB))?;
             // It could not renew the seats.
             let status = agent.status();
-            let cause = status
-                .storage_failure
-                .clone()
-                .unwrap_or_else(|| AgentError::Locked { path: self.connection.dir.clone() }.to_string());
+            let cause = status.storage_failure.clone().unwrap_or_else(|| {
+                AgentError::Locked { path: super::directory::resolve(&self.connection.dir) }.to_string()
+            });
             let shared = || {
                 CliError::failed("the directory is read-only, or another agent cannot share it")
                     .because(cause)

@@ -1,5 +1,6 @@
 //! `licraft agent`: the client of a product, for products without their own agent and for tests of a server.
 
+mod directory;
 mod job;
 mod load;
 mod pools;
@@ -309,7 +310,8 @@ async fn dispatch(command: Command, format: Format) -> Result<ExitCode, CliError
         Command::Measure(args) => {
             let MeasureArgs { used, during, mut connection, identity } = *args;
             // Central knows a record by its device, so that must not change.
-            let new = (!Client::exists(&connection.dir)).then(|| identity.product(&connection, Vec::new()));
+            let new = (!Client::exists(&directory::resolve(&connection.dir)))
+                .then(|| identity.product(&connection, Vec::new()));
             // The default must not replace a stored version.
             connection.software_version = None;
             let mut agent = open(&connection, new)?;
@@ -355,11 +357,12 @@ async fn dispatch(command: Command, format: Format) -> Result<ExitCode, CliError
 }
 
 fn open(connection: &Connection, product: Option<Product>) -> Result<Agent, CliError> {
-    if product.is_none() && !Client::exists(&connection.dir) {
-        let what = format!("{} contains no licensing data", connection.dir.display());
+    let dir = directory::resolve(&connection.dir);
+    if product.is_none() && !Client::exists(&dir) {
+        let what = format!("{} contains no licensing data", dir.display());
         return Err(CliError::failed(what).hint("register first: `licraft agent register --dir …`"));
     }
-    let mut agent = Agent::open_with(&connection.dir, setup(connection, product)?)?;
+    let mut agent = Agent::open_with(&dir, setup(connection, product)?)?;
     if let Some(file) = &connection.to_file {
         agent.by_file(file.clone())?;
     }

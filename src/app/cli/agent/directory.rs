@@ -1,0 +1,25 @@
+//! The data directory of an agent that runs without `--dir`.
+
+use super::FOLDER;
+use rustix::fs::{Access, access};
+use std::path::{Path, PathBuf};
+
+/// The directory to use for `--dir`. A user who cannot create the default directory gets one in the home directory, so
+/// that the command printed with a token works without root.
+pub fn resolve(dir: &Path) -> PathBuf {
+    let Some(home) = std::env::home_dir().filter(|home| dir == Path::new(FOLDER) && is_writable(home)) else {
+        return dir.to_owned();
+    };
+    let personal = home.join(".local/state/licraft-agent");
+    let use_personal = if dir.exists() {
+        // A user's registration stays in use when root registers another product later.
+        personal.exists() && !is_writable(dir)
+    } else {
+        !dir.parent().is_some_and(is_writable)
+    };
+    if use_personal { personal } else { dir.to_owned() }
+}
+
+fn is_writable(dir: &Path) -> bool {
+    access(dir, Access::WRITE_OK).is_ok()
+}
