@@ -79,17 +79,31 @@ fn the_status_of_a_running_cluster_opens_with_a_summary() {
     }
 }
 
+fn tokens_on_a_terminal(node: &Node, width: usize) -> String {
+    let line = format!(r#"stty cols {width}; "$BINARY" --socket "$SOCKET" token list"#);
+    let terminal = snapbox::cmd::Command::new("script").args(["-qec", &line, "/dev/null"]).env("SHELL", "/bin/sh");
+    let terminal = terminal.env("BINARY", env!("CARGO_BIN_EXE_licraft")).env("SOCKET", node.socket());
+    let text = stdout(&terminal.assert().success());
+    assert!(text.lines().all(|line| line.len() <= width), "{text}");
+    text
+}
+
+#[test]
+fn a_table_with_many_columns_continues_below() {
+    let node = Node::with_account();
+    node.run(&["token", "create"]).success();
+    let text = tokens_on_a_terminal(&node, 50);
+    assert!(text.lines().filter(|line| line.starts_with("ID ")).count() > 1, "{text}");
+    assert!(stdout(&node.run(&["token", "list"])).split_whitespace().all(|word| text.contains(word)), "{text}");
+}
+
 #[test]
 fn tables_fit_a_terminal_and_keep_their_layout_in_a_pipe() {
     let node = Node::with_account();
     node.run(&["token", "create", "--description", &["word"; 40].join(" ")]).success();
     assert_eq!(stdout(&node.run(&["token", "list"])).lines().count(), 2);
     for (width, is_table) in [(180, true), (50, false)] {
-        let line = format!(r#"stty cols {width}; "$BINARY" --socket "$SOCKET" token list"#);
-        let terminal = snapbox::cmd::Command::new("script").args(["-qec", &line, "/dev/null"]).env("SHELL", "/bin/sh");
-        let terminal = terminal.env("BINARY", env!("CARGO_BIN_EXE_licraft")).env("SOCKET", node.socket());
-        let text = stdout(&terminal.assert().success());
-        assert!(text.lines().all(|line| line.len() <= width), "{text}");
+        let text = tokens_on_a_terminal(&node, width);
         assert_eq!(text.matches("word").count(), 40, "{text}");
         assert_eq!(text.lines().next().unwrap().contains("DESCRIPTION"), is_table, "{text}");
     }

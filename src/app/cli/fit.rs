@@ -31,6 +31,25 @@ pub fn wrap_columns(rows: &[Vec<String>], width: usize) -> Option<Vec<Vec<String
     Some(rows.iter().map(|row| row.iter().zip(&widths).map(|(cell, &width)| wrap(cell, width)).collect()).collect())
 }
 
+/// Splits the columns into groups that each fit into `width` beside the first column, which identifies the row.
+/// `None` if a cell needs wrapping.
+pub fn split_columns(rows: &[Vec<String>], width: usize) -> Option<Vec<Vec<usize>>> {
+    let widest = |column: usize| rows.iter().filter_map(|row| row.get(column)).map(|cell| length(cell)).max();
+    let available = width.checked_sub(widest(0)?)?;
+    let mut groups = vec![vec![0]];
+    let mut remaining = available;
+    for column in 1..rows.first()?.len() {
+        let needed = widest(column).filter(|&width| width <= LONGEST_NAME)? + usize::from(GAP);
+        if needed > remaining {
+            groups.push(vec![0]);
+            remaining = available;
+        }
+        remaining = remaining.checked_sub(needed)?;
+        groups.last_mut()?.push(column);
+    }
+    Some(groups)
+}
+
 /// Lays out each row as a block with one field per line. The first row has the headings.
 pub fn records(rows: &[Vec<String>], width: usize) -> String {
     let Some((headings, rows)) = rows.split_first() else { return String::new() };

@@ -2,7 +2,7 @@
 
 use super::fit;
 use clap::ValueEnum;
-use comfy_table::{CellAlignment, Table};
+use comfy_table::{CellAlignment, ColumnConstraint, Table};
 use prost::{Message, Name};
 use proto::to_json;
 use serde::ser::{Serialize, SerializeMap, Serializer};
@@ -158,10 +158,18 @@ fn layout(rows: &[Row], width: Option<usize>) -> String {
     let values = rows.iter().map(|row| row.shown().map(|(_, value)| text(value, "-")).collect());
     let cells: Vec<Vec<String>> = headings.into_iter().chain(values).collect();
     let Some(width) = width else { return table(rows, cells).to_string() };
-    match fit::wrap_columns(&cells, width) {
-        Some(wrapped) => table(rows, wrapped).trim_fmt(),
-        None => fit::records(&cells, width),
+    if let Some(wrapped) = fit::wrap_columns(&cells, width) {
+        return table(rows, wrapped).trim_fmt();
     }
+    let Some(groups) = fit::split_columns(&cells, width) else { return fit::records(&cells, width) };
+    let part = |columns: &Vec<usize>| {
+        let mut part = table(rows, cells.clone());
+        for column in part.column_iter_mut().filter(|column| !columns.contains(&column.index)) {
+            column.set_constraint(ColumnConstraint::Hidden);
+        }
+        part.trim_fmt()
+    };
+    groups.iter().map(part).collect::<Vec<_>>().join("\n\n")
 }
 
 /// Aligns `cells`: the headings, then the text of `rows`.
