@@ -305,5 +305,5 @@ fn a_field_named_limit_need_not_be_a_page_size() {
     let path = format!("/api/v1/accounts/TEST/licenses/{}/overage-limit", license()["tag"].as_str().unwrap());
     let response = api.call(Method::PUT, &path, &token, &json!({"limit": "10%"}));
     assert!(response.status.is_success(), "{}", response.text);
-    assert!(license()["overage_limit"].as_str().unwrap().contains("10"));
+    assert!(license()["overageLimit"].as_str().unwrap().contains("10"));
 }
