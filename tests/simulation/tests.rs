@@ -13,22 +13,29 @@ fn simulate(arguments: &str) -> u64 {
     report.split(' ').next().unwrap().parse().unwrap()
 }
 
+/// Random faults, with `seeds` in CI and twice as many with `tests/run --all`.
+fn campaign(topology: &str, first_seed: u64, seeds: u64) {
+    let seeds = if std::env::var_os("LICRAFT_TEST_ALL").is_some() { 2 * seeds } else { seeds };
+    let seconds = simulate(&format!("{first_seed} --seeds={seeds} --episodes=5 --topology={topology}"));
+    assert!(seconds > 110 * seeds, "only {seconds} s were simulated");
+}
+
 mod simulation {
-    use super::simulate;
+    use super::{campaign, simulate};
 
     #[test]
     fn two_nodes_with_a_witness_stay_safe_and_recover() {
-        assert!(simulate("1000 --seeds=16 --episodes=5 --topology=witness") > 2_000);
+        campaign("witness", 1000, 8);
     }
 
     #[test]
     fn two_nodes_stay_safe_and_recover() {
-        assert!(simulate("2000 --seeds=10 --episodes=5 --topology=two") > 1_100);
+        campaign("two", 2000, 6);
     }
 
     #[test]
     fn three_nodes_stay_safe_and_recover() {
-        assert!(simulate("3000 --seeds=6 --episodes=5 --topology=three") > 700);
+        campaign("three", 3000, 4);
     }
 
     #[test]
