@@ -35,6 +35,23 @@ fn lose_disk(cluster: &mut Cluster, node: &str) {
     cluster.start(node);
 }
 
+/// The account gets its new keys after the server, and a backup may be saved between the two.
+fn backup_with_new_keys(cluster: &Cluster, folder: &str, secret: &str) -> String {
+    let newest = || {
+        let files = std::fs::read_dir(folder).unwrap().map(|entry| path(&entry.unwrap().path()));
+        files.filter(|file| file.ends_with(".backup")).max().unwrap()
+    };
+    until("a backup with the new keys of the account", || {
+        let events = cluster.run(PRIMARY, &["event", "list", "-o", "json"]);
+        let last = events.lines().rfind(|line| line.contains("account-certified"));
+        last.is_some_and(|certified| {
+            let backup = cluster.json(PRIMARY, &["backup", "verify", &newest(), "--passphrase-file", secret]);
+            text(&backup, "asOf") >= text(&serde_json::from_str(certified).unwrap(), "time")
+        })
+    });
+    newest()
+}
+
 #[test]
 fn a_replacement_renews_the_backup_and_its_restore_meets_the_original() {
     let mut cloud = unattended();
@@ -52,14 +69,13 @@ fn a_replacement_renews_the_backup_and_its_restore_meets_the_original() {
     cluster.run(PRIMARY, &["alert", "ack", "node-moved", "replaced/secondary-node"]);
     until("the end of the alert", || !alerts(cluster).contains("replaced"));
     cluster.run(PRIMARY, &["sync", "now"]);
-    cluster.event(PRIMARY, "_new-keys.backup was saved");
+    let newest = backup_with_new_keys(cluster, &backups, &secret);
     cluster.register_at("late", FQDN);
     cluster.request("late", 2);
 
     cluster.kill(SECONDARY);
     cluster.kill(WITNESS);
     lose_disk(cluster, PRIMARY);
-    let newest = std::fs::read_dir(&backups).unwrap().map(|entry| path(&entry.unwrap().path())).max().unwrap();
     cluster.run(PRIMARY, &["backup", "restore", &newest, "--passphrase-file", &secret]);
     cluster.request("late", 3);
     cluster.status(PRIMARY, "a verified name", |s| s["name_checks"][0]["state"] == "verified");
