@@ -7,6 +7,7 @@ use agent::{Action, AgentError, Call, Core, Event, Failure, LicenseCount, Produc
 use client::now;
 use pki::ca::certificates_from_pem;
 use pki::tls::client_config;
+use rustls::client::Resumption;
 use serde::Serialize;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -84,11 +85,20 @@ pub struct Report {
 /// # Errors
 /// When the load is not possible, or the instances cannot be registered.
 pub async fn run(load: Load) -> Result<Report, AgentError> {
-    run_with(load, false).await
+    run_with(load, Options::default()).await
 }
 
-/// The same. With `has_names`, instance N sends the user `userN` and the host name `hostN`.
-pub(crate) async fn run_with(load: Load, has_names: bool) -> Result<Report, AgentError> {
+/// Settings of a load that only the command line offers.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Options {
+    /// Instance N sends the user `userN` and the host name `hostN`.
+    pub has_names: bool,
+    /// No connection resumes the TLS session of an earlier one.
+    pub full_handshake: bool,
+}
+
+/// Like [`run`], with further options.
+pub(crate) async fn run_with(load: Load, options: Options) -> Result<Report, AgentError> {
     let invalid = |what: &str, why: String| AgentError::Invalid { what: what.to_owned(), why };
     if load.instances == 0 || load.connections == 0 {
         return Err(invalid("the load", "at least one instance and one connection are needed".into()));
@@ -100,14 +110,21 @@ pub(crate) async fn run_with(load: Load, has_names: bool) -> Result<Report, Agen
     let shared = Arc::new(Shared {
         left: AtomicI64::new(load.requests.map_or(i64::MAX, |n| i64::try_from(n).unwrap_or(i64::MAX))),
         registered: Barrier::new(connections),
-        target,
         load,
-        has_names,
+        has_names: options.has_names,
     });
     let began = Instant::now();
     let mut tasks = tokio::task::JoinSet::new();
     for index in 0..connections {
-        let worker = Worker::new(Arc::clone(&shared), began);
+        let target = if options.full_handshake {
+            target.with_resumption(Resumption::disabled())
+        } else if shared.load.reconnect {
+            // A shared cache holds too few tickets for all workers to resume their sessions.
+            target.with_resumption(Resumption::default())
+        } else {
+            target.clone()
+        };
+        let worker = Worker::new(Arc::clone(&shared), target, began);
         tasks.spawn(worker.run(index, connections));
     }
     let mut workers = Vec::with_capacity(connections);
@@ -120,7 +137,6 @@ pub(crate) async fn run_with(load: Load, has_names: bool) -> Result<Report, Agen
 struct Shared {
     load: Load,
     has_names: bool,
-    target: Target,
     left: AtomicI64,
     registered: Barrier,
 }
@@ -129,6 +145,7 @@ struct Shared {
 struct Worker {
     shared: Arc<Shared>,
     began: Instant,
+    target: Target,
     connection: Option<Connection>,
     instances: Vec<Core>,
     registered_at: Duration,
@@ -142,10 +159,11 @@ struct Worker {
 }
 
 impl Worker {
-    fn new(shared: Arc<Shared>, began: Instant) -> Self {
+    fn new(shared: Arc<Shared>, target: Target, began: Instant) -> Self {
         Self {
             shared,
             began,
+            target,
             connection: None,
             instances: Vec::new(),
             registered_at: Duration::ZERO,
@@ -288,9 +306,9 @@ impl Worker {
         let attempt = async {
             let mut open = match connection.take() {
                 Some(open) => open,
-                None => Connection::open(&shared.target).await?,
+                None => Connection::open(&self.target).await?,
             };
-            let reply = open.post(&shared.target, body).await?;
+            let reply = open.post(&self.target, body).await?;
             Ok::<_, String>((open, reply))
         };
         // A connection is not used again after a failed request.

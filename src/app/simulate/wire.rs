@@ -39,6 +39,13 @@ impl Target {
             path: url.path().parse().map_err(|e| format!("{}: {e}", url.path()))?,
         })
     }
+
+    /// The same target with another TLS session cache.
+    pub(super) fn with_resumption(&self, resumption: rustls::client::Resumption) -> Self {
+        let mut tls = rustls::ClientConfig::clone(&self.tls);
+        tls.resumption = resumption;
+        Self { tls: Arc::new(tls), ..self.clone() }
+    }
 }
 
 /// An open connection.

@@ -63,6 +63,9 @@ pub struct Args {
     /// Open a new connection for each request.
     #[arg(long)]
     reconnect: bool,
+    /// Never resume a TLS session, like a product that has just started.
+    #[arg(long)]
+    full_handshake: bool,
     /// Product N sends the user userN and the host name hostN, from 0 on, to measure allocation rules.
     #[arg(long)]
     named: bool,
@@ -91,7 +94,8 @@ pub async fn run(args: Args, format: Format) -> Result<ExitCode, CliError> {
         },
         reconnect: args.reconnect,
     };
-    print_report(&simulate::run_with(load, args.named).await?, format);
+    let options = simulate::Options { has_names: args.named, full_handshake: args.full_handshake };
+    print_report(&simulate::run_with(load, options).await?, format);
     Ok(ExitCode::SUCCESS)
 }
 
