@@ -11,7 +11,6 @@ use rustix::time::{ClockId, clock_gettime};
 use std::time::{Duration, Instant};
 
 const ROUNDS: usize = 5;
-const TARGET: f64 = 12.0;
 const HEADER: &str =
     "Customer;Reference;License;License name;Quantity;First day;Last day;Serial number;Virtual account";
 
@@ -49,10 +48,7 @@ fn measure(row: Row, rows: usize) -> anyhow::Result<Vec<f64>> {
 }
 
 fn main() -> anyhow::Result<()> {
-    println!(
-        "| rows | 1,000 | 10,000 | ratio | of CPU | of a repeat | of its CPU | at most {TARGET} |\n|{}",
-        "---|".repeat(8)
-    );
+    println!("| rows | 1,000 | 10,000 | ratio | of CPU | of a repeat | of its CPU |\n|{}", "---|".repeat(7));
     for (name, row) in SHAPES {
         let mut best = [[f64::MAX; 4]; 2];
         for _ in 0..ROUNDS {
@@ -62,8 +58,7 @@ fn main() -> anyhow::Result<()> {
         }
         let [small, large] = best;
         let ratios = [0, 1, 2, 3].map(|n| format!("{:.1}", large[n] / small[n])).join(" | ");
-        let verdict = if [0, 2].iter().all(|n| large[*n] <= TARGET * small[*n]) { "met" } else { "MISSED" };
-        println!("| {name} | {:.0} ms | {:.0} ms | {ratios} | {verdict} |", small[0] * 1e3, large[0] * 1e3);
+        println!("| {name} | {:.0} ms | {:.0} ms | {ratios} |", small[0] * 1e3, large[0] * 1e3);
     }
     Ok(())
 }

@@ -2,14 +2,14 @@
 //! cluster of its own, and only one of the two has work at a time.
 
 use super::rest::Rest;
-use super::system::{BASE, NODES, System, number, report};
+use super::sites::Sites;
+use super::system::{BASE, System, number, report, version};
 use super::turns::{self, Figure};
-use super::{etcd, licensing};
-use anyhow::{Context, Result, ensure};
+use super::usage;
+use anyhow::{Context, Result};
 use clap::{Parser, ValueEnum};
-use std::path::{Path, PathBuf};
-use std::process::Command;
-use std::time::{Duration, Instant};
+use std::path::PathBuf;
+use std::time::Duration;
 use tokio::runtime::Runtime;
 
 /// Measures two licraft programs in turns, and prints the ratios.
@@ -42,7 +42,6 @@ struct Size {
     rounds: usize,
     /// The time of one side in a round. It is short, so that both sides meet the same machine.
     seconds: u64,
-    /// The kernel counts processor time in steps of 10 ms, so this takes longer.
     idle: Duration,
     /// The instances of each side, and how many of them register in a round.
     instances: usize,
@@ -77,7 +76,7 @@ pub fn run(args: &[String], runtime: &Runtime) -> Result<()> {
         if wanted(Part::Idle) {
             turns::print(
                 "Without load",
-                &turns::measure(&mut systems, size.rounds, |s, _| idle(|| s.processor_seconds(), size.idle))?,
+                &turns::measure(&mut systems, size.rounds, |s, _| usage::idle(&s.pids(), size.idle))?,
             );
         }
         if wanted(Part::Https) {
@@ -95,52 +94,6 @@ pub fn run(args: &[String], runtime: &Runtime) -> Result<()> {
         lists(&mut both()?, &size, quick, runtime)?;
     }
     Ok(())
-}
-
-fn version(program: &Path) -> Result<String> {
-    let said = Command::new(program).arg("version").output();
-    let said =
-        said.with_context(|| format!("{} cannot be run; name the file of a licraft program", program.display()))?;
-    let text = String::from_utf8_lossy(&said.stdout);
-    ensure!(said.status.success() && text.starts_with("licraft "), "{} is not a licraft program", program.display());
-    Ok(text.trim().to_owned())
-}
-
-/// `cluster -- idle PROGRAM`: three etcd nodes (A) and a cluster of `program` (B), with the same heartbeat.
-pub fn idle_beside_etcd(program: &Path, runtime: &Runtime) -> Result<()> {
-    println!("- A: etcd\n- B: {}, {}", program.display(), version(program)?);
-    let timings = licraft::raft::Timings::default();
-    let options = [
-        format!("--heartbeat-interval={}", timings.heartbeat_ms),
-        format!("--election-timeout={}", timings.election_min_ms),
-    ];
-    let etcd = runtime.block_on(etcd::Cluster::start(&options)).context("Debian has etcd in `etcd-server`")?;
-    let system = System::of(program.to_owned(), program.to_owned(), BASE)?;
-    system.normal()?;
-    let mut sides: [&dyn Fn() -> Result<f64>; 2] = [&|| etcd.processor_seconds(), &|| system.processor_seconds()];
-    turns::print("Without load", &turns::measure(&mut sides, FULL.rounds, |side, _| idle(*side, FULL.idle))?);
-    Ok(())
-}
-
-/// `cluster -- proof PROGRAM OTHER`: one cluster of `program`, whose own agents ask for the vendor's proof (B). Those of
-/// the other program do not (A).
-pub fn proof(program: &Path, other: &Path) -> Result<()> {
-    println!("- A: agents of {}\n- B, and the cluster: {}", version(other)?, version(program)?);
-    let mut system = System::of(program.to_owned(), program.to_owned(), BASE)?;
-    system.normal()?;
-    let rows = turns::measure(&mut [("A", other), ("B", program)], 2 * FULL.rounds, |(side, load), round| {
-        system.load = load.to_path_buf();
-        https(&system, &format!("{side}{round}"), FULL.seconds)
-    })?;
-    turns::print("Signed authorizations without and with a proof", &rows);
-    Ok(())
-}
-
-fn idle(processor_seconds: impl Fn() -> Result<f64>, time: Duration) -> Result<Vec<Figure>> {
-    let (before, began) = (processor_seconds()?, Instant::now());
-    std::thread::sleep(time);
-    let share = (processor_seconds()? - before) / began.elapsed().as_secs_f64();
-    Ok(vec![Figure::new("processor time of all nodes", "% of a core", share * 100.0)])
 }
 
 fn https(system: &System, round: &str, seconds: u64) -> Result<Vec<Figure>> {
@@ -193,15 +146,13 @@ fn scale(systems: &mut [System; 2], size: &Size, wanted: impl Fn(Part) -> bool) 
 
 /// By role, because the two clusters need not have the same active node.
 fn memory(system: &System, when: &str) -> Result<Vec<Figure>> {
-    let active = system.active()?;
-    let standby = NODES[usize::from(active == NODES[0].0)].0;
     let of = |(role, name)| Ok(Figure::new(format!("memory of the {role} (RSS), {when}"), "MB", system.rss(name)?));
-    [("active node", active.as_str()), ("standby", standby)].into_iter().map(of).collect()
+    system.roles()?.into_iter().map(of).collect()
 }
 
 fn lists(systems: &mut [System; 2], size: &Size, quick: bool, runtime: &Runtime) -> Result<()> {
     let client = |system: &mut System| {
-        licensing::prepare(system, quick)?;
+        Sites::full(system, quick)?;
         runtime.block_on(Rest::new(system))
     };
     let [a, b] = systems;

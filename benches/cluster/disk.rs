@@ -20,12 +20,7 @@ pub fn measure(runs: usize, time: Duration) -> Result<Vec<Row>> {
         for _ in 0..runs {
             p50.0.push(barriers(dir.path(), files, time)?);
         }
-        rows.push(Row {
-            what: format!("fdatasync after {RECORD} bytes, {files} file(s), p50"),
-            unit: "ms",
-            runs: p50,
-            target: None,
-        });
+        rows.push(Row { what: format!("fdatasync after {RECORD} bytes, {files} file(s), p50"), unit: "ms", runs: p50 });
     }
     Ok(rows)
 }

@@ -1,15 +1,29 @@
-//! etcd with three nodes and the same checkout. It is one transaction, which compares the pool's revision.
+//! etcd with three members, and its clients: plain puts, checkouts by compare-and-swap, and puts during a failover.
 
-use super::report::{Row, Runs};
-use anyhow::{Context, Result, bail};
+use super::report::Runs;
+use super::sample::Sample;
+use super::system::{FAILOVER_CLIENTS, FAILOVER_TIME, KILL_AFTER, first_line};
+use anyhow::{Context, Result, bail, ensure};
 use std::process::{Child, Command, Stdio};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
+use tokio::task::JoinSet;
 use tonic::transport::Channel;
 
 /// The messages of etcd's v3 API that are used here, by their field numbers.
 mod api {
+    #[derive(Clone, PartialEq, prost::Message)]
+    pub struct ResponseHeader {
+        #[prost(uint64, tag = "2")]
+        pub member_id: u64,
+    }
+    #[derive(Clone, PartialEq, prost::Message)]
+    pub struct StatusResponse {
+        #[prost(message, optional, tag = "1")]
+        pub header: Option<ResponseHeader>,
+        #[prost(uint64, tag = "4")]
+        pub leader: u64,
+    }
     #[derive(Clone, PartialEq, prost::Message)]
     pub struct KeyValue {
         #[prost(int64, tag = "3")]
@@ -68,6 +82,24 @@ mod api {
     }
 }
 
+/// A put that was forwarded to a dead leader gets no response for seconds, so it is retried after this time.
+const RETRY_AFTER: Duration = Duration::from_millis(50);
+
+static NEXT_KEY: AtomicU64 = AtomicU64::new(0);
+
+/// The name and version of etcd, if it is installed.
+pub fn version() -> Option<String> {
+    Some(first_line(Command::new("etcd").arg("--version")).ok()?.replace(" Version:", ""))
+}
+
+/// What each client repeats.
+#[derive(Clone, Copy)]
+pub enum Work {
+    Put,
+    /// Reads the pool, then writes it with an instance and an event, unless it has changed meanwhile.
+    Checkout,
+}
+
 /// Three members on loopback. They end when this value is dropped.
 pub struct Cluster {
     members: Vec<Child>,
@@ -88,9 +120,15 @@ fn client_url(i: usize) -> String {
 }
 
 impl Cluster {
-    /// The processor time of all members so far.
-    pub fn processor_seconds(&self) -> Result<f64> {
-        self.members.iter().map(|member| super::system::processor_seconds(member.id())).sum()
+    pub fn pids(&self) -> Vec<u32> {
+        self.members.iter().map(Child::id).collect()
+    }
+
+    /// Starts the members with the heartbeat interval and election timeout of licraft.
+    pub async fn with_licraft_timing() -> Result<Self> {
+        let timings = licraft::raft::Timings::default();
+        let heartbeat = format!("--heartbeat-interval={}", timings.heartbeat_ms);
+        Self::start(&[heartbeat, format!("--election-timeout={}", timings.election_min_ms)]).await
     }
 
     /// `options` are further arguments of each member.
@@ -111,9 +149,7 @@ impl Cluster {
         }
         let deadline = Instant::now() + Duration::from_secs(30);
         loop {
-            if let Ok(channel) = connect().await
-                && put(channel, b"hot", b"0").await.is_ok()
-            {
+            if let Ok(Ok(())) = tokio::time::timeout(Duration::from_secs(2), create_pool()).await {
                 return Ok(cluster);
             }
             if Instant::now() > deadline {
@@ -122,10 +158,61 @@ impl Cluster {
             tokio::time::sleep(Duration::from_millis(100)).await;
         }
     }
+
+    /// Loads the leader. The latency of a checkout includes its retries.
+    pub async fn load(&self, work: Work, clients: usize, time: Duration) -> Result<Sample> {
+        // etcd is much faster when its clients share one HTTP/2 connection.
+        let channel = connect(leader().await?).await?;
+        let began = Instant::now();
+        let mut tasks = JoinSet::new();
+        for _ in 0..clients {
+            tasks.spawn(repeat(channel.clone(), work, began + time));
+        }
+        let latencies = collect(tasks).await?;
+        Sample::new(&Runs(latencies), began.elapsed().as_secs_f64())
+    }
+
+    /// Runs `kill -9` on the leader while clients write to the other members. Returns the longest time without an
+    /// acknowledged put, in ms.
+    pub async fn failover(mut self) -> Result<f64> {
+        let leader = leader().await?;
+        let end = Instant::now() + FAILOVER_TIME;
+        let mut tasks = JoinSet::new();
+        for client in 0..FAILOVER_CLIENTS {
+            let follower = (leader + 1 + client % 2) % 3;
+            tasks.spawn(put_with_retries(connect(follower).await?, end));
+        }
+        tokio::time::sleep(KILL_AFTER).await;
+        ensure!(self::leader().await? == leader, "the leader of etcd changed before the kill");
+        self.members[leader].kill()?;
+        let mut acknowledged = collect(tasks).await?;
+        acknowledged.push(end);
+        acknowledged.sort_unstable();
+        let gap = acknowledged.windows(2).map(|pair| pair[1] - pair[0]).max();
+        Ok(gap.context("etcd acknowledged no put")?.as_secs_f64() * 1e3)
+    }
 }
 
-async fn connect() -> Result<Channel> {
-    Ok(Channel::from_shared(client_url(0))?.connect().await?)
+async fn connect(member: usize) -> Result<Channel> {
+    Ok(Channel::from_shared(client_url(member))?.connect().await?)
+}
+
+/// Writes through every member, which shows that all of them are ready.
+async fn create_pool() -> Result<()> {
+    for member in 0..3 {
+        put(connect(member).await?, b"hot", b"0").await?;
+    }
+    Ok(())
+}
+
+async fn leader() -> Result<usize> {
+    for member in 0..3 {
+        let status: api::StatusResponse = call(connect(member).await?, "/etcdserverpb.Maintenance/Status", ()).await?;
+        if status.header.is_some_and(|header| header.member_id == status.leader) {
+            return Ok(member);
+        }
+    }
+    bail!("etcd has no leader")
 }
 
 async fn call<Q, A>(channel: Channel, path: &'static str, request: Q) -> Result<A>
@@ -166,61 +253,37 @@ async fn checkout(channel: &Channel, n: u64) -> Result<bool> {
     Ok(reply.succeeded)
 }
 
-async fn load(clients: usize, time: Duration, plain: bool) -> Result<f64> {
-    let done = Arc::new(AtomicU64::new(0));
-    let end = Instant::now() + time;
-    let mut tasks = tokio::task::JoinSet::new();
-    for client in 0..clients {
-        let (channel, done) = (connect().await?, done.clone());
-        tasks.spawn(async move {
-            let mut n = client as u64;
-            while Instant::now() < end {
-                n += clients as u64;
-                let granted = if plain {
-                    put(channel.clone(), format!("plain/{n}").as_bytes(), b"checkout").await.map(|()| true)
-                } else {
-                    checkout(&channel, n).await
-                };
-                if granted? {
-                    done.fetch_add(1, Ordering::Relaxed);
-                }
-            }
-            Ok::<(), anyhow::Error>(())
-        });
+/// One client. Returns its latencies in ms.
+async fn repeat(channel: Channel, work: Work, end: Instant) -> Result<Vec<f64>> {
+    let mut latencies = Vec::new();
+    while Instant::now() < end {
+        let n = NEXT_KEY.fetch_add(1, Ordering::Relaxed);
+        let began = Instant::now();
+        match work {
+            Work::Put => put(channel.clone(), format!("plain/{n}").as_bytes(), b"checkout").await?,
+            Work::Checkout => while !checkout(&channel, n).await? {},
+        }
+        latencies.push(began.elapsed().as_secs_f64() * 1e3);
     }
-    while let Some(task) = tasks.join_next().await {
-        task??;
-    }
-    Ok(done.load(Ordering::Relaxed) as f64 / time.as_secs_f64())
+    Ok(latencies)
 }
 
-/// Measures the cluster at each number of clients: checkouts on one hot pool, and plain puts.
-pub async fn measure(runs: usize, time: Duration) -> Result<Option<Vec<Row>>> {
-    if Command::new("etcd").arg("--version").stdout(Stdio::null()).stderr(Stdio::null()).status().is_err() {
-        return Ok(None);
-    }
-    let _cluster = Cluster::start(&[]).await?;
-    let mut rows = Vec::new();
-    for (plain, what) in [(false, HOT_POOL), (true, "plain puts")] {
-        for clients in [1, 16, 64] {
-            let mut rate = Runs::default();
-            for _ in 0..runs {
-                rate.0.push(load(clients, time, plain).await?);
-            }
-            let what = work(what, clients);
-            rows.push(Row { what, unit: "/s", runs: rate, target: None });
+/// One client during a failover. Returns when each put was acknowledged.
+async fn put_with_retries(channel: Channel, end: Instant) -> Result<Vec<Instant>> {
+    let mut acknowledged = Vec::new();
+    while Instant::now() < end {
+        match tokio::time::timeout(RETRY_AFTER, put(channel.clone(), b"plain", b"checkout")).await {
+            Ok(Ok(())) => acknowledged.push(Instant::now()),
+            _ => tokio::time::sleep(Duration::from_millis(2)).await,
         }
     }
-    Ok(Some(rows))
+    Ok(acknowledged)
 }
 
-const HOT_POOL: &str = "compare-and-swap on one hot pool";
-
-fn work(what: &str, clients: usize) -> String {
-    format!("etcd, three nodes, {what}, {clients} client(s)")
-}
-
-/// The name in the report for this number of clients on one pool.
-pub fn hot_pool(clients: usize) -> String {
-    work(HOT_POOL, clients)
+async fn collect<T: 'static>(mut tasks: JoinSet<Result<Vec<T>>>) -> Result<Vec<T>> {
+    let mut all = Vec::new();
+    while let Some(task) = tasks.join_next().await {
+        all.extend(task??);
+    }
+    Ok(all)
 }

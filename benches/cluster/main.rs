@@ -1,14 +1,15 @@
-//! Measurements of the whole system: `cargo bench --bench cluster`, or with names of parts: `-- proposer https`.
+//! Measurements of the whole system: `cargo bench --bench cluster`, or with names of parts: `-- proposer seats`.
 //!
-//! Parts: `disk`, `proposer`, `https`, `failover`, `trap`, `quiet`, `scale`, `licensing`, `seats`, `reports`,
-//! `queue`, `rules`, `postgres`, `etcd`.
+//! Parts: `disk`, `proposer`, `trap`, `quiet`, `newcomer`, `licensing`, `seats`, `queue`, `rules`, `reports`.
 //! `--quick` makes few and short runs, to check that everything works. A slow result is no failure.
+//! `-- headline PROGRAM` measures the figures of docs/performance.md; `benches/run` builds and runs it.
 //! `-- compare PROGRAM_A PROGRAM_B` compares two programs in turns.
 
 mod compare;
 mod disk;
 mod etcd;
 mod flood;
+mod headline;
 mod licensing;
 mod newcomer;
 mod postgres;
@@ -17,29 +18,18 @@ mod queue;
 mod report;
 mod rest;
 mod rules;
+mod sample;
 mod seats;
+mod sites;
 mod system;
 mod turns;
+mod usage;
 
 use anyhow::Result;
 use std::time::Duration;
 
-const PARTS: [&str; 14] = [
-    "disk",
-    "proposer",
-    "https",
-    "failover",
-    "trap",
-    "quiet",
-    "scale",
-    "licensing",
-    "seats",
-    "queue",
-    "rules",
-    "reports",
-    "postgres",
-    "etcd",
-];
+const PARTS: [&str; 10] =
+    ["disk", "proposer", "trap", "quiet", "newcomer", "licensing", "seats", "queue", "rules", "reports"];
 
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
@@ -53,15 +43,8 @@ fn main() -> Result<()> {
     if args.first().is_some_and(|first| first == "compare") {
         return compare::run(&args, &runtime);
     }
-    if let [first, program] = args.as_slice()
-        && first == "idle"
-    {
-        return compare::idle_beside_etcd(std::path::Path::new(program), &runtime);
-    }
-    if let [first, program, older] = args.as_slice()
-        && first == "proof"
-    {
-        return compare::proof(program.as_ref(), older.as_ref());
+    if args.first().is_some_and(|first| first == "headline") {
+        return headline::run(&args);
     }
     let quick = args.iter().any(|a| a == "--quick");
     let parts: Vec<&str> = args.iter().map(String::as_str).filter(|a| *a != "--quick").collect();
@@ -75,16 +58,26 @@ fn main() -> Result<()> {
     if wanted("disk") {
         report::print("The disk alone", &disk::measure(runs, time)?);
     }
-    let mut ours = Vec::new();
     if wanted("proposer") {
-        ours = proposer::measure(runs, time)?;
-        report::print("Proposer: two data nodes and a witness, gRPC over mTLS, durable on a quorum", &ours);
+        let rows = proposer::measure(runs, time)?;
+        report::print("Proposer: two data nodes and a witness, gRPC over mTLS, durable on a quorum", &rows);
     }
-    if ["https", "failover", "trap", "quiet", "scale"].iter().any(|p| wanted(p)) {
-        whole_system(&wanted, quick, runs, time)?;
+    if wanted("trap") {
+        let mut system = system::System::build()?;
+        let kills = if quick { 2 } else { 30 };
+        let gaps = (0..kills).map(|_| system::failover(&mut system, true)).collect::<Result<_>>()?;
+        let row = seats::row("kill -9 to next license", "ms", gaps);
+        report::print("Failover when the witness has the longest log", &[row]);
+    }
+    if wanted("quiet") {
+        let time = Duration::from_secs(if quick { 10 } else { 600 });
+        report::print("Stability at full load", &system::quiet(&system::System::build()?, time)?);
+    }
+    if wanted("newcomer") {
+        let instances = if quick { 2_000 } else { 100_000 };
+        report::print("A new node", &newcomer::measure(instances, runs.min(3))?);
     }
     if wanted("licensing") {
-        // A new system, because the earlier parts leave products behind.
         report::print("Licensing at full size", &licensing::measure(&mut system::System::build()?, quick)?);
     }
     if wanted("seats") {
@@ -101,54 +94,6 @@ fn main() -> Result<()> {
     }
     if wanted("reports") {
         report::print("Usage reports", &seats::reports(runs, quick)?);
-    }
-    if wanted("postgres") {
-        match postgres::measure(runs, time)? {
-            Some(rows) => {
-                report::print("PostgreSQL at the same work", &rows);
-                report::ratios("PostgreSQL", &ours, &rows, &pairs(postgres::hot_pool));
-            }
-            None => println!("PostgreSQL is not installed (Debian: postgresql): no comparison"),
-        }
-    }
-    if wanted("etcd") {
-        match runtime.block_on(etcd::measure(runs, time))? {
-            Some(rows) => {
-                report::print("etcd at the same work", &rows);
-                report::ratios("etcd", &ours, &rows, &pairs(etcd::hot_pool));
-            }
-            None => println!("etcd is not installed (Debian: etcd-server): no comparison"),
-        }
-    }
-    Ok(())
-}
-
-/// The same work on one hot pool, by licraft and by the other system.
-fn pairs(theirs: fn(usize) -> String) -> Vec<report::Pair> {
-    [1, 16, 64].map(|n| report::Pair { ours: proposer::hot_pool(n), theirs: theirs(n) }).into()
-}
-
-fn whole_system(wanted: &dyn Fn(&str) -> bool, quick: bool, runs: usize, time: Duration) -> Result<()> {
-    let mut system = system::System::build()?;
-    let kills = if quick { 2 } else { 30 };
-    if wanted("https") {
-        report::print("Products: HTTPS at the virtual address", &system::https(&system, runs, time)?);
-    }
-    if wanted("failover") {
-        report::print("Failover by time-out", &system::failover(&mut system, kills, false)?);
-    }
-    if wanted("trap") {
-        report::print("Failover when the witness has the longest log", &system::failover(&mut system, kills, true)?);
-    }
-    if wanted("quiet") {
-        let time = Duration::from_secs(if quick { 10 } else { 600 });
-        report::print("Stability at full load", &system::quiet(&system, time)?);
-    }
-    if wanted("scale") {
-        let instances = if quick { 2_000 } else { 100_000 };
-        report::print("Scale", &system::scale(&mut system, instances)?);
-        drop(system);
-        report::print("Scale: a newcomer", &newcomer::measure(instances as u64, if quick { 1 } else { 3 })?);
     }
     Ok(())
 }

@@ -62,5 +62,5 @@ pub fn measure(instances: u64, runs: usize) -> Result<Vec<Row>> {
         }
     }
     let what = format!("a new node, from nothing to voter, {instances} instances");
-    Ok(vec![Row { what, unit: "ms", runs: times, target: Some("≤ 15,000") }])
+    Ok(vec![Row { what, unit: "ms", runs: times }])
 }

@@ -1,35 +1,38 @@
 //! PostgreSQL with one synchronous standby and the same checkout: bump a pool, upsert an instance, add an event.
 
-use super::report::{Row, Runs};
+use super::report::Runs;
+use super::sample::Sample;
+use super::system::first_line;
 use anyhow::{Context, Result, bail};
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 const PORTS: [u16; 2] = [25432, 25433];
-const POOLS: u32 = 1000;
+pub const POOLS: u32 = 1000;
 
 /// The folder of the server's programs on Debian, if they are installed.
-pub fn installed() -> Option<PathBuf> {
+fn installed() -> Option<PathBuf> {
     let mut versions: Vec<_> = std::fs::read_dir("/usr/lib/postgresql").ok()?.flatten().map(|e| e.path()).collect();
     versions.sort();
     versions.pop().map(|v| v.join("bin")).filter(|bin| bin.join("pgbench").exists())
 }
 
+/// The name and version of the server, if it is installed.
+pub fn version() -> Option<String> {
+    let line = first_line(Command::new(installed()?.join("postgres")).arg("--version")).ok()?;
+    Some(format!("PostgreSQL {}", line.split(' ').nth(2)?))
+}
+
 /// Two servers in a temporary folder, stopped when dropped.
-struct Pair {
+pub struct Pair {
     bin: PathBuf,
     dir: tempfile::TempDir,
 }
 
 impl Drop for Pair {
     fn drop(&mut self) {
-        for name in ["standby", "primary"] {
-            let data = self.dir.path().join(name);
-            let _ = as_postgres(&self.bin.join("pg_ctl"))
-                .args(["-D", &data.to_string_lossy(), "-m", "immediate", "stop"])
-                .output();
-        }
+        self.stop("immediate");
     }
 }
 
@@ -53,7 +56,8 @@ fn run(command: &mut Command) -> Result<String> {
 }
 
 impl Pair {
-    fn start(bin: PathBuf) -> Result<Self> {
+    pub fn start() -> Result<Self> {
+        let bin = installed().context("PostgreSQL is not installed")?;
         let dir = tempfile::Builder::new().prefix("licraft-bench-pg").tempdir()?;
         if rustix::process::geteuid().is_root() {
             run(Command::new("chown").arg("postgres").arg(dir.path()))?;
@@ -61,10 +65,10 @@ impl Pair {
         let pair = Self { bin, dir };
         let (primary, standby) = (pair.dir.path().join("primary"), pair.dir.path().join("standby"));
         run(as_postgres(&pair.bin.join("initdb")).args(["-A", "trust", "-D"]).arg(&primary))?;
-        pair.start_server(&primary, PORTS[0], "-c synchronous_standby_names=*")?;
-        let base = ["-h", "127.0.0.1", "-p", "25432", "-R", "-X", "stream", "-D"];
+        pair.start_primary()?;
+        let base = ["-h", "127.0.0.1", "-p", "25432", "-c", "fast", "-R", "-X", "stream", "-D"];
         run(as_postgres(&pair.bin.join("pg_basebackup")).args(base).arg(&standby))?;
-        pair.start_server(&standby, PORTS[1], "")?;
+        pair.start_standby()?;
         pair.sql(
             "create table pool (id int primary key, in_use bigint not null);
              create table instance (id bigint primary key, used bigint not null, contact timestamptz not null);
@@ -72,6 +76,39 @@ impl Pair {
         )?;
         pair.sql(&format!("insert into pool select i, 0 from generate_series(0, {POOLS}) i"))?;
         Ok(pair)
+    }
+
+    /// Stops both servers with this shutdown mode of `pg_ctl`, if they run.
+    pub fn stop(&self, mode: &str) {
+        for name in ["primary", "standby"] {
+            let data = self.dir.path().join(name);
+            let _ = as_postgres(&self.bin.join("pg_ctl")).args(["-m", mode, "stop", "-D"]).arg(data).output();
+        }
+    }
+
+    /// Runs the stopped servers for the duration of `work`.
+    pub fn running<T>(&self, work: impl FnOnce(&Self) -> Result<T>) -> Result<T> {
+        self.start_primary()?;
+        self.start_standby()?;
+        let result = work(self);
+        self.stop("fast");
+        result
+    }
+
+    fn start_primary(&self) -> Result<()> {
+        self.start_server(&self.dir.path().join("primary"), PORTS[0], "-c synchronous_standby_names=*")
+    }
+
+    fn start_standby(&self) -> Result<()> {
+        self.start_server(&self.dir.path().join("standby"), PORTS[1], "")?;
+        let deadline = Instant::now() + Duration::from_secs(30);
+        while self.sql("select sync_state from pg_stat_replication")?.trim() != "sync" {
+            if Instant::now() > deadline {
+                bail!("the PostgreSQL standby did not become synchronous");
+            }
+            std::thread::sleep(Duration::from_millis(100));
+        }
+        Ok(())
     }
 
     fn start_server(&self, data: &Path, port: u16, more: &str) -> Result<()> {
@@ -97,70 +134,76 @@ impl Pair {
         ]))
     }
 
-    /// Transactions per second and mean latency in ms.
-    fn pgbench(&self, sql: &str, clients: usize, time: Duration) -> Result<(f64, f64)> {
+    /// Returns the transactions per second.
+    fn pgbench(&self, sql: &str, clients: usize, time: Duration, options: &[&str]) -> Result<f64> {
         let script = self.dir.path().join("work.sql");
         std::fs::write(&script, sql)?;
-        let (clients, seconds) = (clients.to_string(), time.as_secs().to_string());
+        let threads = clients.min(std::thread::available_parallelism()?.get());
         let args =
-            ["-h", "127.0.0.1", "-p", "25432", "-n", "-M", "prepared", "-c", &clients, "-j", "1", "-T", &seconds];
-        let said = run(as_postgres(&self.bin.join("pgbench")).args(args).arg("-f").arg(&script).arg("postgres"))?;
-        let figure = |start: &str| {
-            let line = said.lines().find_map(|l| l.strip_prefix(start)).context("pgbench printed no result")?;
-            Ok::<f64, anyhow::Error>(line.split_whitespace().next().unwrap_or_default().parse()?)
-        };
-        Ok((figure("tps = ")?, figure("latency average = ")?))
+            format!("-h 127.0.0.1 -p {} -n -M prepared -c {clients} -j {threads} -T {}", PORTS[0], time.as_secs());
+        let mut command = as_postgres(&self.bin.join("pgbench"));
+        command.current_dir(self.dir.path()).args(args.split(' ')).args(options);
+        let output = run(command.arg("-f").arg(&script).arg("postgres"))?;
+        let line = output.lines().find_map(|line| line.strip_prefix("tps = ")).context("pgbench printed no result")?;
+        Ok(line.split_whitespace().next().unwrap_or_default().parse()?)
     }
-}
 
-/// Measures the pair at each number of clients. The last row distributes the load over many pools.
-pub fn measure(runs: usize, time: Duration) -> Result<Option<Vec<Row>>> {
-    let Some(bin) = installed() else { return Ok(None) };
-    let pair = Pair::start(bin)?;
-    let state = pair.sql("select sync_state from pg_stat_replication")?;
-    if state.trim() != "sync" {
-        bail!("the PostgreSQL standby is {state:?}, not sync");
+    /// Runs a pgbench script. Only the last `time` counts: before it, the backends start and prepare their statements.
+    pub fn load(&self, sql: &str, clients: usize, time: Duration) -> Result<Sample> {
+        let warm_up = Duration::from_secs(if clients > 4 { clients.div_ceil(100) as u64 } else { 0 });
+        self.pgbench(sql, clients, warm_up + time, &["--log"])?;
+        let transactions = self.take_logs()?;
+        let ends = Runs(transactions.iter().map(|(end, _)| *end).collect());
+        let window_start = ends.min().max(ends.max() - time.as_secs_f64());
+        let counted = transactions.iter().filter(|(end, _)| *end >= window_start);
+        let latencies = Runs(counted.map(|(_, latency)| *latency).collect());
+        Ok(Sample { requests: transactions.len() as f64, ..Sample::new(&latencies, ends.max() - window_start)? })
     }
-    let mut rows = Vec::new();
-    for (pools, clients) in [(1, 1), (1, 16), (1, 64), (POOLS, 64)] {
-        let (mut rate, mut latency) = (Runs::default(), Runs::default());
-        for _ in 0..runs {
-            let (tps, ms) = pair.pgbench(&checkout(pools), clients, time)?;
-            rate.0.push(tps);
-            latency.0.push(ms);
+
+    /// Reads and deletes the logs of pgbench. Returns the end of each transaction in seconds, and its latency in ms.
+    fn take_logs(&self) -> Result<Vec<(f64, f64)>> {
+        let mut transactions = Vec::new();
+        for entry in std::fs::read_dir(self.dir.path())? {
+            let entry = entry?;
+            if !entry.file_name().to_string_lossy().starts_with("pgbench_log") {
+                continue;
+            }
+            for line in std::fs::read_to_string(entry.path())?.lines() {
+                let fields = line.split(' ').map(str::parse).collect::<Result<Vec<f64>, _>>()?;
+                let [_, _, latency, _, seconds, micros] = fields[..] else { bail!("unknown log line: {line}") };
+                transactions.push((seconds + micros / 1e6, latency / 1e3));
+            }
+            std::fs::remove_file(entry.path())?;
         }
-        let what = work(pools, clients);
-        rows.push(Row { what: what.clone(), unit: "/s", runs: rate, target: None });
-        if clients == 1 {
-            rows.push(Row { what: format!("{what}, mean latency"), unit: "ms", runs: latency, target: None });
-        }
+        Ok(transactions)
     }
-    Ok(Some(rows))
 }
 
-fn work(pools: u32, clients: usize) -> String {
-    format!("PostgreSQL, synchronous standby, {pools} pool(s), {clients} client(s)")
+const UPDATE_POOL: &str = "update pool set in_use = in_use + 1 where id = :p";
+const UPSERT_INSTANCE: &str = "insert into instance values (:i, 1, now()) \
+    on conflict (id) do update set used = instance.used + 1, contact = now()";
+const ADD_EVENT: &str = "insert into event (at, what) values (now(), 'checkout')";
+
+/// A checkout as one statement, which needs one round trip.
+pub fn checkout(pools: u32) -> String {
+    script(pools, &format!("with taken as ({UPDATE_POOL}), holder as ({UPSERT_INSTANCE}) {ADD_EVENT}"))
 }
 
-/// The name in the report for this number of clients on one pool.
-pub fn hot_pool(clients: usize) -> String {
-    work(1, clients)
+/// A checkout as an explicit transaction, which needs five round trips.
+pub fn checkout_in_steps(pools: u32) -> String {
+    script(pools, &["begin", UPDATE_POOL, UPSERT_INSTANCE, ADD_EVENT, "commit"].join(";\n"))
 }
 
-fn checkout(pools: u32) -> String {
-    format!(
-        "\\set p random(0, {})\n\\set i random(1, 100000)\nbegin;\n\
-                 update pool set in_use = in_use + 1 where id = :p;\n\
-                 insert into instance values (:i, 1, now()) on conflict (id) do update set used = instance.used + 1, contact = now();\n\
-                 insert into event (at, what) values (now(), 'checkout');\ncommit;\n",
-        pools - 1
-    )
+fn script(pools: u32, sql: &str) -> String {
+    format!("\\set p random(0, {})\n\\set i random(1, 100000)\n{sql};\n", pools - 1)
 }
 
 /// Clients take one of a few seats and give it back. Returns the seats taken, and the answers, per second.
 pub fn contention(seats: u64, clients: usize, runs: usize, time: Duration) -> Result<Option<[Runs; 2]>> {
-    let Some(bin) = installed() else { return Ok(None) };
-    let pair = Pair::start(bin)?;
+    if installed().is_none() {
+        return Ok(None);
+    }
+    let pair = Pair::start()?;
     let sql = format!(
         "with seat as (update pool set in_use = in_use + 1 where id = 0 and in_use < {seats} returning 1),
            holder as (insert into instance select :client_id, 1, now() from seat),
@@ -176,7 +219,7 @@ pub fn contention(seats: u64, clients: usize, runs: usize, time: Duration) -> Re
     for _ in 0..runs {
         pair.sql("truncate event")?;
         // The time of pgbench includes opening the connections, but its rate does not.
-        let (attempts, _) = pair.pgbench(&sql, clients, time + Duration::from_secs(12))?;
+        let attempts = pair.pgbench(&sql, clients, time + Duration::from_secs(12), &[])?;
         let rate =
             pair.sql("select count(*) / 2 / extract(epoch from max(at) - min(at)) from event")?.trim().parse()?;
         taken.0.push(rate);

@@ -268,11 +268,6 @@ pub fn spawn(id: u64, part: &str, dir: &Path, out: Stdio) -> Result<Child> {
     Ok(Process::new(std::env::current_exe()?).env(NODE, spec).stdin(Stdio::piped()).stdout(out).spawn()?)
 }
 
-/// The name in the report for this number of callers.
-pub fn hot_pool(callers: usize) -> String {
-    format!("authorizations, one hot pool, {callers} caller(s)")
-}
-
 /// Runs the three processes, and collects the results of the leader.
 pub fn measure(runs: usize, time: Duration) -> Result<Vec<Row>> {
     let dir = folder()?;
@@ -292,12 +287,10 @@ pub fn measure(runs: usize, time: Duration) -> Result<Vec<Row>> {
     let mut rows = Vec::new();
     for callers in CALLERS {
         let of = |pick: fn(&Figure) -> f64| Runs(figures.iter().filter(|f| f.callers == callers).map(pick).collect());
-        let what = hot_pool(callers);
-        let target = if callers == 64 { Some("≥ 45,000") } else { None };
-        rows.push(Row { what: what.clone(), unit: "/s", runs: of(|f| f.per_second), target });
-        let target = if callers == 1 { Some("≤ 0.45") } else { None };
-        rows.push(Row { what: format!("{what}, p50"), unit: "ms", runs: of(|f| f.p50_ms), target });
-        rows.push(Row { what: format!("{what}, p99"), unit: "ms", runs: of(|f| f.p99_ms), target: None });
+        let what = format!("authorizations, one hot pool, {callers} caller(s)");
+        rows.push(Row { what: what.clone(), unit: "/s", runs: of(|f| f.per_second) });
+        rows.push(Row { what: format!("{what}, p50"), unit: "ms", runs: of(|f| f.p50_ms) });
+        rows.push(Row { what: format!("{what}, p99"), unit: "ms", runs: of(|f| f.p99_ms) });
     }
     Ok(rows)
 }

@@ -2,7 +2,8 @@
 
 use super::report::{Row, Runs};
 use super::seats::row;
-use super::system::{System, processor_seconds};
+use super::system::System;
+use super::usage::processor_seconds;
 use anyhow::{Context, Result, anyhow, ensure};
 use licraft::agent::{Call, Client, LicenseCount, Setup};
 use serde_json::Value;
@@ -46,11 +47,9 @@ pub fn measure(runs: usize, quick: bool) -> Result<Vec<Row>> {
     let bursts = (0..runs).map(|_| burst(&job)).collect::<Result<_>>()?;
     let node = system.pid(&system.active()?)?;
     let (holders, waiters) = (idle(node, &job, ("MANY", many, 0), runs)?, idle(node, &job, ("ONE", 1, many), runs)?);
-    let ratio = |ours: &Runs, other: &Runs, target| Row {
-        target: Some(target),
-        ..row("  ratio", "×", vec![ours.median() / other.median()])
-    };
-    let [speed, cost] = [ratio(&handed, &alone, "≤ 3"), ratio(&waiters, &holders, "≤ 1")];
+    let ratio = |ours: &Runs, other: &Runs| row("  ratio", "×", vec![ours.median() / other.median()]);
+    let speed = ratio(&handed, &alone);
+    let cost = ratio(&waiters, &holders);
     Ok(vec![
         row("one authorization", "ms", alone.0),
         row("from the call that frees a seat until the next waiter has it", "ms", handed.0),

@@ -1,6 +1,4 @@
-//! Results as tables: the median with the range, and ratios to another system that was measured in the same run.
-
-use std::fmt::Write;
+//! Results as tables: the median with the range.
 
 /// Repeated measurements of one figure.
 #[derive(Clone, Debug, Default)]
@@ -15,6 +13,23 @@ impl Runs {
             n if n % 2 == 1 => sorted[n / 2],
             n => f64::midpoint(sorted[n / 2 - 1], sorted[n / 2]),
         }
+    }
+
+    /// The smallest value that at least `share` of the values do not exceed.
+    pub fn quantile(&self, share: f64) -> f64 {
+        let mut sorted = self.0.clone();
+        sorted.sort_by(f64::total_cmp);
+        let rank = (share * sorted.len() as f64).ceil() as usize;
+        sorted.get(rank.saturating_sub(1)).copied().unwrap_or(f64::NAN)
+    }
+
+    /// The median with its unit, and the range if there are several values.
+    pub fn summary(&self, unit: &str) -> String {
+        quantity(self.median(), unit) + &self.range()
+    }
+
+    pub fn range(&self) -> String {
+        if self.0.len() < 2 { String::new() } else { format!(" ({} – {})", number(self.min()), number(self.max())) }
     }
 
     pub fn min(&self) -> f64 {
@@ -45,44 +60,29 @@ pub fn number(value: f64) -> String {
     out
 }
 
-/// One line of a report: the name, the unit, the measurements and the target.
+/// `12 ms` or `1,200/s`.
+pub fn quantity(value: f64, unit: &str) -> String {
+    let space = if unit.is_empty() || unit.starts_with('/') { "" } else { " " };
+    format!("{}{space}{unit}", number(value))
+}
+
+/// One line of a report.
 pub struct Row {
     pub what: String,
     pub unit: &'static str,
     pub runs: Runs,
-    pub target: Option<&'static str>,
+}
+
+/// A Markdown table.
+pub fn table(header: &[impl AsRef<str>], rows: impl IntoIterator<Item = Vec<String>>) -> String {
+    let header: Vec<&str> = header.iter().map(AsRef::as_ref).collect();
+    let mut text = format!("| {} |\n|{}\n", header.join(" | "), "---|".repeat(header.len()));
+    text.extend(rows.into_iter().map(|cells| format!("| {} |\n", cells.join(" | "))));
+    text
 }
 
 /// Prints rows as a Markdown table.
 pub fn print(title: &str, rows: &[Row]) {
-    let mut text = format!("\n### {title}\n\n| figure | median | min – max | runs | target |\n|---|---|---|---|---|\n");
-    for row in rows {
-        let Row { what, unit, runs, target } = row;
-        let (median, min, max) = (number(runs.median()), number(runs.min()), number(runs.max()));
-        let target = target.unwrap_or("");
-        // Writing to a String cannot fail.
-        let _ = writeln!(text, "| {what} | {median} {unit} | {min} – {max} | {} | {target} |", runs.0.len());
-    }
-    println!("{text}");
-}
-
-/// The names of two compared figures in their reports.
-pub struct Pair {
-    pub ours: String,
-    pub theirs: String,
-}
-
-/// Prints the ratio of each of our figures to the other system's one, with the range that both measurements allow.
-pub fn ratios(peer: &str, ours: &[Row], theirs: &[Row], pairs: &[Pair]) {
-    let find = |rows: &[Row], what: &str| rows.iter().find(|row| row.what == what).map(|row| row.runs.clone());
-    let mut text =
-        format!("\n### Times {peer}, in the same run\n\n| ours | theirs | ratio | range |\n|---|---|---|---|\n");
-    for pair in pairs {
-        let (Some(a), Some(b)) = (find(ours, &pair.ours), find(theirs, &pair.theirs)) else { continue };
-        let ratio = number(a.median() / b.median());
-        let (low, high) = (number(a.min() / b.max()), number(a.max() / b.min()));
-        // Writing to a String cannot fail.
-        let _ = writeln!(text, "| {} | {} | {ratio} | {low} – {high} |", pair.ours, pair.theirs);
-    }
-    println!("{text}");
+    let cells = |row: &Row| vec![row.what.clone(), row.runs.summary(row.unit), row.runs.0.len().to_string()];
+    println!("\n### {title}\n\n{}", table(&["figure", "median (range)", "runs"], rows.iter().map(cells)));
 }

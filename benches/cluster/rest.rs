@@ -1,9 +1,9 @@
 //! A program that uses the REST API and the pages at the virtual address over HTTPS, from a separate process.
 
-use super::report::{Row, Runs};
+use super::report::Runs;
 use super::system::System;
 use anyhow::{Context, Result, bail};
-use hdrhistogram::Histogram;
+use hyper::body::Bytes;
 use licraft::pki::ca::certificates_from_pem;
 use licraft::pki::tls::client_config;
 use serde_json::{Value, json};
@@ -20,7 +20,7 @@ const PASSWORD: &str = "four unrelated words";
 const SYNC_PAUSE: Duration = Duration::from_millis(500);
 
 /// The lists of the largest account and of the server, by their names in the report. All of them are measured.
-const LISTS: [(&str, &[&str]); 18] = [
+pub const LISTS: [(&str, &[&str]); 18] = [
     (
         "product instances of the largest account, pages in each order",
         &[
@@ -159,8 +159,8 @@ impl Rest {
         Ok(cookie.split(';').next().unwrap_or_default().to_owned())
     }
 
-    /// The JSON of a REST path. Returns null for a page.
-    async fn get(&self, path: &str) -> Result<Value> {
+    /// The body of a REST path, or of a page if the path starts with a slash.
+    async fn get(&self, path: &str) -> Result<Bytes> {
         if path.starts_with('/') {
             let request = self.http.get(format!("{}{path}", self.base)).header("cookie", &self.cookie);
             let answer = request.send().await?;
@@ -168,8 +168,7 @@ impl Rest {
             if answer.status() != reqwest::StatusCode::OK {
                 bail!("{path}: {}", answer.status());
             }
-            answer.bytes().await?;
-            return Ok(Value::Null);
+            return Ok(answer.bytes().await?);
         }
         let (place, post) = path.strip_suffix(" POST").map_or((path, false), |place| (place, true));
         let url = match place.strip_prefix("../") {
@@ -187,54 +186,35 @@ impl Rest {
         if !status.is_success() {
             bail!("{path}: {status} {}", String::from_utf8_lossy(&body));
         }
-        Ok(serde_json::from_slice(&body)?)
+        Ok(body)
     }
 
     /// The number of instances of an account.
     pub async fn instances(&self, account: &str) -> Result<u64> {
-        self.get(account).await?["productInstances"].as_u64().context("no number of product instances")
-    }
-
-    /// Requests each list this many times, and measures the latencies until the end of the answer.
-    pub async fn lists(&self, times: usize, when: &str) -> Result<Vec<Row>> {
-        let mut rows = Vec::new();
-        for (what, paths) in LISTS {
-            // Each row shows the slowest path of its list.
-            let mut worst: Option<Histogram<u64>> = None;
-            for path in paths {
-                let latencies = self.latencies(path, times).await?;
-                if worst.as_ref().is_none_or(|worst| p99(worst) < p99(&latencies)) {
-                    worst = Some(latencies);
-                }
-            }
-            let worst = worst.context("a list without a path")?;
-            let ms = |quantile| worst.value_at_quantile(quantile) as f64 / 1e3;
-            let what = format!("{what}, {when}: p50 {:.1} ms, max {:.1} ms; p99", ms(0.5), ms(1.0));
-            rows.push(Row { what, unit: "ms", runs: Runs(vec![ms(0.99)]), target: Some("≤ 50") });
-        }
-        Ok(rows)
+        let account: Value = serde_json::from_slice(&self.get(account).await?)?;
+        account["productInstances"].as_u64().context("no number of product instances")
     }
 
     /// The name of each list, and the median of its slowest path in milliseconds.
     pub async fn medians(&self, times: usize) -> Result<Vec<(&'static str, f64)>> {
         let mut medians = Vec::new();
         for (what, paths) in LISTS {
-            let mut worst = 0;
+            let mut worst = 0.0_f64;
             for path in paths {
-                worst = worst.max(self.latencies(path, times).await?.value_at_quantile(0.5));
+                worst = worst.max(self.latencies(&[path], times).await?.median());
             }
-            medians.push((what, worst as f64 / 1e3));
+            medians.push((what, worst));
         }
         Ok(medians)
     }
 
-    /// In microseconds.
-    async fn latencies(&self, path: &str, times: usize) -> Result<Histogram<u64>> {
-        let mut latencies = Histogram::<u64>::new(3)?;
-        for _ in 0..times {
+    /// Makes `requests` requests to the paths in rotation. Returns the milliseconds until the end of each response.
+    pub async fn latencies(&self, paths: &[&str], requests: usize) -> Result<Runs> {
+        let mut latencies = Runs::default();
+        for path in paths.iter().cycle().take(requests) {
             let began = Instant::now();
             self.get(path).await?;
-            latencies.record(began.elapsed().as_micros() as u64)?;
+            latencies.0.push(began.elapsed().as_secs_f64() * 1e3);
         }
         Ok(latencies)
     }
@@ -275,8 +255,4 @@ impl Rest {
         }
         Ok(())
     }
-}
-
-fn p99(latencies: &Histogram<u64>) -> u64 {
-    latencies.value_at_quantile(0.99)
 }

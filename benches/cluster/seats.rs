@@ -2,7 +2,8 @@
 
 use super::postgres;
 use super::report::{Row, Runs};
-use super::system::{System, number, processor_seconds, report};
+use super::system::{System, number, report};
+use super::usage::processor_seconds;
 use anyhow::{Result, ensure};
 use serde_json::Value;
 use std::process::Child;
@@ -61,7 +62,7 @@ pub fn reports(runs: usize, quick: bool) -> Result<Vec<Row>> {
 }
 
 pub fn row(what: &str, unit: &'static str, runs: Vec<f64>) -> Row {
-    Row { what: what.to_owned(), unit, runs: Runs(runs), target: None }
+    Row { what: what.to_owned(), unit, runs: Runs(runs) }
 }
 
 fn simulate(system: &System, tag: &str, options: &str) -> Result<Child> {
@@ -121,6 +122,6 @@ fn renewals(system: &System, (tag, seats, every): (&str, u64, u64), runs: usize,
             "µs",
             shares.iter().map(|share| share * 1e4 / rate).collect(),
         ),
-        Row { target: (tag == "KEPT").then_some("< 50 %"), ..row("  share of one core", "%", shares) },
+        row("  share of one core", "%", shares),
     ])
 }

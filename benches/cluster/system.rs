@@ -2,7 +2,8 @@
 //! and while nodes are killed.
 
 use super::report::{Row, Runs};
-use anyhow::{Context, Result, bail};
+use super::usage;
+use anyhow::{Context, Result, bail, ensure};
 use licraft::ha::supervisor::{has_ended, node_process};
 use serde_json::Value;
 use std::path::{Path, PathBuf};
@@ -16,8 +17,6 @@ const VIP: &str = "127.0.0.12";
 const CENTRAL: &str = "127.0.0.20";
 pub const NODES: [(&str, &str); 3] =
     [("primary-node", "127.0.0.5"), ("secondary-node", "127.0.0.10"), ("witness", "127.0.0.15")];
-/// Ticks per second in the times of `/proc` (USER_HZ). They are the same on all our platforms.
-const TICKS: f64 = 100.0;
 /// The longest time for each wait.
 const PATIENCE: Duration = Duration::from_secs(60);
 
@@ -25,7 +24,7 @@ const PATIENCE: Duration = Duration::from_secs(60);
 pub struct System {
     program: PathBuf,
     /// The program that generates the load.
-    pub load: PathBuf,
+    load: PathBuf,
     base: u16,
     dir: tempfile::TempDir,
     processes: Vec<(String, Child)>,
@@ -61,10 +60,7 @@ impl System {
         let kept: Value = serde_json::from_slice(&std::fs::read(demo.join("demo.json"))?)?;
         let token = kept["token"].as_str().context("demo.json has no token")?.to_owned();
         let mut system = Self { program, load, base, dir, processes: Vec::new(), token };
-        for (name, _) in NODES {
-            system.start(name)?;
-        }
-        system.active()?;
+        system.start_all()?;
         Ok(system)
     }
 
@@ -107,9 +103,27 @@ impl System {
 
     /// Kills all nodes at once and starts them. Returns the time until one serves.
     pub fn restart(&mut self) -> Result<Duration> {
+        self.kill_all()?;
+        self.start_all()
+    }
+
+    /// Runs the nodes of a stopped cluster for the duration of `work`.
+    pub fn running<T>(&mut self, work: impl FnOnce(&mut Self) -> Result<T>) -> Result<T> {
+        let result = self.start_all().and_then(|_| self.normal()).and_then(|()| work(self));
+        self.kill_all()?;
+        result
+    }
+
+    pub fn kill_all(&mut self) -> Result<()> {
         for (name, _) in NODES {
-            self.kill(name)?;
+            if self.pid(name).is_ok() {
+                self.kill(name)?;
+            }
         }
+        Ok(())
+    }
+
+    fn start_all(&mut self) -> Result<Duration> {
         let began = Instant::now();
         for (name, _) in NODES {
             self.start(name)?;
@@ -179,6 +193,19 @@ impl System {
         self.simulate_with(&self.token, &["BASE=1".to_owned()], args)
     }
 
+    /// The report of a load in which each client is one product with its own connection. Every load uses the same
+    /// products, so that the data does not grow.
+    pub fn authorize(&self, clients: usize, options: &str) -> Result<Value> {
+        let args = format!("--instances {clients} --connections {clients} --serial-prefix A- {options}");
+        let result = report(self.simulate(&Vec::from_iter(args.split_whitespace()))?)?;
+        // A node defers registrations beyond 64 at once, which happens before the measurement.
+        let is_expected = |error: &String| clients > 64 && error == "too-many-requests";
+        if result["errors"].as_object().is_some_and(|errors| !errors.keys().all(is_expected)) {
+            eprintln!("warning: failed attempts with {args}: {}", result["errors"]);
+        }
+        Ok(result)
+    }
+
     /// Load of products that register with `token` and use `licenses` (`TAG=COUNT`).
     pub fn simulate_with(&self, token: &str, licenses: &[String], args: &[&str]) -> Result<Child> {
         let child = Command::new(&self.load)
@@ -224,16 +251,41 @@ impl System {
         Ok(output.stdout)
     }
 
-    /// The processor time that all nodes have used, with their supervisors.
-    pub fn processor_seconds(&self) -> Result<f64> {
+    /// The process IDs of all nodes and their supervisors.
+    pub fn pids(&self) -> Vec<u32> {
         let nodes = self.processes.iter().filter(|(name, _)| name != "central").map(|(_, child)| child.id());
-        nodes.flat_map(|pid| node_process(pid).into_iter().chain([pid])).map(processor_seconds).sum()
+        nodes.flat_map(|pid| node_process(pid).into_iter().chain([pid])).collect()
     }
 
-    /// Resident memory of a node's process in MB (10^6 bytes).
-    pub fn rss(&self, name: &str) -> Result<f64> {
-        rss(self.pid(name)?)
+    /// The CPU time that all nodes have used, with their supervisors.
+    pub fn processor_seconds(&self) -> Result<f64> {
+        self.pids().into_iter().map(usage::processor_seconds).sum()
     }
+
+    /// The current role and the name of each node.
+    pub fn roles(&self) -> Result<[(&'static str, &'static str); 3]> {
+        let active = usize::from(self.active()? != NODES[0].0);
+        Ok([("active node", NODES[active].0), ("standby", NODES[1 - active].0), ("witness", NODES[2].0)])
+    }
+
+    /// Resident memory of a node's process in MB.
+    pub fn rss(&self, name: &str) -> Result<f64> {
+        usage::rss(self.pid(name)?)
+    }
+}
+
+/// The first line that a command prints.
+pub fn first_line(command: &mut Command) -> Result<String> {
+    let output = command.output().with_context(|| format!("running {command:?}"))?;
+    ensure!(output.status.success(), "{command:?} failed: {}", String::from_utf8_lossy(&output.stderr));
+    Ok(String::from_utf8_lossy(&output.stdout).lines().next().unwrap_or_default().to_owned())
+}
+
+/// The version, commit and build profile of a licraft binary.
+pub fn version(program: &Path) -> Result<String> {
+    let version = first_line(Command::new(program).arg("version"))?;
+    ensure!(version.starts_with("licraft "), "{} is not a licraft binary", program.display());
+    Ok(version)
 }
 
 pub fn report(child: Child) -> Result<Value> {
@@ -248,67 +300,34 @@ pub fn number(report: &Value, member: &str) -> Result<f64> {
     report[member].as_f64().with_context(|| format!("the load's report has no {member}"))
 }
 
-/// Signed authorizations over HTTPS at the virtual address, with 64 kept-alive connections. First the load
-/// generator, which runs on the same processors, verifies every answer. Then it verifies one in twenty, which shows
-/// better what the server alone can do.
-pub fn https(system: &System, runs: usize, time: Duration) -> Result<Vec<Row>> {
-    let mut rows = Vec::new();
-    let seconds = time.as_secs().to_string();
-    for (share, targets) in [("1", [Some("≥ 10,000"), Some("≤ 20")]), ("0.05", [None, None])] {
-        let (mut rate, mut p50, mut p99) = (Runs::default(), Runs::default(), Runs::default());
-        for run in 0..=runs {
-            let prefix = format!("H{share}-{run}-");
-            let args = ["--instances", "64", "--connections", "64", "--duration", &seconds, "--verify", share];
-            let report = report(system.simulate(&[&args[..], &["--serial-prefix", &prefix]].concat())?)?;
-            // The first run is only a warm-up.
-            if run > 0 {
-                rate.0.push(number(&report, "requestsPerSecond")?);
-                p50.0.push(number(&report, "p50Ms")?);
-                p99.0.push(number(&report, "p99Ms")?);
-            }
-        }
-        let what = format!("signed authorizations through HTTPS, 64 connections, share of answers verified {share}");
-        let row = |what: String, unit, runs, target| Row { what, unit, runs, target };
-        rows.push(row(what.clone(), "/s", rate, targets[0]));
-        rows.push(row(format!("{what}, p50"), "ms", p50, None));
-        rows.push(row(format!("{what}, p99"), "ms", p99, targets[1]));
-    }
-    Ok(rows)
-}
+/// The load of a failover trial, and when its leader is killed.
+pub const FAILOVER_CLIENTS: usize = 8;
+pub const FAILOVER_TIME: Duration = Duration::from_secs(4);
+pub const KILL_AFTER: Duration = Duration::from_secs(1);
 
-/// Runs `kill -9` on the active node under load, and measures the longest time without a granted license. With `trap`,
-/// the standby is frozen before this, so that only the witness has the newest entries.
-pub fn failover(system: &mut System, kills: usize, trap: bool) -> Result<Vec<Row>> {
-    let mut gaps = Runs::default();
-    for kill in 0..kills {
-        system.normal()?;
-        let active = system.active()?;
-        let other = NODES[usize::from(active == NODES[0].0)].0;
-        let prefix = format!("F{}{kill}-", u8::from(trap));
-        let load = system.simulate(&[
-            "--instances",
-            "16",
-            "--connections",
-            "8",
-            "--duration",
-            "4",
-            "--serial-prefix",
-            &prefix,
-        ])?;
-        std::thread::sleep(Duration::from_millis(1500));
-        if trap {
-            signal(system.pid(other)?, rustix::process::Signal::STOP)?;
-            std::thread::sleep(Duration::from_millis(120));
-        }
-        system.kill(&active)?;
-        if trap {
-            signal(system.pid(other)?, rustix::process::Signal::CONT)?;
-        }
-        gaps.0.push(number(&report(load)?, "longestGapMs")?);
-        system.start(&active)?;
+/// Runs `kill -9` on the active node under load, and returns the longest time without a granted license, in ms. With
+/// `trap`, the standby is frozen before this, so that only the witness has the newest entries.
+pub fn failover(system: &mut System, trap: bool) -> Result<f64> {
+    system.normal()?;
+    let [(_, active), (_, standby), _] = system.roles()?;
+    let args = format!("--instances {FAILOVER_CLIENTS} --duration {}", FAILOVER_TIME.as_secs());
+    let load = system.simulate(&Vec::from_iter(args.split(' ')))?;
+    std::thread::sleep(KILL_AFTER);
+    if trap {
+        signal(system.pid(standby)?, rustix::process::Signal::STOP)?;
+        std::thread::sleep(Duration::from_millis(120));
     }
-    let what = if trap { "kill -9 to next license, witness ahead of the standby" } else { "kill -9 to next license" };
-    Ok(vec![Row { what: what.into(), unit: "ms", runs: gaps, target: Some("median ≤ 700, max ≤ 1,200") }])
+    system.kill(active)?;
+    if trap {
+        signal(system.pid(standby)?, rustix::process::Signal::CONT)?;
+    }
+    let result = report(load)?;
+    // A gap is only seen between two grants.
+    ensure!(number(&result, "registrationSeconds")? < KILL_AFTER.as_secs_f64(), "the load began after the kill");
+    ensure!(result["errors"]["unanswered at the end"].is_null(), "the load ended before the failover");
+    system.start(active)?;
+    system.normal()?;
+    number(&result, "longestGapMs")
 }
 
 fn signal(pid: u32, signal: rustix::process::Signal) -> Result<()> {
@@ -325,60 +344,9 @@ pub fn quiet(system: &System, time: Duration) -> Result<Vec<Row>> {
     let args = ["--instances", "64", "--connections", "64", "--duration", &seconds, "--serial-prefix", "Q-"];
     let report = report(system.simulate(&args)?)?;
     let after = system.until("a status", term)?;
-    let row = |what: String, unit, value: f64, target| Row { what, unit, runs: Runs(vec![value]), target };
+    let row = |what: String, unit, value: f64| Row { what, unit, runs: Runs(vec![value]) };
     Ok(vec![
-        row(format!("elections in {} s at full load", time.as_secs()), "", after - before, Some("0")),
-        row("longest time without a grant during this".into(), "ms", number(&report, "longestGapMs")?, None),
+        row(format!("elections in {} s at full load", time.as_secs()), "", after - before),
+        row("longest time without a grant during this".into(), "ms", number(&report, "longestGapMs")?),
     ])
-}
-
-/// Registers `instances`, then measures memory and restart.
-pub fn scale(system: &mut System, instances: usize) -> Result<Vec<Row>> {
-    system.normal()?;
-    let count = instances.to_string();
-    let began = report(system.simulate(&[
-        "--instances",
-        &count,
-        "--connections",
-        "64",
-        "--requests",
-        "1",
-        "--serial-prefix",
-        "S-",
-    ])?)?;
-    let mut rows = vec![Row {
-        what: format!("registrations, {instances} instances"),
-        unit: "/s",
-        runs: Runs(vec![number(&began, "registrationsPerSecond")?]),
-        target: None,
-    }];
-    let one = |what: &str, unit, value: f64, target| Row { what: what.into(), unit, runs: Runs(vec![value]), target };
-    for (name, _) in &NODES[..2] {
-        rows.push(one(&format!("memory of {name} (RSS)"), "MB", rss(system.pid(name)?)?, Some("≤ 200")));
-    }
-    // The cluster needs as long as its slowest start.
-    let took = system.restart()?;
-    rows.push(one("restart of all nodes to serving", "ms", took.as_secs_f64() * 1e3, Some("≤ 2,000")));
-    system.normal()?;
-    for (name, _) in &NODES[..2] {
-        rows.push(one(&format!("memory of {name} after the restart"), "MB", rss(system.pid(name)?)?, Some("≤ 200")));
-    }
-    Ok(rows)
-}
-
-/// Processor time that a process has used, in user and kernel mode.
-pub fn processor_seconds(pid: u32) -> Result<f64> {
-    let stat = std::fs::read_to_string(Path::new("/proc").join(pid.to_string()).join("stat"))?;
-    // The name in parentheses may contain any characters. After it, utime and stime are the fields 12 and 13.
-    let fields: Vec<&str> = stat.rsplit(')').next().unwrap_or_default().split_whitespace().collect();
-    let ticks = |n: usize| fields.get(n).and_then(|text| text.parse::<f64>().ok()).context("no processor time");
-    Ok((ticks(11)? + ticks(12)?) / TICKS)
-}
-
-/// Resident memory in MB (10^6 bytes).
-fn rss(pid: u32) -> Result<f64> {
-    let status = std::fs::read_to_string(Path::new("/proc").join(pid.to_string()).join("status"))?;
-    let line = status.lines().find_map(|l| l.strip_prefix("VmRSS:")).context("no VmRSS")?;
-    let kib: f64 = line.split_whitespace().next().context("no VmRSS")?.parse()?;
-    Ok(kib * 1024.0 / 1e6)
 }

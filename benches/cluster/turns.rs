@@ -1,4 +1,4 @@
-//! Measures two sides in turns. The speed of a shared machine drifts, so only the ratio of neighbouring runs counts.
+//! Measures several sides in turns. The speed of a machine drifts, so only the ratio of neighbouring runs counts.
 
 use super::report::{Runs, number};
 use anyhow::Result;
@@ -16,51 +16,54 @@ impl Figure {
     }
 }
 
-/// All measurements of one figure, of side A and side B.
+/// All measurements of one figure, for each side.
 pub struct Paired {
-    what: String,
-    unit: &'static str,
-    sides: [Runs; 2],
+    pub what: String,
+    pub unit: &'static str,
+    pub sides: Vec<Runs>,
 }
 
-/// Measures both sides in each round. `measure` gets the number of the round, and always returns the same figures.
+/// The round and the side of each turn. Another side begins each round, so that a steady drift favours none.
+pub fn order(sides: usize, rounds: usize) -> impl Iterator<Item = (usize, usize)> {
+    (0..rounds).flat_map(move |round| (0..sides).map(move |turn| (round, (round + turn) % sides)))
+}
+
+/// Measures all sides in each round. `measure` gets the number of the round, and returns its figures in the same
+/// order each time. A side may omit the last ones.
 pub fn measure<S>(
-    sides: &mut [S; 2],
+    sides: &mut [S],
     rounds: usize,
     mut measure: impl FnMut(&mut S, usize) -> Result<Vec<Figure>>,
 ) -> Result<Vec<Paired>> {
     let mut rows = Vec::new();
-    for round in 0..rounds {
-        // A B, B A: a steady drift then favours neither.
-        for side in [round % 2, 1 - round % 2] {
-            for (n, Figure { what, unit, value }) in measure(&mut sides[side], round)?.into_iter().enumerate() {
-                if n == rows.len() {
-                    rows.push(Paired { what, unit, sides: Default::default() });
-                }
-                rows[n].sides[side].0.push(value);
+    for (round, side) in order(sides.len(), rounds) {
+        for (n, Figure { what, unit, value }) in measure(&mut sides[side], round)?.into_iter().enumerate() {
+            if n == rows.len() {
+                rows.push(Paired { what, unit, sides: vec![Runs::default(); sides.len()] });
             }
+            rows[n].sides[side].0.push(value);
         }
     }
     Ok(rows)
 }
 
-/// Prints a Markdown table: the median and the range of each side, and their ratio.
+/// Prints a Markdown table for two sides: the median and the range of each, and their ratio.
 pub fn print(title: &str, rows: &[Paired]) {
     println!("\n### {title}\n\n| figure | pairs | A | B | B / A |\n|---|---|---|---|---|");
     for Paired { what, unit, sides } in rows {
-        let [a, b] = sides.each_ref().map(|runs| format!("{} {unit}{}", number(runs.median()), range(runs)));
-        println!("| {what} | {} | {a} | {b} | {} |", sides[0].0.len(), ratio(sides));
+        let [a, b] = sides.as_slice() else { continue };
+        let ratio = ratio(b, a) + &ratios(b, a).range();
+        println!("| {what} | {} | {} | {} | {ratio} |", a.0.len(), a.summary(unit), b.summary(unit));
     }
 }
 
-fn range(runs: &Runs) -> String {
-    if runs.0.len() < 2 { String::new() } else { format!(" ({} – {})", number(runs.min()), number(runs.max())) }
+fn ratios(dividend: &Runs, divisor: &Runs) -> Runs {
+    Runs(dividend.0.iter().zip(&divisor.0).map(|(dividend, divisor)| dividend / divisor).collect())
 }
 
-/// The geometric mean of the ratios of the pairs, its standard error, and their range.
-fn ratio([a, b]: &[Runs; 2]) -> String {
-    let ratios = Runs(a.0.iter().zip(&b.0).map(|(a, b)| b / a).collect());
-    let logs: Vec<f64> = ratios.0.iter().map(|ratio| ratio.ln()).collect();
+/// The geometric mean of the ratios of the rounds, and its standard error.
+pub fn ratio(dividend: &Runs, divisor: &Runs) -> String {
+    let logs: Vec<f64> = ratios(dividend, divisor).0.iter().map(|ratio| ratio.ln()).collect();
     let count = logs.len() as f64;
     let mean = logs.iter().sum::<f64>() / count;
     if !mean.is_finite() {
@@ -70,5 +73,5 @@ fn ratio([a, b]: &[Runs; 2]) -> String {
         return number(mean.exp());
     }
     let variance = logs.iter().map(|log| (log - mean).powi(2)).sum::<f64>() / (count - 1.0);
-    format!("{} ± {}{}", number(mean.exp()), number(mean.exp() * (variance / count).sqrt()), range(&ratios))
+    format!("{} ± {}", number(mean.exp()), number(mean.exp() * (variance / count).sqrt()))
 }

@@ -27,9 +27,9 @@ pub fn compare(trials: usize) {
     let ratio = |of: fn(&Runs) -> f64| number(of(&balancer) / (of(&address) + CHECK_INTERVAL_MS));
     let (median, max) = (ratio(Runs::median), ratio(Runs::max));
     let rows = [("with a virtual address", address), ("in a container behind HAProxy", balancer)];
-    let rows = rows.map(|(what, runs)| Row { what: what.to_owned(), unit: "ms", runs, target: None });
+    let rows = rows.map(|(what, runs)| Row { what: what.to_owned(), unit: "ms", runs });
     report::print("From kill -9 of the active node to the next license", &rows);
-    println!("Container / (virtual address + check interval): median {median}, max {max} (target: ≤ 1).");
+    println!("Container / (virtual address + check interval): median {median}, max {max}.");
 }
 
 fn kill_active(stack: &Stack, prefix: &str) -> f64 {

@@ -28,6 +28,7 @@ mod engine;
 mod report;
 #[path = "../../tests/containers/stack.rs"]
 mod stack;
+#[allow(dead_code, reason = "`cluster` uses more of it")]
 #[path = "../cluster/turns.rs"]
 mod turns;
 
@@ -38,13 +39,13 @@ use std::time::{Duration, Instant};
 use testkit::cluster::{Cluster, PRIMARY, SECONDARY, Topology, VIP, until};
 use testkit::lab::{Net, succeeded};
 
-const PARTS: [(&str, &str, &str); 6] = [
-    ("crash", "kill -9 of the active node's process", "median ≤ 60, max ≤ 300"),
-    ("dead", "kill -9 of it and of its supervisor", "max ≤ 1,500"),
-    ("host", "the active node's host lost (links cut)", "median ≤ 1,000, ≤ 2,000 for a kept address"),
-    ("frozen", "the active node's process frozen", "max ≤ 1,500"),
-    ("switchover", "ha switchover", "median ≤ 40, max ≤ 150"),
-    ("stop", "ha stop on the active node", "median ≤ 40, max ≤ 150"),
+const PARTS: [(&str, &str); 6] = [
+    ("crash", "kill -9 of the active node's process"),
+    ("dead", "kill -9 of it and of its supervisor"),
+    ("host", "the active node's host lost (links cut)"),
+    ("frozen", "the active node's process frozen"),
+    ("switchover", "ha switchover"),
+    ("stop", "ha stop on the active node"),
 ];
 /// The time in which a product sends requests before the change, and the whole time of a trial.
 const BEFORE: Duration = Duration::from_millis(800);
@@ -80,7 +81,7 @@ fn main() {
     cluster.licensed();
     let (mut rows, mut left, mut granted) = (Vec::new(), Vec::new(), 0);
     let mut errors = BTreeMap::new();
-    for (part, what, target) in PARTS {
+    for (part, what) in PARTS {
         if !named.is_empty() && !named.iter().any(|name| *name == part) {
             continue;
         }
@@ -95,10 +96,10 @@ fn main() {
             granted += 1;
         }
         eprintln!("{what}: {} ms ({} – {})", number(gaps.median()), number(gaps.min()), number(gaps.max()));
-        rows.push(Row { what: what.to_owned(), unit: "ms", runs: gaps, target: Some(target) });
+        rows.push(Row { what: what.to_owned(), unit: "ms", runs: gaps });
         if !kept.0.is_empty() {
             let what = format!("the same: its kernel keeps the address ({part})");
-            left.push(Row { what, unit: "ms", runs: kept, target: Some("max ≤ 1,100") });
+            left.push(Row { what, unit: "ms", runs: kept });
         }
     }
     if named.is_empty() || named.iter().any(|name| *name == "overload") {
@@ -126,7 +127,7 @@ fn compare(programs: [&str; 2], rounds: usize) {
         cluster
     });
     let rows = turns::measure(&mut clusters, rounds, |cluster, round| {
-        let figures = PARTS.map(|(part, what, _)| {
+        let figures = PARTS.map(|(part, what)| {
             let (report, _) = one_trial(cluster, part, &format!("{part}-{round}-"));
             turns::Figure::new(what, "ms", report["longestGapMs"].as_f64().unwrap())
         });
@@ -214,7 +215,7 @@ fn overload(cluster: &Cluster, seconds: u64) {
     let lost: Vec<serde_json::Value> = changes().into_iter().filter(|change| !before.contains(change)).collect();
     println!(
         "Overload: {seconds} s with {BUSY_LOOPS} busy loops and a disk writer, load {}: the address was given up {} times; \
-         a product waited at most {} ms for a license (target: never given up).",
+         a product waited at most {} ms for a license.",
         busy.split(' ').next().unwrap_or_default(),
         lost.len(),
         report["longestGapMs"]

@@ -74,7 +74,7 @@ fn main() {
     let (mut painted, mut loaded) = (Vec::new(), Vec::new());
     for (page, times) in pages.iter().zip(times) {
         eprintln!("{}: {} ms", page.path, number(times.painted.median()));
-        let row = |runs| Row { what: page.path.to_owned(), unit: "ms", runs, target: None };
+        let row = |runs| Row { what: page.path.to_owned(), unit: "ms", runs };
         painted.push(row(times.painted));
         loaded.push(row(times.loaded));
     }

@@ -1,0 +1,100 @@
+//! Memory, disk space, restart time and latency while one installation grows to its full size.
+
+use super::{Run, warm_up};
+use crate::report::{Runs, number, quantity, table};
+use crate::sample::Sample;
+use crate::sites::{self, Sites};
+use crate::system::{self, BASE, System};
+use crate::turns::{self, Figure, Paired};
+use crate::usage;
+use anyhow::Result;
+
+/// A running cluster with its accounts.
+pub struct Installation {
+    pub system: System,
+    pub sites: Sites,
+}
+
+impl Installation {
+    pub fn empty(run: &Run) -> Result<Self> {
+        let mut system = run.cluster(&run.args.program, BASE)?;
+        let sites = Sites::create(&mut system, run.args.quick)?;
+        Ok(Self { system, sites })
+    }
+}
+
+/// The name and the value of each figure at one size.
+type Column = Vec<(String, String)>;
+
+/// Returns the section, and the installation at its full size.
+pub fn measure(run: &Run, reference: &mut System) -> Result<(String, Installation)> {
+    let Installation { mut system, mut sites } = Installation::empty(run)?;
+    let rounds = run.rounds(3);
+    let mut header = vec!["product instances".to_owned()];
+    let mut columns = Vec::new();
+    for size in [10, 3, 1].map(|divisor| sites.capacity() / divisor) {
+        eprintln!("Growing to {size} instances");
+        let mut column = vec![("registrations".to_owned(), quantity(sites.grow(&system, size)?, "/s"))];
+        column.extend(reference.running(|reference| authorizations(run, rounds, &system, reference))?);
+        column.extend(footprint(&system)?);
+        column.extend(restarts(&mut system, rounds)?);
+        header.push(number(size as f64));
+        columns.push(column);
+    }
+    let rows = columns[0].iter().enumerate().map(|(row, (what, _))| {
+        let values = columns.iter().map(|column| &column[row].1);
+        [what].into_iter().chain(values).cloned().collect()
+    });
+    let section = format!(
+        "### Growth\n\n\
+         One cluster with {} accounts grows through these sizes. Authorizations come from 64 clients in the largest \
+         account,\nin turns with a nearly empty cluster. Rounds: {rounds}.\n\n{}",
+        sites.tokens.len(),
+        table(&header, rows)
+    );
+    Ok((section, Installation { system, sites }))
+}
+
+/// The sizes are measured minutes apart. The ratio to a nearly empty cluster removes the drift of the machine.
+fn authorizations(run: &Run, rounds: usize, system: &System, reference: &System) -> Result<Column> {
+    warm_up(reference)?;
+    let grown = || system::report(sites::load(system, run.time().as_secs(), "G-")?);
+    let empty = || reference.authorize(64, &run.load_options());
+    let mut loads: [&dyn Fn() -> Result<serde_json::Value>; 2] = [&grown, &empty];
+    let rows = turns::measure(&mut loads, rounds, |load, _| {
+        let sample = Sample::from_report(&load()?)?;
+        Ok(vec![Figure::new("rate", "/s", sample.per_second), Figure::new("p99", "ms", sample.p99_ms)])
+    })?;
+    let mut column = Column::new();
+    for Paired { what, unit, sides } in rows {
+        column.push((format!("{what} of authorizations"), sides[0].summary(unit)));
+        column.push((format!("{what} / {what} of a nearly empty cluster"), turns::ratio(&sides[0], &sides[1])));
+    }
+    Ok(column)
+}
+
+fn footprint(system: &System) -> Result<Column> {
+    let roles = system.roles()?;
+    let mut column = Column::new();
+    for (role, name) in roles {
+        column.push((format!("memory (RSS) of the {role}"), quantity(system.rss(name)?, "MB")));
+    }
+    for (role, name) in roles {
+        column.push((format!("disk space of the {role}"), quantity(usage::disk(&system.demo().join(name))?, "MB")));
+    }
+    Ok(column)
+}
+
+fn restarts(system: &mut System, rounds: usize) -> Result<Column> {
+    let mut seconds = Runs::default();
+    let mut memory = Runs::default();
+    for _ in 0..rounds {
+        seconds.0.push(system.restart()?.as_secs_f64());
+        system.normal()?;
+        memory.0.push(system.rss(&system.active()?)?);
+    }
+    Ok(vec![
+        ("restart of all nodes after `kill -9`".to_owned(), seconds.summary("s")),
+        ("memory of the active node after a restart".to_owned(), memory.summary("MB")),
+    ])
+}
