@@ -92,7 +92,7 @@ impl Summary {
     }
 }
 
-/// Announces each new [`Summary`]. openraft sends its metrics at every tick, so silence is noticed too.
+/// Announces each new [`Summary`]. openraft sends its metrics at every heartbeat or tick, so silence is noticed too.
 pub(super) async fn announce(
     mut metrics: MetricsWatch,
     peers: Arc<Peers>,

@@ -27,7 +27,7 @@ pub const KEEP_BEHIND_SNAPSHOT: u64 = 10_000;
 /// A learner has caught up when it lacks at most this many entries.
 pub const CAUGHT_UP_WITHIN: u64 = 100;
 
-/// How long a follower may wait until it learns that an entry is committed, if no new entries follow.
+/// How long a follower may wait until it learns that an entry is committed.
 pub const COMMIT_DELAY: Duration = Duration::from_millis(10);
 
 /// The shortest time between two appends to a witness while a data node acknowledges all entries. Each append costs a
@@ -76,6 +76,13 @@ impl Timings {
     pub const fn heartbeat(self) -> Duration {
         Duration::from_millis(self.heartbeat_ms)
     }
+
+    /// The time between two heartbeats. Six for each lease are enough, so it can be longer than [`Self::heartbeat`],
+    /// which must stay the same as on older nodes.
+    #[must_use]
+    pub fn heartbeat_interval(self) -> Duration {
+        self.heartbeat().max(Duration::from_millis(self.election_min_ms / 3))
+    }
 }
 
 impl fmt::Display for Timings {
@@ -115,7 +122,7 @@ pub(super) fn openraft_config(cluster: &str, timings: Timings) -> Result<Arc<Con
         snapshot_policy: SnapshotPolicy::LogsSinceLast(machine::limit(SNAPSHOT_EVERY, 20)),
         max_in_snapshot_log_to_keep: machine::limit(KEEP_BEHIND_SNAPSHOT, 3),
         purge_batch_size: machine::limit(1_000, 1),
-        // A peer that comes back is found after two heartbeats.
+        // A peer that comes back is found after one heartbeat.
         backoff: "100ms".to_owned(),
         enable_pre_vote: Some(true),
         // A leader that restarts must win an election again, because another node may have the lease.

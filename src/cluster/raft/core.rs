@@ -95,6 +95,8 @@ pub(super) trait Core: Send + Sync + 'static {
     async fn current_snapshot(&self) -> Result<Option<(SnapshotMeta, SnapshotReader)>, PeerError>;
     /// Whether the node starts an election when it has no contact with a leader.
     fn enable_elections(&self, on: bool);
+    /// Whether the timer of openraft runs. Without it, openraft starts no election and sends no heartbeat by itself.
+    fn enable_ticks(&self, on: bool);
     async fn shutdown(&self) -> Result<(), String>;
 }
 
@@ -226,6 +228,10 @@ impl<M: RaftStateMachine<TypeConfig>> Core for Engine<M> {
 
     fn enable_elections(&self, on: bool) {
         self.raft.runtime_config().elect(on);
+    }
+
+    fn enable_ticks(&self, on: bool) {
+        self.raft.runtime_config().tick(on);
     }
 
     async fn shutdown(&self) -> Result<(), String> {

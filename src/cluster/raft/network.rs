@@ -1,8 +1,9 @@
 //! Connects openraft to [`Peer`]s, and adds the timeouts that openraft does not have.
 
 use super::acknowledgements::Acknowledgements;
-use super::config::{AFTER_REFUSAL, APPEND_STALL, COMMIT_DELAY, SNAPSHOT_TIMEOUT, STANDBY_FRESH, WITNESS_PACE};
+use super::config::{AFTER_REFUSAL, APPEND_STALL, SNAPSHOT_TIMEOUT};
 use super::core::SnapshotBytes;
+use super::pacing::{LazyCommits, Paced, StandbyProgress};
 use super::peer::{Append, Connect, Lane, Peer, PeerError};
 use futures::task::AtomicWaker;
 use futures::{Stream, StreamExt};
@@ -20,8 +21,8 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::task::{Context, Poll};
-use std::time::{Duration, Instant};
-use store::{LogId, NodeInfo, Stretch, TypeConfig, Vote};
+use std::time::Duration;
+use store::{NodeInfo, Stretch, TypeConfig, Vote};
 
 type C = TypeConfig;
 
@@ -204,104 +205,6 @@ impl<S: Send + 'static> RaftNetworkV2<C> for Client<S> {
     }
 }
 
-/// The newest log id that another data node has acknowledged, and when. It shows whether entries
-/// commit without the witness.
-#[derive(Default)]
-pub(super) struct StandbyProgress(Mutex<Option<(Option<LogId>, Instant)>>);
-
-impl StandbyProgress {
-    fn acknowledged(&self, matched: Option<LogId>) {
-        *self.0.lock() = Some((matched, Instant::now()));
-    }
-
-    /// Whether a data node keeps up, and has all entries that the witness has.
-    fn leads(&self, witness: Option<LogId>) -> bool {
-        self.0.lock().is_some_and(|(matched, at)| at.elapsed() < STANDBY_FRESH && matched >= witness)
-    }
-}
-
-/// After a request with entries, waits for [`WITNESS_PACE`] before the next one, so that the next request has more
-/// entries. This applies only to a witness, and only while the standby makes entries commit. openraft puts all
-/// available entries into a request when the request is read.
-struct Paced<I> {
-    input: I,
-    /// `None` if the target is not a witness.
-    standby: Option<Arc<StandbyProgress>>,
-    pause: Option<Pin<Box<tokio::time::Sleep>>>,
-}
-
-impl<I> Paced<I> {
-    const fn new(input: I, standby: Option<Arc<StandbyProgress>>) -> Self {
-        Self { input, standby, pause: None }
-    }
-}
-
-impl<I: Stream<Item = Append> + Unpin> Stream for Paced<I> {
-    type Item = Append;
-
-    fn poll_next(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Append>> {
-        let this = &mut *self;
-        if let Some(pause) = &mut this.pause {
-            std::task::ready!(pause.as_mut().poll(cx));
-            this.pause = None;
-        }
-        let request = std::task::ready!(this.input.poll_next_unpin(cx));
-        if let (Some(standby), Some(request)) = (&this.standby, &request)
-            && !request.entries.is_empty()
-            && standby.leads(request.prev_log_id)
-        {
-            this.pause = Some(Box::pin(tokio::time::sleep(WITNESS_PACE)));
-        }
-        Poll::Ready(request)
-    }
-}
-
-/// Delays requests that contain only a newer commit index, until a request with entries replaces them or
-/// [`COMMIT_DELAY`] is over. openraft creates such a request after every commit if no new entries follow at once. With
-/// few callers, this would double the number of messages.
-struct LazyCommits<I> {
-    input: futures::stream::Fuse<I>,
-    /// The last log id on this stream. `None` before the first request, which is never delayed
-    /// because it may be a probe.
-    sent: Option<Option<LogId>>,
-    held: Option<(Append, Pin<Box<tokio::time::Sleep>>)>,
-}
-
-impl<I: Stream> LazyCommits<I> {
-    fn new(input: I) -> Self {
-        Self { input: input.fuse(), sent: None, held: None }
-    }
-}
-
-impl<I: Stream<Item = Append> + Unpin> Stream for LazyCommits<I> {
-    type Item = Append;
-
-    fn poll_next(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Append>> {
-        let this = &mut *self;
-        loop {
-            match this.input.poll_next_unpin(cx) {
-                Poll::Ready(Some(request)) if request.entries.is_empty() && this.sent == Some(request.prev_log_id) => {
-                    match &mut this.held {
-                        Some((held, _)) => *held = request,
-                        None => this.held = Some((request, Box::pin(tokio::time::sleep(COMMIT_DELAY)))),
-                    }
-                }
-                Poll::Ready(Some(request)) => {
-                    this.held = None;
-                    this.sent = Some(request.entries.last().map(|e| e.log_id).or(request.prev_log_id));
-                    return Poll::Ready(Some(request));
-                }
-                Poll::Ready(None) => return Poll::Ready(this.held.take().map(|(held, _)| held)),
-                Poll::Pending => {
-                    let Some((_, delay)) = &mut this.held else { return Poll::Pending };
-                    std::task::ready!(delay.as_mut().poll(cx));
-                    return Poll::Ready(this.held.take().map(|(held, _)| held));
-                }
-            }
-        }
-    }
-}
-
 struct Requests {
     stream: Mutex<Option<BoxStream<'static, Append>>>,
     reader: AtomicWaker,
@@ -366,8 +269,6 @@ fn watch_stall<T: Send + 'static>(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use futures::FutureExt;
-    use store::{Entry, LeaderId};
 
     #[tokio::test]
     async fn requests_end_when_the_replies_are_dropped() {
@@ -376,73 +277,6 @@ mod tests {
         tokio::task::yield_now().await;
         drop(revoke);
         assert!(lingering.await.unwrap(), "a request was sent on a closed stream");
-    }
-
-    fn request(previous: u64, entries: u64, commit: u64) -> Append {
-        let id = |index| LogId { leader_id: LeaderId { term: 1, node_id: 1 }, index };
-        let entry = |index| Entry { log_id: id(index), payload: openraft::EntryPayload::Blank };
-        Append {
-            vote: Vote::new_committed(1, 1),
-            prev_log_id: Some(id(previous)),
-            leader_commit: Some(id(commit)),
-            entries: (previous + 1..=previous + entries).map(entry).collect(),
-        }
-    }
-
-    #[tokio::test]
-    async fn a_commit_index_without_entries_waits_only_for_a_short_time() {
-        let (input, requests) = tokio::sync::mpsc::unbounded_channel();
-        let requests = tokio_stream::wrappers::UnboundedReceiverStream::new(requests);
-        let mut lazy = LazyCommits::new(requests);
-        let seen = |r: Option<Append>| r.map(|r| (r.entries.len(), r.leader_commit.map_or(0, |id| id.index)));
-        // The first request of a stream may be a probe.
-        input.send(request(4, 0, 3)).unwrap();
-        assert_eq!(lazy.next().now_or_never().map(seen), Some(Some((0, 3))));
-        // A request with entries contains the commit index.
-        input.send(request(4, 1, 3)).unwrap();
-        assert_eq!(lazy.next().now_or_never().map(seen), Some(Some((1, 3))));
-        input.send(request(5, 0, 4)).unwrap();
-        input.send(request(5, 0, 5)).unwrap();
-        assert_eq!(lazy.next().now_or_never().map(seen), None);
-        input.send(request(5, 2, 5)).unwrap();
-        assert_eq!(lazy.next().now_or_never().map(seen), Some(Some((2, 5))));
-        // Without entries, the newest delayed request is sent.
-        input.send(request(7, 0, 6)).unwrap();
-        input.send(request(7, 0, 7)).unwrap();
-        assert_eq!(lazy.next().now_or_never().map(seen), None);
-        assert_eq!(seen(lazy.next().await), Some((0, 7)));
-        // The last one is also sent when the stream ends. Polling again is harmless.
-        input.send(request(7, 0, 8)).unwrap();
-        drop(input);
-        assert_eq!(seen(lazy.next().await), Some((0, 8)));
-        assert_eq!(seen(lazy.next().await), None);
-        assert_eq!(seen(lazy.next().await), None);
-    }
-
-    #[tokio::test]
-    async fn requests_to_a_witness_are_delayed_only_while_the_standby_keeps_up() {
-        let standby = Arc::new(StandbyProgress::default());
-        let requests = || futures::stream::iter([request(4, 1, 3), request(5, 1, 4), request(6, 1, 5)]);
-        let at_once = |paced: &mut Paced<_>| paced.next().now_or_never().is_some();
-        let leader_id = LeaderId { term: 1, node_id: 1 };
-        // No data node has acknowledged anything, so the witness is needed.
-        let mut paced = Paced::new(requests(), Some(standby.clone()));
-        assert_eq!([at_once(&mut paced), at_once(&mut paced), at_once(&mut paced)], [true; 3]);
-        // The standby has all entries of the witness.
-        standby.acknowledged(Some(LogId { leader_id, index: 4 }));
-        let mut paced = Paced::new(requests(), Some(standby.clone()));
-        assert_eq!([at_once(&mut paced), at_once(&mut paced)], [true, false]);
-        assert!(paced.next().await.is_some(), "held forever");
-        // The standby is now behind the witness.
-        assert!(at_once(&mut paced));
-        // The standby no longer answers.
-        standby.acknowledged(Some(LogId { leader_id, index: 9 }));
-        tokio::time::sleep(STANDBY_FRESH).await;
-        let mut paced = Paced::new(requests(), Some(standby));
-        assert_eq!([at_once(&mut paced), at_once(&mut paced)], [true; 2]);
-        // Requests to a data node are not delayed.
-        let mut paced = Paced::new(requests(), None);
-        assert_eq!([at_once(&mut paced), at_once(&mut paced), at_once(&mut paced)], [true; 3]);
     }
 
     #[tokio::test]

@@ -26,7 +26,7 @@ use super::source::SnapshotSource;
 use super::status::{PeerStatus, ReplicaStatus, peer_statuses};
 use super::thread::RaftThread;
 use super::timing::Timing;
-use super::{Ledger, peers, server, witness};
+use super::{Ledger, peers, server, timers, witness};
 use futures::{FutureExt, future};
 use openraft::Raft;
 use openraft::storage::{RaftLogStorage, RaftStateMachine};
@@ -233,7 +233,8 @@ impl Replica {
         let asking = self.peers.clone().ask(connect, clock, others, own, self.stop.clone());
         self.tasks.spawn(asking);
         let (core, timing, stop) = (self.core.clone(), self.guard.timing.clone(), self.stop.clone());
-        self.tasks.spawn(stop.clone().run_until_cancelled_owned(timing.clone().keep_heartbeats(core.clone())));
+        let timers = timers::run(core.clone(), self.inbound.clone(), self.roles(), self.options.timings);
+        self.tasks.spawn(stop.clone().run_until_cancelled_owned(timers));
         let learnt = until_learnt(self.core.clone()).map(|_| ());
         let learnt = if self.options.rejoining { learnt.boxed() } else { future::ready(()).boxed() };
         self.tasks.spawn(async move {
@@ -470,6 +471,9 @@ impl Replica {
 
     /// Waits until Raft has ended, and returns the reason. Raft does not start again in this process.
     pub async fn until_ended(&self) -> String {
+        // The roles end with Raft. The metrics would wake the caller's thread for every message until then.
+        let mut roles = self.roles();
+        while roles.changed().await.is_ok() {}
         let ended = self.core.metrics().wait_for(|m| m.running_state.is_err()).await;
         ended.map_or_else(|gone| gone, |m| m.running_state.err().map_or_else(String::new, |why| why.to_string()))
     }

@@ -2,8 +2,8 @@
 
 use super::core::MetricsWatch;
 use super::lease::LeaseGuard;
-use futures::future::OptionFuture;
-use std::time::SystemTime;
+use std::pin::pin;
+use std::time::{Duration, SystemTime};
 use tokio::sync::watch;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -43,12 +43,13 @@ pub(super) async fn watch_role(
     witness: bool,
     me: u64,
 ) {
+    let mut lease_end = pin!(tokio::time::sleep(Duration::ZERO));
     loop {
         // The lease first: the term of an active node is then never older than its lease.
         let lease = guard.serving_until();
-        let (term, leader) = {
+        let (term, leader, has_ended) = {
             let metrics = metrics.borrow();
-            (metrics.current_term, metrics.current_leader)
+            (metrics.current_term, metrics.current_leader, metrics.running_state.is_err())
         };
         let role = match leader {
             _ if witness => Role::Witness,
@@ -68,11 +69,17 @@ pub(super) async fn watch_role(
             tracing::info!(?role, term, leader, "role");
             changes.send_replace(());
         }
-        let lease_end = OptionFuture::from(lease.map(|end| tokio::time::sleep_until(end.into())));
+        if has_ended {
+            return;
+        }
+        // A longer lease only moves the timer, which is cheaper than a new one.
+        if let Some(end) = lease {
+            lease_end.as_mut().reset(end.into());
+        }
         tokio::select! {
             news = metrics.changed() => if news.is_err() { return },
             () = guard.switched.notified() => {}
-            Some(()) = lease_end => {}
+            () = &mut lease_end, if lease.is_some() => {}
         }
     }
 }

@@ -6,7 +6,6 @@
 
 use super::acknowledgements::Acknowledgements;
 use super::config::Timings;
-use super::core::Core;
 use parking_lot::RwLock;
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -14,7 +13,6 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::{Duration, Instant};
 use store::Stretch;
-use tokio::sync::Notify;
 
 /// The largest factor. It limits what the reports of another node can make this one store.
 const MAX_FACTOR: u32 = 20;
@@ -29,7 +27,7 @@ pub struct Timing {
     promised: AtomicU32,
     /// The promises of the other nodes, by node and factor.
     promises: RwLock<BTreeMap<(u64, u32), Range<Instant>>>,
-    raised: Notify,
+
     pub(super) acknowledgements: Arc<Acknowledgements>,
 }
 
@@ -42,7 +40,7 @@ impl Timing {
             stretch,
             promised: factor.into(),
             promises: RwLock::default(),
-            raised: Notify::new(),
+
             acknowledgements: Arc::default(),
         })
     }
@@ -78,7 +76,6 @@ impl Timing {
         save.await?;
         self.stretch.set(factor);
         self.promised.store(factor, Ordering::SeqCst);
-        self.raised.notify_one();
         Ok(())
     }
 
@@ -105,21 +102,6 @@ impl Timing {
         };
         let quorum = voters.filter(|(_, at)| *at >= acked);
         quorum.map(waits_until).min().map_or(acked + lease, |end| end.min(acked + lease * own))
-    }
-
-    /// Keeps the heartbeats at their pace, because a follower may not have the factor yet.
-    pub(super) async fn keep_heartbeats(self: Arc<Self>, core: Arc<dyn Core>) {
-        let metrics = core.metrics();
-        loop {
-            while self.stretch.factor() == 1 {
-                self.raised.notified().await;
-            }
-            tokio::time::sleep(self.base.heartbeat()).await;
-            let leads = metrics.borrow().state.is_leader();
-            if leads && let Err(error) = core.heartbeat().await {
-                return tracing::debug!(error, "Raft has ended, and with it the heartbeats");
-            }
-        }
     }
 }
 

@@ -24,7 +24,7 @@ use tonic::transport::server::Connected;
 /// The timeout for the TCP and TLS handshakes of one connection. It is longer than an election, so that a slow start
 /// does not prevent one. It is short enough that dead connections do not accumulate.
 pub const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(3);
-/// The shortest time between two connection attempts. This is one heartbeat, so that a peer that
+/// The shortest time between two connection attempts. This is less than a heartbeat, so that a peer that
 /// comes back is found at once.
 const REDIAL: Duration = Duration::from_millis(50);
 /// The highest number of open connections. There are only few peers, so more would be from strangers.

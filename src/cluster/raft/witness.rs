@@ -6,6 +6,7 @@
 use super::core::{Core, Metrics};
 use super::timing::Timing;
 use openraft::Instant as _;
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 use store::LogId;
@@ -30,6 +31,7 @@ pub(super) async fn play(
     let mut metrics = core.metrics();
     let mut leaderless_since = hold_until;
     let mut last_heard = None;
+    let mut watchdog = pin!(tokio::time::sleep_until(hold_until));
     loop {
         let lease = timing.lease();
         let leader = metrics.borrow().current_leader;
@@ -43,6 +45,7 @@ pub(super) async fn play(
             leaderless_since = Instant::now();
         }
         last_heard = heard;
+        watchdog.as_mut().reset(leaderless_since + lease * WATCHDOG_LEASES);
         tokio::select! {
             asked = shorter_log.recv() => {
                 if asked.is_none() {
@@ -53,7 +56,7 @@ pub(super) async fn play(
                 leaderless_since = Instant::now();
             }
             news = metrics.changed() => if news.is_err() { return },
-            () = tokio::time::sleep_until(leaderless_since + lease * WATCHDOG_LEASES) => {
+            () = &mut watchdog => {
                 // If there is a leader after all, the pre-vote makes this harmless.
                 stand(&core, true, "nothing new from a leader").await;
                 leaderless_since = Instant::now();
