@@ -11,6 +11,7 @@ use license::Settings;
 use product::{Serving, ServingGuard};
 use raft::{LeaseGuard, Replica};
 use std::net::IpAddr;
+use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant;
@@ -49,6 +50,10 @@ impl Served {
         !is_shared && (host.parse::<IpAddr>().is_ok() || host == self.replica.options().info.public_address)
     }
 
+    fn may_serve(&self) -> bool {
+        self.ready.load(Ordering::Acquire) && !self.twins.yields()
+    }
+
     pub fn now(&self) -> bool {
         self.serving_until().is_some()
     }
@@ -56,7 +61,17 @@ impl Served {
 
 impl Guard for Served {
     fn serving_until(&self) -> Option<Instant> {
-        self.guard.serving_until().filter(|_| self.ready.load(Ordering::Acquire) && !self.twins.yields())
+        self.guard.serving_until().filter(|_| self.may_serve())
+    }
+
+    fn next_change(&self) -> Option<Pin<Box<dyn Future<Output = ()>>>> {
+        let mut roles = self.replica.roles();
+        roles.mark_unchanged();
+        // Nothing signals that a leader may serve again.
+        if roles.has_changed().is_err() || (self.replica.serves() && !self.may_serve()) {
+            return None;
+        }
+        Some(Box::pin(async move { roles.changed().await.unwrap_or_default() }))
     }
 }
 

@@ -15,7 +15,7 @@ const REPLY: u16 = 2;
 /// The size of an Ethernet header and an ARP packet for IPv4.
 const FRAME: usize = 14 + 28;
 /// How many messages are read at a time. A flood must not delay the holder.
-const MOST_MESSAGES: usize = 64;
+const MOST_MESSAGES: usize = 512;
 /// How many bytes of an ARP frame or a neighbour advertisement are read.
 const MOST_BYTES: usize = 64;
 

@@ -1,8 +1,8 @@
-//! The holder: a thread that decides many times a second whether the addresses must be on this host.
+//! The holder: a thread that decides whether the addresses must be on this host.
 
 use super::driver::{Driver, Finding};
 use super::netlink::LIFETIME;
-use super::{Guard, Holding, Stage};
+use super::{Guard, Holding, Stage, park};
 use machine::make_urgent;
 use std::io;
 use std::net::IpAddr;
@@ -12,8 +12,11 @@ use tokio::runtime::Handle;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio_util::sync::CancellationToken;
 
-/// The wait between two checks. The holder reacts within this time when the node starts or stops serving.
+/// The wait between two checks while nothing would wake the holder.
 const LOOK: Duration = Duration::from_millis(5);
+/// The holder polls for this time after it has added or removed the addresses: for the first announcements, and
+/// because a lease can come back without a change of the role.
+const SETTLE: Duration = Duration::from_secs(1);
 /// The address is removed this long before the lease ends, so that it is removed in time even on a busy machine.
 pub const MARGIN: Duration = Duration::from_millis(20);
 /// How often the lifetime of a held address is renewed. The lifetime is one second.
@@ -74,32 +77,60 @@ struct Loop {
     driver: Box<dyn Driver>,
     open: Option<Open>,
     retry_at: Instant,
+    /// When the addresses were last added or removed.
+    moved: Instant,
     checked: Option<Instant>,
     logged: Option<(String, Instant)>,
 }
 
 impl Loop {
     fn new(holder: Holder, driver: Box<dyn Driver>) -> Self {
-        Self { holder, driver, open: None, retry_at: Instant::now(), checked: None, logged: None }
+        Self {
+            holder,
+            driver,
+            open: None,
+            retry_at: Instant::now(),
+            moved: Instant::now(),
+            checked: None,
+            logged: None,
+        }
     }
 
     fn run(mut self) {
         loop {
+            // Subscribe first, so that no change is missed.
+            let change = self.holder.guard.next_change();
             let stopping = self.holder.stop.is_cancelled();
-            let wanted = self.holder.addresses.borrow().clone();
-            let lease = self.lease().filter(|_| !stopping);
-            let mut next = Instant::now() + LOOK;
+            let wanted = self.holder.addresses.borrow_and_update().clone();
+            let lease = self.lease().filter(|_| !stopping && !wanted.is_empty());
             match lease {
-                Some(lease) if !wanted.is_empty() => {
-                    self.serve(&wanted, lease);
-                    next = next.min(lease - MARGIN);
-                }
-                _ => self.idle(&wanted),
+                Some(lease) => self.serve(&wanted, lease),
+                None => self.idle(&wanted),
             }
             if stopping {
                 return;
             }
-            std::thread::sleep(next.saturating_duration_since(Instant::now()));
+            let soon = Instant::now() + LOOK;
+            let next = self.next_duty(lease.is_some()).filter(|_| change.is_some()).map_or(soon, |due| due.max(soon));
+            let change = change.unwrap_or_else(|| Box::pin(std::future::pending()));
+            let news = async {
+                tokio::select! {
+                    () = change => {}
+                    Ok(()) = self.holder.addresses.changed() => {}
+                    () = self.holder.stop.cancelled() => {}
+                }
+            };
+            park::until(news, lease.map_or(next, |lease| next.min(lease - MARGIN)));
+        }
+    }
+
+    /// When the regular work is due. `None` while the holder must poll.
+    fn next_duty(&self, serves: bool) -> Option<Instant> {
+        match &self.open {
+            _ if self.moved.elapsed() < SETTLE => None,
+            Some(open) => Some(open.renewed + RENEW),
+            None if serves => None,
+            None => self.checked.map(|at| at + CHECK),
         }
     }
 
@@ -120,6 +151,7 @@ impl Loop {
                     self.logged = None;
                     self.holder.report.send_replace(Holding { held: wanted.to_vec(), trouble: None });
                     self.open = Some(open);
+                    self.moved = Instant::now();
                 }
                 Err(error) => {
                     self.trouble(&error);
@@ -210,6 +242,7 @@ impl Loop {
         let Some(open) = self.open.take() else { return };
         open.listeners.cancel();
         self.lower(&open.addresses);
+        self.moved = Instant::now();
         tracing::info!(addresses = ?open.addresses, "virtual address removed");
         self.holder.report.send_replace(Holding::default());
     }

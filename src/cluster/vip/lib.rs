@@ -16,6 +16,7 @@ mod interface;
 mod link;
 mod neighbour;
 mod netlink;
+mod park;
 mod probe;
 mod rtnetlink;
 mod subnet;
@@ -31,6 +32,7 @@ pub use netlink::Netlink;
 
 use std::io;
 use std::net::IpAddr;
+use std::pin::Pin;
 use std::time::Instant;
 use tokio_util::sync::CancellationToken;
 
@@ -38,6 +40,11 @@ use tokio_util::sync::CancellationToken;
 pub trait Guard: Send + Sync + 'static {
     /// The end of the lease under which this node serves. `None` when it does not serve.
     fn serving_until(&self) -> Option<Instant>;
+
+    /// Completes when the node starts or stops serving after this call. With `None`, the holder polls.
+    fn next_change(&self) -> Option<Pin<Box<dyn Future<Output = ()>>>> {
+        None
+    }
 }
 
 /// Opens the listeners on the address.
