@@ -1,7 +1,7 @@
 //! The load of this machine: processors, memory, disk and network.
 
 use super::program::Program;
-use parking_lot::Mutex;
+use parking_lot::{Mutex, MutexGuard};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -11,6 +11,8 @@ use sysinfo::{Networks, System};
 
 /// Loads and rates are measured over at least this time. Shorter measurements vary too much.
 const WINDOW: Duration = Duration::from_secs(1);
+/// Memory and disk fill slowly, and a measurement reads dozens of files.
+const RESOURCES_MAX_AGE: Duration = Duration::from_secs(5);
 
 /// Memory and disk of a machine, in bytes. The disk is the file system with the data.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -95,8 +97,18 @@ impl Host {
     /// The last measurement. If it is old, this call also starts a new one for the next caller.
     #[must_use]
     pub fn load(&self) -> Load {
+        self.last(WINDOW).load.clone()
+    }
+
+    /// As [`Self::load`], but for callers that ask all the time.
+    #[must_use]
+    pub fn resources(&self) -> Resources {
+        self.last(RESOURCES_MAX_AGE).load.resources
+    }
+
+    fn last(&self, max_age: Duration) -> MutexGuard<'_, Look> {
         let last = self.0.last.lock();
-        if last.at.elapsed() >= WINDOW && !self.0.looking.swap(true, Ordering::AcqRel) {
+        if last.at.elapsed() >= max_age && !self.0.looking.swap(true, Ordering::AcqRel) {
             let shared = self.0.clone();
             let begun = thread::Builder::new().name("host".into()).spawn(move || shared.look());
             if let Err(error) = begun {
@@ -104,7 +116,7 @@ impl Host {
                 self.0.looking.store(false, Ordering::Release);
             }
         }
-        last.load.clone()
+        last
     }
 }
 

@@ -284,7 +284,7 @@ async fn start_replica(
     let me = file.node_id;
     options.probing = Arc::new(move || Some(ingress.add_to(prober.probing.lock().clone(), me)));
     let (measured, installed) = (host.clone(), host.clone());
-    options.resources = Arc::new(move || Some(measured.load().resources));
+    options.resources = Arc::new(move || Some(measured.resources()));
     options.program = Arc::new(move || installed.program());
     let listener = tokio::net::TcpListener::bind(config.raft.listen).await;
     let listener = listener.with_context(|| format!("listening for the other nodes on {}", config.raft.listen))?;

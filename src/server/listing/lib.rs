@@ -94,11 +94,22 @@ impl Lists {
         (directory.state().clone(), find(&directory))
     }
 
+    /// Whether [`Self::keep`] has nothing to do, and need not wake another thread.
+    fn is_settled(&self, serves: bool) -> bool {
+        self.directory.try_read().is_some_and(|directory| match serves {
+            true => Arc::ptr_eq(directory.state(), &self.ledger.state()),
+            false => directory.state().meta().server_uid.is_empty(),
+        })
+    }
+
     /// Updates the directory while this node serves, and frees its memory when it does not.
     pub async fn keep(self: Arc<Self>, serving: impl Fn() -> bool + Send + 'static) {
         loop {
             tokio::time::sleep(FOLLOW).await;
             let (lists, wanted) = (self.clone(), serving());
+            if self.is_settled(wanted) {
+                continue;
+            }
             let followed = tokio::task::spawn_blocking(move || match wanted {
                 true => lists.directory.write().follow(&lists.ledger.state()),
                 false => *lists.directory.write() = Directory::default(),
