@@ -388,12 +388,18 @@ impl ServerTls {
 /// When the identity cannot be used.
 pub fn server_config(identity: &Identity, alpn: &[&[u8]]) -> Result<Arc<ServerConfig>, PkiError> {
     let (chain, key) = identity.parts();
-    let mut config = ServerConfig::builder_with_provider(provider())
+    // A product connects for one request, so the key schedule costs more than the encryption. SHA-256 makes it cheaper.
+    let mut provider = Arc::unwrap_or_clone(provider());
+    provider.cipher_suites.sort_by_key(|suite| suite.suite() != rustls::CipherSuite::TLS13_AES_128_GCM_SHA256);
+    let mut config = ServerConfig::builder_with_provider(provider.into())
         .with_safe_default_protocol_versions()
         .map_err(tls)?
         .with_no_client_auth()
         .with_single_cert(chain, key)
         .map_err(tls)?;
+    config.ignore_client_order = true;
+    // One is enough to resume. With none, a client that uses Nagle's algorithm would wait for a delayed ACK.
+    config.send_tls13_tickets = 1;
     config.alpn_protocols = alpn.iter().map(|p| p.to_vec()).collect();
     Ok(Arc::new(config))
 }
