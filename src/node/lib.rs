@@ -57,6 +57,7 @@ use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::Duration;
 use telemetry::LogFormat;
+use tokio::runtime::Handle;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
@@ -89,7 +90,11 @@ pub fn run(path: &Path, check: bool) -> Result<ExitCode> {
         return runtime.context("starting the supervisor")?.block_on(supervisor::supervise(&config, path));
     }
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().context("starting the runtime")?;
-    let result = runtime.block_on(serve(config, Installation::find(path)?));
+    // In one runtime, each step of a page would wait behind all product requests.
+    let pages = tokio::runtime::Builder::new_multi_thread().thread_name("pages").enable_all().build();
+    let pages = pages.context("starting the runtime of the web UI")?;
+    let result = runtime.block_on(serve(config, Installation::find(path)?, pages.handle()));
+    pages.shutdown_background();
     runtime.shutdown_timeout(BLOCKING_DRAIN);
     result
 }
@@ -115,7 +120,7 @@ fn log_build() {
 }
 
 /// What runs as long as the process.
-async fn serve(config: Config, installation: Installation) -> Result<ExitCode> {
+async fn serve(config: Config, installation: Installation, pages: &Handle) -> Result<ExitCode> {
     // A signal during the start waits for its end, so that the node stops in order.
     let mut signals = [signal(SignalKind::terminate())?, signal(SignalKind::interrupt())?];
     log_build();
@@ -130,7 +135,7 @@ async fn serve(config: Config, installation: Installation) -> Result<ExitCode> {
     let config = node.config();
     let stop = CancellationToken::new();
 
-    tokio::spawn(gui::serve(node.clone(), service.clone(), opened));
+    pages.spawn(gui::serve(node.clone(), service.clone(), opened));
     tokio::spawn(stop.clone().run_until_cancelled_owned(service.clone().run_jobs()));
     let active = node.clone();
     tokio::spawn(service.lists().clone().keep(move || active.serves()));

@@ -13,6 +13,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use telemetry::Metrics;
 use tokio::net::UnixStream;
+use tokio::runtime::Handle;
 use tokio::sync::mpsc::UnboundedSender;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
@@ -22,6 +23,8 @@ pub struct Process {
     pub config: ArcSwap<Config>,
     pub data_dir: PathBuf,
     pub clock: Clock,
+    /// The runtime for everything but the web UI and REST.
+    pub runtime: Handle,
     pub metrics: Arc<Metrics>,
     /// The machine of this node.
     pub host: Arc<Host>,
@@ -53,6 +56,7 @@ impl Process {
             host: Arc::new(Host::new(config.data_dir.clone())),
             config: ArcSwap::from_pointee(config),
             clock,
+            runtime: Handle::current(),
             ledger: Arc::new(SwitchLedger::new("this node has no data", metrics.commit_latency.clone())),
             metrics,
             codes: Arc::default(),

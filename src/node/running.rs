@@ -57,6 +57,8 @@ impl Running {
             running.shutdown().await;
             return Err(error);
         }
+        // The caller may be a page.
+        let _runtime = process.runtime.enter();
         running.run_member(process);
         running.spawn(|m| async move { Prober::new(&m.replica, &m.health, &m.config, connector).run().await });
         Ok(running)
@@ -92,6 +94,7 @@ impl Running {
 
     /// The ports and the tasks of a node that can become active.
     fn run_data_node(&mut self, process: &Process) -> Result<()> {
+        let _runtime = process.runtime.enter();
         let member = self.member.clone();
         let config = &member.config;
         let sealer = member.identity.sealer.clone().context("a data node without its sealing key")?;
