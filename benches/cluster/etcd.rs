@@ -124,11 +124,15 @@ impl Cluster {
         self.members.iter().map(Child::id).collect()
     }
 
-    /// Starts the members with the heartbeat interval and election timeout of licraft.
+    /// The heartbeat interval of licraft, and the shortest election timeout that etcd accepts with it.
+    pub fn timing_ms() -> (u128, u128) {
+        let heartbeat = licraft::raft::Timings::default().heartbeat_interval().as_millis();
+        (heartbeat, 5 * heartbeat)
+    }
+
     pub async fn with_licraft_timing() -> Result<Self> {
-        let timings = licraft::raft::Timings::default();
-        let heartbeat = format!("--heartbeat-interval={}", timings.heartbeat_ms);
-        Self::start(&[heartbeat, format!("--election-timeout={}", timings.election_min_ms)]).await
+        let (heartbeat, election) = Self::timing_ms();
+        Self::start(&[format!("--heartbeat-interval={heartbeat}"), format!("--election-timeout={election}")]).await
     }
 
     /// `options` are further arguments of each member.

@@ -17,13 +17,13 @@ pub fn measure(run: &Run, clusters: &mut Clusters) -> Result<String> {
         |etcd| run.runtime.block_on(etcd.failover()).map(gap),
     )?;
     let timings = Timings::default();
-    let Timings { heartbeat_ms, election_min_ms, .. } = timings;
+    let (heartbeat_ms, election_min_ms) = crate::etcd::Cluster::timing_ms();
     let lease_ms = timings.lease().as_millis();
     Ok(format!(
         "### Failover\n\n\
          The longest time without a successful request from {FAILOVER_CLIENTS} clients after `kill -9` of the leader. \
          licraft's supervisor is killed\n\
-         too, as in a host failure. etcd is set to licraft's heartbeat interval of {heartbeat_ms} ms and minimum \
+         too, as in a host failure. etcd is set to licraft's heartbeat interval of {heartbeat_ms} ms and its shortest \
          election timeout of {election_min_ms} ms.\n\
          licraft first waits for the leader's lease of {lease_ms} ms to expire. Rounds: {rounds}.\n\n{table}"
     ))
