@@ -7,6 +7,9 @@ const ADDRESS: IpAddr = IpAddr::V4(std::net::Ipv4Addr::new(192, 0, 2, 12));
 #[derive(Default)]
 struct Host {
     lease: Option<Instant>,
+    roles: watch::Sender<()>,
+    /// How often the holder has woken up.
+    turns: usize,
     on: Vec<IpAddr>,
     listening: Option<CancellationToken>,
     raised: usize,
@@ -23,6 +26,13 @@ struct Node(Arc<Mutex<Host>>);
 impl Guard for Node {
     fn serving_until(&self) -> Option<Instant> {
         self.0.lock().lease.filter(|until| *until > Instant::now())
+    }
+
+    fn next_change(&self) -> Option<std::pin::Pin<Box<dyn Future<Output = ()>>>> {
+        let mut host = self.0.lock();
+        host.turns += 1;
+        let mut roles = host.roles.subscribe();
+        Some(Box::pin(async move { roles.changed().await.unwrap() }))
     }
 }
 
@@ -111,6 +121,7 @@ impl Held {
 
     fn lease(&self, millis: u64) {
         self.node.0.lock().lease = Some(Instant::now() + Duration::from_millis(millis));
+        self.node.0.lock().roles.send_replace(());
     }
 
     async fn until(&self, what: &str, is: impl Fn(&Host) -> bool) {
@@ -191,4 +202,28 @@ async fn an_answer_of_the_former_holder_is_not_reported() {
     held.stop.cancel();
     held.end.await.unwrap();
     assert_eq!(held.findings.recv().await, None);
+}
+
+#[tokio::test]
+async fn a_settled_holder_wakes_only_to_renew() {
+    let held = Held::start();
+    held.lease(60_000);
+    held.until("settled", |host| host.renewed >= 6).await;
+    let counts = |host: &Host| (host.turns, host.renewed);
+    let before = counts(&held.node.0.lock());
+    held.until("renewed", |host| host.renewed >= before.1 + 2).await;
+    let after = counts(&held.node.0.lock());
+    assert!(after.0 - before.0 <= 3 * (after.1 - before.1), "{before:?} {after:?}");
+}
+
+#[test]
+fn an_event_ends_the_sleep_before_its_deadline() {
+    let (sender, receiver) = oneshot::channel();
+    let deadline = Instant::now() + Duration::from_secs(30);
+    let event = async {
+        // The receiver is polled first, so only the waker can end the sleep.
+        tokio::join!(receiver, async { sender.send(()).unwrap() }).0.unwrap();
+    };
+    park::until(event, deadline);
+    assert!(Instant::now() < deadline);
 }
