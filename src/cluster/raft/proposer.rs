@@ -32,7 +32,7 @@ pub const MAX_IN_FLIGHT: usize = 2;
 /// A batch of this size does not wait for more commands.
 const LARGE_BATCH: usize = 64;
 /// A batch waits for more commands at most until this time after the previous batch.
-const GATHER: Duration = Duration::from_millis(8);
+const GATHER: Duration = Duration::from_millis(25);
 /// How long a caller waits. It is longer than any election. After it, the outcome is unknown.
 pub const PROPOSE_TIMEOUT: Duration = Duration::from_secs(5);
 /// How often a batch is created again because leadership was lost and won again before it was appended.
