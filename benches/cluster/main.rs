@@ -65,7 +65,8 @@ fn main() -> Result<()> {
     if wanted("trap") {
         let mut system = system::System::build()?;
         let kills = if quick { 2 } else { 30 };
-        let gaps = (0..kills).map(|_| system::failover(&mut system, true)).collect::<Result<_>>()?;
+        let gaps =
+            (0..kills).map(|_| system::failover(&mut system, system::Cause::LaggingStandby)).collect::<Result<_>>()?;
         let row = seats::row("kill -9 to next license", "ms", gaps);
         report::print("Failover when the witness has the longest log", &[row]);
     }

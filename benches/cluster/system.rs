@@ -305,26 +305,42 @@ pub const FAILOVER_CLIENTS: usize = 8;
 pub const FAILOVER_TIME: Duration = Duration::from_secs(4);
 pub const KILL_AFTER: Duration = Duration::from_secs(1);
 
-/// Runs `kill -9` on the active node under load, and returns the longest time without a granted license, in ms. With
-/// `trap`, the standby is frozen before this, so that only the witness has the newest entries.
-pub fn failover(system: &mut System, trap: bool) -> Result<f64> {
+/// The reason why another node becomes active.
+#[derive(Clone, Copy)]
+pub enum Cause {
+    HostFailure,
+    /// A host failure after the standby was frozen, so that only the witness has the newest entries.
+    LaggingStandby,
+    /// The supervisor survives, and informs the other nodes.
+    Crash,
+    Switchover,
+}
+
+/// Changes the active node under load, and returns the longest time without a granted license, in ms.
+pub fn failover(system: &mut System, cause: Cause) -> Result<f64> {
     system.normal()?;
     let [(_, active), (_, standby), _] = system.roles()?;
     let args = format!("--instances {FAILOVER_CLIENTS} --duration {}", FAILOVER_TIME.as_secs());
     let load = system.simulate(&Vec::from_iter(args.split(' ')))?;
     std::thread::sleep(KILL_AFTER);
-    if trap {
-        signal(system.pid(standby)?, rustix::process::Signal::STOP)?;
-        std::thread::sleep(Duration::from_millis(120));
-    }
-    system.kill(active)?;
-    if trap {
-        signal(system.pid(standby)?, rustix::process::Signal::CONT)?;
+    match cause {
+        Cause::HostFailure => system.kill(active)?,
+        Cause::LaggingStandby => {
+            signal(system.pid(standby)?, rustix::process::Signal::STOP)?;
+            std::thread::sleep(Duration::from_millis(120));
+            system.kill(active)?;
+            signal(system.pid(standby)?, rustix::process::Signal::CONT)?;
+        }
+        Cause::Crash => signal(system.pid(active)?, rustix::process::Signal::KILL)?,
+        Cause::Switchover => drop(system.run(&["ha", "switchover"])?),
     }
     let result = report(load)?;
     // A gap is only seen between two grants.
     ensure!(number(&result, "registrationSeconds")? < KILL_AFTER.as_secs_f64(), "the load began after the kill");
     ensure!(result["errors"]["unanswered at the end"].is_null(), "the load ended before the failover");
+    if system.pid(active).is_ok() {
+        system.kill(active)?;
+    }
     system.start(active)?;
     system.normal()?;
     number(&result, "longestGapMs")
