@@ -99,7 +99,7 @@ fn an_operator_imports_500_customers_and_adds_a_webhook() {
     browser.until_says("test was not delivered");
     sees("Failing", "central-webhooks-failing");
     browser.click("a[href^='/webhooks/delete']");
-    browser.until_says("It gets no more events");
+    browser.until_says("The webhook receives no more events");
     browser.press("Delete");
     browser.until_says("No webhooks yet");
     // It is the status of the two pages that show a refusal.

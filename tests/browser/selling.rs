@@ -47,7 +47,7 @@ fn wins_customer(vendor: &Browser, name: &str, quantity: &str) -> String {
     let has = format!("{name}/Default has {quantity} of STUDIO (Studio) today");
     step(vendor, &[("quantity", quantity)], "Add a line", "License 3");
     step(vendor, &[("days", "30")], "Continue", &has);
-    step(vendor, &[], "Place order", "What the customer has");
+    step(vendor, &[], "Place order", "Customer totals across all orders");
     step(vendor, &[], &format!("{name}/Default"), "No server");
     code
 }
@@ -60,7 +60,7 @@ fn a_vendor_sells_renews_refunds_and_hosts() {
     let (vendor, buyer) = (&driver.browser(), &lab.administrator(&driver));
     vendor.open(&lab.at_central("/"));
     vendor.sign_in("olga", PASSWORD);
-    step(vendor, &[], "Catalog", "What you sell.");
+    step(vendor, &[], "Catalog", "The licenses that you sell");
     step(vendor, &[], "New license", "License tag");
     let rules = [("tag", "STUDIO"), ("name", "Studio"), ("versions", "0..99"), ("attributes", "a=1\nb=2")];
     step(vendor, &rules, "Add license", "a=1; b=2");
@@ -79,35 +79,35 @@ fn a_vendor_sells_renews_refunds_and_hosts() {
     let synchronize = || lab.run(PRIMARY, &["sync", "now", "--account", "NORTH"]);
     synchronize();
 
-    step(vendor, &[], "Renewals", "is not renewed yet");
+    step(vendor, &[], "Renewals", "have not been renewed");
     assert_eq!(faults_here(vendor, "central-renewals"), [""; 0]);
     step(vendor, &[], "Renew North & Co", "The new order starts");
     assert_eq!(faults_here(vendor, "central-renew"), [""; 0]);
     step(vendor, &[("years", "1"), ("quantity", "8")], "Continue", "today, and 8 from");
-    step(vendor, &[], "Renew order", "What the customer has");
-    step(vendor, &[], "Renewals", "Nothing ends soon.");
+    step(vendor, &[], "Renew order", "Customer totals across all orders");
+    step(vendor, &[], "Renewals", "No subscriptions expire soon.");
 
     step(vendor, &[], "Customers", "By License");
     step(vendor, &[], "North & Co", "Studio STUDIO 5 8 from");
     assert_eq!(faults_here(vendor, "central-customer"), [""; 0]);
     vendor.with("//tr[contains(., 'Active')]/th/a", async |order| order.click().await);
-    vendor.until_says("What the customer has");
+    vendor.until_says("Customer totals across all orders");
     step(vendor, &[], "Cancel licenses", "First day without the licenses");
     step(vendor, &[], "Continue", "has 0 of STUDIO (Studio) today, and 8 from");
     vendor.says("3 of STUDIO were in use at the last synchronization");
     assert_eq!(faults_here(vendor, "central-refund"), [""; 0]);
-    step(vendor, &[], "Remove licenses", "What the customer has");
+    step(vendor, &[], "Remove licenses", "Customer totals across all orders");
     assert_eq!(faults_here(vendor, "central-refunded"), [""; 0]);
     synchronize();
     asks(&lab, "north", 3, "Out of Compliance");
-    step(vendor, &[], "Renewals", "is not renewed yet");
+    step(vendor, &[], "Renewals", "have not been renewed");
     vendor.click("a[href='/renewals/over-use']");
     step(vendor, &[], "Order North & Co", "New order for");
     assert_eq!(["#tag", "#quantity"].map(|field| vendor.value(field)), ["STUDIO", "3"]);
     assert_ne!(vendor.value("#last"), "", "it ends with the subscription");
 
     hosts(&lab, vendor);
-    step(vendor, &[], "Catalog", "What you sell.");
+    step(vendor, &[], "Catalog", "The licenses that you sell");
     step(vendor, &[], "Change Studio", "Change STUDIO");
     step(vendor, &[("grace", "7")], "Continue", "STUDIO changes in: grace.");
     vendor.says("This reaches 2 customers.");

@@ -332,7 +332,7 @@ async fn the_overview_says_who_is_short_and_who_waits() {
     let page = ann.get("/").await;
     page.says("1 customer is short of 7 licenses");
     page.says("Example Default BASE License BASE 10 10 perpetual 14 0 -4");
-    page.says("Every server has synchronized in time.");
+    page.says("No servers are overdue.");
     page.says("SECOND");
 
     let other = AdminRequest::CreateAccount { smart_account: "Else".into(), virtual_accounts: vec!["X".into()] };

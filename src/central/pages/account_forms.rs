@@ -62,11 +62,17 @@ async fn offline_fields(app: &App, viewer: &Viewer, uri: &Uri) -> Result<[Field;
             .number(*OFFLINE_DAYS.start(), *OFFLINE_DAYS.end(), "days")
             .value(account.silence() / Millis::DAY)
             .required()
-            .hint("How long the server may go without a synchronization. A refund can take as long to reach it."),
+            .hint(
+                "How long the server can run without synchronizing. A refund can take just as long to reach the \
+             server.",
+            ),
         field("permanent", "Sign permanent proofs")
             .kind("checkbox")
             .value(if account.permanent_proof { "yes" } else { "" })
-            .hint("Perpetual licenses then work without central for up to ten years. A delivered proof is final."),
+            .hint(
+                "Perpetual licenses then work without central for up to ten years. A delivered proof cannot be \
+             revoked.",
+            ),
     ])
 }
 

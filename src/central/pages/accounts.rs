@@ -177,26 +177,27 @@ pub async fn overview(State(app): State<Arc<App>>, Extension(viewer): Extension<
         [(short.total, "/accounts?show=short"), (silent.total, "/servers?show=silent"), (ending.total, "/renewals")];
     let [more_short, more_silent, more_ending] =
         more.map(|(all, href)| (all > SHOWN).then(|| link(format!("Show all {all}"), href).class("links")));
-    let short = Table::small(COLUMNS, short.rows).empty("Nobody.");
+    let short = Table::small(COLUMNS, short.rows).empty("No customer has a shortage.");
     let silent = Table::small(servers::COLUMNS, silent.rows.into_iter().map(|row| servers::row(row, &viewer)))
-        .empty("Every server has synchronized in time.");
+        .empty("No servers are overdue.");
     let ending = Table::small(renewals::ENDING, ending.rows.iter().map(|line| renewals::ending(line, &viewer)));
     shell = shell
         .lead("As of the last synchronization of each server.")
-        .heading("Who is short")
+        .heading("License shortages")
         .table(short)
         .part(more_short)
-        .heading("What ends soon")
-        .table(ending.empty("Nothing."))
+        .heading("Expiring subscriptions")
+        .table(ending.empty("No subscriptions expire soon."))
         .part(more_ending)
-        .heading("Silent and contested servers")
+        .heading("Overdue and contested servers")
         .table(silent)
         .part(more_silent);
     if viewer.is_operator() {
         let waiting = waiting.rows.into_iter();
-        shell = shell
-            .heading("Waiting for approval")
-            .table(Table::small(registrations::COLUMNS, waiting.map(registrations::row)).empty("No account waits."));
+        shell = shell.heading("Waiting for approval").table(
+            Table::small(registrations::COLUMNS, waiting.map(registrations::row))
+                .empty("No accounts are waiting for approval."),
+        );
     }
     Ok(shell.page())
 }

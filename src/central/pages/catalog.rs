@@ -64,7 +64,9 @@ pub async fn show(State(app): State<Arc<App>>, Extension(viewer): Extension<View
     });
     let columns = [column("License"), column("Tag"), sentences("Rules"), numbers("Customers"), numbers("Exceptions")];
     let table = Table::of(&super::sorted_by(&uri, "License"), &columns, rows).search("License or rule").counting_all();
-    let shell = viewer.shell(HREF, "Catalog").lead("What you sell. A customer's licenses follow these rules.");
+    let shell = viewer
+        .shell(HREF, "Catalog")
+        .lead("The licenses that you sell, and the rules that apply to all customers by default.");
     Ok(shell.verbs([Verb::link("New license", "/catalog/edit")]).table(table.empty("No licenses yet.")).page())
 }
 
@@ -106,7 +108,7 @@ async fn form_page(app: &App, viewer: &Viewer, uri: &Uri, entered: Entered) -> A
     let (title, form) = match query(uri, "tag") {
         tag if tag.is_empty() => {
             let tag = field("tag", "License tag").about("license tag").required();
-            let tag = tag.hint("Products ask for it, so it cannot change later.");
+            let tag = tag.hint("Products request the license by this tag, so it cannot be changed later.");
             let fields = [tag].into_iter().chain(policy::fields(&LicenseTerms::default()));
             ("New license".into(), Fields::new("", "", "Add license", fields).cancel(HREF))
         }
@@ -150,8 +152,10 @@ pub async fn save(
     match saved.await {
         Ok(AdminReply::Sales(SalesReply::Reach(reach))) if dry_run => {
             let fields = confirmed(&form, policy::NAMES, "Change license", &reach.done, None).cancel(&page_of(&tag));
-            let shell = viewer.shell(HREF, "Confirm").lead("Nothing is changed yet. This will be the result.");
-            Ok(shell.form(fields.says("Servers get it with their next synchronization.")).page())
+            let shell = viewer
+                .shell(HREF, "Confirm")
+                .lead("Review the result before you confirm. Nothing has been changed yet.");
+            Ok(shell.form(fields.says("Servers receive the change at their next synchronization.")).page())
         }
         Ok(_) => Ok(see_other(&page_of(&tag))),
         Err(problem) => form_page(&app, &viewer, &uri, entered(form, problem)).await,

@@ -83,7 +83,7 @@ fn licenses(of: &Customer, viewer: &Viewer) -> List {
         column("Policy"),
         column("Coverage"),
     ];
-    List { title: "Licenses", empty: "Nothing is ordered yet.", columns, rows: rows.collect() }
+    List { title: "Licenses", empty: "No licenses have been ordered yet.", columns, rows: rows.collect() }
 }
 
 fn order_lines(of: &Customer, viewer: &Viewer) -> List {
@@ -143,7 +143,7 @@ async fn lists(app: &App, viewer: &Viewer, of: &Customer) -> Result<Vec<List>, R
         });
         let rows = of.users.iter().map(|user| cells![&user.name, Time(user.created)].into()).collect();
         let columns = vec![column("User"), column("Created")];
-        lists.push(List { title: "Users", empty: "Nobody of this customer can sign in here.", columns, rows });
+        lists.push(List { title: "Users", empty: "This customer has no users yet.", columns, rows });
     }
     let name = of.name.clone();
     let all = app.read(viewer, move |snapshot, caller| customer_history(snapshot, caller, &name, snapshot.now)).await?;
@@ -158,7 +158,7 @@ async fn lists(app: &App, viewer: &Viewer, of: &Customer) -> Result<Vec<List>, R
 
 fn summary(of: &Customer) -> String {
     let state = match accounts::missing(&of.accounts) {
-        _ if of.servers.iter().all(|server| server.synchronized.is_none()) => "No use is reported yet".into(),
+        _ if of.servers.iter().all(|server| server.synchronized.is_none()) => "No usage has been reported yet".into(),
         0 => "Every license in use is covered".into(),
         missing => format!("Short of {}", counted(missing, "license", "licenses")),
     };
@@ -211,8 +211,8 @@ pub async fn host(State(app): State<Arc<App>>, Extension(viewer): Extension<View
     found.accounts.iter().find(|account| name_of(account) == va).ok_or_else(not_found)?;
     let (smart, va, dir) = (word(&found.name), word(&va), word(app.shared.service.dir.display()));
     let command = format!("licraft central host --smart-account={smart} --virtual-account={va} --dir {dir}");
-    let says = "It creates an account on your cluster, and prints the line that registers a product. If the cluster is \
-                on other hosts, add --endpoint, --identity and --cluster-ca.";
+    let says = "This command creates an account on your cluster and prints the command that registers a product. If the \
+     cluster runs on other hosts, add --endpoint, --identity and --cluster-ca.";
     let mut shell = viewer.shell("/customers", "Host this customer").lead("For a customer without a server.");
     shell.crumb = customer(&found.name, &found.name);
     let values = vec![("command", "Command", command)];

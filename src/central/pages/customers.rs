@@ -52,7 +52,7 @@ pub async fn show(State(app): State<Arc<App>>, Extension(viewer): Extension<View
         _ => viewer
             .operator()?
             .shell("/orders", "New order")
-            .lead("For which customer?")
+            .lead("Choose the customer for this order.")
             .verbs([Verb::link("New customer", "/accounts/new")]),
     };
     Ok(shell.table(table).page())

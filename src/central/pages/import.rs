@@ -62,21 +62,21 @@ fn start(viewer: &Viewer, error: Option<String>) -> Answer {
     let kinds = [
         cells!["A customer", "Customer", "Virtual account, Customer ID, Virtual account ID"],
         cells![
-            "A line of an order",
+            "An order line",
             "Customer, License, Quantity",
             "Virtual account, Reference, License name, First day, Last day (or Days, Months, Years), Billing"
         ],
-        cells!["An old license", "Serial number or SHA-256, License, Quantity", "Customer, License name, Last day"],
+        cells!["A legacy license", "Serial number or SHA-256, License, Quantity", "Customer, License name, Last day"],
     ];
     let error = error.map_or_else(Entered::default, |why| entered(Form::default(), Problem::invalid(why)));
     Ok(viewer
         .operator()?
         .shell(HREF, "Import")
-        .lead("Customers, orders and old licenses from a spreadsheet. What central already has is not added again.")
+        .lead("Import customers, orders and legacy licenses from a spreadsheet. Existing records are skipped.")
         .entered(error)
         .form(file_form(""))
         .heading("Columns")
-        .table(Table::small(&[column("A Row Is"), sentences("It Needs"), sentences("It Can Have")], kinds))
+        .table(Table::small(&[column("Row Type"), sentences("Required Columns"), sentences("Optional Columns")], kinds))
         .page())
 }
 
@@ -221,7 +221,7 @@ fn errors(shell: Shell, report: &Report) -> Shell {
 fn preview(shell: Shell, report: Report) -> Shell {
     let row = |row: PreviewRow| {
         let until = row.last_day.map_or_else(|| "perpetual".into(), |day| format!("until {day}"));
-        let term = row.first_day.map_or_else(|| "Old license".into(), |day| format!("From {day}"));
+        let term = row.first_day.map_or_else(|| "Legacy license".into(), |day| format!("From {day}"));
         let term = row.tag.is_some().then(|| format!("{term}, {until}"));
         cells![
             format!("Row {}", row.row),

@@ -124,7 +124,7 @@ impl Viewer {
         let vendor = [
             ("/catalog", "Catalog", "box"),
             ("/import", "Import", "sheet"),
-            ("/old-licenses", "Old Licenses", "arrows"),
+            ("/old-licenses", "Legacy Licenses", "arrows"),
             ("/registrations", "Registrations", "mail"),
             ("/users", "Users", "person"),
             ("/tokens", "Tokens", "code"),

@@ -37,8 +37,10 @@ fn customer_page(viewer: &Viewer, uri: &Uri, entered: Entered) -> Answer {
             .required()
             .hint("A site or a department. One on-prem account can use it."),
     ];
-    let form = Fields::new("", "", "Create", fields)
-        .says("You get a registration code for the server of the customer. With names that exist, you get a new code.");
+    let form = Fields::new("", "", "Create", fields).says(
+        "This creates a registration code for the customer's server. If the accounts already exist, only a new \
+         code is created.",
+    );
     Ok(viewer.operator()?.shell("/customers", title).entered(entered).form(form.cancel(&back)).page())
 }
 

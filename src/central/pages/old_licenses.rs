@@ -37,7 +37,7 @@ async fn catalog(app: &App, viewer: &Viewer, uri: &Uri, entered: Entered) -> Ans
         field("tag", "License tag")
             .about("license tag")
             .required()
-            .hint("If it becomes several licenses, add it once for each."),
+            .hint("If the legacy license converts to several licenses, add one entry for each."),
         field("name", "License name").about("license name").required(),
         field("quantity", "Quantity")
             .number(0, license::MAX_COUNT, "")
@@ -48,12 +48,12 @@ async fn catalog(app: &App, viewer: &Viewer, uri: &Uri, entered: Entered) -> Ans
             .hint("Only this customer can convert it. Use this if serial numbers are easy to guess."),
     ];
     let shell = viewer
-        .shell(HREF, "Old Licenses")
-        .lead("What old licenses become when customers convert them.")
+        .shell(HREF, "Legacy Licenses")
+        .lead("The licenses that customers receive when they convert a legacy license.")
         .entered(entered);
     Ok(shell
-        .table(table.search("Old license or status").empty("No old licenses yet."))
-        .form(Fields::new("Add an old license", HREF, "Save", fields))
+        .table(table.search("Legacy license or status").empty("No legacy licenses yet."))
+        .form(Fields::new("Add a legacy license", HREF, "Save", fields))
         .page())
 }
 
@@ -73,7 +73,9 @@ fn request(form: &Form) -> Result<AdminRequest, Problem> {
         smart_account: Some(smart).filter(|name| !name.is_empty()),
         tag,
         name,
-        quantity: quantity.parse().map_err(|_| Problem::invalid("the quantity is a whole number").at("quantity"))?,
+        quantity: quantity
+            .parse()
+            .map_err(|_| Problem::invalid("the quantity must be a whole number").at("quantity"))?,
         ..SetOldLicense::default()
     }))
 }

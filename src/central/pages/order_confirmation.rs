@@ -25,7 +25,7 @@ fn row(effect: &Effect) -> Vec<Cell> {
 
 pub fn page(mut shell: Shell, preview: &OrderReply, form: Fields) -> Response {
     shell.crumb = customer::place(&preview.order.smart_account, &preview.order.virtual_account);
-    shell = shell.lead("Nothing is changed yet. This will be the result.");
+    shell = shell.lead("Review the result before you confirm. Nothing has been changed yet.");
     if let Some(quote) = &preview.quote {
         for warning in &quote.warnings {
             shell = shell.part(Some(Cell::from(Badge(Tone::Warn, "Warning")).and(warning).class("caution")));
@@ -33,5 +33,5 @@ pub fn page(mut shell: Shell, preview: &OrderReply, form: Fields) -> Response {
         let columns = [column("License"), column("From"), numbers("Before"), numbers("After"), sentences("Rules")];
         shell = shell.table(Table::small(&columns, quote.effects.iter().map(row)).empty("Nothing changes."));
     }
-    shell.form(form.says("The server of the customer gets this with its next synchronization.")).page()
+    shell.form(form.says("The customer's server receives the change at its next synchronization.")).page()
 }

@@ -117,7 +117,7 @@ async fn read_catalog(app: &App, viewer: &Viewer) -> Result<Catalog, Response> {
 }
 
 fn reference() -> Field {
-    field("reference", "Reference").hint("Optional, such as the number of an invoice. Each one is carried out once.")
+    field("reference", "Reference").hint("Optional, such as an invoice number. Each reference is processed only once.")
 }
 
 /// Nothing is chosen for the user, unless there is no other choice.
@@ -138,19 +138,21 @@ fn new_fields(of: &Customer, catalog: &Catalog, uri: &Uri, lines: usize) -> Vec<
         choice(field("place", "Virtual account"), places.collect(), &place(&query(uri, "va"))),
     ];
     fields.extend((1..=lines).flat_map(|line| line_fields(line, &licenses, uri)));
-    fields.push(field("first", "First day").kind("date").hint("Empty: now."));
+    fields.push(field("first", "First day").kind("date").hint("Leave empty to start now."));
     fields.extend(length());
     fields.extend([
         last_day("Or the last day").value(subscription_end(of, uri).map(String::from).unwrap_or_default()),
         field("perpetual", "Or perpetual: the licenses never expire").kind("checkbox"),
         reference(),
         field("billing", "Billing").select([("", "As before, or prepaid"), ("prepaid", "Prepaid"), ("usage", "Usage")]),
-        field("over-use", "Over-use")
+        field("over-use", "Overage")
             .select([("", "No change"), ("allow", "Allow"), ("refuse", "Refuse")])
-            .hint("This rule and the next three start and end with this order."),
-        field("grace", "Grace").number(0, MAX_GRACE_DAYS, "days").hint("0 for a trial. Empty: no change."),
-        field("versions", "Versions").hint("Such as 4.x or 2..4. Empty: no change."),
-        field("maintenance", "Last day of maintenance").kind("date").hint("Empty: no change."),
+            .hint("This rule and the next three apply only during the term of this order."),
+        field("grace", "Grace period")
+            .number(0, MAX_GRACE_DAYS, "days")
+            .hint("Enter 0 for a trial. Leave empty to keep the current value."),
+        field("versions", "Versions").hint("For example, 4.x or 2..4. Leave empty to keep the current value."),
+        field("maintenance", "Last day of maintenance").kind("date").hint("Leave empty to keep the current value."),
     ]);
     fields
 }
@@ -162,11 +164,11 @@ fn order_form(action: Action, order: &OrderRow, uri: &Uri) -> (String, Fields) {
         (line.line.to_string(), format!("{}: {} of {}, {until}", line.line, line.quantity, line.tag))
     });
     let line = field("line", "Line").select(all.into_iter().chain(lines)).value(query(uri, "line"));
-    let from = |label| field("from", label).kind("date").hint("Empty: now.");
+    let from = |label| field("from", label).kind("date").hint("Leave empty to apply it now.");
     let (verb, says, own) = match action {
         Action::Add | Action::Renew => (
             "Renew",
-            "The new order starts when this one, or its last renewal, ends.",
+            "The new order starts when this order or its latest renewal expires.",
             length()
                 .into_iter()
                 .chain([
@@ -174,19 +176,20 @@ fn order_form(action: Action, order: &OrderRow, uri: &Uri) -> (String, Fields) {
                     field("first", "First day")
                         .about("first day")
                         .kind("date")
-                        .hint("For a late renewal. Empty: the day after the last term."),
-                    quantity().hint("Empty: as at the end of this order, or of its last renewal."),
+                        .hint("For a late renewal. By default, the renewal starts the day after the last term."),
+                    quantity().hint("Defaults to the quantity at the end of this order or its latest renewal."),
                 ])
                 .collect(),
         ),
         Action::Change => (
             "Change",
-            "Give a new quantity, a new last day, or both. Renewals stay as they are.",
+            "Enter a new quantity, a new last day, or both. Renewals are not affected.",
             vec![quantity(), from("First day with this quantity"), last_day("Last day")],
         ),
         Action::Cancel => (
             "Cancel",
-            "Other orders stay, also renewals. Products may go on for the grace of the license.",
+            "Other orders, including renewals, are not affected. Products can keep running during the grace \
+             period.",
             vec![from("First day without the licenses")],
         ),
     };
@@ -216,7 +219,7 @@ async fn form_page(app: &App, viewer: &Viewer, uri: &Uri, entered: Entered) -> A
             let lines = (line_count(&entered.form) + usize::from(!query(uri, "add").is_empty())).clamp(2, MAX_LINES);
             let fields = new_fields(&found, &read_catalog(app, viewer).await?, uri, lines);
             let form = Fields::new("", "/orders/new", "Continue", fields)
-                .says("The licenses are added to what the customer has.")
+                .says("This order adds to the customer's existing licenses.")
                 .or((lines < MAX_LINES).then_some(("Add a line", ADD_LINE)));
             (link(&smart, &back), (format!("New order for {smart}"), form))
         }

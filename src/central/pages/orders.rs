@@ -134,7 +134,7 @@ pub async fn one(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewe
         shell = shell.heading("Renewals").table(table_of(renewals));
     }
     Ok(shell
-        .heading("What the customer has, by all orders")
+        .heading("Customer totals across all orders")
         .table(has.empty("The account was deleted."))
         .heading("History")
         .table(Table::small(&[column("Time"), column("By"), column("Reference"), sentences("What")], history))

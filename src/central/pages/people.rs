@@ -29,9 +29,13 @@ const TOKENS: &str = "/tokens";
 
 /// The changes of a user: path, button, and consequence.
 const VERBS: [(&str, &str, &str); 3] = [
-    ("password", "Reset password", "The user is signed out, and gets a password for one sign-in."),
-    ("factor", "Reset second factor", "The user is signed out, and then needs only the password."),
-    ("delete", "Delete", "The user is signed out. A person to whom the directory gives a role can sign in again."),
+    ("password", "Reset password", "The user is signed out and gets a temporary password."),
+    ("factor", "Reset two-factor authentication", "The user is signed out and can then sign in with only a password."),
+    (
+        "delete",
+        "Delete",
+        "The user is signed out. SSO and LDAP users can sign in again if one of their groups has a role.",
+    ),
 ];
 
 pub fn routes() -> Router<Arc<App>> {
@@ -179,7 +183,7 @@ async fn tokens(app: &App, viewer: &Viewer, shell: Shell, uri: &Uri) -> Answer {
         Table::of(&Asked::read(uri), &["Token", "Access", "Created", "Created By"].map(column), all.iter().map(row));
     let fields = [field("description", "Description").required()].into_iter().chain(access_fields(uri, &[BILLING]));
     let form = Fields::new("New token", TOKENS, "Create", fields).folded(!all.is_empty());
-    let shell = shell.lead("With a token, your shop or another program calls the REST API.");
+    let shell = shell.lead("Tokens give your billing system or other software access to the REST API.");
     Ok(shell.form(form).table(table.search("Search tokens").empty("No tokens yet.")).page())
 }
 
@@ -208,7 +212,7 @@ async fn create_token(
 
 async fn confirm_revoke(Extension(viewer): Extension<Viewer>, uri: Uri) -> Answer {
     let form = Fields::new("", "", "Revoke", [field("token", "Token").kind("fixed").value(query(&uri, "id"))]);
-    let form = form.says("Programs with this token are refused at once.").cancel(TOKENS);
+    let form = form.says("Requests that use this token are rejected immediately.").cancel(TOKENS);
     Ok(viewer.operator()?.shell(TOKENS, "Revoke token").form(form).page())
 }
 

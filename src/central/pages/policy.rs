@@ -36,34 +36,36 @@ pub fn fields(license: &LicenseTerms) -> Vec<Field> {
         |name, label, days: Option<u64>| field(name, label).number(1, MAX_REPORT_DAYS, "days").value(shown(days));
     vec![
         field("name", "License name").about("license name").value(&license.name).required(),
-        field("over-use", "Over-use")
+        field("over-use", "Overage")
             .value(policy.over_use)
             .required()
             .hint("allow, refuse, or a percentage to tolerate, such as 10%."),
-        field("grace", "Grace")
-            .number(0, MAX_GRACE_DAYS, "days")
-            .value(shown(policy.grace_days))
-            .hint("How long products may go on after a term has ended or an order was cancelled. Empty: 90."),
+        field("grace", "Grace period").number(0, MAX_GRACE_DAYS, "days").value(shown(policy.grace_days)).hint(
+            "How long products can keep running after a term expires or an order is cancelled. The default is 90.",
+        ),
         field("lease", "Lease")
             .number(0, *license::LEASE_SECONDS.end(), "seconds")
             .value(policy.lease_seconds)
             .required()
-            .hint("A floating seat is free again when its product was silent this long. 0: no floating seat."),
+            .hint(
+                "A floating seat is released if the product does not renew it within this time. Enter 0 to disable \
+             floating seats.",
+            ),
         field("covers", "Covered by")
             .kind("textarea")
             .value(license.covered_by.join("\n"))
-            .hint("Spare licenses with these tags make up for missing ones. One in each line, the preferred first."),
+            .hint("Spare licenses with these tags cover a shortage. Enter one tag per line, in order of preference."),
         field("versions", "Versions")
             .value(shown(policy.versions.as_ref()))
-            .hint("The versions that may run, such as 4.x or 2..4. Empty: any."),
+            .hint("The versions that may run, such as 4.x or 2..4. Leave empty to allow all versions."),
         field("maintenance", "Last day of maintenance")
             .kind("date")
             .value(shown(policy.maintenance_until.as_ref()))
-            .hint("Versions that were released later may not run. Empty: no limit."),
+            .hint("Versions released after this day may not run. Leave empty for no limit."),
         // No request can unset it, so an emptied field would not be what is saved.
         match policy.borrow_days {
             Some(days) => borrow.value(days).required(),
-            None => borrow.hint("Empty: 90 days without a lease, and 0 with one."),
+            None => borrow.hint("The default is 90 days, or 0 for floating seats."),
         },
         field("counted-by", "Counted by").select(CountedBy::ALL.iter().map(|by| (by, by))).value(policy.counted_by),
         field("copies", "When a product was copied")
@@ -71,15 +73,15 @@ pub fn fields(license: &LicenseTerms) -> Vec<Field> {
             .value(policy.copies),
         field("meter", "Meter")
             .value(shown(meter))
-            .hint("A unit and hour, day or month, such as GB/month. Empty: products report nothing."),
+            .hint("A unit per hour, day or month, such as GB/month. Leave empty if the license is not metered."),
         report("first-report", "First report after", meter.map(|meter| meter.first_report_days))
-            .hint("Only with a meter. Empty: 30."),
+            .hint("Only for metered licenses. The default is 30."),
         report("next-report", "Later reports every", meter.map(|meter| meter.report_days))
-            .hint("Only with a meter. Empty: 30."),
+            .hint("Only for metered licenses. The default is 30."),
         field("attributes", "Attributes")
             .kind("textarea")
             .value(attributes.join("\n"))
-            .hint("Signed data for the product, one in each line, such as edition=pro."),
+            .hint("Signed data for the product, one attribute per line, such as edition=pro."),
         field("export", "Export-controlled").kind("checkbox").value(shown(license.export_controlled.then_some("yes"))),
     ]
 }
@@ -134,7 +136,7 @@ async fn page(app: &App, viewer: &Viewer, uri: &Uri, entered: Entered) -> Answer
         .says(
             &own.map_or("All rules follow the catalog.".into(), |own| format!("Exceptions: {}.", own.rules.join(", "))),
         )
-        .says("What you change here is an exception for this customer. It stays when the catalog changes.");
+        .says("Changes here are exceptions for this customer, and are kept when the catalog changes.");
     let mut shell = viewer.shell("/customers", &format!("Policy of {tag}")).entered(entered);
     shell.crumb = customer::place(&smart, &va);
     let follow = own.map(|_| Verb::link("Remove exceptions", about("/policy/follow", [&smart, &va, &tag])));

@@ -90,7 +90,7 @@ fn unmet(one: &Unmet, viewer: &Viewer) -> Row {
 fn silent(server: &ServerRow, viewer: &Viewer) -> Row {
     let [smart, va] = [&server.smart_account, &server.virtual_account].map(|name| name.as_deref().unwrap_or_default());
     let verb = match server.status.as_str() {
-        "active" => Verb::link("Answer a file", "/files"),
+        "active" => Verb::link("Process request file", "/files"),
         _ => Action::Readopt.verb(&server.server, ""),
     };
     let (status, days) =
@@ -102,48 +102,50 @@ pub async fn show(State(app): State<Arc<App>>, Extension(viewer): Extension<View
     let asked = Asked::read(&uri);
     let (title, lead, table) = match uri.path() {
         "/renewals/over-use" => (
-            "Over-use",
-            "Who uses more than was bought, as of the last synchronization.".into(),
+            "Overage",
+            "Customers who use more licenses than they purchased, as of the last synchronization.".into(),
             app.worklist(&viewer, &asked, OVER_USE, |lists, window| lists.overage.page(window), over_use)
                 .await?
                 .empty("Every license in use is covered."),
         ),
         "/renewals/lapsed" => (
             "Lapsed subscriptions",
-            "What has expired in the last year without a renewal.".into(),
+            "Subscriptions that expired in the last year and were not renewed.".into(),
             app.worklist(&viewer, &asked, ENDING, |lists, window| lists.lapsed.page(window), ending)
                 .await?
                 .empty("No subscription has lapsed."),
         ),
         "/renewals/unmet" => (
             "Unmet demand",
-            "What denied products needed at the last synchronization, with the denials and waits of 30 days.".into(),
+            "Licenses that products needed but did not get at the last synchronization, with 30 days of denials \
+             and waits."
+                .into(),
             app.worklist(&viewer, &asked, UNMET, |lists, window| lists.unmet.page(window), unmet)
                 .await?
                 .empty("No product was denied a license, or had to wait."),
         ),
         "/renewals/silent" => (
-            "Silent customers",
-            "Who has missed a synchronization. Ask them to synchronize, or to send a request file.".into(),
+            "Overdue customers",
+            "Customers whose synchronization is overdue. Ask them to synchronize or to send a request file.".into(),
             app.worklist(&viewer, &asked, SILENT, |lists, window| lists.overdue.page(window), silent)
                 .await?
-                .empty("Every server has synchronized in time."),
+                .empty("No servers are overdue."),
         ),
         _ => (
             "Renewals",
-            format!("What ends in the next {RENEWAL_DAYS} days, and is not renewed yet."),
+            format!("Subscriptions that expire in the next {RENEWAL_DAYS} days and have not been renewed."),
             app.worklist(&viewer, &asked, ENDING, |lists, window| lists.ending.page(window), ending)
                 .await?
-                .empty("Nothing ends soon."),
+                .empty("No subscriptions expire soon."),
         ),
     };
     let tabs = app.worklists(&viewer, |lists| {
         [
-            ("/renewals", "Ending", lists.ending.total()),
+            ("/renewals", "Expiring", lists.ending.total()),
             ("/renewals/lapsed", "Lapsed", lists.lapsed.total()),
-            ("/renewals/over-use", "Over-use", lists.overage.total()),
+            ("/renewals/over-use", "Overage", lists.overage.total()),
             ("/renewals/unmet", "Unmet demand", lists.unmet.total()),
-            ("/renewals/silent", "Silent", lists.overdue.total()),
+            ("/renewals/silent", "Overdue", lists.overdue.total()),
         ]
     });
     let tabs = tabs.await?;

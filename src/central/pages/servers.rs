@@ -39,7 +39,7 @@ pub async fn show(State(app): State<Arc<App>>, Extension(viewer): Extension<View
         let list = |snapshot: &Snapshot, caller: &Caller, window| list_servers(snapshot, caller, false, window);
         app.table(&viewer, &asked, (COLUMNS, ""), list, |server| row(server, &viewer)).await?
     };
-    let table = table.search("Server or account").choice("show", "Any status", [("silent", "Silent or contested")]);
+    let table = table.search("Server or account").choice("show", "Any status", [("silent", "Overdue or contested")]);
     Ok(viewer.shell("/servers", "Servers").table(table.empty("No servers yet.").counting_all()).page())
 }
 

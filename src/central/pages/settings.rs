@@ -74,8 +74,8 @@ async fn save(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>,
         Err(error) => Err(error),
         Ok(_) if !tests => Ok("The settings are saved."),
         Ok(_) => match test(&app, &form).await {
-            Ok(Some(tested)) => return Ok(tested_page(viewer.shell(HREF, "Test of the directory"), tested)),
-            Ok(None) => Ok("The settings are saved, and the directory answers."),
+            Ok(Some(tested)) => return Ok(tested_page(viewer.shell(HREF, "Directory service test"), tested)),
+            Ok(None) => Ok("The settings are saved, and the directory service is reachable."),
             Err(why) => Err(AdminError::new(Kind::State, "saved, but the test failed").because(why)),
         },
     };

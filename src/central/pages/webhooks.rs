@@ -29,7 +29,9 @@ pub fn routes() -> Router<Arc<App>> {
 }
 
 fn frame(viewer: &Viewer) -> Shell {
-    viewer.shell(HREF, "Webhooks").lead("Central tells your shop about each event, signed and in order.")
+    viewer
+        .shell(HREF, "Webhooks")
+        .lead("Central sends signed events to your billing system, in the order in which they occur.")
 }
 
 fn row(hook: WebhookRow) -> Row {
@@ -53,10 +55,10 @@ async fn list(app: &App, viewer: &Viewer, shell: Shell) -> Answer {
     let all = app.read(viewer.operator()?, |snapshot, _| list_webhooks(snapshot)).await?;
     let fields = [
         field("name", "Name").required(),
-        field("url", "Address").kind("url").required().hint("It begins with https://."),
+        field("url", "Address").kind("url").required().hint("Must start with https://."),
         field("kinds", "Events")
             .checkboxes(EVENT_KINDS.iter().map(|kind| (kind, kind)))
-            .hint("Choose none to get all."),
+            .hint("Select none to receive all events."),
     ];
     let form = Fields::new("Add a webhook", HREF, "Add", fields).folded(!all.is_empty());
     let columns = [column("Webhook"), sentences("Status"), sentences("Events"), column("Last Delivery")];
@@ -67,8 +69,8 @@ async fn list(app: &App, viewer: &Viewer, shell: Shell) -> Answer {
 async fn act(app: &App, viewer: &Viewer, request: ShopRequest, form: Form) -> Answer {
     let shell = match app.shared.admin(viewer.caller(), request.into()).await {
         Ok(AdminReply::Shop(ShopReply::Webhook(NewWebhook { name, secret }))) => frame(viewer).part(Some(Copies {
-            title: "Value for the receiver",
-            says: format!("With this secret, {name} checks that an event is from central. It is not shown again."),
+            title: "Secret for the webhook endpoint",
+            says: format!("{name} uses this secret to verify that events come from central. It is not shown again."),
             values: vec![("secret", "Signing secret", secret)],
         })),
         Ok(AdminReply::Done(message)) => frame(viewer).lead(message),
@@ -93,7 +95,8 @@ async fn test(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>,
 
 async fn confirm(Extension(viewer): Extension<Viewer>, uri: Uri) -> Answer {
     let name = field("webhook", "Webhook").kind("fixed").value(query(&uri, "name"));
-    let form = Fields::new("", "", "Delete", [name]).says("It gets no more events, not even those that wait.");
+    let form = Fields::new("", "", "Delete", [name])
+        .says("The webhook receives no more events. Pending events are discarded.");
     Ok(viewer.operator()?.shell(HREF, "Delete webhook").form(form.cancel(HREF)).page())
 }
 
