@@ -749,7 +749,7 @@ async fn hostile_texts_are_shown_as_texts_on_every_page() {
         plain.extend((!html.contains(escaped)).then_some(path.as_str()));
         assert!(html.len() < 100_000, "{path}: {} bytes", html.len());
     }
-    gui.get("/search?q=onerror", &cookie).await.says("Receiver of notices");
+    gui.get("/search?q=onerror", &cookie).await.says("Notification channel");
     let without = "/accounts/requests /preferences /security/identities /backups /settings /support /password \
                    /two-factor /reports";
     assert_eq!(plain.join(" "), without, "all other pages show such a text");
@@ -788,7 +788,7 @@ async fn licenses_and_instances_show_the_known_columns_and_totals() {
     gui.get("/product-instances?show=short&sort=-lastContact", &cookie).await.says("(2 Records)");
     let silent = gui.get("/product-instances?show=silent", &cookie).await;
     silent.says("Nothing matches.");
-    silent.has(r#"aria-current="true">Silent for 30 days <b>0</b></a>"#);
+    silent.has(r#"aria-current="true">Inactive for 30 days <b>0</b></a>"#);
 
     let accounts = gui.get("/accounts", &cookie).await;
     accounts.says("Account Requested By Smart Account Virtual Account Account Status");
@@ -796,7 +796,7 @@ async fn licenses_and_instances_show_the_known_columns_and_totals() {
     gui.get("/event-log", &cookie).await.says("Account &#34;TEST&#34; is active.");
 
     let overview = gui.get("/", &cookie).await;
-    overview.says("34 licenses are missing, of 1 kind Out of Compliance since 23 November 2026.");
+    overview.says("Shortage of 34 licenses Out of Compliance since 23 November 2026.");
     overview.says("Synchronization Failed");
     gui.get("/administration", &cookie).await.says("Major Insufficient Licenses TEST/TEST2/regid.base");
     let time = r#"<time datetime="2026-11-23T02:13:20.000Z">2026-11-23 02:13 UTC</time>"#;
@@ -975,7 +975,7 @@ async fn the_overview_shows_the_compliance_of_each_account() {
     overview.lacks("empty 11");
     let account = gui.ledger.state().account_by_name("TEST").unwrap().id;
     let (own, href) = (gui.get(&format!("/?va={account}"), &cookie).await, format!("/licenses?va={account}"));
-    own.says("All accounts / TEST 34 licenses are missing, of 1 kind");
+    own.says("All accounts / TEST Shortage of 34 licenses");
     own.lacks("OTHER");
     own.has(&format!(r#"<a href="{href}">All licenses</a>"#));
     let narrowed = gui.get(&href, &cookie).await;
@@ -1325,7 +1325,7 @@ async fn a_node_that_does_not_serve_names_the_active_node() {
     assert_eq!(gui.get("/readyz", "").await.status(), StatusCode::SERVICE_UNAVAILABLE);
 
     let cases: [(Change<'_>, &str); 4] = [
-        (&|s| s.cluster = ClusterState::NoQuorum, "secondary-node does not serve now No quorum"),
+        (&|s| s.cluster = ClusterState::NoQuorum, "secondary-node is not serving No quorum"),
         (&|s| s.cluster = ClusterState::Stopped, "The cluster is stopped on secondary-node Stopped"),
         (&|s| s.cluster = ClusterState::Retired, "This node is retired Retired"),
         (&|s| s.changing_since = Some(NOW), "Changing over No node has been active since 2026-11-23T02:13:20.000Z."),

@@ -163,7 +163,7 @@ fn an_alert_reaches_mail_webhook_and_syslog_with_one_id_across_a_failover() {
     let driver = Driver::new(&lab);
     let browser = lab.administrator(&driver);
     browser.open(&lab.vip("/notices"));
-    browser.press("Add mail");
+    browser.press("Add email");
     for (field, text) in [
         ("#name", "team"),
         ("#url", &format!("127.0.0.1:{}", port(MAIL))),
@@ -178,7 +178,7 @@ fn an_alert_reaches_mail_webhook_and_syslog_with_one_id_across_a_failover() {
     browser.press("Save");
     for name in ["team", "hook", "siem"] {
         browser.press(&format!("Test {name}"));
-        browser.until_says("an authority that this server does not trust");
+        browser.until_says("a CA that this server does not trust");
         browser.press("Back");
     }
     lab.trust_company();
@@ -259,12 +259,7 @@ fn people_sign_in_with_ldap_until_they_leave_and_a_local_administrator_always_ca
         ("ldap-bind-password", "service-secret"),
         ("ldap-base", "o=corp"),
     ];
-    assert!(
-        caller
-            .post("/settings/test", admin.cookie(), &form)
-            .text
-            .contains("an authority that this server does not trust")
-    );
+    assert!(caller.post("/settings/test", admin.cookie(), &form).text.contains("a CA that this server does not trust"));
     lab.trust_company();
     let tested = caller.post("/settings/test", admin.cookie(), &form);
     assert_eq!(tested.status, StatusCode::SEE_OTHER, "{}", tested.text);
@@ -281,7 +276,7 @@ fn people_sign_in_with_ldap_until_they_leave_and_a_local_administrator_always_ca
         assert_eq!(caller.sign_in(name, password).status, StatusCode::UNAUTHORIZED, "{name} {password}");
     }
     let bea = caller.sign_in("Bea ", "bea-password");
-    assert!(caller.get("/", bea.cookie()).text.contains("99 licenses are missing"));
+    assert!(caller.get("/", bea.cookie()).text.contains("Shortage of 99 licenses"));
     assert_eq!(caller.get("/administration", bea.cookie()).status, StatusCode::FORBIDDEN);
     // A rule stays with its place when the names change.
     lab.run(PRIMARY, &["va", "create", "Lab"]);
@@ -330,7 +325,7 @@ fn people_sign_in_with_openid_connect_until_they_leave() {
     ] {
         browser.devtools("Network.clearBrowserCookies", json!({}));
         browser.open(&lab.vip("/licenses?show=short"));
-        browser.press("Sign in with your company account");
+        browser.press("Sign in with SSO");
         browser.fill("[name=login]", name);
         browser.fill("[name=password]", "any");
         browser.press("Sign-in");

@@ -115,8 +115,8 @@ fn the_high_availability_page_follows_the_cluster() {
     lab.signal(SECONDARY, Signal::STOP);
     page.until("Reconnecting…", RECONNECTING);
     own.open(&lab.own(PRIMARY, "/"));
-    own.until_says("No quorum Too few nodes answer each other, so this node serves no licenses.");
-    own.says("primary-node does not serve now");
+    own.until_says("No quorum Too few nodes can reach each other, so this node is not serving licenses.");
+    own.says("primary-node is not serving");
     lab.signal(SECONDARY, Signal::CONT);
     lab.signal(WITNESS, Signal::CONT);
     page.until("going on", WENT_ON);

@@ -88,7 +88,7 @@ fn each_daily_job_takes_few_clicks() {
         browser.until_at("/");
     });
     job("are we compliant, and what to buy", 0, &|| {
-        browser.says("99 licenses are missing, of 5 kinds");
+        browser.says("Shortage of 99 licenses across 5 license types");
         browser.says("Lifecycle 0 48 48 infra-1 · 34");
     });
     job("who uses most of a license", 1, &|| way(&["Enhanced User"], "Used by calls-2 44 calls-1 3"));
@@ -212,7 +212,7 @@ fn a_new_server_gets_its_first_product_a_backup_and_a_standby_on_the_pages() {
     let new = format!("https://127.0.0.34:{}", port(0));
     browser.until_says(&format!("sign in at {new}"));
     sign_in_at(&format!("{new}/high-availability"));
-    browser.until_says("The virtual address is now 127.0.0.34.");
+    browser.until_says("The virtual IP is now 127.0.0.34.");
 }
 
 #[test]
@@ -248,7 +248,7 @@ fn work_is_not_lost_with_or_without_scripts() {
     browser.press("Create user");
     browser.until_at("/sign-in?next=%2Fusers");
     browser.sign_in("ann", PASSWORD);
-    browser.until_says("Your session had ended");
+    browser.until_says("Your session had expired");
     browser.press("Create user");
     browser.until_says("There already is a user");
     assert!(browser.content("name-hint").contains("There already is a user"));

@@ -157,7 +157,7 @@ fn users_of_one_account_see_nothing_of_another() {
             _ => says("/accounts", "You do not have permission to open this page"),
         }
         says("/product-instances", if in_use > 0 { "(4 Records)" } else { "(0 Records)" });
-        says("/", if in_use > 0 { "99 licenses are missing" } else { "No product instance is registered." });
+        says("/", if in_use > 0 { "Shortage of 99 licenses" } else { "No product instances are registered." });
         assert_eq!(caller.get("/high-availability", session).status, StatusCode::FORBIDDEN, "{user}");
         for page in PAGES.iter().filter(|page| page.status == 200) {
             let text = caller.get(page.path, session).text;

@@ -237,7 +237,7 @@ async fn the_overview_and_the_order_list_count_what_is_missing_and_what_is_spare
     scene.give_to_lab(10);
     scene.ask(&[("regid.base", 58)]);
     let overview = scene.get("/").await;
-    overview.says("99 licenses are missing, of 2 kinds");
+    overview.says("Shortage of 99 licenses across 2 license types");
     overview.says("Products may enforce from 21 February 2027");
     overview.says("Base TEST / TEST2 10 75 65 30 spare elsewhere TEST · 58 Transfer");
     let rows =
@@ -512,8 +512,8 @@ async fn lost_service_is_summed_by_cause_for_30_days() {
         scene.gui.done(Command::Resume { node_id: 1, term: day + 1, cause: cause.into(), planned, gap_ms });
     }
     scene.get("/administration").await.says(
-        "Service lost in 30 days Total 36.05 s Failover 2.00 s (2 times) No quorum 30.00 s (1 time) Start or promotion \
-         (at most) 4.00 s (1 time) Switchover 0.05 s (1 time)",
+        "Downtime in the last 30 days Total 36.05 s Failover 2.00 s (2 times) No quorum 30.00 s (1 time) Start or \
+         promotion (at most) 4.00 s (1 time) Switchover 0.05 s (1 time)",
     );
 }
 

@@ -154,7 +154,7 @@ async fn an_admin_identity_is_created_as_one_download_and_revoked() {
     assert!(!page.0.body().contains("PRIVATE KEY"));
     gui.get("/security", &cookie).await.says("1 admin identity for the command line");
     let revoke = format!("{IDENTITIES}/ops/revoke");
-    gui.get(&revoke, &cookie).await.says("The file of ops stops working immediately");
+    gui.get(&revoke, &cookie).await.says("The identity file of ops stops working immediately");
     assert_eq!(gui.submit(&revoke, &cookie, &[]).await.header(LOCATION), "/security/identities?done=identity-revoked");
     assert_eq!(gui.ledger.state().admin_identities().count(), 0);
     assert_eq!(gui.submit(&revoke, &cookie, &[]).await.status(), StatusCode::NOT_FOUND);

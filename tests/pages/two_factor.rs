@@ -57,7 +57,7 @@ async fn an_authenticator_is_set_up_with_its_code_and_required_from_then_on() {
     // Two-factor authentication starts only after the first code.
     gui.sign_in("ann", PASSWORD).await;
     let pending = gui.get(HREF, &cookie).await;
-    pending.says("Set-up is not finished.");
+    pending.says("Setup is not finished.");
     assert!(!pending.0.body().contains(&groups) && !pending.0.body().contains("class=\"qr\""), "it is shown once");
     let wrong = gui.submit("/two-factor/confirm", &cookie, &[("code", &seed.code(step(&gui) + 7))]).await;
     assert_eq!(wrong.status(), StatusCode::UNPROCESSABLE_ENTITY);

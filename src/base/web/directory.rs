@@ -41,7 +41,7 @@ fn redirect(headers: &HeaderMap, uri: &Uri) -> String {
 pub fn unavailable(error: impl Into<anyhow::Error>) -> Failure {
     tracing::warn!(error = format!("{:#}", error.into()), "the directory cannot be used");
     Failure::Unavailable(
-        "The directory cannot be used now. A local administrator can sign in, and test it in Settings.".into(),
+        "SSO or LDAP login is unavailable. A local administrator can sign in and test it in Settings.".into(),
     )
 }
 

@@ -53,7 +53,10 @@ impl Form {
         let bytes = match read {
             Err(_) => return Err(broken(StatusCode::REQUEST_TIMEOUT)),
             Ok(Err(error)) if too_large(&error) => {
-                let why = format!("It has more than {} KiB. Go back, and check the files and texts.", limit / 1024);
+                let why = format!(
+                    "The form is larger than {} KiB. Go back and check the size of its files and text.",
+                    limit / 1024
+                );
                 return Err(refused(StatusCode::PAYLOAD_TOO_LARGE, &why));
             }
             Ok(Err(_)) => return Err(broken(StatusCode::BAD_REQUEST)),

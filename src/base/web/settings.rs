@@ -29,9 +29,10 @@ fn field_of(setting: &Setting, group: &[Setting], settings: &Settings) -> Field 
         Input::OneOf(names) => plain.select(names.iter().map(|name| (name, name))).value(value),
         Input::Lines => plain.kind("textarea").value(value),
         Input::Number(unit, least, most) => plain.number(least, most, unit).value(value).required(),
-        Input::Secret(_) => plain
-            .kind("password")
-            .with("placeholder", if value.is_empty() { "Not set" } else { "Set. Leave it empty to keep it." }),
+        Input::Secret(_) => plain.kind("password").with(
+            "placeholder",
+            if value.is_empty() { "Not set" } else { "A value is saved. Leave this empty to keep it." },
+        ),
         Input::Certificates => plain.kind("file").hint(
             (!value.is_empty()).then(|| Cell::from("In use:").and(Cell::from(value).class("mono")).class("line")),
         ),
@@ -53,7 +54,7 @@ pub fn form_of((title, group): Group, settings: &Settings, note: impl Fn(&str) -
     fields.extend(
         stored.map(|one| field(format!("remove-{}", one.key), format!("Remove: {}", one.title)).kind("checkbox")),
     );
-    let tried = field(TEST_NAME, "User name to test").hint("The test shows the groups and the role of this person.");
+    let tried = field(TEST_NAME, "User name to test").hint("The test shows this user's groups and role.");
     fields.extend((title == "LDAP").then_some(tried));
     let (directory, fixed) =
         (matches!(title, "LDAP" | "OpenID Connect"), matches!(group[0].input, Input::Elsewhere(_)));
@@ -119,10 +120,10 @@ pub fn tested_page(shell: Shell, tested: Tested) -> Response {
         ("Groups", lines(groups)),
     ];
     if !unusable.is_empty() {
-        facts.push(("Rules that never match", lines(unusable).below("A rule needs the whole DN of its group.")));
+        facts.push(("Rules that never match", lines(unusable).below("A rule needs the full DN of its group.")));
     }
     shell
-        .lead("The settings are saved. The password of this person was not checked.")
+        .lead("The settings are saved. The user's password was not checked.")
         .verbs([Verb::link("Roles of groups", "/settings#directory-roles")])
         .facts(facts)
         .page()

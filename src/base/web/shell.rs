@@ -156,7 +156,7 @@ impl Shell {
         if let Some(form) = form {
             self.body.entered.form = form;
             self.notice =
-                Some("Your session had ended, so nothing was changed. Check the form, and send it again.".into());
+                Some("Your session had expired, so nothing was changed. Check the form and submit it again.".into());
         }
         self
     }

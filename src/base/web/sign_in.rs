@@ -185,7 +185,7 @@ impl From<PasswordError> for Failure {
             PasswordError::Length { .. } | PasswordError::Name => Self::Invalid(sentence(&error.to_string())),
             PasswordError::Failed(_) => {
                 tracing::error!(%error, "a password could not be checked");
-                Self::Unavailable("The password could not be checked. See the log of the server.".into())
+                Self::Unavailable("The password could not be checked. See the server log.".into())
             }
         }
     }

@@ -30,7 +30,7 @@ const STEPS: &[(&[&str], Step)] = &[
     (&["group"], Page("Groups", "/groups")),
     (&["license demand"], Page("Unmet demand", "/reports/unmet-demand")),
     (&["license"], Page("Licenses", "/licenses")),
-    (&["notice"], Page("Notices", "/notices")),
+    (&["notice"], Page("Notifications", "/notices")),
     (&["report show"], Page("Reports", "/reports")),
     (&["report"], Page("SL Using Policy", "/usage-reports")),
     (&["seat"], Page("Seats", "/seats")),

@@ -2,21 +2,18 @@
 
 /// How the name of a certificate's fault begins, and what it means.
 const CERTIFICATES: [(&[&str], &str); 7] = [
-    (&["UnknownIssuer"], "the certificate is from an authority that this server does not trust"),
+    (&["UnknownIssuer"], "the certificate was issued by a CA that this server does not trust"),
     (&["Expired", "CertExpired", "certificate expired"], "the certificate has expired, or a clock is wrong"),
     (
         &["NotValidYet", "CertNotValidYet", "certificate not valid yet"],
         "the certificate is not valid yet; check the clocks",
     ),
-    (&["NotValidForName", "CertNotValidForName"], "the certificate is for another name than the one in the address"),
-    (
-        &["BadSignature", "InvalidSignature"],
-        "the certificate is from another authority than the trusted one of that name",
-    ),
+    (&["NotValidForName", "CertNotValidForName"], "the certificate does not match the host name in the URL"),
+    (&["BadSignature", "InvalidSignature"], "the certificate was not signed by the trusted CA of that name"),
     (&["Revoked", "CertRevoked"], "the certificate is revoked"),
     (
         &["Other(OtherError(CaUsedAsEndEntity", "CaUsedAsEndEntity"],
-        "the certificate is that of an authority, not of a server",
+        "the certificate is a CA certificate, not a server certificate",
     ),
 ];
 

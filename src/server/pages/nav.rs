@@ -50,7 +50,7 @@ const ENTRIES: &[Entry] = &[
     Entry { server: false, ..administration("/synchronization", "Synchronization", "cycle", Action::Look) },
     administration("/users", "Users", "person", Action::ManageUsers),
     administration("/security", "Security", "shield", Action::Look),
-    administration("/notices", "Notices", "", Action::ManageSettings),
+    administration("/notices", "Notifications", "", Action::ManageSettings),
     administration("/backups", "Backups", "download", Action::ManageCluster),
     administration("/network", "Network", "", Action::Look),
     administration("/settings", "Settings", "sliders", Action::ManageSettings),
@@ -76,7 +76,7 @@ const TABS: &[&[(&str, &str)]] = &[
     &[("/administration", "Status"), ("/network", "Network"), ("/support", "Support Center")],
     &[
         ("/settings", "General"),
-        ("/notices", "Notices"),
+        ("/notices", "Notifications"),
         ("/notices/log", "Delivery Log"),
         ("/backups", "Backups"),
         ("/api-toolkit", "API Toolkit"),

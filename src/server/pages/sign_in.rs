@@ -87,7 +87,7 @@ impl Realm for App {
         })?;
         let seed = Seed::open(&sealer, &totp.seed).map_err(|error| {
             tracing::error!(user = name, %error, "a second factor cannot be opened");
-            Failure::Unavailable("The code could not be checked. See the log of the node.".into())
+            Failure::Unavailable("The code could not be checked. See the node's log.".into())
         })?;
         let Some(step) = seed.step(code.trim(), (self.context.clock)()) else {
             tracing::warn!(user = name, %source, "a wrong code was given");

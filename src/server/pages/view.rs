@@ -98,5 +98,5 @@ pub fn clustered(state: &State) -> bool {
 /// The error page for a page that could not be created, because its thread has panicked.
 pub fn server_failed(error: &tokio::task::JoinError) -> Response {
     tracing::error!(%error, "a page could not be made");
-    problem(StatusCode::INTERNAL_SERVER_ERROR, "The page could not be created", "See the log of the node.")
+    problem(StatusCode::INTERNAL_SERVER_ERROR, "The page could not be created", "See the node's log.")
 }

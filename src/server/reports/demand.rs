@@ -104,7 +104,7 @@ pub(crate) fn report(scope: &Scope<'_>, asked: &Asked) -> Table {
     let all = Demand::all(scope.state, scope.vas.iter().map(|(_, va)| *va));
     Table::of(asked, COLUMNS, all.iter().map(|demand| demand.cells(scope)))
         .search("License, product or user")
-        .empty("No product lacks a license.")
+        .empty("No products have unmet demand.")
 }
 
 /// The first `shown` of the `wanted` demands for another page, and how many there are. `None` if there is none.

@@ -240,5 +240,5 @@ pub(crate) fn ending_soon(scope: &Scope<'_>, asked: &Asked) -> Table {
             if uncovered > 0 { Cell::from(uncovered).class("short") } else { uncovered.into() }
         ]
     });
-    Table::of(asked, &columns, rows).search(SEARCH).empty("No term ends in the next 90 days.").period("From")
+    Table::of(asked, &columns, rows).search(SEARCH).empty("No terms expire in the next 90 days.").period("From")
 }

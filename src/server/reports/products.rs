@@ -69,5 +69,5 @@ pub(crate) fn by_state(scope: &Scope<'_>, asked: &Asked, lists: &Lists) -> Table
             [product_type(name, va), scope.va_link(va)].into_iter().chain(counts.map(Cell::from)).collect::<Vec<_>>()
         })
     });
-    Table::of(asked, &columns, rows).search("Product type or account").empty("No product instance is registered.")
+    Table::of(asked, &columns, rows).search("Product type or account").empty("No product instances are registered.")
 }

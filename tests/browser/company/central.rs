@@ -93,7 +93,7 @@ fn people_of_both_directories_are_operators_until_they_leave() {
     browser.devtools("Security.setIgnoreCertificateErrors", json!({ "ignore": true }));
     for (name, expected) in [("eve", "None of your groups"), ("ann", "already"), ("dora", "At the provider")] {
         anew(&browser, &lab, "/users");
-        browser.press("Sign in with your company account");
+        browser.press("Sign in with SSO");
         browser.fill("[name=login]", name);
         browser.fill("[name=password]", "any");
         browser.press("Sign-in");

@@ -38,9 +38,10 @@ fn page_of(state: &State, viewer: &Viewer, id: u64, entered: Entered) -> Answer 
     let remove = field("instances", remove).kind("checkbox").required().hint(
         "The products lose their registration. Licenses with a limit are freed at once, and the vendor is told so.",
     );
-    let alone = field("without-central", "Do not tell central")
-        .kind("checkbox")
-        .hint("Only if central no longer exists, or has released the account. Usage that waits for central is lost.");
+    let alone = field("without-central", "Do not tell central").kind("checkbox").hint(
+        "Use this only if central no longer exists or has released the account. Usage that has not been sent to \
+         central is lost.",
+    );
     let fields = [
         Some(hidden("count", account.instances)),
         has(Hindrance::Instances).then_some(remove),

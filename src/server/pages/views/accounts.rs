@@ -150,7 +150,7 @@ const PENDING: [AccountStatus; 2] = [AccountStatus::Requested, AccountStatus::Ap
 
 pub fn request_form(title: &'static str, action: &str) -> Fields {
     let fields = [
-        field("name", "Account").required().hint("Your own name for it."),
+        field("name", "Account").required().hint("The name of the account on this server."),
         field("smart-account", "Smart account at central").required().about("smart_account"),
         field("virtual-account", "Virtual account at central")
             .required()
@@ -193,7 +193,7 @@ async fn list(app: &App, viewer: &Viewer, entered: Entered) -> Answer {
         Row::new(cells, Change::of(&a, viewer, &state))
     };
     let (last, empty) = if requests {
-        ("Requested", "No accounts wait for approval or registration.")
+        ("Requested", "No accounts are waiting for approval or registration.")
     } else {
         ("Alerts", "No accounts yet.")
     };

@@ -78,7 +78,7 @@ pub async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -
     ];
     let facts = [
         ("System Health", Facts(health.collect())),
-        ("Service lost in 30 days", lost(&state, viewer.now)),
+        ("Downtime in the last 30 days", lost(&state, viewer.now)),
         ("Resource Monitor", Facts(["CPU", "RAM", "DISK"].into_iter().zip(resources).collect())),
     ];
     let mut alerts: Vec<_> = state.alerts().collect();
@@ -101,7 +101,7 @@ pub async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -
     });
     let lists = [
         ("Recent Alerts", "No alerts.", alerts.take(SHOWN).collect()),
-        ("Connected Users", "Nobody.", people.take(4 * SHOWN).collect()),
+        ("Connected Users", "No users are signed in.", people.take(4 * SHOWN).collect()),
         ("Interfaces", "No interface is up.", rates.take(SHOWN).collect()),
     ];
     let nodes = if cluster { nodes(&status) } else { Vec::new() };

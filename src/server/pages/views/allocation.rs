@@ -49,14 +49,15 @@ pub fn rule_form(state: &State, viewer: &Viewer) -> Fields {
     let fields = [
         place_field(state, viewer).hint("To reserve licenses for a virtual account, transfer them there."),
         field("license", "License name or tag").required(),
-        field("kind", "Rule")
-            .select(KINDS.map(|(_, value, option, _)| (value, option)))
-            .hint("Deny wins. Once a license has an allow rule, nobody gets it without one."),
+        field("kind", "Rule").select(KINDS.map(|(_, value, option, _)| (value, option))).hint(
+            "Deny rules take precedence. Once a license has an allow rule, only requests that match an allow rule \
+             are granted.",
+        ),
         field("target", "For").select(TARGETS.map(|(_, value, option)| (value, option))),
         field("name", "User, group or label")
             .required()
-            .hint("A cap for the user * is for each user without another cap."),
-        field("count", "Count").number(0, license::MAX_COUNT, "").hint("Only to reserve or cap."),
+            .hint("A cap for the user * applies to every user who has no other cap."),
+        field("count", "Count").number(0, license::MAX_COUNT, "").hint("Only for reservations and caps."),
     ];
     Fields::new("Set a rule", seats::HREF, "Save", fields)
 }
@@ -116,10 +117,10 @@ fn explain_form(state: &State, viewer: &Viewer) -> Fields {
         field("address", "IP address").hint("For groups with subnets."),
         field("label", "Label"),
         field("count", "Count").number(1, license::MAX_COUNT, "").with("placeholder", 1),
-        field("token_id", "Token ID").hint("For a token that fixes the user or the group."),
+        field("token_id", "Token ID").hint("Only for a token with a fixed user or group."),
     ];
     Fields::new("Request", EXPLAIN, "Explain", fields)
-        .says("Would this user on this host get the license now? Nothing is changed.")
+        .says("Check whether a user on a given host would get the license now. This changes nothing.")
 }
 
 async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Response {

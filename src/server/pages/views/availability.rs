@@ -56,7 +56,7 @@ impl Headline {
                 Tone::Bad,
                 "Conflict",
                 format!(
-                    "{} were promoted separately. Choose whose data to keep with licraft ha resolve.",
+                    "Split-brain: {} were promoted separately. Choose whose data to keep with licraft ha resolve.",
                     status.conflict.join(" and ")
                 ),
             ),
@@ -64,9 +64,11 @@ impl Headline {
             ClusterState::Retired => (Tone::Bad, "Retired", "This node is retired and read-only.".into()),
             ClusterState::Starting => (Tone::Warn, "Starting", "This node is starting.".into()),
             ClusterState::Stopped => (Tone::Plain, "Stopped", "The cluster is stopped on this node.".into()),
-            ClusterState::NoQuorum => {
-                (Tone::Bad, "No quorum", "Too few nodes answer each other, so this node serves no licenses.".into())
-            }
+            ClusterState::NoQuorum => (
+                Tone::Bad,
+                "No quorum",
+                "Too few nodes can reach each other, so this node is not serving licenses.".into(),
+            ),
             _ if status.changing_since.is_some() => {
                 let since = status.changing_since.map(rfc3339).unwrap_or_default();
                 (Tone::Warn, "Changing over", format!("No node has been active since {since}."))
@@ -337,7 +339,7 @@ const VERBS: [(&str, &str, &[&str]); 3] = [
         "switchover",
         "Switch over",
         &[
-            "The standby becomes active, and products go there. The active node becomes the standby.",
+            "The standby becomes active and starts serving products. The active node becomes the standby.",
             "Products wait for less than a second, or until a load balancer follows. They stay registered, and you stay signed in.",
             "If the standby cannot take over, nothing is changed.",
         ],
@@ -347,7 +349,7 @@ const VERBS: [(&str, &str, &[&str]); 3] = [
         "Run a failover drill",
         &[
             "The drill switches over to the standby and back to this node. Then it compares the data of all nodes.",
-            "Products wait two times for less than a second, or until a load balancer follows.",
+            "Service pauses twice, for less than a second or until a load balancer follows.",
         ],
     ),
     (

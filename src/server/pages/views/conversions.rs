@@ -72,8 +72,8 @@ async fn page_of(app: &App, viewer: &Viewer, entered: Entered) -> Answer {
     ];
     let table = Table::fetched(&asked, &columns, fetch, row)
         .await?
-        .search("Old license or status")
-        .empty("No old licenses were added yet.");
+        .search("Legacy license or status")
+        .empty("No legacy licenses yet.");
     let own = viewer.accounts(&state).into_iter().filter(|account| {
         account.status == AccountStatus::Active && viewer.may(Action::Synchronize, Place::Account(account.id), &state)
     });
@@ -81,11 +81,11 @@ async fn page_of(app: &App, viewer: &Viewer, entered: Entered) -> Answer {
     let form = (!accounts.is_empty()).then(|| {
         let fields = [
             field("account", "Account").select(accounts),
-            field("serials", "Serial numbers, one in each line").kind("textarea"),
+            field("serials", "Serial numbers, one per line").kind("textarea"),
             field("files", "License files").kind("file").with("multiple", ""),
         ];
-        Fields::new("Add old licenses", HREF, "Preview", fields)
-            .says("Central first shows what each one becomes. Nothing is converted until you confirm it.")
+        Fields::new("Add legacy licenses", HREF, "Preview", fields)
+            .says("Central first shows what each legacy license converts to. Nothing is converted until you confirm.")
     });
     Ok(frame(&state, viewer, HREF, "Convert to Smart Licensing").entered(entered).table(table).form(form).page())
 }
@@ -126,11 +126,15 @@ async fn confirm(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) ->
     };
     let ready = Conversions::list(&app.context.service, viewer.look(asked)).await?.conversions;
     if ready.is_empty() {
-        return Err(AdminError::new(Kind::NotFound, "no old license is ready").into());
+        return Err(AdminError::new(Kind::NotFound, "no legacy license is ready").into());
     }
-    let shell = frame(&app.state(), &viewer, HREF, "Convert old licenses");
-    let mut confirm =
-        Confirm::new(shell, "Convert", &["Each old license is converted only once. This cannot be undone."], HREF);
+    let shell = frame(&app.state(), &viewer, HREF, "Convert legacy licenses");
+    let mut confirm = Confirm::new(
+        shell,
+        "Convert",
+        &["Each legacy license can be converted only once. This cannot be undone."],
+        HREF,
+    );
     for one in ready {
         confirm.says.push(format!("{} becomes {} in {}.", one.name, one.detail, one.account));
         confirm.fields.push(("old", one.sha256));

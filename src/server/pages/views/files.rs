@@ -49,7 +49,7 @@ pub fn chosen(state: &State, choice: &str) -> (String, String) {
 
 /// The form for a file from a product.
 pub fn form(title: &'static str, state: &State, viewer: &Viewer) -> Fields {
-    let places = [(String::new(), "As the file says".to_owned())]
+    let places = [(String::new(), "As specified in the file".to_owned())]
         .into_iter()
         .chain(places(state, viewer).into_iter().map(|(id, name)| (id.to_string(), name)));
     let fields = [
@@ -72,8 +72,8 @@ fn code(document: &str) -> Option<Qr> {
 
 fn page_of(app: &App, viewer: &Viewer, answer: Option<AnswerFile>, entered: Entered) -> Answer {
     let (state, qr) = (app.state(), answer.as_ref().and_then(|answer| code(&answer.document)));
-    let form = form("Answer a request", &state, viewer)
-        .says("A product without a network writes a file to register, to borrow licenses, or to give them back.");
+    let form = form("Process a request", &state, viewer)
+        .says("An air-gapped product creates a request file to register, or to borrow or return licenses.");
     Ok(frame(&state, viewer, HREF, "Offline").entered(entered).form(form).around(|shell| OfflinePage {
         shell,
         answer,

@@ -31,9 +31,9 @@ pub fn routes() -> Router<Arc<App>> {
 
 fn member_fields() -> [Field; 3] {
     [
-        field("users", "Users").kind("textarea").hint("Login names, one in each line or separated by commas."),
+        field("users", "Users").kind("textarea").hint("Login names, one per line or separated by commas."),
         field("hosts", "Hosts").kind("textarea").hint("Host names, which can have one wildcard, as in lab-*."),
-        field("subnets", "Subnets").kind("textarea").hint("As in 192.0.2.0/24."),
+        field("subnets", "Subnets").kind("textarea").hint("For example, 192.0.2.0/24."),
     ]
 }
 
@@ -163,7 +163,7 @@ async fn confirm_delete(Of(app): Of<Arc<App>>, Extension(viewer): Extension<View
     let members = counted(state.group_members(group.id).count(), "member", "members");
     let says = [
         &format!("Group {} will be deleted with {members}.", group.name),
-        "This is only possible if no rule and no valid token names it.",
+        "A group can be deleted only if no rule or valid token refers to it.",
     ];
     Confirm::new(
         frame(&state, &viewer, HREF, &format!("Delete {}", group.name)),

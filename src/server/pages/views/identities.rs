@@ -116,7 +116,7 @@ async fn cluster_ca(Of(app): Of<Arc<App>>) -> Answer {
 async fn confirm(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>, Path(name): Path<String>) -> Answer {
     let state = app.state();
     or_back(viewer.require(Action::ManageUsers, Place::Server, &state), HREF)?;
-    let says = format!("The file of {name} stops working immediately, also on open connections.");
+    let says = format!("The identity file of {name} stops working immediately, even on open connections.");
     Confirm::new(frame(&state, &viewer, UNDER, "Revoke admin identity"), "Revoke", &[&says], HREF).page()
 }
 

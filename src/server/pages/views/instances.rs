@@ -29,7 +29,7 @@ pub const HREF: &str = "/product-instances";
 /// Products name their types and versions themselves, and must not make the page huge. The search finds the rest.
 const MOST_CHOICES: usize = 2_000;
 /// The quick filters.
-const QUICK: [(&str, &str); 3] = [("", "All"), ("short", "Out of Compliance"), ("silent", "Silent for 30 days")];
+const QUICK: [(&str, &str); 3] = [("", "All"), ("short", "Out of Compliance"), ("silent", "Inactive for 30 days")];
 const COLUMNS: &[Column] = &[
     column("Name").by("name"),
     column("Serial number").minor(),
@@ -173,7 +173,7 @@ async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> An
     let table = with_choices(&app, &viewer, viewer.with_places(&state, table))
         .await?
         .search("Name, serial number or account")
-        .empty("No product instance is registered.")
+        .empty("No product instances are registered.")
         .quick(quick)
         .period("Last contact")
         .select("id", verbs(&all, &viewer, None, ""));

@@ -169,14 +169,17 @@ async fn page_of(app: &App, viewer: &Viewer, id: u64, shown: Option<String>, ent
             .number(0, license::MAX_TOKEN_USES, "")
             .with("placeholder", license::TOKEN_USES)
             .about("max_uses")
-            .hint("0: no limit."),
+            .hint("Enter 0 for no limit."),
         field("replaces", "Serial number of the device to replace")
             .hint("Only for a device that was reset or exchanged. The token can then be used once."),
         field("ephemeral", "For jobs").kind("checkbox").hint(
-            "Jobs hold only floating seats, and vanish with their lease. The maximum counts those that exist at once.",
+            "Jobs hold only floating seats and are removed when their lease expires. Maximum uses then limits the \
+             number of concurrent jobs.",
         ),
-        field("user", "Fixed user").hint("Its products count for this user, whatever user they send."),
-        field("group", "Fixed group").hint("Its products are in this group, and cannot claim another one."),
+        field("user", "Fixed user")
+            .hint("Products that register with this token count as this user, whichever user they report."),
+        field("group", "Fixed group")
+            .hint("Products that register with this token belong to this group and cannot claim another."),
         field("export", "Allow export-controlled functionality").kind("checkbox"),
     ];
     let counts = ["Account", "Licenses", "Product Instances"]

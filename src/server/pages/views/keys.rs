@@ -30,8 +30,8 @@ async fn confirm(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) ->
     let says = [
         "This replaces the sealing key and the cluster CA. The keys that central certifies are replaced with the next \
          synchronization of each account. All nodes must be running.",
-        "Browsers and remote command lines that trust the old cluster CA also accept the new one for 90 days. Before \
-         that ends, install the new certificate on them: cluster-ca.pem on the page Admin identities.",
+        "Browsers and remote CLIs that trust the old cluster CA also accept the new one for 90 days. Within that \
+         time, install the new cluster-ca.pem from the Admin identities page.",
         "Access tokens of the REST API stop working. Programs must get new ones with their ID and secret. Users stay \
          signed in, and products are not affected.",
         "Old backups still work: they contain their own key.",

@@ -49,7 +49,7 @@ async fn find(app: &App, viewer: &Viewer, name: &str) -> Result<Receiver, AdminE
         .await?
         .into_iter()
         .find(|one| one.name == name)
-        .ok_or_else(|| AdminError::new(Kind::NotFound, "there is no such receiver"))
+        .ok_or_else(|| AdminError::new(Kind::NotFound, "there is no such channel"))
 }
 
 fn failure(error: &str) -> Option<Cell> {
@@ -76,7 +76,7 @@ async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> An
         Row::new(cells, [Verb::post("Test", format!("{path}/test")), Verb::link("Delete", format!("{path}/delete"))])
     });
     let columns = [
-        column("Receiver"),
+        column("Channel"),
         column("Address"),
         column("Alerts"),
         column("Report"),
@@ -84,7 +84,7 @@ async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> An
         sentences("Problem"),
     ];
     let verbs = [
-        ("Add mail", "smtp"),
+        ("Add email", "smtp"),
         ("Add Slack", "slack"),
         ("Add Teams", "teams"),
         ("Add PagerDuty", "pagerduty"),
@@ -92,11 +92,11 @@ async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> An
         ("Add syslog", "syslog"),
     ]
     .map(|(text, by)| Verb::link(text, format!("{HREF}/new?by={by}")));
-    let lead = Cell::from("Alerts and reports for people and programs.")
+    let lead = Cell::from("Send alerts and reports by email, or to a chat, webhook or syslog server.")
         .and(link("Set thresholds", "/settings#licenses-expiring-days"));
-    let shell = frame(&app.state(), &viewer, HREF, "Notices").lead(lead).verbs(verbs);
+    let shell = frame(&app.state(), &viewer, HREF, "Notifications").lead(lead).verbs(verbs);
     Ok(shell
-        .table(Table::small(&columns, rows).empty("No receivers yet. Alerts are shown only on these pages."))
+        .table(Table::small(&columns, rows).empty("No notification channels yet. Alerts appear only in the web UI."))
         .page())
 }
 
@@ -117,15 +117,16 @@ async fn log(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Ans
         &[column("Time"), column("Receiver"), sentences("Notice"), column("ID"), sentences("Result")],
         rows,
     );
-    Ok(frame(&app.state(), &viewer, HREF, "Notices")
-        .table(table.search("Receiver, notice or ID").empty("Nothing was sent yet."))
+    Ok(frame(&app.state(), &viewer, HREF, "Notifications")
+        .table(table.search("Channel, notification or ID").empty("No notifications have been sent yet."))
         .page())
 }
 
 /// The fields that differ between the kinds of receivers.
 fn way_fields(one: &Receiver) -> Vec<Field> {
     let url = |address: &str| field("url", "Address").value(address).required().receives("secret");
-    let kept = (!one.name.is_empty()).then_some("Leave it empty to keep it, unless you change the address.");
+    let kept = (!one.name.is_empty())
+        .then_some("Leave empty to keep the saved value. If you change the address, enter it again.");
     let secret =
         |label: &'static str, hint: &'static str| field("secret", label).kind("password").hint(hint).hint(kept);
     match one.url.split([':', '+']).next() {
@@ -137,26 +138,32 @@ fn way_fields(one: &Receiver) -> Vec<Field> {
                 .about("secret")
                 .hint("Only if the server needs one.")
                 .hint(kept),
-            field("secret-key", "Its key").kind("file").hint("Only if it is in another file."),
-            field("secret", "Password of the key").kind("password").hint("Only if it has one."),
+            field("secret-key", "Private key").kind("file").hint("Only needed if the key is in a separate file."),
+            field("secret", "Password of the key").kind("password").hint("Only needed if the key is encrypted."),
         ],
         Some("https") => vec![
-            url(&one.url).hint("It gets a POST with JSON."),
-            secret("Signing key", "whsec_… of Standard Webhooks, or at least 24 characters. It is not shown again."),
+            url(&one.url).hint("Notifications are sent to this URL as JSON in a POST request."),
+            secret(
+                "Signing key",
+                "A Standard Webhooks secret (whsec_…), or at least 24 characters. It is not shown again.",
+            ),
         ],
         Some("slack") => vec![
             hidden("url", &one.url),
-            secret("Webhook URL", "Of an incoming webhook in Slack: https://hooks.slack.com/… It is not shown again."),
+            secret(
+                "Webhook URL",
+                "The URL of a Slack incoming webhook (https://hooks.slack.com/…). It is not shown again.",
+            ),
         ],
         Some("teams") => vec![
             hidden("url", &one.url),
-            secret("Webhook URL", "Of a workflow in Teams that posts webhook requests. It is not shown again."),
+            secret("Webhook URL", "The URL of a Teams workflow that posts webhook requests. It is not shown again."),
         ],
         Some("pagerduty") => vec![
             url(if one.name.is_empty() { "pagerduty://events.pagerduty.com" } else { one.url.as_str() })
                 .with("pattern", "pagerduty://.+")
                 .hint("In the EU: pagerduty://events.eu.pagerduty.com"),
-            secret("Integration key", "Of an integration with the Events API v2. It is not shown again."),
+            secret("Integration key", "The key of an Events API v2 integration. It is not shown again."),
         ],
         _ => {
             let (server, mut options) = address::options(&one.url);
@@ -209,7 +216,7 @@ fn fields(one: Receiver) -> Vec<Field> {
             .about("kinds")
             .checkboxes(AlertKind::all().map(|kind| (kind, kind.title())))
             .values(one.kinds)
-            .hint("Select none to get all."),
+            .hint("Select none to receive all alerts."),
     );
     if address::takes_reports(&one.url) {
         let reports = [("", "None")].into_iter().chain(Report::ALL.map(|report| (report.name, report.title)));
@@ -217,7 +224,7 @@ fn fields(one: Receiver) -> Vec<Field> {
             field("report", "Report")
                 .select(reports)
                 .value(&one.report)
-                .hint("Sent now, and then by the schedule: as CSV, or to a chat as a summary."),
+                .hint("The report is sent now and then on the schedule, as CSV. Chat channels receive a summary."),
         );
         fields.push(
             field("every", "Schedule")
@@ -239,7 +246,7 @@ async fn form_page(app: &App, viewer: &Viewer, name: Option<&str>, entered: Ente
         },
     };
     let form = Fields::new("", "", "Save", fields(one)).cancel(HREF);
-    Ok(frame(&app.state(), viewer, HREF, name.unwrap_or("New receiver"))
+    Ok(frame(&app.state(), viewer, HREF, name.unwrap_or("New channel"))
         .entered(entered)
         .form(if name.is_some() { form.editing() } else { form })
         .page())
@@ -282,7 +289,7 @@ async fn save(Of(app): Of<Arc<App>>, known: Option<Path<String>>, Posted { viewe
         },
     );
     let saved = match taken && !app.context.service.has_answered(&asked) {
-        true => Err(AdminError::new(Kind::Exists, "another receiver has this name")),
+        true => Err(AdminError::new(Kind::Exists, "another channel has this name")),
         false => Notices::set(&app.context.service, asked).await,
     };
     match saved {
@@ -310,8 +317,8 @@ async fn test(Of(app): Of<Arc<App>>, Path(name): Path<String>, Posted { viewer, 
 
 async fn confirm(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>, Path(name): Path<String>) -> Answer {
     let says = format!(
-        "It gets no more notices. {} will not be sent.",
-        counted(find(&app, &viewer, &name).await?.waiting, "waiting notice", "waiting notices")
+        "This channel receives no more notifications. {} will not be sent.",
+        counted(find(&app, &viewer, &name).await?.waiting, "pending notification", "pending notifications")
     );
     Confirm::new(frame(&app.state(), &viewer, HREF, &format!("Delete {name}")), "Delete", &[&says], HREF).page()
 }

@@ -26,14 +26,14 @@ fn limit_field(license: &License) -> Field {
     field("limit", "Overage limit")
         .value(limit)
         .required()
-        .hint("refuse, a percentage such as 10%, or vendor for no limit of your own.")
+        .hint("Enter refuse, a percentage such as 10%, or vendor to use the vendor's limit.")
 }
 
 fn fields(license: &License) -> Fields {
     Fields::new("", "", "Save", [limit_field(license)])
         .editing()
         .says(&format!("The vendor's limit is: {}. Yours can only be stricter.", license.policy.over_use))
-        .says("It applies to new requests in all virtual accounts. Products keep what they have.")
+        .says("The limit applies to new requests in all virtual accounts. Products keep the licenses that they hold.")
         .cancel(&format!("{HREF}/{}", license.id))
 }
 

@@ -112,8 +112,11 @@ fn answer(mut shell: Shell, scope: &Scope<'_>, needs: &[Need<'_>], out: Option<(
     let denied = demand::denied(scope);
     let denials =
         (denied > 0).then(|| Cell::from(format!("Products were denied {}.", counted(denied, "license", "licenses"))));
-    let missing = counted(needs.iter().map(Need::missing).sum::<u64>(), "license is", "licenses are");
-    let missing = format!("{missing} missing, of {}", counted(needs.len(), "kind", "kinds"));
+    let missing = counted(needs.iter().map(Need::missing).sum::<u64>(), "license", "licenses");
+    let missing = match needs.len() {
+        0 | 1 => format!("Shortage of {missing}"),
+        types => format!("Shortage of {missing} across {types} license types"),
+    };
     let is_shown = |id| scope.vas.iter().any(|(_, va)| Some(va.account) == id);
     let expired_proof = scope
         .state
@@ -130,7 +133,7 @@ fn answer(mut shell: Shell, scope: &Scope<'_>, needs: &[Need<'_>], out: Option<(
             format!("{} denied", counted(denied, "license was", "licenses were")),
             Cell::from("Enough licenses are purchased. The reasons are below.").class("dot bad"),
         ),
-        None if instances == 0 => ("No license is in use yet".into(), "No product instance is registered.".into()),
+        None if instances == 0 => ("No licenses are in use yet".into(), "No product instances are registered.".into()),
         None => (
             "Every license in use is covered".into(),
             Cell::from(format!("In Compliance, with {}.", counted(instances, "product instance", "product instances")))

@@ -43,7 +43,8 @@ async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Re
         Ok(id) => waiting(&state, &viewer, TokenId(id), None),
         Err(_) => frame(&state, &viewer, HREF, TITLE)
             .form(form(&state, &viewer).says(
-                "You get the address, a token, and a line to copy. The page of a virtual account has more options.",
+                "This creates a token and shows the command that registers a product. For more options, open the \
+                 virtual account in Inventory.",
             ))
             .page(),
     }
@@ -60,7 +61,7 @@ pub fn created(state: &State, viewer: &Viewer, made: CreateTokenReply) -> Respon
         ("connection", "Connection string", made.connection),
         ("url", "Address for products", made.url),
         ("token", "Token", made.token),
-        ("ca", "Authority to trust", made.ca),
+        ("ca", "CA to trust", made.ca),
         ("line", "Command line", made.register),
     ];
     waiting(

@@ -33,7 +33,7 @@ async fn list(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Re
         )
     });
     let schedule =
-        viewer.may(Action::ManageSettings, Place::Server, &state).then(|| Verb::link("Send by schedule", "/notices"));
+        viewer.may(Action::ManageSettings, Place::Server, &state).then(|| Verb::link("Schedule delivery", "/notices"));
     frame(&state, &viewer, HREF, "Reports")
         .verbs(schedule)
         .table(Table::small(&[column("Report"), sentences("Contents")], rows))

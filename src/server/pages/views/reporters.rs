@@ -99,7 +99,7 @@ async fn acknowledgement(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Vie
 
 async fn confirm(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Answer {
     let says = [
-        "Central keeps the sums of this product, and they stay in Activity.",
+        "Central keeps this product's usage totals, and they remain on the Activity page.",
         "Unless it is registered, its next report needs a registration token.",
     ];
     Confirm::new(frame(&app.state(), &viewer, HREF, "Remove product"), "Remove", &says, HREF).page()

@@ -37,12 +37,12 @@ const COMMANDS: &[(&str, &str, &str, Action)] = &[
     ("Replace server keys", "rotate", "/security/keys", Action::ManageCluster),
     ("Import a certificate", "tls browser", "/security/browser-certificate", Action::ManageSettings),
     (
-        "Add a receiver",
-        "mail smtp webhook slack teams pagerduty syslog notification",
+        "Add a notification channel",
+        "email smtp webhook slack teams pagerduty syslog notifications notices channels receivers",
         "/notices",
         Action::ManageSettings,
     ),
-    ("Read the audit log", "who changed", "/activity?kind=audit", Action::ReadAudit),
+    ("Read the audit log", "logs who changed", "/activity?kind=audit", Action::ReadAudit),
 ];
 
 pub async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Answer {
@@ -117,7 +117,7 @@ pub async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -
     );
     let receivers = state.receivers().filter(|one| viewer.may_somewhere(Action::ManageSettings) && has(&[&one.name]));
     let receivers = receivers.map(|one| (link(&one.name, super::notices::own(&one.name)), Cell::default()));
-    add("Receiver of notices", "/notices", 0, receivers.collect());
+    add("Notification channel", "/notices", 0, receivers.collect());
     let settings = calls::settings::all()
         .filter(|one| viewer.may_somewhere(Action::ManageSettings) && is_about(&[one.key, one.title, one.description]));
     add(
@@ -147,7 +147,7 @@ pub async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -
             .collect(),
     );
     let table = Table::small(&[column("Name"), column("Kind"), sentences("Detail")], rows)
-        .empty("Nothing matches. Try a part of a name or of a serial number.");
+        .empty("Nothing matches. Try part of a name or serial number.");
     Ok(frame(&state, &viewer, "/search", "Search")
         .lead(format!("{} for “{text}”", counted(total, "result", "results")))
         .table(table)

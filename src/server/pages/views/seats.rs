@@ -94,7 +94,7 @@ async fn page_of(app: &App, viewer: Viewer, entered: Entered) -> Answer {
     let waiting = Seats::queue(service, viewer.look(first)).await?;
     let more = |total: u64| {
         (total > SHOWN)
-            .then(|| Cell::from(format!("These are the first {SHOWN} of {total}. The search finds the others.")))
+            .then(|| Cell::from(format!("Showing the first {SHOWN} of {total}. Use the search to find the others.")))
     };
     let ListSeatsRequest { account, virtual_account, search, .. } = wanted;
     let wanted =
@@ -121,7 +121,7 @@ fn queue(scope: &Scope<'_>, waiters: Vec<Waiter>, may: bool) -> Table {
         column("User"),
         column("Label"),
         numbers("Count"),
-        numbers("Place"),
+        numbers("Position"),
         column("Since"),
     ];
     let row = |waiter: Waiter| {
@@ -137,7 +137,7 @@ fn queue(scope: &Scope<'_>, waiters: Vec<Waiter>, may: bool) -> Table {
         ];
         Row::new(cells, may.then(|| Verb::link("Remove", format!("{HREF}/{}/cancel", waiter.instance_id))))
     };
-    Table::small(&columns, waiters.into_iter().map(row)).empty("No product waits for a seat.")
+    Table::small(&columns, waiters.into_iter().map(row)).empty("No products are waiting for a seat.")
 }
 
 async fn confirm(
@@ -191,9 +191,9 @@ async fn confirm_cancel(
     let waiter = waiter.ok_or_else(|| AdminError::new(Kind::NotFound, "this product is no longer waiting"))?;
     let counts =
         waiter.counts.iter().filter_map(|(id, count)| Some(format!("{count} of {}", state.license(*id)?.name)));
-    let what = format!("{} waits for {}.", instance.name(), Vec::from_iter(counts).join(", "));
+    let what = format!("{} is waiting for {}.", instance.name(), Vec::from_iter(counts).join(", "));
     let next = "It keeps the seats that it holds. Its request is denied, even if the product repeats it.";
-    Confirm::new(frame(&state, &viewer, HREF, "Remove waiter"), "Remove from queue", &[&what, next], HREF).page()
+    Confirm::new(frame(&state, &viewer, HREF, "Remove from queue"), "Remove from queue", &[&what, next], HREF).page()
 }
 
 async fn cancel(Of(app): Of<Arc<App>>, Path(instance): Path<u64>, Posted { viewer, form }: Posted) -> Answer {

@@ -99,7 +99,7 @@ async fn set(State(app): State<Arc<App>>, Posted { viewer, mut form }: Posted) -
         if viewer.uri.path() == HREF {
             return Ok(Done::SettingSet.at(HREF));
         }
-        let shell = || frame(&app.state(), &viewer, HREF, "Test of the directory");
+        let shell = || frame(&app.state(), &viewer, HREF, "Directory service test");
         let tested = match form.text(TEST_NAME).as_str() {
             "" => service.test_directory(&permit, directory_of(&form)).await.map(|()| Done::DirectoryAnswers.at(HREF)),
             name => service.test_person(&permit, name).await.map(|tested| tested_page(shell(), tested)),

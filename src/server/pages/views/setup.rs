@@ -63,7 +63,7 @@ fn vendor_fields(state: &State) -> [Field; 2] {
         field("vendor-root", "Vendor root certificate").kind("file").required(),
         field("central-url", "Address of central")
             .value(&state.settings().central_url)
-            .hint("As in https://central.example.com:9444. Empty if you exchange files."),
+            .hint("For example, https://central.example.com:9444. Leave empty for an air-gapped server."),
     ]
 }
 
@@ -89,11 +89,13 @@ pub fn steps(state: &State, viewer: &Viewer, entered: Entered) -> Response {
         .or(waiting)
         .map(|account| (account, link(&account.name, format!("/accounts/{}", account.id))))
     {
-        None => "It gets its licenses from central, over the network or with files.".into(),
+        None => "The account receives its licenses from central, online or by exchanging files.".into(),
         Some((_, name)) if active.is_some() => name.and("is active."),
-        Some((account, name)) if account.status == AccountStatus::Requested => name.and("waits for your approval."),
+        Some((account, name)) if account.status == AccountStatus::Requested => {
+            name.and("is waiting for your approval.")
+        }
         Some((account, name)) => name
-            .and("waits for central.")
+            .and("is waiting for central.")
             .and(form.is_none().then(|| link("Correct the request", format!("/accounts/{}#code", account.id)).and("·")))
             .and(link("Try again, or exchange files", format!("/synchronization/{}", account.id)))
             .below(form.is_none().then(|| prose(&account.status_reason))),
@@ -104,7 +106,7 @@ pub fn steps(state: &State, viewer: &Viewer, entered: Entered) -> Response {
     let steps = [
         ("Trust your vendor", trusted),
         ("Request an account", account),
-        ("Register a product", "You get the address, a token, and a line to copy.".into()),
+        ("Register a product", "Create a token and copy the command that registers a product.".into()),
     ];
     let mut shell = frame(state, viewer, "/", "Three steps to the first license").entered(entered);
     let (form, backup_failure) = (form.map(|form| shell.filled(form)), super::backups::failure(state));
@@ -172,13 +174,14 @@ async fn correct(Of(app): Of<Arc<App>>, Path(id): Path<u64>, Posted { viewer, mu
 
 fn deploy_fields(state: &State) -> Vec<Field> {
     let mut fields = vec![
-        field("vip", "Virtual address")
+        field("vip", "Virtual IP")
             .value(state.settings().vip.join(","))
-            .hint("A free address in the network of both nodes. Products use it in their URL."),
-        field("interface", "Interface").hint("Empty: the one that has this network."),
-        field("names", "Names")
-            .value(state.settings().names().join(","))
-            .hint("For a load balancer or DNS: HOST or HOST:PORT, with commas. Then no virtual address is needed."),
+            .hint("An unused IP address in the subnet of both nodes. Products use it in their URL."),
+        field("interface", "Interface").hint("Leave empty to use the interface in that subnet."),
+        field("names", "Names").value(state.settings().names().join(",")).hint(
+            "For a load balancer or DNS failover: HOST or HOST:PORT, separated by commas. A virtual IP is then \
+             optional.",
+        ),
     ];
     fields.extend((!state.settings().shared_hosts().is_empty() || common_name_by_hand(state).is_some()).then(|| {
         field("change", "Change the address or a name. Products that use the old one lose their connection.")
@@ -223,8 +226,10 @@ async fn pair(Of(app): Of<Arc<App>>, Posted { viewer, .. }: Posted) -> Answer {
             ),
         )
     };
-    let says =
-        format!("Run one line on each new machine, before {}.", web::view::minute(license::Millis(made.expires_ms)));
+    let says = format!(
+        "Run the matching command on each new machine before {}.",
+        web::view::minute(license::Millis(made.expires_ms))
+    );
     let code = Copies {
         title: "Pairing code",
         says,
@@ -242,7 +247,7 @@ async fn deploy(Of(app): Of<Arc<App>>, Posted { viewer, mut form }: Posted) -> A
         let asked =
             DeployRequest { vip: list("vip"), names: list("names"), interface: form.text("interface"), dry_run: false };
         if asked.vip.is_empty() && asked.names.is_empty() {
-            return Err(AdminError::new(Kind::Invalid, "enter a virtual address or a name").at("vip"));
+            return Err(AdminError::new(Kind::Invalid, "enter a virtual IP or a name").at("vip"));
         }
         let moves = !old.vip.is_empty() && old.vip != asked.vip;
         if (moves || old.names().iter().any(|name| !asked.names.contains(name))) && form.text("change").is_empty() {
@@ -287,7 +292,7 @@ async fn change_address(app: &Arc<App>, viewer: &Viewer, asked: DeployRequest) -
     let first =
         asked.vip.first().map(String::as_str).or(asked.names.first().map(|name| license::Settings::host_of(name)));
     let new = first.map_or(old.clone(), |host| format!("https://{}", config::with_port(host, port)));
-    let (what, names) = if asked.vip.is_empty() { ("name", &asked.names) } else { ("virtual address", &asked.vip) };
+    let (what, names) = if asked.vip.is_empty() { ("name", &asked.names) } else { ("virtual IP", &asked.vip) };
     let (names, request, own) = (names.join(", "), viewer.look(asked.clone()), app.clone());
     let said = format!("The {what} is now {names}.");
     app.work.begin(
@@ -303,7 +308,7 @@ async fn change_address(app: &Arc<App>, viewer: &Viewer, asked: DeployRequest) -
                 .and(link("High Availability", "/high-availability"))
                 .and("says why."),
         );
-    Ok(frame(&app.state(), viewer, "/administration", "The virtual address is changing").lead(lead).page())
+    Ok(frame(&app.state(), viewer, "/administration", "The virtual IP is changing").lead(lead).page())
 }
 
 async fn run_deploy(app: &App, asked: tonic::Request<DeployRequest>) -> Result<(), AdminError> {

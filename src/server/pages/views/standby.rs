@@ -54,6 +54,6 @@ fn title(status: &ClusterStatus, active: Option<&str>) -> String {
         ClusterState::Retired => "This node is retired".into(),
         ClusterState::Stopped => format!("The cluster is stopped on {}", status.this_node),
         _ if active.is_some() => format!("{} is Standby", status.this_node),
-        _ => format!("{} does not serve now", status.this_node),
+        _ => format!("{} is not serving", status.this_node),
     }
 }

@@ -117,7 +117,7 @@ async fn page_of(app: &App, viewer: &Viewer, made: Option<(String, String)>, ent
     ));
     let shell = frame(&state, viewer, HREF, "Users")
         .entered(entered)
-        .verbs([Verb::link("New user", "#name"), Verb::link("Directory sign-in", "/settings#directory-roles")]);
+        .verbs([Verb::link("New user", "#name"), Verb::link("SSO and LDAP login", "/settings#directory-roles")]);
     shell
         .part(made.map(|(name, password)| new_password(&name, password)))
         .table(table)
@@ -285,7 +285,7 @@ async fn change(
     let result = async {
         if word == "second-factor" && name == viewer.user.name {
             return Err(AdminError::new(Kind::Denied, "you cannot turn off your own two-factor authentication here")
-                .hint("use the page Two-factor authentication"));
+                .hint("use the Two-factor authentication page"));
         }
         let (service, user) = (&app.context.service, UserRef { name: name.clone() });
         match word.as_str() {
