@@ -796,7 +796,7 @@ async fn licenses_and_instances_show_the_known_columns_and_totals() {
     gui.get("/event-log", &cookie).await.says("Account &#34;TEST&#34; is active.");
 
     let overview = gui.get("/", &cookie).await;
-    overview.says("Shortage of 34 licenses Out of Compliance since 23 November 2026.");
+    overview.says("Shortage of 34 licenses Out of Compliance since 2026-11-23.");
     overview.says("Synchronization Failed");
     gui.get("/administration", &cookie).await.says("Major Insufficient Licenses TEST/TEST2/regid.base");
     let time = r#"<time datetime="2026-11-23T02:13:20.000Z">2026-11-23 02:13 UTC</time>"#;

@@ -238,7 +238,7 @@ async fn the_overview_and_the_order_list_count_what_is_missing_and_what_is_spare
     scene.ask(&[("regid.base", 58)]);
     let overview = scene.get("/").await;
     overview.says("Shortage of 99 licenses across 2 license types");
-    overview.says("Products may enforce from 21 February 2027");
+    overview.says("Products may enforce from 2027-02-21");
     overview.says("Base TEST / TEST2 10 75 65 30 spare elsewhere TEST · 58 Transfer");
     let rows =
         ["Base,regid.base,TEST,TEST / TEST,65,30,35,0,0,0", "OTHER,regid.base,OTHER,OTHER / OTHER,34,0,34,0,0,0"];
@@ -352,7 +352,7 @@ async fn reports_have_exact_numbers_over_several_days() {
         assert_eq!(scene.rows(&format!("/reports/{report}&va={}", scene.lab)).await, rows, "{report}");
     }
     assert_eq!(scene.rows("/reports/products?q=other").await, ["OTHER,OTHER / OTHER2,2,2,0,2,0,0"]);
-    scene.get("/").await.says("Runs out on 27 December 2026");
+    scene.get("/").await.says("Runs out on 2026-12-27");
     let printed = scene.get("/reports/position?until=2026-11-26&format=print").await;
     printed.says("Server: primary-node · Date: 2026-12-02 02:13 UTC · User: admin Filter: Date 2026-11-26");
     scene.get("/reports/position?until=2026-02-30&va=999&format=print").await.says("Filter: none");

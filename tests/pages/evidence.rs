@@ -121,8 +121,8 @@ async fn the_end_of_a_term_counts_for_the_licenses_that_it_covers_and_that_cover
         assert_eq!(scene.rows("ann", "ending-soon?from=2026-12-14").await, [""; 0]);
         assert_eq!(scene.rows("ann", "ending-soon?until=2026-12-12").await, [""; 0]);
         let overview = scene.get("ann", "/").await;
-        overview.says("13 Dec 2026 Last day of a term 10 of PREMIUM; then 10 are missing");
-        overview.says("14 Dec 2026 Expected to run out");
+        overview.says("2026-12-13 Last day of a term 10 of PREMIUM; then 10 are missing");
+        overview.says("2026-12-14 Expected to run out");
     }
 }
 
@@ -134,7 +134,7 @@ async fn a_renewed_term_needs_no_purchase_and_its_slices_are_one_row() {
     assert_eq!(scene.rows("bob", "ending-soon?").await, ["A,TEST / Default,2026-12-13,12,12,9,3,12,0"]);
     assert_eq!(scene.rows("bob", "forecast?").await, ["A,TEST,10,9,,2027-06-11,0,9,0"]);
     assert_eq!(scene.rows("bob", "order-list?").await, [""; 0]);
-    scene.get("bob", "/").await.says("10 Jun 2027 Last day of a term 12 of A; then 9 are missing");
+    scene.get("bob", "/").await.says("2027-06-10 Last day of a term 12 of A; then 9 are missing");
 }
 
 #[tokio::test]
@@ -170,8 +170,8 @@ async fn the_order_list_counts_a_spare_higher_tier_once_and_names_what_is_ordere
     );
     let overview = scene.get("admin", "/").await;
     overview.has(&format!("pool={}-{}", scene.lab, scene.license("TOP")));
-    overview.says("Products may enforce from 1 December 2026");
-    overview.says("1 Dec 2026 Products may enforce");
+    overview.says("Products may enforce from 2026-12-01");
+    overview.says("2026-12-01 Products may enforce");
 }
 
 #[tokio::test]

@@ -53,9 +53,9 @@ pub fn local(at: Millis) -> Option<String> {
     formatted(at, "%Y-%m-%d %H:%M %Z")
 }
 
-/// A day in the user's zone, as in `17 March 2027`.
+/// A day in the user's zone, as in `2027-03-17`.
 pub fn day(at: Millis) -> String {
-    formatted(at, "%-d %B %Y").unwrap_or_default()
+    formatted(at, "%Y-%m-%d").unwrap_or_default()
 }
 
 /// The start of a day in the user's zone, `later` days after the date in `text`.

@@ -18,7 +18,7 @@ use std::sync::Arc;
 use web::cell::{Cell, coverage, link, linked, prose};
 use web::cells;
 use web::list::href;
-use web::preferences::{blocking, day, formatted, start_of_day};
+use web::preferences::{blocking, day, start_of_day};
 use web::table::{Row, Table, Verb, column, numbers};
 use web::view::severity;
 
@@ -274,7 +274,7 @@ fn dates(scope: &Scope<'_>, enforce: Option<Millis>, charts: &[Chart]) -> Vec<(S
     ];
     let mut dates: Vec<_> = all.into_iter().flatten().collect();
     dates.sort_by_key(|(at, _)| *at);
-    dates.into_iter().map(|(at, what)| (formatted(at, "%-d %b %Y").unwrap_or_default(), what)).collect()
+    dates.into_iter().map(|(at, what)| (day(at), what)).collect()
 }
 
 struct Chart {
