@@ -9,6 +9,7 @@ mod forms;
 mod inputs;
 mod licensing;
 mod live;
+mod navigation;
 mod security;
 mod support;
 mod two_factor;

@@ -33,7 +33,7 @@ const STEPS: &[(&[&str], Step)] = &[
     (&["notice"], Page("Notifications", "/notices")),
     (&["report show"], Page("Reports", "/reports")),
     (&["report"], Page("SL Using Policy", "/usage-reports")),
-    (&["seat"], Page("Seats", "/seats")),
+    (&["seat"], Page("Seats and Queue", "/seats")),
     (&["settings"], Page("Settings", "/settings")),
     (&["sync"], Page("Synchronization", "/synchronization")),
     (&["token", "virtual-account"], Page("Inventory", "/inventory")),

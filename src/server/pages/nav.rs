@@ -34,7 +34,7 @@ const ENTRIES: &[Entry] = &[
     licensing("/inventory", "Inventory", "box"),
     licensing("/licenses", "Licenses", "sheet"),
     licensing("/product-instances", "Product Instances", "servers"),
-    licensing("/seats", "Seats", ""),
+    licensing("/seats", "Seats and Queue", "arrows"),
     licensing("/groups", "Groups", ""),
     licensing("/usage-reports", "SL Using Policy", ""),
     Entry { action: Action::ManageInstances, ..licensing("/offline", "Offline", "") },
@@ -63,13 +63,12 @@ const ENTRIES: &[Entry] = &[
 const TABS: &[&[(&str, &str)]] = &[
     &[
         ("/inventory", "General"),
-        ("/seats", "Seats"),
-        ("/groups", "Groups"),
         ("/usage-reports", "SL Using Policy"),
         ("/offline", "Offline"),
         ("/conversions", "Convert to Smart Licensing"),
         ("/event-log", "Event Log"),
     ],
+    &[("/seats", "Seats and Queue"), ("/groups", "Groups")],
     &[("/alerts", "Open"), ("/alerts/history", "History")],
     &[("/accounts", "Accounts"), ("/accounts/requests", "Account Requests"), ("/accounts/log", "Event Log")],
     &[("/high-availability", "Host"), ("/high-availability/log", "Event Logs")],
@@ -245,12 +244,12 @@ mod tests {
     #[test]
     fn a_tab_marks_its_page_and_keeps_the_virtual_account() {
         let (state, viewer) =
-            (State::default(), Viewer { uri: "/seats?va=7".parse().unwrap(), ..viewer(Role::ReadOnly) });
+            (State::default(), Viewer { uri: "/groups?va=7".parse().unwrap(), ..viewer(Role::ReadOnly) });
         let links =
-            groups(&state, &viewer, "/seats").into_iter().flat_map(|(_, links)| links).chain(tabs(&state, &viewer));
+            groups(&state, &viewer, "/groups").into_iter().flat_map(|(_, links)| links).chain(tabs(&state, &viewer));
         assert_eq!(
             links.filter(|link| link.current).map(|link| link.href).collect::<Vec<_>>(),
-            ["/inventory?va=7", "/seats?va=7"]
+            ["/seats?va=7", "/groups?va=7"]
         );
     }
 }

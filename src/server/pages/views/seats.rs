@@ -100,7 +100,8 @@ async fn page_of(app: &App, viewer: Viewer, entered: Entered) -> Answer {
     let wanted =
         viewer.look(ListSeatRulesRequest { account, virtual_account, search, limit: SHOWN, ..Default::default() });
     let rules = SeatRules::list(service, wanted).await?;
-    let shell = frame(&state, &viewer, HREF, "Seats").entered(entered).table(viewer.with_places(&state, table));
+    let shell =
+        frame(&state, &viewer, HREF, "Seats and Queue").entered(entered).table(viewer.with_places(&state, table));
     Ok(shell
         .heading("Queue")
         .table(queue(&scope, waiting.waiters, may))
