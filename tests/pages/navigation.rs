@@ -12,3 +12,18 @@ async fn the_sidebar_leads_to_seats_and_the_queue() {
     seats.has("<h2>Queue</h2>");
     seats.has(r#"href="/groups""#);
 }
+
+#[tokio::test]
+async fn the_search_knows_the_usual_terms() {
+    let gui = Gui::new();
+    let cookie = gui.sign_in("admin", PASSWORD).await;
+    for (term, result) in [
+        ("SSO", "Set up SSO"),
+        ("notifications", "Add a notification channel"),
+        ("queue", "See who is waiting for a seat"),
+        ("logs", "Read the event log"),
+        ("logs", "Read the audit log"),
+    ] {
+        gui.get(&format!("/search?q={term}"), &cookie).await.says(result);
+    }
+}

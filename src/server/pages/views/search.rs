@@ -43,6 +43,12 @@ const COMMANDS: &[(&str, &str, &str, Action)] = &[
         Action::ManageSettings,
     ),
     ("Read the audit log", "logs who changed", "/activity?kind=audit", Action::ReadAudit),
+    ("Read the event log", "logs events", "/event-log", Action::Look),
+    ("Read the delivery log", "logs notifications", "/notices/log", Action::ManageSettings),
+    ("Download a diagnostic bundle", "node logs support", "/support", Action::ManageCluster),
+    ("Set up SSO", "single sign-on login oidc openid connect", "/settings#oidc-issuer", Action::ManageSettings),
+    ("Set up LDAP login", "sso active directory", "/settings#ldap-url", Action::ManageSettings),
+    ("See who is waiting for a seat", "queue floating concurrent", "/seats", Action::Look),
 ];
 
 pub async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Answer {
