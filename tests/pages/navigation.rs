@@ -27,3 +27,12 @@ async fn the_search_knows_the_usual_terms() {
         gui.get(&format!("/search?q={term}"), &cookie).await.says(result);
     }
 }
+
+#[tokio::test]
+async fn the_license_list_is_compact_unless_columns_are_chosen() {
+    let gui = Gui::new();
+    gui.fill("TEST");
+    let cookie = gui.sign_in("admin", PASSWORD).await;
+    gui.get("/licenses", &cookie).await.has(r#"<table class="stack compact">"#);
+    gui.get("/licenses?col=License&col=Billing", &cookie).await.has(r#"<table class="stack">"#);
+}

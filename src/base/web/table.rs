@@ -351,6 +351,12 @@ impl Table {
         if column.minor { Some(1) } else { (self.listed() && column.class.is_empty() && !state).then_some(2) }
     }
 
+    /// Whether a phone shows only the main columns. This applies to a list of licenses, unless the user chose columns.
+    fn is_compact(&self) -> bool {
+        let has_coverage = self.columns.iter().any(|column| column.title == "Coverage");
+        has_coverage && self.listed() && self.interactive() && self.asked.filter("col").is_empty()
+    }
+
     fn has_choice(&self, name: &str) -> bool {
         self.tools.choices.iter().any(|(own, ..)| *own == name)
     }
