@@ -211,8 +211,8 @@ pub async fn host(State(app): State<Arc<App>>, Extension(viewer): Extension<View
     found.accounts.iter().find(|account| name_of(account) == va).ok_or_else(not_found)?;
     let (smart, va, dir) = (word(&found.name), word(&va), word(app.shared.service.dir.display()));
     let command = format!("licraft central host --smart-account={smart} --virtual-account={va} --dir {dir}");
-    let says = "This command creates an account on your cluster and prints the command that registers a product. If the \
-     cluster runs on other hosts, add --endpoint, --identity and --cluster-ca.";
+    let says = "This command creates an account on your cluster and prints the command that registers a product. If \
+                the cluster runs on other hosts, add --endpoint, --identity and --cluster-ca.";
     let mut shell = viewer.shell("/customers", "Host this customer").lead("For a customer without a server.");
     shell.crumb = customer(&found.name, &found.name);
     let values = vec![("command", "Command", command)];

@@ -98,8 +98,8 @@ fn confirm(state: &State, viewer: &Viewer, ids: &[u64], all: bool) -> Answer {
         .id("transfer")
         .says(&says)
         .cancel(HREF);
-    let held_back = "Licenses with a limit are held back while a removed product can still use them. You can free them earlier on \
-     the Seats and Queue page.";
+    let held_back = "Licenses with a limit are held back while a removed product can still use them. You can free \
+                     them earlier on the Seats and Queue page.";
     let form = if after.held_back().count() > state.held_back().count() { form.says(held_back) } else { form };
     let refused = found
         .iter()
