@@ -107,7 +107,7 @@ fn the_guide_leads_there_and_back_until_the_upgrade_is_finished() {
     says(&cluster.refused(PRIMARY, UPGRADE), &["does not have this command", "systemctl restart licraft"]);
     let switchover = |cluster: &mut Cluster| drop(cluster.run(roles(cluster)[2], &["ha", "switchover"]));
     measure(&mut cluster, "a switchover of release 0.1", "20", switchover);
-    for (heading, program) in [(FROM_RELEASE, &new), ("Upgrade a cluster", &next), ("Go back", &old)] {
+    for (heading, program) in [(FROM_RELEASE, &new), ("Upgrade a cluster", &next), ("Roll back", &old)] {
         measure(&mut cluster, heading, "70", |cluster| follow(cluster, heading, program, |_| ()));
         runs(&cluster, ALL, program);
         cluster.run(PRIMARY, SYNC);
@@ -124,7 +124,7 @@ fn the_guide_leads_there_and_back_until_the_upgrade_is_finished() {
     follow(&mut cluster, "Finish", &new, |_| ());
     cluster.run(PRIMARY, SYNC);
     install(&cluster, ALL, &old);
-    says(&cluster.refused(PRIMARY, UPGRADE), &["is too old", "only a backup"]);
+    says(&cluster.refused(PRIMARY, UPGRADE), &["is too old", "only from a backup"]);
     products.end(&cluster);
 }
 
@@ -155,7 +155,7 @@ fn a_node_is_killed_at_each_step_of_the_guide() {
             roles(cluster) == before
         });
     };
-    for (heading, program) in [(FROM_RELEASE, &new), ("Go back", &old)] {
+    for (heading, program) in [(FROM_RELEASE, &new), ("Roll back", &old)] {
         follow(&mut cluster, heading, program, kill);
         runs(&cluster, ALL, program);
         cluster.equal(PRIMARY);
