@@ -21,6 +21,9 @@ fn command(program: impl AsRef<OsStr>) -> Command {
     let mut command = Command::new(program);
     // A user builds without the lints of `tests/run`.
     command.current_dir(top()).env_remove("RUSTC_WORKSPACE_WRAPPER").env_remove("CLIPPY_ARGS");
+    // Every package contains the manual as a site.
+    let mdbook = testkit::tools::conda("mdbook=0.5.2").join("bin");
+    command.env("PATH", format!("{}:{}", mdbook.display(), std::env::var("PATH").unwrap()));
     command
 }
 
@@ -112,6 +115,7 @@ fn the_rpm_is_installed_upgraded_and_removed() {
     let findings = report.lines().filter_map(|line| Some(line.strip_prefix("licraft")?.split_once(": ")?.1));
     // rpmlint 2.4.0 takes the section of a manual page for its name.
     let files = query("--list");
+    assert!(files.contains("/usr/share/doc/licraft/html/searchindex"), "{files}");
     let has_page = |program: &str| files.contains(&format!("/man1/{program}.1.gz\n"));
     let findings = findings.filter(|line| !line.strip_prefix("W: no-manual-page-for-binary ").is_some_and(has_page));
     // The project has no home page, and only `deploy/sign` adds a signature.

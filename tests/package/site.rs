@@ -6,9 +6,8 @@ use super::{command, refusal, said, top};
 fn each_page_of_the_manual_is_in_the_site_and_its_search() {
     let directory = tempfile::tempdir().unwrap();
     let site = directory.path().join("site");
-    let tools = testkit::tools::conda("mdbook=0.5.2").join("bin");
     let mut build = command("deploy/site");
-    build.arg(&site).env("PATH", format!("{}:{}", tools.display(), std::env::var("PATH").unwrap()));
+    build.arg(&site);
     said(&mut build);
     assert!(refusal(&mut build).contains("exists"));
 
