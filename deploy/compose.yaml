@@ -57,7 +57,7 @@ services:
     environment: {NODE_A: primary-node, NODE_B: secondary-node}
     volumes: ["./haproxy.cfg:/usr/local/etc/haproxy/haproxy.cfg:ro,z"]
     ports: ["443:443", "8443:8443", "80:80"]
-    # A fixed address, because the nodes believe only the balancer about the address of a client.
+    # A fixed address, because the nodes trust only the load balancer to report client addresses.
     networks:
       default: {ipv4_address: *balancer}
 

@@ -13,11 +13,11 @@ architecture: ""
 openshift: auto
 
 # The DNS names at which products reach the Service, the preferred one first. Its name inside Kubernetes is added.
-# They count only at the first start.
+# They apply only at the first start.
 names: []
 clusterDomain: cluster.local
 
-# A Secret with the keys `join` (at least 16 characters) and `password` (the first one of `admin`).
+# A Secret with the keys `join` (at least 16 characters) and `password` (the initial password of `admin`).
 # Default: a random one. With `helm template` or Argo CD, bring your own: they would make a new one each time.
 existingSecret: ""
 
@@ -57,7 +57,7 @@ podSecurityContext:
   fsGroupChangePolicy: OnRootMismatch
   seccompProfile:
     type: RuntimeDefault
-  # For ports 80 and 443 without a capability. Kubernetes counts this one as safe.
+  # For ports 80 and 443 without a capability. Kubernetes considers this sysctl safe.
   sysctls:
     - name: net.ipv4.ip_unprivileged_port_start
       value: "0"

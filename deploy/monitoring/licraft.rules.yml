@@ -22,7 +22,7 @@ groups:
         for: 30s
         labels: {severity: critical}
         annotations:
-          summary: No licenses are served, because too few nodes answer
+          summary: No licenses are served, because too few nodes respond
           description: Start or reconnect the nodes that `licraft ha status` shows.
 
       - alert: LicraftNodeDown
@@ -30,7 +30,7 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} does not answer"
+          summary: "{{ $labels.instance }} is not responding"
           description: Start the node, or repair its network connection. It then catches up automatically.
 
       - alert: LicraftDegraded

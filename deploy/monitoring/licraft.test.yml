@@ -106,7 +106,7 @@ tests:
           - {labels: '{alertname="LicraftNoActiveNode"}', value: 1}
           - {labels: '{alertname="LicraftDegraded"}', value: 1}
 
-  - name: no node answers
+  - name: no node responds
     interval: 1m
     input_series:
       - {series: 'up{job="licraft",instance="a"}', values: '0x120'}
