@@ -10,6 +10,7 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 fn main() -> ExitCode {
     let (profile, optimized) = (env!("LICRAFT_BUILD_PROFILE"), env!("LICRAFT_BUILD_OPT_LEVEL") != "0");
     Build { commit: commit::hash!(), profile, optimized }.declare();
+    web::help::install(manual::files!());
     if let Err(error) = licraft::demo::end_with_parent() {
         eprintln!("Error: {error:#}");
         return ExitCode::FAILURE;

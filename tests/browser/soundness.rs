@@ -2,7 +2,7 @@
 //! read and reach everything.
 
 use testkit::demo::{ACCOUNT, Lab, PASSWORD, PRIMARY, SECONDARY};
-use testkit::driver::Driver;
+use testkit::driver::{Browser, Driver, View, pictures};
 use testkit::pages::{BENEATH, PAGES, SIGN_IN, STANDBY, beneath, faults, faults_of};
 
 #[test]
@@ -29,6 +29,22 @@ fn every_page_passes_the_checks_at_every_width_in_light_and_dark() {
     }
 
     assert!(found.is_empty(), "{} faults:\n{}", found.len(), found.join("\n"));
+    read_help(&browser, &lab);
+}
+
+/// Follows a Help link, and saves pictures of the manual on a phone and on a desktop.
+fn read_help(browser: &Browser, lab: &Lab) {
+    browser.open(&lab.vip("/high-availability"));
+    browser.press("Help");
+    browser.until("the topic", "return document.readyState === 'complete' && !!document.querySelector('h2:target')");
+    assert_eq!(browser.run("return [...document.images].every((image) => image.naturalWidth > 0)"), true);
+    for view in [View { width: 360, dark: true }, View { width: 1440, dark: false }] {
+        browser.view(view);
+        browser.until("a page that fits", "return document.scrollingElement.scrollWidth <= innerWidth");
+        browser.picture(&pictures().join(format!("help-{view}.png")));
+    }
+    let log = browser.log();
+    assert!(!log.iter().any(|line| line.contains("Content Security Policy")), "{log:?}");
 }
 
 /// Adds data so that the pages show everything: a second virtual account, labels, and licenses that others cover.

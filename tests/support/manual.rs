@@ -87,3 +87,17 @@ pub fn is_whole_in_package(root: &Path) {
     assert!(pages.contains(&root.join(first)), "the unit names {first}, but the package has {pages:#?}");
     assert_eq!(broken_links(&top, &pages), [""; 0]);
 }
+
+/// The target of the Help link in `html`, relative to `docs`. Checks that its page and heading exist.
+#[track_caller]
+pub fn help_topic(path: &str, html: &str) -> String {
+    let Some((_, rest)) = html.split_once(r#"rel="help" href="/help/docs/"#) else {
+        panic!("{path} has no Help link: {html}");
+    };
+    let topic = rest.split('"').next().unwrap();
+    let (file, anchor) = topic.split_once('#').unwrap_or((topic, ""));
+    let page = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs").join(file);
+    let exists = page.exists() && (anchor.is_empty() || anchors(&page).iter().any(|its| its == anchor));
+    assert!(exists, "{path} links to {topic}, which does not exist");
+    topic.to_owned()
+}

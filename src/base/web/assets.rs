@@ -18,7 +18,7 @@ struct Asset {
     content: Bytes,
 }
 
-static ASSETS: LazyLock<[Asset; 4]> = LazyLock::new(|| {
+static ASSETS: LazyLock<[Asset; 5]> = LazyLock::new(|| {
     let asset = |name: &str, content_type, content: Bytes| Asset {
         path: format!("/assets/{}-{name}", hex::encode(&sha256(&content)[..HASH_BYTES])),
         content_type,
@@ -31,6 +31,7 @@ static ASSETS: LazyLock<[Asset; 4]> = LazyLock::new(|| {
             "text/css; charset=utf-8",
             include_str!("assets/style.css").replace("inter.woff2", &font.path).into(),
         ),
+        asset("help.css", "text/css; charset=utf-8", include_str!("assets/help.css").into()),
         asset("live.js", "text/javascript; charset=utf-8", include_str!("assets/live.js").into()),
         asset("icon.svg", "image/svg+xml", include_str!("assets/icon.svg").into()),
         font,

@@ -9,6 +9,7 @@ pub mod cell;
 pub mod directory;
 pub mod fields;
 pub mod form;
+pub mod help;
 pub mod list;
 pub mod one_time_tokens;
 pub mod preferences;

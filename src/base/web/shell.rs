@@ -33,6 +33,8 @@ pub struct Shell {
     pub lead: Cell,
     /// The buttons next to the title.
     pub verbs: Vec<Verb>,
+    /// The URL of the page's topic in the manual.
+    pub help: String,
     pub server: String,
     /// Whether this is the vendor's server.
     pub central: bool,
