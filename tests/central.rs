@@ -6,6 +6,7 @@ mod bookings;
 mod catalog;
 mod closing;
 mod customer_pages;
+mod help;
 mod import;
 mod keys;
 mod limits;
@@ -1041,7 +1042,7 @@ fn the_commands_report_their_changes() {
     assert_eq!(json[0]["terms"][1]["billing"], "usage");
     assert_eq!(ok(&["server", "list"]), "No servers.\n");
     let (status, _, error) = central_cli(&home, &["server", "revoke", "abc"]);
-    assert_eq!((status, error.contains("repeat it with --yes")), (2, true), "{error}");
+    assert_eq!((status, error.contains("run it again with --yes")), (2, true), "{error}");
     let (status, _, error) = central_cli(&home, &["server", "revoke", "abc", "--yes"]);
     assert_eq!((status, error.contains("there is no server \"abc\"")), (1, true), "{error}");
     drop(serving);

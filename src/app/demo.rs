@@ -71,7 +71,7 @@ async fn play(start: Start, args: DemoArgs) -> Result<ExitCode> {
     let ports = Ports::new(args.port_base);
     let fresh = args.dir.is_none();
     let dir = match args.dir {
-        Some(dir) => std::path::absolute(dir).context("finding the demo's folder")?,
+        Some(dir) => std::path::absolute(dir).context("finding the demo's directory")?,
         None => tempfile::Builder::new().prefix("licraft-demo-").tempdir()?.keep(),
     };
     let plan = Plan { dir, ports };
@@ -85,14 +85,14 @@ async fn play(start: Start, args: DemoArgs) -> Result<ExitCode> {
     }
     let old = plan.dir.join(setup::DONE).exists();
     if !old && !fresh && plan.dir.read_dir().is_ok_and(|mut entries| entries.next().is_some()) {
-        bail!("{} is not empty and contains no finished demo; use an empty folder", plan.dir.display());
+        bail!("{} is not empty and contains no finished demo; use an empty directory", plan.dir.display());
     }
     let mut scene = if old { setup::resume(plan).await? } else { setup::build(plan, start).await? };
     if args.non_interactive {
         failover::prove(&mut scene).await?;
         scene.end()?;
         if fresh {
-            std::fs::remove_dir_all(&scene.plan.dir).context("removing the demo's folder")?;
+            std::fs::remove_dir_all(&scene.plan.dir).context("removing the demo's directory")?;
         }
         return Ok(ExitCode::SUCCESS);
     }

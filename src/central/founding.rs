@@ -57,7 +57,10 @@ fn undo(dir: &Path, root_key: &Path) -> io::Result<()> {
 pub fn make_private_folder(dir: &Path) -> Result<()> {
     fs::DirBuilder::new().recursive(true).mode(0o700).create(dir).map_err(making(dir))?;
     if fs::read_dir(dir).map_err(making(dir))?.next().is_some() {
-        return Err(refused(RefusalReason::Exists, format!("{} is not empty; choose an empty folder", dir.display())));
+        return Err(refused(
+            RefusalReason::Exists,
+            format!("{} is not empty; choose an empty directory", dir.display()),
+        ));
     }
     Ok(())
 }

@@ -88,7 +88,7 @@ impl Running {
             () = self.stop.cancelled() => {}
             _ = self.tasks.join_next() => {
                 if !self.stop.is_cancelled() {
-                    *self.failure.lock() = Some("a part of it ended unexpectedly".into());
+                    *self.failure.lock() = Some("one of its tasks ended unexpectedly".into());
                     self.stop.cancel();
                 }
             }

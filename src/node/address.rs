@@ -36,7 +36,7 @@ pub(super) fn hold(
     let stop = member.ended.child_token();
     let holder = Holder { guard: Arc::new(served), stage: ports, addresses, report, findings, stop };
     let end = vip::hold(holder, driver(&member.config)?, Handle::current());
-    Ok((end.context("starting the thread of the virtual address")?, found))
+    Ok((end.context("starting the thread of the virtual IP")?, found))
 }
 
 /// # Errors

@@ -64,7 +64,7 @@ fn password_hash(node: &Node, service: Service, retired: bool) -> pages::Passwor
     }
     let kept = identity::passwords(node.data_dir());
     let kept =
-        kept.inspect_err(|error| tracing::error!(%error, "users cannot sign in to the pages of this retired node"));
+        kept.inspect_err(|error| tracing::error!(%error, "users cannot sign in to the web UI of this retired node"));
     let kept = kept.unwrap_or_default();
     Arc::new(move |user| kept.get(&user.name).cloned())
 }

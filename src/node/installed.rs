@@ -49,7 +49,7 @@ impl Installation {
     pub fn find(node_file: &Path) -> Result<Self> {
         let known = std::env::var_os(PATH_VARIABLE).map(PathBuf::from).or_else(as_started);
         let program = known.map_or_else(std::env::current_exe, std::path::absolute);
-        Ok(Self { program: program.context("finding the file of this program")?, node_file: node_file.to_owned() })
+        Ok(Self { program: program.context("finding the file of this binary")?, node_file: node_file.to_owned() })
     }
 
     /// Reports the installed program from now on.
@@ -94,7 +94,7 @@ impl Installation {
         (found.version, found.commit) = (told.version, known(told.commit));
         found.data_version = told.data_version.unwrap_or(UNTOLD_DATA_VERSION);
         let check = ["node".as_ref(), "--check".as_ref(), "--config".as_ref(), self.node_file.as_os_str()];
-        self.run(&check).await.map(drop).with_context(|| format!("{path} refuses the node file"))
+        self.run(&check).await.map(drop).with_context(|| format!("{path} rejects the configuration file"))
     }
 
     /// The program runs with the user, the limits and the variables of the node.

@@ -37,7 +37,7 @@ pub fn clear(config: &Config) -> Result<Vec<IpAddr>> {
         Err(error) => return Err(error).with_context(|| format!("reading {}", file.display())),
     };
     if !addresses.is_empty() {
-        driver(config)?.lower(&addresses).context("removing the virtual address")?;
+        driver(config)?.lower(&addresses).context("removing the virtual IP")?;
     }
     Ok(addresses)
 }

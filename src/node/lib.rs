@@ -75,7 +75,7 @@ const BLOCKING_DRAIN: Duration = Duration::from_secs(2);
 pub fn run(path: &Path, check: bool) -> Result<ExitCode> {
     let config = Config::load(path)?;
     if check {
-        println!("{} is a usable node file for {}.", path.display(), config.name);
+        println!("{} is a valid configuration file for {}.", path.display(), config.name);
         return Ok(ExitCode::SUCCESS);
     }
     if let Some(folder) = config.admin.socket.parent() {
@@ -107,7 +107,7 @@ fn as_set_up(config: Config) -> Result<Config> {
     let file = NodeFile::load(&config.data_dir)?;
     config.set_up(&file.name, file.role()).with_context(|| {
         let (dir, name) = (config.data_dir.display(), &file.name);
-        format!("{dir} has the data of {name}: correct `name` and `role` in the node file, or leave them out")
+        format!("{dir} has the data of {name}: correct `name` and `role` in the configuration file, or leave them out")
     })
 }
 

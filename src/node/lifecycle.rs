@@ -130,7 +130,7 @@ impl Node {
             stop.cancel();
             tasks.close();
             if tokio::time::timeout(CLOSE, tasks.wait()).await.is_err() {
-                tracing::warn!("the pages of the retired node did not close within {CLOSE:?}");
+                tracing::warn!("the web UI of the retired node did not close within {CLOSE:?}");
             }
         }
     }
@@ -142,7 +142,7 @@ impl Node {
         }
         // An operation that continues must not prevent the process from ending.
         let _changing = tokio::time::timeout(OPERATION_AT_END, self.changing.lock()).await;
-        self.stop_running("this node is ending").await;
+        self.stop_running("this node is shutting down").await;
     }
 
     /// The mode while nothing runs.
@@ -193,7 +193,7 @@ impl Node {
             Mode::Uninitialised if self.config().cluster.is_some() => {
                 AdminError::new(Kind::Uninitialised, "this node has no data yet")
                     .command("ha status")
-                    .then(" says what its set-up waits for")
+                    .then(" shows what its setup is waiting for")
             }
             Mode::Uninitialised => AdminError::new(Kind::Uninitialised, "this node has no data yet")
                 .run("init")

@@ -66,5 +66,5 @@ fn refused((key, address): Port, error: &io::Error) -> AdminError {
     let what = format!("this node cannot listen on {address} (`{key}`), so nothing was changed");
     AdminError::new(Kind::State, what)
         .because(why)
-        .hint(format!("{hint} in the node file, restart the node, then repeat the command"))
+        .hint(format!("{hint} in the configuration file, restart the node, then repeat the command"))
 }

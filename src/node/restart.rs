@@ -32,23 +32,21 @@ pub async fn here(node: &Node, dry_run: bool, progress: &Progress) -> Result<(),
         return Ok(());
     }
     let name = &member.config.name;
-    let unusable = AdminError::new(Kind::State, format!("{name} cannot run its installed program"));
+    let unusable = AdminError::new(Kind::State, format!("{name} cannot run its installed binary"));
     if let Some(problem) = installed.problem {
-        return Err(unusable
-            .because(problem)
-            .hint(format!("repair this on {name}, or install the running program again")));
+        return Err(unusable.because(problem).hint(format!("fix this on {name}, or reinstall the running version")));
     }
     let data_version = member.state().data_version();
     if installed.data_version < data_version {
         return Err(unusable
-            .because(format!("{} is too old for version {data_version} of the data", installed.release()))
+            .because(format!("{} is too old for data format version {data_version}", installed.release()))
             .hint(format!(
-                "install the running program again on {name}; after a finished upgrade, only a backup leads back"
+                "reinstall the running version on {name}; a finished upgrade can be rolled back only from a backup"
             )));
     }
     if !dry_run {
         member.unless_ended(make_way(&member, progress)).await?;
-        tracing::info!(by = progress.actor(), release = installed.release(), "restarting with the installed program");
+        tracing::info!(by = progress.actor(), release = installed.release(), "restarting with the installed binary");
         process.restart.cancel();
     }
     Ok(())
@@ -63,6 +61,6 @@ pub fn exec(installation: &Installation) -> anyhow::Error {
         command.env(PATH_VARIABLE, &installation.program).exec()
     };
     let error = start(&installation.program);
-    tracing::error!(%error, "the installed program does not start; this node goes on with the former one");
+    tracing::error!(%error, "the installed binary does not start; this node continues with the previous one");
     anyhow::Error::from(start(RUNNING.as_ref())).context("starting the node again")
 }

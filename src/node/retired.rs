@@ -51,7 +51,7 @@ pub(super) fn why(node: &Node) -> Option<String> {
 /// Retires this node permanently. Its data can be read, but it loses the keys of the cluster.
 pub(super) async fn retire(node: &Node, identity: &NodeIdentity, end: &Retirement) -> Result<(), AdminError> {
     if let Err(error) = keep_for_pages(node, identity) {
-        tracing::error!(error = format!("{error:#}"), "this node will not show its pages");
+        tracing::error!(error = format!("{error:#}"), "this node will not serve its web UI");
     }
     write_whole(node.data_dir(), RETIRED, end).map_err(internal)?;
     // Delete the keys before the node appears as retired.
@@ -67,7 +67,7 @@ pub(super) async fn stay(node: &Node) -> Result<()> {
     if node.config().role == NodeRole::Data
         && let Err(error) = show(node).await
     {
-        tracing::error!(error = format!("{error:#}"), "this retired node cannot show its pages");
+        tracing::error!(error = format!("{error:#}"), "this retired node cannot serve its web UI");
     }
     Ok(())
 }
@@ -95,7 +95,7 @@ fn keep_for_pages(node: &Node, identity: &NodeIdentity) -> Result<()> {
 
 async fn show(node: &Node) -> Result<()> {
     let config = node.config();
-    let cert = identity::page_key(node.data_dir()).context("the certificate of the pages")?;
+    let cert = identity::page_key(node.data_dir()).context("the certificate of the web UI")?;
     node.process.ledger.keep(last_state(&config).await?);
     let ports = serve(node, &cert).await?;
     if let Some((before, _)) = node.retired_ports.lock().replace(ports) {
@@ -113,7 +113,7 @@ async fn serve(node: &Node, cert: &TlsIdentity) -> Result<(CancellationToken, Ta
         Code::Unavailable,
         match vip.as_str() {
             "" => "this node is retired and issues no licenses".to_owned(),
-            vip => format!("this node is retired and issues no licenses; the virtual address was {vip}"),
+            vip => format!("this node is retired and issues no licenses; the virtual IP was {vip}"),
         },
     ));
     let own = |port: SocketAddr| SocketAddr::new(own_address(port.ip(), config.address), port.port());

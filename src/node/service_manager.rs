@@ -23,7 +23,7 @@ pub fn stopping() {
 
 /// The process replaces itself. For systemd the service goes on, so the watchdog must wait.
 pub fn restarting() {
-    tell(&[NotifyState::ExtendTimeoutUsec(RESTART), NotifyState::Status("Restarting with the installed program.")]);
+    tell(&[NotifyState::ExtendTimeoutUsec(RESTART), NotifyState::Status("Restarting with the installed binary.")]);
 }
 
 /// Resets the watchdog and reports the status, until `stop`. If a node cannot even report its status, it hangs, and

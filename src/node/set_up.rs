@@ -25,7 +25,7 @@ pub const PROVISIONED_AGAIN: &str = "provisioned again";
 
 /// If the caller goes away, nobody learns the first password. Then the node is left without data.
 pub async fn initialize(node: &Node, request: Initialize) -> Result<InitializeReply, AdminError> {
-    let node = node.me.upgrade().ok_or_else(|| internal("the node is ending"))?;
+    let node = node.me.upgrade().ok_or_else(|| internal("the node is shutting down"))?;
     let gone = CancellationToken::new();
     let _until_dropped = gone.clone().drop_guard();
     let work = async move {
@@ -33,7 +33,7 @@ pub async fn initialize(node: &Node, request: Initialize) -> Result<InitializeRe
         node.uninitialised()?;
         let before = node.config();
         let reply = found(&node, request).await.and_then(|reply| match gone.is_cancelled() {
-            true => Err(internal("the caller has gone")),
+            true => Err(internal("the client disconnected")),
             false => founder::finish(node.data_dir()).map(|()| reply).map_err(internal),
         });
         if reply.is_ok() {
@@ -131,7 +131,7 @@ pub async fn restore_backup(node: &Node, backup: Backup, replace: bool, progress
             return Err(AdminError::new(Kind::State, "the cluster is stopped on this node")
                 .because("it cannot check whether the other nodes still serve licenses")
                 .run("ha start")
-                .then(", then repeat the command"));
+                .then(" on this node only, then repeat the command"));
         }
         None => {}
     }
@@ -187,7 +187,7 @@ fn set_up(config: &Config, name: &str, role: NodeRole) -> Result<Config, AdminEr
     }
     config.set_up(name, role).map_err(|contradiction| {
         AdminError::new(Kind::State, contradiction.to_string())
-            .hint("correct `name` and `role` in the node file, or leave them out, and restart the node")
+            .hint("correct `name` and `role` in the configuration file, or leave them out, and restart the node")
     })
 }
 

@@ -151,11 +151,11 @@ impl LastMessage {
         let addresses = self.message.addresses;
         if !addresses.is_empty() {
             match driver(config).and_then(|mut driver| Ok(driver.lower(&addresses)?)) {
-                Ok(()) => tracing::info!(?addresses, "the virtual address is removed"),
+                Ok(()) => tracing::info!(?addresses, "the virtual IP is removed"),
                 Err(error) => {
                     // The address is then removed when its lifetime ends, and the other nodes detect
                     // the crash by their timeouts.
-                    tracing::error!(%error, "the virtual address may still be here; not notifying the others");
+                    tracing::error!(%error, "the virtual IP may still be here; not notifying the others");
                     return;
                 }
             }

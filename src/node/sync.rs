@@ -102,7 +102,7 @@ impl UpstreamKeeper {
             let what = format!("account {name:?} is not deleted yet: central has not confirmed that it is closed");
             let word = input::shell::word(&name);
             not_exchanged(&what, e).hint(format!(
-                "wait until central answers, then repeat the command. Without a network: exchange files first \
+                "wait until central answers, then repeat the command. On an air-gapped server, exchange files first \
                  (`licraft sync export-request FILE --account {word}`, then `licraft sync import-response`). If \
                  central no longer exists, or has released the account, add --without-central"
             ))

@@ -56,7 +56,7 @@ pub async fn run(node: Arc<Node>, discovery: Arc<Discovery>) {
             }
             Standing::Member(_) | Standing::Unavailable => Ok(()),
         };
-        let why = result.err().map(|error| format!("The unattended set-up waits: {error:#}."));
+        let why = result.err().map(|error| format!("The unattended setup is waiting: {error:#}."));
         let told = std::mem::replace(&mut *node.set_up_waits.lock(), why.clone());
         if let Some(why) = why.filter(|why| told.as_ref() != Some(why)) {
             tracing::warn!("{why}");
@@ -135,7 +135,8 @@ async fn complete(member: &LocalMember, discovery: &Discovery, failures: &mut u3
 
 /// The hash of it.
 async fn first_password(cluster: &Cluster) -> Result<String> {
-    let file = cluster.password_file.as_deref().context("`cluster.password_file` is missing in the node file")?;
+    let file =
+        cluster.password_file.as_deref().context("`cluster.password_file` is missing in the configuration file")?;
     let password = input::file::secret(file)
         .with_context(|| format!("`cluster.password_file` {} cannot be read", file.display()))?;
     Passwords::default().hash(ADMINISTRATOR, password, MIN_PASSWORD_BYTES).await.context("`cluster.password_file`")

@@ -66,7 +66,7 @@ fn adds_nothing(report: &Report, known_rows: u64) {
 async fn a_file_is_imported_once_and_reaches_the_server() {
     let shop = Shop::new();
     let before = everything(&shop);
-    let adds = "3 customers, 3 virtual accounts, 4 orders, 1 old license, 1 license for the catalog.";
+    let adds = "3 customers, 3 virtual accounts, 4 orders, 1 legacy license, 1 license for the catalog.";
     assert_eq!(send(&shop, format!("{HEADER}{ROWS}"), &[], true).done, format!("The import adds {adds}"));
     assert_eq!(everything(&shop), before);
     assert_eq!(import(&shop, ROWS).done, format!("Imported {adds}"));
@@ -109,7 +109,7 @@ fn an_edited_row_is_not_sold_again() {
     let expected = [
         "row 2, column C (Reference): central has this as order ord_1",
         "row 6, column C (Reference): central has this as order ord_4",
-        "row 7, column I (Serial number): this old license already becomes",
+        "row 7, column I (Serial number): this legacy license already becomes",
     ];
     has_errors(&import(&shop, &edited), &expected);
     shop.act("change", "ord_1", json!({"line": 1, "quantity": 1300})).unwrap();

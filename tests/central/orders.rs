@@ -23,7 +23,8 @@ fn a_renewal_starts_when_the_last_term_ends() {
     refuses(shop.act("change", "B", json!({"last_day": "2032-01-01"})), "its renewal ord_3 starts on 2032-01-01");
 
     // A renewal is refunded, and bought again.
-    shop.act("cancel", "C", json!({})).unwrap();
+    let cancelled = shop.act("cancel", "C", json!({})).unwrap().done;
+    assert!(cancelled.contains("cancelled before its start on 2032-01-01"), "{cancelled}");
     assert_eq!(shop.has(["2031-12-31", "2032-01-01"]), [112, 100]);
     shop.act("renew", "C", json!({"days": 1})).unwrap();
     assert_eq!(shop.has(["2032-01-01", "2032-01-02"]), [112, 100]);

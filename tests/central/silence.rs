@@ -73,14 +73,14 @@ async fn a_silent_server_is_refused_until_it_is_readopted() {
 
     for _ in 0..2 {
         let refused = quiet.exchange(quiet.account).await.unwrap_err();
-        assert!(refused.contains("silent for 90 days"), "{refused}");
+        assert!(refused.contains("inactive for 90 days"), "{refused}");
         assert!(refused.contains(&format!("licraft central server readopt {SERVER}")), "{refused}");
         assert!(refused.len() <= MAX_TEXT, "it would be cut off in the server's record: {refused}");
     }
     let second = request_account(&quiet.ledger, "SECOND", "Lab");
     quiet.node.approve_account(second, "admin").await.unwrap_err();
     let refused = quiet.exchange(second).await.unwrap_err();
-    assert!(refused.contains("silent"), "a new account does not help: {refused}");
+    assert!(refused.contains("inactive"), "a new account does not help: {refused}");
     assert_eq!(quiet.events("server-silent"), 1);
 
     let AdminReply::Done(said) = quiet.ask(AdminRequest::Readopt { server: SERVER.into(), copy: None }) else {

@@ -136,7 +136,11 @@ impl ClusterControl for Cluster {
             detail: "1 ms apart".into(),
         });
         let detail = "no witness".into();
-        progress.check(Check { name: "voters".into(), result: CheckResult::Warning.into(), detail });
+        progress.check(Check {
+            name: "voters that secondary-node can reach".into(),
+            result: CheckResult::Warning.into(),
+            detail,
+        });
         Ok(())
     }
     async fn switchover(

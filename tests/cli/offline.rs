@@ -272,7 +272,7 @@ fn node_files_are_checked() {
     let check = || licraft().args(["node", "--check", "--config"]).arg(&file).assert();
     let good = "name = \"primary-node\"\ndata_dir = \"/var/lib/licraft\"\nrole = \"data\"\naddress = \"10.0.0.5\"\n";
     std::fs::write(&file, good).unwrap();
-    assert!(stdout(&check().success()).contains("is a usable node file for primary-node."));
+    assert!(stdout(&check().success()).contains("is a valid configuration file for primary-node."));
     assert!(stdout(&check().success()).contains("no `https.crl`"), "it must say what is not served");
     std::fs::write(&file, format!("{good}[https]\ncrl = \"[::]:80\"\n")).unwrap();
     assert!(!stdout(&check().success()).contains("crl"));

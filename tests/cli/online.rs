@@ -42,7 +42,7 @@ fn init_generates_or_reads_a_password() {
     let run = node.run(&[&["init"][..], &chosen].concat()).success();
     assert_eq!(*node.cluster.calls.lock(), ["initialize node-a"]);
     let says =
-        "Cluster is normal.\nPages: https://192.168.1.5:8443\nAdministrator: ops\nNext: `licraft ha generate-keys`";
+        "Cluster is normal.\nWeb UI: https://192.168.1.5:8443\nAdministrator: ops\nNext: `licraft ha generate-keys`";
     assert!(stdout(&run).starts_with(says) && !stdout(&run).contains("secret words"), "{}", stdout(&run));
     assert!(node.ledger_state().user("ops").is_some_and(|u| !u.must_change));
 }
@@ -61,7 +61,7 @@ fn accounts_from_request_to_deletion() {
     assert_eq!(json(&node, &["account", "list"]), serde_json::json!([]));
     let request = ["account", "request", "TEST", "--smart-account", "S A", "--virtual-account", "V"];
     let request = [&request[..], &["--contact", "Ann, 555 0100"]].concat();
-    assert!(table(&node, &request).contains("Account TEST is requested"));
+    assert!(table(&node, &request).contains("Account TEST was requested"));
     let run = node.run(&request).code(1);
     assert!(stderr(&run).starts_with("Error: There already is an account"), "{}", stderr(&run));
 
@@ -80,12 +80,12 @@ fn accounts_from_request_to_deletion() {
     assert!(shown.lines().any(|line| line.starts_with("Smart Account: ") && line.ends_with(" S A")), "{shown}");
 
     let run = node.run(&["account", "deactivate", "TEST", "--reason", "over"]).code(2);
-    assert!(stderr(&run).contains("Try: repeat it with --yes"), "{}", stderr(&run));
+    assert!(stderr(&run).contains("Try: run it again with --yes"), "{}", stderr(&run));
     node.run(&["account", "deactivate", "TEST", "--reason", "over", "--yes"]).success();
     assert_eq!(json(&node, &["account", "show", "TEST"])["statusReason"], "over");
     node.run(&["account", "activate", "TEST"]).success();
     let set = ["account", "set-contact", "TEST", "Bob"];
-    assert_eq!(table(&node, &set), "The contact of account TEST is saved.\n");
+    assert_eq!(table(&node, &set), "The contact of account TEST was saved.\n");
     assert_eq!(json(&node, &["account", "show", "TEST"])["contact"], "Bob");
     let run = node.run(&["account", "show", "NONE"]).code(1);
     let expected = "Error: there is no account `NONE`\nTry: `licraft account list` shows them\n";
@@ -93,13 +93,13 @@ fn accounts_from_request_to_deletion() {
 
     node.run(&["token", "create"]).success();
     let run = node.run(&["account", "delete", "TEST"]).code(2);
-    let asked = "- the account is active: it is deactivated\n\
+    let asked = "it would ask \"Delete account TEST?\" after showing:\n\
+                 - the account is active: it is deactivated\n\
                  - 1 registration token can still be used: all tokens of the account are deleted\n\
                  - central does not know yet that the account is closed: a last request file is needed: licraft sync \
-                 export-request FILE --account TEST, then licraft sync import-response with the response\n\
-                 Delete account TEST?";
+                 export-request FILE --account TEST, then licraft sync import-response with the response\n";
     assert!(stderr(&run).contains(asked), "{}", stderr(&run));
-    assert_eq!(table(&node, &["account", "delete", "TEST", "--yes"]), "Account TEST is deleted.\n");
+    assert_eq!(table(&node, &["account", "delete", "TEST", "--yes"]), "Account TEST was deleted.\n");
     assert_eq!(json(&node, &["account", "list"]), serde_json::json!([]));
 }
 
@@ -134,7 +134,12 @@ fn an_account_with_products_is_not_deleted_and_the_reasons_are_listed() {
     let before = table(&node, &["account", "list"]);
     let run = node.run(&["account", "delete", "TEST", "--yes"]).code(1);
     let error = stderr(&run);
-    assert!(error.starts_with("Error: account \"TEST\" cannot be deleted yet\nWhy: 1 product instance"), "{error}");
+    assert!(
+        error.starts_with(
+            "Error: account \"TEST\" cannot be deleted yet\nWhy: the account has 1 registered product instance"
+        ),
+        "{error}"
+    );
     assert!(error.contains("Try: licraft account delete TEST --with-instances"), "{error}");
     assert!(stdout(&run).contains("\n- the account is active: it is deactivated\n"), "{}", stdout(&run));
     assert_eq!(table(&node, &["account", "list"]), before, "nothing has changed");
@@ -147,7 +152,7 @@ fn an_account_with_products_is_not_deleted_and_the_reasons_are_listed() {
 fn users_have_roles_and_one_administrator_is_always_left() {
     let node = Node::with_account();
     let made = table(&node, &["user", "create", "ann", "--role", "system-operator"]);
-    assert!(made.starts_with("User ann is created with the role system-operator.\nPassword: "), "{made}");
+    assert!(made.starts_with("User ann was created with the role system-operator.\nPassword: "), "{made}");
     assert!(node.ledger_state().user("ann").unwrap().must_change);
     let password = node.dir.path().join("password");
     std::fs::write(&password, "secret words\n").unwrap();
@@ -319,7 +324,7 @@ fn a_product_instance_is_found_only_by_its_exact_name() {
     }
     assert!(stderr(&show("localhost").code(1)).contains("several product instances are named `localhost`"));
     let set = ["instance", "set-location", "router-10", "Berlin, rack 7"];
-    assert_eq!(table(&node, &set), "The location of router-10 is saved.\n");
+    assert_eq!(table(&node, &set), "The location of router-10 was saved.\n");
     let found = json(&node, &["instance", "list", "--search", "RACK 7"]);
     assert_eq!((found.as_array().unwrap().len(), &found[0]["location"]), (1, &"Berlin, rack 7".into()));
     node.run(&["instance", "remove", "router-1", "--yes"]).success();
@@ -508,6 +513,9 @@ fn licenses_and_instances() {
         shown["licenses"].as_array().unwrap().iter().find(|l| l["virtualAccount"] == va).unwrap().clone()
     };
     assert_eq!([default, "Lab"].map(|va| of(&show(), va)["purchased"].clone()), [6, 4]);
+    let in_lab = json(&node, &["license", "show", "ENH", "--virtual-account", "Lab"]);
+    assert_eq!(in_lab["licenses"], Value::from(vec![of(&show(), "Lab")]));
+    node.run(&["license", "show", "ENH", "--virtual-account", "Unknown"]).code(1);
 
     // Today, or at midnight also tomorrow.
     let day = |args: &[&str]| {
@@ -550,7 +558,7 @@ fn licenses_and_instances() {
     let said = said + &String::from_utf8_lossy(&shown.get_output().stdout);
     let loan =
         format!("In {default}: 2 of UC Manager Enhanced used for UC Manager Essential, by a rule of the vendor. ");
-    let loan = loan + "Missing of UC Manager Essential: 2. Available of UC Manager Enhanced: 5.";
+    let loan = loan + "Shortage of UC Manager Essential: 2. Surplus of UC Manager Enhanced: 5.";
     assert!(said.contains(&loan), "{said}");
     let (lent, loan) = (of(&show(), default), show()["loans"][0].clone());
     assert_eq!((&lent["substitution"], &lent["balance"], &loan["count"]), (&(-2).into(), &3.into(), &2.into()));
@@ -601,7 +609,7 @@ fn events_alerts_sync_settings_doctor() {
     assert!(!std::path::Path::new(&file("other")).exists(), "an empty file was left");
     std::fs::write(file("response"), forged_response("TEST")).unwrap();
     let said = table(&node, &["sync", "import-response", &file("response"), "--dry-run"]);
-    assert!(said.contains("UC Manager Enhanced") && said.contains("Nothing is changed yet."), "{said}");
+    assert!(said.contains("UC Manager Enhanced") && said.contains("Nothing has been imported yet."), "{said}");
     assert_eq!(json(&node, &["sync", "import-response", &file("response")])[0]["balanceAfter"], -2);
     assert!(
         stderr(&node.run(&["sync", "import-response", &file("request")]).code(1)).contains("not a licraft document")
@@ -639,12 +647,12 @@ fn events_alerts_sync_settings_doctor() {
     std::fs::write(&login, "proxy user:secret word\n").unwrap();
     let login = format!("@{}", login.display());
     let said = table(&node, &["settings", "set", "proxy-login", &login]);
-    assert_eq!(said, "proxy-login is set now.\n");
+    assert_eq!(said, "proxy-login is now set.\n");
     assert_eq!(json(&node, &["settings", "get", "proxy-login"])[0]["value"], "set");
     assert!(!table(&node, &["settings", "get"]).contains("secret word"));
     let wrong = stderr(&node.run(&["settings", "set", "proxy-login", "secret word"]).code(1));
     assert!(wrong.contains("it must be NAME:PASSWORD") && !wrong.contains("secret word"), "{wrong}");
-    assert_eq!(table(&node, &["settings", "set", "proxy-login", ""]), "proxy-login is empty now.\n");
+    assert_eq!(table(&node, &["settings", "set", "proxy-login", ""]), "proxy-login is now empty.\n");
 
     let report = table(&node, &["doctor"]);
     assert!(report.contains("passed   stored totals") && report.contains("2 of 2 nodes have equal data"), "{report}");
@@ -703,9 +711,9 @@ fn a_clock_in_doubt_is_shown_and_accepted_and_its_alert_is_cleared() {
     );
     // There is no terminal to ask for confirmation.
     let run = node.run(&["clock", "accept"]).code(2);
-    assert!(stderr(&run).contains("shows 20") && stderr(&run).contains("2 days and 1 hours ahead"), "{}", stderr(&run));
+    assert!(stderr(&run).contains("shows 20") && stderr(&run).contains("2 days and 1 hour ahead"), "{}", stderr(&run));
     let run = node.run(&["clock", "accept", "--yes"]).success();
-    assert!(stdout(&run).starts_with("The clock is accepted: it is 20"), "{}", stdout(&run));
+    assert!(stdout(&run).starts_with("The clock was accepted. The time is 20"), "{}", stdout(&run));
     node.ledger.doubt_clock(0);
     assert_eq!(json(&node, &["clock", "show"])["inDoubt"], false);
 
@@ -777,6 +785,8 @@ fn the_commands_for_the_cluster() {
     assert!(stderr(&run).contains("--yes"));
     let run = table(&node, &["ha", "deploy", "--vip", "192.168.1.12,2001:db8::12", "--interface", "ens192"]);
     assert!(run.starts_with("passed   clocks ") && run.contains("warning  voters"), "{run}");
+    let column = |detail: &str| run.lines().find_map(|line| line.find(detail)).unwrap();
+    assert_eq!(column("1 ms apart"), column("no witness"), "{run}");
     assert_eq!(json(&node, &["ha", "deploy", "--vip", "192.168.1.12", "--dry-run"])[1]["result"], "warning");
     let calls = node.cluster.calls.lock().clone();
     assert_eq!(calls[..2], ["provision 192.168.1.5:7441 true", "provision 192.168.1.5:7441 false node-b"]);
@@ -800,7 +810,7 @@ fn the_commands_for_the_cluster() {
     let run = node.run(&["ha", "remove", "secondary-node"]).code(2);
     assert!(stderr(&run).contains("secondary-node will be retired") && stderr(&run).contains("--yes"));
     let run = table(&node, &["ha", "remove", "secondary-node", "--yes"]);
-    assert_eq!(run, "Retiring secondary-node...\nsecondary-node is removed from the cluster.\n");
+    assert_eq!(run, "Retiring secondary-node...\nsecondary-node was removed from the cluster.\n");
     let run = node.run(&["ha", "teardown"]).code(2);
     assert!(stderr(&run).starts_with("WARNING: You are about to destroy the HA cluster configuration"));
     assert!(!node.cluster.calls.lock().contains(&"teardown".to_owned()), "torn down without a confirmation");
@@ -810,7 +820,7 @@ fn the_commands_for_the_cluster() {
         run.starts_with("Retiring secondary-node...\nProducts now reach this server at its own") && run.ends_with(ends),
         "{run}"
     );
-    assert!(stderr(&node.run(&["ha", "drill"]).code(2)).contains("Clients wait for some milliseconds"));
+    assert!(stderr(&node.run(&["ha", "drill"]).code(2)).contains("briefly delays clients"));
     let run = table(&node, &["ha", "drill", "--yes"]);
     let says = "The drill passed: 21 ms to secondary-node, 23 ms back; 3 nodes have equal data.\n";
     assert_eq!(run, format!("Switching over to secondary-node...\n{says}"));
@@ -849,7 +859,7 @@ fn continuing_without_the_other_nodes() {
     let run = table(&node, &["ha", "set-aside", "restore", "2023-11-14T22:13:20Z", "--yes"]);
     assert!(run.ends_with("This node now uses the data of 2023-11-14T22:13:20Z.\n"), "{run}");
     let run = table(&node, &["ha", "set-aside", "delete", "2023-11-14T22:13:20Z", "--yes"]);
-    assert_eq!(run, "2023-11-14T22:13:20Z is deleted.\n");
+    assert_eq!(run, "2023-11-14T22:13:20Z was deleted.\n");
     let run = stderr(&node.run(&["ha", "set-aside", "delete", "nothing", "--yes"]).code(1));
     assert!(run.contains("there is no set-aside data nothing"), "{run}");
 }
@@ -950,7 +960,7 @@ fn a_backup_is_saved_verified_and_restored() {
             1,
             &["the passphrase is wrong", "use the passphrase of this backup"],
         );
-        fails(&["backup", verb, &cut, "--passphrase-file", &secret], 1, &["it is cut short"]);
+        fails(&["backup", verb, &cut, "--passphrase-file", &secret], 1, &["the file is truncated"]);
         fails(&["backup", verb, &secret, "--passphrase-file", &secret], 1, &["it is not a licraft backup"]);
         fails(&["backup", verb, "/nowhere", "--passphrase-file", &secret], 1, &["/nowhere cannot be read"]);
     }
@@ -963,7 +973,7 @@ fn a_backup_is_saved_verified_and_restored() {
     for expected in [
         "Preparing the data...",
         "This node is now a stand-alone server. Its data: server 00ff",
-        "run `licraft sync now`. Central refuses this copy, and the error has the command",
+        "Run `licraft sync now`. Central refuses this copy until the vendor runs the command",
     ] {
         assert!(said.contains(expected), "no {expected:?} in\n{said}");
     }

@@ -153,7 +153,7 @@ fn a_revoked_identity_ends_at_once_also_on_an_open_connection() {
     let follow = FollowEventsRequest::default();
     let mut events = node.runtime.block_on(EventsClient::new(open.clone()).follow(follow)).unwrap().into_inner();
     let revoked = node.run(&["admin-identity", "revoke", "ops", "--yes"]).success();
-    assert_eq!(stdout(&revoked), "Admin identity ops is revoked.\n");
+    assert_eq!(stdout(&revoked), "Admin identity ops was revoked.\n");
     let refused = ask().unwrap_err();
     assert!(refused.message().contains("the admin identity \"ops\" is not valid"), "{refused}");
     let ended = node.runtime.block_on(async {

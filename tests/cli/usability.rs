@@ -43,6 +43,32 @@ fn options_without_effect_are_hidden_but_accepted() {
 }
 
 #[test]
+fn agent_commands_list_only_their_own_options() {
+    for (command, option) in [("status", "--proxy"), ("seats", "--to-file"), ("deregister", "--label")] {
+        assert!(output("agent request -h").contains(&format!("{option} <")));
+        assert!(!output(&format!("agent {command} -h")).contains(&format!("{option} <")), "{command}");
+        let line = ["licraft", "agent", command, option, "http://example.com"];
+        licraft::cli::definition().try_get_matches_from(line).unwrap();
+    }
+}
+
+#[test]
+fn suggested_commands_include_the_name() {
+    let node = Node::active();
+    let saved = stdout(&node.run(&["notice", "set", "siem", "syslog://logs.example.com"]).success());
+    assert!(saved.contains("`licraft notice test siem`"), "{saved}");
+}
+
+#[test]
+fn a_missing_confirmation_does_not_look_like_a_prompt() {
+    let node = Node::active();
+    for command in [&["ha", "drill"][..], &["user", "delete", "ann"]] {
+        let error = stderr(&node.run(command).code(2));
+        assert!(error.contains("Why: ") && !error.contains("?\n"), "{error}");
+    }
+}
+
+#[test]
 fn aliases_lead_to_their_commands() {
     assert_eq!(output("notification list -h"), output("notice list -h"));
     assert_eq!(output("central customer list -h"), output("central account list -h"));
@@ -94,7 +120,11 @@ fn a_table_with_many_columns_continues_below() {
     node.run(&["token", "create"]).success();
     let text = tokens_on_a_terminal(&node, 50);
     assert!(text.lines().filter(|line| line.starts_with("ID ")).count() > 1, "{text}");
-    assert!(stdout(&node.run(&["token", "list"])).split_whitespace().all(|word| text.contains(word)), "{text}");
+    let piped = stdout(&node.run(&["token", "list"]));
+    let (times, words): (Vec<_>, Vec<_>) =
+        piped.split_whitespace().partition(|word| word.ends_with('Z') && word.contains(':'));
+    assert!(words.iter().all(|word| text.contains(word)), "{text}");
+    assert!(text.contains(&format!("{} UTC", times[0][..19].replace('T', " "))), "{text}");
 }
 
 #[test]

@@ -8,7 +8,7 @@ const INTRODUCTION: &str = "\
 # Alerts
 
 Each alert says what to do, and is cleared when its cause is gone: see [Monitoring](../monitoring.md#alerts). Commands,
-REST, notices and the log name it by its kind.
+REST, notifications and the log name it by its kind.
 ";
 
 fn cause(kind: AlertKind) -> String {
@@ -63,7 +63,7 @@ fn cause(kind: AlertKind) -> String {
             days(license::SERVER_CERTIFICATE_EXPIRING)
         ),
         ClusterDegraded => "a data node does not answer, products cannot reach it, a name has stopped working, \
-                            the virtual address was lost several times within an hour, \
+                            the virtual IP was lost several times within an hour, \
                             another machine uses this address, or two machines have the key of one node"
             .into(),
         WitnessLost => "the witness does not answer".into(),
@@ -78,7 +78,7 @@ fn cause(kind: AlertKind) -> String {
         BackupFailed => {
             "the daily backup could not be saved, or the server keys have changed since the last backup".into()
         }
-        NoticesDelayed => "a notice has waited five minutes for a receiver".into(),
+        NoticesDelayed => "a notification has waited five minutes for its channel".into(),
         DiskSpace => format!(
             "less than {} MiB are free on the data disk of a node; with less than {reserve} MiB, it refuses new work",
             2 * reserve

@@ -10,7 +10,7 @@ const SERVER: &str = "\
 
 ## Server settings
 
-All nodes share them. Change them on the page Settings, or with `licraft settings set NAME VALUE`. `@FILE` reads the
+All nodes share them. Change them on the Settings page, or with `licraft settings set NAME VALUE`. `@FILE` reads the
 value from a file, and `''` clears it. `licraft settings get` shows the present values.
 ";
 
@@ -57,25 +57,25 @@ fn node_file() -> Vec<(&'static str, String, &'static str)> {
         (
             "address",
             code(address),
-            "this host's address for pages, products and administration: that of the default route",
+            "this host's address for the web UI, products and administration: that of the default route",
         ),
         ("host", none(), "the DNS name at which the other nodes reach `address`; resolved for each connection"),
-        ("name", code(name), "the name in the cluster; the set-up gives it"),
-        ("role", code("data"), "`data` or `witness`; the set-up gives it"),
-        ("data_dir", code(data_dir.display()), "the folder for all data and keys"),
+        ("name", code(name), "the name in the cluster; assigned during setup"),
+        ("role", code("data"), "`data` or `witness`; assigned during setup"),
+        ("data_dir", code(data_dir.display()), "the directory for all data and keys"),
         ("raft.listen", code(raft.listen), "replication between the nodes; it may use a private link"),
         ("raft.host", none(), "the DNS name of `raft.listen`, if that is on a private link"),
         ("admin.socket", code(admin.socket.display()), "the socket for the command line on this host"),
         ("admin.listen", code(admin.listen), "pairing, remote administration, and commands that nodes forward"),
         ("https.product", code(https.product), "the port for products"),
-        ("https.gui", code(https.gui), "pages and REST"),
+        ("https.gui", code(https.gui), "web UI and REST"),
         ("https.crl", none(), "revocation lists over plain HTTP; the file of the package sets `[::]:80`"),
         ("https.proxy_from", none(), "addresses and subnets of [load balancers](../load-balancer.md) that send PROXY"),
         ("vip.driver", code("netlink"), "`netlink`, `bind` or `hook`; see [Addresses](../cluster.md#addresses)"),
         (
             "vip.interface",
             none(),
-            "the interface for the virtual address; without it, the one that reaches the address",
+            "the interface for the virtual IP; without it, the one that reaches the address",
         ),
         ("vip.add_command", none(), "for `hook`: the program that takes the address, and its arguments, as a list"),
         ("vip.remove_command", none(), "for `hook`: the same, to release the address"),
@@ -85,9 +85,9 @@ fn node_file() -> Vec<(&'static str, String, &'static str)> {
             none(),
             "a list: the [fence command](../cluster.md#two-nodes-with-a-fence-command) and its arguments",
         ),
-        ("cluster.peers", none(), "for an [unattended set-up](../unattended.md): `host` or `address` of all nodes"),
+        ("cluster.peers", none(), "for an [unattended setup](../unattended.md): `host` or `address` of all nodes"),
         ("cluster.name", none(), "the names that products use, as in `ha deploy --name`"),
-        ("cluster.vip", none(), "the virtual address, as in `ha deploy --vip`"),
+        ("cluster.vip", none(), "the virtual IP, as in `ha deploy --vip`"),
         ("cluster.secret_file", none(), "a file with the join secret, the same on all nodes"),
         ("cluster.password_file", none(), "a file with the first password of `admin`; only the first peer reads it"),
     ]
@@ -96,7 +96,7 @@ fn node_file() -> Vec<(&'static str, String, &'static str)> {
 /// All keys below `prefix` that the program accepts. It lists them when it meets an unknown one in a table.
 fn accepted_keys(prefix: &str) -> Vec<String> {
     let error = Config::parse(&format!("{prefix}000 = 1")).unwrap_err().to_string();
-    match error.split_once("known here are ") {
+    match error.split_once("valid keys here are ") {
         Some((_, keys)) => keys.split(", ").flat_map(|key| accepted_keys(&format!("{prefix}{key}."))).collect(),
         None => vec![prefix.trim_end_matches('.').to_owned()],
     }

@@ -74,7 +74,7 @@ fn ipv4_and_ipv6_addresses_move_together_and_clients_learn_the_new_node() {
 fn the_address_changes_only_after_a_confirmation() {
     let mut cluster = Cluster::joined();
     let said = cluster.refused(PRIMARY, &["ha", "deploy"]);
-    assert!(said.contains("no virtual address yet") && said.contains("licraft ha deploy --vip 10.0.0.12"), "{said}");
+    assert!(said.contains("no virtual IP yet") && said.contains("licraft ha deploy --vip 10.0.0.12"), "{said}");
     cluster.run(PRIMARY, &["ha", "deploy", "--vip", VIP]);
     cluster.normal();
     cluster.licensed();
@@ -87,7 +87,7 @@ fn the_address_changes_only_after_a_confirmation() {
     let said = cluster.refused(PRIMARY, &change);
     for part in [
         "changes from 10.77.0.12 to 10.77.0.14",
-        "Registered product instances: 1 (router-1). Those that come through 10.77.0.12",
+        "Registered product instances: 1 (router-1). Products that connect through 10.77.0.12",
         "https://10.77.0.14/",
         "--yes",
     ] {

@@ -82,7 +82,7 @@ fn a_single_node_serves_after_a_clock_jump_and_shows_an_alert() {
     cluster.set_clock(PRIMARY, 3 * HOUR_MS);
     cluster.alerts(PRIMARY, &[("clock-skew", "server clock")]);
     let said = cluster.run(PRIMARY, &["clock", "accept", "--yes"]);
-    assert!(said.contains("The clock is accepted"), "{said}");
+    assert!(said.contains("The clock was accepted"), "{said}");
     cluster.alerts(PRIMARY, &[]);
     assert_eq!(cluster.json(PRIMARY, &["clock", "show"])["inDoubt"], false);
 }

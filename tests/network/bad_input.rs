@@ -35,7 +35,7 @@ fn pairing_refuses_mistakes_and_changes_nothing() {
     refused(
         SECONDARY,
         &["ha", "provision-witness", "--join", &join, "--code", &code],
-        "the node file says that this is a data node",
+        "the configuration file says that this is a data node",
     );
     join_with(PRIMARY, &join, &code, "this node already has the data of a server");
     let status = cluster.status(PRIMARY, "a server alone", |s| s["cluster"] == "standalone");

@@ -13,7 +13,7 @@ fn products_follow_the_active_node_through_the_balancer_from_deployment_to_teard
     let own = cloud.cluster.refused(PRIMARY, &["ha", "deploy", "--name", &host_name(SECONDARY)]);
     assert!(own.contains("is the own address of secondary-node"), "{own}");
     let said = cloud.cluster.run(PRIMARY, &["ha", "deploy", "--name", FQDN, "--name", &ALIAS.to_uppercase()]);
-    assert!(said.contains("licenses.lab.example does not answer") && !said.contains("virtual address"), "{said}");
+    assert!(said.contains("licenses.lab.example does not answer") && !said.contains("virtual "), "{said}");
     cloud.balance(SHIPPED);
     let cluster = &mut cloud.cluster;
     let status =

@@ -42,7 +42,7 @@ fn accounts_work_with_files_only_and_the_active_node_may_change_in_between() {
     let request = ["account", "request", "TEST-1", "--code", made["code"].as_str().unwrap()];
     cluster.run(PRIMARY, &[&request[..], &bound].concat());
     let said = cluster.run(PRIMARY, &["account", "approve", "TEST-1"]);
-    assert!(said.contains("is approved") && said.contains("sync export-request"), "{said}");
+    assert!(said.contains("was approved") && said.contains("sync export-request"), "{said}");
 
     // The account is registered with files.
     let export = |node: &str, name: &str| cluster.run(node, &["sync", "export-request", &path(&file(name))]);
@@ -79,7 +79,7 @@ fn accounts_work_with_files_only_and_the_active_node_may_change_in_between() {
         let said = cluster.refused(SECONDARY, &["sync", "import-response", &path(&file(name))]);
         assert!(said.contains("nothing has changed") && said.contains(says), "no {says:?} in\n{said}");
     };
-    refused("answer", "no synchronization of it is outstanding");
+    refused("answer", "no synchronization is pending");
     export(SECONDARY, "second");
     refused("answer", "another request");
     refused("second", "expected \"licraft-sync-response\"");

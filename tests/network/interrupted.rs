@@ -70,7 +70,7 @@ fn provisioning_can_be_repeated_with_the_same_code() {
     assert!(["node.json", "sealing.key", "raft"].iter().all(|file| kept.join(file).exists()));
 
     // The active node dies in each step of the deployment.
-    for step in ["Setting the virtual address", "Copying to"] {
+    for step in ["Setting the virtual IP", "Copying to"] {
         let mut deploy = cluster.command(PRIMARY, &["ha", "deploy", "--vip", VIP]);
         let (said, writer) = std::io::pipe().unwrap();
         let mut running = deploy.stdout(writer.try_clone().unwrap()).stderr(writer).spawn().unwrap();

@@ -248,12 +248,12 @@ fn a_command_gets_its_signals_and_gives_its_exit_code_and_its_seat() {
     );
     farm.until("log", "+ first");
     assert_eq!(["", "--wait 1"].map(|options| farm.start("late", options, WORK).code()), [Some(75); 2]);
-    farm.until("late.said", "the time of --wait is over");
+    farm.until("late.said", "the --wait timeout expired");
     let greedy =
         "licraft agent run --url $LICRAFT_URL --ca $LICRAFT_CA --license SOLVER=2 --wait -- true 2>&1 || test $? = 1";
     assert!(farm.prints(greedy).contains("more than it could ever have"));
     let mut cancelled = farm.start("cancelled", "--wait", WORK);
-    farm.until("cancelled.said", "at place 1");
+    farm.until("cancelled.said", "at queue position 1");
     assert_eq!(cancelled.signal(Signal::TERM).code(), Some(143));
     first.signal(Signal::USR1);
     farm.until("log", "usr1");
@@ -338,7 +338,7 @@ fn release_0_1_says_what_it_lacks_and_its_agent_does_not_jump_the_queue() {
     let request = format!("{old} agent request --dir own --license SOLVER=1");
     assert!(works(&farm, &format!("{register}; {request}")));
     let mut waiter = farm.start("waiter", "--wait", "true");
-    farm.until("waiter.said", "at place 1");
+    farm.until("waiter.said", "at queue position 1");
     waiter.signal(Signal::STOP);
     assert!(works(&farm, &format!("{old} agent release --dir own")) && !works(&farm, &request));
     assert!(waiter.signal(Signal::CONT).code() == Some(0) && works(&farm, &request));

@@ -15,7 +15,7 @@ fn an_unusable_address_is_refused_before_anything_changes() {
         (vec!["--vip", "10.77.0.13"], format!("10.77.0.13 {taken}")),
         (vec!["--vip", "fd77::13"], format!("fd77::13 {taken}")),
         (vec!["--vip", "10.79.0.12"], "10.79.0.12 is in no subnet of eth0: it has 10.77.0.0/24, fd77::/64".into()),
-        (vec!["--vip", VIP, "--interface", "eth9"], "the node file puts 10.77.0.12 on eth0".into()),
+        (vec!["--vip", VIP, "--interface", "eth9"], "the configuration file puts 10.77.0.12 on eth0".into()),
     ] {
         let said = cluster.refused(PRIMARY, &[&["ha", "deploy"][..], &args].concat());
         assert!(said.contains(&says), "no {says:?} in\n{said}");

@@ -49,7 +49,7 @@ fn one_code_admits_several_nodes_and_stays_valid_after_errors() {
     ip(&["-n", &secondary.space, "addr", "add", "10.78.0.10/24", "dev", "eth1"]);
     let other_name = [&standby[..], &["--name", "node-b"]].concat();
     let said = cluster.refused(SECONDARY, &other_name);
-    assert!(said.contains("the node file says that this is secondary-node, not node-b"), "{said}");
+    assert!(said.contains("the configuration file says that this is secondary-node, not node-b"), "{said}");
 
     // After these errors, the code is still valid once for each of the two nodes, and then no longer.
     cluster.run(SECONDARY, &standby);
@@ -80,8 +80,11 @@ fn a_node_file_that_names_another_node_than_the_data_is_refused() {
     let file = cluster.folder(PRIMARY).join("node.toml");
     let before = std::fs::read_to_string(&file).unwrap();
     for (wrong, says) in [
-        (before.replace(PRIMARY, "node-a"), "the node file says that this is node-a, not primary-node"),
-        (before.replace("\"data\"", "\"witness\""), "the node file says that this is a witness, not a data node"),
+        (before.replace(PRIMARY, "node-a"), "the configuration file says that this is node-a, not primary-node"),
+        (
+            before.replace("\"data\"", "\"witness\""),
+            "the configuration file says that this is a witness, not a data node",
+        ),
     ] {
         // The paths contain the node's name too.
         let wrong = wrong.replace("/node-a/", "/primary-node/");

@@ -58,7 +58,7 @@ fn end_of_the_cluster(topology: Topology) {
         "WARNING: You are about to destroy the HA cluster configuration and convert this service node into stand-alone \
          mode without a cluster.",
         &will,
-        "Removing the virtual address...",
+        "Removing the virtual IP...",
         DESTROYED,
     ] {
         assert!(said.contains(line), "no {line:?} in\n{said}");
@@ -105,7 +105,7 @@ fn end_of_a_standby(topology: Topology) {
     cluster.request("router-1", 3);
     let said = cluster.run_any(SECONDARY, &["ha", "teardown", "--yes"]);
     let left = "secondary-node has left the cluster and is retired.";
-    for line in ["This node will be retired", "primary-node stays active and keeps the virtual address.", left] {
+    for line in ["This node will be retired", "primary-node stays active and keeps the virtual IP.", left] {
         assert!(said.contains(line), "no {line:?} in\n{said}");
     }
     assert!(!said.contains(DESTROYED), "the cluster continues: {said}");
@@ -142,7 +142,7 @@ fn replacement(topology: Topology) {
         cluster.run(PRIMARY, &["ha", "promote", "--yes"]);
     }
     let said = cluster.run_any(PRIMARY, &["ha", "remove", SECONDARY, "--yes"]);
-    assert!(said.contains("secondary-node does not answer") && said.contains("is removed from the cluster"), "{said}");
+    assert!(said.contains("secondary-node does not answer") && said.contains("was removed from the cluster"), "{said}");
     // The same machine, started again by mistake, does not take part in the cluster.
     cluster.start(SECONDARY);
     let without = |s: &Value| s["nodes"].as_array().unwrap().iter().all(|node| node["name"] != SECONDARY);

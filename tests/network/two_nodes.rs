@@ -53,7 +53,7 @@ fn after_a_crash_of_one_node_the_other_one_waits_and_says_why() {
         assert!(verdict.contains("no licenses are served") && verdict.contains(dies), "{verdict}");
         assert!(!cluster.host(waits).has(VIP));
         let (code, list) = cluster.ends(waits, &["license", "list"]);
-        assert!(code == Some(0) && list.contains("it may be old") && list.contains("Base"), "{list}");
+        assert!(code == Some(0) && list.contains("may be out of date") && list.contains("Base"), "{list}");
         let (code, refused) = cluster.ends(waits, &["user", "create", "late", "--role", "read-only"]);
         assert!(code == Some(3) && refused.contains("there is no quorum"), "{refused}");
         let own = if waits == PRIMARY { "10.77.0.5" } else { "10.77.0.10" };

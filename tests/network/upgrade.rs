@@ -37,7 +37,7 @@ fn nodes_restart_in_order_and_the_first_problem_stops_it() {
     let dies = format!("[ \"$2\" != --config ] && exec {} \"$@\"", new.display());
     cluster.install(WITNESS, &programs.script("dies", &dies));
     let said = cluster.refused(PRIMARY, &["ha", "upgrade", "--yes", "--timeout", "10"]);
-    says(&said, &["has stopped at witness", "To go back", "`systemctl restart licraft` on witness"]);
+    says(&said, &["has stopped at witness", "To roll back", "`systemctl restart licraft` on witness"]);
     says(&cluster.refused(PRIMARY, &["ha", "upgrade", "--yes", "--timeout", "1"]), &["no node was restarted"]);
     runs(&cluster, &[PRIMARY, SECONDARY], &old);
     cluster.install(WITNESS, &old);
@@ -63,7 +63,7 @@ fn a_stand_alone_server_restarts_only_with_a_program_that_fits() {
     let version = r#"echo '{"version": "0.1.0"}'"#;
     for (program, why) in [
         (old.with_extension("gone"), "does not start"),
-        (programs.script("picky", &format!("[ $1 = version ] && {version}")), "refuses the node file"),
+        (programs.script("picky", &format!("[ $1 = version ] && {version}")), "rejects the configuration file"),
         (programs.script("older", version), "0.1.0 is too old"),
     ] {
         cluster.install(PRIMARY, &program);
@@ -76,7 +76,7 @@ fn a_stand_alone_server_restarts_only_with_a_program_that_fits() {
 
     cluster.run(PRIMARY, UPGRADE);
     runs(&cluster, &[PRIMARY], &new);
-    assert_eq!(cluster.run(PRIMARY, UPGRADE), "Each node runs its installed program.\n");
+    assert_eq!(cluster.run(PRIMARY, UPGRADE), "Each node runs its installed binary.\n");
     says(&cluster.run(PRIMARY, &["ha", "upgrade", "--finish"]), &["no upgrade to finish"]);
     assert_eq!(cluster.terminate(PRIMARY), Some(0));
 }

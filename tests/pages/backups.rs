@@ -93,7 +93,7 @@ async fn a_backup_is_saved_and_checked() {
     changed[500] ^= 1;
     for (passphrase, file, why) in [
         ("another passphrase", file.as_slice(), "the passphrase is wrong. use the passphrase of this backup"),
-        (PASSPHRASE, &file[..file.len() - 1], "it is cut short"),
+        (PASSPHRASE, &file[..file.len() - 1], "the file is truncated"),
         (PASSPHRASE, changed.as_slice(), "it is damaged: chunk 0 is not what was written there"),
         (PASSPHRASE, b"#!/bin/sh", "it is not a licraft backup"),
         (PASSPHRASE, b"", "it is not a licraft backup"),

@@ -45,7 +45,7 @@ fn the_pages_after_teardown_of_the_standby_and_then_of_the_active_node() {
 
     // The active node ends the cluster, and serves at its own address.
     let said = cluster.run_any(PRIMARY, &["ha", "teardown", "--yes"]);
-    assert!(said.contains("Removing the virtual address..."), "{said}");
+    assert!(said.contains("Removing the virtual IP..."), "{said}");
     until("the address gone", || !cluster.host(PRIMARY).has(VIP));
     until("an answer at the node's own address", || cluster.ready(OWN) == Some(200));
     person.signs_in(OWN);

@@ -157,7 +157,11 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
             print_one(context.format, &Row::of(&account, COLUMNS));
         }
         Verb::Request(args) => {
-            let done = format!("Account {} is requested; approve it with `licraft account approve`.", args.name);
+            let done = format!(
+                "Account {} was requested. Approve it with `licraft account approve {}`.",
+                args.name,
+                input::shell::word(&args.name)
+            );
             let request = RequestAccountRequest {
                 name: args.name,
                 smart_account: args.smart_account,
@@ -169,7 +173,7 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
             context.change(&done, request, |c, r| async move { AccountsClient::new(c).request(r).await }).await?;
         }
         Verb::Approve(Named { account }) => {
-            let done = format!("Account {account} is approved.");
+            let done = format!("Account {account} was approved.");
             let client = context.client().await?;
             let spinner = Spinner::new("approving and registering with central");
             let named = AccountRef { account };
@@ -178,20 +182,21 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
             context.done(&done, &account);
             if account.status() == AccountStatus::Approved {
                 context.say(
-                    "It becomes active when central has answered. If central cannot be reached, exchange files with \
-                     `licraft sync export-request`. Without a registration code, the vendor must approve it first.",
+                    "It becomes active when central responds. If central cannot be reached, synchronize offline with \
+                     `licraft sync export-request FILE`. Without a registration code, the vendor must approve it \
+                     first.",
                 );
             }
         }
         Verb::Correct(args) => correct(args, context).await?,
         Verb::Reject(Reasoned { account, reason, yes }) => {
             yes.confirm(&format!("Reject account {account}?"))?;
-            let done = format!("Account {account} is rejected.");
+            let done = format!("Account {account} was rejected.");
             let request = AccountReasonRequest { account, reason };
             context.change(&done, request, |c, r| async move { AccountsClient::new(c).reject(r).await }).await?;
         }
         Verb::Deactivate(Reasoned { account, reason, yes }) => {
-            yes.confirm(&format!("Take account {account} out of service?"))?;
+            yes.confirm(&format!("Deactivate account {account}?"))?;
             let done = format!("Account {account} is inactive.");
             let request = AccountReasonRequest { account, reason };
             context.change(&done, request, |c, r| async move { AccountsClient::new(c).deactivate(r).await }).await?;
@@ -202,7 +207,7 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
             context.change(&done, named, |c, r| async move { AccountsClient::new(c).activate(r).await }).await?;
         }
         Verb::SetContact { account, contact } => {
-            let done = format!("The contact of account {account} is saved.");
+            let done = format!("The contact of account {account} was saved.");
             let request = SetContactRequest { account, contact: Some(contact) };
             context.change(&done, request, |c, r| async move { AccountsClient::new(c).set_contact(r).await }).await?;
         }
@@ -218,13 +223,13 @@ async fn correct(args: Corrected, context: &Context) -> Result<(), CliError> {
     let synchronized = account.last_synchronization.as_ref().and_then(proto::millis);
     let is_answered = synchronized >= account.changed.as_ref().and_then(proto::millis);
     let next = match account.status() {
-        AccountStatus::Requested => "waits for approval",
-        AccountStatus::Approved => "waits for central",
+        AccountStatus::Requested => "is waiting for approval",
+        AccountStatus::Approved => "is waiting for central",
         _ if !is_answered => "reconnects with its next synchronization; run `licraft sync export-request FILE`",
         AccountStatus::Inactive => "is inactive",
         _ => "is active",
     };
-    context.done(&format!("Account {} is corrected, and {next}.", account.name), &account);
+    context.done(&format!("Account {} was corrected and {next}.", account.name), &account);
     Ok(())
 }
 
@@ -235,18 +240,18 @@ async fn delete(args: Deleted, context: &Context) -> Result<(), CliError> {
     let lines: Vec<String> = findings.iter().map(|f| format!("- {}: {}\n", f.what, f.next)).collect();
     // The server refuses the deletion because of these, so do not ask for confirmation.
     if !args.without_central && !args.with_instances && findings.iter().any(|f| f.in_the_way) {
-        context.say(&format!("Account {} cannot be deleted because of:\n{}", args.account, lines.concat().trim_end()));
+        context.say(&format!("Account {} cannot be deleted yet:\n{}", args.account, lines.concat().trim_end()));
     } else {
         let all = if args.with_instances { " and all its product instances" } else { "" };
         let question = match args.without_central {
-            true => format!("Delete account {}{all} without telling central?", args.account),
+            true => format!("Delete account {}{all} without notifying central?", args.account),
             false => format!("{}Delete account {}{all}?", lines.concat(), args.account),
         };
         args.yes.confirm(&question)?;
     }
     let done = match args.without_central {
-        true => format!("Account {} is deleted; ask the vendor to release it at central.", args.account),
-        false => format!("Account {} is deleted.", args.account),
+        true => format!("Account {} was deleted; ask the vendor to release it at central.", args.account),
+        false => format!("Account {} was deleted.", args.account),
     };
     let spinner = Spinner::new("closing the account at central");
     let Deleted { account, reason, without_central, with_instances, .. } = args;

@@ -80,7 +80,7 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
         Verb::Create(args) => create(args, context).await?,
         Verb::Revoke { name, yes } => {
             yes.confirm(&format!("Revoke admin identity {name}?"))?;
-            let done = format!("Admin identity {name} is revoked.");
+            let done = format!("Admin identity {name} was revoked.");
             let asked = AdminIdentityRef { name };
             context.change(&done, asked, |c, r| async move { AdminIdentitiesClient::new(c).revoke(r).await }).await?;
         }
@@ -92,11 +92,13 @@ async fn create(args: Create, context: &Context) -> Result<(), CliError> {
     let out = args.out.unwrap_or_else(|| PathBuf::from(format!("{}.pem", args.name)));
     // Check this before anything is created that would then have no file.
     if out.exists() {
-        return Err(CliError::failed(format!("{} already exists", out.display())).hint("name another file with --out"));
+        return Err(
+            CliError::failed(format!("{} already exists", out.display())).hint("choose another file with --out")
+        );
     }
     let client = context.client().await?;
-    let key = SigningKey::generate(Algorithm::Es256).context("making the key")?;
-    let csr = csr_pem(&key, &args.name).context("making the request")?;
+    let key = SigningKey::generate(Algorithm::Es256).context("generating the key")?;
+    let csr = csr_pem(&key, &args.name).context("creating the certificate request")?;
     let role = proto::admin::Role::from(args.role).into();
     let asked = CreateAdminIdentityRequest { name: args.name.clone(), role, days: args.days, csr };
     let made = client.call(asked, |c, r| async move { AdminIdentitiesClient::new(c).create(r).await }).await?;
@@ -134,5 +136,5 @@ fn write(file: &Path, certificate: &str, key: &SigningKey) -> Result<(), CliErro
     // Without a folder in the name, use the working folder.
     let file =
         if file.parent().is_some_and(|p| p.as_os_str().is_empty()) { Path::new(".").join(file) } else { file.into() };
-    Ok(write_secret(&file, pem.as_bytes()).context("keeping the identity")?)
+    Ok(write_secret(&file, pem.as_bytes()).context("saving the identity")?)
 }

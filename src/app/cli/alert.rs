@@ -70,7 +70,7 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
             context.list("alerts", &reply.alerts, &columns);
         }
         Verb::Ack { kind, source } => {
-            let done = format!("The alert {kind} about {source} is acknowledged.");
+            let done = format!("The alert {kind} about {source} was acknowledged.");
             let asked = AlertRef { kind, source };
             context.change(&done, asked, |c, r| async move { alerts(c).acknowledge(r).await }).await?;
         }

@@ -115,12 +115,13 @@ async fn set(kind: SeatRuleKind, rule: Rule, count: Option<u64>, context: &Conte
     let targets = [(user, RuleTarget::User), (group, RuleTarget::Group), (label, RuleTarget::Label)];
     let target = targets.into_iter().find_map(|(is_chosen, target)| is_chosen.then_some(target));
     let done = match (kind, remove) {
-        (SeatRuleKind::Allow, true) => "The rule is removed. Without any allow rule, everybody may have the license.",
+        (SeatRuleKind::Allow, true) => "The rule was removed. A license without allow rules is available to everyone.",
         (SeatRuleKind::Allow, false) => {
-            "The rule is saved. Only those with an allow rule get this license. Products keep what they already have."
+            "The rule was saved. Only requests that match an allow rule get this license. Products keep what they \
+             already have."
         }
-        (_, true) => "The rule is removed.",
-        (_, false) => "The rule is saved. Products keep what they already have.",
+        (_, true) => "The rule was removed.",
+        (_, false) => "The rule was saved. Products keep what they already have.",
     };
     // Older servers know only this call.
     if target.is_none() && matches!(kind, SeatRuleKind::Reservation | SeatRuleKind::Cap) {

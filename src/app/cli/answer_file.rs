@@ -44,8 +44,8 @@ pub async fn save(
     };
     out.write_all(answer.document.as_bytes()).and_then(|()| out.sync_all()).map_err(failed)?;
     context.done(
-        &format!("{}\nThe answer is in {}. Import it on the product.", answer.summary.join("\n"), path.display()),
+        &format!("{}\nThe response is in {}. Import it on the product.", answer.summary.join("\n"), path.display()),
         &answer,
     );
-    if answer.refused { Err(CliError::failed("the request was refused, or a part of it")) } else { Ok(()) }
+    if answer.refused { Err(CliError::failed("the request was refused in whole or in part")) } else { Ok(()) }
 }

@@ -97,7 +97,7 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
         }
         Verb::Revoke { id, yes } => {
             yes.confirm(&format!("Revoke API client {id}?"))?;
-            let done = format!("API client {id} is revoked.");
+            let done = format!("API client {id} was revoked.");
             let asked = ApiClientRef { id };
             context.change(&done, asked, |c, r| async move { ApiClientsClient::new(c).revoke(r).await }).await?;
         }

@@ -40,7 +40,8 @@ impl Exported {
     pub fn finish(mut self, format: Format) -> Result<(), CliError> {
         self.out.flush().map_err(|e| not_written(&self.place(), &e))?;
         if let (Some(file), Format::Table) = (&self.file, format) {
-            put(&format!("{} entries are in {}.\n", self.count, file.display()));
+            let entries = if self.count == 1 { "entry is" } else { "entries are" };
+            put(&format!("{} {entries} in {}.\n", self.count, file.display()));
         }
         Ok(())
     }
@@ -71,7 +72,7 @@ pub fn verify_file(file: &Path, format: Format) -> Result<(), CliError> {
 
 /// The entry in a line.
 fn read(line: &str) -> Result<AuditEntry, String> {
-    let mut json = serde_json::from_str(line).map_err(|_| "it is not one whole entry in JSON")?;
+    let mut json = serde_json::from_str(line).map_err(|_| "it is not a complete JSON entry")?;
     let older = legacy::audit::line(&mut json).map(license::Millis);
     let mut message = proto::DynamicMessage::new(to_json(&admin::AuditEntry::default()).0);
     from_json(&mut message, &json)?;
@@ -101,5 +102,5 @@ pub fn holds(format: Format, first: u64, last: u64, head: &str) {
 fn not_written(file: &Path, error: &std::io::Error) -> CliError {
     CliError::failed(format!("the audit log cannot be written to {}", file.display()))
         .because(error.to_string())
-        .hint("use a new file name in a folder that you can write to")
+        .hint("use a new file name in a directory that you can write to")
 }

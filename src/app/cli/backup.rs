@@ -3,7 +3,7 @@
 use super::Context;
 use super::error::CliError;
 use super::files;
-use super::output::{Format, Row, cell, print_one, put, time};
+use super::output::{Format, Row, cell, count, print_one, put, readable_times, time};
 use super::stream;
 use super::terminal::{Yes, ask_secret, is_interactive};
 use backup::{Backup, BackupError, check_passphrase};
@@ -105,7 +105,7 @@ impl PassphraseFile {
             );
         }
         let first = ask_secret("Passphrase: ")?;
-        if new && ask_secret("Repeat: ")? != first {
+        if new && ask_secret("Repeat the passphrase: ")? != first {
             return Err(CliError::failed("the two passphrases differ").hint("run the command again"));
         }
         Ok(first)
@@ -202,7 +202,7 @@ impl Drop for Partial<'_> {
 fn not_written(file: &Path, error: &io::Error) -> CliError {
     CliError::failed(format!("the backup cannot be written to {}", file.display()))
         .because(error.to_string())
-        .hint("use a new file name in a folder that you can write to and that has enough space")
+        .hint("use a new file name in a directory that you can write to and that has enough space")
 }
 
 pub(super) fn open(file: &Path) -> Result<File, CliError> {
@@ -237,7 +237,7 @@ async fn restore(args: RestoreArgs, context: &Context) -> Result<ExitCode, CliEr
     use restore_backup_request::Part;
     let input = open(&args.file)?;
     if args.replace {
-        args.yes.confirm("This stops the node and sets its data aside. Continue?")?;
+        args.yes.confirm("This stops the node and sets its current data aside. Continue?")?;
     }
     let client = context.client().await?;
     let passphrase = args.passphrase.passphrase(false)?.to_string();
@@ -266,9 +266,12 @@ async fn restore(args: RestoreArgs, context: &Context) -> Result<ExitCode, CliEr
     put(&format!("This node is now a stand-alone server. Its data: {}.\n", summary(&manifest)));
     put(said_of_version(&manifest));
     put(&said_of_lag(&manifest));
-    put("Next: stop all nodes of the original server, and run `licraft sync now`. Central refuses this copy, and the \
-         error has the command with which the vendor accepts it. Then central refuses the original. To form a cluster, \
-         run `licraft ha generate-keys`; empty nodes with `[cluster]` in their node files join by themselves.\n");
+    put("Next:\n\
+         1. Stop all nodes of the original server.\n\
+         2. Run `licraft sync now`. Central refuses this copy until the vendor runs the command in the error.\n   \
+         After that, central refuses the original.\n\
+         3. To form a cluster, run `licraft ha generate-keys`.\n   \
+         Empty nodes with `[cluster]` in their configuration files join automatically.\n");
     Ok(ExitCode::SUCCESS)
 }
 
@@ -298,7 +301,7 @@ fn summary(manifest: &BackupManifest) -> String {
     format!(
         "server {} as of {}: {}, {}, {}, {}",
         manifest.server_uid,
-        time(manifest.as_of_ms).as_str().unwrap_or("its beginning"),
+        readable_times(time(manifest.as_of_ms).as_str().unwrap_or("its creation")),
         count(manifest.accounts, "account"),
         count(manifest.instances, "product instance"),
         count(manifest.in_use, "license") + " in use",
@@ -306,17 +309,13 @@ fn summary(manifest: &BackupManifest) -> String {
     )
 }
 
-fn count(number: u64, what: &str) -> String {
-    format!("{number} {what}{}", if number == 1 { "" } else { "s" })
-}
-
 fn said_of_version(manifest: &BackupManifest) -> &'static str {
     if !manifest.version.ends_with(backup::OLDER) {
         return "";
     }
-    "An older version of licraft (37524fa) saved it, and a restore converts it. Registered products go on. Upgrade \
-     central too, and synchronize each account: new products can register after that. Pair standbys and witnesses \
-     again.\n"
+    "An older version of licraft (37524fa) saved it, and a restore converts it. Registered products keep working. \
+     Upgrade central too, and synchronize each account: new products can register after that. Pair standbys and \
+     witnesses again.\n"
 }
 
 fn said_of_lag(manifest: &BackupManifest) -> String {

@@ -142,7 +142,7 @@ struct AnswerArgs {
 
 pub fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
     let runtime = tokio::runtime::Runtime::new()
-        .map_err(|e| CliError::failed("the runtime does not start").because(e.to_string()))?;
+        .map_err(|e| CliError::failed("the runtime could not be started").because(e.to_string()))?;
     runtime.block_on(dispatch(args, context))?;
     Ok(ExitCode::SUCCESS)
 }
@@ -216,7 +216,7 @@ async fn serve(dir: &Path, args: ServeArgs) -> Result<(), CliError> {
     let stop = running.stopper();
     let signals = tokio::spawn(async move {
         if let Err(error) = interrupted().await {
-            tracing::warn!(%error, "signals cannot be waited for");
+            tracing::warn!(%error, "the signal handlers could not be installed");
             std::future::pending::<()>().await;
         }
         stop.cancel();
@@ -291,5 +291,5 @@ fn serve_failed(error: ServeError) -> CliError {
 }
 
 fn unexpected() -> CliError {
-    CliError::failed("unexpected answer from the running central").hint("use the same version for both")
+    CliError::failed("unexpected response from the running central").hint("use the same version for both")
 }

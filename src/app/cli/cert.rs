@@ -135,7 +135,7 @@ async fn import_browser(import: Import, context: &Context) -> Result<ExitCode, C
     };
     let password = match &import.password_file {
         Some(file) => files::read(file, input::secret::MAX_FILE, input::secret::verbatim)?,
-        None if is_interactive() && locked() => ask_secret("Password of the file or the key: ")?,
+        None if is_interactive() && locked() => ask_secret("Password for the file or key: ")?,
         None => Zeroizing::default(),
     };
     let asked =
@@ -154,7 +154,7 @@ async fn reset_browser(yes: &Yes, context: &Context) -> Result<ExitCode, CliErro
         "WARNING: Browsers will get a certificate from the cluster CA. They show a warning if they do not trust this \
          CA."
     );
-    yes.confirm("Continue?")?;
+    yes.confirm("Reset the certificate for browsers?")?;
     let done = "Browsers now get a certificate from the cluster CA.";
     context.change(done, (), |c, r| async move { CertificatesClient::new(c).reset_browser(r).await }).await?;
     Ok(ExitCode::SUCCESS)
@@ -190,7 +190,7 @@ async fn set_common_name(name: String, yes: &Yes, context: &Context) -> Result<E
     }
     if let Some(warning) = warning(&reply, &name) {
         eprintln!("WARNING: {warning}");
-        yes.confirm("Continue?")?;
+        yes.confirm("Reset the certificate for browsers?")?;
     }
     let asked = SetSettingRequest { key, value: name.clone() };
     let when = match reply.signed_by() {
@@ -198,8 +198,8 @@ async fn set_common_name(name: String, yes: &Yes, context: &Context) -> Result<E
             "It takes effect with the next synchronization of any account: `licraft sync now`."
         }
         _ => {
-            "The certificate of the cluster CA already contains it, and that of central after the first \
-             synchronization."
+            "The certificate from the cluster CA already contains it. Central's certificate will contain it after the \
+             first synchronization."
         }
     };
     let done = format!("The host common name is {name}. {when}");

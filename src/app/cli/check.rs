@@ -4,6 +4,7 @@ use super::Context;
 use super::error::{CLUSTER_FORBIDS, CliError};
 use super::output::put;
 use calls::{ClusterState, ClusterStatus, NodeRole, NodeState};
+use license::AlertKind;
 use proto::admin::alerts_client::AlertsClient;
 use proto::admin::cluster_client::ClusterClient;
 use proto::admin::{Alert, ListAlertsRequest, Severity, StatusRequest};
@@ -98,21 +99,31 @@ fn judge(status: &ClusterStatus, alerts: Option<&[Alert]>) -> (Level, String) {
         _ => Level::Critical,
     };
     let by_status = by_status(status);
+    let repeats_verdict = news.first().is_some_and(|worst| is_in_verdict(worst, &status.verdict));
     let told = match (alerts, news.first()) {
         (None, _) => "The alerts are not available.".to_owned(),
         (_, None) => String::new(),
+        _ if repeats_verdict => format!("Open alerts: {}.", news.len()),
         (_, Some(worst)) if news.len() == 1 => plain(&worst.message),
-        (_, Some(worst)) => format!("{} alerts, the worst: {}", news.len(), plain(&worst.message)),
+        (_, Some(worst)) => format!("{} alerts, most severe: {}", news.len(), plain(&worst.message)),
     };
     let verdict = plain(&status.verdict);
     // The reason for the level comes first, because notifications are cut.
-    let reason = if by_alerts > by_status { format!("{told} {verdict}") } else { format!("{verdict} {told}") };
+    let alert_first = by_alerts > by_status && !repeats_verdict;
+    let reason = if alert_first { format!("{told} {verdict}") } else { format!("{verdict} {told}") };
     let mut text = format!("{} | {}", reason.trim_end(), performance(status, major, minor));
     for alert in news {
         let severity = alert.severity().as_str_name().trim_start_matches("SEVERITY_");
         text += &format!("\n{severity} {}: {}", plain(&alert.source), plain(&alert.message));
     }
     (by_status.max(by_alerts), text)
+}
+
+/// Whether the verdict already reports the node that `alert` is about.
+fn is_in_verdict(alert: &Alert, verdict: &str) -> bool {
+    let about_a_node =
+        [AlertKind::ClusterDegraded, AlertKind::WitnessLost].iter().any(|kind| alert.kind == kind.as_str());
+    about_a_node && verdict.starts_with("Cluster is degraded") && verdict.contains(&alert.source)
 }
 
 fn by_status(status: &ClusterStatus) -> Level {
@@ -147,4 +158,25 @@ fn plain(text: &str) -> String {
 fn sentence(error: &CliError) -> String {
     let parts = [&error.what, &error.why, &error.hint].map(|part| plain(part));
     parts.iter().filter(|part| !part.is_empty()).map(String::as_str).collect::<Vec<_>>().join("; ")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_first_line_reports_a_degraded_cluster_once() {
+        let mut status = ClusterStatus::from(proto::admin::ClusterStatus::default());
+        let alerts = [Alert {
+            kind: "cluster-degraded".into(),
+            source: "node-b".into(),
+            message: "The cluster is degraded: node-b is offline.".into(),
+            ..Alert::default()
+        }];
+        for verdict in ["Cluster is degraded: node-b is offline.", "Cluster is normal."] {
+            status.verdict = verdict.into();
+            let (_, text) = judge(&status, Some(&alerts));
+            assert_eq!(text.lines().next().unwrap().matches("degraded").count(), 1, "{text}");
+        }
+    }
 }

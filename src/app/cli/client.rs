@@ -188,7 +188,8 @@ fn taken<T>(response: Response<T>) -> T {
     if response.metadata().contains_key(MAY_BE_OLD_KEY) {
         WARNED.call_once(|| {
             eprintln!(
-                "WARNING: no active node answers. This is the data of a node that is not active, and it may be old."
+                "WARNING: no active node answers. This data comes from a node that is not active, and may be out of \
+                 date."
             );
         });
     }
@@ -221,7 +222,7 @@ fn parse_endpoint(text: &str) -> Result<Endpoint, CliError> {
             Ok(Endpoint::Https { host: host.to_owned(), port })
         }
         None => Err(CliError::usage(format!("`{text}` is not a valid endpoint"))
-            .hint("write unix:/run/licraft/admin.sock or https://10.0.0.5:7440")),
+            .hint("use unix:/run/licraft/admin.sock or https://10.0.0.5:7440")),
     }
 }
 
@@ -231,11 +232,12 @@ fn socket_error(path: &Path, error: &io::Error) -> CliError {
     match error.kind() {
         io::ErrorKind::NotFound | io::ErrorKind::ConnectionRefused => {
             CliError::cluster("no node answers on this machine").because(format!("nothing listens on {place}")).hint(
-                "start it (`systemctl start licraft`, or `licraft node --config FILE`), or name another with --socket",
+                "start it (`systemctl start licraft`, or `licraft node --config FILE`), or select another node with \
+                 --socket",
             )
         }
         io::ErrorKind::PermissionDenied => CliError::failed(format!("you do not have permission to open {place}"))
-            .because(format!("it is for root and group {}", grpc::GROUP))
+            .because(format!("access is limited to root and group {}", grpc::GROUP))
             .hint(format!("use sudo, or add your user to the group {}", grpc::GROUP)),
         _ => CliError::failed(format!("{place} cannot be opened")).because(error.to_string()),
     }

@@ -2,7 +2,7 @@
 
 use super::Context;
 use super::error::CliError;
-use super::output::{Row, print_one};
+use super::output::{Row, count, print_one, readable_times};
 use super::terminal::Yes;
 use clap::Subcommand;
 use license::Millis;
@@ -48,11 +48,11 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
         Verb::Accept { yes } => {
             let [expected, now] =
                 [&shown.state_time, &shown.clock].map(|at| at.as_ref().and_then(millis).unwrap_or_default());
-            let clock = rfc3339(now);
+            let clock = readable_times(&rfc3339(now));
             eprintln!("WARNING: {}", warning(now.0.saturating_sub(expected.0) / Millis::HOUR, &clock));
-            yes.confirm(&format!("Is it really {clock} now?"))?;
+            yes.confirm(&format!("Is {clock} the correct time?"))?;
             let asked = AcceptClockRequest { time: shown.clock };
-            let done = format!("The clock is accepted: it is {clock}.");
+            let done = format!("The clock was accepted. The time is {clock}.");
             context.change(&done, asked, |c, r| async move { ClockClient::new(c).accept(r).await }).await?;
         }
     }
@@ -61,10 +61,10 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
 
 fn warning(hours: u64, clock: &str) -> String {
     format!(
-        "The clock of the active node shows {clock}. That is {} days and {} hours ahead of the expected time. If this \
+        "The clock of the active node shows {clock}. That is {} and {} ahead of the expected time. If this \
          time is wrong, do not accept it: licenses and authorizations would expire too early, and you cannot undo \
          this.",
-        hours / 24,
-        hours % 24
+        count(hours / 24, "day"),
+        count(hours % 24, "hour")
     )
 }

@@ -34,7 +34,7 @@ pub fn write_man(args: &ManArgs) -> Result<ExitCode, CliError> {
     let fail = |e: std::io::Error| {
         CliError::failed(format!("the man pages cannot be written to {}", args.dir.display()))
             .because(e.to_string())
-            .hint("use a folder that you can write to")
+            .hint("use a directory that you can write to")
     };
     std::fs::create_dir_all(&args.dir).map_err(fail)?;
     let commands = super::help::hide_unused_options(super::Cli::command().disable_help_subcommand(true));

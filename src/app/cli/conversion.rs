@@ -80,7 +80,7 @@ pub async fn run(Args { verb, account }: Args, context: &Context) -> Result<Exit
     let mut replies = Vec::new();
     match verb {
         Verb::List(Search { search }) => {
-            context.list("old licenses", &list(search).await?, COLUMNS);
+            context.list("legacy licenses", &list(search).await?, COLUMNS);
             return Ok(ExitCode::SUCCESS);
         }
         Verb::Add { files, serial } => {
@@ -104,13 +104,13 @@ pub async fn run(Args { verb, account }: Args, context: &Context) -> Result<Exit
             let unknown = names
                 .iter()
                 .find(|name| chosen.iter().all(|one| one.name != **name))
-                .map(|name| format!("there is no old license `{name}`"));
-            if let Some(what) = unknown.or(chosen.is_empty().then(|| "no old license is ready".into())) {
+                .map(|name| format!("there is no legacy license `{name}`"));
+            if let Some(what) = unknown.or(chosen.is_empty().then(|| "no legacy license is ready".into())) {
                 return Err(CliError::failed(what)
                     .hint("see `licraft conversion list`, or add it with `licraft conversion add`"));
             }
             let lines: Vec<_> = chosen.iter().map(|one| format!("{}: {}\n", one.name, one.detail)).collect();
-            yes.confirm(&(lines.concat() + "Convert? This cannot be undone."))?;
+            yes.confirm(&(lines.concat() + "A conversion cannot be undone. Continue?"))?;
             for some in chosen.chunks(CONVERSIONS_AT_ONCE) {
                 let asked = StartConversionsRequest {
                     account: account.clone(),
@@ -127,15 +127,15 @@ pub async fn run(Args { verb, account }: Args, context: &Context) -> Result<Exit
 fn report(replies: &[ConversionsReply], context: &Context) -> Result<ExitCode, CliError> {
     let rows: Vec<_> = replies.iter().flat_map(|reply| reply.conversions.clone()).collect();
     let any = |status| rows.iter().any(|row| row.status() == status);
-    context.list("old licenses", &rows, COLUMNS);
+    context.list("legacy licenses", &rows, COLUMNS);
     if let Some(reply) = replies.last().filter(|reply| !reply.waiting.is_empty()) {
         context.say(&reply.waiting);
     }
     if any(ConversionStatus::Ready) {
-        context.say("Next: `licraft conversion start` converts those that are ready.");
+        context.say("Next: `licraft conversion start` converts the licenses that are ready.");
     }
     match any(ConversionStatus::Refused) || any(ConversionStatus::AlreadyConverted) {
-        true => Err(CliError::failed("not all old licenses can be converted")),
+        true => Err(CliError::failed("not all legacy licenses can be converted")),
         false => Ok(ExitCode::SUCCESS),
     }
 }

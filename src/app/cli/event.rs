@@ -3,7 +3,7 @@
 use super::Context;
 use super::client::{Client, broken, passes};
 use super::error::CliError;
-use super::output::{Row, print_streamed};
+use super::output::{Row, cell, cell_text, print_streamed};
 use super::place::Search;
 use clap::Subcommand;
 use machine::rfc3339;
@@ -97,7 +97,7 @@ fn print(event: &Event, context: &Context) {
 }
 
 fn line(event: &Event) -> String {
-    let time = event.time.as_ref().and_then(millis).map(rfc3339).unwrap_or_default();
+    let time = cell_text("time", &cell(event.time.as_ref().and_then(millis).map(rfc3339)));
     let severity = event.severity().as_str_name().trim_start_matches("SEVERITY_").to_lowercase();
     let account = event.account.as_ref().map(|account| format!(" [{account}]")).unwrap_or_default();
     let Event { number, message, actor, .. } = event;

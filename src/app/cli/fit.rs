@@ -67,6 +67,10 @@ fn length(text: &str) -> usize {
 }
 
 fn minimum_width(cell: &str) -> usize {
+    let is_time = cell.ends_with(" UTC") && length(cell) <= SENTENCE_WIDTH;
+    if is_time {
+        return length(cell);
+    }
     let longest_word = cell.split_whitespace().map(length).max().unwrap_or(0);
     if length(cell) > LONGEST_NAME { longest_word.max(SENTENCE_WIDTH) } else { longest_word }
 }

@@ -91,7 +91,7 @@ impl Members {
     fn read_some(self) -> Result<GroupMembersRequest, CliError> {
         let request = self.read()?;
         if request.users.is_empty() && request.hosts.is_empty() && request.subnets.is_empty() {
-            return Err(CliError::usage("no member is given; name some with --user, --host or --subnet"));
+            return Err(CliError::usage("no members were given; add them with --user, --host or --subnet"));
         }
         Ok(request)
     }
@@ -120,7 +120,7 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
         let Group { name, users, hosts, subnets, .. } = &group;
         context.done(
             &format!(
-                "Group {name} is saved. Users: {}, hosts: {}, subnets: {}.",
+                "Group {name} was saved. Users: {}, hosts: {}, subnets: {}.",
                 users.len(),
                 hosts.len(),
                 subnets.len()
@@ -150,7 +150,7 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
         }
         Verb::Delete { group, place, yes } => {
             yes.confirm(&format!("Delete group {group}?"))?;
-            let done = format!("Group {group} is deleted.");
+            let done = format!("Group {group} was deleted.");
             let VirtualAccountRef { account, virtual_account } = place.into();
             context
                 .change(

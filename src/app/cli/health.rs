@@ -51,10 +51,10 @@ async fn look(context: &Context) -> Result<ClusterStatus, CliError> {
 fn lack(status: &ClusterStatus) -> Option<&'static str> {
     let runs = matches!(status.cluster, ClusterState::Normal | ClusterState::Degraded | ClusterState::Standalone);
     if !runs || !status.nodes.iter().any(|node| node.role == NodeRole::Active) {
-        return Some("is in no cluster that serves");
+        return Some("is not part of a serving cluster");
     }
     if status.failed_actions.iter().any(|action| action.what.starts_with(node::POINT_SERVICE)) {
         return Some("cannot update the EndpointSlice of its Service");
     }
-    status.this().is_none_or(|node| node.state != NodeState::Online).then_some("is not in step with the others")
+    status.this().is_none_or(|node| node.state != NodeState::Online).then_some("is not in sync with the other nodes")
 }

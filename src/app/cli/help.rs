@@ -20,7 +20,11 @@ const WITHOUT_NODE: [&str; 8] = ["demo", "node", "agent", "central", "completion
 /// Commands with only one output format.
 const WITHOUT_FORMAT: [&str; 6] = ["demo", "node", "check", "completion", "man", "central serve"];
 /// Commands that share the options of the agent, but write no request file.
-const WITHOUT_REQUEST_FILE: [&str; 4] = ["agent status", "agent run", "agent import", "agent measure"];
+const WITHOUT_REQUEST_FILE: [&str; 5] = ["agent status", "agent seats", "agent run", "agent import", "agent measure"];
+/// Agent commands that send nothing to a server.
+const LOCAL_AGENT: [&str; 3] = ["agent status", "agent import", "agent measure"];
+/// Agent commands that neither request nor evaluate licenses.
+const WITHOUT_LICENSES: [&str; 4] = ["agent seats", "agent deregister", "agent measure", "agent report"];
 
 /// Prepares `root` for printing the help of any command.
 pub fn for_terminal(root: Command) -> Command {
@@ -54,6 +58,12 @@ fn applies(option: &str, path: &str) -> bool {
         "endpoint" | "socket" | "identity" | "cluster_ca" => !is_in(&WITHOUT_NODE) || is_in(&["central host"]),
         "output" => !is_in(&WITHOUT_FORMAT),
         "to_file" => !is_in(&WITHOUT_REQUEST_FILE),
+        "connection_string" | "url" | "ca" | "proxy" | "timeout" => !is_in(&LOCAL_AGENT),
+        "private" | "as_device" => !is_in(&["agent status", "agent import", "agent seats"]),
+        "user" | "label" => !is_in(&LOCAL_AGENT) && !is_in(&WITHOUT_LICENSES),
+        "require_proof" | "release_date" => !is_in(&WITHOUT_LICENSES),
+        "software_version" => !is_in(&["agent seats", "agent deregister"]),
+        "root" | "root_fingerprint" => !is_in(&["agent measure"]),
         _ => true,
     }
 }

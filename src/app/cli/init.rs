@@ -39,7 +39,7 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
     if context.format == Format::Table {
         let status =
             client.direct(StatusRequest {}, |c, r| async move { ClusterClient::new(c).status(r).await }).await?;
-        put(&format!("{}\nPages: {}\n", status.verdict, reply.pages));
+        put(&format!("{}\nWeb UI: {}\n", status.verdict, reply.pages));
         put(&format!("Administrator: {}\n{}", args.administrator, password.line()));
         put("Next: `licraft ha generate-keys`. It prints the commands for the other nodes.\n");
     } else {

@@ -118,21 +118,21 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
         }
         Verb::Transfer { named, to: virtual_account } => {
             let InstanceRef { account, instance } = named.into();
-            let done = format!("{instance} is transferred to virtual account {virtual_account}.");
+            let done = format!("{instance} was transferred to virtual account {virtual_account}.");
             let asked = TransferInstanceRequest { account, instance, virtual_account };
             context.change(&done, asked, |c, r| async move { InstancesClient::new(c).transfer(r).await }).await?;
         }
         Verb::SetLocation { named, location } => {
             let InstanceRef { account, instance } = named.into();
-            let done = format!("The location of {instance} is saved.");
+            let done = format!("The location of {instance} was saved.");
             let asked = SetLocationRequest { account, instance, location: Some(location) };
             context.change(&done, asked, |c, r| async move { InstancesClient::new(c).set_location(r).await }).await?;
         }
         Verb::Remove { named, yes } => {
             yes.confirm(&format!("Remove product instance {}?", named.instance))?;
             let done = format!(
-                "{} is removed. Its licenses are free, except borrowed ones and those with a limit, which the product \
-                 may still use: see `licraft seat list` and `licraft seat free`.",
+                "{} was removed. Its licenses are free, except borrowed ones and those with a limit, which the \
+                 product may still use: see `licraft seat list` and `licraft seat free`.",
                 named.instance
             );
             let asked = InstanceRef::from(named);

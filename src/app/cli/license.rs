@@ -9,8 +9,8 @@ use proto::admin::allocation_client::AllocationClient;
 use proto::admin::analytics_client::AnalyticsClient;
 use proto::admin::licenses_client::LicensesClient;
 use proto::admin::{
-    LabelLicenseRequest, License, LicenseRef, LimitOverageRequest, ListLicensesRequest, ListSeatsRequest, Loan,
-    Outlook, Term, TransferLicenseRequest, UsageRequest, VirtualAccountRef,
+    LabelLicenseRequest, License, LicenseDetail, LicenseRef, LimitOverageRequest, ListLicensesRequest,
+    ListSeatsRequest, Loan, Outlook, Term, TransferLicenseRequest, UsageRequest, VirtualAccountRef,
 };
 use proto::to_json;
 use std::process::ExitCode;
@@ -42,9 +42,14 @@ enum Verb {
         #[arg(long, default_value = "", hide_default_value = true)]
         label: String,
     },
-    /// Show one license in every virtual account.
+    /// Show one license in every virtual account, or in one of them.
     #[command(after_help = "Examples:\n  licraft license show 'UC Manager Enhanced' --account TEST")]
-    Show(Named),
+    Show {
+        /// Name, entitlement tag or id:ID.
+        license: String,
+        #[command(flatten)]
+        place: Place,
+    },
     /// Show what was purchased and used, day by day (UTC).
     #[command(after_help = "Examples:
   licraft license usage
@@ -153,9 +158,8 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
             let reply = reply.await?;
             print_licenses(&reply.licenses, context.format);
         }
-        Verb::Show(named) => {
-            let asked = LicenseRef::from(named);
-            let shown = context.call(asked, |c, r| async move { LicensesClient::new(c).show(r).await }).await?;
+        Verb::Show { license, place } => {
+            let shown = detail(license, place.into(), context).await?;
             if context.format == Format::Json {
                 print_json(&to_json(&shown));
                 return Ok(ExitCode::SUCCESS);
@@ -173,7 +177,7 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
             }
             let policy = shown.licenses.first().and_then(|license| license.policy.as_ref());
             if let Some(policy) = policy.filter(|policy| **policy != calls::policy(&license::Policy::default())) {
-                context.say("\nPolicy of the vendor:");
+                context.say("\nVendor policy:");
                 context.list(
                     "rules",
                     std::slice::from_ref(policy),
@@ -216,7 +220,7 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
         }
         Verb::Overage { named, limit } => {
             let LicenseRef { account, license } = named.into();
-            let done = format!("The overage limit of {license} is saved. Products keep what they already have.");
+            let done = format!("The overage limit of {license} was saved. Products keep what they already have.");
             let request = LimitOverageRequest { account, license, limit };
             context
                 .change(&done, request, |c, r| async move { AllocationClient::new(c).limit_overage(r).await })
@@ -224,12 +228,31 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
         }
         Verb::Tag(TagArgs { named, add, remove }) => {
             let LicenseRef { account, license } = named.into();
-            let done = format!("The labels of {license} are saved.");
+            let done = format!("The labels of {license} were saved.");
             let asked = LabelLicenseRequest { account, license, add, remove };
             context.change(&done, asked, |c, r| async move { LicensesClient::new(c).label(r).await }).await?;
         }
     }
     Ok(ExitCode::SUCCESS)
+}
+
+/// Reads one license, limited to the virtual account of `scope` if it names one.
+async fn detail(license: String, scope: VirtualAccountRef, context: &Context) -> Result<LicenseDetail, CliError> {
+    let VirtualAccountRef { account, virtual_account } = scope;
+    let request = LicenseRef { account: account.clone(), license };
+    let mut detail = context.call(request, |c, r| async move { LicensesClient::new(c).show(r).await }).await?;
+    if virtual_account.is_empty() {
+        return Ok(detail);
+    }
+    // The server resolves the name or ID, and reports an unknown one.
+    let request = ListLicensesRequest { account, virtual_account, ..Default::default() };
+    let response = context.call(request, |c, r| async move {
+        LicensesClient::new(c).max_decoding_message_size(usize::MAX).list(r).await
+    });
+    let in_scope = response.await?.licenses;
+    detail.licenses.retain(|pool| in_scope.iter().any(|other| other.virtual_account_id == pool.virtual_account_id));
+    detail.loans.retain(|loan| detail.licenses.iter().any(|pool| pool.virtual_account == loan.virtual_account));
+    Ok(detail)
 }
 
 fn print_licenses(licenses: &[License], format: Format) {
@@ -276,7 +299,7 @@ fn sentence(loan: &Loan) -> String {
         _ => "by a rule of the vendor".to_owned(),
     };
     format!(
-        "In {virtual_account}: {count} of {from} used for {to}, {rule}. Missing of {to}: {lacked}. Available of \
+        "In {virtual_account}: {count} of {from} used for {to}, {rule}. Shortage of {to}: {lacked}. Surplus of \
          {from}: {spare}."
     )
 }

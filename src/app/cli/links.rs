@@ -25,7 +25,11 @@ const LINKS: [Link; 8] = [
         verb: "provision-standby",
         needs: &[("--join", "Address of the active node: "), ("--code", "Pairing code: ")],
     },
-    Link { name: "ha_deploy", verb: "deploy", needs: &[("--vip", "Virtual address (empty: keep the present one): ")] },
+    Link {
+        name: "ha_deploy",
+        verb: "deploy",
+        needs: &[("--vip", "Virtual IP (leave empty to keep the current one): ")],
+    },
     link("ha_cluster_start", "start"),
     link("ha_cluster_stop", "stop"),
     link("ha_teardown", "teardown"),

@@ -287,7 +287,7 @@ fn dispatch(cli: Cli) -> Result<ExitCode, CliError> {
         Command::Backup(args) => Box::pin(backup::run(args, &context)),
     };
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-    let runtime = runtime.map_err(|e| CliError::failed("the program cannot start").because(e.to_string()))?;
+    let runtime = runtime.map_err(|e| CliError::failed("licraft could not start").because(e.to_string()))?;
     runtime.block_on(command)
 }
 

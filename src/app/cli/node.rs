@@ -47,15 +47,19 @@ fn check(path: &Path) -> Result<ExitCode, CliError> {
     match Config::load(path) {
         Ok(config) => {
             match config.said_name() {
-                Some(name) => println!("{} is a usable node file for {name}.", path.display()),
+                Some(name) => println!("{} is a valid configuration file for {name}.", path.display()),
                 None => {
-                    println!("{} is a usable node file; this node's address is {}.", path.display(), config.address)
+                    println!(
+                        "{} is a valid configuration file; this node's address is {}.",
+                        path.display(),
+                        config.address
+                    )
                 }
             }
             let problems = node::set_up_problems(&config)?;
             let why = problems.join("\n     ");
             if !problems.is_empty() && !::ha::identity::exists(&config.data_dir) {
-                return Err(CliError::failed("but the unattended set-up would wait").because(why));
+                return Err(CliError::failed("but the unattended setup would wait").because(why));
             }
             problems.iter().for_each(|problem| println!("A node could not be replaced: {problem}."));
             if config.role == NodeRole::Data && config.https.crl.is_none() {
@@ -63,7 +67,7 @@ fn check(path: &Path) -> Result<ExitCode, CliError> {
             }
             Ok(ExitCode::SUCCESS)
         }
-        Err(error) => Err(CliError::failed(format!("{} is not a usable node file", path.display()))
+        Err(error) => Err(CliError::failed(format!("{} is not a valid configuration file", path.display()))
             .because(error.problems().join("\n     "))
             .hint("correct the file or the variable, and check again with `licraft node --config FILE --check`")),
     }

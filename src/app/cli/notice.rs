@@ -24,6 +24,7 @@ enum Verb {
     /// Create a notification channel, or replace the channel with this name.
     #[command(after_help = "Examples:
   licraft notice set team smtp://mail.example.com --from licraft@example.com --to ops@example.com
+  licraft notice set chat slack:// --secret-file slack-url.txt
   licraft notice set tickets https://tickets.example.com/hook --secret-file key --severity major")]
     Set(Box<Set>),
     /// Send a test notification now.
@@ -100,7 +101,11 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
     match args.verb {
         Verb::List => {
             let reply = context.call(all, |c, r| async move { Notices::new(c).list(r).await }).await?;
-            context.list("receivers", &reply.receivers, &["name", "url", "severity", "report", "waiting", "lastError"]);
+            context.list(
+                "notification channels",
+                &reply.receivers,
+                &["name", "url", "severity", "report", "waiting", "lastError"],
+            );
         }
         Verb::Log => {
             let reply = context.call(all, |c, r| async move { Notices::new(c).history(r).await }).await?;
@@ -108,7 +113,11 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
         }
         Verb::Set(set) => {
             let secret = set.secret()?;
-            let done = format!("Receiver {} is saved. Try it with `licraft notice test`.", set.name);
+            let done = format!(
+                "Channel {} was saved. Test it with `licraft notice test {}`.",
+                set.name,
+                input::shell::word(&set.name)
+            );
             let asked = SetReceiverRequest {
                 name: set.name,
                 url: set.url,
@@ -132,7 +141,7 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
             context.done(&format!("The test was delivered.{}", but.unwrap_or_default()), &sent);
         }
         Verb::Delete { name } => {
-            let done = format!("Receiver {name} is deleted.");
+            let done = format!("Channel {name} was deleted.");
             context.change(&done, ReceiverRef { name }, |c, r| async move { Notices::new(c).delete(r).await }).await?;
         }
     }

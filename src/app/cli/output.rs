@@ -7,7 +7,8 @@ use prost::{Message, Name};
 use proto::to_json;
 use serde::ser::{Serialize, SerializeMap, Serializer};
 use serde_json::Value;
-use std::io::Write;
+use std::io::{IsTerminal, Write};
+use std::sync::LazyLock;
 
 /// How data is printed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
@@ -94,6 +95,33 @@ pub fn time(ms: u64) -> Value {
     if ms == 0 { Value::Null } else { machine::rfc3339(license::Millis(ms)).into() }
 }
 
+/// Rewrites each RFC 3339 time in `text` in the style of the web UI, as in `2030-01-31 14:05:00 UTC`.
+pub fn readable_times(text: &str) -> String {
+    const SEPARATORS: [char; 5] = [' ', '(', ')', ',', ';'];
+    let rewrite = |part: &str| {
+        let word = part.trim_end_matches(SEPARATORS);
+        match word.strip_suffix('Z').filter(|time| time.contains(':')).map(str::parse::<jiff::civil::DateTime>) {
+            Some(Ok(time)) => format!("{} UTC{}", time.strftime("%Y-%m-%d %H:%M:%S"), &part[word.len()..]),
+            _ => part.to_owned(),
+        }
+    };
+    text.split_inclusive(SEPARATORS).map(rewrite).collect()
+}
+
+/// The text of a table cell. In a pipe, times stay in RFC 3339, because scripts split rows at spaces.
+pub fn cell_text(key: &str, value: &Value) -> String {
+    // These can hold a name that looks like a time, such as that of set-aside data.
+    const VERBATIM: [&str; 5] = ["name", "reference", "value", "message", "why"];
+    static IS_TERMINAL: LazyLock<bool> = LazyLock::new(|| std::io::stdout().is_terminal());
+    let text = text(value, "-");
+    if *IS_TERMINAL && !VERBATIM.contains(&key) { readable_times(&text) } else { text }
+}
+
+/// A number with its noun, as in `1 day` and `2 days`.
+pub fn count(number: u64, what: &str) -> String {
+    format!("{number} {what}{}", if number == 1 { "" } else { "s" })
+}
+
 /// Prints a list. The table format reports an empty list, with the word `things`.
 pub fn print_list(format: Format, things: &str, rows: &[Row]) {
     match format {
@@ -124,7 +152,7 @@ fn lines(key: &str, value: &Value) -> Vec<(String, String)> {
         Value::Object(inside) => {
             inside.iter().flat_map(|(name, value)| lines(&format!("{key} {name}"), value)).collect()
         }
-        value => vec![(heading(key) + ":", text(value, "-"))],
+        value => vec![(heading(key) + ":", cell_text(key, value))],
     }
 }
 
@@ -155,7 +183,7 @@ pub fn put(text: &str) {
 /// The rows for people. Without a terminal width nothing is wrapped, because scripts read one line per row.
 fn layout(rows: &[Row], width: Option<usize>) -> String {
     let headings = rows.first().map(|row| row.shown().map(|(key, _)| heading(key).to_uppercase()).collect());
-    let values = rows.iter().map(|row| row.shown().map(|(_, value)| text(value, "-")).collect());
+    let values = rows.iter().map(|row| row.shown().map(|(key, value)| cell_text(key, value)).collect());
     let cells: Vec<Vec<String>> = headings.into_iter().chain(values).collect();
     let Some(width) = width else { return table(rows, cells).to_string() };
     if let Some(wrapped) = fit::wrap_columns(&cells, width) {
@@ -196,6 +224,14 @@ fn table(rows: &[Row], cells: Vec<Vec<String>>) -> Table {
 
 /// `smartAccount` becomes `Smart Account`.
 fn heading(key: &str) -> String {
+    // JSON names never change, but headings use the terms of the manual.
+    let key = match key {
+        "receiver" => "channel",
+        "place" => "position",
+        "secondFactor" => "twoFactor",
+        key => key,
+    };
+    let key = key.replace("overUse", "overage");
     let spaced: String = key
         .chars()
         .flat_map(|c| c.is_ascii_uppercase().then_some(' ').into_iter().chain([c.to_ascii_lowercase()]))
@@ -237,6 +273,18 @@ mod tests {
     #[test]
     fn headings_come_from_keys() {
         assert_eq!((heading("smartAccount"), heading("id")), ("Smart Account".into(), "ID".into()));
+    }
+
+    #[test]
+    fn headings_use_the_terms_of_the_manual() {
+        assert_eq!(["policy overUse", "receiver"].map(heading), ["Policy Overage", "Channel"]);
+    }
+
+    #[test]
+    fn only_times_are_made_readable() {
+        assert_eq!(readable_times("9999-12-31T23:59:59.999Z"), "9999-12-31 23:59:59 UTC");
+        assert_eq!(readable_times("Registered (2030-01-31T14:05:00Z)"), "Registered (2030-01-31 14:05:00 UTC)");
+        assert_eq!(readable_times("20300131Z, SN:XYZ"), "20300131Z, SN:XYZ");
     }
 
     #[test]

@@ -50,11 +50,11 @@ impl Password {
 
 /// `None`: the user entered nothing.
 fn ask(name: &str) -> Result<Option<Zeroizing<String>>, CliError> {
-    let first = ask_secret(&format!("Password for {name} (empty: create one): "))?;
+    let first = ask_secret(&format!("Password for {name} (leave empty to generate one): "))?;
     if first.is_empty() {
         return Ok(None);
     }
-    let second = ask_secret("Repeat: ")?;
+    let second = ask_secret("Repeat the password: ")?;
     if first != second {
         return Err(CliError::failed("the two passwords differ").hint("run the command again"));
     }

@@ -80,8 +80,8 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
             answer_file::save(&file, call, context).await?;
         }
         Verb::Remove { named: Named { product, account }, yes } => {
-            yes.confirm(&format!("Remove {product} from the products that report?"))?;
-            let done = format!("{product} is removed.");
+            yes.confirm(&format!("Remove {product} from the products that report usage?"))?;
+            let done = format!("{product} was removed.");
             context
                 .change(
                     &done,

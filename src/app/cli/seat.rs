@@ -104,14 +104,14 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
         }
         Verb::Cancel { named, yes } => {
             let request = InstanceRef::from(named);
-            yes.confirm(&format!("Take {} out of the queue?", request.instance))?;
-            let done = format!("{} no longer waits for seats.", request.instance);
+            yes.confirm(&format!("Remove {} from the queue?", request.instance))?;
+            let done = format!("{} was removed from the queue.", request.instance);
             context.change(&done, request, |c, r| async move { WaitersClient::new(c).cancel(r).await }).await?;
         }
         Verb::Allocation(verb) => allocation::run(verb, context).await?,
         Verb::Free { named, license, yes } => {
             let InstanceRef { account, instance } = named.into();
-            yes.confirm(&format!("Free the seats that {instance} has of {license}?"))?;
+            yes.confirm(&format!("Free the {license} seats held by {instance}?"))?;
             let done = format!("{instance} no longer has a seat of {license}.");
             let asked = FreeSeatRequest { account, instance, license };
             context.change(&done, asked, |c, r| async move { SeatsClient::new(c).free(r).await }).await?;

@@ -76,7 +76,7 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
                 "set" => "set".to_owned(),
                 value => format!("`{value}`"),
             };
-            context.done(&format!("{} is {shown} now.", setting.key), &setting);
+            context.done(&format!("{} is now {shown}.", setting.key), &setting);
         }
     }
     Ok(ExitCode::SUCCESS)

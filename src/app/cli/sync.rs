@@ -95,7 +95,7 @@ fn minute_of_day(text: &str) -> Result<u64, String> {
     let time = text.split_once(':').and_then(|(hour, minute)| Some((hour.parse().ok()?, minute.parse().ok()?)));
     match time {
         Some((hour @ 0..=23, minute @ 0..=59)) => Ok(hour * 60 + minute),
-        _ => Err("a time of the day is from 00:00 to 23:59".into()),
+        _ => Err("the time must be between 00:00 and 23:59".into()),
     }
 }
 
@@ -108,7 +108,7 @@ impl When {
             (Every::Off, None) => (SyncEvery::Off, 0, 0),
             (Every::Daily, None) => (SyncEvery::Daily, 0, 0),
             (Every::Off | Every::Daily, Some(_)) => {
-                return Err(usage("--on goes with `--every weekly` or `--every monthly`", "leave it out"));
+                return Err(usage("--on requires `--every weekly` or `--every monthly`", "leave it out"));
             }
             (Every::Weekly, on) => {
                 let day = on.unwrap_or("sunday").to_lowercase();
@@ -239,7 +239,7 @@ async fn export(file: &Path, of: Of, context: &Context) -> Result<ExitCode, CliE
 fn not_written(file: &Path, error: &std::io::Error) -> CliError {
     let hint = match error.kind() {
         std::io::ErrorKind::AlreadyExists => "choose another name, or remove it first",
-        _ => "use a folder that you can write to",
+        _ => "use a directory that you can write to",
     };
     CliError::failed(format!("{} cannot be written", file.display())).because(error.to_string()).hint(hint)
 }
@@ -254,12 +254,18 @@ async fn import(file: &Path, dry_run: bool, context: &Context) -> Result<ExitCod
     let account = &reply.account;
     context.say(&match (dry_run, reply.changes.len()) {
         (true, 0) => {
-            format!("The response for account {account} is valid. It would change no licenses. Nothing is changed yet.")
+            format!(
+                "The response for account {account} is valid. Today's quantities would not change. Nothing has been \
+                imported yet."
+            )
         }
         (true, _) => {
-            format!("The response for account {account} is valid. It would make these changes. Nothing is changed yet.")
+            format!(
+                "The response for account {account} is valid. It would make these changes. Nothing has been \
+                imported yet."
+            )
         }
-        (false, 0) => format!("Account {account} is synchronized. No licenses were changed."),
+        (false, 0) => format!("Account {account} is synchronized. Today's quantities did not change."),
         (false, _) => format!("Account {account} is synchronized. These licenses were changed."),
     });
     Ok(ExitCode::SUCCESS)

@@ -25,9 +25,9 @@ impl Yes {
             return Ok(());
         }
         if !is_interactive() {
-            return Err(CliError::usage("this needs a confirmation, and there is no terminal to ask on")
-                .because(question.to_owned())
-                .hint("repeat it with --yes"));
+            return Err(CliError::usage("this command needs confirmation, but there is no terminal to ask on")
+                .because(reason_to_confirm(question))
+                .hint("run it again with --yes"));
         }
         match ask(&format!("{question} [y/N] "))?.to_ascii_lowercase().as_str() {
             "y" | "yes" => Ok(()),
@@ -42,13 +42,24 @@ impl Yes {
             return Ok(());
         }
         if !is_interactive() {
-            return Err(CliError::usage("this needs a confirmation, and there is no terminal to ask on")
-                .hint("repeat it with --yes"));
+            return Err(CliError::usage("this command needs confirmation, but there is no terminal to ask on")
+                .hint("run it again with --yes"));
         }
         match ask(question)?.as_str() {
             "yes" => Ok(()),
             _ => Err(CliError::failed("nothing was done").because("canceled: you did not enter 'yes'")),
         }
+    }
+}
+
+/// Turns `question` into a statement for an error message, where it must not look like a prompt.
+fn reason_to_confirm(question: &str) -> String {
+    if let Some(consequences) = question.strip_suffix(" Continue?") {
+        return consequences.to_owned();
+    }
+    match question.rsplit_once('\n') {
+        Some((details, prompt)) => format!("it would ask \"{prompt}\" after showing:\n{details}"),
+        None => format!("it would ask \"{question}\""),
     }
 }
 

@@ -29,6 +29,7 @@ enum Verb {
     #[command(after_help = "Examples:
   licraft token create --account TEST --virtual-account Lab --expires-days 7
   TOKEN=$(licraft token create --account TEST -o plain | cut -f2)
+  export LICRAFT_CONNECTION=$(licraft token create --account TEST -o json | jq -r .connection)
   licraft token create --account TEST --ephemeral --max-uses 500
   licraft token create --account TEST --replace FOC2133X0AB")]
     Create(CreateArgs),
@@ -110,7 +111,7 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
         }
         Verb::Revoke { id, yes } => {
             yes.confirm(&format!("Revoke token {id}?"))?;
-            let (done, asked) = (format!("Token {id} is revoked."), TokenRef { id, ..Default::default() });
+            let (done, asked) = (format!("Token {id} was revoked."), TokenRef { id, ..Default::default() });
             context.change(&done, asked, |c, r| async move { TokensClient::new(c).revoke(r).await }).await?;
         }
     }

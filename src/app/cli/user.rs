@@ -132,7 +132,7 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
         Verb::Create { name, role, places: Places { accounts, virtual_accounts }, password } => {
             let client = context.client().await?;
             let password = password.password(&name)?;
-            let done = format!("User {name} is created with the role {role}.");
+            let done = format!("User {name} was created with the role {role}.");
             let asked = CreateUserRequest {
                 name,
                 role: proto::admin::Role::from(role).into(),
@@ -147,14 +147,14 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
         Verb::Passwd { name, password } => {
             let client = context.client().await?;
             let password = password.password(&name)?;
-            let done = format!("The password of user {name} is changed. All sessions of the user have ended.");
+            let done = format!("The password of user {name} was changed. All sessions of the user have ended.");
             let must_change_password = Some(password.made);
             let asked = SetPasswordRequest { name, password: password.text.to_string(), must_change_password };
             let user = client.call(asked, |c, r| async move { UsersClient::new(c).set_password(r).await }).await?;
             say(context, &done, &user, &password);
         }
         Verb::Role { name, role, places: Places { accounts, virtual_accounts } } => {
-            let done = format!("User {name} has the role {role} now.");
+            let done = format!("User {name} now has the role {role}.");
             let role = proto::admin::Role::from(role).into();
             let asked = SetRoleRequest { name, role, accounts, virtual_accounts };
             context.change(&done, asked, |c, r| async move { UsersClient::new(c).set_role(r).await }).await?;
@@ -172,7 +172,7 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
         }
         Verb::Delete(Change { name, yes }) => {
             yes.confirm(&format!("Delete user {name}?"))?;
-            let done = format!("User {name} is deleted.");
+            let done = format!("User {name} was deleted.");
             let asked = UserRef { name };
             context.change(&done, asked, |c, r| async move { UsersClient::new(c).delete(r).await }).await?;
         }

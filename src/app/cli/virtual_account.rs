@@ -81,18 +81,18 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
             context.list("virtual accounts", &reply.virtual_accounts, COLUMNS);
         }
         Verb::Create { name, of } => {
-            let done = format!("Virtual account {name} is created.");
+            let done = format!("Virtual account {name} was created.");
             let asked = CreateVirtualAccountRequest { account: of.account.unwrap_or_default(), name };
             context.change(&done, asked, |c, r| async move { VirtualAccountsClient::new(c).create(r).await }).await?;
         }
         Verb::Rename { name: virtual_account, new_name: name, of } => {
-            let done = format!("Virtual account {virtual_account} is now {name}.");
+            let done = format!("Virtual account {virtual_account} was renamed to {name}.");
             let asked = RenameVirtualAccountRequest { account: of.account.unwrap_or_default(), virtual_account, name };
             context.change(&done, asked, |c, r| async move { VirtualAccountsClient::new(c).rename(r).await }).await?;
         }
         Verb::Delete { name: virtual_account, of, yes } => {
             yes.confirm(&format!("Delete virtual account {virtual_account}?"))?;
-            let done = format!("Virtual account {virtual_account} is deleted.");
+            let done = format!("Virtual account {virtual_account} was deleted.");
             let asked = VirtualAccountRef { account: of.account.unwrap_or_default(), virtual_account };
             context.change(&done, asked, |c, r| async move { VirtualAccountsClient::new(c).delete(r).await }).await?;
         }

@@ -39,7 +39,7 @@ impl Program {
     /// # Errors
     /// When the path of this program cannot be found.
     pub fn this() -> Result<Self> {
-        Ok(Self { exe: std::env::current_exe().context("finding this program's own file")? })
+        Ok(Self { exe: std::env::current_exe().context("finding the licraft binary")? })
     }
 
     fn command(&self, args: &[&str]) -> Command {

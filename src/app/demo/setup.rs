@@ -77,9 +77,9 @@ pub async fn resume(plan: Plan) -> Result<Scene> {
 fn write_node_files(plan: &Plan) -> Result<()> {
     for node in &NODES {
         let file = plan.config_file(node);
-        std::fs::create_dir_all(file.parent().context("a node file has a folder")?)
-            .context("making the demo's folder")?;
-        std::fs::write(&file, plan.config(node)).context("writing a node file")?;
+        std::fs::create_dir_all(file.parent().context("a configuration file has a directory")?)
+            .context("making the demo's directory")?;
+        std::fs::write(&file, plan.config(node)).context("writing a configuration file")?;
     }
     Ok(())
 }

@@ -37,11 +37,12 @@ impl Cluster {
             ),
             (
                 founds && config.role == NodeRole::Witness,
-                "the first of `cluster.peers` founds the cluster, which a witness cannot: list a data node first",
+                "the first node in `cluster.peers` creates the cluster, so it cannot be a witness: list a data node \
+                 first",
             ),
             (
                 several && self.secret_file.is_none(),
-                "`cluster.secret_file` is missing: give all nodes one file, from `openssl rand -hex 32`",
+                "`cluster.secret_file` is missing: give all nodes the same file, generated with `openssl rand -hex 32`",
             ),
             (
                 several && self.names.is_empty() && self.vip.is_empty(),

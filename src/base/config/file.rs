@@ -216,7 +216,7 @@ pub(super) fn list<'de, D: Deserializer<'de>, T>(
     read: impl Fn(&str) -> Option<T>,
 ) -> Result<Vec<T>, D::Error> {
     #[derive(Deserialize)]
-    #[serde(untagged, expecting = "expected a text in quotes, or a list of them")]
+    #[serde(untagged, expecting = "expected a quoted string or a list of strings")]
     enum Items {
         One(String),
         Many(Vec<String>),
@@ -252,6 +252,6 @@ pub(super) fn describe_syntax(text: &str, error: &toml::de::Error) -> String {
         .max_by(|a, b| a.0.total_cmp(&b.0));
     match nearest {
         Some((_, key)) => format!("{place}`{unknown}` is not a known key; did you mean `{key}`?"),
-        None => format!("{place}`{unknown}` is not a known key; known here are {}", known.join(", ")),
+        None => format!("{place}`{unknown}` is not a known key; valid keys here are {}", known.join(", ")),
     }
 }

@@ -102,7 +102,7 @@ struct Said {
 
 /// The node file has another name or role than the set-up.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
-#[error("the node file says that this is {file}, not {set_up}")]
+#[error("the configuration file says that this is {file}, not {set_up}")]
 pub struct Contradiction {
     file: String,
     set_up: String,
@@ -177,8 +177,8 @@ impl ConfigError {
 impl fmt::Display for ConfigError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.path {
-            Some(path) => write!(f, "{} is not a usable node file: ", path.display())?,
-            None => write!(f, "not a usable node file: ")?,
+            Some(path) => write!(f, "{} is not a valid configuration file: ", path.display())?,
+            None => write!(f, "not a valid configuration file: ")?,
         }
         write!(f, "{}", self.problems.join("; "))
     }
@@ -261,8 +261,9 @@ impl Config {
     fn with_variables(text: &str, variables: impl IntoIterator<Item = (String, String)>) -> Result<Self, ConfigError> {
         let file = environment::read(text, variables).map_err(|e| ConfigError { path: None, problems: vec![e] })?;
         let address = file.address.map_or_else(own_address, Ok).map_err(|error| {
-            let why = format!("this host has no default route to find its address by ({error})");
-            let what = "add `address = \"10.0.0.5\"` to the node file, with the address that the other nodes reach";
+            let why = format!("this host has no default route from which to detect its address ({error})");
+            let what =
+                "add `address = \"10.0.0.5\"` to the configuration file, with the address that the other nodes reach";
             ConfigError { path: None, problems: vec![format!("{why}: {what}")] }
         })?;
         let (config, mut problems) = file.complete(address);
@@ -285,7 +286,7 @@ impl Config {
         }
         if self.admin.socket.as_os_str().len() > MAX_SOCKET_PATH_BYTES {
             problems.push(format!(
-                "`admin.socket` has more than {MAX_SOCKET_PATH_BYTES} bytes, the most that a Unix socket's path may have"
+                "`admin.socket` has more than {MAX_SOCKET_PATH_BYTES} bytes, the limit for a Unix socket path"
             ));
         }
         for (key, ip) in [("address", self.address), ("raft.listen", self.raft.listen.ip())] {

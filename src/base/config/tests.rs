@@ -62,8 +62,8 @@ fn name_and_role_come_from_the_set_up_and_must_match_the_file() {
     let fixed = Config::parse(MINIMAL).unwrap();
     assert_eq!(fixed.set_up("primary-node", NodeRole::Data).unwrap(), fixed);
     for (name, role, says) in [
-        ("secondary-node", NodeRole::Data, "the node file says that this is primary-node, not secondary-node"),
-        ("primary-node", NodeRole::Witness, "the node file says that this is a data node, not a witness"),
+        ("secondary-node", NodeRole::Data, "the configuration file says that this is primary-node, not secondary-node"),
+        ("primary-node", NodeRole::Witness, "the configuration file says that this is a data node, not a witness"),
     ] {
         assert_eq!(fixed.set_up(name, role).unwrap_err().to_string(), says);
     }
@@ -89,7 +89,7 @@ fn unknown_keys_name_the_line_and_the_nearest_key() {
         problem(&format!("{MINIMAL}[metric]\nlisten = \"127.0.0.1:9440\"\n")),
         "line 5: `metric` is not a known key; did you mean `metrics`?"
     );
-    assert!(problem(&FULL.replace("gui =", "zzz =")).contains("known here are product, gui, crl"));
+    assert!(problem(&FULL.replace("gui =", "zzz =")).contains("valid keys here are product, gui, crl"));
 }
 
 #[test]

@@ -100,7 +100,7 @@ impl Outgoing {
     pub(crate) fn tls(&self) -> Result<ConfigBuilder<ClientConfig, WantsClientCert>> {
         static SYSTEM: LazyLock<RootCertStore> = LazyLock::new(|| {
             let (mut roots, found) = (RootCertStore::empty(), rustls_native_certs::load_native_certs());
-            found.errors.iter().for_each(|error| tracing::warn!(%error, "an authority of the system cannot be read"));
+            found.errors.iter().for_each(|error| tracing::warn!(%error, "a system CA certificate cannot be read"));
             roots.add_parsable_certificates(found.certs);
             roots
         });
@@ -196,9 +196,12 @@ pub(crate) fn http_with(tls: ClientConfig) -> reqwest::ClientBuilder {
 pub fn explain(error: &anyhow::Error) -> String {
     let why = net::causes(&**error);
     match why.contains("UnknownIssuer") {
-        true => format!("{why}; if your company has issued this certificate, add its authority to `trusted-ca`"),
+        true => format!("{why}; if your company has issued this certificate, add its CA to `trusted-ca`"),
         false if why.contains("InvalidContentType") => {
             "this port does not begin with TLS; check the port, or use smtp:// or ldap:// for StartTLS".to_owned()
+        }
+        false if why.contains("CaUsedAsEndEntity") => {
+            format!("{why}; the server presents a CA certificate, so give it a TLS certificate with CA:FALSE")
         }
         false => why,
     }

@@ -16,7 +16,7 @@ pub struct Finding {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Hindrance {
-    /// The account waits for central.
+    /// The account is waiting for central.
     Approved,
     Instances,
     Active,
@@ -49,11 +49,11 @@ impl State {
         let mut found = Vec::new();
         let mut add = |kind, in_the_way, what, next| found.push(Finding { kind, in_the_way, what, next });
         if account.status == AccountStatus::Approved {
-            let what = "the account waits for its registration with central".into();
+            let what = "the account is waiting for its registration with central".into();
             add(Hindrance::Approved, false, what, "its request is withdrawn".into());
         }
         if account.instances > 0 {
-            let what = format!("{} are registered", counted(account.instances, "product instance"));
+            let what = format!("the account has {}", counted(account.instances, "registered product instance"));
             let next = format!("licraft account delete {name} --with-instances removes them");
             add(Hindrance::Instances, true, what, next);
         }
@@ -77,7 +77,7 @@ impl State {
         let others = self.virtual_accounts(id).filter(|va| va.id != account.default_va);
         let moved: u64 = others.flat_map(|va| self.pools(va.id)).map(|pool| pool.purchased).sum();
         if moved > 0 {
-            let what = format!("{} were transferred to other virtual accounts", counted(moved, "purchased license"));
+            let what = format!("other virtual accounts hold {}", counted(moved, "purchased license"));
             add(Hindrance::LicensesMoved, false, what, "all licenses are returned to central".into());
         }
         if self.waiting_reporters(id).next().is_some() {

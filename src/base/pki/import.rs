@@ -50,9 +50,9 @@ pub enum ImportError {
     Locked,
     #[error("this PKCS#12 file has a rare encryption or encoding; convert it with `openssl pkcs12 -legacy -in FILE`")]
     Pkcs12,
-    #[error("the file contains no certificate; use the file from your authority, not that of the key")]
+    #[error("the file contains no certificate; use the file from your CA, not the key file")]
     NoCertificate,
-    #[error("this is a request for a certificate (CSR); use the certificate that your authority has issued for it")]
+    #[error("this is a request for a certificate (CSR); use the certificate that your CA issued for it")]
     Request,
     #[error("there is no private key; add it to the file, or use a separate key file")]
     NoKey,
@@ -154,7 +154,7 @@ fn check_path(chain: &[Vec<u8>], now: Millis) -> std::result::Result<(), webpki:
 fn in_words(error: &webpki::Error) -> &'static str {
     use webpki::Error::*;
     match error {
-        CaUsedAsEndEntity => "the key is that of an authority",
+        CaUsedAsEndEntity => "the key belongs to a CA",
         EndEntityUsedAsCa | PathLenConstraintViolated => "an issuer may not issue such certificates",
         NameConstraintViolation => "an issuer may not issue certificates for these names",
         RequiredEkuNotFoundContext(_) => "an issuer may not issue certificates for servers",

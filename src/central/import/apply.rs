@@ -279,7 +279,7 @@ impl<'a> Run<'a> {
             return Ok(());
         };
         check_text("serial number", &description)?;
-        let refuse = |why: String| Err(invalid("serial number", format!("this old license {why}")));
+        let refuse = |why: String| Err(invalid("serial number", format!("this legacy license {why}")));
         let owner = row.customer.as_deref().and_then(|name| self.customers.get(name)).map(|customer| customer.id);
         let (now, end, quantity) = (self.change.now, line.last_day.map(Day::end), line.quantity);
         if !listed.contains_key(&sha256) {

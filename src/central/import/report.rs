@@ -105,7 +105,7 @@ impl fmt::Display for Counts {
             (self.customers, "customer", "customers"),
             (self.virtual_accounts, "virtual account", "virtual accounts"),
             (self.orders, "order", "orders"),
-            (self.old_licenses, "old license", "old licenses"),
+            (self.old_licenses, "legacy license", "legacy licenses"),
             (self.licenses, "license for the catalog", "licenses for the catalog"),
         ];
         let parts = all.into_iter().filter(|(n, ..)| *n > 0).map(|(n, one, many)| counted(n, one, many));

@@ -317,11 +317,9 @@ impl Reader<'_> {
         let hash = self.value(hashed, "is not a SHA-256 of 64 hexadecimal digits", input::typed::fingerprint);
         let hash = hash.map(Digest).or_else(|| serial.as_deref().map(Digest::of_text))?;
         for column in [C::Reference, C::FirstDay, C::Billing].into_iter().chain(LENGTHS) {
-            self.value(
-                column,
-                "cannot be used for an old license; empty this cell or the serial number",
-                |_| None::<()>,
-            );
+            self.value(column, "cannot be used for a legacy license; empty this cell or the serial number", |_| {
+                None::<()>
+            });
         }
         Some((hash, serial.unwrap_or_else(|| format!("sha256:{hash}"))))
     }

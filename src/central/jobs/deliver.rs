@@ -109,7 +109,7 @@ pub async fn send_test_event(shared: &Shared, name: String) -> Result<AdminReply
     let hook = shared.read(move |snapshot| find_webhook(snapshot, &name)).await?;
     let (at, message) = ((shared.service.clock)(), "This is a test.".to_owned());
     match send(shared, &hook, CentralEvent { at, kind: "test".into(), message, ..CentralEvent::default() }).await? {
-        None => Ok(AdminReply::Done(format!("The receiver of {} has taken the test.", hook.row.name))),
+        None => Ok(AdminReply::Done(format!("The test event was delivered to webhook {}.", hook.row.name))),
         Some(Failure { why, .. }) => Err(RefusalReason::InUse.problem(format!("the test was not delivered: {why}"))),
     }
 }

@@ -99,7 +99,7 @@ pub fn set_old_license(snapshot: &Snapshot, asked: SetOldLicense, change: &mut C
     if old.converted.is_some() {
         return Err(refused(
             RefusalReason::InUse,
-            format!("this old license is already {}; change the entitlement there", old.status()),
+            format!("this legacy license is already {}; change the entitlement there", old.status()),
         ));
     }
     if let Some(name) = smart_account {

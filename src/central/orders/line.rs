@@ -166,6 +166,14 @@ impl OrderLine {
         if !self.is_over(from) {
             self.cancelled = Some(from);
         }
+        self.cancellation_in_words(from)
+    }
+
+    /// Describes a cancellation at `from`. A line that has not started by then never takes effect.
+    pub(super) fn cancellation_in_words(&self, from: Millis) -> String {
+        if from < self.start {
+            return format!("cancelled before its start on {}", self.start.day());
+        }
         format!("cancelled from {}", from.day())
     }
 

@@ -291,7 +291,7 @@ impl Book {
     fn over(&self, place: Place) -> CentralError {
         let (line, newest) = (self.line(place), self.newest(place));
         let why = match line.cancelled {
-            Some(at) => format!("is cancelled from {}", at.day()),
+            Some(at) => format!("was {}", line.cancellation_in_words(at)),
             None => format!("has the last day {}", line.end.unwrap_or_default().last_day()),
         };
         let next = match self.line(newest).start > line.start {

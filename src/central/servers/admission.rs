@@ -35,7 +35,7 @@ pub fn refuse_dropped(service: &Service, server: Option<&ServerRecord>) -> Resul
     }
     // Short, as in `refuse_copy`.
     let message = format!(
-        "this server was silent for {days} days, so central refuses it. Ask the vendor to run `licraft central \
+        "this server was inactive for {days} days, so central refuses it. Ask the vendor to run `licraft central \
          server readopt {}`, then synchronize again",
         input::shell::word(uid)
     );

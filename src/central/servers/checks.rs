@@ -74,7 +74,7 @@ pub fn check_sync(body: &SyncRequest) -> Result<()> {
     if body.conversions.len() > room || !body.conversions.is_sorted_by(|a, b| a.old.0 < b.old.0) {
         return Err(refused(
             RefusalReason::Invalid,
-            format!("this request can have {room} old licenses, each once, sorted"),
+            format!("this request can have {room} legacy licenses, each once, sorted"),
         ));
     }
     body.usage.iter().try_for_each(|u| check_text("license tag", &u.tag))

@@ -37,7 +37,7 @@ fn readopt_copy(
     let Some(twin) = known.into_iter().rfind(|twin| copy == Some(&*twin.name())) else {
         let message = match (count, copy) {
             (0, _) => {
-                format!("server {uid} was not silent, and no copy of it was refused; there is nothing to re-adopt")
+                format!("server {uid} was not inactive, and no copy of it was refused; there is nothing to re-adopt")
             }
             (_, Some(copy)) => format!(
                 "central knows no refused copy {copy} of server {uid}; let that copy synchronize again, then \

@@ -30,9 +30,9 @@ pub enum StoreError {
     Database { path: PathBuf, source: Box<redb::Error> },
     #[error("{what}: {source}")]
     Io { what: String, source: std::io::Error },
-    #[error("the central store is damaged: a record cannot be read ({key}): {why}; start central from a backup")]
+    #[error("the central store is damaged: a record cannot be read ({key}): {why}; restore central from a backup")]
     Damaged { key: String, why: String },
-    #[error("{} is damaged ({why}); start central from a backup", .path.display())]
+    #[error("{} is damaged ({why}); restore central from a backup", .path.display())]
     Unsound { path: PathBuf, why: String },
     #[error("a newer version of licraft has written the central store ({0}); use the newer version")]
     Newer(String),

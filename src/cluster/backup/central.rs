@@ -48,7 +48,7 @@ impl CentralBackup {
         }
         let backup = Self { files: entries(&mut input)?, records: entries(&mut input)? };
         if input.read(&mut [0])? > 0 || backup.files.iter().any(|(name, _)| name.contains('/')) {
-            return Err(BackupError::Unsound("it has more than the files and records of one folder".into()));
+            return Err(BackupError::Unsound("it has more than the files and records of one directory".into()));
         }
         Ok(backup)
     }

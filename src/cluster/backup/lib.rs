@@ -39,7 +39,7 @@ pub enum BackupError {
     NotABackup,
     #[error("it is not a licraft backup: {0}")]
     OtherKind(input::Unusable),
-    #[error("a newer version of licraft has written it; use that version to read it (not known here: {what})")]
+    #[error("it was written by a newer version of licraft; use that version to read it (unsupported: {what})")]
     UnknownFormat { what: &'static str },
     /// Not the older version that can be converted.
     #[error(transparent)]
@@ -48,11 +48,11 @@ pub enum BackupError {
     Passphrase { bytes: usize },
     #[error("the passphrase is wrong")]
     WrongPassphrase,
-    #[error("it is damaged: it is cut short")]
+    #[error("it is damaged: the file is truncated")]
     Truncated,
     #[error("it is damaged: {0}")]
     Damaged(String),
-    #[error("it is damaged, its content is unsound: {0}")]
+    #[error("it is damaged: its content is invalid: {0}")]
     Unsound(String),
     #[error("{0}")]
     Io(io::Error),
@@ -212,7 +212,7 @@ impl Backup {
         if let Some(sealing) = state.sealing()
             && !sealer.put_in_force(sealing.key)
         {
-            return Err(BackupError::Unsound("it lacks the sealing key in force".into()));
+            return Err(BackupError::Unsound("it lacks the current sealing key".into()));
         }
         let backup = Self {
             manifest: head.manifest.clone(),
@@ -247,7 +247,7 @@ impl Backup {
         }
         match self.manifest.server_uid == self.state.meta().server_uid {
             true => Ok(()),
-            false => Err(BackupError::Unsound("the state is of another server than the manifest says".into())),
+            false => Err(BackupError::Unsound("its data belongs to a different server than its manifest names".into())),
         }
     }
 }

@@ -62,7 +62,8 @@ impl Costs {
         let number = |at: usize| u32::from_le_bytes([head[at], head[at + 1], head[at + 2], head[at + 3]]);
         let costs = Self { memory_kib: number(10), passes: number(14), lanes: number(18) };
         let fits = costs.memory_kib <= most.memory_kib && costs.passes <= most.passes && costs.lanes <= most.lanes;
-        fits.then_some(costs).ok_or_else(|| BackupError::Damaged("its key would take too much to derive".into()))
+        fits.then_some(costs)
+            .ok_or_else(|| BackupError::Damaged("its key derivation parameters exceed the limits".into()))
     }
 }
 
@@ -193,7 +194,7 @@ impl<R: Read> OpenReader<R> {
             return Err(BackupError::UnknownFormat { what: "file format" });
         }
         if !fits(&head) {
-            return Err(BackupError::Damaged("its head does not match its checksum".into()));
+            return Err(BackupError::Damaged("its header does not match its checksum".into()));
         }
         let costs = Costs::read(&head, most)?;
         for spelling in input::secret::spellings(passphrase) {
@@ -226,7 +227,7 @@ impl<R: Read> OpenReader<R> {
         let plain = opened.map_err(|_| damaged("is not what was written there"))?.len();
         self.chunk.truncate(plain);
         if last && fill(&mut self.input, &mut [0])? > 0 {
-            return Err(BackupError::Damaged("something follows its last chunk".into()));
+            return Err(BackupError::Damaged("there is unexpected data after its last chunk".into()));
         }
         (self.at, self.number, self.last) = (0, self.number + 1, last);
         Ok(())

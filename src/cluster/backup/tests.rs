@@ -84,12 +84,12 @@ fn a_wrong_passphrase_file_or_format_is_not_reported_as_damage() {
     out.write_all(&content).unwrap();
     out.finish().unwrap();
     file[8] = 9;
-    assert_eq!(refused(&file), "it is damaged: its head does not match its checksum");
+    assert_eq!(refused(&file), "it is damaged: its header does not match its checksum");
     let crc_at = sealed::HEAD_LEN - 4;
     let crc = crc32c::crc32c(&file[..crc_at]);
     file[crc_at..sealed::HEAD_LEN].copy_from_slice(&crc.to_le_bytes());
     for (file, what) in [(newer, "snapshot"), (file, "file format")] {
-        let expected = "a newer version of licraft has written it; use that version to read it (not known here: ";
+        let expected = "it was written by a newer version of licraft; use that version to read it (unsupported: ";
         assert_eq!(refused(&file), format!("{expected}{what})"));
     }
 }
@@ -101,7 +101,7 @@ fn a_backup_that_is_cut_short_is_refused_at_any_length() {
     let ends = chunks.iter().map(|chunk| chunk.start);
     let inside = chunks.iter().flat_map(|chunk| [chunk.start + 2, chunk.start + 4, chunk.end - 1]);
     for length in ends.chain(inside).chain([8, 20, sealed::HEAD_LEN - 1]) {
-        assert_eq!(refused(&file[..length]), "it is damaged: it is cut short", "at {length} of {}", file.len());
+        assert_eq!(refused(&file[..length]), "it is damaged: the file is truncated", "at {length} of {}", file.len());
     }
     // The chunk before the cut is marked as the last one.
     let mut cut = file[..chunks[1].end].to_vec();
@@ -140,7 +140,10 @@ fn chunks_cannot_be_moved_repeated_removed_or_taken_from_another_file() {
     }
     let dropped = [&[head, a], &parts[2..]].concat().concat();
     assert!(refused(&dropped).ends_with("is not what was written there"));
-    assert_eq!(refused(&[file.as_slice(), b"x"].concat()), "it is damaged: something follows its last chunk");
+    assert_eq!(
+        refused(&[file.as_slice(), b"x"].concat()),
+        "it is damaged: there is unexpected data after its last chunk"
+    );
 }
 
 #[test]
@@ -149,17 +152,17 @@ fn a_forged_head_cannot_make_the_reader_work_forever() {
     file[10..14].copy_from_slice(&u32::MAX.to_le_bytes());
     let crc = crc32c::crc32c(&file[..sealed::HEAD_LEN - 4]);
     file[sealed::HEAD_LEN - 4..sealed::HEAD_LEN].copy_from_slice(&crc.to_le_bytes());
-    assert_eq!(refused(&file), "it is damaged: its key would take too much to derive");
+    assert_eq!(refused(&file), "it is damaged: its key derivation parameters exceed the limits");
     // These costs are accepted when nothing else runs, but not on a node that serves products.
     let mut head = Vec::new();
     SealWriter::new(&mut head, PASSPHRASE, Costs::LARGE).unwrap();
     let read = |result: Result<Manifest, BackupError>| result.unwrap_err().to_string();
     assert_eq!(
         read(Backup::read(PASSPHRASE, head.as_slice()).map(|backup| backup.manifest.clone())),
-        "it is damaged: it is cut short"
+        "it is damaged: the file is truncated"
     );
     let beside = read(Backup::look_through(PASSPHRASE, head.as_slice()));
-    assert_eq!(beside, "it is damaged: its key would take too much to derive");
+    assert_eq!(beside, "it is damaged: its key derivation parameters exceed the limits");
 }
 
 #[test]

@@ -40,26 +40,26 @@ pub async fn deploy(local: &LocalMember, request: Deploy, progress: &Progress) -
     let common_name = settings(local, &request).host_common_name;
     let families = |v6| request.vip.iter().any(|vip| vip.is_ipv6() == v6);
     if families(false) && families(true) && common_name.parse::<IpAddr>().is_ok() {
-        return Err(AdminError::new(
-            Kind::Invalid,
-            "with an IPv4 and an IPv6 virtual address, products need a host name",
-        )
-        .because(format!("the host common name would be {common_name}"))
-        .hint("first set the name in the URL of the products: ")
-        .command("cert set-common-name licenses.example.com"));
+        return Err(AdminError::new(Kind::Invalid, "with an IPv4 and an IPv6 virtual IP, products need a host name")
+            .because(format!("the host common name would be {common_name}"))
+            .hint("first set the name in the URL of the products: ")
+            .command("cert set-common-name licenses.example.com"));
     }
     let joined = joined(local);
     let failed = preflight(local, &request, &joined, progress).await;
     if failed > 0 {
-        return Err(AdminError::new(Kind::ClusterState, format!("{failed} checks failed, so nothing was changed"))
-            .hint("fix these problems, then ")
-            .run("ha deploy")
-            .then(" again"));
+        return Err(AdminError::new(
+            Kind::ClusterState,
+            format!("{failed} of the checks failed, so nothing was changed"),
+        )
+        .hint("fix these problems, then ")
+        .run("ha deploy")
+        .then(" again"));
     }
     if request.dry_run {
         return Ok(());
     }
-    progress.step(if request.vip.is_empty() { "Setting the name..." } else { "Setting the virtual address..." });
+    progress.step(if request.vip.is_empty() { "Setting the name..." } else { "Setting the virtual IP..." });
     let trying = local.health.trying_address.lock().await;
     let before = local.state().settings().clone();
     let settings = settings(local, &request);
@@ -71,7 +71,7 @@ pub async fn deploy(local: &LocalMember, request: Deploy, progress: &Progress) -
         // Problems with this address end when it is removed.
         let _ = tokio::time::timeout(RAISE, holding.wait_for(|h| h.trouble.is_none())).await;
         let what = if request.vip.is_empty() { "removed" } else { "set" };
-        return Err(AdminError::new(Kind::ClusterState, format!("the virtual address could not be {what}"))
+        return Err(AdminError::new(Kind::ClusterState, format!("the virtual IP could not be {what}"))
             .because(why)
             .hint("nothing was changed; fix the cause, then repeat the command"));
     }
@@ -127,9 +127,9 @@ fn with_address(local: &LocalMember, mut request: Deploy) -> Result<Deploy, Admi
         return Ok(request);
     }
     if !is_deployed(state.settings()) {
-        return Err(AdminError::new(Kind::Invalid, "this cluster has no virtual address yet, and no name")
+        return Err(AdminError::new(Kind::Invalid, "this cluster has no virtual IP yet, and no name")
             .at("vip")
-            .because("products need a way to whichever node is active")
+            .because("products need one address that reaches whichever node is active")
             .hint("give the name of a load balancer, or a free address in the subnet of the nodes: ")
             .command("ha deploy --name licenses.example.com")
             .then(" or ")

@@ -97,7 +97,7 @@ impl Discovery {
         let tcp = tcp.map_err(|error| anyhow!("{} ({})", silent(), error.kind()))?;
         let connecting = async {
             let stream = TlsConnector::from(Arc::new(client)).connect(ServerName::try_from(join::NO_NAME)?, tcp).await;
-            stream.map_err(|error| anyhow!("{peer} is no node with `[cluster]` in its node file ({error})"))
+            stream.map_err(|error| anyhow!("{peer} is not a node with `[cluster]` in its configuration file ({error})"))
         };
         let stream = timeout(CONNECT, connecting).await.map_err(|_| anyhow!(silent()))??;
         let (channel, exporter) = join::channel(stream).await.with_context(silent)?;
@@ -145,7 +145,7 @@ impl Discovery {
             same().max_by_key(|member| member.node_id).is_none_or(|last| last.witness == there.witness),
             "{address} had another role; correct `role`, or provision this node with a pairing code"
         );
-        ensure!(there.data_version >= state.data_version(), "the program of {address} is too old for this cluster");
+        ensure!(there.data_version >= state.data_version(), "the binary of {address} is too old for this cluster");
         ensure!(
             !state.members().any(|m| !m.is_retired() && m.name == there.name && m.public_address != *address),
             "another node is called {0}; change `name`, or run `licraft ha remove {0}`",
@@ -195,7 +195,7 @@ pub async fn resolve(peer: &str, port: u16) -> Result<Vec<SocketAddr>> {
 /// # Errors
 /// When the file is missing, or the secret is too short.
 pub fn join_secret(cluster: &Cluster) -> Result<PairingCode> {
-    let file = cluster.secret_file.as_deref().context("`cluster.secret_file` is missing in the node file")?;
+    let file = cluster.secret_file.as_deref().context("`cluster.secret_file` is missing in the configuration file")?;
     let secret = input::file::secret(file)
         .with_context(|| format!("`cluster.secret_file` {} cannot be read", file.display()))?;
     ensure!(

@@ -96,8 +96,9 @@ pub async fn fence_and_wait(local: &LocalMember, progress: &Progress) -> Result<
 
 async fn fence_other(local: &LocalMember, progress: &Progress) -> Result<(String, Instant), AdminError> {
     let Some(fence) = &local.config.fence else {
-        return Err(AdminError::new(Kind::State, "this node has no fence command")
-            .hint("set one in the node file: [fence] command = [\"/path/of/program\"], and restart the node"));
+        return Err(AdminError::new(Kind::State, "this node has no fence command").hint(
+            "set one in the configuration file: [fence] command = [\"/path/of/program\"], and restart the node",
+        ));
     };
     local.need_active()?;
     let (facts, other) = switchover::settled(local, None).await?;

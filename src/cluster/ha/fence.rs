@@ -148,5 +148,5 @@ pub(super) async fn run(fence: &Fence, peer: &NodeInfo) -> Result<()> {
         ensure!(status.success(), "{program} ended with {status}: {}", said.trim());
         Ok(())
     };
-    tokio::time::timeout(LIMIT, ended).await.with_context(|| format!("{program} did not end within {LIMIT:?}"))?
+    tokio::time::timeout(LIMIT, ended).await.with_context(|| format!("{program} did not finish within {LIMIT:?}"))?
 }

@@ -54,7 +54,7 @@ pub fn step(own: &Greeting, answers: &[Result<Greeting, String>]) -> Step {
 
 #[must_use]
 pub fn two_clusters(one: &str, other: &str) -> String {
-    format!("{one} and {other} belong to two clusters; stop the wrong one, and move its data folder away")
+    format!("{one} and {other} belong to two clusters; stop the wrong one, and move its data directory away")
 }
 
 fn differs(own: &Greeting, peer: &Greeting) -> Option<String> {
@@ -79,7 +79,7 @@ fn unfit(all: &[&Greeting]) -> Option<String> {
         return Some("a cluster needs two data nodes; correct `role`".into());
     }
     if let Some(old) = others.iter().find(|peer| peer.data_version < founder.data_version) {
-        return Some(format!("{} has an older program; install the same one on all nodes", old.public_address));
+        return Some(format!("{} has an older binary; install the same one on all nodes", old.public_address));
     }
     let mut names = BTreeSet::from([if founder.name.is_empty() { FIRST_NAME } else { &founder.name }]);
     let twin = others.iter().find(|peer| !peer.name.is_empty() && !names.insert(&peer.name))?;
@@ -123,7 +123,7 @@ mod tests {
         waits("b lists a, b;", |all| all[1].peers.truncate(2));
         waits("would serve at x", |all| all[1].addresses.push("x".into()));
         waits("two data nodes", |all| (all[1].witness, all[2].witness) = (true, true));
-        waits("b has an older program", |all| all[0].data_version = 1);
+        waits("b has an older binary", |all| all[0].data_version = 1);
         waits("two nodes are called primary-node", |all| all[2].name = FIRST_NAME.into());
         waits("two clusters", |all| (all[1].cluster_id, all[2].cluster_id) = ("one".into(), "two".into()));
     }

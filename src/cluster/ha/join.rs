@@ -259,7 +259,7 @@ fn accept(
     key: &SigningKey,
     response: JoinResponse,
 ) -> Result<(NodeIdentity, String), PairingError> {
-    let damaged = || PairingError::Connection("the cluster's answer is incomplete; try again with a new code".into());
+    let damaged = || PairingError::Connection("the cluster's response is incomplete; try again with a new code".into());
     let cert = response.node_certificate.to_vec();
     if ca::certificate_key(&cert)? != key.public_key() || response.ca_certificate != ca_cert {
         return Err(damaged());

@@ -129,7 +129,7 @@ pub async fn end_cluster(local: &LocalMember, actor: &str, progress: &Progress) 
     let settings = local.state().settings().clone();
     // Names stay: a load balancer still leads to this node.
     if !settings.vip.is_empty() {
-        progress.step("Removing the virtual address...");
+        progress.step("Removing the virtual IP...");
     }
     // Printed commands and certificates would otherwise keep an address at which nothing answers.
     if settings.vip.contains(&settings.host_common_name) {

@@ -103,8 +103,8 @@ async fn read_older(data_dir: &Path) -> Result<Found> {
     });
     read.await?.with_context(|| {
         format!(
-            "{} has the data of {VERSION}, which cannot be converted and is left as it is. To go on without it, \
-                 move that folder away, then restore a backup or provision this node again. The reason",
+            "{} has the data of {VERSION}, which cannot be converted and is left as it is. To continue without it, \
+             move that directory away, then restore a backup or provision this node again. The reason",
             data_dir.display()
         )
     })

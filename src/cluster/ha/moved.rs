@@ -55,12 +55,14 @@ fn taken_unless(
     };
     if let Some(why) = names::unsupported(state).filter(|_| is_name(public) || is_name(&private)) {
         return Some(format!(
-            "{why}; leave `host` out of the node file until you have run `licraft ha upgrade --finish`"
+            "{why}; leave `host` out of the configuration file until you have run `licraft ha upgrade --finish`"
         ));
     }
     let own = |taken: &str| taken == public || taken == private;
-    let change =
-        format!("set another `{}` in the node file of this node", if is_name(public) { "host" } else { "address" });
+    let change = format!(
+        "set another `{}` in the configuration file of this node",
+        if is_name(public) { "host" } else { "address" }
+    );
     let others = || state.members().filter(|m| !m.is_retired() && m.name != name);
     if let Some(other) =
         others().filter(|m| !has_left(m)).find(|m| own(&m.public_address) || m.cluster_address == cluster)
@@ -77,7 +79,7 @@ fn taken_unless(
     }
     let shared =
         settings.shared_hosts().into_iter().chain([settings.host_common_name.clone()]).find(|host| own(host))?;
-    let what = if settings.vip.is_empty() { "the name of the cluster" } else { "the virtual address" };
+    let what = if settings.vip.is_empty() { "the name of the cluster" } else { "the virtual IP" };
     Some(format!("{shared} is {what}; {change}"))
 }
 
@@ -142,7 +144,7 @@ pub(super) async fn record_addresses(
     if let Some(why) = why {
         return Err(AdminError::new(Kind::Invalid, format!("{name} cannot be at `{public}` and `{cluster}`"))
             .because(why)
-            .hint("correct `host`, `address` and `raft.listen` in its node file"));
+            .hint("correct `host`, `address` and `raft.listen` in its configuration file"));
     }
     let message =
         format!("{name} has moved from {} to {public}. Its cluster address is now {cluster}.", known.public_address);
@@ -192,7 +194,7 @@ pub async fn set_address(replica: &Replica, name: &str, address: &str, progress:
     let address =
         address.parse().ok().map(|address: SocketAddr| address.to_string()).or_else(by_host).ok_or_else(|| {
             AdminError::new(Kind::Invalid, format!("`{address}` is not an IP address or a host name")).hint(format!(
-                "use the first of `raft.host`, `raft.listen`, `host` and `address` in the node file of {name}"
+                "use the first of `raft.host`, `raft.listen`, `host` and `address` in the configuration file of {name}"
             ))
         })?;
     let before = replica.connect().redirected(id, &info);
@@ -225,7 +227,7 @@ pub async fn set_address(replica: &Replica, name: &str, address: &str, progress:
         replica.connect().redirect(id, &info, before.as_deref());
         return Err(AdminError::new(Kind::Unreachable, format!("{name} is not at {address}, so nothing was changed"))
             .because(why)
-            .hint(format!("start {name}, and check the addresses in its node file")));
+            .hint(format!("start {name}, and check the addresses in its configuration file")));
     }
     progress
         .step(format!("{name} has proved its identity. The cluster records its new addresses when a node is active."));

@@ -18,7 +18,8 @@ use tokio_rustls::TlsConnector;
 pub(super) const MAX_NAMES: usize = 12;
 /// An older node takes a cluster with only a name for one that is not deployed, and cannot call a node by its name.
 const SINCE_DATA_VERSION: u64 = 4;
-const OLDER: &str = "a node runs an older version of licraft that knows no names, or the upgrade is not finished";
+const OLDER: &str =
+    "a node runs an older version of licraft that does not support names, or the upgrade is not finished";
 /// The timeout for one question to a name, after its lookup.
 const ANSWER: Duration = Duration::from_secs(2);
 
@@ -30,7 +31,7 @@ pub fn parse(typed: &[String]) -> Result<Vec<String>, AdminError> {
     let mut names = Vec::new();
     for text in typed {
         let name = spelled(text.trim()).ok_or_else(|| {
-            AdminError::new(Kind::Invalid, format!("`{text}` is not a name for products"))
+            AdminError::new(Kind::Invalid, format!("`{text}` is not a valid host name for products"))
                 .at("names")
                 .hint("give HOST or HOST:PORT, as in licenses.example.com, without https:// and without a path")
         })?;

@@ -38,9 +38,11 @@ pub(super) async fn preflight(local: &LocalMember, request: &Deploy, joined: &[M
     match &local.config.vip.driver {
         _ if request.vip.is_empty() => {}
         VipDriver::Bind => {
-            tell(check("driver", Passed, "bind: this host must already answer for the virtual address"));
+            tell(check("driver", Passed, "bind: this host must already answer for the virtual IP"));
         }
-        VipDriver::Hook { .. } => tell(check("driver", Passed, "hook: the commands of the node file move the address")),
+        VipDriver::Hook { .. } => {
+            tell(check("driver", Passed, "hook: the commands in the configuration file move the address"))
+        }
         VipDriver::Netlink => {}
     }
     let sets_address = !request.vip.is_empty() && local.config.vip.driver == VipDriver::Netlink;
@@ -48,7 +50,7 @@ pub(super) async fn preflight(local: &LocalMember, request: &Deploy, joined: &[M
         tell(check(
             "interface",
             Warning,
-            format!("{interface} is used only by the driver \"netlink\", for a virtual address"),
+            format!("{interface} is used only by the driver \"netlink\", for a virtual IP"),
         ));
     }
     let state = local.state();
@@ -169,7 +171,7 @@ async fn member_checks(local: &LocalMember, there: &Preflight, member: &Member) 
                 found.push(product_port(name, address, reaches_us).await);
             }
         }
-        Ok(_) => found.push(check(format!("ask {name}"), Failed, "its answer lacks checks")),
+        Ok(_) => found.push(check(format!("ask {name}"), Failed, "its response contains no checks")),
         Err(why) => found.push(check(format!("ask {name}"), Failed, why)),
     }
     found
@@ -245,8 +247,8 @@ pub async fn at_this_end(config: &Config, request: Preflight) -> Vec<Check> {
 
 fn version(name: &str, theirs: &str, ours: &str) -> Check {
     let (result, detail) = match theirs == ours {
-        true => (Passed, format!("{name} runs {theirs}, as this node")),
-        false => (Warning, format!("{name} runs {theirs}, this node {ours}; update the older one soon")),
+        true => (Passed, format!("{name} runs {theirs}, the same as this node")),
+        false => (Warning, format!("{name} runs {theirs}, this node {ours}; upgrade the older one soon")),
     };
     check("version", result, detail)
 }
@@ -268,7 +270,7 @@ async fn address_free(config: &Config, address: IpAddr, ours: bool, asked: Optio
         VipDriver::Netlink => address_usable(config, address, ours, asked).await,
         // Before a command has moved the address to this node, only the cloud knows where it is.
         VipDriver::Hook { .. } => (Passed, format!("your own commands set {address}")),
-        VipDriver::Bind if ours => (Passed, format!("{address} is already the virtual address of this cluster")),
+        VipDriver::Bind if ours => (Passed, format!("{address} is already the virtual IP of this cluster")),
         VipDriver::Bind => match TcpListener::bind(SocketAddr::new(address, port)).await {
             Ok(_) => (Passed, format!("{address} is free on port {port}")),
             Err(e) => (Failed, format!("{address} port {port} cannot be used here: {e}")),
@@ -283,8 +285,8 @@ async fn address_usable(config: &Config, address: IpAddr, ours: bool, asked: Opt
     let usable = tokio::task::spawn_blocking(move || vip::usable(configured.as_deref(), own, address, ours)).await;
     match usable.unwrap_or_else(|e| Err(std::io::Error::other(e))) {
         Ok(Usable { interface, .. }) if asked.is_some_and(|asked| asked != interface) => {
-            let hint = "set `vip.interface` in the node files, then restart the nodes";
-            (Failed, format!("the node file puts {address} on {interface}; {hint}"))
+            let hint = "set `vip.interface` in the configuration files, then restart the nodes";
+            (Failed, format!("the configuration file puts {address} on {interface}; {hint}"))
         }
         Ok(Usable { interface, .. }) if ours => {
             (Passed, format!("{address} already belongs to this cluster, and fits {interface}"))
@@ -301,7 +303,7 @@ async fn address_usable(config: &Config, address: IpAddr, ours: bool, asked: Opt
 async fn disk(data_dir: &Path) -> Check {
     let (result, detail) = match barrier(data_dir).await {
         Ok(took) if took > SLOW_BARRIER => {
-            (Warning, format!("a disk write took {} ms; every license waits for one", took.as_millis()))
+            (Warning, format!("a disk write took {} ms; every license request waits for one", took.as_millis()))
         }
         Ok(took) => (Passed, format!("a disk write took {:.2} ms", took.as_secs_f64() * 1000.0)),
         Err(error) => (Failed, format!("{error}: is the data directory writable?")),
@@ -343,7 +345,7 @@ mod tests {
         assert_eq!(version("b", "0.1.0", "0.1.0").result(), Passed);
         let older = version("b", "0.1.0", "0.2.0");
         assert_eq!(older.result(), Warning);
-        assert_eq!(older.detail, "b runs 0.1.0, this node 0.2.0; update the older one soon");
+        assert_eq!(older.detail, "b runs 0.1.0, this node 0.2.0; upgrade the older one soon");
         for (offset_ms, result) in [(0, Passed), (-900, Passed), (1_001, Warning), (-10_000, Warning), (10_001, Failed)]
         {
             assert_eq!(clock("b", offset_ms).result(), result, "{offset_ms}");

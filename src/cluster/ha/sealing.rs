@@ -192,7 +192,9 @@ fn give<'a>(config: &'a Config, replica: &'a Replica, tls: &'a NodeTls) -> Give<
 /// Encrypts with the present key of the records from now on.
 fn use_key(sealer: &Sealer, sealing: Sealing) -> Result<()> {
     let known = sealer.put_in_force(sealing.key);
-    known.then_some(()).context("this node does not have the sealing key in force; another data node has to give it")
+    known
+        .then_some(())
+        .context("this node does not have the current sealing key; it must get the key from another data node")
 }
 
 /// Whether no change of the keys is in progress, and this node has the present keys.

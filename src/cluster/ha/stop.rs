@@ -59,7 +59,7 @@ pub async fn the_others(local: &LocalMember, force: bool, progress: &Progress) -
         failed.into_iter().for_each(|why| progress.step(why));
         return Ok(());
     }
-    Err(AdminError::new(Kind::ClusterState, "some nodes may still run, and this one does")
+    Err(AdminError::new(Kind::ClusterState, "this node is still running, and other nodes may be too")
         .because(failed.join("; "))
         .run("ha stop --all --force")
         .then(" on each node that runs"))

@@ -88,10 +88,10 @@ pub async fn finish(local: &LocalMember, dry_run: bool, actor: &str) -> Result<(
     if !upgrade.waits_for.is_empty() {
         return Err(AdminError::new(Kind::ClusterState, "the upgrade cannot be finished yet")
             .because(format!(
-                "these nodes do not answer, or have an older program running or installed: {}",
+                "these nodes do not answer, or have an older binary running or installed: {}",
                 upgrade.waits_for.join(", ")
             ))
-            .hint("install the new program on all nodes, and ")
+            .hint("install the new binary on all nodes, and ")
             .run("ha upgrade")
             .then("; remove a node that is lost")
             .with("ha remove"));

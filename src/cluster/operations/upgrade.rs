@@ -35,11 +35,11 @@ impl Upgrade {
 
 impl fmt::Display for Upgrade {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("The upgrade is not finished: you can go back, and new features that store data are off. ")?;
+        f.write_str("The upgrade is not finished: you can roll back, and new features that store data are off. ")?;
         match self.finishes {
             _ if !self.waits_for.is_empty() => write!(f, "It waits for {}.", self.waits_for.join(", ")),
             Some(at) => {
-                write!(f, "It finishes by itself after {}, or now with `licraft ha upgrade --finish`.", seconds(at))
+                write!(f, "It finishes automatically after {}, or now with `licraft ha upgrade --finish`.", seconds(at))
             }
             None => f.write_str("Finish it with `licraft ha upgrade --finish`."),
         }

@@ -91,7 +91,7 @@ pub(super) fn find(kernel: &mut Rtnetlink, wanted: Option<&str>, own: Option<IpA
     let names = names.join(", ");
     if let Some(name) = wanted {
         let found = links.into_iter().find(|link| link.name == name);
-        let set = "set `vip.interface` in the node file to one of these";
+        let set = "set `vip.interface` in the configuration file to one of these";
         return found
             .ok_or_else(|| io::Error::other(format!("there is no interface {name} here, only {names}; {set}")));
     }
@@ -99,7 +99,8 @@ pub(super) fn find(kernel: &mut Rtnetlink, wanted: Option<&str>, own: Option<IpA
     links.into_iter().find(|link| Some(link.index) == index).ok_or_else(|| {
         let own = own.map_or_else(String::new, |own| format!(" {own}"));
         io::Error::other(format!(
-            "no interface here has this node's address{own}; set `vip.interface` in the node file to one of {names}"
+            "no interface here has this node's address{own}; set `vip.interface` in the configuration file to one \
+             of {names}"
         ))
     })
 }
@@ -114,7 +115,10 @@ pub(super) fn is_up(link: &Link) -> io::Result<()> {
 /// When the link is not Ethernet.
 pub(super) fn mac(link: &Link) -> io::Result<Mac> {
     Mac::try_from(link.hardware.as_slice()).map_err(|_| {
-        io::Error::other(format!("{} is not an Ethernet interface; set `vip.interface` in the node file", link.name))
+        io::Error::other(format!(
+            "{} is not an Ethernet interface; set `vip.interface` in the configuration file",
+            link.name
+        ))
     })
 }
 

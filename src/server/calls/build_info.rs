@@ -30,7 +30,7 @@ impl Build {
     #[must_use]
     pub fn warning(self) -> Option<&'static str> {
         (!self.optimized).then_some(
-            "a program that is not optimized answers several times slower; install the package, or build with \
+            "a binary that is not optimized is several times slower; install the package, or build with \
              `cargo build --release`",
         )
     }

@@ -13,7 +13,7 @@ pub const GROUPS: [(&str, &[Setting]); 11] = {
     use Input::{Certificates, Elsewhere, Lines, Number, OneOf, Text};
     [
         ("Central", &[
-            setting("central-url", "Address of central", Text, "", "URL of central; empty if you only exchange files"),
+            setting("central-url", "Central URL", Text, "", "URL of central; empty if you only exchange files"),
             setting("vendor-root", "Vendor root certificate", Certificates, "",
                 "a PEM file from your vendor, shown as its SHA-256 fingerprint"),
         ]),
@@ -21,7 +21,7 @@ pub const GROUPS: [(&str, &[Setting]); 11] = {
         ("Addresses", &[
             setting("host-common-name", "Host common name", Elsewhere("/security"), "",
                 "name in the URL of the products: the virtual address or a host name (FQDN)"),
-            setting("vip", "Virtual address", Elsewhere("/setup/standby"), "",
+            setting("vip", "Virtual IP", Elsewhere("/setup/standby"), "",
                 "virtual addresses; change them with `licraft ha deploy`"),
             setting(Settings::NAMES, "Names", Elsewhere("/setup/standby"), "",
                 "names that a load balancer or DNS leads to the active node; change them with `licraft ha deploy`"),
@@ -29,7 +29,7 @@ pub const GROUPS: [(&str, &[Setting]); 11] = {
         ("Thresholds", &[
             setting("licenses-expiring-days", "Alert before licenses expire",
                 Number("days", 1, license::MAX_LICENSES_EXPIRING_DAYS), "", "how many days before the end of a term"),
-            setting("licenses-in-use-percent", "Alert when licenses are in use", Number("%", 0, 100), "0",
+            setting("licenses-in-use-percent", "Alert when usage reaches", Number("%", 0, 100), "0",
                 "the percentage of a license that must be in use, as in 90; 0: no alert"),
             setting("queue-alert-minutes", "Alert when a product has waited", Number("minutes", 0, 10_080), "30",
                 "how long a wait in the queue may last; 0: no alert"),
@@ -44,13 +44,13 @@ pub const GROUPS: [(&str, &[Setting]); 11] = {
         OPENID,
         LDAP,
         ("Directory groups", &[
-            setting("directory-roles", "Roles of groups", Lines, "",
+            setting("directory-roles", "Role mappings", Lines, "",
                 "one in each line: `GROUP => ROLE`, or `GROUP => ROLE: ACCOUNT, ACCOUNT`; an LDAP group is its DN; \
                  the first matching line gives the role"),
         ]),
         TRUST,
         ("Automatic backups", &[
-            setting("backup-folder", "Folder", Text, "",
+            setting("backup-folder", "Backup directory", Text, "",
                 "the active node saves a backup there each day, as in /var/backups/licraft; empty: off"),
             BACKUP_PASSPHRASE,
             BACKUP_KEEP,
@@ -64,9 +64,9 @@ pub const GROUPS: [(&str, &[Setting]); 11] = {
             DIRECTORY_CHECK,
             setting(product::SHOW_HOLDERS, "Show who holds seats", OneOf(&["off", "on"]), "off",
                 "on: products see the users and hosts of the holders and waiters in their own virtual account"),
-            setting("pages-url", "Address of these pages", Text, "",
+            setting("pages-url", "Web UI URL", Text, "",
                 "for links in notices, as in https://licenses.example.com; empty: the name of this server"),
-            setting("notice-retry-seconds", "Repeat a failed notice after at most", Number("seconds", 1, 3_600), "60",
+            setting("notice-retry-seconds", "Maximum notification retry interval", Number("seconds", 1, 3_600), "60",
                 "the wait starts with one second, and doubles up to this time"),
         ]),
     ]
@@ -92,7 +92,7 @@ pub fn number(settings: &Settings, key: &str) -> u64 {
 pub(crate) fn set(setting: &Setting, settings: &mut Settings, text: &str, state: &State) -> Result<(), String> {
     let (text, number) = (setting.checked(text)?, text.parse().unwrap_or_default());
     match setting.key {
-        "vip" => return Err("change the virtual address with `licraft ha deploy`".into()),
+        "vip" => return Err("change the virtual IP with `licraft ha deploy`".into()),
         Settings::NAMES => return Err("change the names with `licraft ha deploy`".into()),
         FailoverTiming::SETTING if state.data_version() < 3 && !text.is_empty() && text != setting.default => {
             return Err("it must be fast until the upgrade is finished with `licraft ha upgrade --finish`".into());

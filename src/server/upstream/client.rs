@@ -471,7 +471,7 @@ impl Upstream {
         let chain: Vec<Vec<u8>> = chain.into_iter().map(|der| der.0).collect();
         let ([leaf, issuer] | [leaf, issuer, _]) = chain.as_slice() else {
             return Err(DocumentError::Invalid(
-                "certificate of the server is not two: its own and its issuer's".into(),
+                "certificate chain must contain exactly the server's certificate and its issuer's".into(),
             )
             .into());
         };
@@ -510,7 +510,7 @@ impl Upstream {
         let account = self.account(id)?;
         match account.sync.outstanding.clone() {
             Some(outstanding) => Ok((account, outstanding)),
-            None => Err(status(&account, "no synchronization of it is outstanding")),
+            None => Err(status(&account, "no synchronization is pending, so this response may already be imported")),
         }
     }
 

@@ -48,9 +48,9 @@ fn a_waiting_job_obeys_job_control() {
     let mut holder = farm.start("holder", "", WORK);
     farm.until("log", "+ holder");
     let mut waiter = farm.start("waiter", "--wait", "echo started > waiter.log");
-    farm.until("waiter.said", "at place 1");
+    farm.until("waiter.said", "at queue position 1");
     let mut killed = farm.start("killed", "--wait", WORK);
-    farm.until("killed.said", "at place 2");
+    farm.until("killed.said", "at queue position 2");
     killed.signal(Signal::KILL);
     until("the end of the killed job's wait", || farm.names("seat queue") == ["waiter"]);
 

@@ -74,11 +74,11 @@ fn a_job_survives_a_suspension_and_returns_its_seat_when_it_is_cancelled() {
     let other = slurm.submit("");
     slurm.until_started(&other);
     slurm.run(&format!("scontrol resume {job}"));
-    farm.until(&format!("{job}.said"), "at place 1");
+    farm.until(&format!("{job}.said"), "at queue position 1");
     farm.finish(&job);
 
     let waiter = slurm.submit("");
-    farm.until(&format!("{waiter}.said"), "at place 2");
+    farm.until(&format!("{waiter}.said"), "at queue position 2");
     slurm.run(&format!("scancel {waiter}"));
     slurm.until(&format!("scontrol show job {waiter}"), "JobState=CANCELLED");
     assert_eq!(farm.names("seat queue"), [format!("slurm-{job}")], "only a pause keeps this job from finishing");

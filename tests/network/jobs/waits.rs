@@ -34,7 +34,7 @@ fn a_resumed_job_asks_for_its_seat_again() {
     // The second CONT must not end the pause.
     for _ in 0..2 {
         patient.signal_all(Signal::CONT);
-        farm.until("patient.said", "at place 1");
+        farm.until("patient.said", "at queue position 1");
         farm.until_states("patient", ['T', 'T']);
     }
     farm.finish("a");
@@ -47,7 +47,7 @@ fn a_resumed_job_asks_for_its_seat_again() {
     assert_eq!(paused.code(), Some(1));
     farm.until_states("paused", ['Z', 'Z']);
     farm.until("paused.said", "revoked");
-    farm.until("warned.said", "goes on without it");
+    farm.until("warned.said", "continues without it");
     for name in ["stopped", "lucky", "patient", "warned"] {
         farm.finish(name);
         farm.finish(&format!("{name}-daemon"));

@@ -154,7 +154,7 @@ impl Args {
             Ok(exit) => exit,
             Err(NoSeats::Permanent(error)) => return Err(error),
             Err(NoSeats::Taken(why) | NoSeats::Outage(why)) => {
-                let advice = self.wait.map_or("add --wait to join the queue", |_| "the time of --wait is over");
+                let advice = self.wait.map_or("add --wait to join the queue", |_| "the --wait timeout expired");
                 say(why);
                 say(format!("the command was not started; {advice}"));
                 Exit::Code(NO_SEAT)
@@ -213,6 +213,6 @@ impl Args {
             Ok(Err(error)) => error.to_string(),
             Err(_) => "no license server answered in time".into(),
         };
-        say(format!("the seats were not given back, and are free after their lease: {why}"));
+        say(format!("the seats could not be released, and become free when their lease expires: {why}"));
     }
 }

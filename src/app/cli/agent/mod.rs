@@ -57,7 +57,7 @@ enum Command {
     Deregister(Connection),
     /// Keep renewing the authorization, seats and certificate until interrupted, then release the seats.
     ///
-    /// With a COMMAND: hlegacy licenses while it runs, forward signals to it, and return its exit code. The exit code
+    /// With a COMMAND: hold licenses while it runs, forward signals to it, and return its exit code. The exit code
     /// is 75 if no seat was granted or the seat was lost.
     Run(Box<job::Args>),
     /// Record metered usage locally. This needs no registration and no server.
@@ -341,7 +341,7 @@ async fn dispatch(command: Command, format: Format) -> Result<ExitCode, CliError
     {
         put(&format!(
             "The request is in {file}.\nNext: run `licraft instance answer {file}` on the server, then `licraft agent \
-             import ANSWER` here.\n"
+             import RESPONSE` here.\n"
         ));
         return Ok(ExitCode::SUCCESS);
     }
@@ -458,9 +458,9 @@ async fn keep_fresh(mut agent: Agent, format: Format) -> Result<Agent, CliError>
     agent.run(&shutdown, report).await;
     let mut agent = agent.with_patience(RETURN_PATIENCE);
     agent.return_seats().await.map_err(|error| {
-        CliError::failed("the seats were not given back")
+        CliError::failed("the seats could not be released")
             .because(error.to_string())
-            .hint("they are free after their lease")
+            .hint("they become free when their lease expires")
     })?;
     Ok(agent)
 }

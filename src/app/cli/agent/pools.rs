@@ -73,7 +73,7 @@ fn print(pools: &Pools, format: Format) {
         print_list(format, "entries", &Vec::from_iter(rows.into_iter().map(|row| row.without(hidden))));
     }
     if pools.truncated {
-        put("\nSome holders or waiters are left out. --license shows more of one license.\n");
+        put("\nThe list is truncated. Use --license to see more entries for one license.\n");
     }
     if !pools.shows_names && pools.pools.iter().any(|pool| !pool.holders.is_empty()) {
         put("\nNames are hidden. An administrator can turn on the setting show-seat-holders.\n");

@@ -93,7 +93,7 @@ pub(super) fn all_granted(status: &Status) -> Result<(), CliError> {
         None => return Ok(()),
         Some("user-missing") => "add --user NAME",
         Some("not-enough-licenses" | "seats-recovering" | "user-capped") => {
-            "`licraft agent run` asks again until they are"
+            "`licraft agent run` retries until they are granted"
         }
         Some("version-not-allowed" | "Version Not Allowed") => "check --software-version and --release-date",
         Some("Not Proven") => "update the server and synchronize it with central; also check the clock of this machine",

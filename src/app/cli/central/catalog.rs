@@ -60,7 +60,7 @@ enum Verb {
   licraft central catalog set LIC_SEAT --name \"Floating Seat\" --over-use refuse --lease 300
   licraft central catalog set LIC_SEAT --grace 30 --dry-run
 
-What is not named stays as it is. `licraft central entitle` makes an exception for one customer.")]
+Options that you omit keep their values. `licraft central entitle` makes an exception for one customer.")]
 struct SetArgs {
     /// Entitlement tag that products ask for.
     tag: String,

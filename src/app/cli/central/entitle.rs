@@ -26,7 +26,7 @@ use std::path::Path;
       --license LIC_SEAT --name \"Floating Seat\" --quantity 20 --over-use refuse --lease 300
   licraft central entitle --smart-account Example --virtual-account Default --license LIC_SEAT --versions 4.x
 
-What is not named stays as it is. The quantity replaces that of the term with the same last day, from now or from
+Omitted options keep their values. The quantity replaces that of the term with the same last day, from now or from
 --term-start on; without such a term, it adds one. To sell, renew or cancel, `licraft central order` is more direct.")]
 pub struct Args {
     #[arg(long, value_name = "NAME")]

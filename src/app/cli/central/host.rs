@@ -30,7 +30,7 @@ const MINUTES_APART: u64 = 7;
       --endpoint https://licenses.example.com --identity admin.pem --cluster-ca cluster-ca.pem
 
 It creates an account on the cluster, registers it with central, lets it synchronize daily, and creates a token.
-A repeat goes on where it stopped, brings new orders to the cluster at once, and prints a new line.")]
+Running it again resumes an interrupted setup, delivers new orders at once, and prints a new connection string.")]
 pub struct Args {
     /// The customer.
     #[arg(long, value_name = "NAME")]

@@ -115,7 +115,9 @@ fn refusal(report: &Report) -> CliError {
     let texts: Vec<_> = report.questions.iter().map(|question| question.text.as_str()).collect();
     let choices =
         first.choices.iter().map(|choice| format!("\n  --{} {}: {}", first.option, word(&choice.value), choice.text));
-    failed.because(texts.join(" ")).hint(format!("repeat it with one of these:{}", choices.collect::<String>()))
+    failed
+        .because(texts.join(" "))
+        .hint(format!("run the command again with one of these options:{}", choices.collect::<String>()))
 }
 
 fn row(row: &PreviewRow, format: Format) -> Row {

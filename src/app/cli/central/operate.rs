@@ -62,7 +62,7 @@ pub async fn settings(dir: &Path, args: SettingsArgs, format: Format) -> Result<
 
 pub fn restore(dir: &Path, RestoreArgs { file, passphrase }: &RestoreArgs, format: Format) -> Result<(), CliError> {
     if file.is_dir() {
-        let error = CliError::usage(format!("{} is a folder", file.display()));
+        let error = CliError::usage(format!("{} is a directory", file.display()));
         return Err(error.hint("name one backup file; a copy from `licraft central backup` only needs `serve --dir`"));
     }
     let input = BufReader::new(open(file)?);

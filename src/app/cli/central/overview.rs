@@ -15,7 +15,7 @@ use std::path::Path;
   licraft central renewals
   licraft central renewals --days 30 -o json
 
-The page Renewals has each list as CSV.")]
+The Renewals page of the web UI offers each list as CSV.")]
 pub struct RenewalsArgs {
     /// How far to look ahead.
     #[arg(long, value_name = "DAYS", default_value_t = RENEWAL_DAYS)]
@@ -67,7 +67,11 @@ pub async fn show(dir: &Path, smart_account: String, format: Format) -> Result<(
         ("exceptions", "Exceptions", found.exceptions.into_iter().map(exception_row).map(own).collect()),
         ("orders", "Orders", found.orders.iter().flat_map(super::order::line_rows).map(own).collect()),
         ("servers", "Servers", found.servers.into_iter().map(server_row).map(own).collect()),
-        ("registrations", "Codes", found.registrations.into_iter().map(registration_row).map(own).collect()),
+        (
+            "registrations",
+            "Registration codes",
+            found.registrations.into_iter().map(registration_row).map(own).collect(),
+        ),
         ("users", "Users", found.users.into_iter().map(|user| Row::new().with("user", cell(user.name))).collect()),
         ("history", "History", history.into_iter().map(happening).collect()),
     ];
@@ -109,13 +113,17 @@ pub async fn renewals(dir: &Path, RenewalsArgs { days }: RenewalsArgs, format: F
             .with("denials", cell(one.denials))
             .with("waits", cell(one.waits))
     };
-    let ends = format!("Ends in the next {days} days (`licraft central order renew`)");
+    let ends = format!("Expiring in the next {days} days (`licraft central order renew`)");
     let lists = vec![
         ("ending", ends.as_str(), due.ending.into_iter().map(ending).collect()),
         ("lapsed", "Expired in the last year without a renewal", due.lapsed.into_iter().map(ending).collect()),
-        ("overUse", "Over-use (`licraft central order add`)", due.over_use.into_iter().map(over_use).collect()),
-        ("unmet", "Unmet demand (denials and waits of 30 days)", due.unmet.into_iter().map(unmet).collect()),
-        ("silent", "Silent (ask them to synchronize)", due.silent.into_iter().map(server_row).collect()),
+        ("overUse", "Overage (`licraft central order add`)", due.over_use.into_iter().map(over_use).collect()),
+        ("unmet", "Unmet demand (denials and waits in the last 30 days)", due.unmet.into_iter().map(unmet).collect()),
+        (
+            "silent",
+            "Overdue servers (ask the customers to synchronize)",
+            due.silent.into_iter().map(server_row).collect(),
+        ),
     ];
     print_lists(format, Row::new(), lists);
     Ok(())

@@ -85,7 +85,7 @@ pub fn list(format: Format, reply: AdminReply) -> Result<(), CliError> {
                     .json_only("sha256", cell(old.sha256.to_string()))
                     .json_only("licenses", old.becomes.iter().map(license).collect())
             };
-            print_list(format, "old licenses", &all.iter().map(row).collect::<Vec<_>>());
+            print_list(format, "legacy licenses", &all.iter().map(row).collect::<Vec<_>>());
         }
         AdminReply::Users(users) => {
             let row = |user: UserRow| {

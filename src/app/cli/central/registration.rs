@@ -29,7 +29,7 @@ enum Verb {
     #[command(after_help = "Examples:
   licraft central registration create --smart-account Example --virtual-account Default --days 7
 
-The customer runs the printed command on their server, or enters the code on the page Accounts.")]
+The customer runs the printed command on their server, or enters the code on the Accounts page.")]
     Create {
         #[arg(long, value_name = "NAME")]
         smart_account: String,
@@ -85,7 +85,7 @@ pub async fn run(dir: &Path, args: Args, format: Format) -> Result<(), CliError>
         }
         Verb::Approve { id, yes } => {
             yes.confirm(&format!(
-                "Does the server of the customer show the ID {id}? Only then approve it: the account gets the \
+                "Approve this request only if the customer's server shows the ID {id}, because that server gets the \
                  licenses. Continue?"
             ))?;
             done(format, ask(dir, AdminRequest::ApproveRegistration { id }).await?)

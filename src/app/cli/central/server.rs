@@ -89,11 +89,14 @@ pub async fn run(dir: &Path, args: Args, format: Format) -> Result<(), CliError>
             done(format, ask(dir, AdminRequest::Readopt { server, copy }).await?)
         }
         Verb::Resume { yes } => {
-            yes.confirm("Are all orders since the backup entered again? Servers lose the licenses of missing ones.")?;
+            yes.confirm(
+                "Servers lose the licenses of any order placed since the backup that you have not entered \
+                again. Continue?",
+            )?;
             done(format, ask(dir, OperateRequest::Resume.into()).await?)
         }
         Verb::Revoke { server, yes } => {
-            yes.confirm(&format!("Revoke server {server}? Central then refuses it."))?;
+            yes.confirm(&format!("Central will refuse all requests from this server. Revoke server {server}?"))?;
             done(format, ask(dir, AdminRequest::Revoke { server }).await?)
         }
         Verb::Release { server, account, yes } => {

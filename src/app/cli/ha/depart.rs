@@ -30,12 +30,12 @@ pub struct TeardownArgs {
 
 pub async fn remove(args: RemoveArgs, context: &Context) -> Result<ExitCode, CliError> {
     args.yes.confirm(&format!(
-        "{} will be retired. To use it in a cluster again, you must provision it again. Remove it?",
+        "{} will be retired. It must be provisioned again before it can rejoin a cluster. Continue?",
         args.node
     ))?;
     let request = RemoveRequest { node: args.node.clone() };
     context.operate("removing", request, |c, r| async move { ClusterClient::new(c).remove(r).await }).await?;
-    context.done(&format!("{} is removed from the cluster.", args.node), &());
+    context.done(&format!("{} was removed from the cluster.", args.node), &());
     Ok(ExitCode::SUCCESS)
 }
 
@@ -43,9 +43,8 @@ pub async fn teardown(args: TeardownArgs, context: &Context) -> Result<ExitCode,
     let client = context.client().await?;
     let status = client.direct(StatusRequest {}, |c, r| async move { ClusterClient::new(c).status(r).await }).await?;
     if status.cluster() == ClusterState::Standalone {
-        return Err(
-            CliError::failed("HA is not enabled.").because("this is a stand-alone server: there is no cluster to end")
-        );
+        return Err(CliError::failed("HA is not enabled.")
+            .because("this is a stand-alone server: there is no cluster to tear down"));
     }
     let others = status.nodes.iter().filter(|n| n.name != status.this_node);
     let others: Vec<&str> = others.map(|n| n.name.as_str()).collect();
@@ -54,7 +53,7 @@ pub async fn teardown(args: TeardownArgs, context: &Context) -> Result<ExitCode,
     let (without, keeps) = match status.vip_addresses.is_empty() {
         true if status.names.is_empty() => ("", ""),
         true => (" with the same name", ""),
-        false => (" without the virtual address", " and keeps the virtual address"),
+        false => (" without the virtual IP", " and keeps the virtual IP"),
     };
     let truth = match active {
         Some(active) if active.name == status.this_node => format!(
@@ -77,9 +76,12 @@ pub async fn teardown(args: TeardownArgs, context: &Context) -> Result<ExitCode,
     context.operate("tearing down", request, |c, r| async move { ClusterClient::new(c).teardown(r).await }).await?;
     if active.is_some_and(|active| active.name == status.this_node) {
         context.say(match status.names.is_empty() {
- false => "The server keeps its names. Check that the balancer or DNS leads them to this node.",
- true =>           "Products now reach this server at its own address. Set this address with `licraft cert set-common-name`, \
-             synchronize each account, and change the URL of the products. They do not have to register again.",
+            false => "The server keeps its names. Check that the load balancer or DNS routes them to this node.",
+            true => {
+                "Products now reach this server at its own address. Set this address with `licraft cert \
+                 set-common-name`, synchronize each account, and change the URL of the products. They do not have to \
+                 register again."
+            }
         });
         // Scripts of operators wait for this exact sentence, including both spaces.
         context.done("HA cluster has been destroyed.  SSMS is now in stand-alone mode.", &());

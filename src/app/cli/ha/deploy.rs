@@ -61,8 +61,11 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
     let replies = client.direct(request, |c, r| async move { ClusterClient::new(c).deploy(r).await }).await?;
     let mut checks = Checks::new(context.format);
     let ended = stream::each(replies, "deploying", |reply, spinner| match reply.reply {
-        Some(Reply::Step(step)) => context.step(spinner, &step.text),
-        Some(Reply::Check(check)) => spinner.aside(|| checks.add(check)),
+        Some(Reply::Step(step)) => {
+            spinner.aside(|| checks.flush());
+            context.step(spinner, &step.text);
+        }
+        Some(Reply::Check(check)) => checks.add(check),
         None => {}
     })
     .await;
@@ -127,12 +130,12 @@ fn describe(given_up: &[String], vip: &[String], names: &[String], products: &Se
         !name.is_empty() && name.parse::<std::net::IpAddr>().is_err() && (names.is_empty() || has(names, name));
     let first = names.first().cloned().or(vip.first().map(|vip| host(vip))).unwrap_or_default();
     let then = match keeps_name {
-        true if vip.is_empty() => format!("lead {name} to the active node, and give each product https://{first}/…"),
+        true if vip.is_empty() => format!("route {name} to the active node, and give each product https://{first}/…"),
         true => format!("change the DNS entry of {name} to {}", vip.join(" and ")),
         false => format!("change the URL of each product to https://{first}/…"),
     };
     format!(
-        "{change}\nRegistered product instances: {} ({}{more}). Those that come through {old} lose their \
+        "{change}\nRegistered product instances: {} ({}{more}). Products that connect through {old} lose their \
          connection.\nNext: run `licraft sync now`, so that central certifies the new address; then {then}.",
         products.product_instances,
         products.first_product_instances.join(", ")

@@ -27,9 +27,7 @@ pub struct Args {
 
 pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
     args.yes.confirm(match args.fence {
-        false => {
-            "This switches over to the other node and back. Clients wait for some milliseconds, two times. Continue?"
-        }
+        false => "This switches over to the other node and back. Each switchover briefly delays clients. Continue?",
         true => {
             "The fence command turns the other node off. Until it is back, the cluster tolerates no failure. Continue?"
         }

@@ -36,9 +36,9 @@ pub struct StartArgs {
 
 pub async fn stop(args: StopArgs, context: &Context) -> Result<ExitCode, CliError> {
     if args.all {
-        args.yes.confirm("Products get no answers until the nodes are started again. Stop all nodes?")?;
+        args.yes.confirm("No licenses are served until the nodes are started again. Stop all nodes?")?;
     } else if args.force {
-        args.yes.confirm("If no node can take over, products get no answers. Stop anyway?")?;
+        args.yes.confirm("If no node can take over, no licenses are served. Stop anyway?")?;
     }
     let request = StopRequest { force: args.force, all: args.all, as_voter: false };
     context.operate("stopping", request, |c, r| async move { ClusterClient::new(c).stop(r).await }).await?;

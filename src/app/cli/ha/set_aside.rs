@@ -50,7 +50,8 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
         Verb::List => list(context).await?,
         Verb::Restore(Named { name, yes }) => {
             yes.confirm(&format!(
-                "This node will stop, and start again with the data of {name}. Its present data is set aside. Continue?"
+                "This node will stop, and start again with the data of {name}. Its current data is set aside. \
+                 Continue?"
             ))?;
             let done = format!("This node now uses the data of {name}.");
             let request = SetAsideRef { name };
@@ -64,7 +65,7 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
             let client = context.client().await?;
             let request = SetAsideRef { name: name.clone() };
             client.direct(request, |c, r| async move { ClusterClient::new(c).delete_set_aside(r).await }).await?;
-            context.done(&format!("{name} is deleted."), &());
+            context.done(&format!("{name} was deleted."), &());
         }
     }
     Ok(ExitCode::SUCCESS)
@@ -82,6 +83,6 @@ async fn list(context: &Context) -> Result<(), CliError> {
             .with("bytes", cell(kept.bytes))
             .with("why", cell(kept.why))
     };
-    print_list(context.format, "data set aside", &asked.await?.kept.into_iter().map(row).collect::<Vec<_>>());
+    print_list(context.format, "set-aside data", &asked.await?.kept.into_iter().map(row).collect::<Vec<_>>());
     Ok(())
 }

@@ -35,9 +35,12 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
     let mut checks = Checks::new(if args.dry_run { context.format } else { Format::Table });
     let mut report = None;
     let ended = stream::each(replies, "switching over", |reply, spinner| match reply.reply {
-        Some(Reply::Step(step)) => context.step(spinner, &step.text),
+        Some(Reply::Step(step)) => {
+            spinner.aside(|| checks.flush());
+            context.step(spinner, &step.text);
+        }
         Some(Reply::Check(check)) if args.dry_run || context.format == Format::Table => {
-            spinner.aside(|| checks.add(check));
+            checks.add(check);
         }
         Some(Reply::Report(done)) => report = Some(done),
         Some(Reply::Check(_)) | None => {}

@@ -74,8 +74,8 @@ fn need_the_command(status: &ClusterStatus) -> Result<(), CliError> {
         false => (*first, older.join(", then ")),
     };
     Err(CliError::cluster(format!("{who} runs a release that does not have this command")).hint(format!(
-        "install the new program and run `systemctl restart licraft` on {which}; after each node, wait until \
-         `licraft ha status` shows no problem"
+        "install the new binary and run `systemctl restart licraft` on {which}; after each node, wait until `licraft \
+         ha status` shows no problem"
     )))
 }
 
@@ -83,7 +83,10 @@ async fn restart_all(args: &Args, context: &Context) -> Result<(), CliError> {
     let patience = Duration::from_secs(args.timeout);
     let mut status = watch::until_well(context, patience.min(AT_FIRST), None).await.map_err(|why| {
         CliError::cluster("the cluster is not ready for an upgrade, so no node was restarted").because(why).hint(
-            format!("repair this, and repeat the command. If a new program is the cause, {}", way_back("its node")),
+            format!(
+                "fix the problem and run the command again. If the new binary is the cause, {}",
+                way_back("its node")
+            ),
         )
     })?;
     need_the_command(&status)?;
@@ -95,7 +98,7 @@ async fn restart_all(args: &Args, context: &Context) -> Result<(), CliError> {
     }
     let stays = |node: &&NodeStatus| !steps.is_empty() && steps.iter().all(|(step, _)| step.name != node.name);
     for node in status.nodes.iter().filter(stays) {
-        context.say(&format!("{} stays at {}: no other program is installed there", node.name, node.release()));
+        context.say(&format!("{} stays at {}: no other binary is installed there", node.name, node.release()));
     }
     let rows: Vec<Row> = steps.iter().map(|(node, next)| row(node, next)).collect();
     if !args.dry_run && !steps.is_empty() {
@@ -138,7 +141,7 @@ async fn take_step(
 ) -> Result<ClusterStatus, CliError> {
     let stopped = |why: String| {
         CliError::cluster(format!("the upgrade has stopped at {node}")).because(why).hint(format!(
-            "see `licraft ha status` and the log of {node}. To go on, repeat the command. To go back, {}",
+            "see `licraft ha status` and the log of {node}. To resume, run the command again. To roll back, {}",
             way_back(node)
         ))
     };
@@ -152,8 +155,8 @@ async fn take_step(
 
 fn way_back(node: &str) -> String {
     format!(
-        "install the former program on all nodes, run `systemctl restart licraft` on {node}, and then \
-         `licraft ha upgrade` for the others"
+        "install the previous binary on all nodes, run `systemctl restart licraft` on {node}, and then `licraft ha \
+         upgrade` for the others"
     )
 }
 
@@ -174,8 +177,8 @@ async fn restart(context: &Context, node: &str, dry_run: bool) -> Result<(), Cli
 
 fn conclude(context: &Context, status: &ClusterStatus) {
     context.say(match plan(status).is_empty() {
-        true => "Each node runs its installed program.",
-        false => "Another program was installed in the meantime. Repeat the command to start it.",
+        true => "Each node runs its installed binary.",
+        false => "Another binary was installed in the meantime. Repeat the command to start it.",
     });
     if status.nodes.windows(2).any(|pair| pair[0].release() != pair[1].release()) {
         context.say("The nodes have different releases: install the same one on all, and repeat the command.");
@@ -192,12 +195,15 @@ async fn finish(args: &Args, context: &Context, status: &ClusterStatus) -> Resul
     };
     ask(true).await?;
     let sentence = match status.upgrade {
-        None => "There is no upgrade to finish: the data has the newest version that the running programs know.",
+        None => {
+            "There is no upgrade to finish: the data format version is already the newest that the running \
+            binaries support."
+        }
         Some(_) if args.dry_run => "The upgrade can be finished. Nothing was changed.",
         Some(_) => {
-            args.yes.confirm("After this, only a backup leads back to the older program. Continue?")?;
+            args.yes.confirm("After this, you can roll back only by restoring a backup. Continue?")?;
             ask(false).await?;
-            "The upgrade is finished. What is new from central arrives with the next synchronization."
+            "The upgrade is finished. Central's data for new features arrives with the next synchronization."
         }
     };
     match context.format {

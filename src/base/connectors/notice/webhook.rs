@@ -49,7 +49,10 @@ fn keys(secret: &str) -> Result<Vec<Vec<u8>>, WrongValue> {
         None => std::iter::once(secret.as_bytes().to_vec()).chain(base64.decode(secret)).collect(),
     };
     if keys[0].len() < MIN_KEY {
-        return Err(wrong("secret", format!("a webhook needs a signing key of at least {MIN_KEY} bytes")));
+        return Err(wrong(
+            "secret",
+            format!("a webhook needs a signing key of at least {MIN_KEY} bytes as its secret"),
+        ));
     }
     Ok(keys)
 }

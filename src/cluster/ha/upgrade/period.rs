@@ -26,7 +26,7 @@ struct Run {
 /// The time from before the restart, if it still counts. `stored` is the time of the data before the node catches up.
 pub(crate) fn saved(data_dir: &Path, stored: Millis) -> Option<Millis> {
     let run: Run = read_whole(&data_dir.join(FILE))
-        .inspect_err(|error| tracing::warn!(%error, "the period for going back starts again"))
+        .inspect_err(|error| tracing::warn!(%error, "the rollback period starts again"))
         .ok()??;
     (run.data_version == DATA_VERSION && stored <= run.until.plus(NOT_OURS)).then_some(run.since)
 }
@@ -55,7 +55,7 @@ async fn on_disk(data_dir: &Path, change: impl FnOnce(&Path) -> Result<(), Ident
     let dir = data_dir.to_owned();
     let changed = async { anyhow::Ok(tokio::task::spawn_blocking(move || change(&dir)).await??) };
     if let Err(error) = changed.await {
-        tracing::warn!(%error, "the period for going back was not saved; it may start again after a restart");
+        tracing::warn!(%error, "the rollback period was not saved; it may start again after a restart");
     }
 }
 

@@ -20,7 +20,7 @@ impl Service {
         let tried = tokio::task::spawn_blocking(move || Daily::try_folder(&folder));
         let Err(error) = tried.await.unwrap_or_else(|error| Err(error.into())) else { return Ok(()) };
         let missing = error.kind() == std::io::ErrorKind::NotFound;
-        Err(AdminError::new(Kind::Invalid, "no backup can be saved in this folder")
+        Err(AdminError::new(Kind::Invalid, "no backup can be saved in this directory")
             .because(if missing { "it does not exist on the active node".to_owned() } else { error.to_string() })
             .hint("create it on each data node, and let licraft write there")
             .at("backup-folder"))

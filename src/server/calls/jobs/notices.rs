@@ -73,8 +73,8 @@ pub(crate) fn message(state: &State, r#type: &'static str, id: &str, at: Millis)
 fn of_alert(state: &State, Notice { seq, at, alert, cleared }: &Notice) -> Message {
     let about = format!("{}: {}", alert.key.kind.title(), alert.key.source);
     let (r#type, subject, text) = match cleared {
-        true => ("alert.cleared", format!("Cleared: {about}"), format!("This alert is over: {about}.")),
-        false => ("alert.raised", about, format!("{} {}", alert.message, alert.action)),
+        true => ("alert.cleared", format!("Cleared: {about}"), format!("This alert has cleared: {about}.")),
+        false => ("alert.raised", about, format!("{}. {}", alert.message.trim_end_matches('.'), alert.action)),
     };
     // With the time, because a restored server uses numbers again.
     let empty = message(state, r#type, &format!("{}-{seq}", at.0), *at);
@@ -162,7 +162,7 @@ impl Service {
             match delivered {
                 Ok(delivery) if delivery.error.is_empty() => backoff.succeeded(),
                 Ok(DeliveryAttempt { error, .. }) | Err(AdminError { message: error, .. }) => {
-                    tracing::warn!(receiver = name, error, "a notice was not delivered; it is tried again");
+                    tracing::warn!(receiver = name, error, "a notification was not delivered and will be retried");
                     let longest = Duration::from_secs(number(self.state().settings(), "notice-retry-seconds"));
                     tokio::time::sleep(backoff.failed(longest)).await;
                 }

@@ -93,7 +93,7 @@ impl Service {
 
     fn authority(&self) -> Result<Arc<Authority>, AdminError> {
         self.own_authority().ok_or_else(|| {
-            AdminError::new(Kind::State, "this node has no key of the cluster's authority")
+            AdminError::new(Kind::State, "this node does not have the key of the cluster CA")
                 .hint("run this command on a data node of the cluster")
         })
     }

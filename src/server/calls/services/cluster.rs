@@ -334,10 +334,10 @@ fn virtual_addresses(texts: &[String]) -> Result<Vec<IpAddr>, AdminError> {
         let address: IpAddr = text.parse().map_err(|_| {
             AdminError::new(Kind::Invalid, format!("`{text}` is not an IP address"))
                 .at("vip")
-                .hint("give the virtual address without a prefix length, as in 10.0.0.12")
+                .hint("give the virtual IP without a prefix length, as in 10.0.0.12")
         })?;
         if vip.iter().any(|other| other.is_ipv4() == address.is_ipv4()) {
-            return Err(AdminError::new(Kind::Invalid, "there are two virtual addresses of one family")
+            return Err(AdminError::new(Kind::Invalid, "there are two virtual IPs of one family")
                 .at("vip")
                 .hint("give at most one IPv4 and one IPv6 address"));
         }

@@ -70,7 +70,7 @@ fn totals(findings: &[String], instances: u64) -> Found {
             let named = findings.iter().take(SHOWN).cloned().collect::<Vec<_>>().join("; ");
             let more = n.saturating_sub(SHOWN);
             let rest = if more > 0 { format!("; and {more} more") } else { String::new() };
-            (CheckResult::Failed, format!("{named}{rest}: an error of the program; report it with a copy of the data"))
+            (CheckResult::Failed, format!("{named}{rest}: this is a bug in licraft; report it with a copy of the data"))
         }
     }
 }

@@ -23,7 +23,7 @@ impl proto::calls::Notices for Service {
         let name = asked.name.clone();
         self.change_server(&call, Action::ManageSettings, |state| self.set_receiver(state, asked)).await?;
         let state = self.state();
-        Ok(receiver(&state, state.receiver(&name).ok_or_else(|| gone("receiver"))?))
+        Ok(receiver(&state, state.receiver(&name).ok_or_else(|| gone("channel"))?))
     }
 
     async fn delete(&self, request: Request<ReceiverRef>) -> Result<(), AdminError> {
@@ -34,7 +34,7 @@ impl proto::calls::Notices for Service {
     async fn test(&self, request: Request<ReceiverRef>) -> Result<Delivery, AdminError> {
         let ((call, ReceiverRef { name }), state) = (Call::split(request)?, self.state());
         call.permit(Action::ManageSettings, &state)?;
-        let receiver = state.receiver(&name).ok_or_else(|| missing("receiver", &name, "notice list"))?;
+        let receiver = state.receiver(&name).ok_or_else(|| missing("channel", &name, "notice list"))?;
         let empty = message(&state, "test", &format!("test-{}", self.now().0), self.now());
         let test =
             Message { subject: "Test".to_owned(), text: format!("{} sent this test.", call.caller.actor), ..empty };

@@ -139,7 +139,7 @@ async fn tell_places(agent: &Agent) -> Infallible {
     loop {
         sleep(if told.is_some() { TELL } else { LOOK }).await;
         if let Some(place) = agent.status().place.filter(|place| told.replace(*place) != Some(*place)) {
-            say(format!("waiting for a seat, at place {place}"));
+            say(format!("waiting for a seat, at queue position {place}"));
         }
     }
 }

@@ -52,7 +52,7 @@ impl Args {
             let limit = match (change, self.on_lost) {
                 (Change::Exited(exit), _) => return Ok(exit),
                 (_, OnLost::Continue) => {
-                    say("a seat is lost; the command goes on");
+                    say("a seat is lost; the command continues");
                     Some(Duration::MAX)
                 }
                 (_, OnLost::Pause) => {
@@ -111,7 +111,7 @@ impl Args {
         let fate = match self.on_lost {
             OnLost::Terminate | OnLost::Pause => program.terminate().map(|()| "is terminated")?,
             OnLost::Kill => program.kill().map(|()| "is killed")?,
-            OnLost::Continue => "goes on without it",
+            OnLost::Continue => "continues without it",
         };
         say(format!("a seat is lost; the command {fate}"));
         // The job may have other seats.

@@ -61,9 +61,10 @@ async fn normal(context: &Context, runs: Option<(&str, &Installed)>) -> Result<C
         return Err(status.verdict);
     }
     let Some((name, next)) = runs else { return Ok(status) };
-    let node = status.nodes.iter().find(|node| node.name == name).ok_or_else(|| format!("{name} is no member"))?;
+    let node =
+        status.nodes.iter().find(|node| node.name == name).ok_or_else(|| format!("{name} is not a cluster member"))?;
     if node.version != next.version || node.installed.as_ref().is_some_and(|installed| installed.needs_restart) {
-        return Err(format!("{name} has not started its installed program"));
+        return Err(format!("{name} has not started its installed binary"));
     }
     Ok(status)
 }
