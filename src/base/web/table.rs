@@ -18,10 +18,11 @@ pub struct Column {
     key: &'static str,
     shown: bool,
     minor: bool,
+    detail: bool,
 }
 
 pub const fn column(title: &'static str) -> Column {
-    Column { title, class: "", key: "", shown: true, minor: false }
+    Column { title, class: "", key: "", shown: true, minor: false, detail: false }
 }
 
 /// A column of numbers.
@@ -50,6 +51,12 @@ impl Column {
     #[must_use]
     pub const fn minor(self) -> Self {
         Self { minor: true, ..self }
+    }
+
+    /// Left out of a list of licenses on a phone, until the user chooses columns.
+    #[must_use]
+    pub const fn detail(self) -> Self {
+        Self { detail: true, ..self }
     }
 
     /// Shown only if the user chooses it. Files always have it.
@@ -351,10 +358,15 @@ impl Table {
         if column.minor { Some(1) } else { (self.listed() && column.class.is_empty() && !state).then_some(2) }
     }
 
-    /// Whether a phone shows only the main columns. This applies to a list of licenses, unless the user chose columns.
+    /// Whether a phone shows each row in a few lines. This applies to tables of licenses, unless the user chose columns.
     fn is_compact(&self) -> bool {
-        let has_coverage = self.columns.iter().any(|column| column.title == "Coverage");
-        has_coverage && self.listed() && self.interactive() && self.asked.filter("col").is_empty()
+        let has_license = self.columns.iter().any(|column| column.title == "License");
+        has_license && self.interactive() && self.asked.filter("col").is_empty()
+    }
+
+    /// Whether a phone leaves out this column. Only a list has a menu that brings a column back.
+    fn is_detail(&self, column: &Column) -> bool {
+        (column.detail || column.minor) && self.listed() && self.is_compact()
     }
 
     fn has_choice(&self, name: &str) -> bool {

@@ -24,9 +24,9 @@ const COLUMNS: &[Column] = &[
     column("License"),
     numbers("Purchased"),
     numbers("In Use"),
-    numbers("Substitution"),
+    numbers("Substitution").detail(),
     numbers("Balance"),
-    column("Policy"),
+    column("Policy").detail(),
     numbers("Freed Early").optional(),
 ];
 /// How many rows of each kind the first page shows.

@@ -17,15 +17,15 @@ const NONE: &str = "No licenses are purchased or in use.";
 pub(crate) fn order_list(scope: &Scope<'_>, asked: &Asked) -> Table {
     let columns = [
         column("License"),
-        column("Tag"),
+        column("Tag").detail(),
         column("Account"),
-        column("At the vendor"),
+        column("At the vendor").detail(),
         numbers("Missing"),
-        numbers("Spare elsewhere"),
+        numbers("Spare elsewhere").detail(),
         numbers("To buy"),
-        numbers("Of these ordered"),
+        numbers("Of these ordered").detail(),
         numbers("To renew"),
-        numbers("Unmet"),
+        numbers("Unmet").detail(),
     ];
     let rows = OrderLine::all(scope).into_iter().map(|OrderLine { need, ordered, to_renew }| {
         let (license, buy) = (need.license, Cell::from(need.to_buy).class("strong"));
@@ -89,7 +89,7 @@ pub(crate) fn position(scope: &Scope<'_>, asked: &Asked) -> Table {
         column("Date"),
         numbers("Purchased"),
         numbers("In Use"),
-        numbers("Substitution"),
+        numbers("Substitution").detail(),
         numbers("Balance"),
         column("Status"),
     ];
@@ -133,11 +133,11 @@ pub(crate) fn forecast(scope: &Scope<'_>, asked: &Asked) -> Table {
         column("Account"),
         numbers("Purchased"),
         numbers("In Use"),
-        numbers("Use in 90 days"),
+        numbers("Use in 90 days").detail(),
         column("Runs out"),
         numbers("Buy for 90 days"),
-        numbers("Buy for a year"),
-        numbers("Unmet"),
+        numbers("Buy for a year").detail(),
+        numbers("Unmet").detail(),
     ];
     let (state, mut rows) = (scope.state, Vec::new());
     for (first, vas) in groups(scope) {
@@ -178,7 +178,7 @@ pub(crate) fn use_by_day(scope: &Scope<'_>, asked: &Asked) -> Table {
         column("Virtual Account"),
         numbers("Purchased"),
         numbers("Peak"),
-        numbers("At the end"),
+        numbers("At the end").detail(),
         numbers("Lowest Balance"),
         column("Status"),
     ];
@@ -216,11 +216,11 @@ pub(crate) fn ending_soon(scope: &Scope<'_>, asked: &Asked) -> Table {
         column("Virtual Account"),
         column("Last day"),
         numbers("Quantity"),
-        numbers("Purchased after"),
-        numbers("In Use now"),
+        numbers("Purchased after").detail(),
+        numbers("In Use now").detail(),
         numbers("Balance after"),
         numbers("Renewed"),
-        numbers("Others lose cover"),
+        numbers("Others lose cover").detail(),
     ];
     // An end is the moment after the last day.
     let from = machine::parse_date(asked.filter("from")).unwrap_or(scope.state.now());

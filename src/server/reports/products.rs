@@ -23,8 +23,8 @@ pub(crate) fn use_by_product(scope: &Scope<'_>, asked: &Asked, lists: &Lists) ->
         column("Virtual Account"),
         numbers("Product Instances"),
         numbers("Count"),
-        numbers("Most by one"),
-        numbers("Peak of all types"),
+        numbers("Most by one").detail(),
+        numbers("Peak of all types").detail(),
         numbers("Purchased"),
     ];
     let (state, sums) = (scope.state, lists.sums());

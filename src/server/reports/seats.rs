@@ -17,9 +17,9 @@ pub(crate) fn table(scope: &Scope<'_>, asked: &Asked) -> Table {
         column("Label"),
         numbers("Seat-hours"),
         numbers("Waits"),
-        numbers("Given up"),
+        numbers("Given up").detail(),
         numbers("Average wait (min)"),
-        numbers("Longest (min)"),
+        numbers("Longest (min)").detail(),
     ];
     let (state, first, last) = (scope.state, first_day(scope, asked), day(scope, asked, "until"));
     let period = &(Millis(first * Millis::DAY)..Millis((last + 1) * Millis::DAY).min(state.now()));
