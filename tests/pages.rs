@@ -6,6 +6,7 @@ mod clarity;
 mod clock;
 mod evidence;
 mod forms;
+mod help;
 mod inputs;
 mod licensing;
 mod live;
@@ -1194,7 +1195,7 @@ async fn the_high_availability_page_has_the_texts_that_operators_search_for() {
     })
     .await;
     upgrading.says("Current Version 0.1.0 (0123456) Installed Version 0.2.0, not started yet");
-    upgrading.says("you can go back, and new features that store data are off. It waits for secondary-node.");
+    upgrading.says("you can roll back, and new features that store data are off. It waits for secondary-node.");
     gui.get("/administration", &cookie).await.says("The upgrade is not finished");
 
     let peer_off = page(&|s| {
@@ -1329,7 +1330,7 @@ async fn a_node_that_does_not_serve_names_the_active_node() {
         (&|s| s.cluster = ClusterState::NoQuorum, "secondary-node is not serving No quorum"),
         (&|s| s.cluster = ClusterState::Stopped, "The cluster is stopped on secondary-node Stopped"),
         (&|s| s.cluster = ClusterState::Retired, "This node is retired Retired"),
-        (&|s| s.changing_since = Some(NOW), "Changing over No node has been active since 2026-11-23T02:13:20.000Z."),
+        (&|s| s.changing_since = Some(NOW), "Changing over No node has been active since 2026-11-23 02:13 UTC."),
     ];
     for (change, expected) in cases {
         let mut status = normal();

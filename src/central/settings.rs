@@ -22,14 +22,14 @@ const SEALING_KEY: &str = "sealing.key";
 
 pub const BACKUP_FOLDER: Setting = setting(
     "backup-folder",
-    "Folder",
+    "Backup directory",
     Input::Text,
     "",
     "central saves a backup there each day, as in /var/backups/licraft-central; empty: off",
 );
 const ROLES: Setting = setting(
     "directory-roles",
-    "Roles of groups",
+    "Role mappings",
     Input::Lines,
     "",
     "one in each line: `GROUP => operator`; an LDAP group is its DN",

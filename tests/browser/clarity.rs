@@ -56,7 +56,7 @@ fn a_typed_target_gets_the_transfer(lab: &Lab, browser: &Browser) {
         // The key Backspace.
         browser.fill(".narrow", "\u{E003}");
         browser.press("Continue with Site 42");
-        browser.until_says("Nothing is transferred yet.");
+        browser.until_says("Nothing has been transferred yet.");
         browser.press(button);
         browser.until_says("1 of 1 done");
         browser.open(&lab.vip(list));

@@ -25,7 +25,7 @@ fn the_first_administrator_signs_in_and_must_choose_a_password() {
         assert_eq!(browser.path(), "/password", "{page} waits until the password is changed");
     }
     browser.change_password(&lab.first_password, PASSWORD, "another repetition");
-    browser.until_says("The two new passwords differ.");
+    browser.until_says("The two new passwords do not match.");
     browser.change_password(&lab.first_password, PASSWORD, PASSWORD);
     browser.until_at("/");
     browser.says("Overview");

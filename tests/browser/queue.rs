@@ -35,7 +35,7 @@ fn an_administrator_creates_a_token_for_jobs_and_sees_who_waits() {
     });
     check(&place, "token-for-jobs", "jobs at once");
     check("/seats", "seats-queue", "render-bob");
-    check(&format!("/seats/{}/cancel", waiters()[2]["instanceId"]), "seats-cancel", "render-joe waits for 2 of");
+    check(&format!("/seats/{}/cancel", waiters()[2]["instanceId"]), "seats-cancel", "render-joe is waiting for 2 of");
     browser.press("Remove from queue");
     browser.until_says("Removed from the queue.");
 

@@ -117,7 +117,7 @@ fn a_vendor_sells_renews_refunds_and_hosts() {
 fn hosts(lab: &Lab, vendor: &Browser) {
     wins_customer(vendor, "South Ltd", "2");
     vendor.click("summary[aria-label='Actions for Default']");
-    step(vendor, &[], "Host Default", "Run this on the host of central");
+    step(vendor, &[], "Host Default", "Run this on the central host");
     let command = format!("{} --socket {}", content(vendor, "command"), lab.socket(PRIMARY).display());
     // The first run stops half way.
     lab.run(PRIMARY, &["settings", "set", "central-url", ""]);

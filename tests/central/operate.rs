@@ -41,7 +41,7 @@ async fn only_operators_manage_users_tokens_and_settings() {
     }
     ann.post("/users", &form[..1]).await.says("the name of the customer");
     ann.post("/users/delete?name=ann", &[]).await.says("another operator");
-    ann.post("/users/password?name=bob", &[]).await.says("Password for the next sign-in");
+    ann.post("/users/password?name=bob", &[]).await.says("Temporary password");
     assert_eq!(bob.get("/").await.status, 303);
     ann.post("/users/delete?name=bob", &[]).await.says("User bob is deleted");
 

@@ -370,7 +370,7 @@ async fn charts_draw_the_numbers_of_their_report_and_follow_its_filters() {
     let forecast = format!("/reports/forecast?va={}", scene.lab);
     let early = scene.get(&forecast).await;
     early.says("1 day of history; no forecast yet.");
-    early.lacks("Expected use");
+    early.lacks("Expected usage");
     for day in 1..=9 {
         scene.go_to_day(day).await;
         scene.ask(&[("regid.base", 17 + 2 * day)]);

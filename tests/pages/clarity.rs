@@ -50,7 +50,7 @@ async fn a_transfer_to_another_target_than_in_the_preview_shows_that_preview_fir
     let again = gui.post(&path, cookie, &format!("{form}&quantity=34")).await;
     gui.get(again.header(LOCATION), cookie).await.says("Transfer to Site 42");
     let typed = gui.post(&path, cookie, &format!("{form}&quantity=3")).await;
-    typed.says("Nothing is transferred yet.");
+    typed.says("Nothing has been transferred yet.");
     typed.says("40 → 37");
     assert_eq!(scene.purchased(*default), 40);
 
@@ -120,7 +120,7 @@ async fn only_a_backup_folder_that_works_gets_a_check_mark() {
             .await
     };
     save(&folder.path().join("missing")).await.says("it does not exist on the active node");
-    save("relative".as_ref()).await.says("not a valid value for “Folder”");
+    save("relative".as_ref()).await.says("not a valid value for “Backup directory”");
     gui.get("/setup", cookie).await.lacks("✓");
     save(folder.path()).await;
     gui.get("/setup", cookie).await.says("✓ Back up every night");

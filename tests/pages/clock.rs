@@ -7,7 +7,7 @@ async fn a_clock_in_doubt_is_shown_and_accepted() {
     let gui = Gui::new();
     let cookie = gui.sign_in("admin", PASSWORD).await;
     let right = gui.get("/settings", &cookie).await;
-    right.says("The time of the cluster is 2026-11-23 02:13 UTC");
+    right.says("The cluster time is 2026-11-23 02:13 UTC");
     right.lacks("This time is not confirmed.");
     let idle = gui.get("/settings/clock", &cookie).await;
     assert_eq!(idle.status(), StatusCode::CONFLICT);
@@ -18,7 +18,7 @@ async fn a_clock_in_doubt_is_shown_and_accepted() {
         .await
         .says("This time is not confirmed. Until it is, no license or certificate expires.");
     let asked = gui.get("/settings/clock", &cookie).await;
-    asked.says("2 days and 1 hours ahead of the expected time");
+    asked.says("shows 2026-11-25 03:13 UTC. That is 2 days and 1 hour ahead of the expected time");
     let wrong = gui.submit("/settings/clock", &cookie, &[("time", "1")]).await;
     assert_ne!(wrong.status(), StatusCode::SEE_OTHER);
     assert!(gui.ledger.state().meta().clock_ahead > 0, "wrong input changes nothing");

@@ -243,7 +243,7 @@ async fn traffic_pushes_out_only_traffic_and_the_page_says_so() {
         scene.get(user, path).await.lacks("are missing");
     }
     scene.go_to_day(HISTORY_DAYS + 1);
-    scene.get("ann", "/reports/refusals?format=print").await.says("Refusals: rows up to 2026-11-23 are missing");
+    scene.get("ann", "/reports/refusals?format=print").await.says("Denials: rows up to 2026-11-23 are missing");
     scene.get("ann", "/reports/changes").await.says("Changes: rows up to 2026-11-23 are missing");
     scene.get("eve", "/reports/refusals").await.lacks("are missing");
 }

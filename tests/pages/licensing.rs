@@ -380,7 +380,7 @@ async fn a_license_shows_its_history_and_a_substitution_that_adds_up() {
     let cookie = gui.sign_in("admin", PASSWORD).await;
     gui.submit(&format!("/licenses/{license}/labels"), &cookie, &[("add", "voice")]).await;
     let page = gui.get(&format!("/licenses/{license}"), &cookie).await;
-    page.says("If there are too few, these licenses are used instead: BETTER.");
+    page.says("A shortage of this license is covered by: BETTER.");
     page.says("In TEST2 License Purchased \u{2212} In Use + Borrowed \u{2212} Lent = Balance");
     // 34 are in use, but only 10 are purchased. 4 come from the next tier, 15 from the one above, and 5 are missing.
     page.says("REGID.BASE 10 34 19 0 -5 BETTER 4 0 0 4 0 BEST 15 0 0 15 0");
@@ -393,7 +393,7 @@ async fn a_license_shows_its_history_and_a_substitution_that_adds_up() {
     let best = gui.ledger.state().license_by_tag(account, "best").unwrap().id;
     gui.get(&format!("/licenses/{best}"), &cookie)
         .await
-        .says("Unused licenses of this kind are used instead of: BETTER.");
+        .says("Spare licenses of this type cover a shortage of: BETTER.");
 
     page.says("The labels of &#34;REGID.BASE&#34; are voice. TEST admin");
     page.says("10 of &#34;REGID.BASE&#34; transferred from &#34;Default&#34; to &#34;TEST2&#34;. TEST test");

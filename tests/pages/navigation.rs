@@ -29,10 +29,32 @@ async fn the_search_knows_the_usual_terms() {
 }
 
 #[tokio::test]
-async fn the_license_list_is_compact_unless_columns_are_chosen() {
+async fn license_tables_are_compact_unless_columns_are_chosen() {
     let gui = Gui::new();
     gui.fill("TEST");
     let cookie = gui.sign_in("admin", PASSWORD).await;
-    gui.get("/licenses", &cookie).await.has(r#"<table class="stack compact">"#);
+    for path in ["/", "/licenses", "/reports/order-list"] {
+        gui.get(path, &cookie).await.has(r#"<table class="stack compact">"#);
+    }
+    gui.get("/licenses", &cookie).await.has(r#"<td data-detail data-label="Billing""#);
     gui.get("/licenses?col=License&col=Billing", &cookie).await.has(r#"<table class="stack">"#);
+}
+
+#[tokio::test]
+async fn renamed_pages_keep_the_names_of_their_downloads() {
+    let gui = Gui::new();
+    gui.fill("TEST");
+    let cookie = gui.sign_in("admin", PASSWORD).await;
+    for (path, name) in [
+        ("/seats", "seats"),
+        ("/notices/log", "notices"),
+        ("/reports/use-by-day", "use-by-day"),
+        ("/reports/use-by-product", "use-by-product"),
+        ("/reports/ending-soon", "ending-soon"),
+        ("/reports/refusals", "refusals"),
+        ("/reports/changes", "changes-by-person"),
+    ] {
+        let file = gui.get(&format!("{path}?format=csv"), &cookie).await;
+        assert_eq!(file.header("content-disposition"), format!("attachment; filename=\"{name}.csv\""));
+    }
 }

@@ -73,10 +73,10 @@ async fn a_certificate_for_browsers_is_imported_and_removed() {
         let taken = gui.upload(IMPORT, &cookie, &fields).await;
         assert_eq!(taken.header(LOCATION), "/security?done=certificate-imported", "{}", taken.text());
         let page = gui.get(taken.header(LOCATION), &cookie).await;
-        page.says("Certificate imported. Browsers now get it.");
+        page.says("Certificate imported. The web UI now uses it.");
         page.says("Certificate for browsers Issued for lm.example All names lm.example");
         let reset = format!("{IMPORT}/reset");
-        gui.get(&reset, &cookie).await.says("They show a warning if they do not trust this CA.");
+        gui.get(&reset, &cookie).await.says("Browsers show a warning if they do not trust this CA.");
         let given_up = gui.submit(&reset, &cookie, &[]).await;
         assert_eq!(given_up.header(LOCATION), "/security?done=certificate-reset", "{}", given_up.text());
         assert!(gui.ledger.state().browser_certificate().is_none());

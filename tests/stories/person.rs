@@ -75,7 +75,7 @@ impl Person {
         self.until_says("Your password was set by someone else.");
         self.enter("Current password", first_password);
         self.enter("New password", PASSWORD);
-        self.enter("New password again", PASSWORD);
+        self.enter("Confirm new password", PASSWORD);
         self.press("Change password");
         self.until_at("/");
     }

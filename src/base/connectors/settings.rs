@@ -51,7 +51,7 @@ pub type Group = (&'static str, &'static [Setting]);
 pub const OUTGOING: Group = ("Outgoing connections", &[
     setting("proxy", "Proxy", Text, "",
         "HTTP proxy for all outgoing connections, as in http://proxy.example.com:3128"),
-    setting("proxy-exceptions", "Without the proxy", Text, "",
+    setting("proxy-exceptions", "Proxy exceptions", Text, "",
         "domains with all their hosts, addresses and subnets, as in corp.example, 10.0.0.0/8"),
     setting("proxy-login", "Proxy login", Secret("proxy"), "",
         "NAME:PASSWORD; stored encrypted and never shown; set it again when the proxy changes"),
@@ -76,7 +76,7 @@ pub const LDAP: Group = ("LDAP", &[
         "as in ldaps://HOST, or ldap://HOST for StartTLS; separate several by spaces"),
     setting("ldap-bind-dn", "Service account", Text, "",
         "the DN with which this server searches; in Active Directory also NAME@DOMAIN"),
-    setting("ldap-bind-password", "Password of the service account", Secret("ldap-url"), "",
+    setting("ldap-bind-password", "Service account password", Secret("ldap-url"), "",
         "stored encrypted and never shown; set it again when the server changes"),
     setting("ldap-base", "Search base", Text, "",
         "contains people and groups, as in dc=example,dc=com; empty in Active Directory: the whole domain"),
@@ -86,14 +86,14 @@ pub const LDAP: Group = ("LDAP", &[
 ]);
 
 #[rustfmt::skip]
-pub const TRUST: Group = ("Trusted authorities", &[
-    setting("trusted-ca", "Certificates of your company", Certificates, "",
+pub const TRUST: Group = ("Trusted CAs", &[
+    setting("trusted-ca", "CA certificates", Certificates, "",
         "a PEM file; trusted for all outgoing connections, in addition to those of the system"),
 ]);
 
 pub const BACKUP_PASSPHRASE: Setting = setting(
     "backup-passphrase",
-    "Passphrase of automatic backups",
+    "Backup passphrase",
     Secret(""),
     "",
     "stored encrypted and never shown; keep a copy in another place",

@@ -47,7 +47,7 @@ impl Form {
 
     pub(crate) async fn read(request: Request, limit: usize) -> Result<Self, Response> {
         let refused = |status, why: &str| problem(status, "The form could not be read", why);
-        let broken = |status| refused(status, "Go back and send the form again.");
+        let broken = |status| refused(status, "Go back and submit the form again.");
         let (head, body) = request.into_parts();
         let read = tokio::time::timeout(PATIENCE, axum::body::to_bytes(body, limit)).await;
         let bytes = match read {

@@ -124,7 +124,7 @@ pub fn tested_page(shell: Shell, tested: Tested) -> Response {
     }
     shell
         .lead("The settings are saved. The user's password was not checked.")
-        .verbs([Verb::link("Roles of groups", "/settings#directory-roles")])
+        .verbs([Verb::link("Role mappings", "/settings#directory-roles")])
         .facts(facts)
         .page()
 }

@@ -234,7 +234,7 @@ fn in_words(wait: &Duration) -> String {
 /// With a sentence for the user.
 pub fn check_new(current: &str, new: &str, repeated: &str) -> Result<(), String> {
     if new != repeated {
-        return Err("The two new passwords differ.".into());
+        return Err("The two new passwords do not match.".into());
     }
     if new == current {
         return Err("The new password must differ from the current one.".into());

@@ -38,7 +38,7 @@ const PHRASES: [(&str, &str); 12] = [
     ("tcp connect error: ", ""),
     ("invalid peer certificate: ", ""),
     ("deadline has elapsed", "no answer in time"),
-    ("to `trusted-ca`", "to the trusted authorities in Settings"),
+    ("to `trusted-ca`", "to the trusted CAs in Settings"),
     ("; sign the bytes protected + \".\" + payload with the key in the header's jwk", ""),
     ("licraft-account-registration-request", "request to central"),
     ("licraft-account-registration-response", "response to a registration"),

@@ -30,7 +30,7 @@ fn rename_page(viewer: &Viewer, uri: &Uri, entered: Entered) -> Answer {
     let [smart, va] = names(uri);
     let (what, name) = if va.is_empty() { ("smart account", &smart) } else { ("virtual account", &va) };
     let form = Fields::new("", "", "Rename", [field("name", "New name").about(what).value(name).required()])
-        .says("Orders, servers and registration codes keep working. Programs that use the old name need the new one.");
+        .says("Orders, servers and registration codes keep working. Update any scripts that use the old name.");
     Ok(viewer
         .operator()?
         .shell("/customers", &format!("Rename {name}"))

@@ -20,7 +20,7 @@ pub fn root_link() -> Cell {
 
 pub fn values(app: &App) -> Vec<(&'static str, &'static str, String)> {
     vec![
-        ("url", "URL of central", app.shared.url.to_string()),
+        ("url", "Central URL", app.shared.url.to_string()),
         ("fingerprint", "Fingerprint of the root certificate", app.shared.service.keys().fingerprint()),
     ]
 }

@@ -128,7 +128,7 @@ fn sites(of: &Customer, viewer: &Viewer) -> List {
         numbers("Instances"),
         column("Server"),
     ];
-    List { title: "Servers", empty: "No virtual account yet.", columns, rows: rows.collect() }
+    List { title: "Servers", empty: "No virtual accounts yet.", columns, rows: rows.collect() }
 }
 
 async fn lists(app: &App, viewer: &Viewer, of: &Customer) -> Result<Vec<List>, Response> {
@@ -160,7 +160,7 @@ fn summary(of: &Customer) -> String {
     let state = match accounts::missing(&of.accounts) {
         _ if of.servers.iter().all(|server| server.synchronized.is_none()) => "No usage has been reported yet".into(),
         0 => "Every license in use is covered".into(),
-        missing => format!("Short of {}", counted(missing, "license", "licenses")),
+        missing => format!("Shortage of {}", counted(missing, "license", "licenses")),
     };
     format!("{state}. Customer since {}, with the ID {}.", of.created.day(), of.id)
 }
@@ -216,5 +216,5 @@ pub async fn host(State(app): State<Arc<App>>, Extension(viewer): Extension<View
     let mut shell = viewer.shell("/customers", "Host this customer").lead("For a customer without a server.");
     shell.crumb = customer(&found.name, &found.name);
     let values = vec![("command", "Command", command)];
-    Ok(shell.part(Some(Copies { title: "Run this on the host of central", says: says.into(), values })).page())
+    Ok(shell.part(Some(Copies { title: "Run this on the central host", says: says.into(), values })).page())
 }

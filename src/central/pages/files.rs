@@ -42,7 +42,7 @@ pub async fn answer(
         Err(error) => return show(&viewer, error.status(), Some(sentence(&error.body_text()))),
     };
     if document.is_empty() {
-        let error = "No file was chosen. Choose the one that the on-prem server exported.".to_owned();
+        let error = "No file was chosen. Choose the request file that the on-prem server exported.".to_owned();
         return show(&viewer, StatusCode::UNPROCESSABLE_ENTITY, Some(error));
     }
     let document = match input::text::signed(&document) {

@@ -31,7 +31,7 @@ struct Row {
 
 /// Says so if older entries are not on the page.
 fn newest(shell: Shell, cut: bool, command: &str) -> Shell {
-    let says = format!("Only the newest {} entries are here. For older ones, run `{command}`.", number(NEWEST));
+    let says = format!("Only the newest {} entries are shown. For older entries, run `{command}`.", number(NEWEST));
     shell.lead(cut.then(|| prose(&says)))
 }
 

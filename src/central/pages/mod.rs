@@ -55,6 +55,7 @@ use std::sync::Arc;
 use tokio::task::JoinSet;
 use web::fields::{EditLocks, Entered};
 use web::form::Form;
+use web::help::topics;
 use web::list::Asked;
 use web::one_time_tokens::OneTimeTokens;
 use web::shell::{Link, Shell};
@@ -142,6 +143,7 @@ impl Viewer {
             user,
             server,
             groups,
+            help: topics::link(topics::CENTRAL, here),
             central: true,
             still: true,
             now: self.now,
@@ -300,6 +302,7 @@ pub fn router(shared: Shared, clock: Clock, tasks: &mut JoinSet<()>) -> Router {
         .route(web::directory::BACK, get(directory::finish))
         .merge(signed_in)
         .layer(from_fn(shield::same_origin))
+        .merge(web::help::routes())
         .route("/assets/{file}", get(assets::serve));
     shield::protected(pages).with_state(app)
 }

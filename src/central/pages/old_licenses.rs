@@ -48,7 +48,7 @@ async fn catalog(app: &App, viewer: &Viewer, uri: &Uri, entered: Entered) -> Ans
             .hint("Only this customer can convert it. Use this if serial numbers are easy to guess."),
     ];
     let shell = viewer
-        .shell(HREF, "Legacy Licenses")
+        .shell(HREF, Asked::read(uri).title_or_file_name("Legacy Licenses", "old-licenses"))
         .lead("The licenses that customers receive when they convert a legacy license.")
         .entered(entered);
     Ok(shell

@@ -144,7 +144,11 @@ fn new_fields(of: &Customer, catalog: &Catalog, uri: &Uri, lines: usize) -> Vec<
         last_day("Or the last day").value(subscription_end(of, uri).map(String::from).unwrap_or_default()),
         field("perpetual", "Or perpetual: the licenses never expire").kind("checkbox"),
         reference(),
-        field("billing", "Billing").select([("", "As before, or prepaid"), ("prepaid", "Prepaid"), ("usage", "Usage")]),
+        field("billing", "Billing").select([
+            ("", "No change (prepaid if new)"),
+            ("prepaid", "Prepaid"),
+            ("usage", "Usage"),
+        ]),
         field("over-use", "Overage")
             .select([("", "No change"), ("allow", "Allow"), ("refuse", "Refuse")])
             .hint("This rule and the next three apply only during the term of this order."),

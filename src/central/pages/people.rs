@@ -138,7 +138,7 @@ async fn create_user(
     let request = access(&form).and_then(|smart_account| {
         Ok(AdminRequest::CreateUser { name, smart_account, password_hash: hash?, must_change: true })
     });
-    let shell = act(&app, &viewer, shell, form, request, Some(("Password for the first sign-in", password))).await;
+    let shell = act(&app, &viewer, shell, form, request, Some(("Temporary password", password))).await;
     users(&app, &viewer, shell, &uri).await
 }
 
@@ -166,7 +166,7 @@ async fn change_user(
         "delete" => Ok(AdminRequest::DeleteUser { name }),
         _ => return Err(not_found()),
     };
-    let secret = (verb == "password").then_some(("Password for the next sign-in", password));
+    let secret = (verb == "password").then_some(("Temporary password", password));
     let shell = act(&app, &viewer, shell, Form::default(), request, secret).await;
     users(&app, &viewer, shell, &Uri::from_static(USERS)).await
 }

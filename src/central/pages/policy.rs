@@ -31,7 +31,7 @@ fn shown(value: Option<impl ToString>) -> String {
 pub fn fields(license: &LicenseTerms) -> Vec<Field> {
     let (policy, meter) = (&license.policy, license.policy.meter.as_ref());
     let attributes: Vec<_> = policy.attributes.iter().map(|(name, value)| format!("{name}={value}")).collect();
-    let borrow = field("borrow", "Longest offline use").number(0, MAX_BORROW_DAYS, "days");
+    let borrow = field("borrow", "Maximum offline use").number(0, MAX_BORROW_DAYS, "days");
     let report =
         |name, label, days: Option<u64>| field(name, label).number(1, MAX_REPORT_DAYS, "days").value(shown(days));
     vec![
@@ -39,7 +39,7 @@ pub fn fields(license: &LicenseTerms) -> Vec<Field> {
         field("over-use", "Overage")
             .value(policy.over_use)
             .required()
-            .hint("allow, refuse, or a percentage to tolerate, such as 10%."),
+            .hint("Enter allow, refuse, or a percentage to tolerate, such as 10%."),
         field("grace", "Grace period").number(0, MAX_GRACE_DAYS, "days").value(shown(policy.grace_days)).hint(
             "How long products can keep running after a term expires or an order is cancelled. The default is 90.",
         ),

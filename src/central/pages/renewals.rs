@@ -25,7 +25,7 @@ pub const ENDING: &[Column] = &[
     column("License"),
     TAG,
     column("Last Day"),
-    numbers("Days Left"),
+    numbers("Days Left").detail(),
     numbers("Quantity"),
     numbers("In Use"),
     column("Order"),
@@ -102,7 +102,7 @@ pub async fn show(State(app): State<Arc<App>>, Extension(viewer): Extension<View
     let asked = Asked::read(&uri);
     let (title, lead, table) = match uri.path() {
         "/renewals/over-use" => (
-            "Overage",
+            asked.title_or_file_name("Overage", "over-use"),
             "Customers who use more licenses than they purchased, as of the last synchronization.".into(),
             app.worklist(&viewer, &asked, OVER_USE, |lists, window| lists.overage.page(window), over_use)
                 .await?
@@ -125,7 +125,7 @@ pub async fn show(State(app): State<Arc<App>>, Extension(viewer): Extension<View
                 .empty("No product was denied a license, or had to wait."),
         ),
         "/renewals/silent" => (
-            "Overdue customers",
+            asked.title_or_file_name("Overdue customers", "silent-customers"),
             "Customers whose synchronization is overdue. Ask them to synchronize or to send a request file.".into(),
             app.worklist(&viewer, &asked, SILENT, |lists, window| lists.overdue.page(window), silent)
                 .await?

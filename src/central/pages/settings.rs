@@ -33,7 +33,7 @@ async fn page_of(app: &App, shell: Shell) -> Answer {
         _ if BACKUP_FOLDER.value(&settings).is_empty() => Cell::from(Badge(Tone::Warn, "No daily backup")),
         (Some(why), _) => Cell::from(Badge(Tone::Bad, "Backup failed")).and(prose(&sentence(&why))),
         (None, Some(at)) => Cell::from("Last backup:").and(Time(at)),
-        (None, None) => Cell::from("No backup is saved yet. The first one takes a moment."),
+        (None, None) => Cell::from("No backup has been saved yet. The first backup starts shortly."),
     };
     let forms = GROUPS.into_iter().map(|group| form_of(group, &settings, |_| None));
     Ok(forms.fold(shell.lead(state), |shell, form| shell.form(form)).page())

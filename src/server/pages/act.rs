@@ -48,7 +48,7 @@ macro_rules! done {
 
 done! {
     Saved "saved" "Saved.",
-    Retargeted "retargeted" "Nothing is transferred yet. Check the balances for this target.",
+    Retargeted "retargeted" "Nothing has been transferred yet. Check the balances for this target.",
     Deployed "deployed" "The cluster is deployed. Use the virtual IP from now on.",
     Named "named" "The name is set. Use it from now on.",
     TestDelivered "test-delivered" "The test was delivered.",
@@ -82,8 +82,8 @@ done! {
     SettingSet "setting-set" "Setting saved.",
     ClockAccepted "clock-accepted" "Clock accepted.",
     CertificateChosen "certificate-chosen" "Certificate imported. The file also had certificates that are not its issuers; they were left out.",
-    CertificateImported "certificate-imported" "Certificate imported. Browsers now get it.",
-    CertificateReset "certificate-reset" "Certificate removed. Browsers now get one from the cluster CA.",
+    CertificateImported "certificate-imported" "Certificate imported. The web UI now uses it.",
+    CertificateReset "certificate-reset" "Certificate removed. The web UI now uses a certificate from the cluster CA.",
     IdentityRevoked "identity-revoked" "Admin identity revoked.",
     FactorInForce "factor-in-force" "Two-factor authentication is on. Your other sessions have ended.",
     FactorRemoved "factor-removed" "Two-factor authentication is off. Your other sessions have ended.",

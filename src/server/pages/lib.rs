@@ -109,6 +109,7 @@ pub fn router(context: PagesContext) -> Router {
         .merge(signed_in)
         .layer(from_fn(shield::same_origin))
         .layer(from_fn_with_state(Arc::clone(&app), guard::serving))
+        .merge(web::help::routes())
         .route("/assets/{file}", get(assets::serve))
         .route("/healthz", get(|| async { "alive\n" }))
         .route("/readyz", get(guard::ready));

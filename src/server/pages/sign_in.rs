@@ -83,7 +83,7 @@ impl Realm for App {
         let totp = user.second_factor().ok_or_else(|| Failure::Invalid("Two-factor authentication is off.".into()))?;
         self.context.service.sign_in_guard.try_code(source, name)?;
         let sealer = (self.context.sealer)().ok_or_else(|| {
-            Failure::Unavailable("This node has no keys any more and cannot check codes. Use the active node.".into())
+            Failure::Unavailable("This node no longer has its keys and cannot check codes. Use the active node.".into())
         })?;
         let seed = Seed::open(&sealer, &totp.seed).map_err(|error| {
             tracing::error!(user = name, %error, "a second factor cannot be opened");
@@ -107,7 +107,7 @@ impl Realm for App {
         let shortest = self.context.ledger.state().settings().min_password_bytes;
         let hash = self.context.service.sign_in_guard.passwords.hash(name, password, shortest).await?;
         let sealer = (self.context.sealer)().ok_or_else(|| {
-            Failure::Unavailable("This node has no keys any more. Change the password on the active node.".into())
+            Failure::Unavailable("This node no longer has its keys. Change the password on the active node.".into())
         })?;
         let hash = passwords::seal(&sealer, &hash);
         let change = UserChange::Password { hash, must_change: false };

@@ -3,6 +3,7 @@
 use super::act::Done;
 use super::nav::{self, Access, Entry};
 use web::cell::link;
+use web::help::topics;
 pub use web::shell::Shell;
 
 pub use super::viewer::Viewer;
@@ -40,6 +41,7 @@ pub fn in_words(seconds: u64) -> String {
 pub fn frame(state: &State, viewer: &Viewer, href: &str, title: &str) -> Shell {
     let mut shell = Shell {
         title: title.to_owned(),
+        help: topics::link(topics::NODE, viewer.uri.path()),
         server: reports::server_name(state).to_owned(),
         user: viewer.user.name.clone(),
         message: state.settings().message_of_the_day.clone(),

@@ -37,7 +37,7 @@ impl Work {
         let mut waiting = self.waiting.lock();
         if let Some((_, other, _)) = waiting.as_ref().filter(|(.., sender)| !sender.is_closed()) {
             let busy =
-                || AdminError::new(Kind::State, "another action is starting").hint("try again when it has ended");
+                || AdminError::new(Kind::State, "another action is starting").hint("try again when it has finished");
             return if *other == name { Ok(()) } else { Err(busy()) };
         }
         let (work, (sender, loaded)) = (self.clone(), oneshot::channel());

@@ -297,7 +297,7 @@ pub fn table(scope: &Scope<'_>, asked: &Asked, fixed: &str) -> Table {
     let table = Table::found(asked, COLUMNS, turned(asked, matching(scope, asked, wanted)), |item| scope.row(item));
     let audit = scope.may(Action::ReadAudit, Place::Server).then_some((AUDIT, "Audit log"));
     let kinds =
-        [(BY_PEOPLE, "Changes by people")].into_iter().chain(audit).chain(KINDS.map(|(name, title, _)| (name, title)));
+        [(BY_PEOPLE, "Changes by users")].into_iter().chain(audit).chain(KINDS.map(|(name, title, _)| (name, title)));
     let table = table.search("Event, account or user").empty("No events.");
     table.choice("kind", "All kinds", kinds.filter(|_| fixed.is_empty())).input("by", "By", "text").period("From")
 }

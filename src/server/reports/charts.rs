@@ -83,9 +83,9 @@ pub(crate) fn forecast(scope: &Scope<'_>, asked: &Asked) -> Charts {
         let forecast = Forecast::of(state, license.id, vas);
         let trend = forecast.trends.get(&license.id)?;
         let out = match forecast.runs_out(license.id) {
-            _ if forecast.is_short(license.id) => "Too few now".to_owned(),
+            _ if forecast.is_short(license.id) => "Shortage now".to_owned(),
             Some(at) => format!("Runs out on {}", at.day()),
-            None if trend.per_day.is_none() => "Enough for today's use".to_owned(),
+            None if trend.per_day.is_none() => "Enough for current usage".to_owned(),
             None => "Enough for a year".to_owned(),
         };
         Some(Chart {

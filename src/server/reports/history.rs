@@ -107,9 +107,9 @@ impl<'a> Scope<'a> {
             Topic::Traffic => {
                 ("Registrations, usage and seats", format!("them for {}", counted(MAX_EVENTS, "event", "events")))
             }
-            Topic::Refusals => ("Refusals", long()),
+            Topic::Refusals => ("Denials", long()),
             Topic::Changes => ("Changes", long()),
-            Topic::Operation => ("Events of the server", long()),
+            Topic::Operation => ("Server events", long()),
             Topic::Usage => ("Deleted virtual accounts", days()),
         };
         Some(format!("{what}: rows up to {} are missing. The server keeps {kept}.", date(day)))

@@ -11,7 +11,7 @@ use web::cells;
 use web::list::{Asked, Format};
 use web::table::{Column, Table, column, numbers, sentences};
 
-pub const ABOUT: &str = "What fewer or more floating seats would have changed in the last 90 days. This is an estimate: it \
+pub const ABOUT: &str = "How a smaller or larger pool of floating seats would have performed in the last 90 days. This is an estimate: it \
     replays the recorded requests in their order, with a hard limit and without allocation rules.";
 
 /// The sizes that are shown, relative to the purchased one.
@@ -22,12 +22,12 @@ const COLUMNS: &[Column] = &[
     column("Virtual Account"),
     numbers("Seats"),
     sentences("Note"),
-    numbers("Requests"),
+    numbers("Requests").detail(),
     numbers("Served at once (%)"),
     numbers("Denials"),
-    numbers("Waits"),
+    numbers("Waits").detail(),
     numbers("Average wait (min)"),
-    numbers("Longest (min)"),
+    numbers("Longest (min)").detail(),
     column("Recorded since").minor(),
 ];
 

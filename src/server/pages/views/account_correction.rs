@@ -27,8 +27,8 @@ pub fn form(state: &State, viewer: &Viewer, account: &Account, action: String) -
 /// `None` if the account is not registered, or this user may not reconnect it.
 pub fn reconnection(state: &State, viewer: &Viewer, account: &Account, action: String) -> Option<Fields> {
     let code = field("code", "New registration code from the vendor").required().hint(match account.code {
-        Some(_) => "A code is saved. The next synchronization sends it, online or by files.",
-        None => "Only needed if central no longer knows this account or its keys. Products and transfers stay.",
+        Some(_) => "A code is saved. The next synchronization sends it, online or in a request file.",
+        None => "Only needed if central no longer knows this account or its keys. Products and transfers are kept.",
     });
     let is_offered = is_registered(account) && viewer.may(Action::ManageAccounts, Place::Server, state);
     is_offered
@@ -54,7 +54,7 @@ fn names(account: &Account) -> [Field; 2] {
 
 fn fields(account: &Account) -> Vec<Field> {
     let code = field("code", "Registration code from the vendor")
-        .hint(account.code.is_some().then_some("Leave it empty to keep the code that was entered."));
+        .hint(account.code.is_some().then_some("Leave empty to keep the saved code."));
     let without = field("without", "Use no code: the vendor approves the account").kind("checkbox");
     names(account).into_iter().chain([code]).chain(account.code.is_some().then_some(without)).collect()
 }

@@ -36,7 +36,7 @@ fn page_of(state: &State, viewer: &Viewer, id: u64, entered: Entered) -> Answer 
         n => format!("Remove its {}", counted(n, "product instance", "product instances")),
     };
     let remove = field("instances", remove).kind("checkbox").required().hint(
-        "The products lose their registration. Licenses with a limit are freed at once, and the vendor is told so.",
+        "The products lose their registration. Licenses with a limit are freed at once, and the vendor is notified.",
     );
     let alone = field("without-central", "Do not tell central").kind("checkbox").hint(
         "Use this only if central no longer exists or has released the account. Usage that has not been sent to \
@@ -79,7 +79,7 @@ pub async fn delete(Of(app): Of<Arc<App>>, Path(id): Path<u64>, Posted { viewer,
     if error.hint.contains(" --") {
         error = AdminError::new(error.kind, error.message).because(error.why);
         if state.account(AccountId(id)).is_some_and(|a| a.status == AccountStatus::Inactive && a.sync.ends()) {
-            error = error.hint("delete it again when central answers, or first exchange files").with("sync");
+            error = error.hint("delete it again when central is reachable, or first exchange files").with("sync");
         }
     }
     page_of(&state, &viewer, id, Entered::refused(form, error))

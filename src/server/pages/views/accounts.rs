@@ -112,8 +112,7 @@ impl Change {
         let products: u64 = state.virtual_accounts(account.id).map(|va| va.instances).sum();
         match self {
             Self::Approve => vec![format!(
-                "Account {name} gets its keys and is registered with central for {}/{}. If central cannot be reached now, that \
-                 is tried again.",
+                "Account {name} gets its keys and is registered with central for {}/{}. If central cannot be reached now, the server retries later.",
                 account.smart_account, account.virtual_account
             )],
             Self::Reject => {
@@ -122,7 +121,7 @@ impl Change {
             Self::Deactivate => vec![
                 format!("Products of account {name} get no new licenses until it is activated again."),
                 format!("Product instances that are served: {products} now, 0 after."),
-                "They keep their present licenses until the authorization expires.".into(),
+                "They keep their current licenses until the authorization expires.".into(),
             ],
             Self::Activate => vec![format!("Products of account {name} are served again.")],
         }

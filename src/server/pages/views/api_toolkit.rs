@@ -112,7 +112,7 @@ async fn confirm(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>, Pa
     let client = format!("Client {} ({})", client.id, client.description);
     let tokens = format!("{client} can no longer get access tokens. Its access tokens stop working.");
     let program =
-        "The program that uses this client cannot call the API until it has the ID and secret of another client.";
+        "The application that uses this client cannot call the API until it has the ID and secret of another client.";
     Confirm::new(frame(&state, &viewer, HREF, "Revoke API client"), "Revoke", &[&tokens, program], HREF).page()
 }
 

@@ -16,7 +16,6 @@ use calls::{
 use http::StatusCode;
 use license::{Action, Place, State};
 use machine::Resources;
-use machine::rfc3339;
 use net::{AdminError, Kind};
 use proto::admin::SwitchoverRequest;
 use std::sync::Arc;
@@ -56,7 +55,7 @@ impl Headline {
                 Tone::Bad,
                 "Conflict",
                 format!(
-                    "Split-brain: {} were promoted separately. Choose whose data to keep with licraft ha resolve.",
+                    "{} were promoted separately. Choose whose data to keep with licraft ha resolve.",
                     status.conflict.join(" and ")
                 ),
             ),
@@ -70,7 +69,7 @@ impl Headline {
                 "Too few nodes can reach each other, so this node is not serving licenses.".into(),
             ),
             _ if status.changing_since.is_some() => {
-                let since = status.changing_since.map(rfc3339).unwrap_or_default();
+                let since = status.changing_since.map(web::view::minute).unwrap_or_default();
                 (Tone::Warn, "Changing over", format!("No node has been active since {since}."))
             }
             ClusterState::Standalone => {
@@ -340,7 +339,7 @@ const VERBS: [(&str, &str, &[&str]); 3] = [
         "Switch over",
         &[
             "The standby becomes active and starts serving products. The active node becomes the standby.",
-            "Products wait for less than a second, or until a load balancer follows. They stay registered, and you stay signed in.",
+            "Service pauses for less than a second, or until a load balancer follows. They stay registered, and you stay signed in.",
             "If the standby cannot take over, nothing is changed.",
         ],
     ),
@@ -356,9 +355,9 @@ const VERBS: [(&str, &str, &[&str]); 3] = [
         "stop",
         "Stop the cluster here",
         &[
-            "The active node switches over to the standby and stops. It stays stopped, also after a restart, until you \
+            "The active node switches over to the standby and stops. It stays stopped, even after a restart, until you \
              run “licraft ha start” on it.",
-            "Until then the cluster tolerates one failure less. With two data nodes there is no standby.",
+            "Until then the cluster tolerates one less failure. With two data nodes there is no standby.",
             "If no standby can take over, nothing is changed.",
         ],
     ),

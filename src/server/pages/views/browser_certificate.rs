@@ -81,7 +81,7 @@ async fn import(Of(app): Of<Arc<App>>, upload: Uploaded) -> Response {
 async fn confirm(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Answer {
     allowed(&app, &viewer)?;
     let says = [
-        "Browsers then get a certificate from the cluster CA. They show a warning if they do not trust this CA.",
+        "The web UI then uses a certificate from the cluster CA. Browsers show a warning if they do not trust this CA.",
         "The imported certificate and its key are removed from all nodes.",
     ];
     let shell = frame(&app.state(), &viewer, HREF, "Remove the certificate for browsers");

@@ -86,7 +86,7 @@ fn label(course: &Course) -> String {
         .purchased_ahead
         .last()
         .map(|then| format!(" In {} days: {} purchased.", course.purchased_ahead.len(), number(then)));
-    format!("Use and purchase by day.{}", days.chain(ahead).collect::<String>())
+    format!("Usage and purchases by day.{}", days.chain(ahead).collect::<String>())
 }
 
 /// The charts above the table of a report, with one legend.

@@ -32,7 +32,7 @@ pub fn routes() -> Router<Arc<App>> {
 fn member_fields() -> [Field; 3] {
     [
         field("users", "Users").kind("textarea").hint("Login names, one per line or separated by commas."),
-        field("hosts", "Hosts").kind("textarea").hint("Host names, which can have one wildcard, as in lab-*."),
+        field("hosts", "Hosts").kind("textarea").hint("Host names with at most one wildcard, such as lab-*."),
         field("subnets", "Subnets").kind("textarea").hint("For example, 192.0.2.0/24."),
     ]
 }

@@ -32,7 +32,7 @@ async fn confirm(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) ->
          synchronization of each account. All nodes must be running.",
         "Browsers and remote CLIs that trust the old cluster CA also accept the new one for 90 days. Within that \
          time, install the new cluster-ca.pem from the Admin identities page.",
-        "Access tokens of the REST API stop working. Programs must get new ones with their ID and secret. Users stay \
+        "Access tokens of the REST API stop working. API clients must request new tokens with their ID and secret. Users stay \
          signed in, and products are not affected.",
         "Old backups still work: they contain their own key.",
     ];

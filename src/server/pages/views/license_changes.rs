@@ -147,8 +147,9 @@ impl<'a> Transfer<'a> {
             line.balances = [line.from.va.id, to.id].map(|va| (balance(state, va), balance(&after, va)));
             line.lowest = [line.from.va.id, to.id].map(|va| after.lowest_balance(va, line.from.license.id));
         }
-        let shell = frame(state, viewer, HREF, "Transfer licenses")
-            .lead("Purchased licenses move, and their renewals follow them. Product instances and their use stay where they are.");
+        let shell = frame(state, viewer, HREF, "Transfer licenses").lead(
+            "Purchased licenses move, and their renewals follow them. Product instances and their usage do not move.",
+        );
         Ok(Self {
             shell,
             targets,

@@ -121,7 +121,7 @@ fn row(all: &Scope<'_>, viewer: &Viewer, one: &proto::admin::License) -> Row {
     let mut verbs = vec![
         Verb::link("Open", path),
         Verb::link(
-            "Use by day",
+            "Usage by day",
             href("/reports/use-by-day", [("q", &*one.tag), ("va", &one.virtual_account_id.to_string())]),
         ),
     ];

@@ -117,7 +117,7 @@ async fn log(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Ans
         &[column("Time"), column("Receiver"), sentences("Notice"), column("ID"), sentences("Result")],
         rows,
     );
-    Ok(frame(&app.state(), &viewer, HREF, "Notifications")
+    Ok(frame(&app.state(), &viewer, HREF, viewer.asked().title_or_file_name("Notifications", "notices"))
         .table(table.search("Channel, notification or ID").empty("No notifications have been sent yet."))
         .page())
 }
@@ -139,7 +139,7 @@ fn way_fields(one: &Receiver) -> Vec<Field> {
                 .hint("Only if the server needs one.")
                 .hint(kept),
             field("secret-key", "Private key").kind("file").hint("Only needed if the key is in a separate file."),
-            field("secret", "Password of the key").kind("password").hint("Only needed if the key is encrypted."),
+            field("secret", "Key password").kind("password").hint("Only needed if the key is encrypted."),
         ],
         Some("https") => vec![
             url(&one.url).hint("Notifications are sent to this URL as JSON in a POST request."),
@@ -212,7 +212,7 @@ fn fields(one: Receiver) -> Vec<Field> {
             .value(one.severity),
     );
     fields.push(
-        field("kind", "Kinds of alerts")
+        field("kind", "Alert types")
             .about("kinds")
             .checkboxes(AlertKind::all().map(|kind| (kind, kind.title())))
             .values(one.kinds)

@@ -262,7 +262,7 @@ fn dates(scope: &Scope<'_>, enforce: Option<Millis>, charts: &[Chart]) -> Vec<(S
             let then = if missing > 0 {
                 format!("then {} missing", counted(missing, "is", "are"))
             } else {
-                "then none is missing".into()
+                "no shortage afterwards".into()
             };
             let last_day = ending.end.last_day();
             let title = link("Last day of a term", href("/reports/ending-soon", [("until", last_day.as_str())]));

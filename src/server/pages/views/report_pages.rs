@@ -49,7 +49,7 @@ async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>, Path(
         let table = (report.table)(&scope, &asked, app.context.service.lists()).still();
         let charts = report.charts.filter(|_| asked.format != Format::Csv);
         let figures = charts.and_then(|charts| Figures::of(charts(&scope, &asked)));
-        frame(&state, &viewer, HREF, report.title)
+        frame(&state, &viewer, HREF, asked.title_or_file_name(report.title, report.file_name))
             .lead(lead)
             .part(figures)
             .table(viewer.with_places(&state, table))

@@ -100,8 +100,8 @@ async fn page_of(app: &App, viewer: Viewer, entered: Entered) -> Answer {
     let wanted =
         viewer.look(ListSeatRulesRequest { account, virtual_account, search, limit: SHOWN, ..Default::default() });
     let rules = SeatRules::list(service, wanted).await?;
-    let shell =
-        frame(&state, &viewer, HREF, "Seats and Queue").entered(entered).table(viewer.with_places(&state, table));
+    let title = asked.title_or_file_name("Seats and Queue", "seats");
+    let shell = frame(&state, &viewer, HREF, title).entered(entered).table(viewer.with_places(&state, table));
     Ok(shell
         .heading("Queue")
         .table(queue(&scope, waiting.waiters, may))
@@ -155,7 +155,7 @@ async fn confirm(
     let license = instance.seat(LicenseId(license)).and_then(|seat| state.license(seat.license));
     let license = license.ok_or_else(|| AdminError::new(Kind::NotFound, "this seat is already free"))?;
     let what = format!(
-        "{} holds {} of {}. Other products can have them immediately.",
+        "{} holds {} of {}. These become available to other products immediately.",
         instance.name(),
         instance.count(license.id),
         license.name

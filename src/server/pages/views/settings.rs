@@ -10,7 +10,6 @@ use axum::routing::{get, post};
 use axum::{Extension, Router};
 use calls::settings::GROUPS;
 use license::{Action, Millis, Place, State as Records};
-use machine::rfc3339;
 use net::{AdminError, Kind};
 use proto::admin::{AcceptClockRequest, SetSettingRequest, SetSettingsRequest};
 use proto::calls::{Clock as ClockService, Settings};
@@ -44,7 +43,7 @@ fn page_of(app: &App, viewer: &Viewer, entered: Entered) -> Response {
     let changes: std::collections::BTreeMap<_, _> = changes.collect();
     let mut shell = frame(&state, viewer, HREF, "Settings")
         .entered(entered)
-        .lead(Cell::from("The time of the cluster is").and(Time(viewer.now)));
+        .lead(Cell::from("The cluster time is").and(Time(viewer.now)));
     if let Some(clock) = doubted(&state) {
         let says = format!(
             "The clock of the active node shows {}. This time is not confirmed. Until it is, no license or certificate expires.",
@@ -117,10 +116,10 @@ async fn confirm_clock(State(app): State<Arc<App>>, Extension(viewer): Extension
     })?;
     let hours = state.meta().clock_ahead / Millis::HOUR;
     let ahead = format!(
-        "The clock of the active node shows {}. That is {} days and {} hours ahead of the expected time.",
-        rfc3339(clock),
-        hours / 24,
-        hours % 24
+        "The clock of the active node shows {}. That is {} and {} ahead of the expected time.",
+        web::view::minute(clock),
+        web::view::counted(hours / 24, "day", "days"),
+        web::view::counted(hours % 24, "hour", "hours")
     );
     let wrong = "If this time is wrong, do not accept it: licenses and authorizations would expire too early, and you \
                  cannot undo this. Set the clock instead.";

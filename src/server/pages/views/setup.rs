@@ -61,7 +61,7 @@ struct StepsPage {
 fn vendor_fields(state: &State) -> [Field; 2] {
     [
         field("vendor-root", "Vendor root certificate").kind("file").required(),
-        field("central-url", "Address of central")
+        field("central-url", "Central URL")
             .value(&state.settings().central_url)
             .hint("For example, https://central.example.com:9444. Leave empty for an air-gapped server."),
     ]
@@ -184,7 +184,7 @@ fn deploy_fields(state: &State) -> Vec<Field> {
         ),
     ];
     fields.extend((!state.settings().shared_hosts().is_empty() || common_name_by_hand(state).is_some()).then(|| {
-        field("change", "Change the address or a name. Products that use the old one lose their connection.")
+        field("change", "Change the virtual IP or a name. Products that use the old address lose their connection.")
             .kind("checkbox")
     }));
     fields

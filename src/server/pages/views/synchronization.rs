@@ -85,7 +85,7 @@ async fn page_of(app: &App, viewer: &Viewer, error: Option<AdminError>) -> Answe
         .empty("No accounts to synchronize yet.")
         .counting_all();
     let lead = if central.is_empty() {
-        prose("The address of central is not set. Set it with `licraft settings`, or exchange files.")
+        prose("The central URL is not set. Set it with `licraft settings`, or exchange files.")
     } else {
         format!("Central: {central}").into()
     };

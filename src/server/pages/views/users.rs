@@ -52,7 +52,7 @@ fn status(user: &proto::admin::User) -> Badge {
 /// The fields for a role and its places.
 fn role_fields(state: &State, role: Role, own: Vec<String>) -> [Field; 2] {
     let roles = [
-        (Role::AccountReadOnly, "Read-only, in selected places"),
+        (Role::AccountReadOnly, "Read-only, in selected scopes"),
         (Role::LocalAccountAdministrator, "Administrator of selected accounts"),
         (Role::VirtualAccountAdministrator, "Administrator of selected virtual accounts"),
         (Role::ReadOnly, "Read-only, on the whole server"),
@@ -60,7 +60,7 @@ fn role_fields(state: &State, role: Role, own: Vec<String>) -> [Field; 2] {
         (Role::SystemAdministrator, "System administrator, on the whole server"),
     ];
     let places =
-        field("place", "Where").checkboxes(places(state).into_iter().map(|place| (place.clone(), place))).values(own);
+        field("place", "Scope").checkboxes(places(state).into_iter().map(|place| (place.clone(), place))).values(own);
     [
         field("role", "Role").select(roles).value(role),
         places.about("accounts").hint("Select nothing for a role on the whole server."),
