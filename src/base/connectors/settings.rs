@@ -79,10 +79,10 @@ pub const LDAP: Group = ("LDAP", &[
     setting("ldap-bind-password", "Service account password", Secret("ldap-url"), "",
         "stored encrypted and never shown; set it again when the server changes"),
     setting("ldap-base", "Search base", Text, "",
-        "contains people and groups, as in dc=example,dc=com; empty in Active Directory: the whole domain"),
+        "contains users and groups, as in dc=example,dc=com; empty in Active Directory: the whole domain"),
     setting("ldap-attribute", "User name attribute", Text, "uid",
         "in Active Directory, uid means sAMAccountName; write UID for the attribute of that name"),
-    setting("ldap-filter", "User filter", Text, "(objectClass=*)", "only people who match it have access"),
+    setting("ldap-filter", "User filter", Text, "(objectClass=*)", "only users who match it have access"),
 ]);
 
 #[rustfmt::skip]
@@ -107,7 +107,7 @@ pub const DIRECTORY_CHECK: Setting = setting(
     "Check signed-in users every",
     Number("seconds", 1, 3_600),
     "300",
-    "a person who has left the directory or a group loses access at the next check",
+    "a user who has left the directory or a group loses access at the next check",
 );
 
 pub(crate) fn of_directories() -> impl Iterator<Item = &'static Setting> {

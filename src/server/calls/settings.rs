@@ -20,11 +20,11 @@ pub const GROUPS: [(&str, &[Setting]); 11] = {
         OUTGOING,
         ("Addresses", &[
             setting("host-common-name", "Host common name", Elsewhere("/security"), "",
-                "name in the URL of the products: the virtual address or a host name (FQDN)"),
+                "the virtual IP or host name (FQDN) that products connect to"),
             setting("vip", "Virtual IP", Elsewhere("/setup/standby"), "",
-                "virtual addresses; change them with `licraft ha deploy`"),
+                "virtual IPs; change them with `licraft ha deploy`"),
             setting(Settings::NAMES, "Names", Elsewhere("/setup/standby"), "",
-                "names that a load balancer or DNS leads to the active node; change them with `licraft ha deploy`"),
+                "DNS names that lead to the active node; change them with `licraft ha deploy`"),
         ]),
         ("Thresholds", &[
             setting("licenses-expiring-days", "Alert before licenses expire",
@@ -57,17 +57,17 @@ pub const GROUPS: [(&str, &[Setting]); 11] = {
         ]),
         ("Advanced", &[
             setting(FailoverTiming::SETTING, "Failover timing", OneOf(&FailoverTiming::NAMES), FailoverTiming::NAMES[0],
-                "how long a node may be silent before it is replaced: fast 0.6 s, moderate 2.4 s, slow 6 s; choose a \
+                "how long a node may be unresponsive before a failover: fast 0.6 s, moderate 2.4 s, slow 6 s; choose a \
                  slower one for overloaded machines or slow links"),
             setting(Upgrade::SETTING, "Finish an upgrade after", Number("days", 1, 365), Upgrade::DEFAULT_DAYS,
-                "you can go back to the older program for this long after the last node has started the new one"),
+                "how long you can roll back after the last node has started the new release"),
             DIRECTORY_CHECK,
             setting(product::SHOW_HOLDERS, "Show who holds seats", OneOf(&["off", "on"]), "off",
                 "on: products see the users and hosts of the holders and waiters in their own virtual account"),
             setting("pages-url", "Web UI URL", Text, "",
-                "for links in notices, as in https://licenses.example.com; empty: the name of this server"),
+                "for links in notifications, as in https://licenses.example.com; empty: the name of this server"),
             setting("notice-retry-seconds", "Maximum notification retry interval", Number("seconds", 1, 3_600), "60",
-                "the wait starts with one second, and doubles up to this time"),
+                "the interval starts at one second, and doubles up to this limit"),
         ]),
     ]
 };
