@@ -65,9 +65,11 @@ pub async fn switchover(
     note_operation(local, progress, &format!("a switchover to {}", target.name)).await;
     let began = Instant::now();
     let handed = local.replica.transfer_to(target.id, local.health.address_released()).await;
-    let gap = handed.map_err(|e| {
+    let gap = handed.map_err(|error| {
+        // Raft knows only node IDs.
+        let why = error.to_string().replacen(&format!("node {} ", target.id), "it ", 1);
         AdminError::new(Kind::ClusterState, format!("{} did not take over", target.name))
-            .because(e.to_string())
+            .because(why)
             .command("ha status")
             .then(" shows the active node, and the state of that node")
     })?;
