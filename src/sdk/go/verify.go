@@ -167,7 +167,7 @@ func decodeStrictly(data []byte, value any) error {
 	return decoder.Decode(value)
 }
 
-// verify does the steps of "Verifying an answer". The root of the operator goes before the pinned one.
+// verify does the steps of "Verifying a response". The root of the operator goes before the pinned one.
 func (t trust) verify(body []byte, root anchors, hash string, withToken bool) (*answer, error) {
 	if withToken {
 		t.AccountURI = ""

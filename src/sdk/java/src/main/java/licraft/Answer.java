@@ -56,7 +56,7 @@ record Answer(Json body, List<String> chain, String account, Jws jws, Map<String
         return new Answer(body);
     }
 
-    /** The steps of "Verifying an answer". The root is null before the first use. */
+    /** The steps of "Verifying a response". The root is null before the first use. */
     static Answer verify(Jws jws, Json stub, State s, String root) throws Failure, GeneralSecurityException {
         Answer answer = authenticate(jws, s, root);
         Json body = answer.body;
