@@ -56,7 +56,7 @@ async fn only_operators_manage_users_tokens_and_settings() {
     let folder = central.dir.path().to_str().unwrap();
     for (key, value, why) in [
         ("backup-folder", "/no/such/folder", "does not exist"),
-        ("backup-folder", folder, "need a value for “Passphrase"),
+        ("backup-folder", folder, "need a value for “Backup passphrase"),
         ("backup-passphrase", "short", "use several words"),
         ("directory-roles", "staff => root", "is not operator"),
     ] {

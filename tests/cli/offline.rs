@@ -215,14 +215,14 @@ Database Replication Status:
 DB service not currently running.
 
 The node's daemon does not answer: nothing listens on /nonexistent/admin.sock.
-Try: start it (`systemctl start licraft`, or `licraft node --config FILE`), or name another with --socket
+Try: start it (`systemctl start licraft`, or `licraft node --config FILE`), or select another node with --socket
 
 "#]]);
     let run = licraft().args(["--socket", "/nonexistent/admin.sock", "ha", "status", "-o", "json"]).assert().code(3);
     run.stdout_eq("").stderr_eq(str![[r#"
 Error: no node answers on this machine
 Why: nothing listens on /nonexistent/admin.sock
-Try: start it (`systemctl start licraft`, or `licraft node --config FILE`), or name another with --socket
+Try: start it (`systemctl start licraft`, or `licraft node --config FILE`), or select another node with --socket
 
 "#]]);
     let run = licraft().args(["--endpoint", "unix:/nonexistent/a,unix:/nonexistent/b", "account", "list"]).assert();

@@ -54,7 +54,7 @@ fn agent_commands_list_only_their_own_options() {
 
 #[test]
 fn suggested_commands_include_the_name() {
-    let node = Node::active();
+    let node = Node::with_account();
     let saved = stdout(&node.run(&["notice", "set", "siem", "syslog://logs.example.com"]).success());
     assert!(saved.contains("`licraft notice test siem`"), "{saved}");
 }

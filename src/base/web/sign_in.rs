@@ -262,7 +262,7 @@ mod tests {
     fn a_new_password_must_be_new_and_repeated_correctly() {
         let check = |new, repeated| check_new("old-secret", new, repeated);
         check("new-secret", "new-secret").unwrap();
-        assert!(check("new-secret", "new-secreT").unwrap_err().contains("differ"));
+        assert!(check("new-secret", "new-secreT").unwrap_err().contains("do not match"));
         check("old-secret", "old-secret").unwrap_err();
     }
 
