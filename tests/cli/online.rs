@@ -264,7 +264,8 @@ fn licenses_have_labels_and_are_found_by_them() {
     // The license is known, but it has no pool in this virtual account before it is purchased or used there.
     assert_eq!(labels(&["--label", "voice"]).len(), 1);
     assert_eq!((labels(&["--search", "DEFAULT"]).len(), labels(&["--search", "nothing"]).len()), (1, 0));
-    table(&node, &["license", "tag", "ENH", "--remove", "cost center 7", "--remove", "never there"]);
+    let said = table(&node, &["license", "tag", "ENH", "--remove", "cost center 7", "--remove", "never there"]);
+    assert_eq!(said, "The labels of ENH were saved. It had no label \"never there\".\n");
     assert_eq!(labels(&[]), [r#""ENH": ["voice"]"#]);
     for (args, says) in [
         (&["license", "tag", "ENH", "--add", "a,b"][..], "Error: A label has at most 64 bytes and no comma."),

@@ -228,7 +228,14 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
         }
         Verb::Tag(TagArgs { named, add, remove }) => {
             let LicenseRef { account, license } = named.into();
-            let done = format!("The labels of {license} were saved.");
+            let mut done = format!("The labels of {license} were saved.");
+            if !remove.is_empty() {
+                let scope = VirtualAccountRef { account: account.clone(), ..Default::default() };
+                let pools = detail(license.clone(), scope, context).await?.licenses;
+                // This is no error, so that scripts can repeat a removal.
+                let is_unknown = |label: &&String| pools.first().is_some_and(|pool| !pool.labels.contains(label));
+                done.extend(remove.iter().filter(is_unknown).map(|label| format!(" It had no label {label:?}.")));
+            }
             let asked = LabelLicenseRequest { account, license, add, remove };
             context.change(&done, asked, |c, r| async move { LicensesClient::new(c).label(r).await }).await?;
         }
