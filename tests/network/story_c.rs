@@ -143,6 +143,7 @@ fn replacement(topology: Topology) {
     }
     let said = cluster.run_any(PRIMARY, &["ha", "remove", SECONDARY, "--yes"]);
     assert!(said.contains("secondary-node does not answer") && said.contains("was removed from the cluster"), "{said}");
+    assert!(said.contains("rotates the server keys"), "{said}");
     // The same machine, started again by mistake, does not take part in the cluster.
     cluster.start(SECONDARY);
     let without = |s: &Value| s["nodes"].as_array().unwrap().iter().all(|node| node["name"] != SECONDARY);

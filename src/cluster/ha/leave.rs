@@ -115,6 +115,9 @@ pub async fn remove_member(
     commit(&*local.ledger(), actor, Command::RetireMember { node_id: member.id }).await?;
     voteless(local, &[member], progress).await?;
     settle_keys(local).await;
+    if !member.witness {
+        progress.step("Removing a data node rotates the server keys. Take a new backup afterwards.");
+    }
     Ok(())
 }
 
