@@ -634,7 +634,7 @@ async fn a_failure_is_recorded_with_its_reason_and_then_solved() {
     let error = scene.node.synchronize(scene.account, "admin").await.unwrap_err();
     assert!(error.may_pass(), "{error}");
     let sync = scene.account().sync;
-    assert!(sync.last_failure.unwrap().1.contains("does not answer"));
+    assert!(sync.last_failure.unwrap().1.contains("the connection to central at"));
     assert_eq!(sync.outstanding.unwrap().seq, 1);
     scene.central.serve().await;
     point_at(&scene.ledger, &scene.central.url());

@@ -11,17 +11,17 @@ const SERVER: &str = "\
 ## Server settings
 
 All nodes share them. Change them on the Settings page, or with `licraft settings set NAME VALUE`. `@FILE` reads the
-value from a file, and `''` clears it. `licraft settings get` shows the present values.
+value from a file, and `''` clears it. `licraft settings get` shows the current values.
 ";
 
 const NODE: &str = "
-## The node file
+## Configuration file
 
-`/etc/licraft/node.toml` has what a host must know before it joins a cluster. Every key is optional; `raft.listen` is
+`/etc/licraft/node.toml` holds the settings that a node needs before it joins a cluster. Every key is optional; `raft.listen` is
 the key `listen` under `[raft]`. `licraft node --check` checks the file, and `licraft node --config FILE` uses another
 one. After a change, run `systemctl restart licraft`. The defaults below are those of a host with the address 10.0.0.5.
 
-Each key is also an environment variable, which wins over the file: `LICRAFT_NODE_RAFT_LISTEN` is `raft.listen`. Commas
+Each key is also an environment variable, which overrides the file: `LICRAFT_NODE_RAFT_LISTEN` is `raft.listen`. Commas
 separate the items of a list, and an empty value removes the key.
 ";
 
@@ -72,11 +72,7 @@ fn node_file() -> Vec<(&'static str, String, &'static str)> {
         ("https.crl", none(), "revocation lists over plain HTTP; the file of the package sets `[::]:80`"),
         ("https.proxy_from", none(), "addresses and subnets of [load balancers](../load-balancer.md) that send PROXY"),
         ("vip.driver", code("netlink"), "`netlink`, `bind` or `hook`; see [Addresses](../cluster.md#addresses)"),
-        (
-            "vip.interface",
-            none(),
-            "the interface for the virtual IP; without it, the one that reaches the address",
-        ),
+        ("vip.interface", none(), "the interface for the virtual IP; without it, the one that reaches the address"),
         ("vip.add_command", none(), "for `hook`: the program that takes the address, and its arguments, as a list"),
         ("vip.remove_command", none(), "for `hook`: the same, to release the address"),
         ("metrics.listen", code(metrics.listen), "metrics, without a sign-in"),

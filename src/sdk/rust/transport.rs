@@ -78,9 +78,7 @@ impl Transport {
             let (failure, why) = match (error.get_ref().and_then(|inner| inner.downcast_ref()), error.kind()) {
                 (Some(rustls::Error::InvalidCertificate(problem)), _) => match problem {
                     ExpiredContext { .. } | NotValidYetContext { .. } => (Failure::Dates, problem.to_string()),
-                    UnknownIssuer => {
-                        (Failure::Mismatch, "its certificate comes from another authority than the one in `ca`".into())
-                    }
+                    UnknownIssuer => (Failure::Mismatch, "its certificate was not issued by the CA in `ca`".into()),
                     _ => (Failure::Mismatch, error.to_string()),
                 },
                 (_, ErrorKind::Unsupported) => (Failure::Mismatch, error.to_string()),

@@ -20,7 +20,7 @@ const EXCHANGE_TIMEOUT: Duration = Duration::from_secs(30);
 #[derive(Debug, thiserror::Error)]
 pub enum LinkError {
     /// Central was not reached, or the connection broke. Central may have received the request.
-    #[error("central at {url} does not answer: {why}")]
+    #[error("the connection to central at {url} failed: {why}")]
     Unreachable { url: String, why: String },
     /// Central refused the request.
     #[error("central refuses: {detail}")]
