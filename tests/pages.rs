@@ -1394,7 +1394,7 @@ async fn a_first_password_must_be_changed_before_anything_else() {
     let wrong = gui.post("/password", &cookie, "current=guess&new=my+own+secret&repeated=my+own+secret").await;
     assert_eq!(wrong.status(), StatusCode::UNAUTHORIZED);
     let current = "current=four+unrelated+words";
-    for (new, why) in [("new=my+own+secret&repeated=other", "differ"), ("new=short&repeated=short", "8 to 256")] {
+    for (new, why) in [("new=my+own+secret&repeated=other", "do not match"), ("new=short&repeated=short", "8 to 256")] {
         let answer = gui.post("/password", &cookie, &format!("{current}&{new}")).await;
         assert_eq!(answer.status(), StatusCode::UNPROCESSABLE_ENTITY);
         answer.says(why);
