@@ -202,7 +202,35 @@ async fn a_member_without_its_store_starts_no_election_before_it_has_the_newest_
     sim.end().await;
 }
 
-/// The caller has gone away during the change.
+/// Starts a change of the voters on node 1, as a caller that goes away before the second step.
+async fn interrupt_change(sim: &Sim, wanted: Vec<u64>) {
+    let membership = sim.nodes[&1].replica.membership();
+    sim.net.cut(1, 2);
+    sim.net.cut(1, 3);
+    tokio::select! {
+        result = membership.set_voters(wanted.into_iter().collect()) => panic!("ended without a quorum: {result:?}"),
+        () = sim.until("the first step", Duration::from_secs(5), |_| membership.voter_sets().len() == 2) => {}
+    }
+    sim.net.heal();
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_failover_needs_the_old_voters_until_the_end_of_a_change_is_committed() {
+    let sim = Sim::form(1, 3, &[3]).await;
+    let membership = sim.nodes[&1].replica.membership();
+    interrupt_change(&sim, vec![1, 2]).await;
+    create(&sim, "commits the first step").await.unwrap();
+    sim.net.cut(1, 2);
+    let meanwhile = async {
+        sim.until("the second step", Duration::from_secs(5), |_| membership.voter_sets().len() == 1).await;
+        assert_eq!(membership.voter_sets_for_failover(), [[1, 2, 3].into(), [1, 2].into()]);
+        sim.net.heal();
+    };
+    tokio::join!(membership.finish_change(), meanwhile).0.unwrap();
+    sim.until("its commit", Duration::from_secs(5), |_| membership.voter_sets_for_failover() == [[1, 2].into()]).await;
+    sim.end().await;
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_interrupted_change_of_the_voters_is_completed_also_by_another_leader() {
     // A leader undoes a change that would take its own vote.
@@ -211,14 +239,7 @@ async fn an_interrupted_change_of_the_voters_is_completed_also_by_another_leader
     {
         let sim = Sim::form(1, 3, &[3]).await;
         let first = sim.nodes[&1].replica.clone();
-        sim.net.weather(0, 20);
-        {
-            let mut change = std::pin::pin!(first.membership().set_voters(wanted.into_iter().collect()));
-            while first.membership().voter_sets().len() < 2 {
-                let _ = tokio::time::timeout(Duration::from_millis(1), &mut change).await;
-            }
-        }
-        sim.net.weather(0, 0);
+        interrupt_change(&sim, wanted).await;
         if next_leader == 2 {
             sim.until("all nodes know it", Duration::from_secs(5), |s| {
                 s.nodes[&2].replica.membership().voter_sets().len() == 2

@@ -38,7 +38,9 @@ pub(super) fn look_since(replica: &Replica, present: Option<u64>) -> Facts {
         // Nobody sends changes.
         members.iter_mut().for_each(|member| member.late = None);
     }
-    let voters = replica.membership().voter_sets();
+    let membership = replica.membership();
+    // Only the active node is sure to know what is committed.
+    let voters = if status.serving { membership.voter_sets_for_failover() } else { membership.voter_sets() };
     let serves = |peer: &&PeerStatus| is_fresh(peer) && peer.serving;
     let other = || status.peers.iter().find(serves).map(|peer| peer.node_id);
     Facts {

@@ -77,6 +77,16 @@ impl Membership {
         self.core.metrics().borrow().membership_config.get_joint_config().clone()
     }
 
+    /// As [`Self::voter_sets`], but a change ends only when its last entry is committed. Until then, the next leader
+    /// may still need both sets.
+    #[must_use]
+    pub fn voter_sets_for_failover(&self) -> Vec<BTreeSet<u64>> {
+        let metrics = self.core.metrics();
+        let metrics = metrics.borrow();
+        let committed = metrics.committed_membership_config.get_joint_config();
+        if committed.len() > 1 { committed } else { metrics.membership_config.get_joint_config() }.clone()
+    }
+
     /// Adds `node_id` as a learner, waits until it has caught up, and makes it a voter. `progress` receives the number
     /// of its entries and of all entries.
     ///

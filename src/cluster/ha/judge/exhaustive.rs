@@ -226,6 +226,22 @@ fn the_steps_of_the_leader_end_and_never_interrupt_service() {
 }
 
 #[test]
+fn all_members_are_well_only_when_the_voters_are_final() {
+    each(|mut world| {
+        if world.active.is_none() || world.nodes.iter().any(|(.., is)| *is != Is::Well) {
+            return;
+        }
+        let mut facts = world.facts();
+        world.settle();
+        // An entry may be on its way to any member, and a follower sees no acknowledgements at all.
+        for in_step in 0..1_u64 << facts.members.len() {
+            facts.members.iter_mut().for_each(|m| m.in_step = in_step >> (m.id - 1) & 1 == 1);
+            assert_eq!(facts.members.iter().all(|m| facts.is_well(m)), facts.voters == world.voters, "{facts:?}");
+        }
+    });
+}
+
+#[test]
 fn licenses_are_served_after_a_node_was_allowed_to_leave() {
     each(|world| {
         if world.active.is_none() || world.voters.len() > 1 {

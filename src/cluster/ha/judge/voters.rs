@@ -27,7 +27,7 @@ impl Facts {
             return None;
         }
         let [voters] = self.voters.as_slice() else { return (!self.voters.is_empty()).then_some(Step::Settle) };
-        let wanted = self.wanted_voters(voters);
+        let wanted = self.wanted_voters(voters, |m| m.in_step);
         if wanted != *voters {
             return Some(Step::Vote(wanted));
         }
@@ -38,16 +38,16 @@ impl Facts {
     }
 
     /// The members that must vote instead of `voters`. A member that was offline receives its vote again as soon as it
-    /// has the whole log. A removed member loses its vote. A member that leaves keeps its vote if the others have a
+    /// `has_log`. A removed member loses its vote. A member that leaves keeps its vote if the others have a
     /// majority without it. If not, offline members lose their votes first, and then the one that leaves. All keep
     /// their votes while the cluster [shuts down](Self::shuts_down).
-    fn wanted_voters(&self, voters: &BTreeSet<u64>) -> BTreeSet<u64> {
+    fn wanted_voters(&self, voters: &BTreeSet<u64>, has_log: fn(&Member) -> bool) -> BTreeSet<u64> {
         let here = self.able();
         let ids = |is: &dyn Fn(&Member) -> bool| -> BTreeSet<u64> {
             self.members.iter().filter(|m| is(m)).map(|m| m.id).collect()
         };
         let (removed, leaving) = (ids(&|m| m.retired), ids(&Member::leaves));
-        let ready = ids(&|m| m.replicates && m.here && !m.stuck && m.in_step && !m.leaves());
+        let ready = ids(&|m| m.replicates && m.here && !m.stuck && has_log(m) && !m.leaves());
         let mut wanted: BTreeSet<u64> = voters.union(&ready).copied().filter(|id| !removed.contains(id)).collect();
         // With two data nodes, a witness helps to form a majority. With only one, it would be
         // another node that must not fail.
@@ -77,10 +77,11 @@ impl Facts {
         signalled.count() > 1 && !self.quorum(&others)
     }
 
-    /// Whether a member has the vote that it should have.
+    /// Whether a member has the vote that it should have. A vote is due even while an entry is on its way to the
+    /// member, although the leader waits for the acknowledgement before it grants the vote.
     #[must_use]
     pub fn votes_as_wanted(&self, id: u64) -> bool {
         let [voters] = self.voters.as_slice() else { return false };
-        voters.contains(&id) == self.wanted_voters(voters).contains(&id)
+        voters.contains(&id) == self.wanted_voters(voters, |m| m.in_step || !m.lags()).contains(&id)
     }
 }
