@@ -20,6 +20,8 @@ pub(crate) fn missing(state: &State, balances: &Balances, bought: &Counts) -> Co
 /// Adds to `bought` until nothing is missing at any of the `times`. Higher tiers come first, because they can cover
 /// lower ones at other times.
 pub(crate) fn buy(state: &State, mut times: Vec<&Balances>, mut bought: Counts) -> Counts {
+    // Nothing is missing at the other times.
+    times.retain(|balances| balances.values().any(|balance| *balance < 0));
     times.dedup();
     loop {
         let mut most = Counts::new();

@@ -52,6 +52,13 @@ impl<'a> Trend<'a> {
         self.start.saturating_add_signed((self.per_day.unwrap_or(0.0) * days as f64).round() as i64)
     }
 
+    /// The days ahead on which the expected use differs from the day before.
+    fn days_of_change(&self) -> impl Iterator<Item = u64> {
+        let is_flat = self.use_in(0) == self.use_in(HORIZON);
+        let last = if is_flat { 0 } else { HORIZON };
+        (1..=last).filter(|day| self.use_in(*day) != self.use_in(day - 1))
+    }
+
     #[must_use]
     pub fn purchased_in(&self, days: u64) -> u64 {
         self.purchased_at(self.now.plus(days * Millis::DAY))
@@ -82,7 +89,9 @@ impl<'a> Forecast<'a> {
         };
         let now = state.now();
         let terms = trends.values().flat_map(|trend| &trend.pools).flat_map(|pool| boundaries(pool));
-        let times: BTreeSet<_> = (0..=HORIZON).map(|day| now.plus(day * Millis::DAY)).chain(terms).collect();
+        // Tomorrow is the first day on which a license can run out.
+        let days = [0, 1].into_iter().chain(trends.values().flat_map(Trend::days_of_change));
+        let times: BTreeSet<_> = days.map(|day| now.plus(day * Millis::DAY)).chain(terms).collect();
         let expected = times.range(now..=now.plus(HORIZON * Millis::DAY)).map(|at| {
             let days = (at.0 - now.0) / Millis::DAY;
             (*at, each(&|trend| trend.purchased_at(*at).cast_signed().saturating_sub_unsigned(trend.use_in(days))))
@@ -93,6 +102,9 @@ impl<'a> Forecast<'a> {
         for (at, then) in balances.iter().filter(|(at, then)| *at > now && then.values().any(|left| *left < 0)) {
             for (id, _) in missing(state, then, &Counts::new()).into_iter().filter(|(_, count)| *count > 0) {
                 first_missing.entry(id).or_insert(*at);
+            }
+            if first_missing.len() == trends.len() {
+                break;
             }
         }
         let today = each(&|trend| trend.pools.iter().map(|pool| pool.demand_balance() - pool.substitution).sum());
