@@ -199,13 +199,16 @@ impl Proposer {
         Ok(outcome)
     }
 
-    /// Lets all ready tasks run, waits for the commands that are expected, and then sends all. Without load, this costs
-    /// a microsecond.
+    /// Lets all ready tasks run, waits for the commands that are expected, and then sends all.
     async fn gather(self: &Arc<Self>) {
         if std::mem::replace(&mut self.queue.lock().gathering, true) {
             return;
         }
         let gathering = Gathering(self);
+        // A yield wakes another thread, which would only delay a lone caller.
+        if self.queue.lock().callers <= 1 {
+            return;
+        }
         tokio::task::yield_now().await;
         let enough = self.enough.notified();
         let previous = {
