@@ -13,7 +13,7 @@ use operations::Progress;
 use proto::admin::cluster_client::ClusterClient;
 use proto::admin::switchover_reply::Reply;
 use proto::admin::{Check, CheckResult, NoteGapRequest, SwitchoverReport, SwitchoverRequest};
-use raft::{Outcome, Pace, Target};
+use raft::{Outcome, Pace, Target, TransferError};
 use std::net::{IpAddr, SocketAddr};
 use std::time::{Duration, Instant};
 
@@ -66,8 +66,12 @@ pub async fn switchover(
     let began = Instant::now();
     let handed = local.replica.transfer_to(target.id, local.health.address_released()).await;
     let gap = handed.map_err(|error| {
-        // Raft knows only node IDs.
-        let why = error.to_string().replacen(&format!("node {} ", target.id), "it ", 1);
+        // The messages of Raft name a node by its ID.
+        let why = match error {
+            TransferError::Unfit(_, why) => why,
+            TransferError::NotTaken(_) => "it did not take over in time".to_owned(),
+            other => other.to_string(),
+        };
         AdminError::new(Kind::ClusterState, format!("{} did not take over", target.name))
             .because(why)
             .command("ha status")
