@@ -3,7 +3,7 @@
 use super::Context;
 use super::error::CliError;
 use super::files;
-use super::output::{Format, Row, cell, count, print_one, put, readable_times, time};
+use super::output::{Format, Row, cell, print_one, put, readable_times, time};
 use super::stream;
 use super::terminal::{Yes, ask_secret, is_interactive};
 use backup::{Backup, BackupError, check_passphrase};
@@ -19,6 +19,7 @@ use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use tonic::Streaming;
+use web::view::counted;
 use zeroize::Zeroizing;
 
 /// How much of the file is read at a time.
@@ -302,10 +303,10 @@ fn summary(manifest: &BackupManifest) -> String {
         "server {} as of {}: {}, {}, {}, {}",
         manifest.server_uid,
         readable_times(time(manifest.as_of_ms).as_str().unwrap_or("its creation")),
-        count(manifest.accounts, "account"),
-        count(manifest.instances, "product instance"),
-        count(manifest.in_use, "license") + " in use",
-        count(manifest.users, "user"),
+        counted(manifest.accounts, "account", "accounts"),
+        counted(manifest.instances, "product instance", "product instances"),
+        counted(manifest.in_use, "license", "licenses") + " in use",
+        counted(manifest.users, "user", "users"),
     )
 }
 

@@ -2,7 +2,7 @@
 
 use super::Context;
 use super::error::CliError;
-use super::output::{Row, count, print_one, readable_times};
+use super::output::{Row, print_one, readable_times};
 use super::terminal::Yes;
 use clap::Subcommand;
 use license::Millis;
@@ -11,6 +11,7 @@ use proto::admin::AcceptClockRequest;
 use proto::admin::clock_client::ClockClient;
 use proto::millis;
 use std::process::ExitCode;
+use web::view::counted;
 
 /// Show or accept the clock of the active node. After an unconfirmed jump ahead, nothing expires until you correct or
 /// accept the clock.
@@ -64,7 +65,7 @@ fn warning(hours: u64, clock: &str) -> String {
         "The clock of the active node shows {clock}. That is {} and {} ahead of the expected time. If this \
          time is wrong, do not accept it: licenses and authorizations would expire too early, and you cannot undo \
          this.",
-        count(hours / 24, "day"),
-        count(hours % 24, "hour")
+        counted(hours / 24, "day", "days"),
+        counted(hours % 24, "hour", "hours")
     )
 }

@@ -117,11 +117,6 @@ pub fn cell_text(key: &str, value: &Value) -> String {
     if *IS_TERMINAL && !VERBATIM.contains(&key) { readable_times(&text) } else { text }
 }
 
-/// A number with its noun, as in `1 day` and `2 days`.
-pub fn count(number: u64, what: &str) -> String {
-    format!("{number} {what}{}", if number == 1 { "" } else { "s" })
-}
-
 /// Prints a list. The table format reports an empty list, with the word `things`.
 pub fn print_list(format: Format, things: &str, rows: &[Row]) {
     match format {
