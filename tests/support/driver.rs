@@ -269,30 +269,32 @@ impl Browser {
 
     pub fn click(&self, css: &str) {
         self.clicks.set(self.clicks.get() + 1);
-        self.runtime.block_on(async { self.client.find(Locator::Css(css)).await?.click().await }).unwrap();
+        self.with_element(Locator::Css(css), async |element| element.click().await);
     }
 
     /// Types into a field, after its present content.
     pub fn fill(&self, css: &str, text: &str) {
-        let fill = async { self.client.wait().for_element(Locator::Css(css)).await?.send_keys(text).await };
-        self.runtime.block_on(fill).unwrap_or_else(|e| panic!("{css}: {e}"));
+        self.with_element(Locator::Css(css), async |field| field.send_keys(text).await);
     }
 
     /// The content of a field.
     pub fn value(&self, css: &str) -> String {
-        let value = async { self.client.find(Locator::Css(css)).await?.prop("value").await };
-        self.runtime.block_on(value).unwrap().unwrap_or_default()
+        self.with_element(Locator::Css(css), async |field| field.prop("value").await).unwrap_or_default()
     }
 
-    /// Uses the first element at an XPath, as soon as there is one. A page that refreshes itself may replace the
-    /// element at any moment. Then it uses the new one.
+    /// Uses the first element at an XPath, as soon as there is one.
     pub fn with<T>(&self, path: &str, act: impl AsyncFn(Element) -> Result<T, CmdError>) -> T {
+        self.with_element(Locator::XPath(path), act)
+    }
+
+    /// All access to elements goes through here, because a live page can replace an element at any moment.
+    fn with_element<T>(&self, locator: Locator<'_>, act: impl AsyncFn(Element) -> Result<T, CmdError>) -> T {
         let mut result = None;
-        until(path, || {
-            match self.runtime.block_on(async { act(self.client.find(Locator::XPath(path)).await?).await }) {
+        until(&format!("{locator:?}"), || {
+            match self.runtime.block_on(async { act(self.client.find(locator).await?).await }) {
                 Ok(value) => result = Some(value),
                 Err(error) if error.is_no_such_element() || error.is_stale_element_reference() => {}
-                Err(error) => panic!("{path}: {error}"),
+                Err(error) => panic!("{locator:?}: {error}"),
             }
             result.is_some()
         });
