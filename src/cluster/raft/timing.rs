@@ -27,7 +27,6 @@ pub struct Timing {
     promised: AtomicU32,
     /// The promises of the other nodes, by node and factor.
     promises: RwLock<BTreeMap<(u64, u32), Range<Instant>>>,
-
     pub(super) acknowledgements: Arc<Acknowledgements>,
 }
 
@@ -40,7 +39,6 @@ impl Timing {
             stretch,
             promised: factor.into(),
             promises: RwLock::default(),
-
             acknowledgements: Arc::default(),
         })
     }
