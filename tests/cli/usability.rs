@@ -15,8 +15,10 @@ fn the_help_has_every_command_on_one_screen() {
     let help = output("--help");
     assert!(help.lines().count() <= 24 && help.lines().all(|line| line.len() <= 80), "{help}");
     let groups = help.lines().skip_while(|line| *line != "Commands:").skip(1).take_while(|line| !line.is_empty());
-    let listed: BTreeSet<_> = groups.flat_map(|line| line.rsplit("  ").next().unwrap().split(", ")).collect();
     let root = licraft::cli::definition();
+    let names = groups.flat_map(|line| line.rsplit("  ").next().unwrap().split(", "));
+    let listed: BTreeSet<_> =
+        names.map(|name| root.find_subcommand(name).map_or(name, clap::Command::get_name)).collect();
     let visible = root.get_subcommands().filter(|command| !command.is_hide_set()).map(clap::Command::get_name);
     assert_eq!(listed, visible.chain(["help"]).collect());
     assert_eq!(output("help"), help);
@@ -56,7 +58,7 @@ fn agent_commands_list_only_their_own_options() {
 fn suggested_commands_include_the_name() {
     let node = Node::with_account();
     let saved = stdout(&node.run(&["notice", "set", "siem", "syslog://logs.example.com"]).success());
-    assert!(saved.contains("`licraft notice test siem`"), "{saved}");
+    assert!(saved.contains("`licraft notification test siem`"), "{saved}");
 }
 
 #[test]

@@ -9,7 +9,7 @@ const GROUPS: [(&str, &str); 9] = [
     ("Connect products", "token, instance, agent"),
     ("Manage accounts", "account, virtual-account, sync"),
     ("Operate a cluster", "ha, node, backup, settings, cert, clock"),
-    ("Monitor", "alert, notice, event, check, health, doctor"),
+    ("Monitor", "alert, notification, event, check, health, doctor"),
     ("Control access", "user, api-client, admin-identity, audit"),
     ("Sell licenses", "central"),
     ("Other", "completion, version, help"),

@@ -10,7 +10,9 @@ use std::process::ExitCode;
 
 /// Manage notifications: send alerts and reports by email, webhook, chat or syslog.
 #[derive(clap::Args, Debug)]
-#[command(after_help = "Examples:\n  licraft notice set siem syslog://logs.example.com\n  licraft notice test siem")]
+#[command(after_help = "Examples:
+  licraft notification set siem syslog://logs.example.com
+  licraft notification test siem")]
 pub struct Args {
     #[command(subcommand)]
     verb: Verb,
@@ -19,28 +21,28 @@ pub struct Args {
 #[derive(Subcommand, Debug)]
 enum Verb {
     /// List the notification channels.
-    #[command(after_help = "Examples:\n  licraft notice list")]
+    #[command(after_help = "Examples:\n  licraft notification list")]
     List,
     /// Create a notification channel, or replace the channel with this name.
     #[command(after_help = "Examples:
-  licraft notice set team smtp://mail.example.com --from licraft@example.com --to ops@example.com
-  licraft notice set chat slack:// --secret-file slack-url.txt
-  licraft notice set tickets https://tickets.example.com/hook --secret-file key --severity major")]
+  licraft notification set team smtp://mail.example.com --from licraft@example.com --to ops@example.com
+  licraft notification set chat slack:// --secret-file slack-url.txt
+  licraft notification set tickets https://tickets.example.com/hook --secret-file key --severity major")]
     Set(Box<Set>),
     /// Send a test notification now.
-    #[command(after_help = "Examples:\n  licraft notice test team")]
+    #[command(after_help = "Examples:\n  licraft notification test team")]
     Test {
         /// Name of the channel.
         name: String,
     },
     /// Delete a channel. Its pending notifications are discarded.
-    #[command(after_help = "Examples:\n  licraft notice delete team")]
+    #[command(after_help = "Examples:\n  licraft notification delete team")]
     Delete {
         /// Name of the channel.
         name: String,
     },
     /// Show the delivery log, newest first.
-    #[command(after_help = "Examples:\n  licraft notice log")]
+    #[command(after_help = "Examples:\n  licraft notification log")]
     Log,
 }
 
@@ -114,7 +116,7 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
         Verb::Set(set) => {
             let secret = set.secret()?;
             let done = format!(
-                "Channel {} was saved. Test it with `licraft notice test {}`.",
+                "Channel {} was saved. Test it with `licraft notification test {}`.",
                 set.name,
                 input::shell::word(&set.name)
             );

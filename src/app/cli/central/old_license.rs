@@ -1,4 +1,4 @@
-//! `licraft central old-license`.
+//! `licraft central legacy-license`.
 
 use super::super::conversion::{Old, old_licenses};
 use super::super::error::CliError;
@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 
 /// Manage the legacy licenses that customers can convert.
 #[derive(clap::Args, Debug)]
-#[command(after_help = "Examples:\n  licraft central old-license list")]
+#[command(after_help = "Examples:\n  licraft central legacy-license list")]
 pub struct Args {
     #[command(subcommand)]
     verb: Verb,
@@ -22,10 +22,10 @@ pub struct Args {
 enum Verb {
     /// Define what a legacy license converts to. To convert it to several licenses, run this once for each.
     #[command(after_help = "Examples:
-  licraft central old-license set --serial PAK-4711 --license LIC_BASE --name Base --quantity 25")]
+  licraft central legacy-license set --serial PAK-4711 --license LIC_BASE --name Base --quantity 25")]
     Set(Box<SetArgs>),
     /// List the legacy licenses, and who has converted them.
-    #[command(after_help = "Examples:\n  licraft central old-license list -o json")]
+    #[command(after_help = "Examples:\n  licraft central legacy-license list -o json")]
     List,
 }
 

@@ -36,7 +36,7 @@ enum Verb {
   licraft central order add --smart-account Example --virtual-account Default \\
       --license LIC_BASE=100 --license LIC_SEAT=20 --last-day 2028-12-31 --reference INV-1
   licraft central order add --smart-account Example --virtual-account Default \\
-      --license LIC_TRIAL --name Trial --quantity 5 --days 14 --over-use refuse --grace 0
+      --license LIC_TRIAL --name Trial --quantity 5 --days 14 --overage refuse --grace 0
 
 The policy options start and end with this order, unless its tag is new to the catalog. Name, substitution and export
 control are for all of the customer's licenses with this tag.")]
