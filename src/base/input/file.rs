@@ -12,7 +12,7 @@ pub fn bytes(path: &Path, limit: usize) -> Result<Vec<u8>, Unusable> {
     let file = File::open(path)?;
     let about = file.metadata()?;
     if about.is_dir() {
-        return Err(Unusable::Kind { kind: "a folder", advice: "name a file in it" });
+        return Err(Unusable::Kind { kind: "a directory", advice: "name a file in it" });
     }
     if about.len() > limit as u64 {
         return Err(Unusable::TooLarge(limit));

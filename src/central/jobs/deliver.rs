@@ -84,7 +84,7 @@ async fn send(shared: &Shared, hook: &Webhook, event: CentralEvent) -> Result<Op
     let asked = error.as_ref().and_then(Pause::requested);
     let gone = asked == Some(Pause::FOREVER);
     let why = match gone {
-        true => Some("the receiver answered 410 Gone; nothing more is sent until a test succeeds".to_owned()),
+        true => Some("the server responded with 410 Gone; nothing more is sent until a test succeeds".to_owned()),
         false => error.as_ref().map(explain),
     };
     if why.is_some() && why != hook.row.failure {

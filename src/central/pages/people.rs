@@ -99,7 +99,7 @@ fn user_row(user: &UserRecord, viewer: &Viewer) -> Row {
         ),
     };
     let verbs: Vec<_> = if user.name == viewer.user.name {
-        vec![Verb::link("Password and second factor", "/password")]
+        vec![Verb::link("Password and two-factor authentication", "/password")]
     } else {
         let offered = VERBS.into_iter().zip([user.directory.is_none(), user.has_second_factor(), true]);
         let at = |path: &str| href(&format!("{USERS}/{path}"), [("name", user.name.as_str())]);

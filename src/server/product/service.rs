@@ -160,7 +160,7 @@ impl Service {
         let state = self.context.ledger.state();
         let settings = state.settings();
         let active = active.map_or_else(String::new, |name| format!("; {name} is Active"));
-        let vip = settings.vip.first().map(|vip| format!("the virtual address {vip}"));
+        let vip = settings.vip.first().map(|vip| format!("the virtual IP {vip}"));
         let place = vip.or_else(|| settings.names().into_iter().next()).unwrap_or_else(|| "the active node".into());
         let detail = format!("this node is Standby{active}; send requests to {place}");
         Problem::new(Code::Standby, detail).retry_after(500)

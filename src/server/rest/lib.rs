@@ -157,7 +157,7 @@ async fn only_where_active(app: Api, request: Request, next: Next) -> Response {
 fn standby(state: &license::State) -> Problem {
     let detail = match state.settings().shared_hosts().first() {
         Some(name) if state.settings().vip.is_empty() => format!("this node is Standby; call {name}"),
-        Some(vip) => format!("this node is Standby; call the virtual address {vip}"),
+        Some(vip) => format!("this node is Standby; call the virtual IP {vip}"),
         None => "this node is Standby; call the active node".into(),
     };
     Problem::new(("standby", 503, "Another node serves"), detail)

@@ -115,7 +115,7 @@ pub async fn post_signed(http: &Http, url: &str, secret: &str, id: &str, body: &
 
 async fn post(http: &Http, request: RequestBuilder) -> Result<()> {
     let answer = http.send(request).await?;
-    let why = format!("the receiver answered {}", answer.status());
+    let why = format!("the server responded with {}", answer.status());
     let wait = answer.headers().get("retry-after").and_then(|value| value.to_str().ok());
     match (answer.status(), wait.and_then(|value| retry_after(value, machine::now().0 / 1_000))) {
         (status, _) if status.is_success() => Ok(()),

@@ -45,7 +45,7 @@ impl Service {
 
     fn failure_alert(&self, error: &anyhow::Error) -> Alert {
         let message = format!("The backup could not be saved: {:.120}.", error.to_string());
-        let action = "Check that the folder exists on each data node, and that licraft may write there.";
+        let action = "Check that the directory exists on each data node, and that licraft may write there.";
         self.backup_alert("automatic backups", Severity::Major, message, action)
     }
 
