@@ -25,6 +25,8 @@ enum Way {
 /// More bytes than the client sends in a TLS handshake, but fewer than a handshake and a document. After this many
 /// bytes, the request was sent.
 const HANDSHAKE: usize = 900;
+/// More bytes than the session tickets, which central sends before it has read the request.
+const TICKETS: usize = 500;
 
 /// A relay in front of central, which can interrupt connections. Returns its address.
 async fn relay(central: watch::Receiver<String>, way: watch::Receiver<Way>) -> String {
@@ -45,10 +47,11 @@ async fn relay(central: watch::Receiver<String>, way: watch::Receiver<Way>) -> S
     url
 }
 
-/// Copies data in both directions. With `cut`, the client receives nothing after it has sent its request,
-/// until the server is finished.
+/// Copies data in both directions. With `cut`, the connection ends when the response arrives, so that central has
+/// finished with the request.
 async fn carry(mut client: TcpStream, mut server: TcpStream, cut: bool) {
     let (mut sent, mut up, mut down) = (0, vec![0; 16_384], vec![0; 16_384]);
+    let mut received_after_request = 0;
     loop {
         tokio::select! {
             read = client.read(&mut up) => match read {
@@ -62,8 +65,10 @@ async fn carry(mut client: TcpStream, mut server: TcpStream, cut: bool) {
             },
             read = server.read(&mut down) => match read {
                 Ok(count) if count > 0 => {
-                    // The answer is here, so central has accepted the request. Interrupt the connection now.
-                    if cut && sent > HANDSHAKE {
+                    if sent > HANDSHAKE {
+                        received_after_request += count;
+                    }
+                    if cut && received_after_request > TICKETS {
                         return;
                     }
                     if client.write_all(&down[..count]).await.is_err() {
