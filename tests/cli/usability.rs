@@ -62,6 +62,12 @@ fn suggested_commands_include_the_name() {
 }
 
 #[test]
+fn json_output_has_each_key_once() {
+    let token = stdout(&Node::with_account().run(&["token", "create", "-o", "json"]).success());
+    assert_eq!(token.matches(r#""connection":"#).count(), 1, "{token}");
+}
+
+#[test]
 fn a_missing_confirmation_does_not_look_like_a_prompt() {
     let node = Node::active();
     for command in [&["ha", "drill"][..], &["user", "delete", "ann"]] {

@@ -42,16 +42,21 @@ impl Row {
 
     /// Adds a column. Its heading comes from `key`: `smartAccount` becomes `Smart Account`.
     #[must_use]
-    pub fn with(mut self, key: &str, value: Value) -> Self {
-        self.cells.push((key.to_owned(), value, true));
-        self
+    pub fn with(self, key: &str, value: Value) -> Self {
+        self.set(key, value, true)
     }
 
     /// Adds a value only for JSON, so that tables do not become too wide.
     #[must_use]
-    pub fn json_only(mut self, key: &'static str, value: Value) -> Self {
-        self.cells.push((key.to_owned(), value, false));
-        self
+    pub fn json_only(self, key: &'static str, value: Value) -> Self {
+        self.set(key, value, false)
+    }
+
+    /// Replaces an earlier value, because strict JSON parsers reject a repeated key.
+    fn set(self, key: &str, value: Value, is_shown: bool) -> Self {
+        let mut row = self.without(&[key]);
+        row.cells.push((key.to_owned(), value, is_shown));
+        row
     }
 
     /// Removes the values with these names, because they have their own tables.

@@ -160,11 +160,7 @@ pub async fn issue(asked: CreateTokenRequest, context: &Context) -> Result<(), C
             }
             put(&format!("{}\n", made.register));
         }
-        format => print_one(
-            format,
-            &Row::of(&made, &["id", "token", "expires", "url", "ca", "register"])
-                .json_only("connection", made.connection.as_str().into()),
-        ),
+        format => print_one(format, &Row::of(&made, &["id", "token", "expires", "url", "ca", "register"])),
     }
     Ok(())
 }
