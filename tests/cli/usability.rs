@@ -99,12 +99,13 @@ fn the_socket_option_overrides_the_endpoint_variable() {
 }
 
 #[test]
-fn the_status_of_a_running_cluster_opens_with_a_summary() {
+fn the_status_of_a_running_server_opens_with_a_summary() {
     let node = Node::active();
     for (state, start) in [
         (ClusterState::Normal, "Health:       Normal\nActive node:  primary-node\nAddress:      192.168.1.12\n\n"),
         (ClusterState::Degraded, "Health:       Degraded\n"),
         (ClusterState::NoQuorum, "Health:       No quorum\n"),
+        (ClusterState::Standalone, "Health:       Standalone (serving, without high availability)\n"),
         (ClusterState::Stopped, "Error: cluster is not currently running on this node\n"),
     ] {
         node.cluster.status.lock().cluster = state;
