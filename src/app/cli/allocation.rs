@@ -114,15 +114,7 @@ async fn set(kind: SeatRuleKind, rule: Rule, count: Option<u64>, context: &Conte
     let VirtualAccountRef { account, virtual_account } = place.into();
     let targets = [(user, RuleTarget::User), (group, RuleTarget::Group), (label, RuleTarget::Label)];
     let target = targets.into_iter().find_map(|(is_chosen, target)| is_chosen.then_some(target));
-    let done = match (kind, remove) {
-        (SeatRuleKind::Allow, true) => "The rule was removed. A license without allow rules is available to everyone.",
-        (SeatRuleKind::Allow, false) => {
-            "The rule was saved. Only requests that match an allow rule get this license. Products keep what they \
-             already have."
-        }
-        (_, true) => "The rule was removed.",
-        (_, false) => "The rule was saved. Products keep what they already have.",
-    };
+    let done = &confirmation(kind, target, &name, remove);
     // Older servers know only this call.
     if target.is_none() && matches!(kind, SeatRuleKind::Reservation | SeatRuleKind::Cap) {
         let request = SetSeatRuleRequest { account, virtual_account, license, kind: kind.into(), name, count };
@@ -132,6 +124,25 @@ async fn set(kind: SeatRuleKind, rule: Rule, count: Option<u64>, context: &Conte
     let request =
         SetAllocationRuleRequest { account, virtual_account, license, kind: kind.into(), target, name, count, remove };
     context.change(done, request, |c, r| async move { AllocationClient::new(c).set_rule(r).await }).await
+}
+
+/// Names the rule's target, because a group's name without `--group` makes a rule for a user.
+fn confirmation(kind: SeatRuleKind, target: Option<RuleTarget>, name: &str, is_removed: bool) -> String {
+    let target = match (target, kind) {
+        (Some(RuleTarget::Group), _) => format!("group {name}"),
+        (Some(RuleTarget::Label), _) | (None, SeatRuleKind::Reservation) => format!("label {name}"),
+        _ if name == "*" => "each user".to_owned(),
+        _ => format!("user {name}"),
+    };
+    let result = match (kind, is_removed) {
+        (SeatRuleKind::Allow, true) => "removed. A license without allow rules is available to everyone",
+        (SeatRuleKind::Allow, false) => {
+            "saved. Only requests that match an allow rule get this license. Products keep what they already have"
+        }
+        (_, true) => "removed",
+        (_, false) => "saved. Products keep what they already have",
+    };
+    format!("The rule for {target} was {result}.")
 }
 
 async fn list(place: Place, context: &Context) -> Result<(), CliError> {
@@ -163,4 +174,21 @@ async fn explain(inquiry: Inquiry, context: &Context) -> Result<(), CliError> {
         context.say(&format!("Matches: {}{in_use}", rule.rule));
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_confirmation_names_the_target_of_the_rule() {
+        for (kind, target, name, expected) in [
+            (SeatRuleKind::Cap, None, "design", "user design"),
+            (SeatRuleKind::Cap, Some(RuleTarget::Group), "design", "group design"),
+            (SeatRuleKind::Cap, None, "*", "each user"),
+            (SeatRuleKind::Reservation, None, "support", "label support"),
+        ] {
+            assert_eq!(confirmation(kind, target, name, true), format!("The rule for {expected} was removed."));
+        }
+    }
 }
