@@ -29,6 +29,15 @@ async fn the_search_knows_the_usual_terms() {
 }
 
 #[tokio::test]
+async fn an_air_gapped_server_promises_no_automatic_synchronization() {
+    let gui = Gui::new();
+    gui.fill("TEST");
+    assert_eq!(gui.ledger.state().settings().central_url, "");
+    let cookie = gui.sign_in("admin", PASSWORD).await;
+    gui.get("/", &cookie).await.lacks("Automatic synchronization");
+}
+
+#[tokio::test]
 async fn license_tables_are_compact_unless_columns_are_chosen() {
     let gui = Gui::new();
     gui.fill("TEST");
