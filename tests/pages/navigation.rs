@@ -21,6 +21,8 @@ async fn the_search_knows_the_usual_terms() {
         ("SSO", "Set up SSO"),
         ("notifications", "Add a notification channel"),
         ("queue", "See who is waiting for a seat"),
+        ("air-gapped", "Synchronize with files"),
+        ("quota", "Set an allocation rule"),
         ("logs", "Read the event log"),
         ("logs", "Read the audit log"),
     ] {

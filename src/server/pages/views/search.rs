@@ -27,6 +27,19 @@ const COMMANDS: &[(&str, &str, &str, Action)] = &[
     ("Create a virtual account", "new", "/inventory#name", Action::ManageVirtualAccounts),
     ("Request an account", "new create approve", "/accounts/requests", Action::ManageAccounts),
     ("Synchronize now", "central", "/synchronization", Action::Synchronize),
+    (
+        "Synchronize with files",
+        "air-gapped air gapped airgapped offline synchronization export request import response",
+        "/synchronization",
+        Action::Synchronize,
+    ),
+    (
+        "Set an allocation rule",
+        "rules allow deny reserve reservation cap quota limit user group",
+        "/seats",
+        Action::ManageInstances,
+    ),
+    ("Create a group", "new groups users hosts subnets", "/groups", Action::ManageInstances),
     ("Create a user", "new person role", "/users#name", Action::ManageUsers),
     ("Change password", "sessions sign out", "/password", Action::Look),
     ("Set up two-factor authentication", "totp 2fa", "/two-factor", Action::Look),
@@ -112,6 +125,10 @@ pub async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -
         vas.map(|(_, va)| (scope.va_link(va), counted(va.instances, "product instance", "product instances").into()))
             .collect(),
     );
+    let groups = scope.vas.iter().flat_map(|(_, va)| state.allocation_groups(va.id).map(move |group| (*va, group)));
+    let groups = groups.filter(|(_, group)| has(&[&group.name]));
+    let groups = groups.map(|(va, group)| (link(&group.name, format!("/groups/{}", group.id)), scope.va_link(va)));
+    add("Group", "/groups", 0, groups.collect());
     let users = state.users().filter(|user| viewer.may_somewhere(Action::ManageUsers) && has(&[&user.name]));
     add(
         "User",
