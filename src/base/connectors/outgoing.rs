@@ -195,7 +195,8 @@ pub(crate) fn http_with(tls: ClientConfig) -> reqwest::ClientBuilder {
 #[must_use]
 pub fn explain(error: &anyhow::Error) -> String {
     let why = net::causes(&**error);
-    match why.contains("UnknownIssuer") {
+    // The signature is bad if a trusted CA has the name of the issuer, but another key.
+    match why.contains("UnknownIssuer") || why.contains("BadSignature") {
         true => format!("{why}; if your company has issued this certificate, add its CA to `trusted-ca`"),
         false if why.contains("InvalidContentType") => {
             "this port does not begin with TLS; check the port, or use smtp:// or ldap:// for StartTLS".to_owned()

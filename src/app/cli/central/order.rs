@@ -34,9 +34,11 @@ enum Verb {
     /// Create an order, which adds to the customer's existing licenses.
     #[command(after_help = "Examples:
   licraft central order add --smart-account Example --virtual-account Default \\
-      --license LIC_BASE=100 --license LIC_SEAT=20 --last-day 2028-12-31 --reference INV-1
-  licraft central order add --smart-account Example --virtual-account Default \\
       --license LIC_TRIAL --name Trial --quantity 5 --days 14 --overage refuse --grace 0
+  licraft central order add --smart-account Example --virtual-account Default \\
+      --license LIC_BASE=100 --license LIC_SEAT=20 --last-day 2028-12-31 --reference INV-1
+
+A new tag needs --name. For an order with several lines, first add new tags with `licraft central catalog set`.
 
 The policy options start and end with this order, unless its tag is new to the catalog. Name, substitution and export
 control are for all of the customer's licenses with this tag.")]
@@ -197,7 +199,7 @@ impl AddArgs {
     fn order(self) -> Result<(OrderAction, Sending), CliError> {
         if self.rules.name.is_some() && self.license.len() > 1 {
             return Err(CliError::usage("--name is for an order with one license")
-                .hint("name each new license first, with `licraft central entitle` and no quantity"));
+                .hint("first add each new license to the catalog: `licraft central catalog set TAG --name NAME`"));
         }
         if self.quantity.is_some() && self.license.iter().any(|text| tag_and_quantity(text).is_ok()) {
             return Err(CliError::usage("the quantity is given twice").hint("use either TAG=N or --quantity"));

@@ -88,7 +88,7 @@ pub fn entered(address: &str, secret: &str) -> Result<(String, String), WrongVal
 
 pub(super) fn of_chat(secret: &str) -> Result<Url, WrongValue> {
     let url = Url::parse(secret).ok().filter(|url| url.scheme() == "https");
-    url.ok_or_else(|| wrong("secret", "enter the whole address of the webhook, beginning with https://"))
+    url.ok_or_else(|| wrong("secret", "the secret of a chat channel must be its webhook URL, beginning with https://"))
 }
 
 #[cfg(test)]
