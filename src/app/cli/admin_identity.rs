@@ -44,6 +44,7 @@ enum Verb {
     /// Revoke an admin identity immediately, even on open connections.
     #[command(after_help = "Examples:\n  licraft admin-identity revoke ops --yes")]
     Revoke {
+        /// Name of the admin identity.
         name: String,
         #[command(flatten)]
         yes: Yes,

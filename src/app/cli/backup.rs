@@ -61,6 +61,7 @@ struct SaveArgs {
   licraft backup verify licraft.backup
   licraft backup verify licraft.backup --passphrase-file /etc/licraft/backup.passphrase -o json")]
 struct VerifyArgs {
+    /// The backup file.
     file: PathBuf,
     #[command(flatten)]
     passphrase: PassphraseFile,
@@ -72,6 +73,7 @@ struct VerifyArgs {
   licraft backup restore licraft.backup
   licraft backup restore licraft.backup --replace --yes --passphrase-file /etc/licraft/backup.passphrase")]
 struct RestoreArgs {
+    /// The backup file.
     file: PathBuf,
     #[command(flatten)]
     passphrase: PassphraseFile,

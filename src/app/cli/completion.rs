@@ -12,6 +12,7 @@ use std::process::ExitCode;
   licraft completion bash > /etc/bash_completion.d/licraft
   licraft completion zsh > ~/.zfunc/_licraft")]
 pub struct Args {
+    /// The shell that will load the script.
     #[arg(value_name = "SHELL")]
     shell: Shell,
 }

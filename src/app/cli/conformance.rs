@@ -7,7 +7,7 @@ use serde_json::json;
 use std::process::ExitCode;
 
 #[derive(clap::Args, Debug)]
-#[command(after_help = "Example:\n  licraft agent conformance --skip files,reports -- ./my-driver")]
+#[command(after_help = "Examples:\n  licraft agent conformance --skip files,reports -- ./my-driver")]
 #[command(after_long_help = include_str!("../../sdk/conformance/README.md"))]
 pub struct Args {
     /// Check only these rules or groups.

@@ -71,7 +71,7 @@ use tonic::{Request, Response, Status, Streaming};
 
 Examples:
   licraft demo
-  licraft token create --account TEST")]
+  licraft license list")]
 struct Cli {
     /// Output format.
     #[arg(short, long, value_enum, default_value_t, global = true, value_name = "FORMAT")]

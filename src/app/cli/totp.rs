@@ -22,10 +22,14 @@ pub struct Args {
 enum Verb {
     /// Set up two-factor authentication for a user. It is enabled once you confirm the first code.
     #[command(after_help = "Examples:\n  licraft user totp enrol ann")]
-    Enrol { name: String },
+    Enrol {
+        /// Name of the user.
+        name: String,
+    },
     /// Confirm the setup with a code from the authenticator. The user is signed out everywhere.
     #[command(after_help = "Examples:\n  licraft user totp confirm ann 123456")]
     Confirm {
+        /// Name of the user.
         name: String,
         /// Code that the authenticator shows now.
         code: String,
@@ -33,6 +37,7 @@ enum Verb {
     /// Turn off two-factor authentication, if a user has lost the authenticator. The user is signed out everywhere.
     #[command(after_help = "Examples:\n  licraft user totp reset ann --yes")]
     Reset {
+        /// Name of the user.
         name: String,
         #[command(flatten)]
         yes: Yes,

@@ -45,6 +45,7 @@ enum Verb {
   licraft user create bob --role local-account-administrator --account TEST
   licraft user create eve --role virtual-account-administrator --virtual-account TEST/Lab --password-file eve.password")]
     Create {
+        /// Name of the user.
         name: String,
         /// Role of the user; see `licraft user --help`.
         #[arg(long, default_value = "read-only", value_parser = role_named)]
@@ -59,6 +60,7 @@ enum Verb {
         after_help = "Examples:\n  licraft user passwd admin\n  licraft user passwd ann --password-file ann.password"
     )]
     Passwd {
+        /// Name of the user.
         name: String,
         #[command(flatten)]
         password: PasswordFile,
@@ -66,7 +68,9 @@ enum Verb {
     /// Change the role of a user.
     #[command(after_help = "Examples:\n  licraft user role ann read-only")]
     Role {
+        /// Name of the user.
         name: String,
+        /// The new role; see `licraft user --help`.
         #[arg(value_parser = role_named)]
         role: Role,
         #[command(flatten)]
@@ -90,6 +94,7 @@ enum Verb {
 
 #[derive(clap::Args, Debug)]
 struct Change {
+    /// Name of the user.
     name: String,
     #[command(flatten)]
     yes: Yes,
@@ -97,6 +102,7 @@ struct Change {
 
 #[derive(clap::Args, Debug)]
 struct Named {
+    /// Name of the user.
     name: String,
 }
 

@@ -13,6 +13,7 @@ use url::Url;
 
 #[derive(clap::Args, Debug)]
 pub struct Args {
+    /// URL of the license server.
     #[arg(long, value_name = "URL")]
     url: Url,
     /// PEM file of the CA that signed the TLS certificate of the server.
@@ -23,6 +24,7 @@ pub struct Args {
     /// Registration token with enough uses left.
     #[arg(long, env = "LICRAFT_TOKEN", hide_env_values = true)]
     token: String,
+    /// Number of product instances to register.
     #[arg(long, default_value_t = 64)]
     instances: usize,
     /// Number of connections. Each one sends the requests for its share of the instances, one at a time.
@@ -39,6 +41,7 @@ pub struct Args {
     /// Stop after this number of requests; 0: only register.
     #[arg(long)]
     pub requests: Option<u64>,
+    /// License and count that each instance requests; may be repeated.
     #[arg(long = "license", value_name = "TAG=COUNT")]
     licenses: Vec<LicenseCount>,
     /// Fraction of responses whose signature is verified, 0 to 1.

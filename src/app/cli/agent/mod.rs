@@ -30,7 +30,7 @@ const RETURN_PATIENCE: Duration = Duration::from_secs(3);
 /// Act as a product: register, request licenses, and renew them.
 #[derive(clap::Args, Debug)]
 #[command(
-    after_help = "Example:\n  LICRAFT_CONNECTION=licraft://TOKEN@10.0.0.12/sha256:HEX licraft agent register\n  \
+    after_help = "Examples:\n  LICRAFT_CONNECTION=licraft://TOKEN@10.0.0.12/sha256:HEX licraft agent register\n  \
                         licraft agent request --license PRIME_BASE=1\n  \
                         licraft agent status --dir /var/lib/product"
 )]
@@ -42,18 +42,32 @@ pub struct Args {
 #[derive(clap::Subcommand, Debug)]
 enum Command {
     /// Register this product with a token.
+    #[command(after_help = "Examples:
+  LICRAFT_CONNECTION=licraft://TOKEN@10.0.0.12/sha256:HEX licraft agent register
+  licraft agent register --token TOKEN --root vendor-root.pem --to-file request.json")]
     Register(Box<RegisterArgs>),
     /// Request licenses. Licenses that are not in the list are released.
+    #[command(after_help = "Examples:
+  licraft agent request --license BASE=1 --license SOLVER=2
+  licraft agent request --license BASE=1 --borrow 30")]
     Request(RequestArgs),
     /// Show the last known status without contacting the server.
+    #[command(after_help = "Examples:\n  licraft agent status --dir /var/lib/product")]
     Status(Connection),
     /// Show the free seats, their holders and the queue of this virtual account.
     Seats(Box<pools::Args>),
     /// Renew the authorization, or the ID certificate.
+    #[command(after_help = "Examples:
+  licraft agent renew
+  licraft agent renew --id --new-key")]
     Renew(RenewArgs),
     /// Release some or all licenses.
+    #[command(after_help = "Examples:
+  licraft agent release
+  licraft agent release SOLVER")]
     Release(ReleaseArgs),
     /// Deregister this product and release its licenses.
+    #[command(after_help = "Examples:\n  licraft agent deregister --dir /var/lib/product")]
     Deregister(Connection),
     /// Keep renewing the authorization, seats and certificate until interrupted, then release the seats.
     ///
@@ -61,8 +75,12 @@ enum Command {
     /// is 75 if no seat was granted or the seat was lost.
     Run(Box<job::Args>),
     /// Record metered usage locally. This needs no registration and no server.
+    #[command(after_help = "Examples:\n  licraft agent measure TRAFFIC=40")]
     Measure(Box<MeasureArgs>),
     /// Send the recorded usage, and delete the records that central has acknowledged.
+    #[command(after_help = "Examples:
+  licraft agent report
+  licraft agent report --to-file usage.json")]
     Report {
         #[command(flatten)]
         connection: Connection,
@@ -71,6 +89,7 @@ enum Command {
         token: Option<String>,
     },
     /// Import the response to a request that was written with --to-file.
+    #[command(after_help = "Examples:\n  licraft agent import response.json")]
     Import {
         #[command(flatten)]
         connection: Connection,
@@ -79,6 +98,8 @@ enum Command {
         file: PathBuf,
     },
     /// Simulate many products to load-test a server.
+    #[command(after_help = "Examples:
+  licraft agent simulate --url https://10.0.0.12/SmartTransport --ca ca.pem --token TOKEN --license BASE=1")]
     Simulate(load::Args),
     /// Check an agent in any language against the rules of the protocol.
     Conformance(super::conformance::Args),
@@ -175,6 +196,7 @@ struct Identity {
     /// Serial number of the device. Default: made from the ID of this machine, or random if it has none.
     #[arg(long)]
     sn: Option<String>,
+    /// Product type that the server shows and groups its reports by.
     #[arg(long, default_value = "Product")]
     product_type: String,
     /// Host name to send. Default: the name of this machine.

@@ -29,8 +29,10 @@ use std::path::Path;
 Omitted options keep their values. The quantity replaces that of the term with the same last day, from now or from
 --term-start on; without such a term, it adds one. To sell, renew or cancel, `licraft central order` is more direct.")]
 pub struct Args {
+    /// The customer.
     #[arg(long, value_name = "NAME")]
     smart_account: String,
+    /// The customer's virtual account.
     #[arg(long, value_name = "NAME")]
     virtual_account: String,
     /// Entitlement tag that products ask for.

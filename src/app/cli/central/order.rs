@@ -115,8 +115,10 @@ control are for all of the customer's licenses with this tag.")]
 
 #[derive(clap::Args, Debug)]
 struct Filter {
+    /// Only this customer.
     #[arg(long, value_name = "NAME")]
     smart_account: Option<String>,
+    /// Only this virtual account.
     #[arg(long, value_name = "NAME")]
     virtual_account: Option<String>,
     /// Entitlement tag.
@@ -171,8 +173,10 @@ struct End {
 
 #[derive(clap::Args, Debug)]
 struct AddArgs {
+    /// The customer.
     #[arg(long, value_name = "NAME")]
     smart_account: String,
+    /// The customer's virtual account.
     #[arg(long, value_name = "NAME")]
     virtual_account: String,
     /// Entitlement tag, or TAG=N without --quantity; may be repeated for more lines.

@@ -31,8 +31,10 @@ enum Verb {
 
 The customer runs the printed command on their server, or enters the code on the Accounts page.")]
     Create {
+        /// The customer.
         #[arg(long, value_name = "NAME")]
         smart_account: String,
+        /// The customer's virtual account.
         #[arg(long, value_name = "NAME")]
         virtual_account: String,
         /// Number of days the code is valid.

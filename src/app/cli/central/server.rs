@@ -47,6 +47,7 @@ enum Verb {
     #[command(after_help = "Examples:
   licraft central server revoke 6f1c…")]
     Revoke {
+        /// Server UID from `server list`.
         server: String,
         #[command(flatten)]
         yes: Yes,
@@ -55,6 +56,7 @@ enum Verb {
     #[command(after_help = "Examples:
   licraft central server release 6f1c… --account TEST")]
     Release {
+        /// Server UID from `server list`.
         server: String,
         /// The account's name on the server.
         #[arg(long, value_name = "NAME")]
