@@ -62,6 +62,14 @@ fn suggested_commands_include_the_name() {
 }
 
 #[test]
+fn a_setting_says_which_secret_it_deletes() {
+    let node = Node::with_account();
+    let set = |key, value| stderr(&node.run(&["settings", "set", key, value]).success());
+    assert!(set("ldap-url", "ldaps://ldap.example.com").contains("deletes the stored ldap-bind-password"));
+    assert_eq!(set("ldap-base", "dc=example,dc=com"), "");
+}
+
+#[test]
 fn json_output_has_each_key_once() {
     let token = stdout(&Node::with_account().run(&["token", "create", "-o", "json"]).success());
     assert_eq!(token.matches(r#""connection":"#).count(), 1, "{token}");

@@ -2,6 +2,7 @@
 
 use super::Context;
 use super::error::CliError;
+use calls::settings::Input;
 use clap::Subcommand;
 use proto::admin::settings_client::SettingsClient;
 use proto::admin::{ListSettingsRequest, SetSettingRequest};
@@ -57,6 +58,14 @@ pub(super) fn given(key: &str, value: String) -> Result<String, CliError> {
     Ok(content)
 }
 
+/// A secret is deleted with the address that it belongs to, so that it is never sent to another server.
+pub(super) fn note_dependent_secret(key: &str) {
+    let belongs_to_key = |input: &Input| matches!(input, Input::Secret(owner) if *owner == key);
+    if let Some(secret) = calls::settings::all().find(|setting| belongs_to_key(&setting.input)) {
+        eprintln!("Note: a change of {key} deletes the stored {}. If you use one, set it now.", secret.key);
+    }
+}
+
 pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
     match args.verb {
         Verb::Get { key } => {
@@ -77,6 +86,7 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
                 value => format!("`{value}`"),
             };
             context.done(&format!("{} is now {shown}.", setting.key), &setting);
+            note_dependent_secret(&setting.key);
         }
     }
     Ok(ExitCode::SUCCESS)

@@ -54,8 +54,10 @@ pub async fn settings(dir: &Path, args: SettingsArgs, format: Format) -> Result<
         Verb::Get { key } => list(format, ask(dir, OperateRequest::Settings { key }.into()).await?),
         Verb::Set { key, value } => {
             let value = super::super::settings::given(&key, value)?;
-            let asked = vec![(key, value)];
-            done(format, ask(dir, OperateRequest::SetSettings(asked).into()).await?)
+            let asked = vec![(key.clone(), value)];
+            done(format, ask(dir, OperateRequest::SetSettings(asked).into()).await?)?;
+            super::super::settings::note_dependent_secret(&key);
+            Ok(())
         }
     }
 }
