@@ -87,6 +87,8 @@ fn a_missing_confirmation_does_not_look_like_a_prompt() {
 #[test]
 fn aliases_lead_to_their_commands() {
     assert_eq!(output("notification list -h"), output("notice list -h"));
+    assert_eq!(output("notification add -h"), output("notice set -h"));
+    assert_eq!(output("central order create -h"), output("central order add -h"));
     assert_eq!(output("central customer list -h"), output("central account list -h"));
     assert_eq!(output("central legacy-license list -h"), output("central old-license list -h"));
     licraft::cli::definition().try_get_matches_from("licraft central catalog set A --overage 10%".split(' ')).unwrap();

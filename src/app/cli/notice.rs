@@ -24,7 +24,7 @@ enum Verb {
     #[command(after_help = "Examples:\n  licraft notification list")]
     List,
     /// Create a notification channel, or replace the channel with this name.
-    #[command(after_help = "Examples:
+    #[command(aliases = ["add", "create"], after_help = "Examples:
   licraft notification set team smtp://mail.example.com --from licraft@example.com --to ops@example.com
   licraft notification set chat slack:// --secret-file slack-url.txt
   licraft notification set tickets https://tickets.example.com/hook --secret-file key --severity major")]

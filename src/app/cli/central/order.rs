@@ -32,7 +32,9 @@ pub struct Args {
 #[derive(Subcommand, Debug)]
 enum Verb {
     /// Create an order, which adds to the customer's existing licenses.
-    #[command(after_help = "Examples:
+    #[command(
+        alias = "create",
+        after_help = "Examples:
   licraft central order add --smart-account Example --virtual-account Default \\
       --license LIC_TRIAL --name Trial --quantity 5 --days 14 --overage refuse --grace 0
   licraft central order add --smart-account Example --virtual-account Default \\
@@ -41,7 +43,8 @@ enum Verb {
 A new tag needs --name. For an order with several lines, first add new tags with `licraft central catalog set`.
 
 The policy options start and end with this order, unless its tag is new to the catalog. Name, substitution and export
-control are for all of the customer's licenses with this tag.")]
+control are for all of the customer's licenses with this tag."
+    )]
     Add(Box<AddArgs>),
     /// Renew an order. The renewal starts when the order, or its latest renewal, expires.
     #[command(group(ArgGroup::new("length").args(["last_day", "days", "months", "years"]).required(true)), after_help = "Examples:
