@@ -192,9 +192,9 @@ fn set_up(config: &Config, name: &str, role: NodeRole) -> Result<Config, AdminEr
 }
 
 fn not_let_in(error: PairingError) -> AdminError {
-    AdminError::new(Kind::Unreachable, "the cluster refused this node; nothing was changed")
+    AdminError::new(Kind::Unreachable, "this node could not join the cluster; nothing was changed")
         .because(error.to_string())
-        .hint("check the address and the code that ")
+        .hint("use the active node's own address (not the virtual IP) and the code that ")
         .command("ha generate-keys")
         .then(" printed, or run it again for a new code")
 }

@@ -31,7 +31,7 @@ fn pairing_refuses_mistakes_and_changes_nothing() {
     join_with(SECONDARY, "10.77.0.99:7440", &code, "does not answer");
     join_with(SECONDARY, &join, "open-sesame", "this is not a valid pairing code");
     let other = code.replace(|c: char| c.is_ascii_digit(), "2");
-    join_with(SECONDARY, &join, &other, "the cluster refused this node");
+    join_with(SECONDARY, &join, &other, "this node could not join the cluster");
     refused(
         SECONDARY,
         &["ha", "provision-witness", "--join", &join, "--code", &code],
