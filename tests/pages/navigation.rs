@@ -31,12 +31,24 @@ async fn the_search_knows_the_usual_terms() {
 }
 
 #[tokio::test]
+async fn the_search_finds_a_group() {
+    let gui = Gui::new();
+    gui.fill("TEST");
+    let va = gui.ledger.state().accounts().next().unwrap().default_va;
+    let group =
+        gui.done(Command::ChangeGroup { va, name: "Design".into(), add: vec![], remove: vec![], replace: false });
+    let cookie = gui.sign_in("admin", PASSWORD).await;
+    gui.get("/search?q=design", &cookie).await.has(&format!(r#"href="/groups/{group}""#));
+}
+
+#[tokio::test]
 async fn an_air_gapped_server_promises_no_automatic_synchronization() {
     let gui = Gui::new();
     gui.fill("TEST");
-    assert_eq!(gui.ledger.state().settings().central_url, "");
     let cookie = gui.sign_in("admin", PASSWORD).await;
     gui.get("/", &cookie).await.lacks("Automatic synchronization");
+    gui.submit("/settings", &cookie, &[("central-url", "https://central.example")]).await;
+    gui.get("/", &cookie).await.says("Automatic synchronization");
 }
 
 #[tokio::test]
