@@ -9,6 +9,7 @@ use super::finding::{Finding, Reporter};
 use super::judge::{Facts, Member};
 use super::member::LocalMember;
 use super::sealing::settle_keys;
+use super::status::changing;
 use license::{Command, Settings};
 use net::{AdminError, Kind};
 use operations::{Progress, on_behalf};
@@ -46,6 +47,9 @@ async fn step_aside_unless(
     progress: &Progress,
     pointless: impl Fn() -> bool,
 ) -> Result<(), AdminError> {
+    // During a failover, and until its reports arrive, no node seems to serve. The next one may need this node's vote.
+    let failover = (local.replica.timing().lease() * 2 + SETTLE).min(STEP_ASIDE);
+    local.wait_for(failover, || (!changing(&look(&local.replica)) || pointless()).then_some(())).await;
     let facts = look(&local.replica);
     if facts.active.is_none() {
         return Ok(());
