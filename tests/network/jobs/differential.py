@@ -190,11 +190,14 @@ def stop_and_continue(wrapper, audience, number):
 
 def shell(wrapper, line):
     """Ctrl-Z, `fg`, input and Ctrl-C in an interactive shell."""
-    reader = shlex.join([*wrapper, "sh", "-c", "echo $$ > command; exec cat /dev/tty > typed"])
+    # All commands of a pipeline keep running (hence descriptor 3): the status after Ctrl-Z depends on which have ended.
+    reader = shlex.join([*wrapper, "sh", "-c", "echo $$ > command; exec cat /dev/tty 3>&1 > typed"])
     job = Job(["bash", "--norc", "--noediting", "+o", "history", "-i"], "terminal")
     Path("script").write_text(f"{reader}; echo went on >> codes")
     job.type(line.format(reader) + "\n")
     command = pid_of("command")
+    if "|" in line:
+        pid_of("consumer")
     if not line.endswith("&"):
         job.type("\x1a")
     reaches("T", command)
@@ -251,7 +254,8 @@ def scenarios():
     if os.environ.get("LICRAFT_TEST_ALL"):
         yield from product([death], media, audiences, FATAL)
     yield from product([stop_and_continue], [*audiences, "command"], [SIGTSTP, SIGSTOP])
-    yield from product([shell], ["{}", "{} < /dev/null", "true | {} | cat", "{} &", "bash script"])
+    pipeline = "sleep 600 | {} | sh -c 'echo $$ > consumer; exec cat'"
+    yield from product([shell], ["{}", "{} < /dev/null", pipeline, "{} &", "bash script"])
     yield from product([own_group], [SIGTERM, SIGKILL])
     yield from product([script], media, ["exit 143", "kill 0", "ls /proc/self/fd; test -t 0 -a -t 1 -a -t 2"])
     yield script, "pipe", "env | grep -Ev '^(LICRAFT_TOKEN|LICRAFT_SEATS|PWD)=' | sort | cksum"
