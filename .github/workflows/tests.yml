@@ -49,6 +49,6 @@ jobs:
         uses: actions/cache@v4
         with:
           path: ~/.cache/licraft/releases
-          key: releases ${{ matrix.tier }} ${{ hashFiles('tests/build-release', 'tests/support/pins.rs') }}
+          key: releases ${{ matrix.tier }} ${{ hashFiles('tests/runner/build-release', 'tests/support/testkit/pins.rs') }}
       - if: matrix.tier != ''
         run: tests/run ${{ matrix.tier }}

@@ -21,12 +21,12 @@
 
 mod container;
 #[allow(dead_code, reason = "the tests use more of it")]
-#[path = "../../tests/containers/engine.rs"]
+#[path = "../../tests/suites/containers/engine.rs"]
 mod engine;
 #[allow(dead_code, reason = "`cluster` uses more of it")]
 #[path = "../cluster/report.rs"]
 mod report;
-#[path = "../../tests/containers/stack.rs"]
+#[path = "../../tests/suites/containers/stack.rs"]
 mod stack;
 #[allow(dead_code, reason = "`cluster` uses more of it")]
 #[path = "../cluster/turns.rs"]

@@ -104,7 +104,7 @@ mod tests {
     use std::sync::LazyLock;
 
     static VECTORS: LazyLock<Value> =
-        LazyLock::new(|| serde_json::from_str(include_str!("../../tests/vectors/product/proofs.json")).unwrap());
+        LazyLock::new(|| serde_json::from_str(include_str!("../../tests/data/vectors/product/proofs.json")).unwrap());
 
     fn open(state: Option<&[u8]>, case: &Value) -> Core {
         let mut setup = Setup::parse("url=https://s pid=P sn=1 product_type=P software_version=1".split(' ')).unwrap();

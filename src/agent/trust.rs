@@ -289,7 +289,7 @@ mod tests {
     #[test]
     fn each_vector_is_refused_at_its_step() {
         let vectors: serde_json::Value =
-            serde_json::from_str(include_str!("../../tests/vectors/product/verification.json")).unwrap();
+            serde_json::from_str(include_str!("../../tests/data/vectors/product/verification.json")).unwrap();
         let text = |name: &str| vectors[name].as_str().unwrap().to_owned();
         for vector in vectors["answers"].as_array().unwrap() {
             let mut trust =

@@ -1,7 +1,7 @@
 //! Central's embedded store: one redb table with the records, and one for each index. Every commit is atomic, and on disk before it is acknowledged.
 //!
 //! It is not sled, which the nodes use together with their own log. Without that log, sled can lose data in a power
-//! cut: it reuses parts of its file before their replacements are safely on disk (`tests/store/central.rs` shows it).
+//! cut: it reuses parts of its file before their replacements are safely on disk (the `store` suite shows it).
 
 use super::{Reader, write_indexed};
 use redb::{Database, ReadableDatabase, TableDefinition};

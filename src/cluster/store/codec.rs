@@ -1,7 +1,7 @@
 //! The format of data on disk and between nodes, and the sealed batch of a log entry.
 //!
 //! [`super::format`] says how stored types can have new fields and variants. Nothing else in them may change.
-//! `tests/golden/` has a file of each kind, and every later version must be able to read it.
+//! `tests/data/golden/` has a file of each kind, and every later version must be able to read it.
 
 use super::format::{Reader, Unknown, Writer};
 use super::types::{Envelope, LeaderId};

@@ -21,7 +21,7 @@ func must(t *testing.T, err error) {
 
 func readVector(t *testing.T, name string, value any) {
 	t.Helper()
-	data, err := os.ReadFile("../../../tests/vectors/product/" + name)
+	data, err := os.ReadFile("../../../tests/data/vectors/product/" + name)
 	must(t, err)
 	must(t, json.Unmarshal(data, value))
 }

@@ -1,0 +1,59 @@
+//! Each agent, installed outside the checkout in the way of its language, gets a license. The steps are in `install`.
+
+use super::{need_sdks, sh};
+use testkit::pins::{FIRST_DAY, Site};
+
+/// Each way builds and runs this number of products.
+fn licensed(ways: &[(&str, usize)]) {
+    need_sdks();
+    testkit::need_root();
+    let mut site = Site::new(testkit::program().as_ref());
+    site.play(FIRST_DAY);
+    let server = site.fill("URL=$token.url CA=$token.ca TOKEN=$token.token");
+    let state = site.path("products");
+    for (way, products) in ways {
+        let said = sh(&format!("{server} STATE='{}' tests/suites/agents/install {way}", state.display()));
+        assert_eq!(said.matches("BASE: 1\n").count(), *products, "{way}: {said}");
+    }
+}
+
+#[test]
+fn c_go_and_python_from_packages() {
+    testkit::need_program("cmake", "cmake");
+    licensed(&[("c_package", 5), ("go_package", 2), ("python_package", 1)]);
+}
+
+#[test]
+fn go_from_git() {
+    licensed(&[("go_git", 2)]);
+}
+
+#[test]
+#[ignore = "long: needs Maven and its plugins"]
+fn java_from_a_package_and_from_git() {
+    testkit::need_program("mvn", "maven");
+    licensed(&[("java_package", 1), ("java_git", 1)]);
+}
+
+#[test]
+#[ignore = "long: compiles the library"]
+fn c_and_python_from_git() {
+    licensed(&[("c_git", 5), ("python_git", 1)]);
+}
+
+#[test]
+#[ignore = "long: compiles the crate with the newest dependencies"]
+fn rust_from_a_package_and_from_git() {
+    licensed(&[("rust_git", 1), ("rust_package", 1)]);
+}
+
+#[test]
+#[ignore = "long: installs two checkers"]
+fn the_wheel_is_fit_for_an_index() {
+    need_sdks();
+    let [twine, audit] = ["twine==6.2.0", "auditwheel==6.4.2"].map(testkit::tools::python);
+    sh(&format!("'{}/bin/twine' check --strict target/sdk/*.whl", twine.display()));
+    let said = sh(&format!("'{}/bin/auditwheel' show target/sdk/*.whl", audit.display()));
+    let tag = said.split('"').nth(1).unwrap();
+    assert!(tag.starts_with("manylinux") && sh("ls target/sdk/*.whl").ends_with(&format!("-{tag}.whl\n")), "{said}");
+}

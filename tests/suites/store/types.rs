@@ -1,0 +1,120 @@
+//! Stored types only gain fields and variants at their end. The types of each data version are in `tests/data/golden`.
+
+use licraft::license::DATA_VERSION;
+use quote::ToTokens;
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use syn::{Attribute, Fields, Item, Type};
+
+/// The crates with types in the format of `store/format.rs`.
+const CRATES: [(&str, &str); 3] = [("cluster", "backup"), ("base", "license"), ("cluster", "store")];
+
+/// By name: the types of the fields, or the variants.
+type Types = BTreeMap<String, Vec<String>>;
+
+fn golden(version: u64) -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("tests/data/golden/types-{version}.txt"))
+}
+
+fn sources(folder: &Path, found: &mut Vec<PathBuf>) {
+    for path in std::fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path()) {
+        match path.is_dir() {
+            true => sources(&path, found),
+            false if path.extension().is_some_and(|extension| extension == "rs") => found.push(path),
+            false => {}
+        }
+    }
+}
+
+fn has(attributes: &[Attribute], path: &str, word: &str) -> bool {
+    let lists = attributes.iter().filter(|attribute| attribute.path().is_ident(path));
+    lists.filter_map(|attribute| attribute.meta.require_list().ok()).any(|list| list.tokens.to_string().contains(word))
+}
+
+fn named(kind: &Type) -> String {
+    // Without the spaces that the tokens have.
+    let name = kind.to_token_stream().to_string().replace(' ', "");
+    // These types are stored in the same way.
+    match (name.strip_prefix("Rare<").and_then(|rest| rest.strip_suffix('>')), name.as_str()) {
+        (Some(item), _) => format!("Box<[{item}]>"),
+        (_, "SmolStr") => "String".into(),
+        (_, "Subjects") => "Vec<Subject>".into(),
+        _ => name.replace("Arc<Vec<Device>>", "Arc<[Device]>"),
+    }
+}
+
+/// The types of the fields, without those of the next version and those that are not stored.
+fn fields(fields: &Fields) -> Vec<String> {
+    let skipped =
+        |field: &syn::Field| field.attrs.iter().any(|a| a.meta.to_token_stream().to_string() == "serde (skip)");
+    fields
+        .iter()
+        .filter(|field| !has(&field.attrs, "cfg", "next") && !skipped(field))
+        .map(|field| named(&field.ty))
+        .collect()
+}
+
+fn types() -> Types {
+    let mut found = Types::new();
+    for (group, name) in CRATES {
+        let mut files = Vec::new();
+        sources(&Path::new(env!("CARGO_MANIFEST_DIR")).join("src").join(group).join(name), &mut files);
+        for file in files {
+            for item in syn::parse_file(&std::fs::read_to_string(&file).unwrap()).unwrap().items {
+                match item {
+                    Item::Struct(item) if has(&item.attrs, "derive", "Serialize") => {
+                        found.insert(format!("{name}::{}", item.ident), fields(&item.fields));
+                    }
+                    Item::Enum(item) if has(&item.attrs, "derive", "Serialize") => {
+                        let whole = format!("{name}::{}", item.ident);
+                        let variants = item.variants.iter().filter(|variant| !has(&variant.attrs, "cfg", "next"));
+                        for variant in variants.clone().filter(|variant| !matches!(variant.fields, Fields::Unit)) {
+                            found.insert(format!("{whole}::{}", variant.ident), fields(&variant.fields));
+                        }
+                        found.insert(whole, variants.map(|variant| variant.ident.to_string()).collect());
+                    }
+                    _ => {}
+                }
+            }
+        }
+    }
+    found
+}
+
+fn read(text: &str) -> Types {
+    let parts = |line: &str| {
+        let (name, parts) = line.split_once(": ").unwrap();
+        (name.to_owned(), parts.split("; ").filter(|part| !part.is_empty()).map(str::to_owned).collect())
+    };
+    text.lines().map(parts).collect()
+}
+
+#[test]
+fn stored_types_grow_only_at_their_end_and_with_a_new_data_version() {
+    let now = types();
+    let newest = golden(DATA_VERSION);
+    if !newest.exists() && std::env::var_os("LICRAFT_WRITE_GOLDEN").is_some() {
+        let line = |(name, parts): (&String, &Vec<String>)| format!("{name}: {}\n", parts.join("; "));
+        std::fs::write(&newest, now.iter().map(line).collect::<String>()).unwrap();
+    }
+    for version in 1..=DATA_VERSION {
+        for (name, before) in read(&std::fs::read_to_string(golden(version)).unwrap()) {
+            let parts = now.get(&name).unwrap_or_else(|| panic!("{name} is stored, and is gone"));
+            assert!(parts.starts_with(&before), "{name} has changed other than at its end");
+        }
+    }
+    assert!(
+        read(&std::fs::read_to_string(newest).unwrap()) == now,
+        "a stored type has grown: increase DATA_VERSION if it was released (src/base/license/version.rs), name what is new in \
+         Command::data_version, and run this test with LICRAFT_WRITE_GOLDEN=1"
+    );
+}
+
+#[test]
+fn the_test_sees_the_types() {
+    let types = types();
+    assert_eq!(types["license::Term"], ["u64", "Millis", "Option<Millis>", "Billing", "u64"]);
+    assert_eq!(types["license::Command::DeleteUser"], ["String"]);
+    assert!(types["license::Command"].iter().all(|variant| variant != "NoteUser"), "it is of the next version");
+    assert!(types.len() > 100);
+}

@@ -1,0 +1,54 @@
+//! The test command: what it tells a user, and that it installs nothing without consent.
+
+use std::io::Write;
+use std::os::unix::fs::symlink;
+use std::process::{Command, Stdio};
+
+const NEXT_TIER: &str = include_str!("../runner/next-tier.txt");
+
+#[test]
+fn the_suites_of_the_next_tier_are_named() {
+    let suites = include_str!("system.rs").lines().filter_map(|line| line.strip_prefix("mod ")?.strip_suffix(';'));
+    assert!(NEXT_TIER.contains(&format!("\n  {}\n", suites.collect::<Vec<_>>().join(" "))));
+    // Unlike `eprintln!`, this reaches the user of a plain `cargo test`.
+    std::io::stderr().write_all(NEXT_TIER.as_bytes()).unwrap();
+}
+
+/// Runs `tests/run` on a machine that has only Rust. Returns its exit code and all that it printed.
+fn on_a_bare_machine(args: &[&str]) -> (Option<i32>, String) {
+    let programs = tempfile::tempdir().unwrap();
+    for program in ["bash", "cat", "dirname", "fold", "realpath", "sort"] {
+        symlink(testkit::need_program(program, "coreutils"), programs.path().join(program)).unwrap();
+    }
+    symlink(env!("CARGO"), programs.path().join("cargo")).unwrap();
+    let mut command = Command::new("tests/run");
+    command.args(args).env_clear().env("PATH", programs.path()).env("CI", "false");
+    let output = command.stdin(Stdio::null()).output().unwrap();
+    let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+    assert!(!text.contains("not found"), "it tried to run another program: {text}");
+    (output.status.code(), text)
+}
+
+#[test]
+fn the_main_tier_names_missing_prerequisites_and_the_readme_has_them() {
+    let (code, text) = on_a_bare_machine(&[]);
+    assert_eq!(code, Some(3), "{text}");
+    let install = text[text.find("apt-get install").unwrap()..].trim();
+    assert!(std::fs::read_to_string("README.md").unwrap().contains(install), "{install}");
+}
+
+#[test]
+fn other_tiers_list_their_packages_and_stop_without_consent() {
+    for (tier, package) in [("--fast", "shellcheck"), ("--system", "prometheus"), ("--all", "wine")] {
+        let (code, text) = on_a_bare_machine(&[tier]);
+        assert_eq!(code, Some(3), "{text}");
+        assert!(text.contains(package) && text.contains("nothing was installed"), "{text}");
+    }
+}
+
+#[test]
+fn an_unknown_part_gets_the_list_of_parts() {
+    let (code, text) = on_a_bare_machine(&["--all", "netwerk"]);
+    assert_eq!(code, Some(2));
+    assert!(text.contains("no part 'netwerk'") && text.contains(" network "), "{text}");
+}
