@@ -410,7 +410,7 @@ impl Record {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use testkit::json_files::readable;
+    use fixtures::json_files::readable;
 
     #[test]
     fn the_record_of_the_first_version_can_be_read() {

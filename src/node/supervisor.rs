@@ -294,9 +294,9 @@ pub fn node_process(supervisor: u32) -> Option<u32> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use fixtures::json_files::readable;
     use std::io::BufRead;
     use std::process::Stdio;
-    use testkit::json_files::readable;
 
     const FILE: &str = "LICRAFT_TEST_LOCKED";
 

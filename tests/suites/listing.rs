@@ -1,14 +1,14 @@
 //! Tests lists of product instances: a directory that follows the state must find the same as a simple search of all
 //! instances, in the same order.
 
+use fixtures::rig::*;
+use fixtures::steps::steps;
 use licraft::license::*;
 use licraft::listing::{Directory, *};
 use proptest::prelude::*;
 use proptest::test_runner::{Config, RngAlgorithm, TestRng, TestRunner};
 use std::cell::Cell;
 use std::sync::Arc;
-use testkit::rig::*;
-use testkit::steps::steps;
 
 /// The searched texts: nothing, names, devices, types, versions, places, page texts, and one that does not occur.
 const TEXTS: [&str; 12] =

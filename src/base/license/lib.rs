@@ -39,6 +39,7 @@ mod tables;
 mod terms;
 mod usage;
 mod version;
+pub mod workload;
 
 pub use access::{Action, Place, Rights, Role};
 pub use apply::{Explanation, Inquiry, UPKEEP};

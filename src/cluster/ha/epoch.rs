@@ -333,10 +333,10 @@ pub async fn conclude(data_dir: &Path, replica: &Replica, ready: &AtomicBool) {
 mod tests {
     use super::super::set_aside::list;
     use super::*;
+    use fixtures::json_files::readable;
     use license::Retirement;
     use std::fs;
     use store::store_of_voters;
-    use testkit::json_files::readable;
 
     fn node() -> NodeFile {
         NodeFile {

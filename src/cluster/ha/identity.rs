@@ -431,7 +431,7 @@ pub fn remove_leftover(path: &Path) -> Result<(), IdentityError> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use testkit::json_files::readable;
+    use fixtures::json_files::readable;
 
     #[test]
     fn the_node_file_of_the_first_version_can_be_read() {

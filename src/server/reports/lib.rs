@@ -11,7 +11,6 @@ pub mod links;
 pub mod pool_size;
 mod products;
 mod seats;
-pub mod workload;
 
 pub use buying::{Ending, Need};
 pub use charts::{Chart, Charts, Course};

@@ -2,8 +2,8 @@
 
 use super::licenses::{day, first_day};
 use super::seats::duration;
-use super::workload::Workload;
 use super::{Holding, Scope, links};
+use license::workload::Workload;
 use license::{LicenseId, Millis};
 use std::collections::{BTreeMap, BTreeSet};
 use web::cell::{Cell, hundredths};

@@ -1,7 +1,7 @@
 //! Alerts that follow from the records: raised, updated, cleared, and stored in the history.
 
+use fixtures::rig::*;
 use license::*;
-use testkit::rig::*;
 
 const DAY: u64 = Millis::DAY;
 

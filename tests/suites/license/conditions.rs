@@ -1,7 +1,7 @@
 //! Changes that are made only if the record has not changed in the meantime.
 
+use fixtures::rig::*;
 use license::*;
-use testkit::rig::*;
 
 fn if_unchanged(record: &Record, command: Command) -> Command {
     Command::IfUnchanged { record: record.clone().into(), command: command.into() }

@@ -1,9 +1,9 @@
 //! Two running copies of a product are noticed. One product is never mistaken for two.
 
 use super::policy::{Server, granted};
+use fixtures::rig::device;
 use license::*;
 use proptest::prelude::*;
-use testkit::rig::device;
 
 /// What a product stores.
 #[derive(Clone, Copy, Default)]

@@ -1,8 +1,8 @@
 //! Users from the company's directory.
 
 use super::policy::Server;
+use fixtures::rig::*;
 use license::*;
-use testkit::rig::*;
 
 /// A system administrator.
 pub fn person(name: &str, directory: Directory, subject: &str) -> User {

@@ -1,7 +1,7 @@
 //! Events: their subjects and actors. Preferences of users create no events.
 
+use fixtures::rig::*;
 use license::*;
-use testkit::rig::*;
 
 fn about(rig: &Rig, subject: Subject) -> Vec<&str> {
     rig.state.events(0).filter(|event| event.is_about(subject)).map(|event| event.kind.as_str()).collect()

@@ -1,9 +1,9 @@
 //! Jobs, the queue for seats, and their sums.
 
 use super::policy::{Server, because, holding, seats, short};
+use fixtures::rig::*;
 use license::*;
 use proptest::prelude::*;
-use testkit::rig::*;
 
 const fn queued(place: u64) -> (u64, Option<Denial>) {
     (0, Some(Denial::Queued { place }))

@@ -1,7 +1,7 @@
 //! The whole life of a product, with the timers of the rules and the time of the stamped commands.
 
+use fixtures::rig::*;
 use license::*;
-use testkit::rig::*;
 
 fn days(n: u64) -> u64 {
     n * Millis::DAY
@@ -179,7 +179,7 @@ fn for_all(rig: &mut Rig, token: Digest32, device: u64, key: u64, others: &[u64]
     let certificate = rig.certificate(key);
     let mut command = register(token, device, certificate);
     let Command::Register { devices, .. } = &mut command else { unreachable!() };
-    devices.extend(others.iter().map(|n| testkit::rig::device(*n)));
+    devices.extend(others.iter().map(|n| fixtures::rig::device(*n)));
     let at = rig.now;
     rig.apply(Request { id: None, actor: "product".into(), command }, at).unwrap()
 }
@@ -289,7 +289,7 @@ fn a_registration_names_each_device_once_and_not_too_many() {
     let (certificate, mut state) = (rig.certificate(1), rig.state.clone());
     let mut command = register(token, 1, certificate);
     let Command::Register { devices, .. } = &mut command else { unreachable!() };
-    devices.extend(many.iter().map(|n| testkit::rig::device(*n)));
+    devices.extend(many.iter().map(|n| fixtures::rig::device(*n)));
     let request = Request { id: None, actor: "product".into(), command };
     let outcome = state.apply(Stamp::at(Millis(rig.now)), &request, &mut Changes::new());
     assert_eq!(refused(outcome), Reason::Limit);

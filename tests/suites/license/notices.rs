@@ -2,9 +2,9 @@
 
 use super::directory::person;
 use super::policy::Server;
+use fixtures::rig::*;
 use license::*;
 use std::collections::BTreeMap;
-use testkit::rig::*;
 
 fn receiver(name: &str) -> Receiver {
     let [from, to, user, report, report_every] = Default::default();

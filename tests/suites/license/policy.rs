@@ -1,10 +1,10 @@
 //! The policy of a license: over-use, seats, attributes, and one answer for each license.
 
+use fixtures::rig::*;
+use fixtures::steps::steps;
 use license::*;
 use proptest::prelude::*;
 use std::collections::BTreeMap;
-use testkit::rig::*;
-use testkit::steps::steps;
 
 /// A server with the newest data version, one account and four products. Each command is checked, and so is its image.
 #[derive(Clone)]

@@ -22,14 +22,14 @@ mod terms;
 mod time;
 mod usage;
 
+use fixtures::rig::*;
+use fixtures::steps::steps;
 use license::*;
 use proptest::prelude::*;
 use proptest::test_runner::{Config, RngAlgorithm, TestRng, TestRunner};
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use testkit::rig::*;
-use testkit::steps::steps;
 
 #[test]
 fn random_commands_agree_with_the_model_on_every_replica() {

@@ -1,9 +1,9 @@
 //! Substitution in random hierarchies: the displayed calculation explains every number.
 
+use fixtures::rig::*;
 use license::*;
 use proptest::prelude::*;
 use std::collections::BTreeMap;
-use testkit::rig::*;
 
 /// Purchased, in use, and the covering licenses as distances upward in the hierarchy.
 type Tier = (u64, u64, Vec<usize>);

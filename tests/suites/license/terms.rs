@@ -1,8 +1,8 @@
 //! Terms over time: renewals, refunds, the grace period, versions, and the limit that holds through them.
 
 use super::policy::*;
+use fixtures::rig::*;
 use license::*;
-use testkit::rig::*;
 
 const fn day(n: u64) -> Millis {
     Millis(START + n * Millis::DAY)

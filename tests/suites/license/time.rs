@@ -1,7 +1,7 @@
 //! Clock jumps and outages: no fault of the server costs a product its license.
 
+use fixtures::rig::*;
 use license::*;
-use testkit::rig::*;
 
 const DAY: u64 = Millis::DAY;
 const HOUR: u64 = Millis::HOUR;

@@ -1,7 +1,7 @@
 //! Usage over time: the days that are stored for a pool, and their values.
 
+use fixtures::rig::*;
 use license::*;
-use testkit::rig::*;
 
 const DAY: u64 = Millis::DAY;
 /// The tests start in the afternoon of this day.

@@ -1,7 +1,7 @@
 //! Reports are evidence: they keep what was deleted, know substitution and renewals, and say what they have lost.
 
 use super::*;
-use testkit::rig::{authorize, complete, create_token, entitlement, perpetual, register};
+use fixtures::rig::{authorize, complete, create_token, entitlement, perpetual, register};
 
 /// The start of a day. Day 0 is 2026-11-23.
 const fn day(n: u64) -> Millis {

@@ -2,13 +2,13 @@
 //! nodes of a cluster with two versions would differ.
 
 use super::golden::golden;
+use fixtures::rig::{Rig, authorize, catalog, complete, create_token, entitlement, lively, perpetual, register};
+use fixtures::steps::steps;
 use licraft::license::*;
 use licraft::store::{codec, state_digest};
 use proptest::strategy::{Strategy, ValueTree};
 use proptest::test_runner::{Config, RngAlgorithm, TestRng, TestRunner};
 use std::fmt::Write;
-use testkit::rig::{Rig, authorize, catalog, complete, create_token, entitlement, lively, perpetual, register};
-use testkit::steps::steps;
 
 /// The requests of one server, with their times.
 pub type Requests = Vec<(Millis, Request)>;

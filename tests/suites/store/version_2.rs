@@ -2,6 +2,8 @@
 
 use super::golden::golden;
 use super::results::{Requests, pinned};
+use fixtures::rig::{self, Rig, START, TAGS, lively, sealed};
+use fixtures::steps::steps;
 use licraft::license::*;
 use licraft::store::codec;
 use proptest::strategy::{Strategy, ValueTree};
@@ -9,8 +11,6 @@ use proptest::test_runner::{Config, RngAlgorithm, TestRng, TestRunner};
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 use std::collections::{BTreeMap, BTreeSet};
-use testkit::rig::{self, Rig, START, TAGS, lively, sealed};
-use testkit::steps::steps;
 
 /// A server that gets random commands.
 struct Server {

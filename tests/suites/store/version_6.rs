@@ -1,9 +1,9 @@
 //! The pinned requests of data version 6: those of version 5, and the same again with groups and rules.
 
 use super::results::{Requests, pinned};
+use fixtures::rig::{Rig, authorize, create_token, register};
 use licraft::license::*;
 use std::fmt::Write;
-use testkit::rig::{Rig, authorize, create_token, register};
 
 struct Server {
     state: State,

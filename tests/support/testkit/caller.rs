@@ -3,7 +3,7 @@
 use super::demo::{Lab, PRIMARY};
 use http::header::{AUTHORIZATION, COOKIE, ORIGIN, SET_COOKIE};
 use http::{HeaderMap, Method, StatusCode};
-use licraft::pki::tls;
+use pki::tls;
 use rustls_pki_types::CertificateDer;
 use rustls_pki_types::pem::PemObject;
 use serde_json::{Value, json};

@@ -3,7 +3,7 @@
 use super::driver::Site;
 use super::lab::{FAR, Host, Lab, Net, PRIVATE, succeeded};
 use crate::program;
-use licraft::ha::supervisor::{has_ended, node_process};
+use node::supervisor::{has_ended, node_process};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 use std::fs::File;

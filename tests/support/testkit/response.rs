@@ -1,7 +1,7 @@
 //! A response of central that everyone can write.
 
-use licraft::central::document::{Digest, SyncResponse, VERSION, sign, text};
-use licraft::pki::jws::{Algorithm, Header, SigningKey};
+use documents::{Digest, SyncResponse, VERSION, sign, text};
+use pki::jws::{Algorithm, Header, SigningKey};
 
 /// A response for the account with this name. No server trusts the key of its signature.
 pub fn forged_response(account: &str) -> String {

@@ -1,13 +1,13 @@
 //! The site's own certificate authority.
 
-use licraft::license::Millis;
-use licraft::pki::ca::{Authority, Leaf, Purpose, certificates_pem, csr};
-use licraft::pki::jws::{Algorithm, SigningKey};
+use license::Millis;
+use pki::ca::{Authority, Leaf, Purpose, certificates_pem, csr};
+use pki::jws::{Algorithm, SigningKey};
 
 /// Two PEM texts. The first one is the browser certificate for import: the certificate for `host`, the one of its
 /// authority, and its key. The second one is the authority's certificate.
 pub fn site_certificate(host: &str) -> [String; 2] {
-    let now = licraft::machine::wall_clock()();
+    let now = machine::wall_clock()();
     let root = Authority::self_signed("Site Root", 100, now).unwrap();
     let key = SigningKey::generate(Algorithm::Es256).unwrap();
     let leaf = Leaf {
@@ -16,7 +16,7 @@ pub fn site_certificate(host: &str) -> [String; 2] {
         hosts: vec![host.into()],
         uris: Vec::new(),
         crl: None,
-        serial: licraft::pki::random::bytes(),
+        serial: pki::random::bytes(),
         not_before: Millis(now.0 - Millis::MINUTE),
         not_after: now.plus(90 * Millis::DAY),
     };

@@ -1,8 +1,8 @@
 //! The authenticator app of a user.
 
-use licraft::license::Totp;
-use licraft::pki::seal::Sealer;
-use licraft::pki::totp::Seed;
+use license::Totp;
+use pki::seal::Sealer;
+use pki::totp::Seed;
 
 /// Reads the secret as an authenticator does after it was typed in.
 pub fn seed(groups: &str) -> Seed {

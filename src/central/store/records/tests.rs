@@ -1,8 +1,8 @@
 use super::*;
 use crate::orders::EntitlementRecord;
 use documents::{FormerKey, TagUsage};
+use fixtures::json_files::readable;
 use license::AuditEntry;
-use testkit::json_files::readable;
 
 const LIFE: &str = r#"{"incarnation":1,"since":5}"#;
 const KEY: &str = r#"{"kty":"OKP","crv":"Ed25519","x":"AQ"}"#;

@@ -1,7 +1,7 @@
 //! Unmet demand, and the estimate of other pool sizes against real runs.
 
 use super::*;
-use reports::workload::{Estimate, Workload};
+use license::workload::{Estimate, Workload};
 
 impl Farm {
     /// The unmet demand for the first license, and its denials.

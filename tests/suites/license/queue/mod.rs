@@ -7,9 +7,9 @@ mod model;
 mod oracle;
 
 use super::policy::{Server, granted, holding, seats};
+use fixtures::rig::*;
 use license::*;
 use oracle::{Counts, LICENSES};
-use testkit::rig::*;
 
 const LETTERS: [&str; LICENSES] = ["A", "B", "C"];
 

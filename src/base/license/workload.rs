@@ -1,6 +1,6 @@
 //! The recorded requests of a pool, and their replay with another number of seats. `docs/demand.md` has the limits.
 
-use license::{DemandEntry, DemandKind, Millis, Pool, State};
+use crate::{DemandEntry, DemandKind, Millis, Pool, State};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BinaryHeap, VecDeque};
 use std::ops::Range;
@@ -164,7 +164,6 @@ impl Reader {
                 }
             }
             DemandKind::Released => self.release(holder, count, at),
-            _ => {}
         }
     }
 
