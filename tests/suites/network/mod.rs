@@ -19,6 +19,7 @@ mod growth;
 mod guide;
 mod haproxy;
 mod ingress;
+mod instruments;
 mod interrupted;
 mod jobs;
 mod moved;

@@ -2,7 +2,9 @@
 
 use super::driver::Site;
 use super::lab::{FAR, Host, Lab, Net, PRIVATE, succeeded};
+use crate::probe::{self, Readiness};
 use crate::program;
+use crate::wait::{poll, until_within};
 use node::supervisor::{has_ended, node_process};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
@@ -10,7 +12,7 @@ use std::fs::File;
 use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 pub const PRIMARY: &str = "primary-node";
 pub const SECONDARY: &str = "secondary-node";
@@ -417,15 +419,15 @@ impl Cluster {
         serde_json::from_slice(&output.stdout).ok().filter(|_| output.status.success())
     }
 
-    /// The present output of `ha status` on a node. Its exit code also depends on the state.
+    /// The present output of `ha status` on a node. `None` if the node does not respond.
     pub fn look(&self, node: &str) -> Option<Value> {
-        serde_json::from_slice(&self.cli(node, &["ha", "status", "-o", "json"]).stdout).ok()
+        probe::status(&self.folder(node).join("admin.sock"))
     }
 
     /// Waits until `ha status` on a node meets the condition.
     pub fn status(&self, node: &str, what: &str, is: impl Fn(&Value) -> bool) -> Value {
         let mut last = Value::Null;
-        until_or(what, || {
+        poll(PATIENCE, || {
             last = self.look(node)?;
             is(&last).then(|| last.clone())
         })
@@ -519,7 +521,7 @@ impl Cluster {
 
     /// The name of the active node, according to any data node that answers.
     pub fn active(&self) -> String {
-        until_or("an active node", || {
+        poll(PATIENCE, || {
             let active = |status: Value| {
                 let node = status["nodes"].as_array()?.iter().find(|node| node["role"] == "active")?.clone();
                 Some(node["name"].as_str()?.to_owned())
@@ -623,6 +625,10 @@ impl Cluster {
 
     /// The HTTP status of `/readyz` at an address of the product port, or none without an answer.
     pub fn ready(&self, at: &str) -> Option<u16> {
+        if let Ok(address) = at.parse() {
+            return self.host(CLIENT).run(|| Readiness::new(address, Duration::from_secs(2)).check());
+        }
+        // Only a process sees the names of the lab.
         let output = self.question(at, "2").output().expect("curl is needed");
         String::from_utf8_lossy(&output.stdout).parse().ok().filter(|code| *code != 0)
     }
@@ -654,22 +660,8 @@ pub fn text(value: &Value, member: &str) -> String {
     row[member].as_str().unwrap_or_else(|| panic!("no {member} in {value}")).to_owned()
 }
 
-/// Waits until `look` returns a value. Returns none when the time is over.
-fn until_or<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> Option<T> {
-    let deadline = Instant::now() + PATIENCE;
-    loop {
-        if let Some(found) = look() {
-            return Some(found);
-        }
-        if Instant::now() > deadline {
-            eprintln!("never came: {what}");
-            return None;
-        }
-        std::thread::sleep(Duration::from_millis(20));
-    }
-}
-
 /// Waits until `is` holds.
-pub fn until(what: &str, mut is: impl FnMut() -> bool) {
-    assert!(until_or(what, || is().then_some(())).is_some(), "never came: {what}");
+#[track_caller]
+pub fn until(what: &str, is: impl FnMut() -> bool) {
+    until_within(PATIENCE, what, is);
 }

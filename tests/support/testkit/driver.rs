@@ -1,16 +1,14 @@
 //! Controls Chromium without a window, over WebDriver. Its own profile trusts the cluster CA.
 
+use super::lab::enter;
 use super::wait::{gone, until};
 use fantoccini::elements::Element;
 use fantoccini::error::CmdError;
 use fantoccini::wd::{Capabilities, WebDriverCompatibleCommand};
 use fantoccini::{Client, ClientBuilder, Locator};
 use hyper_util::client::legacy::connect::HttpConnector;
-use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
 use serde_json::{Value, json};
-use std::fs::File;
 use std::io::{BufRead, BufReader};
-use std::os::fd::AsFd;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
@@ -170,12 +168,6 @@ fn arguments() -> Vec<String> {
         .chain(rustix::process::geteuid().is_root().then_some("--no-sandbox"))
         .map(str::to_owned)
         .collect()
-}
-
-/// Moves this thread to another host.
-fn enter(space: &str) {
-    let host = File::open(Path::new("/run/netns").join(space)).unwrap();
-    move_into_link_name_space(host.as_fd(), Some(LinkNameSpaceType::Network)).unwrap();
 }
 
 fn certutil(args: &[&str]) {

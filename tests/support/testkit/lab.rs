@@ -1,6 +1,10 @@
 //! Hosts as network namespaces, with real processes. Each has `eth0` on a public network and `eth1` on a private one.
 
-use std::net::IpAddr;
+use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
+use std::fs::File;
+use std::io::ErrorKind;
+use std::net::{IpAddr, UdpSocket};
+use std::os::fd::AsFd;
 use std::path::Path;
 use std::process::{Command, Output};
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -67,6 +71,15 @@ impl Host {
         command
     }
 
+    /// Runs `work` on a thread whose sockets belong to this host.
+    pub fn run<T: Send>(&self, work: impl FnOnce() -> T + Send) -> T {
+        let on_host = || {
+            enter(&self.space);
+            work()
+        };
+        std::thread::scope(|scope| scope.spawn(on_host).join().unwrap())
+    }
+
     /// Changes the packet filter of this host.
     pub fn nft(&self, command: &str) {
         let output = self.command("nft").args(command.split(' ')).output().expect("nftables is needed");
@@ -127,8 +140,12 @@ impl Host {
 
     /// Whether `address` is on one of its interfaces.
     pub fn has(&self, address: &str) -> bool {
-        let shown = ip(&["-n", &self.space, "-o", "addr", "show"]);
-        shown.lines().any(|line| line.contains(&format!(" {address}/")))
+        let address: IpAddr = address.parse().unwrap();
+        match self.run(|| UdpSocket::bind((address, 0))) {
+            Ok(_) => true,
+            Err(error) if error.kind() == ErrorKind::AddrNotAvailable => false,
+            Err(error) => panic!("binding {address} on {}: {error}", self.name),
+        }
     }
 
     /// The hardware address that this host knows for a neighbour on the public network.
@@ -136,6 +153,12 @@ impl Host {
         let shown = ip(&["-n", &self.space, "neigh", "show", address, "dev", "eth0"]);
         Some(shown.split("lladdr ").nth(1)?.split(' ').next()?.to_owned())
     }
+}
+
+/// Moves this thread into a network namespace.
+pub(crate) fn enter(space: &str) {
+    let host = File::open(Path::new("/run/netns").join(space)).unwrap();
+    move_into_link_name_space(host.as_fd(), Some(LinkNameSpaceType::Network)).unwrap();
 }
 
 /// Runs `ip` and returns its output. Panics if it fails.

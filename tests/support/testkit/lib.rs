@@ -17,6 +17,7 @@ pub mod observer;
 pub mod pages;
 pub mod pins;
 pub mod ports;
+mod probe;
 mod programs;
 pub mod proxy;
 pub mod response;

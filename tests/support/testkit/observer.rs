@@ -1,8 +1,9 @@
 //! Checks all the time which nodes have the address, and which nodes serve.
 
-use super::cluster::{Cluster, VIP, until};
+use super::cluster::{CLIENT, Cluster, VIP, until};
 use super::lab::Host;
-use std::process::Command;
+use super::probe::Readiness;
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::thread::JoinHandle;
@@ -29,10 +30,10 @@ struct Look {
 }
 
 /// A node's answer that it serves. The node sent it between these two times.
-struct Answer {
-    node: &'static str,
-    asked: Instant,
-    came: Instant,
+pub struct Answer {
+    pub node: &'static str,
+    pub asked: Instant,
+    pub came: Instant,
 }
 
 /// The results of an observer.
@@ -57,10 +58,10 @@ impl Observer {
             .data_nodes()
             .into_iter()
             .map(|node| {
-                let address = cluster.host(node).address().to_string();
-                let question = cluster.question(&address, "0.5");
+                let address = cluster.host(node).address();
+                let client = cluster.host(CLIENT);
                 let (stopped, serving) = (stop.clone(), serving.clone());
-                std::thread::spawn(move || ask(node, question, &stopped, &serving))
+                std::thread::spawn(move || client.run(|| ask(node, address, &stopped, &serving)))
             })
             .collect();
         // The test must not continue before the first answer.
@@ -111,12 +112,12 @@ fn look(nodes: &[Host], stop: &AtomicBool, looked: &AtomicUsize) -> Vec<Look> {
     looks
 }
 
-fn ask(node: &'static str, mut question: Command, stop: &AtomicBool, serving: &AtomicBool) -> Vec<Answer> {
+fn ask(node: &'static str, address: IpAddr, stop: &AtomicBool, serving: &AtomicBool) -> Vec<Answer> {
+    let readiness = Readiness::new(address, Duration::from_millis(500));
     let mut answers = Vec::new();
     while !stop.load(Ordering::Relaxed) {
         let asked = Instant::now();
-        let output = question.output().expect("curl is needed");
-        if output.stdout == b"200" {
+        if readiness.check() == Some(200) {
             answers.push(Answer { node, asked, came: Instant::now() });
             serving.store(true, Ordering::Relaxed);
         }
@@ -127,7 +128,7 @@ fn ask(node: &'static str, mut question: Command, stop: &AtomicBool, serving: &A
 
 /// The nodes in the order in which they served. An answer is ignored if its request is older than the last
 /// answer of the other node.
-fn in_order(mut answers: Vec<Answer>) -> Vec<&'static str> {
+pub fn in_order(mut answers: Vec<Answer>) -> Vec<&'static str> {
     answers.sort_by_key(|answer| answer.came);
     let mut served: Vec<(&str, Instant)> = Vec::new();
     for Answer { node, asked, came } in answers {
@@ -138,18 +139,4 @@ fn in_order(mut answers: Vec<Answer>) -> Vec<&'static str> {
         }
     }
     served.into_iter().map(|(node, _)| node).collect()
-}
-
-#[test]
-fn nodes_that_serve_at_the_same_time_appear_repeatedly() {
-    let start = Instant::now();
-    let answer = |node, asked, came| {
-        let at = |ms| start + Duration::from_millis(ms);
-        Answer { node, asked: at(asked), came: at(came) }
-    };
-    // A late answer of the old node does not count. An answer to a later request does.
-    let handed_over = vec![answer("a", 0, 10), answer("a", 15, 40), answer("b", 20, 45), answer("b", 50, 55)];
-    assert_eq!(in_order(handed_over), ["a", "b"]);
-    let both = vec![answer("a", 0, 10), answer("b", 12, 20), answer("a", 21, 25), answer("b", 26, 30)];
-    assert_eq!(in_order(both), ["a", "b", "a", "b"]);
 }

@@ -2,7 +2,7 @@
 //! and opened again at the time when it stopped, so its certificates, terms and leases never end.
 
 use crate::clock::ShiftedClock;
-use crate::wait::{PATIENCE, gone};
+use crate::wait::{PATIENCE, gone, poll};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -238,17 +238,18 @@ impl Site {
 
     /// `is_reached` gets the JSON of the command, and whether it has succeeded.
     fn repeat(&mut self, line: &str, goal: &str, is_reached: impl Fn(&Value, bool) -> bool) {
-        let deadline = Instant::now() + PATIENCE;
-        loop {
+        let mut last = String::new();
+        let reached = poll(PATIENCE, || {
             let (value, failure) = self.attempt(line);
             if is_reached(&value, failure.is_none()) {
-                return;
+                return Some(());
             }
             // What it has printed on the way depends on timing.
             self.printed.pop();
-            assert!(Instant::now() < deadline, "`{line}` has no {goal}: {value} {failure:?}");
-            std::thread::sleep(Duration::from_millis(100));
-        }
+            last = format!("{value} {failure:?}");
+            None
+        });
+        assert!(reached.is_some(), "`{line}` has no {goal}: {last}");
     }
 
     /// Makes commands for `program` in the folder and at the time of the site, also on another thread.
