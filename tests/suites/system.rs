@@ -5,6 +5,7 @@
 mod agents;
 mod attacks;
 mod browser;
+mod company;
 mod containers;
 mod faults;
 mod monitoring;

@@ -1,8 +1,10 @@
 //! Tests the pages in a real browser, Debian's Chromium, with a cluster of real processes.
 
+mod active_directory;
 mod administration;
 mod allocation;
 mod central;
+mod central_sign_in;
 mod charts;
 mod clarity;
 mod company;

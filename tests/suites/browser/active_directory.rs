@@ -1,6 +1,11 @@
 //! Samba as a domain controller, with the people and groups of `samba.sh`.
 
-use super::*;
+use crate::company::{Company, LDAP};
+use http::StatusCode;
+use testkit::caller::Caller;
+use testkit::demo::{Lab, PRIMARY, port, until};
+use testkit::driver::Driver;
+use testkit::pages::faults_here;
 
 const WORD: &str = "Pass-word-1";
 const RULES: &str = "cn=BÜRO, cn=Users, dc=corp, dc=example => account-read-only: TEST\n\

@@ -1,8 +1,11 @@
 //! Who gets into central: users and tokens from its pages, the second factor, and both kinds of directory.
 
-use super::*;
-use crate::browser::administration::step;
-use testkit::driver::Browser;
+use super::administration::step;
+use crate::company::{Company, LDAP, OPENID, openldap};
+use serde_json::json;
+use testkit::demo::{Lab, PASSWORD, port, until};
+use testkit::driver::{Browser, Driver};
+use testkit::pages::faults_here;
 use testkit::totp::seed;
 
 fn anew(browser: &Browser, lab: &Lab, path: &str) {
