@@ -35,7 +35,10 @@ fn node_modules(package: &str) -> PathBuf {
 }
 
 fn installed(package: &str, install: impl FnOnce(&Path) -> Result<(), String>) -> PathBuf {
-    let folder = crate::target().join("tools").join(package.replace("==", "-").replace(['@', '/'], "-"));
+    let tools = crate::target().join("tools");
+    std::fs::create_dir_all(&tools).unwrap();
+    // In CI this is a link to a directory that outlives the clone, and installed tools record their own path.
+    let folder = tools.canonicalize().unwrap().join(package.replace("==", "-").replace(['@', '/'], "-"));
     let complete = folder.join("complete");
     made_once(&complete, || {
         if let Err(why) = install(&folder) {
