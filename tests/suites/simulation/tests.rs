@@ -6,7 +6,10 @@ use std::process::Command;
 
 /// Returns the number of simulated seconds.
 fn simulate(arguments: &str) -> u64 {
-    let output = Command::new(env!("CARGO_BIN_EXE_simulate")).args(arguments.split(' ')).output().unwrap();
+    // Virtual time does not notice load, so the tests that run in real time come first.
+    let mut command = Command::new("chrt");
+    command.args(["--idle", "0", env!("CARGO_BIN_EXE_simulate")]).args(arguments.split(' '));
+    let output = command.output().expect("chrt is needed, from util-linux");
     let report = String::from_utf8_lossy(&output.stdout);
     assert!(output.status.success(), "{report}{}", String::from_utf8_lossy(&output.stderr));
     print!("{report}");
