@@ -4,5 +4,5 @@
 options=(--workspace --locked --features system-tests)
 with_lints=(env)
 if clippy-driver --version &>/dev/null; then
-    with_lints+=(RUSTC_WORKSPACE_WRAPPER=clippy-driver CLIPPY_ARGS=--cap-lints=warn__CLIPPY_HACKERY__)
+    with_lints+=("RUSTC_WORKSPACE_WRAPPER=$PWD/tests/runner/rustc" CLIPPY_ARGS=--cap-lints=warn__CLIPPY_HACKERY__)
 fi

@@ -13,7 +13,7 @@ missing_packages() {
         package+=([npm]=npm [shellcheck]=shellcheck)
         python3 -c 'import ensurepip, venv' 2>/dev/null || missing+=(python3-venv)
     fi
-    if [[ $1 == system || $1 == all ]]; then
+    if [[ $1 == system || $1 == ci || $1 == all ]]; then
         package+=([curl]=curl [dpkg-shlibdeps]=dpkg-dev [pgrep]=procps)
         package+=([fusermount3]=fuse3 [ip]=iproute2 [/usr/sbin/nft]=nftables [strip]=binutils [setpriv]=util-linux
             [chromium]=chromium [chromedriver]=chromium-driver [certutil]=libnss3-tools [promtool]=prometheus

@@ -6,7 +6,7 @@ part_patterns=(
     'upgrades   (compatibility|legacy|versions|network::upgrade)::'
     'toolchains agents::(toolchains|systems|installs)::'
     'agents     agents::'
-    'browser    (browser|stories)::'
+    'browser    (browser|company|stories)::'
     'network    network::'
     'faults     (faults|attacks)::'
     'containers containers::'

@@ -5,6 +5,11 @@ results=$(mktemp -d)
 steps=$results/steps.tsv
 trap 'rm -rf "$results"' EXIT
 
+# record NAME SECONDS RESULT [REASON]
+record() {
+    printf '%s\t%s\t%s\t%s\n' "$1" "$2" "$3" "${4:-}" >>"$steps"
+}
+
 # step NAME COMMAND...
 step() {
     local name=$1 began=$SECONDS result=passed reason=
@@ -12,7 +17,7 @@ step() {
     echo "tests/run: $name"
     "$@" || result=failed
     [[ $result == failed && -n $reason ]] && result=skipped
-    printf '%s\t%s\t%s\t%s\n' "$name" $((SECONDS - began)) $result "$reason" >>"$steps"
+    record "$name" $((SECONDS - began)) $result "$reason"
     [ $result = passed ]
 }
 
