@@ -80,7 +80,7 @@ fn a_drill_hands_over_and_back() {
 }
 
 #[test]
-#[ignore = "long: the simulation covers it in CI"]
+#[ignore = "long: CI simulates it as the story signal-to-active-node"]
 fn a_terminated_node_leaves_in_order() {
     let mut cluster = Cluster::deployed(VIP);
     assert_eq!(cluster.terminate(PRIMARY), Some(0));
@@ -157,7 +157,7 @@ fn a_node_cut_off_from_the_others_gives_up_the_address() {
 }
 
 #[test]
-#[ignore = "long: the simulation covers it in CI"]
+#[ignore = "long: CI simulates it as the story one-way-cuts"]
 fn a_node_that_receives_but_cannot_send_gives_up_the_address() {
     let mut cluster = Cluster::deployed(VIP);
     cluster.licensed();
@@ -177,7 +177,7 @@ fn a_node_that_receives_but_cannot_send_gives_up_the_address() {
 }
 
 #[test]
-#[ignore = "long: the simulation covers it in CI"]
+#[ignore = "long: CI simulates it as the story one-way-cuts"]
 fn a_standby_cut_off_from_the_active_node_in_one_direction_changes_nothing() {
     let mut cluster = Cluster::deployed(VIP);
     cluster.licensed();
@@ -262,7 +262,7 @@ fn with_standby_on(data: &Path) -> Cluster {
 }
 
 #[test]
-#[ignore = "long: the simulation covers it in CI"]
+#[ignore = "long: CI simulates it as the story short-disk-stall"]
 fn a_short_disk_stall_on_the_standby_does_not_move_the_address() {
     let (dir, disk) = (tempfile::tempdir().unwrap(), Arc::new(Mutex::new(disk::Disk::default())));
     let _mounted = mount::mount(&disk, dir.path());
@@ -284,7 +284,7 @@ fn a_short_disk_stall_on_the_standby_does_not_move_the_address() {
 }
 
 #[test]
-#[ignore = "long: the simulation covers it in CI"]
+#[ignore = "long: CI simulates it as the story hung-disk"]
 fn a_node_whose_disk_hangs_hands_over_and_returns_when_the_disk_works_again() {
     let (dir, disk) = (tempfile::tempdir().unwrap(), Arc::new(Mutex::new(disk::Disk::default())));
     let _mounted = mount::mount(&disk, dir.path());

@@ -8,7 +8,7 @@ fn whole(cluster: &Cluster) {
 }
 
 #[test]
-#[ignore = "long: the simulation covers it in CI"]
+#[ignore = "long: CI simulates it as the story stops-without-witness"]
 fn a_node_that_leaves_while_the_witness_is_off_hands_over_the_service() {
     let mut cluster = Cluster::deployed(VIP);
     cluster.licensed();
@@ -45,7 +45,7 @@ fn a_node_that_leaves_while_the_witness_is_off_hands_over_the_service() {
 }
 
 #[test]
-#[ignore = "long: the simulation covers it in CI"]
+#[ignore = "long: CI simulates it as the story stops-of-three"]
 fn of_three_nodes_two_may_leave_one_after_the_other() {
     let mut cluster = Cluster::of(Topology::Three);
     cluster.licensed();

@@ -48,7 +48,7 @@ fn a_witness_leaves_with_its_own_teardown() {
 /// The log has no snapshot yet, so a new node receives every entry from the first one on, with
 /// the members of that time.
 #[test]
-#[ignore = "long: the simulation covers it in CI"]
+#[ignore = "long: CI simulates it as the story replacements-after-switchover"]
 fn a_node_is_replaced_in_a_young_cluster_that_the_secondary_leads() {
     let mut cluster = Cluster::deployed(VIP);
     cluster.run(PRIMARY, &["ha", "switchover"]);
@@ -92,7 +92,7 @@ fn a_node_is_replaced_in_a_young_cluster_that_the_secondary_leads() {
 }
 
 #[test]
-#[ignore = "long: the simulation covers it in CI"]
+#[ignore = "long: CI simulates it as the story promotion-after-failover"]
 fn all_nodes_rejoin_a_secondary_that_was_promoted_in_a_young_cluster() {
     let mut cluster = Cluster::deployed(VIP);
     cluster.kill(PRIMARY);

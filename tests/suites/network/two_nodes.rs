@@ -3,7 +3,7 @@
 use testkit::cluster::{Cluster, PRIMARY, SECONDARY, VIP};
 
 #[test]
-#[ignore = "long: the simulation covers it in CI"]
+#[ignore = "long: CI simulates it as the story stops-of-two"]
 fn a_planned_stop_of_one_node_leaves_the_other_one_serving() {
     let mut cluster = Cluster::two_alone();
     cluster.licensed();

@@ -118,6 +118,7 @@ impl<'a> Stage<'a> {
                 let serves = async || Ok(world.is_ready(&node.public_ip()).await && world.serves().await);
                 world.eventually("it serves", FAILOVER_LIMIT, serves).await?;
             }
+            "is-ready" => ensure!(world.is_ready(&node.public_ip()).await, "{node} is not ready"),
             "idles" => ensure!(!world.is_ready(&node.public_ip()).await, "{node} serves"),
             "dies" => self.outages.push(node.power_off()),
             "crashes" => self.outages.push(node.crash()),
@@ -143,6 +144,12 @@ impl<'a> Stage<'a> {
             "loses" => {
                 let network = if rest == "public" { PUBLIC_NETWORK } else { PRIVATE_NETWORK };
                 for route in routes(network, host, world.others(node).map(|other| other.host).chain([CLIENT_HOST])) {
+                    self.begin(Control::Link(route, PARTITION), Control::Link(route, Link::default()));
+                }
+            }
+            "cannot-send-to" => {
+                for receiver in self.nodes(rest).await? {
+                    let route = Route { network: PRIVATE_NETWORK, from: host, to: receiver.host };
                     self.begin(Control::Link(route, PARTITION), Control::Link(route, Link::default()));
                 }
             }
