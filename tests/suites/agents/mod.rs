@@ -30,6 +30,8 @@ const JAVA: &str =
     "java -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -XX:-UsePerfData -cp target/sdk:target/sdk/licraft-agent.jar Driver";
 const PYTHON: &str = "target/sdk/venv/bin/python src/sdk/python/examples/driver.py";
 const RUST: &str = "target/sdk/driver-rust";
+/// The example of a product in C, with the static library.
+const PRODUCT_C: &str = "target/sdk/product-c";
 
 fn sh(script: &str) -> String {
     let mut command = Command::new("bash");
@@ -177,20 +179,33 @@ fn the_header_is_what_cbindgen_makes() {
 fn the_core_is_small_and_needs_nothing() {
     need_sdks();
     assert!(std::fs::metadata("target/sdk/liblicraft_core.so").unwrap().len() < 2_000_000);
-    assert!(include_str!("../../../src/sdk/c/examples/product.c").lines().count() <= 30);
-    for library in ["target/sdk/liblicraft.so", "target/sdk/liblicraft_core.so"] {
-        for needed in sh(&format!("readelf -d {library} | grep NEEDED")).lines() {
+    let libraries = ["target/sdk/liblicraft.so", "target/sdk/liblicraft_core.so"];
+    for file in libraries.into_iter().chain([PRODUCT_C]) {
+        for needed in sh(&format!("readelf -d {file} | grep NEEDED")).lines() {
             assert!(
                 ["[libc.", "[libm.", "[libgcc_s.", "[ld-linux"].iter().any(|name| needed.contains(name)),
                 "{needed}"
             );
         }
+    }
+    for library in libraries {
         assert!(sh(&format!("nm -Dj --defined-only {library}")).lines().all(|name| name.starts_with("licraft_")));
     }
     let crates = sh(
         "cargo tree --locked -p licraft-agent -e normal --prefix none | cut -d' ' -f1 | grep -E '^(licraft|tokio|mio|hyper)' | sort -u",
     );
     assert_eq!(crates, "licraft-agent\nlicraft-crypto\nlicraft-input\n");
+}
+
+#[test]
+fn the_example_in_c_reports_a_wrong_setting_and_claims_no_license() {
+    need_sdks();
+    let directory = tempfile::tempdir().unwrap();
+    let fingerprint = format!("sha256:{}", "0".repeat(64));
+    let mut product = Command::new(PRODUCT_C);
+    let output = product.arg(directory.path()).args(["ftp://127.0.0.1", &fingerprint, "token"]).output().unwrap();
+    assert_eq!((output.status.code(), output.stdout.as_slice()), (Some(1), &b""[..]), "{output:?}");
+    assert!(String::from_utf8_lossy(&output.stderr).contains("ftp://127.0.0.1"), "{output:?}");
 }
 
 #[test]

@@ -6,7 +6,7 @@ use super::server::{BASE, Fault, LIFECYCLE, Node, Site, TOKEN};
 use aws_lc_rs::hmac;
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD as B64;
-use licraft::agent::Agent;
+use licraft::agent::{Agent, AgentError};
 use licraft::license::{AlertKind, Command, Copies, InstanceId, OverUse, Policy};
 use licraft::pki::jws::{Algorithm, SigningKey};
 use licraft::product::Serving;
@@ -104,11 +104,11 @@ async fn a_seat_that_is_being_freed_is_not_renewed() {
     // The clock of this product stands still, so it renews too late.
     let (_dir, agent) = asking(&site, &node, "A").await;
     let then = licraft::agent::now();
-    let mut agent = agent.with_clock(Box::new(move || then));
+    let mut agent = agent.with_clock(Box::new(move || then)).with_patience(Duration::ZERO);
     let held = site.ledger.observer.hold.write().await;
     tokio::time::timeout(Duration::from_secs(60), site.ledger.observer.held.notified()).await.unwrap();
-    let renewal = tokio::time::timeout(Duration::from_secs(3), agent.renew_seats()).await;
-    assert!(!matches!(renewal, Ok(Ok(_))), "renewed without the outcome");
+    let error = agent.renew_seats().await.unwrap_err();
+    assert!(matches!(&error, AgentError::Unreachable { last, .. } if last.ends_with("HTTP 503")), "{error}");
     assert_eq!(site.in_use(BASE), 1);
     drop(held);
     until(|| site.in_use(BASE) == 0).await;
