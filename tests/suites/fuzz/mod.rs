@@ -68,7 +68,7 @@ fn the_product_port_answers_every_message() {
     let authorize = json!({"type": "authorize", "number": 1, "licenses": [{"tag": BASE, "count": 1}]});
     let renew = json!({"type": "renew-id", "number": 2, "csr": request});
     let corpus = [(payload(&register), None), (payload(&authorize), Some(id.as_str())), (payload(&renew), Some(&id))];
-    fuzz("product", |mutator| {
+    fuzz("product", 2_000, |mutator| {
         let (payload, kid) = mutator.pick(&corpus);
         let body = match mutator.flip() {
             true => signed(&mutator.change(payload), *kid),
@@ -143,7 +143,7 @@ fn central_reads_every_document() {
     type Sign<'a> = &'a dyn Fn(String) -> Vec<u8>;
     let requests: [(String, Sign<'_>); 2] =
         [(newer(document::text(&registration)), &register), (newer(document::text(&sync)), &synchronize)];
-    fuzz("central", |mutator| {
+    fuzz("central", 1_000, |mutator| {
         let (text, sign) = mutator.pick(&requests);
         let signed = match mutator.flip() {
             true => sign(String::from_utf8_lossy(&mutator.change(text.as_bytes())).into_owned()),
@@ -163,7 +163,7 @@ fn the_pairing_port_reads_every_message() {
         csr: csr(&key(), "x").unwrap().into(),
         ..JoinRequest::default()
     };
-    fuzz("pairing", |mutator| {
+    fuzz("pairing", 10_000, |mutator| {
         let csr = mutator.change(&request.csr);
         let message = mutator.change(&JoinRequest { csr: csr.clone().into(), ..request.clone() }.encode_to_vec());
         let read = move || {
@@ -185,7 +185,7 @@ fn a_node_reads_every_snapshot() {
         chunks.push(good[at + 8..at + 8 + size(at)].to_vec());
         at += 8 + size(at);
     }
-    fuzz("snapshot", |mutator| {
+    fuzz("snapshot", 1_000, |mutator| {
         let mut file = good[..head].to_vec();
         for chunk in &chunks {
             let chunk = mutator.change(chunk);
@@ -224,7 +224,7 @@ fn the_readers_take_every_file() {
     ];
     let (dir, operator) = (tempfile::tempdir().unwrap(), &Caller::operator("tester"));
     let central = &Service::create(&dir.path().join("central"), "Test", None, operator, wall_clock()).unwrap();
-    fuzz("readers", |mutator| {
+    fuzz("readers", 500, |mutator| {
         let file = if mutator.flip() { mutator.pick(&corpus) } else { mutator.pick(&sheets) };
         let file = mutator.change(file);
         let kept = file.clone();

@@ -4,7 +4,6 @@ use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
-use std::time::{Duration, Instant};
 
 /// Replacements for numbers and texts.
 const EXTREMES: [&[u8]; 12] = [
@@ -72,16 +71,15 @@ impl Mutator {
 /// An action that must not panic.
 pub type Act<'a> = Box<dyn FnOnce() + 'a>;
 
-/// Runs the actions from `make` until the time is up. `make` also returns the bytes that an action uses.
-pub fn fuzz<'a>(name: &str, mut make: impl FnMut(&mut Mutator) -> (Vec<u8>, Act<'a>)) {
+/// Runs `inputs` actions from `make`, or twenty times as many with `--all`. `make` also returns the bytes that an action
+/// uses. A count and not a time, so that a faster machine does not reach other inputs.
+pub fn fuzz<'a>(name: &str, inputs: u64, mut make: impl FnMut(&mut Mutator) -> (Vec<u8>, Act<'a>)) {
     let number = |name: &str| std::env::var(name).ok().map(|text| text.parse().unwrap());
-    let end = Instant::now()
-        + Duration::from_secs(number("LICRAFT_FUZZ_SECONDS").unwrap_or(if testkit::all() { 60 } else { 3 }));
-    let seed = number("LICRAFT_FUZZ_SEED").unwrap_or_else(rand::random);
-    let (mut mutator, mut count) = (Mutator(StdRng::seed_from_u64(seed)), 0_u64);
-    while Instant::now() < end {
+    let inputs = number("LICRAFT_FUZZ_INPUTS").unwrap_or(if testkit::all() { 20 * inputs } else { inputs });
+    let seed = number("LICRAFT_FUZZ_SEED").unwrap_or(1);
+    let mut mutator = Mutator(StdRng::seed_from_u64(seed));
+    for count in 1..=inputs {
         let (bytes, act) = make(&mut mutator);
-        count += 1;
         if let Err(panic) = catch_unwind(AssertUnwindSafe(act)) {
             let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("target/fuzz");
             std::fs::create_dir_all(&folder).unwrap();
@@ -91,6 +89,4 @@ pub fn fuzz<'a>(name: &str, mut make: impl FnMut(&mut Mutator) -> (Vec<u8>, Act<
             std::panic::resume_unwind(panic);
         }
     }
-    println!("{name}: {count} inputs, seed {seed}");
-    assert!(count > 100, "{name}: only {count} inputs");
 }
