@@ -12,7 +12,7 @@ use testkit::pins::{Facts, NODES, RELEASES, Release, Site, assert_breaks};
 pub const SITE: &str = "site.tar.gz";
 pub const RECORDS: &str = "records.txt";
 /// The parts of the story whose values are pinned. The queue comes first, because a waiter that was killed expires.
-pub const SHOWN_PARTS: [&str; 5] = ["jobs", "node", "cluster", "central", "sales"];
+pub const SHOWN_PARTS: [&str; 6] = ["jobs", "allocation", "node", "cluster", "central", "sales"];
 
 /// The first parts of the keys in the store of central.
 const CENTRAL: &str = "smart-account virtual-account registration entitlement server tls-issuer account closed \

@@ -28,9 +28,16 @@ pub const RELEASES: &[Release] = &[
     Release {
         name: "0.1",
         commit: "2a76b35",
-        lacks: &["central-metrics.txt", "central-openapi.txt", "shown-jobs.txt", "shown-sales.txt"],
+        lacks: &[
+            "central-metrics.txt",
+            "central-openapi.txt",
+            "shown-allocation.txt",
+            "shown-jobs.txt",
+            "shown-sales.txt",
+        ],
     },
-    Release { name: "ac8f484f", commit: "ac8f484f", lacks: &[] },
+    Release { name: "ac8f484f", commit: "ac8f484f", lacks: &["shown-allocation.txt"] },
+    Release { name: "ad3da48c", commit: "ad3da48c", lacks: &[] },
 ];
 
 pub type Facts = BTreeSet<String>;

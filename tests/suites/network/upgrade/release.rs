@@ -9,12 +9,13 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use testkit::cluster::{Cluster, PRIMARY, SECONDARY, WITNESS, until};
 use testkit::lab::succeeded;
+use testkit::pins::{RELEASES, Release};
 
 const FROM_RELEASE: &str = "From release 0.1";
 const SYNC: &[&str] = &["sync", "now", "--account", "TEST-1"];
 
 fn release() -> PathBuf {
-    testkit::release(testkit::pins::RELEASES[0].commit)
+    testkit::release(RELEASES[0].commit)
 }
 
 /// The witness, the standby and the active node of a normal cluster.
@@ -85,7 +86,18 @@ fn measure(cluster: &mut Cluster, what: &str, seconds: &str, work: impl FnOnce(&
 
 #[test]
 fn the_last_release_is_upgraded_and_rolled_back_while_products_work() {
-    let old = testkit::release(testkit::pins::RELEASES.last().unwrap().commit);
+    upgrade_and_roll_back(RELEASES.last().unwrap());
+}
+
+/// Release 0.1 has its own steps.
+#[test]
+#[ignore = "long: builds each release from git; CI upgrades from the last release"]
+fn each_earlier_release_is_upgraded_and_rolled_back_while_products_work() {
+    RELEASES[1..RELEASES.len() - 1].iter().for_each(upgrade_and_roll_back);
+}
+
+fn upgrade_and_roll_back(release: &Release) {
+    let old = testkit::release(release.commit);
     let mut cluster = cluster_of(&old, ALL);
     let products = Products::start(&mut cluster, &old);
     for program in [Path::new(testkit::program()), &old] {
