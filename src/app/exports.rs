@@ -1,5 +1,5 @@
-//! What this crate exports from the other crates. Each name is a promise (`docs/compatibility.md`), so there are no
-//! wildcards: a new public item of another crate stays internal until it is listed here.
+//! What this crate exports from the other crates. Each name is a promise (`docs/compatibility.md`). The list is
+//! frozen: new code and new tests import the other crates directly.
 
 pub mod central;
 pub mod ha;

@@ -34,3 +34,6 @@ pub use keys::Keys;
 pub use refusal::{CentralError, Refusal};
 pub use service::Service;
 pub use store::{Batch, Store, StoreError};
+
+/// The format of the store that this version writes.
+pub const STORE_FORMAT: u32 = store::Meta::FORMAT;

@@ -10,6 +10,7 @@ mod rust;
 mod schemas;
 mod story;
 mod update;
+mod version_number;
 
 use testkit::pins::{Facts, RELEASES, broken};
 

@@ -35,6 +35,24 @@ fn the_exports_only_grow() {
     }
 }
 
+/// They follow their `.proto` files.
+const GENERATED: [&str; 4] = ["proto::admin", "proto::calls", "proto::pairing", "raft::proto"];
+
+/// The exported paths that are not in `pinned`. Existing types may still get methods.
+fn new_exports(pinned: &Facts, read: Read) -> Vec<String> {
+    let is_generated = |path: &str| GENERATED.iter().any(|module| path.starts_with(&format!("{module}::")));
+    let paths = api::paths(&Workspace::read(Path::new(""), read)).into_keys();
+    paths.filter(|path| !pinned.contains(path) && !is_generated(path)).collect()
+}
+
+#[test]
+fn the_list_of_exports_is_frozen() {
+    let pinned = RELEASES.iter().find(|release| release.name == "ad3da48c").unwrap().facts(PIN);
+    assert_eq!(new_exports(&pinned, &source), [""; 0], "import these from their own crates");
+    let with_one_more = |file: &Path| source(file).replace("pub mod simulate;", "pub mod simulate; pub fn added() {}");
+    assert_eq!(new_exports(&pinned, &with_one_more), ["added"]);
+}
+
 /// These changes were released before signatures were pinned, so undoing them would break later programs.
 #[test]
 fn the_upgrade_guide_lists_each_change_since_release_0_1() {
@@ -59,7 +77,7 @@ fn only_generated_modules_are_exported_whole() {
     let workspace = Workspace::read(Path::new(""), &source);
     let mut whole = api::paths(&workspace);
     whole.retain(|_, definition| definition[0] != ROOT && workspace.is_public_module(definition));
-    assert_eq!(Vec::from_iter(whole.keys()), ["proto::admin", "proto::calls", "proto::pairing", "raft::proto"]);
+    assert_eq!(Vec::from_iter(whole.keys()), GENERATED);
     for (path, module) in workspace.modules.iter().filter(|(path, _)| path[0] == ROOT) {
         assert!(!module.bindings.iter().any(|binding| binding.public && binding.name == "*"), "{path:?}");
     }
