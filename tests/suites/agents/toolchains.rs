@@ -57,7 +57,7 @@ fn oldest_and_newest_python() {
 #[ignore = "long: downloads two toolchains, and builds all dependencies with each"]
 fn oldest_and_newest_rust_and_c() {
     let build = "unset RUSTC_WORKSPACE_WRAPPER; export CARGO_TARGET_DIR=$TOOL/target
-        cargo() { $TOOL/bin/cargo $@ --locked --config profile.dev.package.'\"*\"'.opt-level=0; }
+        cargo() { $TOOL/bin/cargo $@ --locked; }
         cargo build -p licraft-client --example driver
         cargo rustc -p licraft-c --crate-type staticlib
         cc src/sdk/c/examples/driver.c -Isrc/sdk/c $TOOL/target/debug/liblicraft_c.a -lm -o $OUT/driver";

@@ -130,6 +130,21 @@ fn the_test_command_leaves_no_service_enabled_or_running() {
     on_a_fresh_host("tests/suites/package/services", tempfile::tempdir().unwrap().path());
 }
 
+/// Builds the last commit. The other tests run a binary with some optimized crates.
+#[test]
+#[ignore = "long: builds the binary without optimization; CI runs the same demo in the suite `demo`"]
+fn the_first_command_of_the_readme_runs_the_demo() {
+    let clone = tempfile::tempdir().unwrap();
+    said(command("git").args(["clone", "--quiet", "."]).arg(clone.path()));
+    let readme = std::fs::read_to_string(clone.path().join("README.md")).unwrap();
+    let line = readme.lines().find(|line| line.starts_with("cargo ")).unwrap().split('#').next().unwrap();
+    let script = format!("{line} --non-interactive --port-base {}", testkit::ports::port(0));
+    let mut shell = command("sh");
+    shell.args(["-c", &script]).current_dir(&clone).env("CARGO_TARGET_DIR", testkit::target().join("demo"));
+    let demo = said(&mut shell);
+    assert!(demo.contains(DEMO_END), "{demo}");
+}
+
 /// Installs the last commit: changes that are not committed are not tested.
 #[test]
 #[ignore = "long: builds the optimized program"]

@@ -19,6 +19,7 @@ fn build(dir: &Path, name: &str, features: &[&str]) -> PathBuf {
     // With the options of all tests, so that only the differences are compiled.
     cargo
         .args(["build", "--quiet", "--locked", "--workspace", "--example", "member", "--features", "test-clock"])
+        .args(["--profile", "test"])
         .args(features);
     assert!(cargo.current_dir(env!("CARGO_MANIFEST_DIR")).status().unwrap().success());
     let built = Path::new(env!("CARGO_BIN_EXE_licraft")).with_file_name("examples").join("member");
