@@ -15,6 +15,7 @@ pub mod one_time_tokens;
 pub mod preferences;
 pub mod qr;
 pub mod realm;
+pub mod routing;
 pub mod settings;
 pub mod shell;
 pub mod shield;

@@ -8,18 +8,18 @@ use crate::servers::{OFFLINE_DAYS, OfflineTerms};
 use axum::extract::State;
 use axum::http::Uri;
 use axum::response::Response;
-use axum::routing::get;
 use axum::{Extension, Router};
 use license::Millis;
 use std::sync::Arc;
 use web::fields::{Entered, Field, Fields, field, merge};
 use web::form::{Form, query};
+use web::routing::{get, post};
 use web::view::see_other;
 
 pub fn routes() -> Router<Arc<App>> {
     Router::new()
-        .route("/customer/rename", get(show_rename).post(rename))
-        .route("/customer/offline", get(show_offline).post(set_offline))
+        .route("/customer/rename", get(show_rename).merge(post(rename)))
+        .route("/customer/offline", get(show_offline).merge(post(set_offline)))
 }
 
 fn names(uri: &Uri) -> [String; 2] {

@@ -7,7 +7,6 @@ use axum::body::Bytes;
 use axum::extract::multipart::MultipartError;
 use axum::extract::{DefaultBodyLimit, Multipart, State};
 use axum::http::StatusCode;
-use axum::routing::{get, post};
 use axum::{Extension, Router};
 use documents::Der;
 use net::Problem;
@@ -17,6 +16,7 @@ use web::cell::{Cell, link};
 use web::cells;
 use web::fields::{Entered, Field, Fields, field, hidden};
 use web::form::Form;
+use web::routing::{get, post};
 use web::shell::Shell;
 use web::table::{Table, Verb, column, numbers, sentences};
 use web::view::{download, number, see_other, size};
@@ -43,8 +43,8 @@ type Uploads = Arc<parking_lot::Mutex<VecDeque<Upload>>>;
 pub fn routes() -> Router<Arc<App>> {
     let example = || async { download("text/csv; charset=utf-8", "example.csv", include_str!("import-example.csv")) };
     Router::new()
-        .route(HREF, get(form).post(upload))
-        .route(CHECKED, post(go_on).get(|| async { see_other(HREF) }))
+        .route(HREF, get(form).merge(post(upload)))
+        .route(CHECKED, post(go_on).merge(get(|| async { see_other(HREF) })))
         .route(EXAMPLE, get(example))
         .layer(DefaultBodyLimit::max(super::MAX_UPLOAD))
         .layer(Extension(Uploads::default()))

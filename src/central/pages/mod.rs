@@ -44,7 +44,6 @@ use axum::extract::DefaultBodyLimit;
 use axum::http::{StatusCode, Uri};
 use axum::middleware::{from_fn, from_fn_with_state};
 use axum::response::Response;
-use axum::routing::{get, post};
 use connectors::directory::Cache;
 use documents::MAX_DOCUMENT_BYTES;
 use machine::Clock;
@@ -58,6 +57,7 @@ use web::form::Form;
 use web::help::topics;
 use web::list::Asked;
 use web::one_time_tokens::OneTimeTokens;
+use web::routing::{get, post};
 use web::shell::{Link, Shell};
 use web::sign_in::SignInGuard;
 use web::table::{Column, Row, Table};
@@ -253,7 +253,7 @@ pub fn router(shared: Shared, clock: Clock, tasks: &mut JoinSet<()>) -> Router {
     let signed_in = Router::new()
         .route("/", get(accounts::overview))
         .route("/accounts", get(accounts::show))
-        .route("/accounts/new", get(new_customer::customer_form).post(new_customer::customer))
+        .route("/accounts/new", get(new_customer::customer_form).merge(post(new_customer::customer)))
         .route("/customers", get(customers::show))
         .route("/customer", get(customer::show))
         .route("/search", get(search::show))
@@ -263,28 +263,28 @@ pub fn router(shared: Shared, clock: Clock, tasks: &mut JoinSet<()>) -> Router {
         .route("/customer/~{name}/{list}", get(customer::list))
         .route("/catalog", get(catalog::show))
         .route("/catalog/~{tag}", get(catalog::one))
-        .route("/catalog/edit", get(catalog::form).post(catalog::save))
-        .route("/catalog/remove", get(catalog::confirm_remove).post(catalog::remove))
+        .route("/catalog/edit", get(catalog::form).merge(post(catalog::save)))
+        .route("/catalog/remove", get(catalog::confirm_remove).merge(post(catalog::remove)))
         .route("/renewals", get(renewals::show))
         .route("/renewals/over-use", get(renewals::show))
         .route("/renewals/lapsed", get(renewals::show))
         .route("/renewals/unmet", get(renewals::show))
         .route("/renewals/silent", get(renewals::show))
         .route("/orders/for", get(customers::show))
-        .route("/orders/new", get(order_forms::show).post(order_forms::send))
-        .route("/orders/renew", get(order_forms::show).post(order_forms::send))
-        .route("/orders/change", get(order_forms::show).post(order_forms::send))
-        .route("/orders/cancel", get(order_forms::show).post(order_forms::send))
+        .route("/orders/new", get(order_forms::show).merge(post(order_forms::send)))
+        .route("/orders/renew", get(order_forms::show).merge(post(order_forms::send)))
+        .route("/orders/change", get(order_forms::show).merge(post(order_forms::send)))
+        .route("/orders/cancel", get(order_forms::show).merge(post(order_forms::send)))
         .route("/orders/show", get(orders::one))
         .route("/orders/changes", get(lists::changes))
-        .route("/servers", get(servers::show).post(servers::act))
+        .route("/servers", get(servers::show).merge(post(servers::act)))
         .route("/servers/confirm", get(servers::confirm))
         .route("/registrations", get(registrations::show))
-        .route("/policy", get(policy::form).post(policy::save))
-        .route("/policy/follow", get(policy::confirm_follow).post(policy::follow))
+        .route("/policy", get(policy::form).merge(post(policy::save)))
+        .route("/policy/follow", get(policy::confirm_follow).merge(post(policy::follow)))
         .route("/orders", get(orders::all))
         .route("/usage", get(lists::usage))
-        .route("/old-licenses", get(old_licenses::show).post(old_licenses::save))
+        .route("/old-licenses", get(old_licenses::show).merge(post(old_licenses::save)))
         .route("/files", upload.get(files::form))
         .merge(import::routes())
         .merge(webhooks::routes())
@@ -293,11 +293,11 @@ pub fn router(shared: Shared, clock: Clock, tasks: &mut JoinSet<()>) -> Router {
         .merge(two_factor::routes())
         .route("/event-log", get(lists::events))
         .route("/audit", get(lists::audit))
-        .route("/password", get(sign_in::password_form).post(sign_in::change_password))
+        .route("/password", get(sign_in::password_form).merge(post(sign_in::change_password)))
         .route("/sign-out", post(sign_in::sign_out))
         .layer(from_fn_with_state(Arc::clone(&app), guard::require_session));
     let pages = Router::new()
-        .route("/sign-in", get(sign_in::form).post(sign_in::sign_in))
+        .route("/sign-in", get(sign_in::form).merge(post(sign_in::sign_in)))
         .route("/sign-in/provider", get(directory::begin))
         .route(web::directory::BACK, get(directory::finish))
         .merge(signed_in)

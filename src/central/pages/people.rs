@@ -7,7 +7,6 @@ use crate::api::{AdminReply, AdminRequest, OperateRequest};
 use crate::store::UserRecord;
 use axum::extract::{Path, State};
 use axum::http::Uri;
-use axum::routing::get;
 use axum::{Extension, Router};
 use documents::Digest;
 use license::{Directory, MIN_PASSWORD_BYTES};
@@ -19,6 +18,7 @@ use web::cells;
 use web::fields::{Field, Fields, field};
 use web::form::{Form, query};
 use web::list::{Asked, href};
+use web::routing::{get, post};
 use web::shell::{Copies, Shell};
 use web::table::{Row, Table, Verb, column};
 use web::view::{Badge, Time, Tone};
@@ -40,10 +40,10 @@ const VERBS: [(&str, &str, &str); 3] = [
 
 pub fn routes() -> Router<Arc<App>> {
     Router::new()
-        .route(USERS, get(show_users).post(create_user))
-        .route("/users/{verb}", get(confirm_change).post(change_user))
-        .route(TOKENS, get(show_tokens).post(create_token))
-        .route("/tokens/revoke", get(confirm_revoke).post(revoke))
+        .route(USERS, get(show_users).merge(post(create_user)))
+        .route("/users/{verb}", get(confirm_change).merge(post(change_user)))
+        .route(TOKENS, get(show_tokens).merge(post(create_token)))
+        .route("/tokens/revoke", get(confirm_revoke).merge(post(revoke)))
 }
 
 fn sees(smart_account: Option<&String>) -> Cell {

@@ -7,7 +7,6 @@ use crate::api::OperateRequest;
 use crate::backups::last_backup;
 use crate::settings::{BACKUP_FOLDER, GROUPS, load_settings};
 use axum::extract::{Request, State};
-use axum::routing::get;
 use axum::{Extension, Router};
 use connectors::Person;
 use connectors::directory::Tested;
@@ -17,13 +16,14 @@ use std::sync::Arc;
 use web::cell::{Cell, prose};
 use web::fields::Entered;
 use web::form::Form;
+use web::routing::{get, post};
 use web::settings::{HREF, TEST, TEST_NAME, changes, directory_of, form_of, tested_page, with_titles};
 use web::shell::Shell;
 use web::sign_in::sentence;
 use web::view::{Badge, Time, Tone};
 
 pub fn routes() -> Router<Arc<App>> {
-    Router::new().route(HREF, get(show).post(save)).route(TEST, get(show).post(save))
+    Router::new().route(HREF, get(show).merge(post(save))).route(TEST, get(show).merge(post(save)))
 }
 
 async fn page_of(app: &App, shell: Shell) -> Answer {

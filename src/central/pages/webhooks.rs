@@ -5,7 +5,6 @@ use crate::api::{AdminReply, ShopReply, ShopRequest};
 use crate::events::{AddWebhook, EVENT_KINDS, NewWebhook, WebhookRow, list_webhooks};
 use axum::extract::State;
 use axum::http::Uri;
-use axum::routing::{get, post};
 use axum::{Extension, Router};
 use std::sync::Arc;
 use web::cell::{Cell, prose};
@@ -13,6 +12,7 @@ use web::cells;
 use web::fields::{Fields, field};
 use web::form::{Form, query};
 use web::list::href;
+use web::routing::{get, post};
 use web::shell::{Copies, Shell};
 use web::table::{Row, Table, Verb, column, sentences};
 use web::view::{Badge, MaybeTime, Tone, counted, see_other};
@@ -23,9 +23,9 @@ const DELETE: &str = "/webhooks/delete";
 
 pub fn routes() -> Router<Arc<App>> {
     Router::new()
-        .route(HREF, get(show).post(add))
-        .route(TEST, post(test).get(|| async { see_other(HREF) }))
-        .route(DELETE, get(confirm).post(delete))
+        .route(HREF, get(show).merge(post(add)))
+        .route(TEST, post(test).merge(get(|| async { see_other(HREF) })))
+        .route(DELETE, get(confirm).merge(post(delete)))
 }
 
 fn frame(viewer: &Viewer) -> Shell {

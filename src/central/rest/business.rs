@@ -10,13 +10,13 @@ use crate::shared::Shared;
 use axum::extract::{Path, Query};
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
-use axum::routing::{delete, get, patch, post};
 use axum::{Json, Router};
 use documents::Der;
 use net::{PROBLEM_JSON, Problem};
 use schemars::JsonSchema;
 use serde::Deserialize;
 use serde_json::json;
+use web::routing::{delete, get, patch, post};
 
 /// The default `limit` of customers, and of events after a number.
 const CUSTOMERS: usize = 100;
@@ -25,15 +25,15 @@ const EVENTS: usize = 1_000;
 pub fn routes() -> Router<Shared> {
     let catalog = |call: Call| call.show(AdminRequest::Sales(SalesRequest::Catalog));
     Router::new()
-        .route(&at("/customers"), get(customers).post(add_customer))
+        .route(&at("/customers"), get(customers).merge(post(add_customer)))
         .route(&at("/customers/{customer}"), get(customer))
-        .route(&at("/catalog"), get(catalog).post(set_catalog))
+        .route(&at("/catalog"), get(catalog).merge(post(set_catalog)))
         .route(&at("/catalog/{tag}"), delete(remove_from_catalog))
         .route(&at("/accounts/{smart_account}/virtual-accounts/{virtual_account}/exceptions/{tag}"), delete(follow))
         .route(&at("/accounts/{smart_account}/virtual-accounts/{virtual_account}/offline"), patch(offline))
         .route(&at("/renewals"), get(renewals))
         .route(&at("/events"), get(events))
-        .route(&at("/webhooks"), get(|call: Call| call.ask(ShopRequest::Webhooks.into())).post(add_webhook))
+        .route(&at("/webhooks"), get(|call: Call| call.ask(ShopRequest::Webhooks.into())).merge(post(add_webhook)))
         .route(&at("/webhooks/{name}"), delete(delete_webhook))
         .route(&at("/webhooks/{name}/test"), post(test_webhook))
         .route(&at("/import"), post(import))

@@ -23,7 +23,6 @@ use axum::extract::{DefaultBodyLimit, Path, Query, Request, State};
 use axum::http::{HeaderMap, header};
 use axum::middleware::Next;
 use axum::response::{AppendHeaders, IntoResponse, Response};
-use axum::routing::{delete, get, patch, post};
 use axum::{Extension, Json, Router, middleware};
 use call::{Answer, Call, Sent};
 use documents::MAX_DOCUMENT_BYTES;
@@ -34,6 +33,7 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use std::time::Instant;
+use web::routing::{delete, get, patch, post};
 
 /// The path prefix of the API.
 pub const BASE: &str = "/api/v1";
@@ -47,25 +47,25 @@ fn at(path: &str) -> String {
 /// The routes. All but the description need a token.
 pub fn router(shared: Shared) -> Router {
     business::routes()
-        .route(&at("/accounts"), get(accounts).post(create_account))
+        .route(&at("/accounts"), get(accounts).merge(post(create_account)))
         .route(
             &at("/accounts/{smart_account}"),
-            get(business::named_customer).patch(rename_account).delete(delete_account),
+            get(business::named_customer).merge(patch(rename_account)).merge(delete(delete_account)),
         )
         .route(
             &at("/accounts/{smart_account}/virtual-accounts/{virtual_account}"),
-            patch(rename_virtual_account).delete(delete_virtual_account),
+            patch(rename_virtual_account).merge(delete(delete_virtual_account)),
         )
-        .route(&at("/entitlements"), post(entitle).patch(set_policy))
-        .route(&at("/orders"), get(orders).post(add_order))
+        .route(&at("/entitlements"), post(entitle).merge(patch(set_policy)))
+        .route(&at("/orders"), get(orders).merge(post(add_order)))
         .route(&at("/order-book"), get(order_book))
         .route(&at("/orders/{order}"), get(show_order))
         .route(&at("/orders/{order}/renew"), post(renew_order))
         .route(&at("/orders/{order}/change"), post(change_order))
         .route(&at("/orders/{order}/cancel"), post(cancel_order))
         .route(&at("/usage"), get(|list: List| list.paged("metered", AdminRequest::Metered, list_metered)))
-        .route(&at("/old-licenses"), get(old_licenses).post(set_old_license))
-        .route(&at("/registrations"), get(registrations).post(create_registration))
+        .route(&at("/old-licenses"), get(old_licenses).merge(post(set_old_license)))
+        .route(&at("/registrations"), get(registrations).merge(post(create_registration)))
         .route(&at("/registrations/{id}"), delete(revoke_registration))
         .route(&at("/registrations/{id}/approve"), post(approve_registration))
         .route(&at("/servers"), get(servers))

@@ -20,7 +20,6 @@ mod work;
 
 use axum::Router;
 use axum::middleware::{from_fn, from_fn_with_state};
-use axum::routing::{get, post};
 use calls::Service;
 use ledger::Ledger;
 use license::{State, User};
@@ -33,6 +32,7 @@ use std::sync::Arc;
 use web::fields::EditLocks;
 use web::one_time_tokens::OneTimeTokens;
 use web::realm;
+use web::routing::{get, post};
 use web::{assets, shield};
 
 /// What the pages need from the node.
@@ -92,7 +92,7 @@ pub fn router(context: PagesContext) -> Router {
         Arc::new(App { context, sessions, edits: EditLocks::default(), one_time_tokens, streams, work, rotation });
     let signed_in = views::routes()
         .route("/live", get(live::events))
-        .route("/password", get(sign_in::password_form).post(sign_in::change_password))
+        .route("/password", get(sign_in::password_form).merge(post(sign_in::change_password)))
         .route("/two-factor", get(two_factor::show))
         .route("/two-factor/enrol", post(two_factor::enrol))
         .route("/two-factor/confirm", post(two_factor::confirm))
@@ -105,7 +105,7 @@ pub fn router(context: PagesContext) -> Router {
     let pages = Router::new()
         .route("/sign-in/provider", get(realm::to_provider::<App>))
         .route(web::directory::BACK, get(realm::from_provider::<App>))
-        .route("/sign-in", get(realm::form::<App>).post(realm::sign_in::<App>))
+        .route("/sign-in", get(realm::form::<App>).merge(post(realm::sign_in::<App>)))
         .merge(signed_in)
         .layer(from_fn(shield::same_origin))
         .layer(from_fn_with_state(Arc::clone(&app), guard::serving))

@@ -6,7 +6,6 @@ use crate::act::{Answer, Confirm, Done, Entered, Posted, finish};
 use crate::view::when;
 use crate::view::{Badge, Tone, Viewer, frame};
 use axum::extract::{Path, State as Of};
-use axum::routing::{get, post};
 use axum::{Extension, Router};
 use license::{Account, AccountId, Action, Place, State};
 use net::{AdminError, Kind};
@@ -20,6 +19,7 @@ use std::sync::Arc;
 use web::cell::{Cell, link, prose};
 use web::fields::{Field, Fields, field, merge};
 use web::form::Form;
+use web::routing::{get, post};
 use web::table::{Row, Table, Verb, column};
 use web::{cells, facts};
 
@@ -28,12 +28,12 @@ pub const HREF: &str = "/accounts";
 pub fn routes() -> Router<Arc<App>> {
     Router::new()
         .route(HREF, get(show))
-        .route("/accounts/requests", get(show).post(request))
+        .route("/accounts/requests", get(show).merge(post(request)))
         .route("/accounts/{id}", get(account))
         .route("/accounts/{id}/contact", post(set_contact))
         .route("/accounts/{id}/correct", post(account_correction::send))
-        .route("/accounts/{id}/delete", get(account_deletion::confirm).post(account_deletion::delete))
-        .route("/accounts/{id}/{verb}", get(confirm).post(change))
+        .route("/accounts/{id}/delete", get(account_deletion::confirm).merge(post(account_deletion::delete)))
+        .route("/accounts/{id}/{verb}", get(confirm).merge(post(change)))
 }
 
 const fn badge(status: AccountStatus) -> Badge {

@@ -3,12 +3,12 @@
 use crate::App;
 use crate::view::{Viewer, frame, server_failed};
 use axum::extract::State as Of;
-use axum::routing::get;
 use axum::{Extension, Router};
 use reports::activity::{EVENTS, gaps, table};
 use std::sync::Arc;
 use web::cell::Cell;
 use web::preferences::blocking;
+use web::routing::get;
 
 /// The path, the page in the navigation, the title, and the filter.
 const LOGS: [(&str, &str, &str, &str); 4] = [

@@ -4,7 +4,6 @@ use crate::App;
 use crate::act::{Answer, Done, Posted, finish};
 use crate::view::{Viewer, frame, when};
 use axum::extract::State as Of;
-use axum::routing::get;
 use axum::{Extension, Router};
 use license::{Action, Place, Severity};
 use proto::admin::{Alert, AlertRef, ListAlertsRequest};
@@ -14,13 +13,14 @@ use web::cell::{Cell, linked, prose};
 use web::cells;
 use web::form::query;
 use web::list::href;
+use web::routing::{get, post};
 use web::table::{Row, Table, Verb, column, sentences};
 use web::view::severity;
 
 const HREF: &str = "/alerts";
 
 pub fn routes() -> Router<Arc<App>> {
-    Router::new().route(HREF, get(show).post(acknowledge)).route("/alerts/history", get(show))
+    Router::new().route(HREF, get(show).merge(post(acknowledge))).route("/alerts/history", get(show))
 }
 
 async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Answer {

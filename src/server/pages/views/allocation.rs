@@ -6,7 +6,6 @@ use crate::act::{Entered, Posted};
 use crate::view::{Badge, Tone, Viewer, frame};
 use axum::extract::State as Of;
 use axum::response::Response;
-use axum::routing::get;
 use axum::{Extension, Router};
 use license::State;
 use net::AdminError;
@@ -18,6 +17,7 @@ use web::cell::{Cell, link, prose};
 use web::fields::{Field, Fields, field};
 use web::form::{Form, query};
 use web::list::href;
+use web::routing::{get, post};
 use web::table::{Row, Table, Verb, column, numbers};
 use web::{cells, facts};
 
@@ -38,7 +38,7 @@ const TARGETS: [(RuleTarget, &str, &str); 3] = [
 ];
 
 pub fn routes() -> Router<Arc<App>> {
-    Router::new().route(EXPLAIN, get(show).post(explain))
+    Router::new().route(EXPLAIN, get(show).merge(post(explain)))
 }
 
 pub fn place_field(state: &State, viewer: &Viewer) -> Field {

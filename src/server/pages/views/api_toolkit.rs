@@ -6,7 +6,6 @@ use crate::view::Time;
 use crate::view::{Viewer, frame};
 use axum::extract::{Path, State as Of};
 use axum::response::Response;
-use axum::routing::get;
 use axum::{Extension, Router};
 use license::{AccountId, Action, ApiClient, Place, Role, State};
 use net::{AdminError, Kind};
@@ -17,13 +16,16 @@ use web::cell::{Cell, link};
 use web::cells;
 use web::fields::{Fields, field};
 use web::form::Form;
+use web::routing::{get, post};
 use web::shell::Copies;
 use web::table::{Row, Table, Verb, column};
 
 const HREF: &str = "/api-toolkit";
 
 pub fn routes() -> Router<Arc<App>> {
-    Router::new().route(HREF, get(show).post(create)).route("/api-toolkit/{id}/revoke", get(confirm).post(revoke))
+    Router::new()
+        .route(HREF, get(show).merge(post(create)))
+        .route("/api-toolkit/{id}/revoke", get(confirm).merge(post(revoke)))
 }
 
 /// The clients that this user may see: those of the user's accounts, and those of the server.

@@ -8,7 +8,6 @@ use crate::work::Stage;
 use askama::Template;
 use axum::extract::{Path, State as Of};
 use axum::response::Response;
-use axum::routing::get;
 use axum::{Extension, Router};
 use calls::{
     ClusterControl, ClusterState, ClusterStatus, FailedAction, Heartbeat, NodeRole, NodeState, NodeStatus, Progress,
@@ -20,12 +19,13 @@ use net::{AdminError, Kind};
 use proto::admin::SwitchoverRequest;
 use std::sync::Arc;
 use std::time::Duration;
+use web::routing::{get, post};
 use web::table::Verb;
 
 const HREF: &str = "/high-availability";
 
 pub fn routes() -> Router<Arc<App>> {
-    Router::new().route(HREF, get(show)).route("/high-availability/{verb}", get(confirm).post(begin))
+    Router::new().route(HREF, get(show)).route("/high-availability/{verb}", get(confirm).merge(post(begin)))
 }
 
 /// How many changes of the active node are shown, newest first.

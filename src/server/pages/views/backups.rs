@@ -9,7 +9,6 @@ use axum::body::{Body, Bytes};
 use axum::extract::multipart::Field;
 use axum::extract::{DefaultBodyLimit, Multipart, State as Of};
 use axum::response::Response;
-use axum::routing::{get, post};
 use axum::{Extension, Router};
 use backup::MAX_PASSPHRASE_BYTES;
 use calls::{backup_data, backup_name};
@@ -26,6 +25,7 @@ use tokio::sync::mpsc;
 use tokio::time::timeout;
 use tokio_stream::wrappers::ReceiverStream;
 use web::cell::{Cell, prose};
+use web::routing::{get, post};
 use zeroize::Zeroizing;
 
 const HREF: &str = "/backups";

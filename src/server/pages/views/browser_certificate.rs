@@ -8,7 +8,6 @@ use crate::view::{Shell, Viewer, frame, page};
 use askama::Template;
 use axum::extract::{DefaultBodyLimit, State as Of};
 use axum::response::Response;
-use axum::routing::get;
 use axum::{Extension, Router};
 use calls::Permit;
 use http::StatusCode;
@@ -17,6 +16,7 @@ use net::{AdminError, Kind};
 use proto::admin::{BrowserCertificate, ImportBrowserRequest, ShowCertificatesRequest};
 use proto::calls::Certificates;
 use std::sync::Arc;
+use web::routing::{get, post};
 
 /// A chain of four certificates with its key has about 20 KiB.
 const MAX_FILE: usize = 64 * 1024;
@@ -25,8 +25,8 @@ const MAX_UPLOAD: usize = 2 * MAX_FILE + 4 * 1024;
 
 pub fn routes() -> Router<Arc<App>> {
     Router::new()
-        .route("/security/browser-certificate", get(show).post(import).layer(DefaultBodyLimit::max(MAX_UPLOAD)))
-        .route("/security/browser-certificate/reset", get(confirm).post(reset))
+        .route("/security/browser-certificate", get(show).merge(post(import)).layer(DefaultBodyLimit::max(MAX_UPLOAD)))
+        .route("/security/browser-certificate/reset", get(confirm).merge(post(reset)))
 }
 
 #[derive(Template)]

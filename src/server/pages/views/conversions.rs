@@ -8,7 +8,6 @@ use crate::view::when;
 use crate::view::{Badge, Tone, Viewer, frame};
 use axum::extract::State as Of;
 use axum::response::Response;
-use axum::routing::get;
 use axum::{Extension, Router};
 use documents::Digest;
 use license::{AccountStatus, Action, CONVERSIONS_AT_ONCE, Place};
@@ -23,12 +22,13 @@ use web::cells;
 use web::fields::{Fields, field};
 use web::form::query;
 use web::list::href;
+use web::routing::{get, post};
 use web::table::{Row, Table, Verb, column};
 
 const HREF: &str = "/conversions";
 
 pub fn routes() -> Router<Arc<App>> {
-    Router::new().route(HREF, get(show).post(add)).route("/conversions/start", get(confirm).post(start))
+    Router::new().route(HREF, get(show).merge(post(add))).route("/conversions/start", get(confirm).merge(post(start)))
 }
 
 const fn badge(status: ConversionStatus) -> Badge {

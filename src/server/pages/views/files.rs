@@ -7,7 +7,6 @@ use crate::upload::{Uploaded, signed};
 use crate::view::{Shell, Viewer, frame};
 use askama::Template;
 use axum::extract::State as Of;
-use axum::routing::get;
 use axum::{Extension, Router};
 use license::{Action, Place, State, VirtualAccountId};
 use net::{AdminError, Kind};
@@ -16,11 +15,12 @@ use proto::calls::Instances;
 use std::sync::Arc;
 use web::fields::{Fields, field};
 use web::qr::Qr;
+use web::routing::{get, post};
 
 const HREF: &str = "/offline";
 
 pub fn routes() -> Router<Arc<App>> {
-    Router::new().route(HREF, get(show).post(answer))
+    Router::new().route(HREF, get(show).merge(post(answer)))
 }
 
 #[derive(Template)]

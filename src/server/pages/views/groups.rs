@@ -5,7 +5,6 @@ use crate::App;
 use crate::act::{Answer, Confirm, Done, Entered, Posted, finish};
 use crate::view::{Viewer, counted, frame};
 use axum::extract::{Path, State as Of};
-use axum::routing::{get, post};
 use axum::{Extension, Router};
 use license::{Action, AllocationGroup, GroupId, Place, State};
 use net::{AdminError, Kind};
@@ -17,16 +16,17 @@ use web::cells;
 use web::fields::{Field, Fields, field};
 use web::form::{Form, query};
 use web::list::href;
+use web::routing::{get, post};
 use web::table::{Row, Table, Verb, column, numbers};
 
 const HREF: &str = "/groups";
 
 pub fn routes() -> Router<Arc<App>> {
     Router::new()
-        .route(HREF, get(show_all).post(create))
-        .route("/groups/{id}", get(show).post(add))
+        .route(HREF, get(show_all).merge(post(create)))
+        .route("/groups/{id}", get(show).merge(post(add)))
         .route("/groups/{id}/remove", post(remove))
-        .route("/groups/{id}/delete", get(confirm_delete).post(delete))
+        .route("/groups/{id}/delete", get(confirm_delete).merge(post(delete)))
 }
 
 fn member_fields() -> [Field; 3] {

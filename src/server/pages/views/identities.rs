@@ -6,7 +6,6 @@ use crate::view::when;
 use crate::view::{Badge, Shell, Tone, Viewer, download, frame};
 use axum::extract::{Path, State as Of};
 use axum::response::Response;
-use axum::routing::get;
 use axum::{Extension, Router};
 use license::{Action, Place, Role};
 use net::{AdminError, Kind};
@@ -21,6 +20,7 @@ use web::cells;
 use web::fields::{Fields, field};
 use web::form::Form;
 use web::list::segment;
+use web::routing::{get, post};
 use web::table::{Row, Table, Verb, column};
 use zeroize::Zeroizing;
 
@@ -30,9 +30,9 @@ const UNDER: &str = "/security";
 
 pub fn routes() -> Router<Arc<App>> {
     Router::new()
-        .route(HREF, get(show).post(create))
+        .route(HREF, get(show).merge(post(create)))
         .route("/security/cluster-ca.pem", get(cluster_ca))
-        .route("/security/identities/{name}/revoke", get(confirm).post(revoke))
+        .route("/security/identities/{name}/revoke", get(confirm).merge(post(revoke)))
 }
 
 async fn page_of(app: &App, viewer: &Viewer, entered: Entered) -> Response {

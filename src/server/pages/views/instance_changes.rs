@@ -6,7 +6,6 @@ use crate::act::{Answer, Posted};
 use crate::several::{Targets, balances, report, retargeted, selected, too_many, warning};
 use crate::view::{Viewer, counted, frame, server_failed};
 use axum::extract::State as Of;
-use axum::routing::get;
 use axum::{Extension, Router};
 use futures::StreamExt;
 use license::{Action, Command, State};
@@ -18,6 +17,7 @@ use web::cell::{Cell, link};
 use web::fields::{Fields, hidden};
 use web::form::{Form, query};
 use web::preferences::blocking;
+use web::routing::{get, post};
 use web::view::number;
 
 pub const TRANSFER: &str = "/product-instances/transfer";
@@ -29,7 +29,7 @@ const AT_ONCE: usize = 64;
 const NAMED: usize = 20;
 
 pub fn routes() -> Router<Arc<App>> {
-    Router::new().route(TRANSFER, get(plan).post(change)).route(REMOVE, get(plan).post(change))
+    Router::new().route(TRANSFER, get(plan).merge(post(change))).route(REMOVE, get(plan).merge(post(change)))
 }
 
 /// All instances of the list.

@@ -6,7 +6,6 @@ use crate::act::{Answer, Done, Entered, Posted, finish};
 use crate::view::when;
 use crate::view::{Badge, Time, Tone, Viewer, frame};
 use axum::extract::{Path, State as Of};
-use axum::routing::{get, post};
 use axum::{Extension, Router};
 use license::{
     Action, AlertKind, ID_CERTIFICATE_EXPIRING, IdCertificate, Instance, InstanceId, Millis, Place, State, Subject,
@@ -20,6 +19,7 @@ use std::sync::Arc;
 use web::cell::{Cell, link};
 use web::fields::{Field, Fields, field, merge};
 use web::list::href;
+use web::routing::{get, post};
 use web::shell::Facts;
 use web::table::{Column, Row, Table, Verb, column, numbers};
 use web::{cells, facts};

@@ -6,7 +6,6 @@ use crate::view::{Badge, Time, Tone, Viewer, frame};
 use crate::view::{counted, when};
 use axum::extract::{Path, State as Of};
 use axum::response::Response;
-use axum::routing::{get, post};
 use axum::{Extension, Router};
 use license::{Account, Action, AlertKey, AlertKind, Place, State, TokenId, VirtualAccount, VirtualAccountId};
 use net::{AdminError, Kind};
@@ -20,6 +19,7 @@ use std::sync::Arc;
 use web::cell::{Cell, link};
 use web::fields::{Field, Fields, field, merge};
 use web::form::Form;
+use web::routing::{get, post};
 use web::shell::Copies;
 use web::table::{Column, Row, Table, Verb, column, numbers};
 use web::{cells, facts};
@@ -28,12 +28,12 @@ const HREF: &str = "/inventory";
 
 pub fn routes() -> Router<Arc<App>> {
     Router::new()
-        .route(HREF, get(show).post(create))
+        .route(HREF, get(show).merge(post(create)))
         .route("/inventory/{va}", get(virtual_account))
         .route("/inventory/{va}/tokens", post(create_token))
         .route("/inventory/{va}/rename", post(rename))
-        .route("/inventory/{va}/delete", get(confirm_delete).post(delete))
-        .route("/inventory/{va}/tokens/{token}/revoke", get(confirm_revoke).post(revoke))
+        .route("/inventory/{va}/delete", get(confirm_delete).merge(post(delete)))
+        .route("/inventory/{va}/tokens/{token}/revoke", get(confirm_revoke).merge(post(revoke)))
         .route("/inventory/{va}/tokens/{token}/show", post(reveal))
 }
 

@@ -5,16 +5,16 @@ use crate::App;
 use crate::act::{Answer, Confirm, Posted};
 use crate::view::{Viewer, frame, see_other};
 use axum::extract::State as Of;
-use axum::routing::get;
 use axum::{Extension, Router};
 use futures::StreamExt;
 use license::{Action, Place};
 use net::{AdminError, Kind};
 use proto::calls::Certificates;
 use std::sync::Arc;
+use web::routing::{get, post};
 
 pub fn routes() -> Router<Arc<App>> {
-    Router::new().route("/security/keys", get(confirm).post(begin))
+    Router::new().route("/security/keys", get(confirm).merge(post(begin)))
 }
 
 /// The progress of the last change that was started here.

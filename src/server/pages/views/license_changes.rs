@@ -7,7 +7,6 @@ use crate::several::{LISTED, Targets, balances, report, retargeted, selected, to
 use crate::view::{Shell, Viewer, counted, frame};
 use askama::Template;
 use axum::extract::State as Of;
-use axum::routing::get;
 use axum::{Extension, Router};
 use license::{Action, Command, LicenseId, Millis, Place, Pool, State, Term, VirtualAccount, VirtualAccountId};
 use net::{AdminError, Kind};
@@ -19,14 +18,15 @@ use std::sync::Arc;
 use web::cell::Cell;
 use web::fields::{Fields, field, hidden};
 use web::form::{Form, query};
+use web::routing::{get, post};
 
 /// The form field for a license in a virtual account.
 pub const POOL: &str = "pool";
 
 pub fn routes() -> Router<Arc<App>> {
     Router::new()
-        .route("/licenses/transfer", get(plan_transfer).post(transfer))
-        .route("/licenses/label", get(plan_label).post(label))
+        .route("/licenses/transfer", get(plan_transfer).merge(post(transfer)))
+        .route("/licenses/label", get(plan_label).merge(post(label)))
 }
 
 async fn keys(app: &App, viewer: &Viewer) -> Result<Vec<String>, AdminError> {

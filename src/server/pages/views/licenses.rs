@@ -8,7 +8,6 @@ use crate::act::{Answer, Done, Entered, Posted};
 use crate::view::{Badge, Shell, Tone, Viewer, frame, server_failed};
 use askama::Template;
 use axum::extract::{Path, State as Of};
-use axum::routing::{get, post};
 use axum::{Extension, Router};
 use license::{Account, Action, Alert, Copies, License, LicenseId, OverUse, Place, State, VirtualAccount};
 use license::{Pool, Subject, VirtualAccountId};
@@ -25,6 +24,7 @@ use web::fields::{Fields, field};
 use web::form::Form;
 use web::list::href;
 use web::preferences::blocking;
+use web::routing::{get, post};
 use web::table::{Column, Row, Table, Verb, column, numbers};
 use web::{cells, facts};
 

@@ -51,9 +51,9 @@ use super::App;
 pub use super::view::problem;
 use axum::Router;
 use axum::response::Response;
-use axum::routing::{get, post};
 use http::StatusCode;
 use std::sync::Arc;
+use web::routing::{get, post};
 
 /// The pages for signed-in users.
 pub fn routes() -> Router<Arc<App>> {
@@ -62,7 +62,7 @@ pub fn routes() -> Router<Arc<App>> {
         .route("/administration", get(administration::show))
         .route("/search", get(search::show))
         .route("/network", get(network::show))
-        .route("/support", get(support::show).post(support::check))
+        .route("/support", get(support::show).merge(post(support::check)))
         .route("/support/bundle", post(support::bundle))
         .merge(accounts::routes())
         .merge(activity::routes())

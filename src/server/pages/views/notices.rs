@@ -4,7 +4,6 @@ use crate::App;
 use crate::act::{Answer, Confirm, Done, Entered, Posted, finish};
 use crate::view::{Badge, Tone, Viewer, counted, frame, when};
 use axum::extract::{Path, State as Of};
-use axum::routing::{get, post};
 use axum::{Extension, Router};
 use connectors::notice::{address, client_certificate};
 use license::AlertKind;
@@ -18,6 +17,7 @@ use web::cells;
 use web::fields::{Field, Fields, SHOWN, field, hidden, merge};
 use web::form::{Form, query};
 use web::list::segment;
+use web::routing::{get, post};
 use web::table::{Row, Table, Verb, column, numbers, sentences};
 
 const HREF: &str = "/notices";
@@ -30,10 +30,10 @@ pub fn routes() -> Router<Arc<App>> {
     Router::new()
         .route(HREF, get(show))
         .route("/notices/log", get(log))
-        .route("/notices/new", get(edit).post(save))
-        .route("/notices/receivers/{name}", get(edit).post(save))
+        .route("/notices/new", get(edit).merge(post(save)))
+        .route("/notices/receivers/{name}", get(edit).merge(post(save)))
         .route("/notices/receivers/{name}/test", post(test))
-        .route("/notices/receivers/{name}/delete", get(confirm).post(delete))
+        .route("/notices/receivers/{name}/delete", get(confirm).merge(post(delete)))
 }
 
 pub fn own(name: &str) -> String {

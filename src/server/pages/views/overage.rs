@@ -5,16 +5,16 @@ use crate::App;
 use crate::act::{Answer, Done, Entered, Posted};
 use crate::view::{Viewer, frame};
 use axum::extract::{Path, State as Of};
-use axum::routing::get;
 use axum::{Extension, Router};
 use license::{Action, License, OverUse, Place, State};
 use proto::admin::{LicenseRef, LimitOverageRequest};
 use proto::calls::Allocation;
 use std::sync::Arc;
 use web::fields::{Field, Fields, field, merge};
+use web::routing::{get, post};
 
 pub fn routes() -> Router<Arc<App>> {
-    Router::new().route("/licenses/{id}/overage", get(show).post(save))
+    Router::new().route("/licenses/{id}/overage", get(show).merge(post(save)))
 }
 
 fn limit_field(license: &License) -> Field {

@@ -6,7 +6,6 @@ use crate::nav;
 use crate::view::{Viewer, frame};
 use axum::extract::State as Of;
 use axum::response::Response;
-use axum::routing::get;
 use axum::{Extension, Router};
 use license::{LIST_ROWS, StartPage, State};
 use machine::time_zones;
@@ -17,11 +16,12 @@ use std::sync::Arc;
 use web::cell::link;
 use web::fields::{Field, Fields, field, merge};
 use web::form::Form;
+use web::routing::{get, post};
 
 const HREF: &str = "/preferences";
 
 pub fn routes() -> Router<Arc<App>> {
-    Router::new().route(HREF, get(show).post(set))
+    Router::new().route(HREF, get(show).merge(post(set)))
 }
 
 fn fields(state: &State, viewer: &Viewer) -> Vec<Field> {

@@ -6,7 +6,6 @@ use crate::act::{Answer, Posted};
 use crate::view::{Viewer, frame};
 use axum::extract::State as Of;
 use axum::response::Response;
-use axum::routing::get;
 use axum::{Extension, Router};
 use license::{InstanceId, State, TokenId};
 use proto::admin::CreateTokenReply;
@@ -14,6 +13,7 @@ use std::sync::Arc;
 use web::cell::{Cell, link};
 use web::fields::{Fields, field};
 use web::form::query;
+use web::routing::{get, post};
 use web::shell::Copies;
 
 const HREF: &str = "/register";
@@ -22,7 +22,7 @@ const TITLE: &str = "Register a product";
 const NAMED: usize = 10;
 
 pub fn routes() -> Router<Arc<App>> {
-    Router::new().route(HREF, get(show).post(create))
+    Router::new().route(HREF, get(show).merge(post(create)))
 }
 
 pub fn form(state: &State, viewer: &Viewer) -> Fields {

@@ -6,7 +6,6 @@ use crate::App;
 use crate::view::{Viewer, frame, server_failed};
 use axum::extract::{Path, State as Of};
 use axum::response::Response;
-use axum::routing::get;
 use axum::{Extension, Router};
 use license::{Action, Place};
 use reports::Report;
@@ -15,6 +14,7 @@ use web::cell::link;
 use web::cells;
 use web::list::{Format, href};
 use web::preferences::blocking;
+use web::routing::get;
 use web::table::{Row, Table, Verb, column, sentences};
 
 const HREF: &str = "/reports";

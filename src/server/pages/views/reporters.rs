@@ -6,7 +6,6 @@ use crate::act::{Answer, Confirm, Done, Posted, finish};
 use crate::view::when;
 use crate::view::{Badge, Tone, Viewer, download, frame};
 use axum::extract::{Path, State as Of};
-use axum::routing::get;
 use axum::{Extension, Router};
 use license::Action;
 use proto::admin::{ListReportersRequest, Reporter, ReporterRef, ReporterStatus, VirtualAccountRef};
@@ -14,6 +13,7 @@ use proto::calls::Reports;
 use std::sync::Arc;
 use web::cell::Cell;
 use web::cells;
+use web::routing::{get, post};
 use web::table::{Row, Table, Verb, column};
 
 const HREF: &str = "/usage-reports";
@@ -22,7 +22,7 @@ pub fn routes() -> Router<Arc<App>> {
     Router::new()
         .route(HREF, get(show))
         .route("/usage-reports/{id}/acknowledgement.json", get(acknowledgement))
-        .route("/usage-reports/{id}/remove", get(confirm).post(remove))
+        .route("/usage-reports/{id}/remove", get(confirm).merge(post(remove)))
 }
 
 const fn badge(status: ReporterStatus) -> Badge {

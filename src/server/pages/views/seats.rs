@@ -6,7 +6,6 @@ use crate::act::{Answer, Confirm, Done, Entered, Posted, finish};
 use crate::view::when;
 use crate::view::{Viewer, frame};
 use axum::extract::{Path, State as Of};
-use axum::routing::get;
 use axum::{Extension, Router};
 use license::{Action, LicenseId, OverUse, Place};
 use net::{AdminError, Kind};
@@ -19,6 +18,7 @@ use std::sync::Arc;
 use web::cell::{Cell, link};
 use web::cells;
 use web::list::href;
+use web::routing::{get, post};
 use web::table::{Row, Table, Verb, column, numbers};
 
 pub const HREF: &str = "/seats";
@@ -27,9 +27,9 @@ const SHOWN: u64 = 50;
 
 pub fn routes() -> Router<Arc<App>> {
     Router::new()
-        .route(HREF, get(show).post(set_rule))
-        .route("/seats/{instance}/{license}/free", get(confirm).post(free))
-        .route("/seats/{instance}/cancel", get(confirm_cancel).post(cancel))
+        .route(HREF, get(show).merge(post(set_rule)))
+        .route("/seats/{instance}/{license}/free", get(confirm).merge(post(free)))
+        .route("/seats/{instance}/cancel", get(confirm_cancel).merge(post(cancel)))
 }
 
 async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Answer {

@@ -9,7 +9,6 @@ use askama::Template;
 use axum::body::Body;
 use axum::extract::State;
 use axum::response::Response;
-use axum::routing::get;
 use axum::{Extension, Router};
 use futures::TryStreamExt;
 use license::{Action, Millis, Place};
@@ -23,11 +22,12 @@ use reports::{audit_gap, audit_retention};
 use std::sync::Arc;
 use web::cell::Cell;
 use web::fields::{Fields, field};
+use web::routing::{get, post};
 
 pub const HREF: &str = "/security";
 
 pub fn routes() -> Router<Arc<App>> {
-    Router::new().route(HREF, get(show).post(set_common_name)).route("/security/audit.jsonl", get(export))
+    Router::new().route(HREF, get(show).merge(post(set_common_name))).route("/security/audit.jsonl", get(export))
 }
 
 #[derive(Template)]

@@ -6,7 +6,6 @@ use crate::act::{Answer, Confirm, Done, Posted, finish};
 use crate::view::{Time, Viewer, frame};
 use axum::extract::State;
 use axum::response::Response;
-use axum::routing::{get, post};
 use axum::{Extension, Router};
 use calls::settings::GROUPS;
 use license::{Action, Millis, Place, State as Records};
@@ -18,14 +17,15 @@ use std::sync::Arc;
 use web::cell::{Cell, link};
 use web::form::Form;
 use web::list::href;
+use web::routing::{get, post};
 use web::settings::{HREF, TEST, TEST_NAME, directory_of, form_of, tested_page, with_titles};
 use web::table::Verb;
 
 pub fn routes() -> Router<Arc<App>> {
     Router::new()
-        .route(HREF, get(show).post(set))
+        .route(HREF, get(show).merge(post(set)))
         .route(TEST, post(set))
-        .route("/settings/clock", get(confirm_clock).post(accept_clock))
+        .route("/settings/clock", get(confirm_clock).merge(post(accept_clock)))
 }
 
 /// The time of the clock at the last change, if it is not confirmed.

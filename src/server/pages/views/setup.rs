@@ -8,7 +8,6 @@ use crate::view::{Shell, Viewer, clustered, frame, see_other};
 use askama::Template;
 use axum::extract::{Path, State as Of};
 use axum::response::Response;
-use axum::routing::{get, post};
 use axum::{Extension, Router};
 use calls::Progress;
 use futures::StreamExt;
@@ -22,6 +21,7 @@ use upstream::VendorRoot;
 use web::cell::{Cell, link, prose};
 use web::cells;
 use web::fields::{Field, Fields, SHOWN, field, hidden, merge};
+use web::routing::{get, post};
 use web::shell::Copies;
 use web::table::{Table, column};
 
@@ -36,7 +36,7 @@ pub fn routes() -> Router<Arc<App>> {
         .route("/setup/vendor", post(trust))
         .route("/setup/account", post(request))
         .route("/setup/account/{id}", post(correct))
-        .route(STANDBY, get(standby).post(deploy))
+        .route(STANDBY, get(standby).merge(post(deploy)))
         .route("/setup/code", post(pair))
 }
 

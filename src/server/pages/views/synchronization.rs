@@ -7,7 +7,6 @@ use crate::view::when;
 use crate::view::{Shell, Viewer, download, frame, page};
 use askama::Template;
 use axum::extract::{DefaultBodyLimit, Multipart, Path, State as Of};
-use axum::routing::{get, post};
 use axum::{Extension, Router};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -23,6 +22,7 @@ use std::sync::Arc;
 use web::cell::{Cell, link, prose};
 use web::fields::{Field, Fields, field, merge};
 use web::form::Form;
+use web::routing::{get, post};
 use web::table::{Row, Table, Verb, column};
 use web::{cells, facts};
 

@@ -6,7 +6,6 @@ use crate::view::when;
 use crate::view::{Badge, Time, Tone, Viewer, frame};
 use axum::extract::{Path, State as Of};
 use axum::response::Response;
-use axum::routing::get;
 use axum::{Extension, Router};
 use calls::user_message;
 use license::{Action, Place, Role, State, User};
@@ -23,6 +22,7 @@ use web::fields::Field;
 use web::fields::{Fields, field, merge};
 use web::form::Form;
 use web::list::{href, segment};
+use web::routing::{get, post};
 use web::shell::Copies;
 use web::table::{Table, Verb, column};
 
@@ -30,9 +30,9 @@ const HREF: &str = "/users";
 
 pub fn routes() -> Router<Arc<App>> {
     Router::new()
-        .route(HREF, get(show).post(create))
-        .route("/users/{name}", get(user).post(set_role))
-        .route("/users/{name}/{verb}", get(confirm).post(change))
+        .route(HREF, get(show).merge(post(create)))
+        .route("/users/{name}", get(user).merge(post(set_role)))
+        .route("/users/{name}/{verb}", get(confirm).merge(post(change)))
 }
 
 /// The places of a user, in the form of [`places`].
