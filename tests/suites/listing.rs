@@ -245,3 +245,18 @@ fn a_directory_is_right_after_many_removals_and_with_another_history() {
     directory.follow(&Arc::new(before));
     compare(&directory, 2).unwrap();
 }
+
+#[test]
+fn a_window_has_the_same_rows_as_a_fully_sorted_list() {
+    let windows =
+        [(0, 0), (0, 10), (3, 1), (900, 50), (9_990, 20), (9_999, 1), (10_000, 5), (20_000, 1), (1, usize::MAX)];
+    // Sorted, mixed, and almost reversed.
+    for step in [1, 37, 9_999] {
+        for (offset, limit) in windows {
+            let places = usize::min(offset, 10_000)..usize::saturating_add(offset, limit).min(10_000);
+            let rows = listing::cut((0..10_000).map(|n| n * step % 10_000), places);
+            let expected: Vec<u32> = (0..10_000).skip(offset).take(limit).collect();
+            assert_eq!(rows, expected, "{step} {offset} {limit}");
+        }
+    }
+}

@@ -52,3 +52,26 @@ fn an_unknown_part_gets_the_list_of_parts() {
     assert_eq!(code, Some(2));
     assert!(text.contains("no part 'netwerk'") && text.contains(" network "), "{text}");
 }
+
+#[test]
+fn a_word_that_is_no_name_is_a_usage_error() {
+    for args in [&["a|b"][..], &["--long"], &["license", "--all"]] {
+        assert_eq!(on_a_bare_machine(args).0, Some(2), "{args:?}");
+    }
+}
+
+/// `test = false` saves a second compilation of the crate, and Cargo would skip its tests without a word.
+#[test]
+fn a_library_that_is_not_built_for_tests_has_none() {
+    let output = Command::new(env!("CARGO")).args(["metadata", "--no-deps", "--format-version=1"]).output().unwrap();
+    let metadata: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
+    let packages = metadata["packages"].as_array().unwrap();
+    let targets = packages.iter().flat_map(|package| package["targets"].as_array().unwrap());
+    let sources = targets.filter(|target| target["test"] == false).map(|target| target["src_path"].as_str().unwrap());
+    let directories: Vec<_> = sources.filter_map(|source| source.strip_suffix("/lib.rs")).collect();
+    assert!(!directories.is_empty());
+    let mut grep = Command::new("grep");
+    let found = grep.args(["-rlE", "--include=*.rs", r"#\[(tokio::)?test"]).args(directories).output().unwrap();
+    let files = String::from_utf8_lossy(&found.stdout);
+    assert_eq!(found.status.code(), Some(1), "remove `test = false` from the Cargo.toml of {files}");
+}

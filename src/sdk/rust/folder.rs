@@ -159,24 +159,3 @@ impl Drop for Lock {
         }
     }
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::{Client, Settings};
-
-    #[test]
-    fn a_folder_of_format_1_keeps_its_key() {
-        let folder = tempfile::tempdir().unwrap();
-        let (file, open) = (|name| folder.path().join(name), || Client::open(folder.path(), Settings::default(), None));
-        let read = || serde_json::from_slice::<Value>(&fs::read(file(STATE)).unwrap()).unwrap();
-        open().unwrap();
-        let mut state = read();
-        let key = state["key"].take();
-        state["format"] = 1.into();
-        fs::write(file(STATE), state.to_string()).unwrap();
-        fs::write(file("key.pk8"), STANDARD.decode(key.as_str().unwrap()).unwrap()).unwrap();
-        open().unwrap();
-        assert_eq!((&read()["key"], file("key.pk8").exists()), (&key, false));
-    }
-}

@@ -148,23 +148,3 @@ async fn pass_on(channel: Channel, mut request: Request) -> Response {
 fn moved() -> AdminError {
     AdminError::new(Kind::NotActive, "the active node is just changing").hint("repeat the command")
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_node_that_is_not_known_here_yet_may_only_request_the_checks() {
-        let call = |peer: Peer, path: &str| {
-            let mut request = Request::new(tonic::body::Body::empty());
-            *request.uri_mut() = path.parse().unwrap();
-            request.extensions_mut().insert(peer);
-            admit(&mut request, &State::default()).map(drop).map_err(|error| error.kind)
-        };
-        let founder = Peer::Founder { node: 1 };
-        assert_eq!(call(founder.clone(), "/licraft.admin.Cluster/Preflight"), Ok(()));
-        for method in ["Cluster/Status", "Cluster/Initialize", "Tokens/Preflight"] {
-            assert_eq!(call(founder.clone(), &format!("/licraft.admin.{method}")), Err(Kind::Denied), "{method}");
-        }
-    }
-}

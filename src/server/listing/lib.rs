@@ -14,7 +14,7 @@ mod texts;
 
 pub use directory::Directory;
 pub use instances::{Having, InstanceColumn, InstanceSearch, Order, Within};
-pub use query::{Listed, Window};
+pub use query::{Listed, Window, cut};
 pub use sums::{ProductSum, Sums, UseSum, Uses};
 
 use ledger::Ledger;

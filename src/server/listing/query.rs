@@ -28,7 +28,7 @@ pub struct Listed<T> {
 }
 
 /// The rows at these places, as if all `rows` were sorted. It sorts only these. No two rows may be equal.
-pub(super) fn cut<T: Ord + Copy>(rows: impl Iterator<Item = T>, places: Range<usize>) -> Vec<T> {
+pub fn cut<T: Ord + Copy>(rows: impl Iterator<Item = T>, places: Range<usize>) -> Vec<T> {
     let most = 2 * places.end + SPARE_ROWS;
     let (mut first, mut too_late) = (Vec::with_capacity(most), None);
     for row in rows {
@@ -49,23 +49,4 @@ pub(super) fn cut<T: Ord + Copy>(rows: impl Iterator<Item = T>, places: Range<us
     let mut page = first[places].to_vec();
     page.sort_unstable();
     page
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_window_has_the_same_rows_as_a_fully_sorted_list() {
-        let windows =
-            [(0, 0), (0, 10), (3, 1), (900, 50), (9_990, 20), (9_999, 1), (10_000, 5), (20_000, 1), (1, usize::MAX)];
-        // Sorted, mixed, and almost reversed.
-        for step in [1, 37, 9_999] {
-            for (offset, limit) in windows {
-                let rows = cut((0..10_000).map(|n| n * step % 10_000), Window { offset, limit }.of(10_000));
-                let expected: Vec<u32> = (0..10_000).skip(offset).take(limit).collect();
-                assert_eq!(rows, expected, "{step} {offset} {limit}");
-            }
-        }
-    }
 }

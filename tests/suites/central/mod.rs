@@ -27,6 +27,7 @@ mod renewals;
 mod rest;
 mod retention;
 mod rollover;
+mod schedules;
 mod shop;
 mod silence;
 mod substitution;

@@ -5,6 +5,7 @@ mod monitoring;
 mod offline;
 mod online;
 mod remote;
+mod status_json;
 mod usability;
 mod version;
 

@@ -264,6 +264,30 @@ fn a_call_is_passed_on_only_once() {
     assert!(stderr(&run).contains("Error: the active node is just changing"), "{}", stderr(&run));
 }
 
+#[test]
+fn a_node_that_is_not_known_here_yet_may_only_request_the_checks() {
+    let node = Node::with_account();
+    let site = Site::of(&node);
+    node.runtime.block_on(async {
+        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let address = listener.local_addr().unwrap().to_string();
+        let config = site.node_tls.server();
+        let identify = |_: &[u8]| Some(Peer::Founder { node: 1 });
+        let incoming = tls(listener, Arc::new(move || config.clone()), Arc::new(identify), None);
+        tokio::spawn(serve(calls::Service::new(node.parts(Route::Here)), incoming, std::future::pending()));
+        let name = ServerName::try_from("127.0.0.1").unwrap();
+        let mut grpc = tonic::client::Grpc::new(channel(address, name, site.node_tls.client()));
+        for method in ["Cluster/Preflight", "Cluster/Status", "Cluster/Initialize", "Tokens/Preflight"] {
+            let path = format!("/licraft.admin.{method}").parse().unwrap();
+            grpc.ready().await.unwrap();
+            let response =
+                grpc.unary(tonic::Request::new(()), path, tonic_prost::ProstCodec::<(), ()>::default()).await;
+            let is_denied = response.is_err_and(|error| error.message().contains("has received no data yet"));
+            assert_eq!(is_denied, method != "Cluster/Preflight", "{method}");
+        }
+    });
+}
+
 /// Uses the same protocols as load balancers and `grpcurl`.
 #[test]
 fn programs_can_ask_whether_a_node_serves_and_which_calls_it_has() {

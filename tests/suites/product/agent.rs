@@ -488,3 +488,20 @@ async fn a_running_agent_renews_when_it_is_due_and_survives_an_outage() {
     assert_eq!(status.pending, None);
     node.stop().await;
 }
+
+#[test]
+fn a_folder_of_format_1_keeps_its_key() {
+    use base64::Engine;
+    use base64::engine::general_purpose::STANDARD;
+    let folder = tempfile::tempdir().unwrap();
+    let file = |name| folder.path().join(name);
+    let read = || serde_json::from_slice::<serde_json::Value>(&std::fs::read(file("agent.json")).unwrap()).unwrap();
+    Client::open(folder.path(), Settings::default(), None).unwrap();
+    let mut state = read();
+    let key = state["key"].take();
+    state["format"] = 1.into();
+    std::fs::write(file("agent.json"), state.to_string()).unwrap();
+    std::fs::write(file("key.pk8"), STANDARD.decode(key.as_str().unwrap()).unwrap()).unwrap();
+    Client::open(folder.path(), Settings::default(), None).unwrap();
+    assert_eq!((&read()["key"], file("key.pk8").exists()), (&key, false));
+}
