@@ -79,9 +79,24 @@ fn conforms(driver: &str) {
     assert!(sh(&format!("'{}' agent conformance -- {driver}", program())).contains("Skipped: 0."));
 }
 
+/// The rules that use each setting and each function of a binding.
+const BINDING_RULES: &str = "basics,calls,checkout,errors,files,jobs,proxy,queue,borrow.date,clock.hours,copies.link,\
+    disk.read-only,inherit.use,processes,proofs.required,reports.keep,seats.key,seats.reboot,terms.valid-until,\
+    terms.version";
+
+/// For C, which wraps the core in Rust, and for Python, which wraps C. In CI, `rust_conforms` has the other rules.
+fn binding_conforms(driver: &str) {
+    if testkit::all() {
+        return conforms(driver);
+    }
+    need_sdks();
+    let report = sh(&format!("'{}' agent conformance --only {BINDING_RULES} -- {driver}", program()));
+    assert!(!report.lines().any(|line| line.starts_with("skip")), "{report}");
+}
+
 #[test]
 fn c_conforms() {
-    conforms(C);
+    binding_conforms(C);
 }
 
 #[test]
@@ -108,7 +123,7 @@ fn java_conforms() {
 
 #[test]
 fn python_conforms_and_is_typed() {
-    conforms(PYTHON);
+    binding_conforms(PYTHON);
     let mypy = tools::python("mypy==1.18.2");
     let mypy = format!("'{}/bin/mypy' --strict --cache-dir target/sdk/mypy", mypy.display());
     sh(&format!(

@@ -7,9 +7,11 @@ use testkit::cluster::{PRIMARY, SECONDARY, Topology, VIP, WITNESS};
 use testkit::wait::until;
 
 #[test]
-fn story_a_plays_in_confined_containers() {
+fn confined_containers_serve_a_product_through_a_failover() {
     let mut stack = Stack::start();
-    story_a::play(&mut stack.cluster, Topology::WithWitness);
+    stack.cluster.licensed();
+    stack.cluster.register("router-1");
+    stack.cluster.request("router-1", 3);
 
     let Stack { engine, cluster } = &stack;
     for name in [PRIMARY, SECONDARY, WITNESS].map(container) {
@@ -38,7 +40,13 @@ fn story_a_plays_in_confined_containers() {
 }
 
 #[test]
-#[ignore = "long: a second cluster of containers"]
+#[ignore = "long: CI plays it in network::story_a and stories::story_a"]
+fn story_a_plays_in_containers() {
+    story_a::play(&mut Stack::start().cluster, Topology::WithWitness);
+}
+
+#[test]
+#[ignore = "long: CI plays it in network::story_b and stories::story_b"]
 fn story_b_plays_in_containers() {
     story_b::play(&mut Stack::start().cluster);
 }
