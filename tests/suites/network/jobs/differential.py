@@ -215,6 +215,8 @@ def shell(wrapper, line):
 def own_group(wrapper, number):
     job = Job([*wrapper, "timeout", "600", *SLEEPER], "pipe")
     command = pid_of("command")
+    # Until `timeout` has stored the ID of its child, it exits at a signal instead of passing it on.
+    reaches("S", int(state_and_parent(command)[1]))
     job.send("group", number)
     reaches("Z", command)
     return job.status()
