@@ -113,7 +113,8 @@ fn admit(request: &mut Request, state: &State) -> Result<Way, AdminError> {
     request.extensions_mut().insert(called);
     let needs = proto::needs(request.uri().path());
     if matches!(peer, Peer::Founder { .. }) && needs != Needs::JoinedNode {
-        return Err(AdminError::new(Kind::Denied, "the called node has joined, but has received no data yet")
+        // Not `Denied`: the caller would conclude that a copy has taken its place, and give up the service.
+        return Err(AdminError::new(Kind::Uninitialised, "the called node has joined, but has received no data yet")
             .because("the cluster is not deployed, or the active node does not reach its cluster address")
             .command("ha status")
             .then(" on the active node shows the cause"));
