@@ -9,7 +9,9 @@ fn set(cluster: &Cluster, nodes: &[&str], timing: &str, lease: &str) {
     let has =
         |node: &&str| cluster.log(node).lines().any(|line| line.contains("timing has changed") && line.contains(lease));
     until("the new timing on all nodes", || nodes.iter().all(has));
-    // This waits for new reports of all nodes.
+    // The leader relies on the new lease only for what is acknowledged after the reports that promise it. The first
+    // check waits for those reports, and the second one commits an entry.
+    cluster.equal(PRIMARY);
     cluster.equal(PRIMARY);
 }
 
