@@ -5,9 +5,12 @@ use super::retired;
 use super::set_up::PROVISIONED_AGAIN;
 use calls::Progress;
 use ha::commands::internal;
+use ha::epoch;
+use ha::identity::set_aside;
 use ha::identity::{self, NodeFile, STOPPED};
-use ha::leave::step_aside;
-use ha::{epoch, founder, legacy_folder, set_aside};
+use ha::joining::founder;
+use ha::membership::leave::step_aside;
+use ha::recovery::legacy_folder;
 use license::RESTORED_IDS;
 use net::AdminError;
 use raft::Leaving;
@@ -64,7 +67,7 @@ pub async fn resume(node: &Node) -> anyhow::Result<()> {
 
 /// `ha stop`.
 pub async fn stop(node: &Node, force: bool, progress: &Progress) -> Result<(), AdminError> {
-    ha::stop::note(&*node.need_member()?, false, progress).await;
+    ha::membership::stop::note(&*node.need_member()?, false, progress).await;
     let aside = step_aside(&*node.need_member()?, Leaving::Stops, progress).await;
     match aside {
         Err(error) if force && node.member().is_some() => {
@@ -77,7 +80,7 @@ pub async fn stop(node: &Node, force: bool, progress: &Progress) -> Result<(), A
 
 /// `ha stop --all`.
 pub async fn stop_all(node: &Node, force: bool, progress: &Progress) -> Result<(), AdminError> {
-    ha::stop::the_others(&*node.need_member()?, force, progress).await?;
+    ha::membership::stop::the_others(&*node.need_member()?, force, progress).await?;
     stop_as_voter(node, progress).await?;
     progress.step("Run `licraft ha start` on each node. Licenses are served as soon as a majority runs.");
     Ok(())

@@ -2,8 +2,8 @@
 
 use super::ports::Ports;
 use config::Config;
-use ha::deploy::is_deployed;
 use ha::identity::NodeIdentity;
+use ha::observation::facts::is_deployed;
 use ledger::Ledger;
 use license::{
     Account, BrowserCertificate, CERTIFICATE_BACKDATE, Command, Millis, ServerCertificate, Settings, State, UPKEEP,

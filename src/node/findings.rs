@@ -3,8 +3,8 @@
 use super::lifecycle::{HALTED, Node};
 use super::{promote, retired};
 use calls::Progress;
-use ha::finding::{Finding, Found};
 use ha::identity::{NodeIdentity, write_whole};
+use ha::observation::finding::{Finding, Found};
 use std::sync::Arc;
 use tokio::sync::mpsc::UnboundedReceiver;
 

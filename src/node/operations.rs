@@ -9,11 +9,16 @@ use calls::{
     SyncControl,
 };
 use ha::commands::internal;
+use ha::failover::{drill, switchover};
+use ha::identity::set_aside;
+use ha::joining::invite;
+use ha::keys::{certify, sealing};
+use ha::membership::{deploy, leave, preflight};
+use ha::probing::outside;
+use ha::recovery::{digests, restore};
 use ha::status::Mode;
-use ha::{
-    advice, certify, deploy, digests, drill, invite, leave, outside, overview, preflight, redirects, restore, sealing,
-    set_aside, status, switchover, upgrade,
-};
+use ha::status::{advice, overview};
+use ha::{status, upgrade};
 use license::{AccountId, Digest32};
 use net::AdminError;
 use proto::admin::{
@@ -96,7 +101,7 @@ impl ClusterControl for Node {
 
     async fn set_address(&self, node: String, address: String, progress: Progress) -> Result<(), AdminError> {
         let member = self.need_member()?;
-        member.unless_ended(redirects::set_address(&member, &node, &address, &progress)).await
+        member.unless_ended(member.redirects.set_address(&member.replica, &node, &address, &progress)).await
     }
 
     async fn start(&self, progress: Progress) -> Result<(), AdminError> {
@@ -202,7 +207,7 @@ impl ClusterControl for Node {
 
     async fn check_names(&self) -> Vec<Check> {
         let Some(member) = self.member() else { return Vec::new() };
-        ha::names::check_present(&member).await
+        ha::membership::name_checks::check_present(&member).await
     }
 
     async fn digests(&self) -> Result<Vec<NodeDigest>, AdminError> {

@@ -4,7 +4,7 @@
 use super::site::Site;
 use axum::Router;
 use config::{Config, Network};
-use ha::ingress::Ingress;
+use ha::probing::ingress::Ingress;
 use net::{Limits, Port, serve_plain, serve_tls};
 use pki::PkiError;
 use pki::tls::{Identity as TlsIdentity, ServerTls};

@@ -1,13 +1,14 @@
-//! Takes a node to another epoch, as [`ha::promote`] has decided: it stops, records the change, and starts again.
+//! Takes a node to another epoch, as [`ha::recovery::promote`] has decided: it stops, records the change, and starts again.
 
 use super::boot::resume;
 use super::lifecycle::Node;
 use calls::Progress;
-use ha::commands::{internal, note_operation};
+use ha::commands::internal;
 use ha::epoch::{Change, How};
-use ha::legacy_folder;
-use ha::promote::{self, Resolution};
-use ha::twins;
+use ha::member::audit::note_operation;
+use ha::recovery::legacy_folder;
+use ha::recovery::promote::{self, Resolution};
+use ha::recovery::twins;
 use net::AdminError;
 use proto::admin::{PromoteRequest, PromotionStakes};
 use raft::Branch;

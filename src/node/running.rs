@@ -10,15 +10,19 @@ use super::{address, certificates, kubernetes, news, supervisor};
 use anyhow::{Context, Result};
 use config::NodeRole;
 use futures::future::BoxFuture;
-use ha::digests::{self, Compare};
-use ha::fence::Fencer;
-use ha::finding::Reporter;
-use ha::member::LocalMember;
-use ha::outside::Prober;
-use ha::renewal::Renewal;
-use ha::{
-    alerts, epoch, gray, ingress, keeper, leave, moved, probe, redirects, sealing, takeover, timing, twins, upgrade,
-};
+use ha::addresses::moved;
+use ha::failover::fence::Fencer;
+use ha::failover::{gray, takeover};
+use ha::keys::renewal::Renewal;
+use ha::keys::sealing;
+use ha::member::{LocalMember, upgrade_period};
+use ha::membership::{keeper, leave};
+use ha::observation::finding::Reporter;
+use ha::probing::outside::Prober;
+use ha::probing::{ingress, probe};
+use ha::recovery::digests::{self, Compare};
+use ha::status::alerts;
+use ha::{epoch, timing, twins, upgrade};
 use pki::seal::Sealer;
 use product::ProductContext;
 use std::net::SocketAddr;
@@ -69,10 +73,10 @@ impl Running {
         let reporter = || Reporter::new(self.member.identity.clone(), process.findings.clone());
         self.spawn(|m| async move { gray::watch(&m.replica, &m.health, &m.failed, &m.sightings, &m.clock).await });
         self.spawn(|m| async move { moved::follow(&m.replica).await });
-        self.spawn(|m| async move { redirects::keep(&m).await });
+        self.spawn(|m| async move { m.redirects.keep(&m.replica).await });
         self.spawn(|m| async move { timing::follow(&m.config.data_dir, &m.replica).await });
         self.spawn_with(process.host.clone(), |m, host| async move {
-            upgrade::period::keep(&m.config.data_dir, &m.replica, &host).await;
+            upgrade_period::keep(&m.config.data_dir, &m.replica, &host).await;
         });
         self.spawn(|m| async move {
             let LocalMember { certificate, node_tls, replica, health, .. } = &*m;
@@ -119,8 +123,8 @@ impl Running {
         });
         self.spawn(|m| async move { probe::watch_own_port(&m.replica, &m.identity, &m.health, &m.config, own).await });
 
-        self.spawn(|m| async move { ingress::watch(&m).await });
-        self.spawn(|m| async move { twins::watch(&m).await });
+        self.spawn(|m| async move { ingress::watch(&m.ingress, &m.config.data_dir, &m.identity, &m.replica).await });
+        self.spawn(|m| async move { twins::watch(&m.twin_side()).await });
 
         // Becoming active.
         let promotion = epoch::life_to_begin(&config.data_dir);

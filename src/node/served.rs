@@ -1,9 +1,9 @@
 //! Whether clients are served: the lease of the replica, as the address, the products and the pages ask for it.
 
 use connectors::kubernetes::Service;
-use ha::facts::active_name;
-use ha::ingress::{CLUSTER_HEADER, Ingress, PROBE_AGENT, cluster_tag};
 use ha::member::LocalMember;
+use ha::observation::facts::active_name;
+use ha::probing::ingress::{CLUSTER_HEADER, Ingress, PROBE_AGENT, cluster_tag};
 use ha::twins::Twins;
 use http::header::{HOST, USER_AGENT};
 use http::{HeaderMap, HeaderName, HeaderValue, Uri};

@@ -7,9 +7,10 @@ use axum::extract::DefaultBodyLimit;
 use axum::routing::post;
 use calls::Progress;
 use ha::commands::internal;
+use ha::identity::set_aside::set_aside;
 use ha::member::LocalMember;
-use ha::set_aside::set_aside;
-use ha::twins::{self, DISCARDED};
+use ha::recovery::twins::{DISCARDED, discard_members};
+use ha::twins;
 use http::StatusCode;
 use net::AdminError;
 use std::sync::Arc;
@@ -20,7 +21,7 @@ pub fn with_route(router: Router, member: &Arc<LocalMember>) -> Router {
     let member = Arc::downgrade(member);
     let respond = async move |request: Bytes| {
         let member = member.upgrade().ok_or(StatusCode::SERVICE_UNAVAILABLE)?;
-        twins::respond(&member, &request).map_err(|_| StatusCode::FORBIDDEN)
+        twins::respond(&member.twin_side(), &request).map_err(|_| StatusCode::FORBIDDEN)
     };
     router.route(twins::PATH, post(respond).layer(DefaultBodyLimit::max(twins::MAX_MESSAGE)))
 }
@@ -47,7 +48,7 @@ async fn discard_cluster(node: &Node) -> Result<(), AdminError> {
     let member = node.need_member()?;
     let Some(kept) = member.twins.kept.send_replace(None) else { return Ok(()) };
     let progress = Progress::channel().0;
-    twins::discard_members(&member, &kept, &progress).await;
+    discard_members(&member, &kept, &progress).await;
     drop(member);
     discard(node, &progress).await
 }

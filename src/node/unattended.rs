@@ -7,10 +7,14 @@ use anyhow::{Context, Result, anyhow, bail, ensure};
 use calls::{Deploy, Initialize, Progress, Told};
 use config::{Cluster, Config, with_port};
 use futures::future::join_all;
-use ha::discovery::{ACTOR, Discovery, Standing, join_secret, resolve};
-use ha::formation::{self, Step};
+use ha::identity;
+use ha::identity::{join_key, set_aside};
+use ha::joining::discovery::{ACTOR, Discovery, Standing, join_secret, resolve};
+use ha::joining::formation::{self, Step};
 use ha::member::LocalMember;
-use ha::{deploy, identity, join_key, set_aside, twins};
+use ha::membership::deploy;
+use ha::observation::facts::is_deployed;
+use ha::recovery::twins::DISCARDED;
 use license::MIN_PASSWORD_BYTES;
 use net::AdminError;
 use pki::passwords::Passwords;
@@ -73,7 +77,7 @@ fn is_done(member: &LocalMember, cluster: &Cluster) -> bool {
         let mut others = state.members().filter(|other| other.node_id != member.identity.file.node_id).peekable();
         others.peek().is_some() && others.all(|other| other.retired.as_ref().is_some_and(|end| end.by != ACTOR))
     };
-    deploy::is_deployed(state.settings()) || cluster.names.is_empty() && cluster.vip.is_empty() || ended()
+    is_deployed(state.settings()) || cluster.names.is_empty() && cluster.vip.is_empty() || ended()
 }
 
 async fn get_data(node: &Node, discovery: &Discovery, failures: &mut u32) -> Result<()> {
@@ -85,8 +89,8 @@ async fn get_data(node: &Node, discovery: &Discovery, failures: &mut u32) -> Res
     };
     let done = match step {
         Step::Wait(why) => bail!(why),
-        Step::Found if set_aside::list(node.data_dir())?.iter().any(|kept| kept.why == twins::DISCARDED) => {
-            bail!("{}, so this node founds no new cluster; add that server to `cluster.peers`", twins::DISCARDED)
+        Step::Found if set_aside::list(node.data_dir())?.iter().any(|kept| kept.why == DISCARDED) => {
+            bail!("{}, so this node founds no new cluster; add that server to `cluster.peers`", DISCARDED)
         }
         Step::Found => {
             let (administrator, password_hash) = (ADMINISTRATOR.into(), first_password(&discovery.cluster).await?);

@@ -3,31 +3,34 @@
 pub use crate::node::{leftover, ports, supervisor, switch};
 
 pub mod alerts {
-    pub use ::ha::alerts::{CopiedNode, Sightings, Stranger, keep};
+    pub use ::ha::observation::sightings::{CopiedNode, Sightings, Stranger};
+    pub use ::ha::status::alerts::keep;
 }
 
 pub mod certify {
-    pub use ::ha::certify::certify_member;
+    pub use ::ha::keys::certify::certify_member;
 }
 
 pub mod commands {
-    pub use ::ha::commands::{commit, event, internal, note_operation};
+    pub use ::ha::commands::{commit, event, internal};
+    pub use ::ha::member::audit::note_operation;
 }
 
 pub mod deploy {
-    pub use ::ha::deploy::{deploy, is_deployed};
+    pub use ::ha::membership::deploy::deploy;
+    pub use ::ha::observation::facts::is_deployed;
 }
 
 pub mod digests {
-    pub use ::ha::digests::{Compare, collect, mark};
+    pub use ::ha::recovery::digests::{Compare, collect, mark};
 }
 
 pub mod discovery {
-    pub use ::ha::discovery::{ACTOR, Discovery, Standing, join_secret, resolve};
+    pub use ::ha::joining::discovery::{ACTOR, Discovery, Standing, join_secret, resolve};
 }
 
 pub mod drill {
-    pub use ::ha::drill::{fence_and_wait, switch_and_return};
+    pub use ::ha::failover::drill::{fence_and_wait, switch_and_return};
 }
 
 pub mod epoch {
@@ -35,35 +38,36 @@ pub mod epoch {
 }
 
 pub mod facts {
-    pub use ::ha::facts::{active_name, look};
+    pub use ::ha::observation::facts::{active_name, look};
 }
 
 pub mod failed {
-    pub use ::ha::failed::{Failed, Unrecorded};
+    pub use ::ha::observation::failed::{Failed, Unrecorded};
 }
 
 pub mod fence {
-    pub use ::ha::fence::Fencer;
+    pub use ::ha::failover::fence::Fencer;
 }
 
 pub mod finding {
-    pub use ::ha::finding::{Finding, Found, Reporter, Reporter as Teller};
+    pub use ::ha::observation::finding::{Finding, Found, Reporter, Reporter as Teller};
 }
 
 pub mod formation {
-    pub use ::ha::formation::{Step, step, two_clusters};
+    pub use ::ha::joining::formation::{Step, step, two_clusters};
 }
 
 pub mod founder {
-    pub use ::ha::founder::{begin, finish, first_commands, found, found_on, fresh_identity, identity, undo};
+    pub use ::ha::identity::fresh::{fresh_identity, identity};
+    pub use ::ha::joining::founder::{begin, finish, first_commands, found, found_on, undo};
 }
 
 pub mod gray {
-    pub use ::ha::gray::watch;
+    pub use ::ha::failover::gray::watch;
 }
 
 pub mod health {
-    pub use ::ha::health::Health;
+    pub use ::ha::observation::health::Health;
 }
 
 pub mod identity {
@@ -74,31 +78,32 @@ pub mod identity {
 }
 
 pub mod invite {
-    pub use ::ha::invite::open_pairing;
+    pub use ::ha::joining::invite::open_pairing;
 }
 
 pub mod join {
-    pub use ::ha::join::{Admission, Joiner, join, join_with, serve_one, server_config};
+    pub use ::ha::joining::join::{Admission, Joiner, join, join_with, serve_one, server_config};
 }
 
 pub mod join_key {
-    pub use ::ha::join_key::{discard, prepare};
+    pub use ::ha::identity::join_key::{discard, prepare};
 }
 
 pub mod join_service {
-    pub use ::ha::join_service::{JoinService, serve_greetings};
+    pub use ::ha::joining::join_service::{JoinService, serve_greetings};
 }
 
 pub mod keeper {
-    pub use ::ha::keeper::{Excused, keep};
+    pub use ::ha::member::Excused;
+    pub use ::ha::membership::keeper::keep;
 }
 
 pub mod leave {
-    pub use ::ha::leave::{end_cluster, remove_member, request_removal, step_aside, watch_retirement};
+    pub use ::ha::membership::leave::{end_cluster, remove_member, request_removal, step_aside, watch_retirement};
 }
 
 pub mod legacy_folder {
-    pub use ::ha::legacy_folder::{Waiting, at_start, promote};
+    pub use ::ha::recovery::legacy_folder::{Waiting, at_start, promote};
 }
 
 pub mod member {
@@ -106,58 +111,59 @@ pub mod member {
 }
 
 pub mod moved {
-    pub use ::ha::moved::{follow, set_address};
+    pub use ::ha::addresses::moved::{follow, set_address};
 }
 
 pub mod names {
-    pub use ::ha::names::{check_present, parse, too_old};
+    pub use ::ha::addresses::names::{parse, too_old};
+    pub use ::ha::membership::name_checks::check_present;
 }
 
 pub mod outside {
-    pub use ::ha::outside::{Prober, check_place};
+    pub use ::ha::probing::outside::{Prober, check_place};
 }
 
 pub mod overview {
-    pub use ::ha::overview::{of_idle, of_member};
+    pub use ::ha::status::overview::{of_idle, of_member};
 }
 
 pub mod own_certificate {
-    pub use ::ha::own_certificate::OwnCertificate;
+    pub use ::ha::identity::own_certificate::OwnCertificate;
 }
 
 pub mod pairing {
-    pub use ::ha::pairing::{
-        ADMIT, ALPN, CODE_LIFE, EXPORTER_LABEL, JOIN, MAX_NODES, PairingCodes, PairingError, is_proved, lacking,
-        node_certificate, node_hosts, node_life, prove,
+    pub use ::ha::identity::certificate::{node_certificate, node_hosts, node_life};
+    pub use ::ha::joining::pairing::{
+        ADMIT, ALPN, CODE_LIFE, EXPORTER_LABEL, JOIN, MAX_NODES, PairingCodes, PairingError, is_proved, lacking, prove,
     };
 }
 
 pub mod preflight {
-    pub use ::ha::preflight::at_this_end;
+    pub use ::ha::membership::preflight::at_this_end;
 }
 
 pub mod probe {
-    pub use ::ha::probe::{peer_connector, watch_own_port};
+    pub use ::ha::probing::probe::{peer_connector, watch_own_port};
 }
 
 pub mod promote {
-    pub use ::ha::promote::{Resolution, giving_way, promotion, resolution, resolve_there, stakes};
+    pub use ::ha::recovery::promote::{Resolution, giving_way, promotion, resolution, resolve_there, stakes};
 }
 
 pub mod renewal {
-    pub use ::ha::renewal::Renewal;
+    pub use ::ha::keys::renewal::Renewal;
 }
 
 pub mod restore {
-    pub use ::ha::restore::{make_backup, stage_backup};
+    pub use ::ha::recovery::restore::{make_backup, stage_backup};
 }
 
 pub mod sealing {
-    pub use ::ha::sealing::{keep, rotate, take_key};
+    pub use ::ha::keys::sealing::{keep, rotate, take_key};
 }
 
 pub mod set_aside {
-    pub use ::ha::set_aside::{
+    pub use ::ha::identity::set_aside::{
         BACKUP, STORE, UPGRADE, begin_restore, begin_restore_of_staged, delete, finish, finish_restore, forget_keys,
         has_keys, is_kept, list, node, set_aside,
     };
@@ -168,15 +174,15 @@ pub mod status {
 }
 
 pub mod stop {
-    pub use ::ha::stop::{note, the_others};
+    pub use ::ha::membership::stop::{note, the_others};
 }
 
 pub mod switchover {
-    pub use ::ha::switchover::switchover;
+    pub use ::ha::failover::switchover::switchover;
 }
 
 pub mod takeover {
-    pub use ::ha::takeover::follow;
+    pub use ::ha::failover::takeover::follow;
 }
 
 pub mod timing {
@@ -184,10 +190,11 @@ pub mod timing {
 }
 
 pub mod upgrade {
-    pub use ::ha::upgrade::{Waiting, at_start, describe, finish, finish_when_due, promote};
+    pub use ::ha::recovery::legacy_folder::{Waiting, at_start, promote};
+    pub use ::ha::upgrade::{describe, finish, finish_when_due};
 
     pub mod period {
-        pub use ::ha::upgrade::period::keep;
+        pub use ::ha::member::upgrade_period::keep;
     }
 
     pub mod restart {
@@ -200,5 +207,5 @@ pub mod in_force {
 }
 
 pub mod running {
-    pub use ::ha::facts::active_name;
+    pub use ::ha::observation::facts::active_name;
 }

@@ -1,15 +1,9 @@
-//! Commits the commands and events of the cluster itself.
+//! Commits the commands, events and alerts of the cluster itself.
 
-use super::member::LocalMember;
 use ledger::Ledger;
-use license::{Command, NewEvent, Outcome, Severity, UPKEEP};
+use license::{Alert, AlertKey, AlertKind, Command, MAX_MESSAGE, Millis, NewEvent, Outcome, Severity, UPKEEP};
 use net::{AdminError, Kind};
-use operations::{Progress, asked_for};
 use pki::random;
-use std::time::Duration;
-
-/// An operation does not wait longer for its event, because it may be the remedy for a disk that hangs.
-pub(super) const NOTE: Duration = Duration::from_millis(500);
 
 /// Commits `command` for `actor`. A refusal is an error.
 pub async fn commit(ledger: &dyn Ledger, actor: &str, command: Command) -> Result<(), AdminError> {
@@ -27,16 +21,21 @@ pub async fn event(ledger: &dyn Ledger, severity: Severity, kind: &str, message:
     }
 }
 
-/// Records who has asked the active node for an operation.
-pub async fn note_operation(local: &LocalMember, progress: &Progress, what: &str) {
-    let ledger = local.ledger();
-    let actor = progress.actor();
-    if !matches!(tokio::time::timeout(NOTE, commit(&*ledger, actor, asked_for(actor, what))).await, Ok(Ok(()))) {
-        tracing::warn!(actor, what, "the event log may not say who has asked for this");
-    }
-}
-
 /// The error for a cause that no operator could have avoided.
 pub fn internal(error: impl std::fmt::Display) -> AdminError {
     AdminError::new(Kind::Internal, "this node could not complete the command").because(format!("{error:#}"))
+}
+
+pub(crate) fn alert(kind: AlertKind, name: &str, severity: Severity, mut message: String, action: &str) -> Alert {
+    message.truncate(message.floor_char_boundary(MAX_MESSAGE));
+    Alert {
+        key: AlertKey { kind, source: name.to_owned() },
+        severity,
+        account: None,
+        raised: Millis(0),
+        due: None,
+        message,
+        action: action.to_owned(),
+        acknowledged: None,
+    }
 }

@@ -4,9 +4,9 @@
 //! Within an epoch, Raft keeps the replicas equal. When an operator promotes a node without a quorum, this node starts
 //! a new epoch and continues alone. A node that comes back from the old epoch then gives way to it.
 
-use super::finding::{Finding, Reporter};
-use super::identity::{IdentityError, NodeFile, NodeIdentity, read_whole, remove_leftover, write_whole};
-use super::set_aside::{FOLDER, Keep, STORE, keep};
+use crate::identity::set_aside::{FOLDER, Keep, STORE, keep};
+use crate::identity::{IdentityError, NodeFile, NodeIdentity, read_whole, remove_leftover, write_whole};
+use crate::observation::finding::{Finding, Reporter};
 use anyhow::{Context, Result};
 use license::{Command, Millis, RESTORED_IDS, Severity, UPKEEP};
 use parking_lot::Mutex;
@@ -69,14 +69,14 @@ pub struct Change {
 
 impl Change {
     /// A change to a new epoch after `counter`, in which this node keeps its data.
-    pub(super) fn after(counter: u64, how: How, aside: String, why: String) -> Self {
+    pub(crate) fn after(counter: u64, how: How, aside: String, why: String) -> Self {
         let epoch_id = hex::encode(random::bytes::<16>());
         let (at, splits) = (Millis(0), Vec::new());
         Self { how, epoch_counter: counter + 1, epoch_id, aside, why, at, skip_ids: 0, splits }
     }
 
     /// A change to the epoch of another node.
-    pub(super) fn to(other: &Branch, aside: String, why: String) -> Self {
+    pub(crate) fn to(other: &Branch, aside: String, why: String) -> Self {
         let (epoch_id, splits) = (format!("{:032x}", other.epoch.id), other.splits.clone());
         let (how, epoch_counter) = (How::FromOthers, other.epoch.counter);
         Self { how, epoch_counter, epoch_id, aside, why, at: Millis(0), skip_ids: 0, splits }
@@ -136,7 +136,7 @@ async fn go_on_alone(data_dir: &Path, file: &NodeFile) -> Result<u64> {
 ///
 /// # Errors
 /// When they cannot be read.
-pub(super) fn splits(data_dir: &Path) -> Result<Vec<Split>, IdentityError> {
+pub(crate) fn splits(data_dir: &Path) -> Result<Vec<Split>, IdentityError> {
     Ok(read_whole(&data_dir.join(SPLITS))?.unwrap_or_default())
 }
 
@@ -151,7 +151,7 @@ async fn set_aside(data_dir: &Path, change: &Change, store: Keep) -> Result<()> 
 ///
 /// # Errors
 /// When it cannot be completed. The next start tries again.
-pub(super) async fn finish(data_dir: &Path) -> Result<()> {
+pub(crate) async fn finish(data_dir: &Path) -> Result<()> {
     let path = data_dir.join(CHANGE);
     let Some(change) = read_whole::<Change>(&path)? else { return Ok(()) };
     tracing::warn!(epoch = change.epoch_counter, why = change.why, "changing to another epoch");
@@ -171,7 +171,7 @@ pub struct Conflict {
 }
 
 impl Conflict {
-    pub(super) fn load(data_dir: &Path) -> Result<Option<Self>, IdentityError> {
+    pub(crate) fn load(data_dir: &Path) -> Result<Option<Self>, IdentityError> {
         read_whole(&data_dir.join(CONFLICT))
     }
 }
@@ -237,7 +237,7 @@ impl Past {
 ///
 /// # Errors
 /// When this cannot be recorded.
-pub(super) fn note_epoch(data_dir: &Path, file: &NodeFile) -> Result<()> {
+pub(crate) fn note_epoch(data_dir: &Path, file: &NodeFile) -> Result<()> {
     let folder = data_dir.join(FOLDER);
     let mut all: Vec<Past> = read_whole(&folder.join(PAST))?.unwrap_or_default();
     let now = Past::of(file);
@@ -254,14 +254,14 @@ pub(super) fn note_epoch(data_dir: &Path, file: &NodeFile) -> Result<()> {
 ///
 /// # Errors
 /// When the file cannot be read.
-pub(super) fn was_in(data_dir: &Path, file: &NodeFile, epoch: Epoch) -> Result<bool, IdentityError> {
+pub(crate) fn was_in(data_dir: &Path, file: &NodeFile, epoch: Epoch) -> Result<bool, IdentityError> {
     let all: Vec<Past> = read_whole(&data_dir.join(FOLDER).join(PAST))?.unwrap_or_default();
     let there = Past { epoch_counter: epoch.counter, epoch_id: format!("{:032x}", epoch.id), ..Past::of(file) };
     Ok(all.contains(&there))
 }
 
 /// Whether this member has lost its store and learns all data again.
-pub(super) fn rejoining(data_dir: &Path) -> bool {
+pub(crate) fn rejoining(data_dir: &Path) -> bool {
     data_dir.join(REJOINING).exists()
 }
 
@@ -317,7 +317,7 @@ pub async fn conclude(data_dir: &Path, replica: &Replica, ready: &AtomicBool) {
         match begun.await {
             Ok(_) => {
                 ready.store(true, Ordering::Release);
-                super::commands::event(&*ledger, Severity::Major, "promotion", why).await;
+                crate::commands::event(&*ledger, Severity::Major, "promotion", why).await;
                 if let Err(error) = remove_leftover(&data_dir.join(LIFE)) {
                     tracing::warn!(%error, "the incarnation will be raised again at the next start");
                 }
@@ -331,8 +331,8 @@ pub async fn conclude(data_dir: &Path, replica: &Replica, ready: &AtomicBool) {
 
 #[cfg(test)]
 mod tests {
-    use super::super::set_aside::list;
     use super::*;
+    use crate::identity::set_aside::list;
     use fixtures::json_files::readable;
     use license::Retirement;
     use std::fs;

@@ -1,54 +1,29 @@
-//! How the cluster stays up: the judge, membership, epochs, keys and pairing. `node` decides when each part runs. A
-//! task gets the few things that it needs, and an operation gets the [`member::LocalMember`].
+//! How the cluster stays up. `node` decides when each part runs. A task gets the few things that it needs, and an
+//! operation gets the [`member::LocalMember`].
+//!
+//! Each module is a subject, and uses only the subjects that are declared before it.
 
-pub mod advice;
-pub mod alerts;
-pub mod certify;
-pub mod commands;
-pub mod deploy;
-pub mod digests;
-pub mod discovery;
-pub mod drill;
-pub mod epoch;
-pub mod facts;
-pub mod failed;
-pub mod fence;
-pub mod finding;
-pub mod formation;
-pub mod founder;
-pub mod gray;
-pub mod health;
-pub mod identity;
-pub mod ingress;
-pub mod invite;
-pub mod join;
-pub mod join_key;
-pub mod join_service;
 mod judge;
-pub mod keeper;
-pub mod leave;
-pub mod legacy_folder;
-pub mod member;
-pub mod moved;
-pub mod names;
-pub mod outside;
-pub mod overview;
-pub mod own_certificate;
-pub mod pairing;
-mod peer_errors;
-pub mod preflight;
-pub mod probe;
-pub mod promote;
-pub mod redirects;
-pub mod renewal;
-pub mod restore;
-pub mod sealing;
-pub mod set_aside;
-pub mod status;
-pub mod stop;
-pub mod switchover;
-pub mod takeover;
+
+pub mod commands;
+pub mod identity;
+
+pub mod observation;
 pub mod timing;
+
+pub mod addresses;
+pub mod epoch;
+pub mod probing;
 pub mod twins;
+
+pub mod member;
+
+pub mod keys;
+pub mod membership;
+
+pub mod joining;
+pub mod recovery;
+
+pub mod failover;
+pub mod status;
 pub mod upgrade;
-mod verdict;

@@ -1,6 +1,6 @@
 //! Gives the replica the failover timing of the settings.
 
-use super::identity::{IdentityError, read_whole, write_in_background};
+use crate::identity::{IdentityError, read_whole, write_in_background};
 use operations::FailoverTiming;
 use raft::{Pace, Replica};
 use std::path::Path;
@@ -11,7 +11,7 @@ const STRETCH: &str = "stretch";
 /// The wait after the file could not be written.
 const RETRY: Duration = Duration::from_secs(10);
 
-pub(super) fn saved(data_dir: &Path) -> Result<u32, IdentityError> {
+pub(crate) fn saved(data_dir: &Path) -> Result<u32, IdentityError> {
     Ok(read_whole(&data_dir.join(STRETCH))?.unwrap_or(1))
 }
 

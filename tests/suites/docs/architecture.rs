@@ -2,7 +2,7 @@
 
 use super::top;
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 /// The arrows between groups that the page lists as exceptions.
@@ -104,6 +104,31 @@ fn the_subjects_of_central_have_no_import_cycle() {
             let text = std::fs::read_to_string(&file).unwrap();
             for above in &layers[n + 1..] {
                 assert!(!text.contains(&format!("crate::{above}")), "{} uses {above}", file.display());
+            }
+        }
+    }
+}
+
+fn sources(path: &Path) -> Vec<PathBuf> {
+    match std::fs::read_dir(path) {
+        Ok(entries) => entries.flat_map(|entry| sources(&entry.unwrap().path())).collect(),
+        Err(_) => vec![path.with_extension("rs")],
+    }
+}
+
+#[test]
+fn a_subject_of_ha_uses_only_those_that_are_declared_before_it() {
+    let directory = top().join("src/cluster/ha");
+    let root = std::fs::read_to_string(directory.join("lib.rs")).unwrap();
+    let declared = root.lines().filter_map(|line| line.trim_start_matches("pub ").strip_prefix("mod "));
+    let subjects: Vec<_> = declared.map(|name| name.trim_end_matches(';')).collect();
+    assert!(subjects.contains(&"member"), "{subjects:?}");
+    for (position, subject) in subjects.iter().enumerate() {
+        for file in sources(&directory.join(subject)) {
+            let text = std::fs::read_to_string(&file).unwrap();
+            for path in text.split("crate::").skip(1) {
+                let used = path.split(|c: char| !c.is_alphanumeric() && c != '_').next().unwrap();
+                assert!(subjects[..=position].contains(&used), "{} uses `{used}`", file.display());
             }
         }
     }

@@ -47,7 +47,7 @@ pub struct Args {
 pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
     let client = context.client().await?;
     let vip: Vec<String> = args.vip.iter().map(ToString::to_string).collect();
-    let names = ha::names::parse(&args.name)?;
+    let names = ha::addresses::names::parse(&args.name)?;
     if !names.is_empty() {
         need_names(&client).await?;
     }
@@ -85,7 +85,7 @@ async fn need_names(client: &Client) -> Result<(), CliError> {
     if reply.settings.iter().any(|setting| setting.key == Settings::NAMES) {
         return Ok(());
     }
-    Err(ha::names::too_old().into())
+    Err(ha::addresses::names::too_old().into())
 }
 
 /// Warns about the products if the cluster loses an address or a name. `None` if it keeps all.

@@ -37,7 +37,7 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
     let replies = client.direct(request, |c, r| async move { ClusterClient::new(c).drill(r).await }).await?;
     let mut done = None;
     stream::each(replies, "running the drill", |reply, spinner| match reply.reply {
-        Some(Reply::Step(step)) if step.text.starts_with(ha::drill::WARNING) => {
+        Some(Reply::Step(step)) if step.text.starts_with(ha::failover::drill::WARNING) => {
             spinner.aside(|| eprintln!("{}", step.text))
         }
         Some(Reply::Step(step)) => context.step(spinner, &step.text),

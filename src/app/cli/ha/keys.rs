@@ -4,7 +4,7 @@ use super::super::Context;
 use super::super::error::CliError;
 use super::super::output::{Format, Row, cell, print_one, put, time};
 use super::super::stream;
-use ha::pairing::{CODE_LIFE, MAX_NODES};
+use ha::joining::pairing::{CODE_LIFE, MAX_NODES};
 use proto::admin::cluster_client::ClusterClient;
 use proto::admin::generate_keys_reply::Reply;
 use proto::admin::{GenerateKeysRequest, PairingCode};

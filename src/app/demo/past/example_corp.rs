@@ -11,8 +11,9 @@ use agent::{Core, LicenseCount};
 use anyhow::{Context, Result};
 use config::Config;
 use documents::Digest;
-use ha::founder;
 use ha::identity::NodeIdentity;
+use ha::identity::fresh;
+use ha::joining::founder;
 use license::{AlertKind, Command, MIN_PASSWORD_BYTES, Millis, Role, Settings, State, UPKEEP, User, VirtualAccountId};
 use pki::passwords::{self, Passwords};
 
@@ -62,7 +63,7 @@ impl ExampleCorp {
         past.sell(SMART_ACCOUNT, "DEMO-PILOT", &PILOT, PILOT_LAST_DAY)?;
         let config = Config::parse(&plan.config(&NODES[0]))?;
         // The certificates of the node are first used today.
-        let identity = founder::fresh_identity(&config, machine::now())?;
+        let identity = fresh::fresh_identity(&config, machine::now())?;
         let sealer = identity.sealer.clone().context("a data node has no sealing key")?;
         let password = pki::random::token();
         let hash = Passwords::default().hash(ADMINISTRATOR, password.clone().into(), MIN_PASSWORD_BYTES).await?;

@@ -3,6 +3,9 @@
 use super::facts::{Facts, Member};
 use raft::{Outcome, Probe, Target};
 
+/// With the nodes and the virtual addresses, so many fit into [`license::MAX_SERVER_HOSTS`].
+pub const MAX_NAMES: usize = 12;
+
 /// Stands for a name of the cluster where a probe has a node id. Older versions ignore such probes.
 pub fn name_subject(index: usize) -> u64 {
     u64::MAX - index as u64
@@ -23,7 +26,7 @@ impl Facts {
 
     /// The index and the error of each name that has stopped working.
     pub fn failing_names(&self) -> impl Iterator<Item = (usize, &String)> {
-        (0..crate::names::MAX_NAMES).filter_map(|index| match self.name_outcome(index)? {
+        (0..MAX_NAMES).filter_map(|index| match self.name_outcome(index)? {
             Outcome::Fails(why) => Some((index, why)),
             _ => None,
         })

@@ -16,7 +16,7 @@ pub(super) use alone::Stakes;
 #[cfg(test)]
 pub(super) use facts::CATCH_UP_ENTRIES;
 pub(super) use facts::{Facts, Member};
-pub(super) use ingress::name_subject;
+pub(super) use ingress::{MAX_NAMES, name_subject};
 pub(super) use reach::Reach;
 pub(super) use voters::Step;
 

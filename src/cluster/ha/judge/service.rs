@@ -23,6 +23,12 @@ impl Facts {
         !self.quorum(&self.able()) && (self.active.is_none() || self.quorum(&self.here()))
     }
 
+    /// Whether no node serves although one could. Then the roles will change soon.
+    #[must_use]
+    pub(crate) fn is_changing(&self) -> bool {
+        self.active.is_none() && self.served_by(&self.able())
+    }
+
     /// Why a member could not serve. The text follows its name. `None` if it could serve.
     #[must_use]
     pub fn unfit(&self, member: &Member) -> Option<String> {

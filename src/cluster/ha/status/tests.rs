@@ -241,7 +241,7 @@ fn a_standby_that_the_active_node_cannot_call_is_not_online() {
 
 #[test]
 fn each_cause_of_an_absence_has_its_own_advice() {
-    use crate::peer_errors::{FailedCall, diagnose_all};
+    use crate::observation::peer_errors::{FailedCall, diagnose_all};
     use operations::Remedy::{CheckDns, Provision, Repair, SetAddress, StartNode};
     use raft::Failure;
     for (failure, cause, remedy, words) in [
@@ -268,7 +268,7 @@ fn each_cause_of_an_absence_has_its_own_advice() {
             stranded: false,
         };
         facts.absent = diagnose_all(&facts.judged, &[(2, call)].into());
-        let advised = crate::advice::complete(&facts, derive(&facts));
+        let advised = crate::status::advice::complete(&facts, derive(&facts));
         let verdict = &advised.status.verdict;
         assert_eq!(serde_json::to_value(&advised).unwrap()["peer_errors"][0]["cause"], cause);
         assert_eq!(advised.advice[0].action, remedy, "{verdict}");
@@ -284,6 +284,6 @@ fn a_node_without_data_need_not_be_lost_for_a_promotion() {
     facts.judged.voters = vec![[1, 2].into()];
     facts.judged.members[1].here = false;
     facts.judged.members[2] = Member { id: 3, name: "third-node".into(), ..Member::default() };
-    let advice = crate::advice::advise(&facts, derive(&facts).cluster);
+    let advice = crate::status::advice::advise(&facts, derive(&facts).cluster);
     assert_eq!(advice.last().unwrap().only_if_lost, ["secondary-node"]);
 }

@@ -1,6 +1,6 @@
 //! What twins tell each other, and which of them serves.
 
-use crate::member::LocalMember;
+use super::Side;
 use config::with_port;
 use license::{Millis, RESTORE_MARK_SHIFT, State};
 use serde::{Deserialize, Serialize};
@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 
 /// A data node's description of itself and its cluster.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub(super) struct Card {
+pub(crate) struct Card {
     pub cluster_id: String,
     pub node: String,
     pub public_address: String,
@@ -24,7 +24,7 @@ pub(super) struct Card {
 }
 
 impl Card {
-    pub fn of(local: &LocalMember) -> Self {
+    pub fn of(local: &Side<'_>) -> Self {
         let state = local.state();
         let founded = founded(&state);
         let settings = state.settings();
@@ -73,7 +73,7 @@ impl Card {
 }
 
 /// After a restore at another site, this node's name may lead to its replacement.
-pub(super) fn own_places(local: &LocalMember) -> [String; 2] {
+pub(super) fn own_places(local: &Side<'_>) -> [String; 2] {
     let config = &local.config;
     [config.public_address(), config.address.to_string()].map(|host| with_port(host, config.https.product.port()))
 }

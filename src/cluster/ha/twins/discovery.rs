@@ -1,10 +1,9 @@
 //! Looks for a twin: at the addresses in a restored backup, at those of missing members, and behind a failing name.
 
-use super::Twin;
 use super::card::{self, Card};
+use super::{Side, Twin};
 use crate::identity::{IdentityError, read_whole, write_whole};
-use crate::member::LocalMember;
-use crate::probe::{peer_connector, request_by_name};
+use crate::probing::probe::{peer_connector, request_by_name};
 use anyhow::{Context, Result};
 use config::{Config, with_port};
 use futures::future::join_all;
@@ -62,14 +61,14 @@ struct Envelope {
     seals: Vec<Seal>,
 }
 
-fn seal(local: &LocalMember, label: &[u8], message: &impl Serialize) -> Result<Vec<u8>> {
+fn seal(local: &Side<'_>, label: &[u8], message: &impl Serialize) -> Result<Vec<u8>> {
     let message = codec::encode(message)?;
     let sealer = local.identity.sealer.as_ref().context("a witness has no sealing key")?;
     Ok(codec::encode(&Envelope { seals: sealer.seal_for_all(&[label, &message].concat()), message })?)
 }
 
 /// Returns the message, and whether its sender has the current key.
-fn open<T: DeserializeOwned>(local: &LocalMember, label: &[u8], bytes: &[u8]) -> Result<(T, bool)> {
+fn open<T: DeserializeOwned>(local: &Side<'_>, label: &[u8], bytes: &[u8]) -> Result<(T, bool)> {
     let Envelope { message, seals } = codec::decode_known(bytes)?;
     let sealer = local.identity.sealer.as_ref().context("a witness has no sealing key")?;
     let covered = [label, &message].concat();
@@ -82,7 +81,7 @@ fn open<T: DeserializeOwned>(local: &LocalMember, label: &[u8], bytes: &[u8]) ->
 ///
 /// # Errors
 /// When the caller is a stranger.
-pub fn respond(local: &LocalMember, request: &[u8]) -> Result<Vec<u8>> {
+pub fn respond(local: &Side<'_>, request: &[u8]) -> Result<Vec<u8>> {
     let (request, has_current_key): (Request, _) = open(local, REQUEST, request)?;
     let card = Card::of(local);
     let caller = Card { cluster_id: request.cluster_id, founded: request.founded, ..Card::default() };
@@ -98,7 +97,7 @@ pub fn respond(local: &LocalMember, request: &[u8]) -> Result<Vec<u8>> {
 }
 
 /// Returns the node at `place`, if it belongs to a twin.
-pub(super) async fn ask(local: &LocalMember, place: &str, discard: Option<&str>) -> Result<Option<Twin>> {
+pub(crate) async fn ask(local: &Side<'_>, place: &str, discard: Option<&str>) -> Result<Option<Twin>> {
     let own = Card::of(local);
     let request = Request {
         nonce: pki::random::u128(),
@@ -126,7 +125,7 @@ pub(super) async fn ask(local: &LocalMember, place: &str, discard: Option<&str>)
     }))
 }
 
-fn add_leads(local: &LocalMember, places: impl IntoIterator<Item = String>) {
+fn add_leads(local: &Side<'_>, places: impl IntoIterator<Item = String>) {
     let mut leads = local.twins.leads.lock();
     for place in places {
         if leads.len() < MAX_LEADS || leads.contains_key(&place) {
@@ -143,7 +142,7 @@ pub fn remember_origin(directory: &Path, config: &Config, original: &State) -> R
     write_whole(directory, ORIGIN, &places)
 }
 
-fn candidates(local: &LocalMember, origin: &[String]) -> BTreeSet<String> {
+fn candidates(local: &Side<'_>, origin: &[String]) -> BTreeSet<String> {
     let state = local.state();
     let port = local.config.https.product.port();
     let mut leads = local.twins.leads.lock();
@@ -168,7 +167,7 @@ fn candidates(local: &LocalMember, origin: &[String]) -> BTreeSet<String> {
 }
 
 /// Runs on each data node.
-pub async fn watch(local: &LocalMember) {
+pub async fn watch(local: &Side<'_>) {
     let origin = read_whole(&local.config.data_dir.join(ORIGIN));
     let origin =
         origin.inspect_err(|error| tracing::warn!(%error, "not looking for the original of this restored server"));
@@ -189,7 +188,7 @@ pub async fn watch(local: &LocalMember) {
     }
 }
 
-fn note(local: &LocalMember, twin: Twin) {
+fn note(local: &Side<'_>, twin: Twin) {
     add_leads(local, twin.card.places.iter().chain([&twin.place]).cloned());
     // Among several twins, one that this node yields to counts most.
     let is_outranked = |known: Twin| known.card.cluster_id != twin.card.cluster_id && known.we_yield >= twin.we_yield;
@@ -198,7 +197,7 @@ fn note(local: &LocalMember, twin: Twin) {
     }
 }
 
-pub(super) fn set(local: &LocalMember, twin: Option<Twin>) {
+pub(crate) fn set(local: &Side<'_>, twin: Option<Twin>) {
     let mut current = local.twins.current.lock();
     let description = twin.as_ref().map(Twin::describe);
     if description != current.as_ref().map(Twin::describe) {

@@ -6,16 +6,23 @@
 
 mod card;
 mod discovery;
-mod resolution;
 
 pub(super) use discovery::remember_origin;
 pub use discovery::{MAX_MESSAGE, PATH, respond, watch};
-pub use resolution::{DISCARDED, Resolution, discard_members, resolve};
+pub(crate) use discovery::{ask, set};
 
+use crate::identity::NodeIdentity;
+use crate::observation::health::Health;
+use crate::probing::ingress::Ingress;
 use card::Card;
+use config::Config;
+use license::State;
+use machine::Clock;
 use operations::RESTORE_CONFLICT;
 use parking_lot::Mutex;
+use raft::Replica;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant;
 use tokio::sync::watch::Sender;
@@ -48,17 +55,34 @@ impl Twins {
     }
 }
 
+/// The parts of a data node with which it finds a twin, and describes itself to one.
+pub struct Side<'a> {
+    pub(crate) twins: &'a Twins,
+    pub(crate) config: &'a Config,
+    pub(crate) clock: &'a Clock,
+    pub(crate) identity: &'a NodeIdentity,
+    pub(crate) replica: &'a Replica,
+    pub(crate) ingress: &'a Ingress,
+    pub(crate) health: &'a Health,
+}
+
+impl Side<'_> {
+    fn state(&self) -> Arc<State> {
+        self.replica.ledger().state()
+    }
+}
+
 /// The active node of a twin, as it was last seen.
 #[derive(Clone, Debug)]
 pub(super) struct Twin {
-    card: Card,
+    pub card: Card,
     /// The product port at which it has answered.
-    place: String,
+    pub place: String,
     seen: Instant,
     /// Whether it is the restored one of the two.
     is_restored: bool,
     /// Whether it accepts this node's decision.
-    trusts_us: bool,
+    pub trusts_us: bool,
     we_yield: bool,
     it_yields: bool,
     we_have_active_node: bool,
@@ -74,7 +98,7 @@ impl Twin {
         Self { we_yield: self.we_yield || !has_active_node, we_have_active_node: has_active_node, ..self }
     }
 
-    const fn sides(&self) -> (&'static str, &'static str) {
+    pub const fn sides(&self) -> (&'static str, &'static str) {
         if self.is_restored { (ORIGINAL, RESTORED) } else { (RESTORED, ORIGINAL) }
     }
 

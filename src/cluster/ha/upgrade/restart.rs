@@ -1,10 +1,10 @@
 //! The part of the cluster in the restart of one node.
 
-use crate::commands::note_operation;
-use crate::facts::look;
-use crate::leave::step_aside;
+use crate::failover::switchover::switchover;
 use crate::member::LocalMember;
-use crate::switchover::switchover;
+use crate::member::audit::note_operation;
+use crate::membership::leave::step_aside;
+use crate::observation::facts::look;
 use net::{AdminError, Kind};
 use operations::{Progress, on_behalf};
 use proto::admin::cluster_client::ClusterClient;

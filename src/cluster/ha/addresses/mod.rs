@@ -1,0 +1,5 @@
+//! The names of the cluster, and the addresses of its nodes.
+
+pub mod moved;
+pub mod names;
+pub mod redirects;

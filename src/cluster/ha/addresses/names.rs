@@ -1,0 +1,95 @@
+//! The names in the URL of the products, which a load balancer or DNS leads to the active node.
+
+use crate::judge::MAX_NAMES;
+use config::{PRODUCT_PORT, split_port, with_port};
+use license::State;
+use net::{AdminError, Kind};
+use std::net::IpAddr;
+
+/// An older node takes a cluster with only a name for one that is not deployed, and cannot call a node by its name.
+const SINCE_DATA_VERSION: u64 = 4;
+const OLDER: &str =
+    "a node runs an older version of licraft that does not support names, or the upgrade is not finished";
+
+/// The names in their stored spelling, which is that of a URL.
+///
+/// # Errors
+/// When one is not `HOST` or `HOST:PORT`, or there are too many.
+pub fn parse(typed: &[String]) -> Result<Vec<String>, AdminError> {
+    let mut names = Vec::new();
+    for text in typed {
+        let name = spelled(text.trim()).ok_or_else(|| {
+            AdminError::new(Kind::Invalid, format!("`{text}` is not a valid host name for products"))
+                .at("names")
+                .hint("give HOST or HOST:PORT, as in licenses.example.com, without https:// and without a path")
+        })?;
+        if !names.contains(&name) {
+            names.push(name);
+        }
+        if names.len() > MAX_NAMES {
+            return Err(
+                AdminError::new(Kind::Invalid, format!("a server can have at most {MAX_NAMES} names")).at("names")
+            );
+        }
+    }
+    Ok(names)
+}
+
+fn spelled(text: &str) -> Option<String> {
+    let bare = text.strip_prefix('[').and_then(|text| text.strip_suffix(']')).unwrap_or(text);
+    let (host, port) = split_port(text).unwrap_or((bare, PRODUCT_PORT));
+    let host = config::host(host)?;
+    let nowhere = port == 0 || host.parse().is_ok_and(|ip: IpAddr| ip.is_unspecified() || ip.is_multicast());
+    let name = with_port(host, port);
+    (!nowhere).then(|| name.strip_suffix(&format!(":{PRODUCT_PORT}")).unwrap_or(&name).to_owned())
+}
+
+/// Why neither the cluster nor a node can use a name yet.
+pub(crate) fn unsupported(state: &State) -> Option<&'static str> {
+    (state.data_version() < SINCE_DATA_VERSION).then_some(OLDER)
+}
+
+/// The refusal of `ha deploy --name` before all nodes know names.
+#[must_use]
+pub fn too_old() -> AdminError {
+    AdminError::new(Kind::ClusterState, "this cluster cannot have a name yet, so nothing was changed")
+        .because(OLDER)
+        .hint("upgrade all nodes, then ")
+        .run("ha upgrade --finish")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use license::Settings;
+
+    #[test]
+    fn a_node_gets_no_name_before_all_nodes_know_names() {
+        use crate::addresses::moved::taken;
+        use crate::identity::own_certificate::tests::records;
+        let [old, new] = [3, 4].map(|version| records([license::Command::UseDataVersion { version }]));
+        assert!(taken(&old, "a", "10.0.0.5", "a.example:7441").unwrap().contains("older version"));
+        assert_eq!(taken(&old, "a", "10.0.0.5", "10.0.0.5:7441"), None);
+        assert_eq!(taken(&new, "a", "a.example", "a.example:7441"), None);
+    }
+
+    #[test]
+    fn names_are_spelled_as_in_a_url() {
+        for (typed, name, host) in [
+            ("LM.example.com.:443", "lm.example.com", "lm.example.com"),
+            ("lm:8443", "lm:8443", "lm"),
+            ("192.0.2.1", "192.0.2.1", "192.0.2.1"),
+            ("2001:DB8::443", "[2001:db8::443]", "2001:db8::443"),
+            ("[2001:db8::1]:9443", "[2001:db8::1]:9443", "2001:db8::1"),
+        ] {
+            assert_eq!(parse(&[typed.into(), name.into()]).unwrap(), [name]);
+            assert_eq!(Settings::host_of(name), host);
+        }
+        for typed in
+            ["", "https://lm", "lm/path", "lm:0", "lm:65536", "lm:", "*.example.com", "a,b", "0.0.0.0", "10.0.5"]
+        {
+            assert_eq!(parse(&[typed.into()]).unwrap_err().kind, Kind::Invalid, "{typed}");
+        }
+        parse(&(0..=MAX_NAMES).map(|n| format!("lm{n}")).collect::<Vec<_>>()).unwrap_err();
+    }
+}

@@ -1,0 +1,7 @@
+//! Changes of the active node, planned or not.
+
+pub mod drill;
+pub mod fence;
+pub mod gray;
+pub mod switchover;
+pub mod takeover;

@@ -1,0 +1,161 @@
+//! `ha deploy`: runs all checks and sets the virtual address or the names. This deploys the cluster: every node that has
+//! joined, now or later, becomes a full member automatically (see `keeper`). This command only waits for it.
+
+use super::preflight::preflight;
+use crate::addresses::names;
+use crate::commands::commit;
+use crate::judge::{self, Reach};
+use crate::member::LocalMember;
+use crate::observation::facts::{is_deployed, look};
+use crate::probing::probe::FIRST_PROBE;
+use license::{Command, Member, Settings};
+use net::{AdminError, Kind};
+use operations::{Deploy, Progress};
+use raft::Pace;
+use std::net::IpAddr;
+use std::time::{Duration, Instant};
+
+/// A new node copies 100,000 instances within seconds. This timeout is for slow links.
+const CATCH_UP: Duration = Duration::from_secs(600);
+/// Do not wait for a node that has not answered for this long.
+const SILENT: Duration = Duration::from_secs(20);
+/// The timeout until the address answers after it was set.
+const RAISE: Duration = Duration::from_secs(10);
+
+/// Forms the cluster.
+///
+/// # Errors
+/// When a check fails, before any change, or when a node does not catch up.
+pub async fn deploy(local: &LocalMember, request: Deploy, progress: &Progress) -> Result<(), AdminError> {
+    local.need_active()?;
+    let request = with_address(local, request)?;
+    let common_name = settings(local, &request).host_common_name;
+    let families = |v6| request.vip.iter().any(|vip| vip.is_ipv6() == v6);
+    if families(false) && families(true) && common_name.parse::<IpAddr>().is_ok() {
+        return Err(AdminError::new(Kind::Invalid, "with an IPv4 and an IPv6 virtual IP, products need a host name")
+            .because(format!("the host common name would be {common_name}"))
+            .hint("first set the name in the URL of the products: ")
+            .command("cert set-common-name licenses.example.com"));
+    }
+    let joined = joined(local);
+    let failed = preflight(local, &request, &joined, progress).await;
+    if failed > 0 {
+        return Err(AdminError::new(
+            Kind::ClusterState,
+            format!("{failed} of the checks failed, so nothing was changed"),
+        )
+        .hint("fix these problems, then ")
+        .run("ha deploy")
+        .then(" again"));
+    }
+    if request.dry_run {
+        return Ok(());
+    }
+    progress.step(if request.vip.is_empty() { "Setting the name..." } else { "Setting the virtual IP..." });
+    let trying = local.health.trying_address.lock().await;
+    let before = local.state().settings().clone();
+    let settings = settings(local, &request);
+    commit(&*local.ledger(), "deploy", Command::SetSettings { settings }).await?;
+    let mut holding = local.health.holding.subscribe();
+    if !matches!(tokio::time::timeout(RAISE, holding.wait_for(|h| h.held == request.vip)).await, Ok(Ok(_))) {
+        let why = local.health.holding.borrow().trouble.clone().unwrap_or_default();
+        commit(&*local.ledger(), "deploy", Command::SetSettings { settings: before }).await?;
+        // Problems with this address end when it is removed.
+        let _ = tokio::time::timeout(RAISE, holding.wait_for(|h| h.trouble.is_none())).await;
+        let what = if request.vip.is_empty() { "removed" } else { "set" };
+        return Err(AdminError::new(Kind::ClusterState, format!("the virtual IP could not be {what}"))
+            .because(why)
+            .hint("nothing was changed; fix the cause, then repeat the command"));
+    }
+    drop(trying);
+    taken_in(local, &joined, progress).await
+}
+
+/// Waits until the nodes that have joined have all data and their votes.
+async fn taken_in(local: &LocalMember, joined: &[Member], progress: &Progress) -> Result<(), AdminError> {
+    joined.iter().for_each(|member| progress.step(format!("Copying to {}...", member.name)));
+    let mut heard = Instant::now();
+    let until = heard + CATCH_UP;
+    let mut changes = local.replica.changes(Pace::Prompt);
+    loop {
+        let facts = look(&local.replica);
+        let is_in = |m: &judge::Member| m.replicates && m.here && !m.lags() && facts.votes_as_wanted(m.id);
+        let ids = |m: &&judge::Member| joined.iter().any(|joined| joined.node_id == m.id);
+        let waiting: Vec<&judge::Member> = facts.members.iter().filter(ids).filter(|m| !is_in(m)).collect();
+        if waiting.is_empty() {
+            let checked = || {
+                let facts = look(&local.replica);
+                facts.members.iter().all(|m| facts.reach(m) != Reach::Pending).then_some(())
+            };
+            // So that the status after this command has the first probes.
+            local.wait_for(FIRST_PROBE, checked).await;
+            return Ok(());
+        }
+        if waiting.iter().any(|m| m.here) {
+            heard = Instant::now();
+        }
+        if heard.elapsed() > SILENT || Instant::now() > until {
+            let names: Vec<&str> = waiting.iter().map(|m| m.name.as_str()).collect();
+            return Err(AdminError::new(
+                Kind::ClusterState,
+                format!("{} is not a full member yet", names.join(" and ")),
+            )
+            .because(facts.unfit(waiting[0]).unwrap_or_else(|| "it has not caught up".to_owned()))
+            .hint("it joins automatically when it answers and has all data; check its log and ")
+            .command("ha status"));
+        }
+        changes.next().await;
+    }
+}
+
+/// Checks the names. If the request has neither an address nor a name, adds the present ones of the cluster.
+fn with_address(local: &LocalMember, mut request: Deploy) -> Result<Deploy, AdminError> {
+    let state = local.state();
+    request.names = names::parse(&request.names)?;
+    if !request.names.is_empty() && names::unsupported(&state).is_some() {
+        return Err(names::too_old());
+    }
+    if !request.vip.is_empty() || !request.names.is_empty() {
+        return Ok(request);
+    }
+    if !is_deployed(state.settings()) {
+        return Err(AdminError::new(Kind::Invalid, "this cluster has no virtual IP yet, and no name")
+            .at("vip")
+            .because("products need one address that reaches whichever node is active")
+            .hint("give the name of a load balancer, or a free address in the subnet of the nodes: ")
+            .command("ha deploy --name licenses.example.com")
+            .then(" or ")
+            .command("ha deploy --vip 10.0.0.12"));
+    }
+    let vip = state.settings().vip.iter().filter_map(|address| address.parse().ok()).collect();
+    Ok(Deploy { vip, names: state.settings().names(), ..request })
+}
+
+/// The settings after `request`. The first of new names becomes the host common name. Otherwise that changes only if it
+/// was the node's own address, or an IP address that is given up: a DNS name can be led to the virtual address.
+fn settings(local: &LocalMember, request: &Deploy) -> Settings {
+    let state = local.state();
+    let (before, name) = (state.settings(), &state.settings().host_common_name);
+    let mut settings = Settings { vip: request.vip.iter().map(ToString::to_string).collect(), ..before.clone() };
+    match request.names.as_slice() {
+        [] => settings.named.remove(Settings::NAMES),
+        names => settings.named.insert(Settings::NAMES.to_owned(), names.join(",")),
+    };
+    let own = [String::new(), local.config.address.to_string(), local.config.public_address()].contains(name);
+    let given_up = name.parse::<IpAddr>().is_ok()
+        && before.shared_hosts().contains(name)
+        && !settings.shared_hosts().contains(name);
+    let first_name = request.names.first().map(|name| Settings::host_of(name).to_owned());
+    let renamed = first_name.is_some() && request.names != before.names();
+    if let Some(first) = first_name.or(settings.vip.first().cloned()).filter(|_| own || given_up || renamed) {
+        settings.host_common_name = first;
+    }
+    settings
+}
+
+/// The members that have joined but do not vote yet, in the order of their ids.
+fn joined(local: &LocalMember) -> Vec<Member> {
+    let voters = local.replica.membership().voters();
+    let state = local.state();
+    state.members().filter(|m| !m.is_retired() && !voters.contains(&m.node_id)).cloned().collect()
+}

@@ -1,0 +1,8 @@
+//! Changes which nodes are members, and which of them vote.
+
+pub mod deploy;
+pub mod keeper;
+pub mod leave;
+pub mod name_checks;
+pub mod preflight;
+pub mod stop;

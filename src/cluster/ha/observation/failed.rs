@@ -1,0 +1,51 @@
+//! The actions that fail now: `Failed Actions` in `ha status`, and the events about them.
+
+use crate::commands::event;
+use license::Severity;
+use operations::FailedAction;
+use parking_lot::Mutex;
+use raft::Replica;
+use std::collections::BTreeMap;
+
+/// The failed actions that this node knows, by watcher.
+#[derive(Default)]
+pub struct Failed(Mutex<BTreeMap<&'static str, Vec<FailedAction>>>);
+
+impl Failed {
+    /// Replaces the actions of `watcher`. Returns true if they have changed.
+    pub fn set(&self, watcher: &'static str, actions: Vec<FailedAction>) -> bool {
+        self.0.lock().insert(watcher, actions.clone()).unwrap_or_default() != actions
+    }
+
+    /// All actions, oldest first.
+    #[must_use]
+    pub fn all(&self) -> Vec<FailedAction> {
+        let mut all: Vec<FailedAction> = self.0.lock().values().flatten().cloned().collect();
+        all.sort_by_key(|action| action.at);
+        all
+    }
+}
+
+/// An event that waits until this node is active and can record it.
+#[derive(Default)]
+pub struct Unrecorded(Option<String>);
+
+impl Unrecorded {
+    pub fn put(&mut self, message: String) {
+        self.0 = Some(message);
+    }
+
+    /// Drops the event, because the problem has ended before this node was active.
+    pub fn forget(&mut self) {
+        self.0 = None;
+    }
+
+    /// Records the event if this node is active.
+    pub async fn record(&mut self, replica: &Replica, kind: &str) {
+        if replica.serves()
+            && let Some(message) = self.0.take()
+        {
+            event(&*replica.ledger(), Severity::Major, kind, message).await;
+        }
+    }
+}

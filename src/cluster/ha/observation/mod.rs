@@ -1,0 +1,8 @@
+//! What a node has observed about itself and its peers.
+
+pub mod facts;
+pub mod failed;
+pub mod finding;
+pub mod health;
+pub(crate) mod peer_errors;
+pub mod sightings;

@@ -1,0 +1,7 @@
+//! The ways back from lost, diverged or duplicated data.
+
+pub mod digests;
+pub mod legacy_folder;
+pub mod promote;
+pub mod restore;
+pub mod twins;

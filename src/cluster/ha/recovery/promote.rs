@@ -1,0 +1,140 @@
+//! Decides how a node continues without a quorum, because an operator says that the other nodes are lost, and how a
+//! conflict between two promoted nodes ends. The result is a change of epoch, for which the node restarts its replica.
+
+use crate::commands::internal;
+use crate::epoch::{self, Change, How};
+use crate::identity::set_aside::{free_name, store_bytes};
+use crate::judge::Stakes;
+use crate::member::LocalMember;
+use crate::observation::facts::look;
+use license::RESTORED_IDS;
+use machine::rfc3339;
+use net::{AdminError, Kind};
+use operations::{Progress, on_behalf};
+use proto::admin::cluster_client::ClusterClient;
+use proto::admin::{PromotionStakes, ResolveRequest};
+use raft::Branch;
+use std::path::Path;
+use tonic::transport::Channel;
+
+/// The risks of promoting this node.
+///
+/// # Errors
+/// When a promotion is not needed or not possible.
+pub fn stakes(local: &LocalMember) -> Result<PromotionStakes, AdminError> {
+    local.need_no_conflict()?;
+    let Stakes { others, lacks } = look(&local.replica).stakes()?;
+    let newest = rfc3339(local.state().now());
+    let lacks = lacks.map(|why| format!("licenses granted after {newest} may be unknown here: {why}"));
+    Ok(PromotionStakes { others, lacks: lacks.unwrap_or_default(), next: String::new() })
+}
+
+/// The change that promotes this node for the reason `why`. If it may lack data, `accept_data_loss` is needed.
+pub fn promotion(
+    local: &LocalMember,
+    accept_data_loss: bool,
+    why: String,
+) -> Result<(Change, PromotionStakes), AdminError> {
+    let stakes = stakes(local)?;
+    if !stakes.lacks.is_empty() && !accept_data_loss {
+        return Err(AdminError::new(Kind::ClusterState, "this node may not have all licenses that were granted")
+            .because(stakes.lacks)
+            .hint(
+                "start the other nodes, or promote a node with newer data; if they are lost, repeat the command with \
+                 --accept-data-loss",
+            ));
+    }
+    room_for_copy(&local.config.data_dir)?;
+    let skip_ids = if stakes.lacks.is_empty() { 0 } else { RESTORED_IDS };
+    Ok((new_epoch(local, local.identity.file.epoch_counter, How::Alone, skip_ids, why)?, stakes))
+}
+
+/// A change to a new epoch after `counter`. The others may have assigned `skip_ids` ids.
+fn new_epoch(local: &LocalMember, counter: u64, how: How, skip_ids: u64, why: String) -> Result<Change, AdminError> {
+    let now = (local.clock)();
+    let aside = free_name(&local.config.data_dir, now);
+    let splits = epoch::splits(&local.config.data_dir).map_err(internal)?;
+    Ok(Change { at: now, skip_ids, splits, ..Change::after(counter, how, aside, why) })
+}
+
+/// The change with which this node gives way to the node `name` of a higher epoch. `None` if it cannot join that epoch.
+pub fn giving_way(local: &LocalMember, name: &str, other: &Branch) -> anyhow::Result<Option<Change>> {
+    let data_dir = &local.config.data_dir;
+    if epoch::was_in(data_dir, &local.identity.file, other.epoch)? {
+        *local.stranded.lock() = Some(name.to_owned());
+        return Ok(None);
+    }
+    let counter = other.epoch.counter;
+    tracing::warn!(node = name, epoch = counter, "another node was promoted; the data here is set aside");
+    let why = format!("another node was promoted: {name}, to epoch {counter}");
+    Ok(Some(Change::to(other, free_name(data_dir, (local.clock)()), why)))
+}
+
+/// How a conflict ends.
+pub enum Resolution {
+    /// This node continues with this change.
+    Here(Change),
+    /// The node behind this connection continues.
+    There(Channel),
+}
+
+/// The node `keep` continues, and the other one gives way to it.
+pub fn resolution(local: &LocalMember, keep: &str) -> Result<Resolution, AdminError> {
+    let me = &local.identity.file.name;
+    let Some(conflict) = local.conflict.lock().clone() else {
+        return Err(AdminError::new(Kind::State, "there is no conflict to resolve")
+            .because("this node knows no other node that was promoted separately")
+            .hint("check ")
+            .command("ha status")
+            .then(" on each node"));
+    };
+    if local.identity.file.witness {
+        return Err(AdminError::new(Kind::State, "a witness has no licenses, so it cannot resolve a conflict")
+            .hint("run this command on a data node"));
+    }
+    if keep == me {
+        let why = format!("the data of {me} was kept, not that of {}", conflict.name);
+        let counter = local.identity.file.epoch_counter.max(conflict.counter);
+        // This is twice the number that the other node has skipped if it was promoted.
+        return new_epoch(local, counter, How::Kept, 2 * RESTORED_IDS, why).map(Resolution::Here);
+    }
+    if keep != conflict.name {
+        return Err(AdminError::new(Kind::NotFound, format!("{keep} is not one of the two"))
+            .because(format!("the conflict is between {me} and {}", conflict.name)));
+    }
+    local.admin_of(keep).map(Resolution::There).ok_or_else(|| {
+        AdminError::new(Kind::Unreachable, format!("the address of {keep} is not known here"))
+            .hint(format!("run this command on {keep}"))
+    })
+}
+
+/// Asks the node `keep` to end the conflict.
+pub async fn resolve_there(channel: Channel, keep: &str, progress: &Progress) -> Result<(), AdminError> {
+    progress.step(format!("Asking {keep} to continue..."));
+    let refused = |status: tonic::Status| {
+        AdminError::new(Kind::Unreachable, format!("{keep} did not complete the command"))
+            .because(status.message())
+            .hint(format!("run this command on {keep}"))
+    };
+    let request = ResolveRequest { keep: keep.to_owned() };
+    let asked = ClusterClient::new(channel).resolve(on_behalf(request, "resolve")).await;
+    let mut steps = asked.map_err(refused)?.into_inner();
+    while let Some(step) = steps.message().await.map_err(refused)? {
+        progress.step(step.text);
+    }
+    Ok(())
+}
+
+fn room_for_copy(data_dir: &Path) -> Result<(), AdminError> {
+    let needed = store_bytes(data_dir).map_err(internal)?;
+    let fs = rustix::fs::statvfs(data_dir).map_err(internal)?;
+    let free = fs.f_bavail.saturating_mul(fs.f_frsize);
+    // Require twice the space, so that the node can continue afterwards.
+    match free / 2 >= needed {
+        true => Ok(()),
+        false => Err(AdminError::new(Kind::State, "there is not enough disk space for a copy of the data")
+            .because(format!("the copy needs {needed} bytes, and {free} are free in {}", data_dir.display()))
+            .hint("free some disk space, or delete old copies")
+            .with("ha set-aside delete NAME")),
+    }
+}
