@@ -17,7 +17,7 @@ use ha::membership::{deploy, leave, preflight};
 use ha::probing::outside;
 use ha::recovery::{digests, restore};
 use ha::status::Mode;
-use ha::status::{advice, overview};
+use ha::status::overview;
 use ha::{status, upgrade};
 use license::{AccountId, Digest32};
 use net::AdminError;
@@ -43,15 +43,16 @@ impl ClusterControl for Node {
                 overview::of_idle(mode, &self.config(), &self.state(), halted, older)
             }
         };
-        let mut status = status::derive(&facts);
+        let mut advised = status::with_advice(&facts);
+        let status = &mut advised.status;
         if let Some(member) = self.member() {
-            upgrade::describe(&member.replica, &mut status);
+            upgrade::describe(&member.replica, status);
         }
         if let Some(waits) = self.set_up_waits.lock().clone() {
             let first = if self.uninitialised().is_ok() { "This node has no data yet." } else { &status.verdict };
             status.verdict = format!("{first} {waits}");
         }
-        advice::complete(&facts, status)
+        advised
     }
 
     async fn initialize(&self, request: Initialize) -> Result<InitializeReply, AdminError> {

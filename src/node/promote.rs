@@ -44,10 +44,6 @@ pub async fn go_alone(
     why: String,
     progress: &Progress,
 ) -> Result<PromotionStakes, AdminError> {
-    promote::stakes(&*node.need_member()?)?;
-    // With a slow timing, a node that is only cut off still has the address when it counts as offline.
-    let lease = node.need_member()?.replica.lease_left();
-    tokio::time::sleep(lease).await;
     let (change, stakes) = promote::promotion(&*node.need_member()?, accept_data_loss, why)?;
     go_to(node, &change, progress).await.map(|()| stakes)
 }
@@ -81,7 +77,12 @@ async fn go_to(node: &Node, change: &Change, progress: &Progress) -> Result<(), 
     if change.how == How::Alone {
         progress.step(format!("Setting a copy of the data aside as {}...", change.aside));
     }
+    let replica = node.need_member()?.replica.clone();
     node.stop_running("this node goes to another epoch of the cluster").await;
+    // A leader that is cut off, or whose disk hangs, has the address until the lease that this node has renewed ends.
+    let lease = replica.lease_left();
+    drop(replica);
+    tokio::time::sleep(lease).await;
     let decided = change.begin(node.data_dir());
     let started = node.start_running().await;
     decided.map_err(internal)?;

@@ -2,7 +2,7 @@
 
 use connectors::kubernetes::Service;
 use ha::member::LocalMember;
-use ha::observation::facts::active_name;
+use ha::observation::facts::{active_name, look};
 use ha::probing::ingress::{CLUSTER_HEADER, Ingress, PROBE_AGENT, cluster_tag};
 use ha::twins::Twins;
 use http::header::{HOST, USER_AGENT};
@@ -82,6 +82,10 @@ impl ServingGuard for Served {
         }
         let tag = HeaderValue::try_from(cluster_tag(&self.replica.options().cluster_id));
         tag.into_iter().map(|tag| (HeaderName::from_static(CLUSTER_HEADER), tag)).collect()
+    }
+
+    fn has_quorum(&self) -> bool {
+        !look(&self.replica).stands_still()
     }
 
     fn serving(&self) -> Serving {

@@ -1,6 +1,7 @@
 //! Metrics of this node's part in the cluster.
 
 use ha::member::LocalMember;
+use ha::observation::facts::look;
 use pki::ca;
 use raft::{ProposerStats, ReplicaStatus};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -10,14 +11,16 @@ use telemetry::{Readings, flag, of_licenses};
 /// The replica, the address and the certificates. On the active node also the licenses.
 pub fn of_member(readings: &mut Readings, member: &LocalMember) {
     let LocalMember { replica, identity, .. } = member;
-    let status = replica.status();
+    let mut status = replica.status();
+    let is_active = status.serving;
+    status.serving = is_active && !look(replica).stands_still();
     of_replica(readings, &status, replica.proposer_stats(), &member.store.metrics());
     let held = flag(!member.health.holding.borrow().held.is_empty());
     readings.gauge("licraft_vip_held", "1 where this node holds the virtual address", held);
     let end = |certificate: &[u8]| ca::not_after(certificate).ok();
     let own = identity.tls.load().chain.first().and_then(|certificate| end(certificate));
     let mut certificates = vec![("node", own), ("cluster-ca", end(&identity.ca.load().certificate))];
-    if status.serving {
+    if is_active {
         let state = member.state();
         certificates.push(("products", state.server_certificate().current.as_ref().map(|c| c.not_after)));
         certificates.push(("browsers", state.browser_certificate().map(|c| c.not_after)));

@@ -178,6 +178,11 @@ impl Service {
         self.parts.cluster.status().await
     }
 
+    /// Whether the cluster can commit changes. An active node is ready only then.
+    pub async fn has_quorum(&self) -> bool {
+        self.cluster_status().await.cluster != operations::ClusterState::NoQuorum
+    }
+
     /// The operations of the cluster.
     #[must_use]
     pub fn cluster(&self, _: &Permit) -> Arc<dyn ClusterControl> {

@@ -25,7 +25,7 @@ pub async fn serving(State(app): State<Arc<App>>, request: Request, next: Next) 
 }
 
 pub async fn ready(State(app): State<Arc<App>>) -> Response {
-    if (app.context.serving)() {
+    if (app.context.serving)() && app.context.service.has_quorum().await {
         "serving\n".into_response()
     } else {
         (StatusCode::SERVICE_UNAVAILABLE, "not serving\n").into_response()

@@ -23,6 +23,12 @@ pub enum Serving {
 pub trait ServingGuard: Send + Sync + 'static {
     fn serving(&self) -> Serving;
 
+    /// Whether the cluster can commit changes. An active node keeps its lease without that, for example while the
+    /// disk of its only peer hangs. It then still renews seats, but grants nothing.
+    fn has_quorum(&self) -> bool {
+        true
+    }
+
     /// Sees each request for `/readyz`, and returns headers for a successful response.
     fn readiness_checked(&self, _uri: &Uri, _headers: &HeaderMap) -> HeaderMap {
         HeaderMap::new()

@@ -2,7 +2,7 @@
 //! errors that name the right URL.
 
 use super::answer::Signed;
-use super::context::{ProductContext, Serving};
+use super::context::ProductContext;
 use super::service::Service;
 use super::{Code, Leases};
 use agent::message::{JOSE_JSON, MAX_BODY, PATHS};
@@ -146,10 +146,13 @@ fn url_of(request: &Request<Body>, path: &str) -> String {
 async fn ready(State(app): State<Arc<App>>, request: Request<Body>) -> Response {
     let guard = &app.service.context.serving;
     let headers = guard.readiness_checked(request.uri(), request.headers());
-    match (guard.serving(), app.service.check_serving()) {
-        // It may become active between the two checks.
-        (Serving::Active, _) | (_, Ok(())) => (headers, "serving\n").into_response(),
-        (_, Err(problem)) => problem.into_response(),
+    match app.service.check_serving() {
+        Ok(()) if guard.has_quorum() => (headers, "serving\n").into_response(),
+        Ok(()) => {
+            let detail = "this node does not serve licenses now because the cluster has no quorum";
+            Problem::new(Code::Unavailable, detail).retry_after(1_000).into_response()
+        }
+        Err(problem) => problem.into_response(),
     }
 }
 

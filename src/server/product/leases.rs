@@ -97,8 +97,9 @@ impl Leases {
             sleep(LOOK).await;
             let (now, state) = (Instant::now(), self.context.ledger.state());
             let term = state.meta().last_batch.0;
-            let present =
-                (self.context.serving.serving() == Serving::Active).then_some((term, state.meta().resumed_at));
+            // Without a quorum, a load balancer lets no renewal through.
+            let is_ready = self.context.serving.serving() == Serving::Active && self.context.serving.has_quorum();
+            let present = is_ready.then_some((term, state.meta().resumed_at));
             if present != service || now - looked > LOOK + FROZEN {
                 (since, service) = (now, present);
             }

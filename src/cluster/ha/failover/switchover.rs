@@ -57,7 +57,7 @@ pub async fn switchover(
     if request.dry_run {
         return Ok(None);
     }
-    if let Some(why) = objection(&facts, &target) {
+    if let Some(why) = facts.objection(&target) {
         return Err(AdminError::new(Kind::ClusterState, format!("{} cannot take over now", target.name))
             .because(format!("it {why}"))
             .hint("fix the problems that the checks show, then try again"));
@@ -109,11 +109,6 @@ async fn record_gap(local: &LocalMember, active: &str, gap_ms: u64) -> anyhow::R
     let request = operations::on_behalf(NoteGapRequest { term, gap_ms }, license::UPKEEP);
     tokio::time::timeout(RECORD, client.note_gap(request)).await??;
     Ok(())
-}
-
-/// Why `target` must not take over. The text follows its name.
-fn objection(facts: &Facts, target: &Member) -> Option<String> {
-    facts.unfit(target).or_else(|| facts.doubt(target))
 }
 
 /// False if a firewall between the nodes hides the virtual address anyway. Then silence after the switchover means
@@ -186,16 +181,16 @@ pub(crate) async fn settled(local: &LocalMember, wanted: Option<&str>) -> Result
                     .command("ha status")
                     .then(" shows the nodes")
             })?,
-            None => others.into_iter().min_by_key(|m| (objection(&facts, m).is_some(), m.behind, m.id)).ok_or_else(
-                || {
+            None => {
+                others.into_iter().min_by_key(|m| (facts.objection(m).is_some(), m.behind, m.id)).ok_or_else(|| {
                     AdminError::new(Kind::ClusterState, "there is no other data node")
                         .hint("add one")
                         .with("ha generate-keys")
-                },
-            )?,
+                })?
+            }
         };
         let deadline = began + if facts.reach(target) == Reach::Pending { FIRST_PROBE } else { SETTLE };
-        if objection(&facts, target).is_none() || Instant::now() >= deadline {
+        if facts.objection(target).is_none() || Instant::now() >= deadline {
             let target = target.clone();
             return Ok((facts, target));
         }
@@ -225,7 +220,7 @@ fn checks(facts: &Facts, target: &Member) -> Vec<Check> {
     ];
     // Otherwise, the other checks have already given the reason.
     if votes && in_sync {
-        let why = objection(facts, target);
+        let why = facts.objection(target);
         let problem = why.as_ref().map(|why| format!("{name} {why}")).unwrap_or_default();
         checks.push(check("healthy", why.is_none(), format!("{name} reports no problem"), problem));
     }

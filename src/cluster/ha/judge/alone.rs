@@ -3,7 +3,6 @@
 use super::facts::{Facts, Member};
 use net::{AdminError, Kind};
 use raft::Target;
-use std::collections::BTreeSet;
 
 /// The risks of promoting this node.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -34,16 +33,24 @@ impl Facts {
                 .because("the other nodes continued without it, so its data is old")
                 .hint("provision this node again"));
         }
-        let here = self.here();
-        if self.quorum(&here) && self.ran_last().is_empty() {
-            let all: BTreeSet<u64> = self.voters.iter().flatten().copied().collect();
-            let there = all.intersection(&here).count();
+        if self.has_quorum() && self.ran_last().is_empty() {
+            let why = match self.active_member() {
+                Some(active) => format!("{} serves licenses", active.name),
+                None => "the voters choose the active node automatically".to_owned(),
+            };
             return Err(AdminError::new(Kind::State, "a quorum answers, so there is nothing to promote")
-                .because(format!("{there} of {} voters answer; they choose the active node automatically", all.len()))
+                .because(why)
                 .hint("check ")
                 .command("ha status")
                 .then("; to change the active node, ")
                 .run("ha switchover"));
+        }
+        if !this.is_able() {
+            return Err(AdminError::new(Kind::State, "this node cannot store changes, so it cannot be promoted")
+                .because(format!("it {}", self.unfit(this).unwrap_or_default()))
+                .hint("follow the advice of ")
+                .command("ha status")
+                .then(", or promote another data node"));
         }
         Ok(Stakes { others: self.others().map(|m| m.name.clone()).collect(), lacks: self.lacks(this) })
     }
@@ -65,7 +72,7 @@ impl Facts {
     #[must_use]
     pub fn better_candidate(&self) -> Option<&Member> {
         let behind = self.this()?.behind;
-        self.others().filter(|m| m.here && !m.witness && m.behind < behind).min_by_key(|m| m.behind)
+        self.others().filter(|m| m.is_able() && !m.witness && m.behind < behind).min_by_key(|m| m.behind)
     }
 
     /// Checks that this node may start again as a separate server.
@@ -108,10 +115,11 @@ impl Facts {
         Some(why)
     }
 
-    /// The other one of two nodes, if it is lost and this one could continue without losing data.
+    /// The other one of two nodes, if it does not answer and this one could be promoted without losing data.
     #[must_use]
     pub fn lost(&self) -> Option<&Member> {
-        self.stakes().ok().filter(|stakes| stakes.lacks.is_none()).and_then(|_| self.others().next())
+        self.stakes().ok().filter(|stakes| stakes.lacks.is_none())?;
+        self.others().find(|other| !other.here)
     }
 
     /// Whether this node may turn off the lost one. This node must have no problem that could itself be the

@@ -3,8 +3,9 @@
 //! another way and compare it.
 
 use super::{Facts, Member, Step};
-use raft::Leaving;
+use raft::{Leaving, Outcome, Probe, Probing};
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 /// The state of a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -163,6 +164,44 @@ fn each(mut look: impl FnMut(World)) {
         }
     }
     assert!(count > 40_000, "only {count} clusters were tried");
+}
+
+/// Calls `look` for every cluster as each running node sees it, with each data node as the active one and with none.
+/// Each well node in turn also gets a slow disk, or starves.
+pub fn each_view(mut look: impl FnMut(&Facts)) {
+    let why = "a slow disk".to_owned();
+    let flaws: [&dyn Fn(&mut Member); 2] = [&|member| member.late = Some(Duration::from_secs(4)), &|member| {
+        let probe = Probe { node: member.id, target: Probe::OWN_DISK, outcome: Outcome::Fails(why.clone()) };
+        member.probing = Some(Probing { probes: vec![probe], ..Probing::default() });
+    }];
+    each(|world| {
+        let is_removed = |id: u64| world.facts().member(id).is_some_and(|member| member.retired);
+        // A node that knows of its own removal shows that instead, and the last data node cannot be removed.
+        if is_removed(1) || is_removed(3) && world.nodes[2].1 {
+            return;
+        }
+        // A change of the voters adds nothing to the words of a flaw, and would take ten times as long.
+        let flawed = world.nodes.iter().filter(|(.., is)| *is == Is::Well && world.voters.len() == 1);
+        let mut variants = vec![world.facts()];
+        for ((id, ..), flaw) in flawed.flat_map(|node| flaws.map(|flaw| (node, flaw))) {
+            let mut facts = world.facts();
+            facts.members.iter_mut().filter(|member| member.id == *id).for_each(flaw);
+            variants.push(facts);
+        }
+        for mut facts in variants {
+            let here = facts.here();
+            let may_lead = |m: &&Member| m.here && !m.witness && facts.votes(m.id) && world.agree(&here);
+            let leaders: Vec<_> = facts.members.iter().filter(may_lead).map(|m| Some(m.id)).chain([None]).collect();
+            // The data nodes differ only in their numbers, so one of them is enough.
+            let viewers = world.nodes.iter().filter(|(id, witness, _)| (*id == 1 || *witness) && here.contains(id));
+            for (me, ..) in viewers {
+                for active in &leaders {
+                    (facts.me, facts.active) = (*me, *active);
+                    look(&facts);
+                }
+            }
+        }
+    });
 }
 
 fn without(alive: &Ids, failed: usize) -> Ids {

@@ -71,7 +71,7 @@ impl Member {
         self.unconfirmed || self.behind > CATCH_UP_ENTRIES || self.late.is_some()
     }
 
-    /// Whether it can acknowledge entries now.
+    /// Whether it can vote: it acknowledges entries now. Each count of a quorum uses this.
     #[must_use]
     pub const fn is_able(&self) -> bool {
         self.here && !self.stuck && self.late.is_none()
@@ -105,6 +105,10 @@ impl Facts {
         self.member(self.me)
     }
 
+    pub(crate) fn active_member(&self) -> Option<&Member> {
+        self.member(self.active?)
+    }
+
     /// The other members, without retired ones.
     pub fn others(&self) -> impl Iterator<Item = &Member> {
         self.members.iter().filter(|member| member.id != self.me && !member.retired)
@@ -127,4 +131,9 @@ impl Facts {
     pub fn here(&self) -> BTreeSet<u64> {
         self.members.iter().filter(|member| member.here).map(|member| member.id).collect()
     }
+}
+
+/// The names of some members, for a sentence.
+pub fn names(members: &[&Member]) -> String {
+    members.iter().map(|m| m.name.as_str()).collect::<Vec<_>>().join(" and ")
 }

@@ -8,6 +8,7 @@
 mod alone;
 mod facts;
 mod ingress;
+mod problem;
 mod reach;
 mod service;
 mod voters;
@@ -15,12 +16,13 @@ mod voters;
 pub(super) use alone::Stakes;
 #[cfg(test)]
 pub(super) use facts::CATCH_UP_ENTRIES;
-pub(super) use facts::{Facts, Member};
+pub(super) use facts::{Facts, Member, names};
 pub(super) use ingress::{MAX_NAMES, name_subject};
+pub(super) use problem::Problem;
 pub(super) use reach::Reach;
 pub(super) use voters::Step;
 
 #[cfg(test)]
-mod exhaustive;
+pub(super) mod exhaustive;
 #[cfg(test)]
 mod tests;

@@ -16,11 +16,19 @@ impl Facts {
         !self.voters.is_empty() && self.voters.iter().all(|voters| majority(voters, alive))
     }
 
-    /// Whether no entry can be committed. A node whose disk hangs still answers. So the active node stays
-    /// active, but it grants nothing.
+    /// Whether the cluster can commit entries.
+    ///
+    /// An active node proves this while too few reports have arrived. It proves nothing if a majority answers but
+    /// cannot vote: a node whose disk hangs still renews the lease of the active node, which then grants nothing.
+    pub(crate) fn has_quorum(&self) -> bool {
+        let lacks_reports = self.active.is_some() && !self.quorum(&self.here());
+        self.quorum(&self.able()) || lacks_reports
+    }
+
+    /// Whether no entry can be committed.
     #[must_use]
     pub fn stands_still(&self) -> bool {
-        !self.quorum(&self.able()) && (self.active.is_none() || self.quorum(&self.here()))
+        !self.has_quorum()
     }
 
     /// Whether no node serves although one could. Then the roles will change soon.
@@ -37,6 +45,7 @@ impl Facts {
             _ if member.retired => "has been removed".to_owned(),
             _ if !member.here => "does not answer".to_owned(),
             _ if member.leaves() => "is about to stop".to_owned(),
+            _ if !member.replicates && self.deployed => "has joined, and has no data yet".to_owned(),
             _ if !member.replicates => "has joined, and waits for `licraft ha deploy`".to_owned(),
             _ if member.differs => "has different data than another node; see `licraft doctor`".to_owned(),
             _ if member.lags() => member.lag(),
@@ -44,17 +53,6 @@ impl Facts {
             _ => format!("has a problem: {}", member.trouble.as_ref()?),
         };
         Some(why)
-    }
-
-    /// Whether a member needs no action: it answers, has the log, and has the right vote.
-    #[must_use]
-    pub fn is_well(&self, member: &Member) -> bool {
-        let sound = member.here
-            && member.replicates
-            && member.trouble.is_none()
-            && member.slow_disk().is_none()
-            && !member.lags();
-        sound && !member.leaves() && self.doubt(member).is_none() && self.votes_as_wanted(member.id)
     }
 
     /// Whether licenses are served when only the nodes in `alive` run.
@@ -85,12 +83,21 @@ impl Facts {
     /// The data nodes that can become active: they are in sync, have no problem, and have a vote. The
     /// active node is not included.
     fn standbys(&self) -> impl Iterator<Item = &Member> {
-        let quorum = self.quorum(&self.able());
-        self.members.iter().filter(move |m| quorum && Some(m.id) != self.active && self.unfit(m).is_none())
+        self.members.iter().filter(|m| Some(m.id) != self.active && self.cannot_take_over(m).is_none())
+    }
+
+    /// Why a member could not become active, even as the last one. The text follows its name.
+    fn cannot_take_over(&self, member: &Member) -> Option<String> {
+        self.unfit(member).or_else(|| self.stands_still().then(|| "cannot be elected without a quorum".to_owned()))
+    }
+
+    /// Why a member is not safe to promote, so that no switchover goes to it. The text follows its name.
+    pub(crate) fn objection(&self, member: &Member) -> Option<String> {
+        self.cannot_take_over(member).or_else(|| self.problems(member).first().map(ToString::to_string))
     }
 
     pub fn safe_to_promote(&self) -> impl Iterator<Item = &Member> {
-        self.standbys().filter(|m| self.is_sure(m))
+        self.standbys().filter(|m| self.objection(m).is_none())
     }
 
     /// The node that takes over from this one: one that products reach, and that lacks the fewest entries.
@@ -107,13 +114,14 @@ impl Facts {
             return None;
         }
         let others = self.members.iter().filter(|m| m.id != id && !m.witness && !m.retired);
-        let why: Vec<String> = others.filter_map(|m| Some(format!("{} {}", m.name, self.unfit(m)?))).collect();
+        let why: Vec<String> =
+            others.filter_map(|m| Some(format!("{} {}", m.name, self.cannot_take_over(m)?))).collect();
         Some(if why.is_empty() { "there is no other data node".to_owned() } else { why.join("; ") })
     }
 
     /// A data node that serves, or could serve, without the member `id`.
     fn successor_of(&self, id: u64) -> Option<&Member> {
-        let fit = |m: &&Member| m.id != id && (Some(m.id) == self.active || self.unfit(m).is_none());
+        let fit = |m: &&Member| m.id != id && (Some(m.id) == self.active || self.cannot_take_over(m).is_none());
         self.members.iter().find(fit)
     }
 }

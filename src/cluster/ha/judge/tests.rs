@@ -86,7 +86,7 @@ fn the_survivor_of_two_nodes_lacks_nothing_and_others_say_what_they_lack() {
     let no_vote = Facts { voters: vec![BTreeSet::from([2])], ..pair.clone() };
     let mut differs = pair.clone();
     differs.members[0].differs = true;
-    let mut of_three = cluster(&["a", "b", "w"]);
+    let mut of_three = Facts { active: None, ..cluster(&["a", "b", "w"]) };
     of_three.members[1..].iter_mut().for_each(|m| m.here = false);
     let joint = Facts { voters: vec![BTreeSet::from([1, 2]), BTreeSet::from([2])], ..pair.clone() };
     for (facts, why) in [

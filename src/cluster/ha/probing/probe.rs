@@ -2,6 +2,7 @@
 
 use super::ingress::PROBE_AGENT;
 use crate::identity::NodeIdentity;
+use crate::observation::facts::look;
 use crate::observation::health::Health;
 use config::{Config, PRODUCT_PORT, VipDriver, split_port, with_port};
 use license::{Settings, State};
@@ -82,7 +83,8 @@ pub async fn watch_own_port(
             }
         };
         // If the address was removed during the check, the result does not count.
-        failures = if answers || held() != vip { 0 } else { failures + 1 };
+        // Without a quorum, the port answers that it is not ready.
+        failures = if answers || held() != vip || look(replica).stands_still() { 0 } else { failures + 1 };
         let trouble = (failures >= PROBES).then(|| format!("its own port {} does not answer", own.port()));
         if std::mem::replace(&mut *health.silent.lock(), trouble.clone()) != trouble {
             replica.announce_change();

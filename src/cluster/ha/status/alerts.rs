@@ -1,12 +1,11 @@
 //! Alerts about nodes. The active node raises and clears them. It also lets the state time pass when
 //! there are no other commands.
 
-use super::advice::way_to_products;
-use super::verdict::{CHECK_LINKS, CHECK_NAME, CHECK_PRIVATE};
+use super::steps::{self, CHECK_NAME};
 use crate::commands::alert;
 use crate::epoch::Conflict;
 use crate::joining::discovery::REPLACED;
-use crate::judge::{Facts, Member};
+use crate::judge::{Facts, Member, Problem};
 use crate::member::LocalMember;
 use crate::observation::facts::{is_fresh, look};
 use crate::observation::peer_errors::{self, Diagnosis};
@@ -107,15 +106,12 @@ impl Observer<'_> {
     }
 
     fn wanted(&self, state: &State) -> BTreeMap<AlertKey, Alert> {
-        let member = |peer: &&PeerStatus| state.member(peer.node_id).is_some_and(|member| !member.is_retired());
+        let is_member = |peer: &&PeerStatus| state.member(peer.node_id).is_some_and(|member| !member.is_retired());
         let status = self.replica.status();
         let facts = look(self.replica);
         let absent = peer_errors::of(self.replica, &facts);
-        let peers = status
-            .peers
-            .iter()
-            .filter(member)
-            .flat_map(|peer| of_peer(peer).into_iter().map(|alert| with_cause(alert, absent.get(&peer.node_id))));
+        let members = about_members(&facts, &absent, !state.settings().vip.is_empty());
+        let peers = status.peers.iter().filter(is_member).filter(|peer| is_fresh(peer)).flat_map(about_machine);
         let here = self.replica.disk_low().map(|free| disk(self.name, free));
         let lost = address_lost(state);
         let conflict = self.conflict.lock().as_ref().map(|conflict| conflict_alert(self.name, &conflict.name));
@@ -134,13 +130,7 @@ impl Observer<'_> {
         let names = state.settings().names();
         let failing = facts.failing_names().filter_map(|(index, why)| Some(name_alert(names.get(index)?, why)));
         let here = here.into_iter().chain(lost).chain(conflict).chain(stranger).chain(copy).chain(moved);
-
-        let unreached = facts
-            .members
-            .iter()
-            .filter(|m| !m.retired)
-            .filter_map(|m| out_of_reach(&facts, m, !state.settings().vip.is_empty()));
-        peers.chain(here).chain(twin).chain(failing).chain(unreached).map(|alert| (alert.key.clone(), alert)).collect()
+        peers.chain(here).chain(twin).chain(failing).chain(members).map(|alert| (alert.key.clone(), alert)).collect()
     }
 }
 
@@ -210,28 +200,35 @@ fn changes(
     raise.into_iter().chain(gone.map(|key| Command::ClearAlert { key: key.clone() })).collect()
 }
 
-/// The alerts about another node.
-fn of_peer(peer: &PeerStatus) -> Vec<Alert> {
+/// The alerts about the clock and the disk of a peer that answers.
+fn about_machine(peer: &PeerStatus) -> Vec<Alert> {
     let name = &peer.info.name;
-    if !is_fresh(peer) {
-        return vec![if peer.info.witness { witness_lost(name) } else { degraded(name) }];
-    }
     let skewed = peer.clock_offset_ms.is_some_and(|ms| ms.unsigned_abs() > CLOCK_TOLERANCE_MS);
     skewed.then(|| clock(name)).into_iter().chain(peer.disk_low.map(|free| disk(name, free))).collect()
 }
 
-/// The alert about a node that answers the others, but that products, changes or votes do not reach.
-fn out_of_reach(facts: &Facts, member: &Member, has_vip: bool) -> Option<Alert> {
-    let name = &member.name;
-    let (message, action) = match facts.unreached(member) {
-        Some(why) => (
-            format!("The cluster is degraded: {name} has a problem: {why}."),
-            way_to_products(facts, member, has_vip).1,
-        ),
-        None if member.starves() => (format!("The cluster is degraded: changes do not reach {name}."), CHECK_PRIVATE),
-        None => (format!("The cluster is degraded: {}.", facts.broken_link(member)?), CHECK_LINKS),
+/// An alert for each member that is absent, or that products, changes or votes do not reach.
+pub(super) fn about_members(facts: &Facts, absent: &BTreeMap<u64, Diagnosis>, has_vip: bool) -> Vec<Alert> {
+    let about = |member: &Member, problem: Problem| {
+        let name = &member.name;
+        let step = || steps::for_problem(facts, member, &problem, None, has_vip).words;
+        let plain = match &problem {
+            Problem::Offline | Problem::Stopped if member.witness => witness_lost(name, facts.tolerated()),
+            Problem::Offline | Problem::Stopped => degraded(name),
+            Problem::Unreached(_) => degraded_because(name, &format!("{name} {problem}"), &step()?),
+            Problem::Starves(_) => degraded_because(name, &format!("changes do not reach {name}"), &step()?),
+            Problem::BrokenLink(why) => degraded_because(name, why, &step()?),
+            _ => return None,
+        };
+        let plain = if problem == Problem::Stopped { Alert { action: step()?, ..plain } } else { plain };
+        Some(with_cause(plain, absent.get(&member.id)))
     };
-    Some(alert(AlertKind::ClusterDegraded, name, Severity::Major, message, action))
+    let members = facts.members.iter().filter(|member| !member.retired);
+    members.filter_map(|member| facts.problems(member).into_iter().find_map(|problem| about(member, problem))).collect()
+}
+
+fn degraded_because(name: &str, why: &str, action: &str) -> Alert {
+    alert(AlertKind::ClusterDegraded, name, Severity::Major, format!("The cluster is degraded: {why}."), action)
 }
 
 fn degraded(name: &str) -> Alert {
@@ -245,8 +242,9 @@ fn degraded(name: &str) -> Alert {
     )
 }
 
-fn witness_lost(name: &str) -> Alert {
-    let message = format!("The witness {name} is offline. Licenses are served, but the cluster tolerates no failure.");
+fn witness_lost(name: &str, tolerated: u32) -> Alert {
+    let risk = if tolerated == 0 { ", but the cluster tolerates no failure" } else { "" };
+    let message = format!("The witness {name} is offline. Licenses are served{risk}.");
     alert(
         AlertKind::WitnessLost,
         name,
@@ -293,7 +291,7 @@ mod tests {
         let administrator = User::new("admin".into(), Role::SystemAdministrator, license::Sealed(vec![1]), true);
         apply(&mut state, Command::Initialize { server_uid: "00ff".into(), administrator });
         let wanted = |alerts: Vec<Alert>| alerts.into_iter().map(|alert| (alert.key.clone(), alert)).collect();
-        let off = wanted(vec![degraded("b"), witness_lost("w"), disk("b", 200 * MIB)]);
+        let off = wanted(vec![degraded("b"), witness_lost("w", 0), disk("b", 200 * MIB)]);
         assert_eq!(changes(&state, &off, |_| false), [], "a restart is no alert");
         let raised = changes(&state, &off, |_| true);
         assert_eq!(raised.len(), 3);
@@ -302,7 +300,7 @@ mod tests {
 
         // A little less space does not change the alert. Much less changes it at once.
         let less = |mib| wanted(vec![degraded("b"), disk("b", mib * MIB)]);
-        let gone = Command::ClearAlert { key: witness_lost("w").key };
+        let gone = Command::ClearAlert { key: witness_lost("w", 0).key };
         assert_eq!(changes(&state, &less(193), |_| false), std::slice::from_ref(&gone));
         let alert = disk("b", 100 * MIB);
         assert_eq!(alert.message, "Less than 128 MiB are free on the data disk of b.");

@@ -1,22 +1,22 @@
 //! Derives the output of `ha status` from the facts that a node knows. This is a pure function, so
 //! that every case has a test.
 
-pub mod advice;
 pub mod alerts;
+mod decision;
 pub mod overview;
+mod steps;
 mod verdict;
 
-use crate::judge;
+use crate::judge::{self, Problem};
 use crate::observation::peer_errors::Diagnosis;
 use crate::twins::Twin;
 use license::Millis;
 use machine::Resources;
 use operations::{
-    ClusterState, ClusterStatus, Daemon, FailedAction, Heartbeat, NodeRole, NodeState, NodeStatus, Replication,
+    AdvisedStatus, ClusterStatus, Daemon, FailedAction, Heartbeat, NodeRole, NodeState, NodeStatus, Replication,
     VipStatus,
 };
 use proto::admin::NameCheck;
-use raft::Leaving;
 use std::collections::BTreeMap;
 
 /// The mode of this node.
@@ -97,7 +97,13 @@ pub struct Facts {
 /// The status of the cluster for the operator.
 #[must_use]
 pub fn derive(facts: &Facts) -> ClusterStatus {
-    let cluster = cluster_state(facts);
+    with_advice(facts).status
+}
+
+/// The status with the next steps as data, and with their causes.
+#[must_use]
+pub fn with_advice(facts: &Facts) -> AdvisedStatus {
+    let decision = decision::decide(facts);
     let running = facts.mode == Mode::Running;
     let judged = &facts.judged;
     let shown = judged.members.iter().filter(|m| !m.retired);
@@ -105,8 +111,8 @@ pub fn derive(facts: &Facts) -> ClusterStatus {
     let other_data = judged.others().any(|m| !m.witness && m.here);
     let holder = judged.active.filter(|_| running && !facts.vip.is_empty());
     let rival = facts.conflict.as_ref().map(|(other, _)| other.as_str()).or(facts.twin.as_ref().map(Twin::node));
-    let mut status = ClusterStatus {
-        cluster,
+    let status = ClusterStatus {
+        cluster: decision.state,
         this_node: facts.this_node.clone(),
         version: facts.version.clone(),
         epoch: facts.epoch,
@@ -117,7 +123,7 @@ pub fn derive(facts: &Facts) -> ClusterStatus {
         names: facts.names.clone(),
         heartbeat: if other_data { Heartbeat::Connected } else { Heartbeat::Disconnected },
         failure_tolerance: if running { judged.tolerated() } else { 0 },
-        verdict: String::new(),
+        verdict: verdict::verdict(facts, &decision),
         failed_actions: facts.failed_actions.clone(),
         nodes,
         upgrade: None,
@@ -125,41 +131,31 @@ pub fn derive(facts: &Facts) -> ClusterStatus {
         changing_since: facts.changing_since.filter(|_| running && judged.is_changing() && !facts.overdue),
         conflict: rival.into_iter().flat_map(|other| [facts.this_node.clone(), other.to_owned()]).collect(),
     };
-    status.verdict = verdict::verdict(facts, &status);
-    status
-}
-
-fn cluster_state(facts: &Facts) -> ClusterState {
-    let judged = &facts.judged;
-    match facts.mode {
-        Mode::Uninitialised => return ClusterState::Uninitialised,
-        Mode::Starting => return ClusterState::Starting,
-        Mode::Stopped => return ClusterState::Stopped,
-        Mode::Retired => return ClusterState::Retired,
-        Mode::Running => {}
-    }
-    if facts.vip.is_empty() && judged.others().next().is_none() && judged.active.is_some() && facts.twin.is_none() {
-        return ClusterState::Standalone;
-    }
-    if judged.stands_still() {
-        return ClusterState::NoQuorum;
-    }
-    let well = judged.members.iter().filter(|m| !m.retired).all(|m| judged.is_well(m));
-    let agreed = facts.conflict.is_none() && facts.twin.is_none() && facts.differing.is_empty();
-    let reachable = judged.active.is_some() && judged.failing_names().next().is_none();
-    if reachable && well && agreed { ClusterState::Normal } else { ClusterState::Degraded }
+    let advice = decision.steps.into_iter().flat_map(|step| step.advice).collect();
+    let mut advised = AdvisedStatus::new(status, advice);
+    advised.peer_errors = facts.absent.values().map(|diagnosis| diagnosis.error.clone()).collect();
+    advised.name_checks.clone_from(&facts.name_checks);
+    advised
 }
 
 fn node_status(facts: &Facts, m: &judge::Member) -> NodeStatus {
     let judged = &facts.judged;
-    let state = match m {
-        _ if !m.replicates => NodeState::Joined,
-        _ if !m.here && m.leaving == Leaving::Stops => NodeState::Stopped,
-        _ if !m.here => NodeState::Offline,
-        _ if m.lags() || !judged.votes_as_wanted(m.id) => NodeState::CatchingUp,
-        _ if m.id == judged.me && judged.is_unheard() => NodeState::CatchingUp,
+    let problems = judged.problems(m);
+    let catches_up = problems.iter().any(|problem| matches!(problem, Problem::Lags(_) | Problem::VoteChanges));
+    let state = match problems.first() {
+        Some(Problem::Joined) => NodeState::Joined,
+        Some(Problem::Stopped) => NodeState::Stopped,
+        Some(Problem::Offline) => NodeState::Offline,
+        _ if catches_up || m.id == judged.me && judged.is_unheard() => NodeState::CatchingUp,
         _ => NodeState::Online,
     };
+    let trouble = problems.into_iter().find_map(|problem| match problem {
+        Problem::Trouble(why) | Problem::SlowDisk(why) | Problem::Unreached(why) | Problem::BrokenLink(why) => {
+            Some(why)
+        }
+        Problem::Differs => Some(format!("it {problem}")),
+        _ => None,
+    });
     let active = judged.active == Some(m.id);
     let role = match (m.witness, active) {
         (true, _) => NodeRole::Witness,
@@ -181,7 +177,7 @@ fn node_status(facts: &Facts, m: &judge::Member) -> NodeStatus {
         role,
         replication,
         state,
-        trouble: m.trouble.clone().filter(|_| m.here).or_else(|| judged.unreached(m)).or_else(|| judged.broken_link(m)),
+        trouble,
         version: report.version,
         commit: None,
         installed: None,
@@ -209,5 +205,7 @@ fn daemons(facts: &Facts) -> Vec<Daemon> {
     ]
 }
 
+#[cfg(test)]
+mod exhaustive;
 #[cfg(test)]
 mod tests;

@@ -1,7 +1,9 @@
 use super::*;
 use judge::{CATCH_UP_ENTRIES, Member};
+use operations::ClusterState;
+use raft::Leaving;
 
-fn facts() -> Facts {
+pub(super) fn facts() -> Facts {
     let member = |id: u64, name: &str| Member {
         id,
         name: name.into(),
@@ -112,7 +114,11 @@ fn an_active_node_without_acknowledgements_serves_no_licenses() {
     f.judged.members[2].here = false;
     let other = &mut f.judged.members[1];
     (other.stuck, other.trouble) = (true, Some("the disk has completed no sync for 2 s".into()));
-    let status = says(&f, "secondary-node has a problem: the disk has completed no sync for 2 s. Start or reconnect");
+    let status = says(&f, "1 of 2 voters can store changes and 2 are needed");
+    says(
+        &f,
+        "secondary-node has a problem: the disk has completed no sync for 2 s. Repair the disk of secondary-node.",
+    );
     assert_eq!((status.cluster, status.failure_tolerance), (ClusterState::NoQuorum, 0));
 }
 
@@ -122,7 +128,7 @@ fn a_stopped_node_needs_ha_start_and_a_joined_one_needs_deploy() {
     (f.judged.members[1].here, f.judged.members[1].leaving) = (false, Leaving::Stops);
     let status = says(&f, "secondary-node is stopped");
     assert_eq!(status.nodes[1].state, NodeState::Stopped);
-    assert!(status.verdict.ends_with("Run `licraft ha start` on secondary-node."), "{}", status.verdict);
+    assert!(status.verdict.contains("Run `licraft ha start` on secondary-node."), "{}", status.verdict);
 
     let mut f = facts();
     f.judged.members[1] = Member { id: 2, name: "secondary-node".into(), ..Member::default() };
@@ -268,7 +274,7 @@ fn each_cause_of_an_absence_has_its_own_advice() {
             stranded: false,
         };
         facts.absent = diagnose_all(&facts.judged, &[(2, call)].into());
-        let advised = crate::status::advice::complete(&facts, derive(&facts));
+        let advised = with_advice(&facts);
         let verdict = &advised.status.verdict;
         assert_eq!(serde_json::to_value(&advised).unwrap()["peer_errors"][0]["cause"], cause);
         assert_eq!(advised.advice[0].action, remedy, "{verdict}");
@@ -284,6 +290,6 @@ fn a_node_without_data_need_not_be_lost_for_a_promotion() {
     facts.judged.voters = vec![[1, 2].into()];
     facts.judged.members[1].here = false;
     facts.judged.members[2] = Member { id: 3, name: "third-node".into(), ..Member::default() };
-    let advice = crate::status::advice::advise(&facts, derive(&facts).cluster);
+    let advice = with_advice(&facts).advice;
     assert_eq!(advice.last().unwrap().only_if_lost, ["secondary-node"]);
 }

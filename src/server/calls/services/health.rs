@@ -1,4 +1,5 @@
-//! The health service for load balancers and monitoring (`grpc.health.v1`). A node is `SERVING` while it is active.
+//! The health service for load balancers and monitoring (`grpc.health.v1`). A node is `SERVING` while it is active
+//! and has a quorum.
 
 use crate::service::Service;
 use std::time::Duration;
@@ -17,7 +18,7 @@ impl Health for Service {
     type WatchStream = futures::stream::BoxStream<'static, Result<HealthCheckResponse, Status>>;
 
     async fn check(&self, _: Request<HealthCheckRequest>) -> Result<Response<HealthCheckResponse>, Status> {
-        Ok(Response::new(self.health()))
+        Ok(Response::new(self.health().await))
     }
 
     async fn watch(&self, _: Request<HealthCheckRequest>) -> Result<Response<Self::WatchStream>, Status> {
@@ -25,7 +26,7 @@ impl Health for Service {
         tokio::spawn(async move {
             let mut told = None;
             while !tx.is_closed() {
-                let health = service.health();
+                let health = service.health().await;
                 if told.replace(health.status) != Some(health.status) && tx.send(Ok(health)).await.is_err() {
                     return;
                 }
@@ -37,8 +38,9 @@ impl Health for Service {
 }
 
 impl Service {
-    fn health(&self) -> HealthCheckResponse {
-        let status = if self.is_active() { ServingStatus::Serving } else { ServingStatus::NotServing };
+    async fn health(&self) -> HealthCheckResponse {
+        let is_ready = self.is_active() && self.has_quorum().await;
+        let status = if is_ready { ServingStatus::Serving } else { ServingStatus::NotServing };
         HealthCheckResponse { status: status.into() }
     }
 }

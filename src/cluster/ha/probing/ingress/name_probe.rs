@@ -2,6 +2,7 @@
 
 use super::{HealthChecks, Ingress, NameResult};
 use crate::identity::{NodeIdentity, read_whole, write_in_background};
+use crate::judge::Facts;
 use crate::observation::facts::look;
 use crate::probing::name_check::{NameError, verify};
 use futures::future::join_all;
@@ -76,7 +77,8 @@ pub async fn watch(ingress: &Ingress, data_dir: &Path, identity: &NodeIdentity, 
         let names = state.settings().names();
         expect_health_checks(ingress, !names.is_empty() && state.settings().vip.is_empty());
         drop(state);
-        if names.is_empty() && all.is_empty() || look(replica).active.is_none() {
+        let is_served = |facts: Facts| facts.active.is_some() && facts.has_quorum();
+        if names.is_empty() && all.is_empty() || !is_served(look(replica)) {
             all.values_mut().for_each(|series| series.failing_since = None);
             changes.next().await;
             continue;

@@ -1,0 +1,218 @@
+//! The one function that decides the state of the cluster and the next steps. All outputs only word its result.
+
+use super::steps::{self, CHECK_LINKS, Step};
+use super::{Facts, Mode};
+use crate::judge::Member;
+use crate::twins::Twin;
+use operations::{Advice, ClusterState, Remedy};
+
+pub(super) struct Decision<'a> {
+    pub state: ClusterState,
+    pub situation: Situation<'a>,
+    /// The preferred step comes first.
+    pub steps: Vec<Step>,
+}
+
+/// What the status must tell first. It is finer than [`ClusterState`].
+pub(super) enum Situation<'a> {
+    /// `yields`: this node has stopped serving.
+    SplitBrain {
+        other: &'a str,
+        yields: bool,
+    },
+    SplitBrainSeenByWitness {
+        other: &'a str,
+    },
+    Twin(&'a Twin),
+    /// The twin has stopped answering, and may be gone.
+    SilentTwin,
+    /// This node was in the epoch of the node `later` before.
+    Stranded {
+        later: &'a str,
+    },
+    Uninitialised,
+    /// The data is from an older version. The text includes the next step.
+    OldData(&'a str),
+    Starting,
+    Halted(&'a str),
+    Stopped,
+    Retired,
+    Standalone,
+    /// The log contains the members, and this node has not received it yet.
+    WaitsForLog,
+    NoQuorum,
+    /// A majority answers, but needs one of these offline nodes for an election.
+    RanLast(Vec<&'a Member>),
+    NoneCanServe,
+    Changing,
+    /// The election takes too long.
+    Overdue,
+    DataDiffers,
+    Degraded,
+    Normal,
+}
+
+pub(super) fn decide(facts: &Facts) -> Decision<'_> {
+    let state = state(facts);
+    let (situation, mut steps) = conflict(facts).unwrap_or_else(|| {
+        let situation = situation(facts, state);
+        let steps = next_steps(facts, &situation);
+        (situation, steps)
+    });
+    steps.dedup();
+    Decision { state, situation, steps }
+}
+
+fn state(facts: &Facts) -> ClusterState {
+    let judged = &facts.judged;
+    match facts.mode {
+        Mode::Uninitialised => return ClusterState::Uninitialised,
+        Mode::Starting => return ClusterState::Starting,
+        Mode::Stopped => return ClusterState::Stopped,
+        Mode::Retired => return ClusterState::Retired,
+        Mode::Running => {}
+    }
+    if facts.vip.is_empty() && judged.others().next().is_none() && judged.active.is_some() && facts.twin.is_none() {
+        return ClusterState::Standalone;
+    }
+    if !judged.has_quorum() {
+        return ClusterState::NoQuorum;
+    }
+    let well = judged.unwell().next().is_none();
+    let agreed = facts.conflict.is_none() && facts.twin.is_none() && facts.differing.is_empty();
+    let reachable = judged.active.is_some() && judged.failing_names().next().is_none();
+    if reachable && well && agreed { ClusterState::Normal } else { ClusterState::Degraded }
+}
+
+/// Another copy of the data makes all other problems wait.
+fn conflict(facts: &Facts) -> Option<(Situation<'_>, Vec<Step>)> {
+    let this = facts.this_node.as_str();
+    let resolve = |node: &str, keep: &str| Advice::new(Remedy::Resolve, node).run(&format!("ha resolve --keep {keep}"));
+    if let Some((other, yields)) = &facts.conflict {
+        let choose = "Choose whose data to keep: run `licraft ha resolve --keep NODE`";
+        if facts.judged.this().is_some_and(|this| this.witness) {
+            let step = Step::new([Advice::new(Remedy::Resolve, other)], format!("{choose} on a data node."));
+            return Some((Situation::SplitBrainSeenByWitness { other }, vec![step]));
+        }
+        // The node that serves comes first.
+        let candidates = if *yields { [other, this] } else { [this, other] };
+        let step = Step::new(candidates.map(|keep| resolve(keep, keep)), format!("{choose}."));
+        return Some((Situation::SplitBrain { other, yields: *yields }, vec![step]));
+    }
+    if let Some(twin) = &facts.twin {
+        let choices = twin.choices();
+        if choices.is_empty() {
+            let words = "The other one has stopped answering: check again in 10 s.";
+            return Some((Situation::SilentTwin, vec![Step::new([Advice::new(Remedy::Wait, this)], words)]));
+        }
+        let step = Step::new(choices.into_iter().map(|side| resolve(this, side)), twin.instruction());
+        return Some((Situation::Twin(twin), vec![step]));
+    }
+    let later = facts.stranded.as_deref()?;
+    let words = format!(
+        "Restore the newer data with `licraft ha set-aside restore NAME`, or run `licraft ha remove {this}` on the \
+         other node and provision this node again with --replace."
+    );
+    let step = Step::new([steps::removal(later, this), Advice::new(Remedy::Provision, this)], words);
+    Some((Situation::Stranded { later }, vec![step]))
+}
+
+fn situation(facts: &Facts, state: ClusterState) -> Situation<'_> {
+    let judged = &facts.judged;
+    match (state, &facts.older, &facts.halted) {
+        (ClusterState::Uninitialised, ..) => Situation::Uninitialised,
+        (ClusterState::Starting, ..) => Situation::Starting,
+        (ClusterState::Stopped | ClusterState::Retired, Some(older), _) => Situation::OldData(older),
+        (ClusterState::Stopped, _, Some(why)) => Situation::Halted(why),
+        (ClusterState::Stopped, ..) => Situation::Stopped,
+        (ClusterState::Retired, ..) => Situation::Retired,
+        (ClusterState::Standalone, ..) => Situation::Standalone,
+        (ClusterState::NoQuorum, ..) if judged.voters.is_empty() => Situation::WaitsForLog,
+        (ClusterState::NoQuorum, ..) => Situation::NoQuorum,
+        (ClusterState::Normal, ..) => Situation::Normal,
+        (ClusterState::Degraded, ..) => match judged.ran_last() {
+            _ if judged.active.is_some() && facts.differing.is_empty() => Situation::Degraded,
+            _ if judged.active.is_some() => Situation::DataDiffers,
+            ran_last if !ran_last.is_empty() => Situation::RanLast(ran_last),
+            _ if !judged.is_changing() => Situation::NoneCanServe,
+            _ if facts.overdue => Situation::Overdue,
+            _ => Situation::Changing,
+        },
+    }
+}
+
+fn next_steps(facts: &Facts, situation: &Situation<'_>) -> Vec<Step> {
+    let this = &facts.this_node;
+    let here = |action| Advice::new(action, this);
+    let only = |action, words: &str| vec![Step::new([here(action)], words)];
+    match situation {
+        Situation::SplitBrain { .. }
+        | Situation::SplitBrainSeenByWitness { .. }
+        | Situation::Twin(_)
+        | Situation::SilentTwin
+        | Situation::Stranded { .. }
+        | Situation::Normal => Vec::new(),
+        Situation::Uninitialised => only(
+            Remedy::Provision,
+            "Run `licraft init` for a new server, `licraft ha provision-standby` to join a cluster, or `licraft \
+             backup restore`.",
+        ),
+        Situation::OldData(_) => vec![Step::implied(here(Remedy::Repair))],
+        Situation::Starting => only(Remedy::Wait, "Check again in a moment."),
+        Situation::Halted(_) => only(
+            Remedy::Provision,
+            &format!("Run `licraft ha remove {this}` on the active node and provision this node again with --replace."),
+        ),
+        Situation::Stopped => {
+            let start = here(Remedy::StartCluster).run("ha start");
+            vec![Step::new([start], "Run `licraft ha start` to come back as standby.")]
+        }
+        Situation::Retired => only(Remedy::Provision, "To use it again, provision this node again."),
+        Situation::Standalone => Vec::from_iter(steps::for_names(facts)),
+        Situation::WaitsForLog => vec![
+            Step::new(
+                [here(Remedy::Wait)],
+                "It gets its data when you run `licraft ha deploy` on the active node. If you have done that, check \
+                 that the nodes can reach each other at their cluster addresses (`raft.listen`).",
+            ),
+            Step::new(
+                [here(Remedy::Provision)],
+                "If the active node no longer lists this node, provision it again with --replace.",
+            ),
+        ],
+        Situation::NoQuorum | Situation::RanLast(_) => {
+            steps::during_outage(facts).into_iter().chain(steps::last_resort(facts)).collect()
+        }
+        Situation::NoneCanServe => steps::for_members(facts).collect(),
+        Situation::Changing => only(Remedy::Wait, "Check again in a second."),
+        Situation::Overdue => for_election(facts).into_iter().chain(steps::for_members(facts)).collect(),
+        Situation::DataDiffers | Situation::Degraded => {
+            let mut all: Vec<Step> = steps::for_names(facts).into_iter().chain(steps::for_members(facts)).collect();
+            if facts.moves && facts.judged.others().any(|member| !member.here) {
+                all.push(Step::new_address());
+            }
+            all.extend(steps::removals(facts));
+            all
+        }
+    }
+}
+
+/// The steps when a majority answers but elects nobody. There are none if the cause is known and is not the network.
+fn for_election(facts: &Facts) -> Vec<Step> {
+    let judged = &facts.judged;
+    let mut explained = facts.absent.values().filter(|diagnosis| diagnosis.instruction.is_some());
+    if explained.any(|diagnosis| diagnosis.advice.action != Remedy::CheckNetwork) {
+        return Vec::new();
+    }
+    let is_followed = |member: &Member| judged.others().any(|other| other.here && other.leader == Some(member.id));
+    let mut silent = judged.others().filter(|member| !member.witness && !member.here && judged.votes(member.id));
+    let words = match silent.find(|member| is_followed(member)) {
+        Some(leader) => format!(
+            "Another node follows {0}, which does not answer here: check the status there. If {0} is off, it ran last \
+             and may have newer data.",
+            leader.name
+        ),
+        None => CHECK_LINKS.to_owned(),
+    };
+    vec![Step::new([Advice::new(Remedy::CheckNetwork, &facts.this_node)], words), Step::new_address()]
+}
