@@ -92,7 +92,7 @@ impl Summary {
     }
 }
 
-/// Announces each new [`Summary`]. openraft sends its metrics at every heartbeat or tick, so silence is noticed too.
+/// Announces each new [`Summary`]. Without a leader there are no new metrics, but the rounds of reports go on.
 pub(super) async fn announce(
     mut metrics: MetricsWatch,
     peers: Arc<Peers>,

@@ -113,7 +113,7 @@ impl FromStr for Timings {
 pub(super) fn openraft_config(cluster: &str, timings: Timings) -> Result<Arc<Config>, openraft::ConfigError> {
     let config = Config {
         cluster_name: cluster.to_owned(),
-        heartbeat_interval: timings.heartbeat_ms,
+        heartbeat_interval: u64::try_from(timings.heartbeat_interval().as_millis()).unwrap_or(u64::MAX),
         election_timeout_min: timings.election_min_ms,
         election_timeout_max: timings.election_max_ms,
         install_snapshot_timeout: u64::try_from(SNAPSHOT_TIMEOUT.as_millis()).unwrap_or(u64::MAX),
@@ -123,9 +123,9 @@ pub(super) fn openraft_config(cluster: &str, timings: Timings) -> Result<Arc<Con
         max_in_snapshot_log_to_keep: machine::limit(KEEP_BEHIND_SNAPSHOT, 3),
         purge_batch_size: machine::limit(1_000, 1),
         // A peer that comes back is found after one heartbeat.
-        backoff: "100ms".to_owned(),
+        backoff: Some("100ms".to_owned()),
         enable_pre_vote: Some(true),
-        // A leader that restarts must win an election again, because another node may have the lease.
+        // A leader that restarts must not start an election at once, because another node may have the lease.
         enable_leader_restore: Some(false),
         // A node may come back with a shorter log, if it was restored from a copy. The leader then sends
         // the missing entries again.

@@ -1,15 +1,16 @@
 //! Hides the type of the state machine behind one object type, so that the rest of this crate does not need it.
 
-use super::peer::{Append, Appended, Ballot, BallotReply, PeerError, Refusal, SnapshotReader, Transfer, TransferReply};
+use super::ballot::Ballot;
+use super::peer::{Append, Appended, BallotReply, PeerError, Refusal, SnapshotReader, Transfer, TransferReply};
 use futures::{FutureExt, StreamExt};
 use openraft::async_runtime::watch::WatchReceiver as _;
 use openraft::base::BoxStream;
 use openraft::errors::{ClientWriteError, Fatal, RaftError};
-use openraft::raft::{AppendEntriesResponse, ClientWriteResult, StreamAppendError};
+use openraft::membership::RaftMembershipEdit;
+use openraft::raft::{ClientWriteResult, VoteRequest};
 use openraft::storage::RaftStateMachine;
-use openraft::type_config::TypeConfigExt;
-use openraft::type_config::alias::{InstantOf, WatchReceiverOf};
-use openraft::{ChangeMembers, Raft, RaftMetrics, ReadPolicy, Snapshot};
+use openraft::type_config::alias::WatchReceiverOf;
+use openraft::{ChangeMembers, EntryPayload, Membership, Precondition, Raft, RaftMetrics, ReadPolicy, Snapshot};
 use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
@@ -88,15 +89,12 @@ pub(super) trait Core: Send + Sync + 'static {
     async fn change(&self, members: Members, retain: bool) -> Result<LogId, String>;
     /// Starts an election. With `pre_vote`, only asks whether this node could win.
     async fn elect(&self, pre_vote: bool) -> Result<(), String>;
-    async fn heartbeat(&self) -> Result<(), String>;
     async fn transfer_to(&self, node_id: u64) -> Result<(), String>;
     async fn take_snapshot(&self) -> Result<(), String>;
     /// The newest snapshot.
     async fn current_snapshot(&self) -> Result<Option<(SnapshotMeta, SnapshotReader)>, PeerError>;
     /// Whether the node starts an election when it has no contact with a leader.
     fn enable_elections(&self, on: bool);
-    /// Whether the timer of openraft runs. Without it, openraft starts no election and sends no heartbeat by itself.
-    fn enable_ticks(&self, on: bool);
     async fn shutdown(&self) -> Result<(), String>;
 }
 
@@ -108,14 +106,24 @@ pub(super) struct Engine<M: RaftStateMachine<TypeConfig>> {
 }
 
 impl<M: RaftStateMachine<TypeConfig>> Engine<M> {
-    /// Whether this node has heard from the leader with this `vote` after `since`. This is enough to renew the leader's
-    /// lease, because it is a promise in memory (see `Inbound::hold_until`). The normal answer of openraft waits until
-    /// all earlier entries are on disk, so a slow disk would end the lease.
-    async fn follows(&self, vote: Vote, since: InstantOf<TypeConfig>) -> bool {
-        let heard = self.raft.with_raft_state(move |state| {
-            *state.vote_ref() == vote && state.vote_last_modified().is_some_and(|at| at >= since)
-        });
-        heard.await.unwrap_or(false)
+    /// Commits the joint membership of the present voters and those after `change`, if they differ.
+    ///
+    /// openraft skips this step for a single voter. One of two nodes could then continue alone without the other one
+    /// knowing, which would still believe that it has all changes and can be promoted without a loss.
+    async fn begin_joint(&self, change: &Members, retain: bool) -> Result<(), String> {
+        let present = self.raft.server_metrics().borrow_watched().membership_config.clone();
+        let goal =
+            RaftMembershipEdit::apply(change.clone(), present.membership(), retain).map_err(|e| e.to_string())?;
+        let ([before], [after]) = (present.get_joint_config().as_slice(), goal.get_joint_config().as_slice()) else {
+            return Ok(());
+        };
+        if before == after {
+            return Ok(());
+        }
+        let nodes: BTreeMap<_, _> = present.nodes().chain(goal.nodes()).map(|(id, info)| (*id, info.clone())).collect();
+        let joint = Membership::new(vec![before.clone(), after.clone()], nodes).map_err(|e| e.to_string())?;
+        let unchanged = Precondition::LastMembershipLogId { last_membership_log_id: *present.log_id() };
+        self.raft.append_membership(joint, EntryPayload::Blank, [unchanged]).await.map(drop).map_err(|e| e.to_string())
     }
 }
 
@@ -151,35 +159,23 @@ impl<M: RaftStateMachine<TypeConfig>> Core for Engine<M> {
     }
 
     async fn append(&self, request: Append) -> Result<Appended, PeerError> {
-        let previous = request.prev_log_id;
-        let last = request.entries.last().map(|e| e.log_id).or(previous);
-        let (heartbeat, vote, now) = (request.entries.is_empty(), request.vote, TypeConfig::now());
-        let answer = tokio::select! {
-            biased; // Raft receives the request before the question, and refuses at once.
-            answer = self.raft.append_entries(request) => answer.map_err(fatal)?,
-            true = self.follows(vote, now), if heartbeat => return Ok(Ok(previous)),
-        };
-        match answer {
-            AppendEntriesResponse::Success => Ok(Ok(last)),
-            AppendEntriesResponse::PartialSuccess(matched) => Ok(Ok(matched)),
-            AppendEntriesResponse::HigherVote(vote) => Ok(Err(StreamAppendError::HigherVote(vote))),
-            AppendEntriesResponse::Conflict => match previous {
-                Some(previous) => Ok(Err(StreamAppendError::Conflict(previous))),
-                None => Err(PeerError::Broken("conflict before the first entry".to_owned())),
-            },
-        }
+        Ok(self.raft.append_entries(request).await.map_err(fatal)?.map_err(Into::into))
     }
 
     fn append_stream(&self, requests: BoxStream<'static, Append>) -> BoxStream<'static, Result<Appended, PeerError>> {
-        Box::pin(self.raft.stream_append(requests).map(|result| result.map_err(|e| stopped(&e))))
+        Box::pin(
+            self.raft.stream_append(requests).map(|result| Ok(result.map_err(|e| stopped(&e))?.map_err(Into::into))),
+        )
     }
 
     async fn vote(&self, ballot: Ballot) -> Result<BallotReply, PeerError> {
-        self.raft.vote(ballot).await.map_err(fatal)
+        // An outdated vote here is harmless, because openraft compares it with the present one.
+        let own = self.raft.server_metrics().borrow_watched().vote;
+        self.raft.vote(ballot.for_voter(own)).await.map_err(fatal)
     }
 
     async fn pre_vote(&self, ballot: Ballot) -> Result<BallotReply, PeerError> {
-        self.raft.pre_vote(ballot).await.map_err(fatal)
+        self.raft.pre_vote(VoteRequest::new(ballot.vote, ballot.last_log_id)).await.map_err(fatal)
     }
 
     async fn transfer(&self, transfer: Transfer) -> Result<TransferReply, PeerError> {
@@ -199,6 +195,7 @@ impl<M: RaftStateMachine<TypeConfig>> Core for Engine<M> {
     }
 
     async fn change(&self, members: Members, retain: bool) -> Result<LogId, String> {
+        self.begin_joint(&members, retain).await?;
         let written: Result<_, RaftError<TypeConfig, ClientWriteError<TypeConfig>>> =
             self.raft.change_membership(members, retain).await;
         written.map(|w| w.log_id).map_err(|e| e.to_string())
@@ -206,10 +203,6 @@ impl<M: RaftStateMachine<TypeConfig>> Core for Engine<M> {
 
     async fn elect(&self, pre_vote: bool) -> Result<(), String> {
         self.raft.trigger().elect(pre_vote).await.map_err(|e| e.to_string())
-    }
-
-    async fn heartbeat(&self) -> Result<(), String> {
-        self.raft.trigger().heartbeat().await.map_err(|e| e.to_string())
     }
 
     async fn transfer_to(&self, node_id: u64) -> Result<(), String> {
@@ -228,10 +221,6 @@ impl<M: RaftStateMachine<TypeConfig>> Core for Engine<M> {
 
     fn enable_elections(&self, on: bool) {
         self.raft.runtime_config().elect(on);
-    }
-
-    fn enable_ticks(&self, on: bool) {
-        self.raft.runtime_config().tick(on);
     }
 
     async fn shutdown(&self) -> Result<(), String> {

@@ -1,8 +1,9 @@
 //! The client side of `proto/raft.proto`.
 
+use super::ballot::Ballot;
 use super::config::{MAX_MESSAGE_BYTES, SNAPSHOT_PART_BYTES};
 use super::failure::Failure;
-use super::peer::{Append, Appended, Ballot, BallotReply, Connect, Header, Lane, NodeReport, Peer, PeerError};
+use super::peer::{Append, Appended, BallotReply, Connect, Header, Lane, NodeReport, Peer, PeerError};
 use super::peer::{SnapshotReader, Transfer, TransferReply};
 use super::proto as pb;
 use super::proto::raft_client::RaftClient;
@@ -45,8 +46,8 @@ pub struct GrpcConnect {
     /// do not wait for other work.
     runtime: Handle,
     channels: Mutex<HashMap<(u64, Lane), Channel>>,
-    /// The address of each node in the newest membership. openraft keeps its clients when an address changes, so they
-    /// read it here whenever they connect.
+    /// The address of each node in the newest membership. A channel outlives a change of its address, so it reads the
+    /// address here whenever it connects.
     addresses: Mutex<HashMap<u64, Arc<Mutex<String>>>>,
     /// See [`Connect::redirect`]. The keys are the nodes and their addresses in the membership.
     redirects: Mutex<HashMap<(u64, String), String>>,

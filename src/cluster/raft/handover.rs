@@ -7,6 +7,8 @@ use tokio::time::Instant;
 
 /// How long a hand-over waits for commands in progress before it removes the address.
 pub const DRAIN_TIMEOUT: Duration = Duration::from_millis(200);
+/// A transfer that fails, and the election after it, end within this many leases.
+const TRANSFER_LEASES: u32 = 4;
 
 /// Why leadership was not handed over. If this node still leads, it serves again.
 #[derive(Debug, thiserror::Error)]
@@ -74,38 +76,15 @@ impl Replica {
             tokio::time::sleep(Duration::from_millis(1)).await;
         }
         remove_address.await;
-        // After one lease it is clear whether it leads, because its vote needs one round trip and one disk sync.
-        match self.try_transfer(node_id, lease).await {
-            Ok(()) => return Ok(started.elapsed()),
-            Err(TransferError::NotTaken(_)) => {}
-            Err(error) => return Err(error),
-        }
-        // After a leader has started a transfer, openraft never lets it send heartbeats again. So any other voter may
-        // lead next. A witness hands over again at once.
-        tracing::warn!(node_id, "did not take over; asking another voter to hold an election");
-        let me = self.options.node_id;
-        let others = self.status().peers.into_iter().filter(|p| p.voter && p.node_id != node_id);
-        for other in others.map(|p| p.node_id) {
-            if self.try_transfer(other, lease).await.is_ok() {
-                break;
-            }
-        }
         let mut metrics = self.core.metrics();
-        let settled = metrics.wait_for(|m| m.current_leader.is_some_and(|l| l != me));
-        if tokio::time::timeout(self.timing().lease() * 4, settled).await.is_err() {
-            tracing::error!("no voter took leadership; waiting for an election");
-        }
-        Err(TransferError::NotTaken(node_id))
-    }
-
-    /// `Ok` does not prove a change, so check which node leads.
-    async fn try_transfer(&self, node_id: u64, patience: Duration) -> Result<(), TransferError> {
+        let term = metrics.borrow().current_term;
         self.core.transfer_to(node_id).await.map_err(TransferError::Raft)?;
-        let mut metrics = self.core.metrics();
-        let taken = metrics.wait_for(|m| m.current_leader == Some(node_id) || m.running_state.is_err());
-        let taken = tokio::time::timeout(patience, taken).await;
-        match taken {
-            Ok(Ok(m)) if m.current_leader == Some(node_id) => Ok(()),
+        // If the successor does not take over, openraft starts an election here. So any voter may lead next.
+        let elected =
+            metrics.wait_for(|m| m.current_term > term && m.current_leader.is_some() || m.running_state.is_err());
+        match tokio::time::timeout(lease * TRANSFER_LEASES, elected).await {
+            Ok(Ok(m)) if m.running_state.is_ok() && m.current_leader == Some(node_id) => Ok(started.elapsed()),
+            Ok(Ok(m)) if m.running_state.is_ok() => Err(TransferError::NotTaken(node_id)),
             Ok(_) => Err(TransferError::Raft("Raft has stopped".to_owned())),
             Err(_) => Err(TransferError::NotTaken(node_id)),
         }

@@ -1,10 +1,11 @@
 //! Checks the requests of other nodes and passes them to openraft.
 
+use super::ballot::Ballot;
 use super::branch::Branch;
 use super::core::{Core, MetricsWatch};
 use super::fact::SealedFact;
 use super::parts::StoreView;
-use super::peer::{Append, Appended, Ballot, BallotReply, Header, NodeReport, PeerError, Refusal, SnapshotReader};
+use super::peer::{Append, Appended, BallotReply, Header, NodeReport, PeerError, Refusal, SnapshotReader};
 use super::peer::{Transfer, TransferReply};
 use super::removal::Removal;
 use license::BatchAuth;
@@ -22,8 +23,8 @@ pub struct Inbound {
     metrics: MetricsWatch,
     /// The identity of this node. `from` is its own id.
     identity: Header,
-    /// This node takes part in no election until then. After a restart, it no longer knows whether it has promised a
-    /// lease, and could help to elect a second leader.
+    /// This node takes part in no election until then. It may have promised a lease before its restart. openraft infers
+    /// that promise from the stored vote, but a disk that was restored from a copy has an older vote.
     hold_until: Instant,
     /// Signals that this node has refused a ballot because the other log was shorter.
     shorter_log: mpsc::Sender<()>,

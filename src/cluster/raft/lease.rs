@@ -112,12 +112,7 @@ impl LeaseGuard {
         }
         let others = configs.iter().flatten().filter(|id| **id != self.me);
         let others = others.filter_map(|id| Some((*id, metrics.heartbeat.as_ref()?.get(id)?.as_ref()?.0)));
-        let answered = &self.timing.acknowledgements;
-        let others = others.filter_map(|(id, at)| Some((id, at.min(answered.of(id)?))));
-        let acked = configs
-            .iter()
-            .try_fold(metrics.last_quorum_acked?.0, |at, voters| answered.of_quorum(voters, self.me, at))?;
-        let until = self.timing.lease_end(acked, others);
+        let until = self.timing.lease_end(metrics.last_quorum_acked?.0, others);
         debug_assert!(metrics.last_applied.map(|id| id.index) <= metrics.last_log_index, "applied beyond the log");
         (until > now).then_some(Leading { leader, until })
     }

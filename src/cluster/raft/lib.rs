@@ -1,7 +1,7 @@
 //! Replication with openraft. Only this crate and `store` use openraft.
 
-mod acknowledgements;
 mod agreement;
+mod ballot;
 mod branch;
 mod changes;
 mod clock;
@@ -31,7 +31,6 @@ mod server;
 mod source;
 mod status;
 mod thread;
-mod timers;
 mod timing;
 mod transport;
 mod wire;
@@ -44,6 +43,7 @@ mod witness;
 
 pub use self::core::{Metrics, MetricsWatch, SnapshotBytes};
 pub use agreement::{Agreement, Digest, Taken};
+pub use ballot::Ballot;
 pub use branch::{Branch, Meeting, Split};
 pub use changes::{Changes, Pace};
 pub use clock::CLOCK_TOLERANCE_MS;

@@ -1,26 +1,20 @@
 //! Connects openraft to [`Peer`]s, and adds the timeouts that openraft does not have.
 
-use super::acknowledgements::Acknowledgements;
 use super::config::{AFTER_REFUSAL, APPEND_STALL, SNAPSHOT_TIMEOUT};
 use super::core::SnapshotBytes;
 use super::pacing::{LazyCommits, Paced, StandbyProgress};
-use super::peer::{Append, Connect, Lane, Peer, PeerError};
-use futures::task::AtomicWaker;
+use super::peer::{Connect, Lane, Peer, PeerError};
 use futures::{Stream, StreamExt};
 use openraft::alias::SnapshotOf;
 use openraft::base::{BoxFuture, BoxStream};
 use openraft::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Timeout, Unreachable};
 use openraft::network::{RPCOption, RaftNetworkFactory, stream_append_sequential, v2::RaftNetworkV2};
-use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, StreamAppendResult};
+use openraft::raft::{AppendEntriesRequest, AppendResult, SnapshotResponse};
 use openraft::raft::{TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse};
 use openraft::{OptionalSend, RPCTypes};
-use parking_lot::Mutex;
-use std::collections::VecDeque;
 use std::future::Future;
-use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::task::{Context, Poll};
 use std::time::Duration;
 use store::{NodeInfo, Stretch, TypeConfig, Vote};
 
@@ -32,7 +26,6 @@ pub(super) struct Network<S> {
     pub connect: Arc<dyn Connect>,
     pub snapshots: Arc<dyn SnapshotBytes<S>>,
     pub standby: Arc<StandbyProgress>,
-    pub acknowledgements: Arc<Acknowledgements>,
 }
 
 impl<S: Send + 'static> Network<S> {
@@ -44,7 +37,6 @@ impl<S: Send + 'static> Network<S> {
             peer: self.connect.peer(target, node, lane),
             snapshots: self.snapshots.clone(),
             standby: self.standby.clone(),
-            acknowledgements: self.acknowledgements.clone(),
             streaming,
         }
     }
@@ -76,7 +68,6 @@ pub(super) struct Client<S> {
     snapshots: Arc<dyn SnapshotBytes<S>>,
     standby: Arc<StandbyProgress>,
     streaming: bool,
-    acknowledgements: Arc<Acknowledgements>,
 }
 
 impl<S> Client<S> {
@@ -115,19 +106,17 @@ impl<S: Send + 'static> RaftNetworkV2<C> for Client<S> {
         &mut self,
         request: AppendEntriesRequest<C>,
         option: RPCOption,
-    ) -> Result<AppendEntriesResponse<C>, RPCError<C>> {
-        let sent = tokio::time::Instant::now().into_std();
+    ) -> Result<AppendResult<C>, RPCError<C>> {
         let call = self.peer.append(request);
         let response = self.timed(RPCTypes::AppendEntries, Stretch::timeout(option.hard_ttl()), call).await?;
-        self.acknowledgements.record(self.target, sent, &response);
-        Ok(response.into())
+        Ok(response.map_err(Into::into))
     }
 
     fn stream_append<'s, I>(
         &'s mut self,
         input: I,
         option: RPCOption,
-    ) -> BoxFuture<'s, Result<BoxStream<'s, Result<StreamAppendResult<C>, RPCError<C>>>, RPCError<C>>>
+    ) -> BoxFuture<'s, Result<BoxStream<'s, Result<AppendResult<C>, RPCError<C>>>, RPCError<C>>>
     where
         I: Stream<Item = AppendEntriesRequest<C>> + OptionalSend + Unpin + 'static,
     {
@@ -137,44 +126,31 @@ impl<S: Send + 'static> RaftNetworkV2<C> for Client<S> {
         Box::pin(async move {
             let sent = Arc::new(AtomicU64::new(0));
             let counter = sent.clone();
-            // Each request gets one response, in order.
-            let unanswered = Arc::new(Mutex::new(VecDeque::new()));
-            let sending_times = unanswered.clone();
             let paced = Paced::new(input, self.witness.then(|| self.standby.clone()));
-            let counted = LazyCommits::new(paced).inspect(move |request: &Append| {
-                let next = request.prev_log_id.map_or(0, |id| id.index + 1);
-                debug_assert!(
-                    request.entries.first().is_none_or(|entry| entry.log_id.index == next),
-                    "a gap in an append"
-                );
+            let counted = LazyCommits::new(paced).inspect(move |_| {
                 counter.fetch_add(1, Ordering::Relaxed);
-                sending_times.lock().push_back(tokio::time::Instant::now().into_std());
             });
-            let (requests, revoke) = Revocable::new(Box::pin(counted));
-            let opening = self.peer.append_stream(Box::pin(requests));
+            let opening = self.peer.append_stream(Box::pin(counted));
             let replies = self.timed(RPCTypes::AppendEntries, APPEND_STALL, opening).await?;
             let client = &*self;
             let watched = watch_stall(replies, sent, APPEND_STALL);
             let replies = watched.map(move |r| {
-                let _until_dropped = &revoke;
-                if let (Some(sent), Ok(response)) = (unanswered.lock().pop_front(), &r) {
-                    client.acknowledgements.record(client.target, sent, response);
-                }
                 if let (false, Ok(Ok(matched))) = (client.witness, &r) {
                     client.standby.acknowledged(*matched);
                 }
-                r.map_err(|e| client.error(RPCTypes::AppendEntries, APPEND_STALL, e))
+                let response = r.map_err(|e| client.error(RPCTypes::AppendEntries, APPEND_STALL, e))?;
+                Ok(response.map_err(Into::into))
             });
             Ok(Box::pin(replies) as BoxStream<'s, _>)
         })
     }
 
     async fn vote(&mut self, ballot: VoteRequest<C>, option: RPCOption) -> Result<VoteResponse<C>, RPCError<C>> {
-        self.timed(RPCTypes::Vote, Stretch::timeout(option.hard_ttl()), self.peer.vote(ballot)).await
+        self.timed(RPCTypes::Vote, Stretch::timeout(option.hard_ttl()), self.peer.vote(ballot.into())).await
     }
 
     async fn pre_vote(&mut self, ballot: VoteRequest<C>, option: RPCOption) -> Result<VoteResponse<C>, RPCError<C>> {
-        self.timed(RPCTypes::Vote, Stretch::timeout(option.hard_ttl()), self.peer.pre_vote(ballot)).await
+        self.timed(RPCTypes::Vote, Stretch::timeout(option.hard_ttl()), self.peer.pre_vote(ballot.into())).await
     }
 
     async fn full_snapshot(
@@ -202,42 +178,6 @@ impl<S: Send + 'static> RaftNetworkV2<C> for Client<S> {
         option: RPCOption,
     ) -> Result<TransferLeaderResponse<C>, RPCError<C>> {
         self.timed(RPCTypes::TransferLeader, Stretch::timeout(option.hard_ttl()), self.peer.transfer(request)).await
-    }
-}
-
-struct Requests {
-    stream: Mutex<Option<BoxStream<'static, Append>>>,
-    reader: AtomicWaker,
-}
-
-/// The requests of one append stream. They end when openraft drops the replies. All streams to a node read from the
-/// same position, so an old stream would otherwise take requests from the next one.
-struct Revocable(Arc<Requests>);
-
-/// Ends the requests when it is dropped.
-struct Revoke(Arc<Requests>);
-
-impl Revocable {
-    fn new(stream: BoxStream<'static, Append>) -> (Self, Revoke) {
-        let requests = Arc::new(Requests { stream: Mutex::new(Some(stream)), reader: AtomicWaker::new() });
-        (Self(requests.clone()), Revoke(requests))
-    }
-}
-
-impl Stream for Revocable {
-    type Item = Append;
-
-    fn poll_next(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Append>> {
-        self.0.reader.register(cx.waker());
-        self.0.stream.lock().as_mut().map_or(Poll::Ready(None), |stream| stream.poll_next_unpin(cx))
-    }
-}
-
-impl Drop for Revoke {
-    fn drop(&mut self) {
-        let stream = self.0.stream.lock().take();
-        drop(stream);
-        self.0.reader.wake();
     }
 }
 
@@ -269,15 +209,6 @@ fn watch_stall<T: Send + 'static>(
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[tokio::test]
-    async fn requests_end_when_the_replies_are_dropped() {
-        let (mut requests, revoke) = Revocable::new(Box::pin(futures::stream::pending()));
-        let lingering = tokio::spawn(async move { requests.next().await.is_none() });
-        tokio::task::yield_now().await;
-        drop(revoke);
-        assert!(lingering.await.unwrap(), "a request was sent on a closed stream");
-    }
 
     #[tokio::test]
     async fn a_stream_ends_only_when_an_answer_is_missing() {

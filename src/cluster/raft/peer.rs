@@ -1,5 +1,6 @@
 //! The calls between nodes, independent of the transport: gRPC in production, a simulated network in tests.
 
+use super::ballot::Ballot;
 use super::branch::Branch;
 use super::config::Timings;
 use super::fact::SealedFact;
@@ -9,8 +10,8 @@ use super::removal::Removal;
 use license::Millis;
 use machine::{Program, Resources};
 use openraft::base::BoxStream;
+use openraft::raft::VoteResponse;
 use openraft::raft::{AppendEntriesRequest, StreamAppendResult, TransferLeaderRequest, TransferLeaderResponse};
-use openraft::raft::{VoteRequest, VoteResponse};
 use std::pin::Pin;
 use std::sync::Arc;
 use store::codec::Epoch;
@@ -19,7 +20,6 @@ use tokio::io::AsyncRead;
 
 pub type Append = AppendEntriesRequest<TypeConfig>;
 pub type Appended = StreamAppendResult<TypeConfig>;
-pub type Ballot = VoteRequest<TypeConfig>;
 pub type BallotReply = VoteResponse<TypeConfig>;
 pub type Transfer = TransferLeaderRequest<TypeConfig>;
 pub type TransferReply = TransferLeaderResponse<TypeConfig>;

@@ -26,7 +26,7 @@ use super::source::SnapshotSource;
 use super::status::{PeerStatus, ReplicaStatus, peer_statuses};
 use super::thread::RaftThread;
 use super::timing::Timing;
-use super::{Ledger, peers, server, timers, witness};
+use super::{Ledger, peers, server, witness};
 use futures::{FutureExt, future};
 use openraft::Raft;
 use openraft::storage::{RaftLogStorage, RaftStateMachine};
@@ -132,13 +132,7 @@ impl Replica {
         };
         let config = openraft_config(&options.cluster_id, options.timings)?;
         let timing = Timing::new(options.timings, options.stretch);
-        let network = Network {
-            me,
-            connect: connect.clone(),
-            snapshots: snapshots.clone(),
-            standby: Arc::default(),
-            acknowledgements: timing.acknowledgements.clone(),
-        };
+        let network = Network { me, connect: connect.clone(), snapshots: snapshots.clone(), standby: Arc::default() };
 
         let raft = timing.stretch.scope(Raft::new(me, config, network, log, machine)).await;
         let raft = raft.map_err(|e| ReplicaError::Start(e.to_string()))?;
@@ -233,8 +227,6 @@ impl Replica {
         let asking = self.peers.clone().ask(connect, clock, others, own, self.stop.clone());
         self.tasks.spawn(asking);
         let (core, timing, stop) = (self.core.clone(), self.guard.timing.clone(), self.stop.clone());
-        let timers = timers::run(core.clone(), self.inbound.clone(), self.roles(), self.options.timings);
-        self.tasks.spawn(stop.clone().run_until_cancelled_owned(timers));
         let learnt = until_learnt(self.core.clone()).map(|_| ());
         let learnt = if self.options.rejoining { learnt.boxed() } else { future::ready(()).boxed() };
         self.tasks.spawn(async move {

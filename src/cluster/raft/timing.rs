@@ -4,7 +4,6 @@
 //! promise: it keeps at least this factor for two of its leases, also through a restart. A leader counts on a factor
 //! only for acknowledgements within such a promise. The nodes can therefore change in any order, or not at all.
 
-use super::acknowledgements::Acknowledgements;
 use super::config::Timings;
 use parking_lot::RwLock;
 use std::collections::BTreeMap;
@@ -27,20 +26,13 @@ pub struct Timing {
     promised: AtomicU32,
     /// The promises of the other nodes, by node and factor.
     promises: RwLock<BTreeMap<(u64, u32), Range<Instant>>>,
-    pub(super) acknowledgements: Arc<Acknowledgements>,
 }
 
 impl Timing {
     pub(super) fn new(base: Timings, factor: u32) -> Arc<Self> {
         let factor = factor.clamp(1, MAX_FACTOR);
         let stretch = Stretch::new(factor, Duration::from_millis(base.election_min_ms));
-        Arc::new(Self {
-            base,
-            stretch,
-            promised: factor.into(),
-            promises: RwLock::default(),
-            acknowledgements: Arc::default(),
-        })
+        Arc::new(Self { base, stretch, promised: factor.into(), promises: RwLock::default() })
     }
 
     /// How long this node helps no other one to win, after it has heard from a leader.

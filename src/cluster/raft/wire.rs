@@ -1,14 +1,15 @@
 //! Converts the messages of openraft to protobuf and back.
 
+use super::ballot::Ballot;
 use super::fact::SealedFact;
 use super::peer::{
-    Append, Appended, Ballot, BallotReply, Header, Leaving, NodeReport, PeerError, Refusal, Transfer, TransferReply,
+    Append, Appended, BallotReply, Header, Leaving, NodeReport, PeerError, Refusal, Transfer, TransferReply,
 };
 use super::proto as pb;
 use license::Millis;
 use machine::{Installed, Program, Resources};
 use openraft::EntryPayload;
-use openraft::raft::{StreamAppendError, TransferLeaderError, VoteRequest, VoteResponse};
+use openraft::raft::{StreamAppendError, TransferLeaderError, VoteResponse};
 use std::sync::Arc;
 use store::codec::{self, Epoch};
 use store::{Entry, Envelope, LeaderId, LogId, SnapshotMeta, TypeConfig, Vote};
@@ -158,9 +159,8 @@ pub(super) fn ballot_to_pb(ballot: Ballot) -> pb::VoteRequest {
 }
 
 pub(super) fn ballot_from_pb(ballot: pb::VoteRequest) -> Result<Ballot, PeerError> {
-    let mut request = VoteRequest::new(need(ballot.vote, "the vote")?.into(), ballot.last.map(Into::into));
-    request.leadership_transfer = ballot.transfer;
-    Ok(request)
+    let vote = need(ballot.vote, "the vote")?.into();
+    Ok(Ballot { vote, last_log_id: ballot.last.map(Into::into), leadership_transfer: ballot.transfer })
 }
 
 pub(super) fn ballot_reply_to_pb(reply: BallotReply) -> pb::VoteReply {

@@ -83,7 +83,7 @@ mod tests {
             let known = helper.get_membership().await.unwrap();
             let effective = known.effective().membership();
             assert_eq!(effective.get_joint_config(), &[BTreeSet::from([1])]);
-            assert_eq!(effective.learner_ids().collect::<Vec<_>>(), [2, 3]);
+            assert_eq!(effective.non_write_voter_ids().collect::<Vec<_>>(), [2, 3]);
             let last = log.get_log_state().await.unwrap().last_log_id.unwrap();
             assert_eq!((last.index, last.leader_id), (times, LeaderId { term: 3 + times, node_id: 1 }));
             let vote = log.get_log_reader().await.read_vote().await.unwrap().unwrap();

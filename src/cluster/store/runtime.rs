@@ -18,7 +18,7 @@ tokio::task_local! {
 #[derive(Debug)]
 pub struct Stretch {
     factor: AtomicU32,
-    /// openraft gives up a heartbeat when the next one is due. No lease would then survive a slow link.
+    /// The shortest election timeout. No call gets less time, because no lease would then survive a slow link.
     shortest_timeout: Duration,
 }
 
@@ -41,7 +41,7 @@ impl Stretch {
         STRETCH.scope(self.clone(), work)
     }
 
-    /// The real length of a timeout of openraft, in one of its tasks.
+    /// The timeout for a call to which openraft gives `limit`, in one of its tasks. openraft never ends a call itself.
     #[must_use]
     pub fn timeout(limit: Duration) -> Duration {
         STRETCH.try_with(|stretch| limit.max(stretch.shortest_timeout) * stretch.factor()).unwrap_or(limit)
@@ -52,7 +52,14 @@ fn factor() -> u32 {
     STRETCH.try_with(|stretch| stretch.factor()).unwrap_or(1)
 }
 
-/// A real point in time. The durations that openraft adds to it are stretched.
+/// The real length of one of openraft's durations. Anything shorter than an election timeout stays: the heartbeat
+/// interval must suit a follower that does not have the leader's factor yet.
+fn stretched(time: Duration) -> Duration {
+    let is_timeout = STRETCH.try_with(|stretch| time >= stretch.shortest_timeout).unwrap_or(false);
+    if is_timeout { time.saturating_mul(factor()) } else { time }
+}
+
+/// A real point in time. The leases and timeouts that openraft adds to it are stretched.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct RaftInstant(pub Instant);
 
@@ -65,13 +72,21 @@ impl openraft::Instant for RaftInstant {
     fn elapsed(&self) -> Duration {
         Self::now().0 - self.0
     }
+
+    fn checked_add(&self, time: Duration) -> Option<Self> {
+        self.0.checked_add(stretched(time)).map(Self)
+    }
+
+    fn checked_sub(&self, time: Duration) -> Option<Self> {
+        self.0.checked_sub(stretched(time)).map(Self)
+    }
 }
 
 impl Add<Duration> for RaftInstant {
     type Output = Self;
 
     fn add(self, time: Duration) -> Self {
-        Self(self.0 + time.saturating_mul(factor()))
+        Self(self.0 + stretched(time))
     }
 }
 
@@ -79,7 +94,7 @@ impl Sub<Duration> for RaftInstant {
     type Output = Self;
 
     fn sub(self, time: Duration) -> Self {
-        Self(self.0 - time.saturating_mul(factor()))
+        Self(self.0 - stretched(time))
     }
 }
 

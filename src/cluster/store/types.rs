@@ -19,7 +19,9 @@ impl openraft::RaftTypeConfig for TypeConfig {
     type Term = u64;
     type LeaderId = openraft::impls::leader_id_adv::LeaderId<u64, u64>;
     type Vote = openraft::impls::Vote<Self::LeaderId>;
-    type Payload = openraft::EntryPayload<Envelope, u64, NodeInfo>;
+    type Membership = openraft::Membership<u64, NodeInfo>;
+    type MembershipEdit = openraft::ChangeMembers<u64, NodeInfo>;
+    type Payload = openraft::EntryPayload<Envelope, Self::Membership>;
     type Entry = openraft::Entry<Self::LeaderId, Self::Payload>;
     type AsyncRuntime = super::RaftRuntime;
     type Responder<T>

@@ -9,7 +9,7 @@ use licraft::license::{Command, Member, Millis, Outcome, Request, RequestId, Sta
 use licraft::raft::*;
 use licraft::store::{Batch, Entry, Envelope, LeaderId, LogId, NodeInfo, Vote, write_snapshot};
 use openraft::EntryPayload;
-use openraft::raft::VoteRequest;
+use raft::Ballot;
 use sim::*;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -95,7 +95,7 @@ async fn a_restarted_voter_takes_part_in_no_election_for_one_lease() {
         let m = metrics.borrow();
         (m.current_term + 5, m.last_applied)
     };
-    let mut ballot = VoteRequest::new(Vote::new(term, rival), last);
+    let mut ballot = Ballot::new(Vote::new(term, rival), last);
     // On a busy machine, the answers may come after this time. Then they prove nothing.
     let within_the_lease = 'tried: {
         for _ in 0..20 {
@@ -334,7 +334,7 @@ async fn hostile(forge: impl Fn(u64, LeaderId) -> (Envelope, LeaderId)) {
     sim.net.isolate(1, &[1, 2, 3]);
     let leader = LeaderId { term: term + 1, node_id: 3 };
     let victim = sim.net.inbound(2).unwrap();
-    let mut ballot = VoteRequest::new(Vote { leader_id: leader, committed: false }, Some(last));
+    let mut ballot = Ballot::new(Vote { leader_id: leader, committed: false }, Some(last));
     ballot.leadership_transfer = true;
     assert!(victim.vote(3, ballot).await.unwrap().vote_granted);
     let (envelope, named) = forge(term, leader);

@@ -552,18 +552,6 @@ async fn a_start_does_not_replay_entries_whose_key_is_missing() {
     node.close();
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn a_replication_stream_gets_no_later_entries_in_place_of_purged_ones() {
-    let dir = tempfile::tempdir().unwrap();
-    let mut node = Node::open(dir.path(), options()).unwrap();
-    node.write((0..4).map(|index| entry(1, index)).collect()).await.unwrap();
-    node.log.purge(log_id(1, 1)).await.unwrap();
-    let mut reader = node.log.get_log_reader().await;
-    assert_eq!(reader.limited_get_log_entries(1, 4).await.unwrap().len(), 0);
-    assert_eq!(reader.limited_get_log_entries(2, 4).await.unwrap().len(), 2);
-    node.close();
-}
-
 fn segments(dir: &Path) -> Vec<PathBuf> {
     let mut paths: Vec<_> = std::fs::read_dir(dir.join("log")).unwrap().map(|entry| entry.unwrap().path()).collect();
     paths.retain(|path| path.extension().is_some_and(|extension| extension == "wal"));

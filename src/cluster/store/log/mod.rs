@@ -386,9 +386,7 @@ impl RaftLogReader<TypeConfig> for LogReader {
     }
 
     async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> Result<Vec<Entry>, io::Error> {
-        // openraft may purge what a closed stream still reads. Later entries would leave a gap in the follower's log.
-        let entries = self.read(start..end, READ_BYTES).await?;
-        Ok(if entries.first().is_some_and(|first| first.log_id.index == start) { entries } else { Vec::new() })
+        self.read(start..end, READ_BYTES).await
     }
 
     async fn entries_stream<RB>(&mut self, range: RB) -> impl Stream<Item = io::Result<Entry>> + OptionalSend

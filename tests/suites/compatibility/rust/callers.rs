@@ -49,3 +49,20 @@ fn items_from_macros(state: &State, id: u64) {
     }
     have_names!(AccountStatus AlertKind Billing Copies CountedBy Denial Directory Period Reason Role Severity StartPage);
 }
+
+async fn types_of_openraft(
+    inbound: &licraft::raft::Inbound,
+    peer: &dyn licraft::raft::Peer,
+    vote: licraft::store::Vote,
+) {
+    use licraft::raft::{Append, Ballot, BallotReply, Transfer};
+    let mut ballot = Ballot::new(vote, None);
+    ballot.leadership_transfer = true;
+    let Ballot { vote, last_log_id, leadership_transfer } = ballot.clone();
+    let copy: Ballot = serde_json::from_str(&serde_json::to_string(&ballot).unwrap()).unwrap();
+    _ = (format!("{ballot} {ballot:?}"), copy == Ballot { vote, last_log_id, leadership_transfer });
+    let BallotReply { vote, vote_granted, last_log_id } = inbound.vote(1, ballot).await.unwrap();
+    let append = Append { vote, prev_log_id: last_log_id, entries: Vec::new(), leader_commit: None };
+    let _: Option<licraft::store::LogId> = peer.append(append).await.unwrap().unwrap();
+    peer.transfer(Transfer::new(vote, 2, last_log_id)).await.unwrap().unwrap();
+}
