@@ -3,11 +3,13 @@
 use super::ballot::Ballot;
 use super::branch::Branch;
 use super::core::{Core, MetricsWatch};
+use super::election::outwait_lease;
 use super::fact::SealedFact;
 use super::parts::StoreView;
 use super::peer::{Append, Appended, BallotReply, Header, NodeReport, PeerError, Refusal, SnapshotReader};
 use super::peer::{Transfer, TransferReply};
 use super::removal::Removal;
+use super::timing::Timing;
 use license::BatchAuth;
 use openraft::base::BoxStream;
 use parking_lot::Mutex;
@@ -26,6 +28,7 @@ pub struct Inbound {
     /// This node takes part in no election until then. It may have promised a lease before its restart. openraft infers
     /// that promise from the stored vote, but a disk that was restored from a copy has an older vote.
     hold_until: Instant,
+    timing: Arc<Timing>,
     /// Signals that this node has refused a ballot because the other log was shorter.
     shorter_log: mpsc::Sender<()>,
     /// Adds a MAC to reports for other nodes. `None` on a witness.
@@ -43,6 +46,7 @@ pub(super) struct InboundParts {
     pub state: Arc<dyn StoreView>,
     pub identity: Header,
     pub hold_until: Instant,
+    pub timing: Arc<Timing>,
     pub shorter_log: mpsc::Sender<()>,
     pub auth: Option<Arc<dyn BatchAuth>>,
     pub branch: Arc<dyn Fn() -> Branch + Send + Sync>,
@@ -51,7 +55,7 @@ pub(super) struct InboundParts {
 
 impl Inbound {
     pub(super) fn new(parts: InboundParts) -> Self {
-        let InboundParts { core, state, identity, hold_until, shorter_log, auth, branch, report } = parts;
+        let InboundParts { core, state, identity, hold_until, timing, shorter_log, auth, branch, report } = parts;
         let metrics = core.metrics();
         Self {
             core,
@@ -59,6 +63,7 @@ impl Inbound {
             metrics,
             identity,
             hold_until,
+            timing,
             shorter_log,
             auth,
             branch,
@@ -165,6 +170,7 @@ impl Inbound {
         self.check_leader(from, &ballot.vote)?;
         self.check_hold(&ballot)?;
         let last = ballot.last_log_id;
+        outwait_lease(&self.metrics, &self.timing).await;
         let reply = self.core.pre_vote(ballot).await?;
         self.note_shorter(last, &reply);
         Ok(reply)

@@ -8,6 +8,7 @@ mod clock;
 mod config;
 mod core;
 mod crash_notice;
+mod election;
 mod fact;
 mod failure;
 mod grpc;

@@ -26,7 +26,7 @@ use super::source::SnapshotSource;
 use super::status::{PeerStatus, ReplicaStatus, peer_statuses};
 use super::thread::RaftThread;
 use super::timing::Timing;
-use super::{Ledger, peers, server, witness};
+use super::{Ledger, election, peers, server, witness};
 use futures::{FutureExt, future};
 use openraft::Raft;
 use openraft::storage::{RaftLogStorage, RaftStateMachine};
@@ -165,6 +165,7 @@ impl Replica {
             state: view.clone(),
             identity,
             hold_until,
+            timing: timing.clone(),
             shorter_log: shorter_tx,
             auth: options.auth.clone(),
             branch: branch.clone(),
@@ -227,6 +228,7 @@ impl Replica {
         let asking = self.peers.clone().ask(connect, clock, others, own, self.stop.clone());
         self.tasks.spawn(asking);
         let (core, timing, stop) = (self.core.clone(), self.guard.timing.clone(), self.stop.clone());
+        let (peers, inbound) = (self.peers.clone(), self.inbound.clone());
         let learnt = until_learnt(self.core.clone()).map(|_| ());
         let learnt = if self.options.rejoining { learnt.boxed() } else { future::ready(()).boxed() };
         self.tasks.spawn(async move {
@@ -237,7 +239,8 @@ impl Replica {
             if is_witness {
                 witness::play(core, me, &timing, hold_until, shorter_log, stop).await;
             } else {
-                hold_elections(core, me, hold_until, stop).await;
+                hold_elections(core.clone(), me, hold_until, stop.clone()).await;
+                stop.run_until_cancelled(election::stand_in_turn(&*core, &timing, &peers, || inbound.report())).await;
             }
         });
     }
