@@ -129,7 +129,7 @@ impl Running {
         // Becoming active.
         let promotion = epoch::life_to_begin(&config.data_dir);
         self.spawn_with(process.metrics.clone(), |m, metrics| async move {
-            takeover::follow(&m.replica, &metrics, promotion).await;
+            takeover::watch(&m, &metrics, promotion).await;
         });
         self.spawn(|m| async move { epoch::conclude(&m.config.data_dir, &m.replica, &served.ready).await });
         self.spawn(kubernetes::keep_service);

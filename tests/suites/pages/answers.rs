@@ -513,7 +513,7 @@ async fn lost_service_is_summed_by_cause_for_30_days() {
     }
     scene.get("/administration").await.says(
         "Downtime in the last 30 days Total 36.05 s Failover 2.00 s (2 times) No quorum 30.00 s (1 time) Start or \
-         promotion (at most) 4.00 s (1 time) Switchover 0.05 s (1 time)",
+         promotion 4.00 s (1 time) Switchover 0.05 s (1 time)",
     );
 }
 

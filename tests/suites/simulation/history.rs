@@ -94,6 +94,7 @@ impl History {
 pub async fn administer(world: &World, node: &Node) -> Result<()> {
     loop {
         sleep(SECOND.mul_f64(rand::random_range(0.0..3.0))).await;
+        world.while_idle().await;
         if rand::random_bool(0.2) {
             world.history.read(node).await?;
         } else if world.history.writes.get() < MAX_BACKGROUND_WRITES {

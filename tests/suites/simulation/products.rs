@@ -64,6 +64,7 @@ impl Products {
 
     async fn work(&self, product: &Product) -> Result<()> {
         loop {
+            self.world.while_idle().await;
             let generation = self.world.history.generation();
             let count = if product.wanted.get() > 0 { 0 } else { rand::random_range(1..=2) };
             product.wanted.set(count);

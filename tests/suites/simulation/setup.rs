@@ -70,6 +70,7 @@ pub fn start_nodes(options: &Options) -> Result<&'static World> {
         https,
         access: Access::Vip,
         balancer: Default::default(),
+        is_idle: false.into(),
     };
     let topology =
         options.topology.unwrap_or(world.pick([Topology::Witness, Topology::Witness, Topology::Two, Topology::Three]));

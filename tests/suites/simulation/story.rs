@@ -64,6 +64,7 @@ impl Story {
             note(format!("> {line}"));
             stage.step(line).await.with_context(|| line.clone())?;
         }
+        world.is_idle.set(false);
         stage.step("heal").await
     }
 }
@@ -76,6 +77,7 @@ impl<'a> Stage<'a> {
             ["heal"] => self.repairs.drain(..).for_each(control),
             ["accept-data-loss"] => world.history.accept_data_loss(BTreeSet::new()),
             ["allow-split-brain"] => world.history.allow_split_brain(),
+            ["no-workload"] => world.is_idle.set(true),
             ["wait", seconds] => tokio::time::sleep(Duration::from_secs_f64(seconds.parse()?)).await,
             ["background", verb @ ("succeeds" | "fails"), ref text @ ..] => {
                 let output = self.background.take().context("no command runs in the background")?.await??;
@@ -120,6 +122,7 @@ impl<'a> Stage<'a> {
             }
             "is-ready" => ensure!(world.is_ready(&node.public_ip()).await, "{node} is not ready"),
             "idles" => ensure!(!world.is_ready(&node.public_ip()).await, "{node} serves"),
+            "reports-gap" => reports_gap(node, rest).await?,
             "dies" => self.outages.push(node.power_off()),
             "crashes" => self.outages.push(node.crash()),
             "terminates" => self.outages.push(node.terminate().await?),
@@ -204,6 +207,16 @@ impl<'a> Stage<'a> {
         };
         world.eventually("the cluster is normal", REPORT_LIMIT, is_normal).await
     }
+}
+
+/// Checks that the last interruption in the history is within `FROM..TO` seconds.
+async fn reports_gap(node: &Node, range: &str) -> Result<()> {
+    let (from, to) = range.split_once("..").context("expected FROM..TO")?;
+    let history: Vec<serde_json::Value> = serde_json::from_str(&node.run("ha history -o json").await?)?;
+    let last = history.iter().max_by_key(|change| change["time"].as_str()).context("the history is empty")?;
+    let seconds = last["gapMs"].as_f64().context("no gap")? / 1e3;
+    ensure!((from.parse()?..to.parse()?).contains(&seconds), "the history shows {seconds} s");
+    Ok(())
 }
 
 /// Both output streams of a command, as one line.

@@ -10,7 +10,7 @@ use rand::RngExt;
 use rand::rngs::Xoshiro256PlusPlus;
 use rand::seq::SliceRandom;
 use simulator::protocol::{self, Call, Control, HostId, Reply};
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::fmt::Display;
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::os::fd::{BorrowedFd, RawFd};
@@ -43,6 +43,8 @@ pub struct World {
     pub https: reqwest::Client,
     pub access: Access,
     pub balancer: Balancer,
+    /// Whether products and administrators pause.
+    pub is_idle: Cell<bool>,
 }
 
 impl World {
@@ -104,6 +106,12 @@ impl World {
     pub async fn is_ready(&self, host: &str) -> bool {
         let ready = self.https.get(format!("https://{host}/readyz")).timeout(2 * SECOND).send().await;
         ready.is_ok_and(|response| response.status().is_success())
+    }
+
+    pub async fn while_idle(&self) {
+        while self.is_idle.get() {
+            sleep(SECOND).await;
+        }
     }
 
     /// Waits for the service, without an operator.

@@ -3,5 +3,6 @@
 pub mod drill;
 pub mod fence;
 pub mod gray;
+mod last_service;
 pub mod switchover;
 pub mod takeover;

@@ -1,34 +1,69 @@
 //! Records each time that this node becomes active: why, and how long no node has served.
 
-use crate::observation::facts::{active_node, whole_ms};
+use super::last_service::LastService;
+use crate::member::LocalMember;
+use crate::observation::facts::{active_node, look, whole_ms};
 use license::{Command, UPKEEP};
 use pki::random;
-use raft::{Replica, Role};
+use raft::{Pace, Replica, Role};
 use std::sync::Arc;
 use std::time::Duration;
 use telemetry::Metrics;
+use tokio::sync::watch::{Receiver, Sender};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
+use vip::Holding;
 
 /// The wait before a take-over that could not be recorded is tried again.
 const RECORD_AGAIN: Duration = Duration::from_secs(1);
+/// A shorter wait for the virtual IP is not worth a second command.
+const SLOW_RAISE: Duration = Duration::from_millis(100);
+/// After this time, the node has reported its problem with the virtual IP and handed over.
+const LONGEST_RAISE: Duration = Duration::from_mins(2);
 
 /// Follows the role of this node. `promotion` is the reason for the first take-over, if it is known.
-pub async fn follow(replica: &Arc<Replica>, metrics: &Metrics, mut promotion: Option<String>) {
+pub async fn watch(local: &LocalMember, metrics: &Metrics, promotion: Option<String>) {
+    let holding = local.health.holding.subscribe();
+    let following = |last| follow_roles(&local.replica, metrics, promotion, last, holding);
+    match LastService::open(&local.config.data_dir).await {
+        Ok((last, saving)) => drop(tokio::join!(following(last), saving)),
+        Err(error) => {
+            tracing::warn!(%error, "after a restart, the history may overstate the interruption");
+            following(LastService::default()).await;
+        }
+    }
+}
+
+/// As [`watch`], for a replica without a data directory or a virtual IP.
+pub async fn follow(replica: &Arc<Replica>, metrics: &Metrics, promotion: Option<String>) {
+    follow_roles(replica, metrics, promotion, LastService::default(), Sender::default().subscribe()).await;
+}
+
+async fn follow_roles(
+    replica: &Arc<Replica>,
+    metrics: &Metrics,
+    mut promotion: Option<String>,
+    mut last_service: LastService,
+    holding: Receiver<Holding>,
+) {
     let mut roles = replica.roles();
+    let mut changes = replica.changes(Pace::Slow);
     let mut records = JoinSet::new();
     let mut was_active = false;
     let mut led_term = None;
-    // When and why this node has stopped serving.
-    let (mut served_until, mut lost) = (None, None);
+    // Why this node has stopped serving.
+    let mut lost = None;
     // The node that was active last.
     let mut before = None;
     loop {
         let role = roles.borrow_and_update().clone();
         let term = role.term;
         let active = role.role == Role::Active;
-        if was_active {
-            served_until = Some(Instant::now());
+        let sign =
+            if was_active { Some(Instant::now()) } else { before.and_then(|node| replica.inbound().heard(node)) };
+        match was_active == active {
+            true => last_service.observe(&look(replica), sign),
+            false => last_service.note(sign),
         }
         if was_active && !active {
             let why = if replica.status().draining { "hand-over" } else { "lease-lost" };
@@ -45,31 +80,55 @@ pub async fn follow(replica: &Arc<Replica>, metrics: &Metrics, mut promotion: Op
                 None => Cause::seen(replica, before, term, same),
             };
             metrics.became_active(word);
-            let gap_ms = gap_ms(replica, before.and_then(|node| replica.inbound().heard(node)).max(served_until));
+            let gap_ms = gap_ms(replica, &mut last_service);
             let command = Command::Resume { node_id: replica.options().node_id, term, cause, planned, gap_ms };
             while records.try_join_next().is_some() {}
-            records.spawn(record(replica.clone(), command, term));
+            // The command `ha switchover` measures its interruption itself.
+            let holding = (word != "hand-over" && gap_ms > 0).then(|| holding.clone());
+            records.spawn(record_takeover(replica.clone(), command, term, gap_ms, holding));
         }
         was_active = active;
         before = active_node(replica, active, role.leader).or(before);
-        if roles.changed().await.is_err() {
-            return;
+        tokio::select! {
+            changed = roles.changed() => if changed.is_err() { return },
+            () = changes.next() => {}
         }
     }
 }
 
-/// How long no node has served: since the `last` sign of an active node, or after a start, since the last change.
-fn gap_ms(replica: &Replica, last: Option<Instant>) -> u64 {
+/// How long no node has served.
+fn gap_ms(replica: &Replica, last_service: &mut LastService) -> u64 {
     let state = replica.ledger().state();
-    if state.data_version() < 2 || state.role_changes().next().is_none() {
-        return 0;
+    let gap = last_service.resume(Duration::from_millis(state.time(machine::now()).0 - state.now().0));
+    if state.data_version() < 2 || state.role_changes().next().is_none() { 0 } else { whole_ms(gap) }
+}
+
+/// Records `resume`. With `holding`, it then adds the time until the virtual IP was set, which takes seconds with a hook.
+async fn record_takeover(
+    replica: Arc<Replica>,
+    resume: Command,
+    term: u64,
+    gap_ms: u64,
+    holding: Option<Receiver<Holding>>,
+) {
+    let began = Instant::now();
+    let has_vip = !replica.ledger().state().settings().vip.is_empty();
+    let raised = async {
+        let mut holding = holding.filter(|_| has_vip)?;
+        let held = holding.wait_for(|holding| !holding.held.is_empty());
+        tokio::time::timeout(LONGEST_RAISE, held).await.ok()?.ok().map(|_| began.elapsed())
+    };
+    let ((), delay) = tokio::join!(record(&replica, resume, term), raised);
+    let Some(delay) = delay.filter(|delay| *delay >= SLOW_RAISE) else { return };
+    let correction = Command::NoteGap { term, gap_ms: gap_ms + whole_ms(delay) };
+    if replica.ledger().state().knows(&correction).is_ok() {
+        record(&replica, correction, term).await;
     }
-    last.map_or(state.time(machine::now()).0 - state.now().0, |last| whole_ms(last.elapsed()))
 }
 
 /// Records the take-over in `term`. Nothing expires before this is done, so it is repeated until it
 /// succeeds or the term ends.
-async fn record(replica: Arc<Replica>, command: Command, term: u64) {
+async fn record(replica: &Replica, command: Command, term: u64) {
     let id = random::u128();
     while replica.roles().borrow().term == term {
         match replica.ledger().propose(id, UPKEEP, command.clone()).await {

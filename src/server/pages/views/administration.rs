@@ -131,22 +131,25 @@ fn lost(state: &State, now: Millis) -> Facts {
         (true, true) => "Switchover",
         (false, true) => "Failover",
         (false, false) => "No quorum",
-        (true, false) => "Start or promotion (at most)",
+        (true, false) => "Start or promotion",
     };
     let mut sums = BTreeMap::<_, (u64, u64)>::new();
     for change in state.role_changes().filter(|change| change.gap_ms > 0 && change.at.plus(LOST_WITHIN) > now) {
         let (ms, count) = sums.entry(cause(change)).or_default();
         (*ms, *count) = (*ms + change.gap_ms.min(LOST_WITHIN), *count + 1);
     }
-    let time =
-        |ms: u64| if ms < 2 * Millis::MINUTE { format!("{:.2} s", ms as f64 / 1e3) } else { in_words(ms / 1_000) };
-    let total = ("Total", Cell::from(time(sums.values().map(|(ms, _)| ms).sum())).class("strong"));
+    let total = ("Total", Cell::from(interruption(sums.values().map(|(ms, _)| ms).sum())).class("strong"));
     Facts(
         [total]
             .into_iter()
             .chain(sums.into_iter().map(|(cause, (ms, count))| {
-                (cause, format!("{} ({})", time(ms), counted(count, "time", "times")).into())
+                (cause, format!("{} ({})", interruption(ms), counted(count, "time", "times")).into())
             }))
             .collect(),
     )
+}
+
+/// The length of an interruption of the service.
+pub(super) fn interruption(ms: u64) -> String {
+    if ms < 2 * Millis::MINUTE { format!("{:.2} s", ms as f64 / 1e3) } else { in_words(ms / 1_000) }
 }

@@ -229,6 +229,7 @@ struct Change {
     at: Time,
     node: String,
     cause: String,
+    interruption: String,
     term: u64,
 }
 
@@ -263,6 +264,7 @@ async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Re
         at: Time(r.at),
         node: name(r.node_id),
         cause: r.cause.clone(),
+        interruption: if r.gap_ms == 0 { "–".into() } else { super::administration::interruption(r.gap_ms) },
         term: r.term,
     };
     let (nodes, vip) = (nodes(&status), status.vip.addresses.join(", "));

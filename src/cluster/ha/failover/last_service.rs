@@ -1,0 +1,86 @@
+//! When products were last served, as far as this node knows. An interruption counts from then.
+
+use crate::judge::Facts;
+use license::Millis;
+use raft::{Outcome, Target};
+use std::fs::File;
+use std::io;
+use std::path::Path;
+use std::sync::Arc;
+use std::time::{Duration, UNIX_EPOCH};
+use tokio::sync::watch;
+use tokio::time::Instant;
+
+/// The modification time of this file in the data directory carries the time over a restart or a promotion. It is
+/// never synced, because a time that is too old only makes the history less precise.
+const FILE: &str = "last-service";
+
+/// The evidence of this run of the replica, and that of the run before.
+#[derive(Default)]
+pub(super) struct LastService {
+    at: watch::Sender<Option<Instant>>,
+    /// Whether the active node serves nobody, so that its signs of life do not count.
+    is_impaired: bool,
+    before_start: Option<Millis>,
+}
+
+impl LastService {
+    /// Also returns the task that saves each new time.
+    pub async fn open(data_dir: &Path) -> io::Result<(Self, impl Future<Output = ()> + use<>)> {
+        let path = data_dir.join(FILE);
+        let (file, saved) = tokio::task::spawn_blocking(move || {
+            let file = match File::create_new(&path) {
+                Ok(new) => new.set_modified(UNIX_EPOCH).map(|()| new)?,
+                Err(_) => File::options().write(true).open(&path)?,
+            };
+            let saved = file.metadata()?.modified()?;
+            io::Result::Ok((file, saved))
+        })
+        .await??;
+        let saved = saved.duration_since(UNIX_EPOCH).unwrap_or_default();
+        let this = Self { before_start: u64::try_from(saved.as_millis()).ok().map(Millis), ..Self::default() };
+        let saving = save(Arc::new(file), this.at.subscribe());
+        Ok((this, saving))
+    }
+
+    /// `sign` is the last sign of life of the node that is active, or that was active last.
+    pub fn observe(&mut self, facts: &Facts, sign: Option<Instant>) {
+        if let Some(active) = facts.active_member() {
+            self.is_impaired = facts.stands_still() || facts.unreached(active).is_some();
+            // It takes seconds to confirm a failed probe, and the interruption would have begun by now.
+            if facts.seen(active, Target::VirtualAddress) == Some(Outcome::Wavers) {
+                return;
+            }
+        }
+        self.note(sign);
+    }
+
+    pub fn note(&mut self, sign: Option<Instant>) {
+        if !self.is_impaired && sign > *self.at.borrow() {
+            self.at.send_replace(sign);
+        }
+    }
+
+    /// Ends the interruption, and returns its length. `since_last_change` is its upper limit after a start.
+    pub fn resume(&mut self, since_last_change: Duration) -> Duration {
+        self.is_impaired = false;
+        match (self.at.send_replace(Some(Instant::now())), self.before_start) {
+            (Some(at), _) => at.elapsed(),
+            (None, Some(saved)) if saved <= machine::now() => {
+                since_last_change.min(Duration::from_millis(machine::now().0.saturating_sub(saved.0)))
+            }
+            (None, _) => since_last_change,
+        }
+    }
+}
+
+async fn save(file: Arc<File>, mut times: watch::Receiver<Option<Instant>>) {
+    while times.changed().await.is_ok() {
+        let age = times.borrow_and_update().map(|at| at.elapsed()).unwrap_or_default();
+        let time = UNIX_EPOCH + Duration::from_millis(machine::now().0).saturating_sub(age);
+        let file = file.clone();
+        if let Ok(Err(error)) = tokio::task::spawn_blocking(move || file.set_modified(time)).await {
+            tracing::debug!(%error, "after a restart, the history may overstate the interruption");
+        }
+    }
+}
