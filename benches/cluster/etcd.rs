@@ -2,11 +2,13 @@
 
 use super::report::Runs;
 use super::sample::Sample;
-use super::system::{FAILOVER_CLIENTS, FAILOVER_TIME, KILL_AFTER, first_line};
+use super::system::{FAILOVER_CLIENTS, FAILOVER_TIME, KILL_AFTER, RETRY_AFTER, first_line};
 use anyhow::{Context, Result, bail, ensure};
+use std::net::{IpAddr, Ipv4Addr};
 use std::process::{Child, Command, Stdio};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
+use testkit::lab::Host;
 use tokio::task::JoinSet;
 use tonic::transport::Channel;
 
@@ -82,9 +84,6 @@ mod api {
     }
 }
 
-/// A put that was forwarded to a dead leader gets no response for seconds, so it is retried after this time.
-const RETRY_AFTER: Duration = Duration::from_millis(50);
-
 static NEXT_KEY: AtomicU64 = AtomicU64::new(0);
 
 /// The name and version of etcd, if it is installed.
@@ -100,9 +99,10 @@ pub enum Work {
     Checkout,
 }
 
-/// Three members on loopback. They end when this value is dropped.
+/// Three members. They end when this value is dropped.
 pub struct Cluster {
     members: Vec<Child>,
+    client_urls: [String; 3],
     _dir: tempfile::TempDir,
 }
 
@@ -113,10 +113,6 @@ impl Drop for Cluster {
             let _ = member.wait();
         }
     }
-}
-
-fn client_url(i: usize) -> String {
-    format!("http://127.0.0.1:{}", 22379 + 2 * i)
 }
 
 impl Cluster {
@@ -130,20 +126,41 @@ impl Cluster {
         (heartbeat, 5 * heartbeat)
     }
 
-    pub async fn with_licraft_timing() -> Result<Self> {
+    fn licraft_timing() -> [String; 2] {
         let (heartbeat, election) = Self::timing_ms();
-        Self::start(&[format!("--heartbeat-interval={heartbeat}"), format!("--election-timeout={election}")]).await
+        [format!("--heartbeat-interval={heartbeat}"), format!("--election-timeout={election}")]
     }
 
-    /// `options` are further arguments of each member.
+    pub async fn with_licraft_timing() -> Result<Self> {
+        Self::start(&Self::licraft_timing()).await
+    }
+
+    /// Starts the members on loopback. `options` are further arguments of each member.
     pub async fn start(options: &[String]) -> Result<Self> {
+        let loopback = [IpAddr::from(Ipv4Addr::LOCALHOST); 3];
+        Self::start_at(loopback, loopback, |_| Command::new("etcd"), options).await
+    }
+
+    /// Starts a member on each host, with licraft's timing.
+    pub async fn on_hosts(hosts: &[Host; 3]) -> Result<Self> {
+        let (public, private) = (hosts.each_ref().map(Host::address), hosts.each_ref().map(Host::private));
+        Self::start_at(public, private, |i| hosts[i].command("etcd"), &Self::licraft_timing()).await
+    }
+
+    async fn start_at(
+        public: [IpAddr; 3],
+        private: [IpAddr; 3],
+        etcd: impl Fn(usize) -> Command,
+        options: &[String],
+    ) -> Result<Self> {
+        let client_url = |i: usize| format!("http://{}:{}", public[i], 22379 + 2 * i);
         let dir = tempfile::Builder::new().prefix("licraft-bench-etcd").tempdir()?;
-        let peer = |i: usize| format!("http://127.0.0.1:{}", 22380 + 2 * i);
+        let peer = |i: usize| format!("http://{}:{}", private[i], 22380 + 2 * i);
         let all = (0..3).map(|i| format!("n{i}={}", peer(i))).collect::<Vec<_>>().join(",");
-        let mut cluster = Self { members: Vec::new(), _dir: dir };
+        let mut cluster = Self { members: Vec::new(), client_urls: [0, 1, 2].map(client_url), _dir: dir };
         for i in 0..3 {
             let data = cluster._dir.path().join(format!("n{i}"));
-            let mut command = Command::new("etcd");
+            let mut command = etcd(i);
             command.args(["--name", &format!("n{i}"), "--data-dir", &data.to_string_lossy()]);
             command.args(["--listen-client-urls", &client_url(i), "--advertise-client-urls", &client_url(i)]);
             command.args(["--listen-peer-urls", &peer(i), "--initial-advertise-peer-urls", &peer(i)]);
@@ -153,7 +170,7 @@ impl Cluster {
         }
         let deadline = Instant::now() + Duration::from_secs(30);
         loop {
-            if let Ok(Ok(())) = tokio::time::timeout(Duration::from_secs(2), create_pool()).await {
+            if let Ok(Ok(())) = tokio::time::timeout(Duration::from_secs(2), create_pool(&cluster.client_urls)).await {
                 return Ok(cluster);
             }
             if Instant::now() > deadline {
@@ -166,7 +183,7 @@ impl Cluster {
     /// Loads the leader. The latency of a checkout includes its retries.
     pub async fn load(&self, work: Work, clients: usize, time: Duration) -> Result<Sample> {
         // etcd is much faster when its clients share one HTTP/2 connection.
-        let channel = connect(leader().await?).await?;
+        let channel = connect(&self.client_urls[leader(&self.client_urls).await?]).await?;
         let began = Instant::now();
         let mut tasks = JoinSet::new();
         for _ in 0..clients {
@@ -176,19 +193,19 @@ impl Cluster {
         Sample::new(&Runs(latencies), began.elapsed().as_secs_f64())
     }
 
-    /// Runs `kill -9` on the leader while clients write to the other members. Returns the longest time without an
+    /// Calls `fail` with the leader while clients write to the other members. Returns the longest time without an
     /// acknowledged put, in ms.
-    pub async fn failover(mut self) -> Result<f64> {
-        let leader = leader().await?;
+    pub async fn failover(self, fail: impl FnOnce(usize)) -> Result<f64> {
+        let leader = leader(&self.client_urls).await?;
         let end = Instant::now() + FAILOVER_TIME;
         let mut tasks = JoinSet::new();
         for client in 0..FAILOVER_CLIENTS {
             let follower = (leader + 1 + client % 2) % 3;
-            tasks.spawn(put_with_retries(connect(follower).await?, end));
+            tasks.spawn(put_with_retries(connect(&self.client_urls[follower]).await?, end));
         }
         tokio::time::sleep(KILL_AFTER).await;
-        ensure!(self::leader().await? == leader, "the leader of etcd changed before the kill");
-        self.members[leader].kill()?;
+        ensure!(self::leader(&self.client_urls).await? == leader, "the leader of etcd changed before the failure");
+        fail(leader);
         let mut acknowledged = collect(tasks).await?;
         acknowledged.push(end);
         acknowledged.sort_unstable();
@@ -197,21 +214,21 @@ impl Cluster {
     }
 }
 
-async fn connect(member: usize) -> Result<Channel> {
-    Ok(Channel::from_shared(client_url(member))?.connect().await?)
+async fn connect(url: &str) -> Result<Channel> {
+    Ok(Channel::from_shared(url.to_owned())?.connect().await?)
 }
 
 /// Writes through every member, which shows that all of them are ready.
-async fn create_pool() -> Result<()> {
-    for member in 0..3 {
-        put(connect(member).await?, b"hot", b"0").await?;
+async fn create_pool(urls: &[String]) -> Result<()> {
+    for url in urls {
+        put(connect(url).await?, b"hot", b"0").await?;
     }
     Ok(())
 }
 
-async fn leader() -> Result<usize> {
-    for member in 0..3 {
-        let status: api::StatusResponse = call(connect(member).await?, "/etcdserverpb.Maintenance/Status", ()).await?;
+async fn leader(urls: &[String]) -> Result<usize> {
+    for (member, url) in urls.iter().enumerate() {
+        let status: api::StatusResponse = call(connect(url).await?, "/etcdserverpb.Maintenance/Status", ()).await?;
         if status.header.is_some_and(|header| header.member_id == status.leader) {
             return Ok(member);
         }

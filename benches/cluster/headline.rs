@@ -4,6 +4,7 @@ mod chart;
 mod cost;
 mod failover;
 mod growth;
+mod host_failure;
 mod lists;
 mod peers;
 mod sides;

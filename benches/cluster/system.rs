@@ -304,12 +304,13 @@ pub fn number(report: &Value, member: &str) -> Result<f64> {
 pub const FAILOVER_CLIENTS: usize = 8;
 pub const FAILOVER_TIME: Duration = Duration::from_secs(4);
 pub const KILL_AFTER: Duration = Duration::from_secs(1);
+/// A request to a dead host gets no response for seconds, so it is repeated after this time.
+pub const RETRY_AFTER: Duration = Duration::from_millis(50);
 
 /// The reason why another node becomes active.
 #[derive(Clone, Copy)]
 pub enum Cause {
-    HostFailure,
-    /// A host failure after the standby was frozen, so that only the witness has the newest entries.
+    /// `kill -9` of all its processes after the standby was frozen, so that only the witness has the newest entries.
     LaggingStandby,
     /// The supervisor survives, and informs the other nodes.
     Crash,
@@ -324,7 +325,6 @@ pub fn failover(system: &mut System, cause: Cause) -> Result<f64> {
     let load = system.simulate(&Vec::from_iter(args.split(' ')))?;
     std::thread::sleep(KILL_AFTER);
     match cause {
-        Cause::HostFailure => system.kill(active)?,
         Cause::LaggingStandby => {
             signal(system.pid(standby)?, rustix::process::Signal::STOP)?;
             std::thread::sleep(Duration::from_millis(120));

@@ -30,7 +30,7 @@ pub fn measure(run: &Run, clusters: &mut Clusters) -> Result<String> {
         Ok(figures)
     };
     let rounds = run.rounds(5);
-    let table = sides::compare(run, clusters, rounds, licraft, |etcd| idle(etcd.pids()))?;
+    let table = sides::compare(run, clusters, rounds, licraft, Some(&|etcd| idle(etcd.pids())))?;
     Ok(format!(
         "### CPU time\n\n\
          The sum of all three nodes, when idle and for one authorization. Rounds: {rounds}.\n\n{table}"

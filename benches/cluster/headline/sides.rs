@@ -9,7 +9,7 @@ use anyhow::Result;
 
 enum Side<'a> {
     Licraft(&'a mut System),
-    Etcd,
+    Etcd(&'a dyn Fn(etcd::Cluster) -> Result<Vec<Figure>>),
 }
 
 /// Returns a table that compares licraft with each other side.
@@ -18,22 +18,27 @@ pub fn compare(
     clusters: &mut Clusters,
     rounds: usize,
     measure_licraft: impl Fn(&mut System) -> Result<Vec<Figure>>,
-    measure_etcd: impl Fn(etcd::Cluster) -> Result<Vec<Figure>>,
+    measure_etcd: Option<&dyn Fn(etcd::Cluster) -> Result<Vec<Figure>>>,
 ) -> Result<String> {
     let mut sides = vec![("licraft", Side::Licraft(&mut clusters.licraft))];
     if let Some(baseline) = &mut clusters.baseline {
         sides.push(("baseline", Side::Licraft(baseline)));
     }
-    if etcd::version().is_some() {
-        sides.push(("etcd", Side::Etcd));
+    if let (Some(measure), Some(_)) = (measure_etcd, etcd::version()) {
+        sides.push(("etcd", Side::Etcd(measure)));
     }
     let rows = turns::measure(&mut sides, rounds, |(_, side), _| match side {
         Side::Licraft(system) => system.running(&measure_licraft),
-        Side::Etcd => measure_etcd(run.runtime.block_on(etcd::Cluster::with_licraft_timing())?),
+        Side::Etcd(measure) => measure(run.runtime.block_on(etcd::Cluster::with_licraft_timing())?),
     })?;
+    Ok(tabulate(sides.iter().map(|(name, _)| *name), &rows))
+}
+
+/// The first of the `sides` is licraft.
+pub fn tabulate<'a>(sides: impl Iterator<Item = &'a str>, rows: &[Paired]) -> String {
     let mut header = vec![String::new(), "licraft".to_owned()];
-    header.extend(sides[1..].iter().flat_map(|(name, _)| [name.to_string(), format!("licraft / {name}")]));
-    Ok(table(&header, rows.iter().map(cells)))
+    header.extend(sides.skip(1).flat_map(|name| [name.to_owned(), format!("licraft / {name}")]));
+    table(&header, rows.iter().map(cells))
 }
 
 fn cells(Paired { what, unit, sides }: &Paired) -> Vec<String> {

@@ -609,7 +609,12 @@ impl Cluster {
 
     /// Starts a simulated product on the client's host, which requests one BASE license again and again.
     pub fn simulate(&self, args: &[&str]) -> Child {
-        let mut command = self.lab.host(CLIENT).command(program());
+        self.simulate_with(program(), args)
+    }
+
+    /// The same with the load generator of another binary.
+    pub fn simulate_with(&self, program: &str, args: &[&str]) -> Child {
+        let mut command = self.lab.host(CLIENT).command(program);
         let url = format!("https://{VIP}/SmartTransport");
         command.args(["agent", "simulate", "-o", "json", "--url", &url, "--token", &self.token]);
         command.args(["--license", "BASE=1", "--ca", &path(&self.authorities()), "--root", &path(&self.root())]);
