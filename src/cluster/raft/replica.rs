@@ -191,6 +191,7 @@ impl Replica {
             tasks: tokio_util::task::TaskTracker::new(),
             _thread: thread,
         });
+        tracing::debug!("Raft has started");
         replica.spawn(connect, listen, roles_tx, hold_until, shorter_log);
         Ok(replica)
     }

@@ -1,7 +1,8 @@
 //! A run is a series of episodes. Each begins with a normal cluster, and the operator must make it normal again.
 
 use crate::faults::{Fault, PARTITION, impair, routes};
-use crate::node::{LOGGED, Node, Outage};
+use crate::moments::{self, Moment};
+use crate::node::{Node, Outage};
 use crate::operator::Operator;
 use crate::products::Products;
 use crate::setup::Access;
@@ -15,7 +16,7 @@ use simulator::protocol::{Control, Link, Route};
 use std::path::Path;
 use std::time::{Duration, Instant};
 use tokio::task::JoinSet;
-use tokio::time::{sleep, timeout};
+use tokio::time::sleep;
 
 /// How long the status may take to notice a fault.
 const DETECTION: Duration = Duration::from_secs(10);
@@ -24,6 +25,10 @@ const DETECTION: Duration = Duration::from_secs(10);
 pub enum Episode {
     /// Overlapping faults and commands; then some nodes stay dead
     Storm,
+    /// Faults just after a vote, a commit, a purge and a start
+    Aimed,
+    /// A voter restarts while the lease rests on it and a candidate asks for its vote
+    RestartedVoter,
     /// A lasting fault, which three nodes must tolerate; if the status then tolerates a failure, a node fails
     Tolerance,
     /// A node is stopped, and the service continues, even if another one of three is dead
@@ -86,6 +91,8 @@ pub async fn run(options: &Options) -> Result<()> {
         sleep(world.millis(1, 2_000)).await;
         match episode {
             Episode::Storm => storm(world, &faults).await?,
+            Episode::Aimed => moments::aimed(world).await?,
+            Episode::RestartedVoter => moments::restarted_voter(world).await?,
             Episode::Tolerance => tolerance(world).await?,
             Episode::PlannedStop => planned_stop(world).await?,
             Episode::Shutdown => shutdown(world).await?,
@@ -108,9 +115,10 @@ pub async fn run(options: &Options) -> Result<()> {
 async fn storm(world: &'static World, faults: &[Fault]) -> Result<()> {
     let end = Instant::now() + 20 * SECOND;
     let mut injections = JoinSet::new();
+    let mut victim = world.pick(&world.nodes);
     while Instant::now() < end {
-        injections.spawn_local(world.pick(faults).inject(world, world.pick(&world.nodes), world.millis(100, 15_000)));
-        pause(world).await;
+        injections.spawn_local(world.pick(faults).inject(world, victim, world.millis(100, 15_000)));
+        victim = pause(world).await;
     }
     let survivor = world.pick(world.data_nodes().filter(|node| !node.discarded.get()));
     let dead = world.others(survivor).filter(|_| world.chance(0.35)).map(Node::power_off).collect();
@@ -118,15 +126,17 @@ async fn storm(world: &'static World, faults: &[Fault]) -> Result<()> {
     recover_without(world, dead).await
 }
 
-/// Half of the pauses end just after a node has logged something, when it is in the middle of a change.
-async fn pause(world: &World) {
+/// Returns the next victim. Half of the pauses end just after a [`Moment`], and then mostly pick its node.
+async fn pause(world: &World) -> &Node {
     let longest = world.millis(200, 8_000);
+    let any = world.pick(&world.nodes);
     if world.chance(0.5) {
-        timeout(longest, LOGGED.notified()).await.unwrap_or_default();
-        sleep(world.millis(1, 20) / 2).await;
-    } else {
         sleep(longest).await;
+        return any;
     }
+    let node = world.pick(Moment::ALL).next(world, longest).await;
+    sleep(world.millis(1, 20) / 2).await;
+    if world.chance(0.7) { node.unwrap_or(any) } else { any }
 }
 
 /// Restores the service while these nodes are dead. They then come back, with or without their disks.

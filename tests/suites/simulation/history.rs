@@ -1,6 +1,7 @@
 //! Checks that nothing acknowledged is lost. Each write creates a virtual account with a new name, through any node.
 //! A read must return every name that was acknowledged or read before it began.
 
+use crate::moments::Moment;
 use crate::node::Node;
 use crate::world::{SECOND, VIP, World, control, note};
 use anyhow::{Result, ensure};
@@ -65,6 +66,7 @@ impl History {
         let acknowledged = matches!(timeout(6 * SECOND, client.create(request)).await, Ok(Ok(_)));
         if acknowledged && self.is_current(generation) {
             self.durable.borrow_mut().insert(name);
+            Moment::Commit.signal(node);
         }
         acknowledged
     }

@@ -8,6 +8,7 @@ mod dns;
 mod episodes;
 mod faults;
 mod history;
+mod moments;
 mod names;
 mod node;
 mod operator;

@@ -1,6 +1,7 @@
 //! One machine of the cluster: its files, its service manager, and its admin socket.
 
 use crate::dns;
+use crate::moments::Moment;
 use crate::setup::Access;
 use crate::world::{LOG_MARK, PRIVATE_NETWORK, PUBLIC_NETWORK, SECOND, command, control, licraft, note};
 use anyhow::{Context, Result, ensure};
@@ -15,7 +16,7 @@ use std::path::PathBuf;
 use std::process::Stdio;
 use std::time::Duration;
 use tokio::io::{AsyncBufReadExt, BufReader};
-use tokio::sync::{Notify, watch};
+use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 use tonic::transport::Channel;
 
@@ -24,9 +25,6 @@ pub const WITNESS: &str = "witness";
 const ALARMS: [&str; 3] = ["the replicas differ", "most nodes have a different state", "ignored a log entry"];
 /// Longer than a freeze, and the timeouts of an orderly stop after it.
 const STOP_TIMEOUT: Duration = Duration::from_secs(90);
-
-/// Signals each log line of any node.
-pub static LOGGED: Notify = Notify::const_new();
 
 pub struct Node {
     pub name: &'static str,
@@ -148,7 +146,7 @@ impl Node {
                 // A panic message begins with the real thread id.
                 let message = message.find("panicked at").map_or(message, |start| &message[start..]);
                 note(format!("{self}{LOG_MARK}{message}"));
-                LOGGED.notify_waiters();
+                Moment::of_log_line(message).signal(self);
                 ensure!(!ALARMS.iter().any(|alarm| message.contains(alarm)), "{self}: {message}");
                 // sled panics if it cannot sync a file that it closes.
                 let excused = self.may_fail.get() && message.contains("/sled-");

@@ -4,9 +4,11 @@ use crate::setup::VENDOR_ROOT;
 use crate::world::{SECOND, World, note, spawn};
 use agent::{Action, AgentError, Call, Core, Event, Failure, LicenseCount, Now, Request, Setup};
 use anyhow::{Result, ensure};
+use proto::admin::ListLicensesRequest;
+use proto::admin::licenses_client::LicensesClient;
 use std::cell::{Cell, RefCell};
 use std::time::{Duration, Instant, UNIX_EPOCH};
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
 #[derive(Clone, Copy, PartialEq)]
 pub struct License {
@@ -16,6 +18,7 @@ pub struct License {
 
 pub const COUNTED: License = License { tag: "COUNTED", quantity: 3 };
 pub const SEATS: License = License { tag: "SEAT", quantity: 3 };
+pub const SEAT_LEASE: Duration = Duration::from_secs(15);
 const QUEUE_LIMIT_MS: u64 = 60_000;
 
 struct Product {
@@ -26,6 +29,8 @@ struct Product {
     /// The generation of the history in which it has last made a request.
     generation: Cell<Option<u32>>,
     last_granted: Cell<Option<Instant>>,
+    /// The number of calls that have begun. Each may change what the product has.
+    calls: Cell<u64>,
 }
 
 pub struct Products {
@@ -86,6 +91,11 @@ impl Products {
             if granted {
                 product.last_granted.set(Some(Instant::now()));
             }
+            if granted && rand::random_bool(0.25) {
+                // It renews as late as it may.
+                sleep(SEAT_LEASE.mul_f64(rand::random_range(0.5..0.95))).await;
+                self.check_kept(product.license).await?;
+            }
             let longest = if granted { 8.0 } else { 2.0 };
             self.maintain(product, SECOND.mul_f64(rand::random_range(0.0..longest))).await?;
         }
@@ -107,8 +117,33 @@ impl Products {
 
     /// The outer error is a violated limit.
     async fn call(&self, product: &Product, call: Call, wait_ms: Option<u64>) -> Result<Result<(), AgentError>> {
+        product.calls.update(|calls| calls + 1);
         let result = drive(self.world, &product.core, call, wait_ms).await;
         self.check_limit(product.license).map(|()| result)
+    }
+
+    /// The server must still count what the products have, for as long as their leases last.
+    async fn check_kept(&self, license: License) -> Result<()> {
+        let Some((active, _)) = self.world.active().await else { return Ok(()) };
+        let products = || self.all.iter().filter(|product| product.license == license);
+        let before: Vec<_> = products().map(|product| (product.calls.get(), product.in_use())).collect();
+        let mut client = LicensesClient::new(active.admin.clone());
+        let Ok(Ok(response)) = timeout(SECOND, client.list(ListLicensesRequest::default())).await else {
+            return Ok(());
+        };
+        // A retired node shows its last data.
+        if response.metadata().contains_key("licraft-may-be-old") || active.discarded.get() {
+            return Ok(());
+        }
+        let is_unchanged = |(product, (calls, _)): &(&Product, (u64, u64))| {
+            product.calls.get() == *calls && self.world.history.is_current(product.generation.get())
+        };
+        let kept: u64 =
+            products().zip(before).filter(is_unchanged).map(|(product, (_, had))| had.min(product.in_use())).sum();
+        let listed = response.into_inner().licenses.into_iter().filter(|listed| listed.tag == license.tag);
+        let counted: u64 = listed.map(|listed| listed.in_use).sum();
+        ensure!(counted >= kept, "products have {kept} {}, but {active} counts only {counted}", license.tag);
+        Ok(())
     }
 
     fn check_limit(&self, license: License) -> Result<()> {
@@ -134,6 +169,7 @@ impl Product {
             wanted: Cell::new(0),
             generation: Cell::new(Some(0)),
             last_granted: Cell::new(None),
+            calls: Cell::new(0),
         })
     }
 

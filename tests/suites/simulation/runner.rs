@@ -1,7 +1,7 @@
 //! Runs seeds, one on each CPU at a time, and reports those that fail.
 
 use crate::world::{BINARY, CLIENT_HOST, LOG_MARK};
-use crate::{Options, story};
+use crate::{Options, moments, story};
 use anyhow::{Context, Result, anyhow, ensure};
 use rustix::thread::{CpuSet, sched_getaffinity, sched_setaffinity};
 use simulator::Outcome;
@@ -101,7 +101,8 @@ fn simulate(options: &Options, seed: u64) -> Result<(Outcome, String)> {
     let mut scenario = Command::new(&this);
     scenario.args(options.arguments(seed)).current_dir(&directory).env_clear();
     scenario.env(simulator::protocol::HOST_VARIABLE, CLIENT_HOST.to_string());
-    scenario.env("LICRAFT_LOG", std::env::var("LICRAFT_LOG").unwrap_or_else(|_| LOG_FILTER.into()));
+    let filter = std::env::var("LICRAFT_LOG").unwrap_or_else(|_| LOG_FILTER.into());
+    scenario.env("LICRAFT_LOG", format!("{filter},{}", moments::LOG_DIRECTIVES));
     scenario.stdin(Stdio::null()).stdout(trace.try_clone()?).stderr(trace);
     let outcome = simulator::run(scenario, "./preload.so".as_ref(), seed)?;
     Ok((outcome, std::fs::read_to_string(trace_path)?))

@@ -42,6 +42,12 @@ mod simulation {
     }
 
     #[test]
+    fn faults_at_the_worst_moments_break_no_promise() {
+        simulate("1 --seeds=4 --episodes=1 --episode=aimed");
+        simulate("1 --seeds=2 --episodes=1 --episode=restarted-voter --topology=three --access=vip");
+    }
+
+    #[test]
     fn any_two_nodes_serve_after_a_shutdown_by_signals() {
         simulate("4 --seeds=4 --episode=shutdown --topology=witness");
     }
@@ -74,17 +80,5 @@ mod simulation {
     #[test]
     fn a_seed_repeats_its_trace() {
         simulate("1 --seeds=2 --episodes=1 --episode=storm --twice");
-    }
-
-    /// Each of these has found a bug. Most also have a direct test, because the run of a seed changes with the code.
-    #[test]
-    #[ignore = "long: more seeds"]
-    fn seeds_that_have_failed() {
-        for seed in ["3", "13", "110 --episode=storm", "130", "200 --episode=storm"] {
-            simulate(seed);
-        }
-        for seed in [10008, 10118, 10131, 10176, 10213, 10218, 10274, 10331, 10368, 10466, 10525, 10583, 10613, 10792] {
-            simulate(&seed.to_string());
-        }
     }
 }

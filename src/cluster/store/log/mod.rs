@@ -248,7 +248,9 @@ impl RaftLogStorage<TypeConfig> for LogStore {
     async fn save_vote(&mut self, vote: &Vote) -> Result<(), io::Error> {
         self.check()?;
         let (done, wait) = oneshot::channel();
-        self.durable(Op::Vote { vote: *vote, done }, wait).await
+        self.durable(Op::Vote { vote: *vote, done }, wait).await?;
+        tracing::debug!(%vote, "saved a vote");
+        Ok(())
     }
 
     async fn save_committed(&mut self, committed: Option<LogId>) -> Result<(), io::Error> {
@@ -290,6 +292,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
         let hole = log_id.index >= index.range().end;
         index.purge(log_id);
         drop(index);
+        tracing::debug!(up_to = %log_id, "purging the log");
         self.send(Op::Purge { id: log_id, hole });
         Ok(())
     }
