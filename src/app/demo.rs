@@ -74,7 +74,11 @@ async fn play(start: Start, args: DemoArgs) -> Result<ExitCode> {
         Some(dir) => std::path::absolute(dir).context("finding the demo's directory")?,
         None => tempfile::Builder::new().prefix("licraft-demo-").tempdir()?.keep(),
     };
-    let plan = Plan { dir, ports };
+    let mut plan = Plan { dir, ports };
+    // A demo that is kept must find its ports again, so only a temporary one moves.
+    if fresh && args.port_base.is_none() && plan.move_to_free_ports() {
+        println!("The usual ports are in use, so this demo uses those from {}.", plan.ports.gui);
+    }
     let busy = plan.busy();
     if !busy.is_empty() {
         let busy: Vec<String> = busy.iter().map(ToString::to_string).collect();

@@ -22,6 +22,9 @@ pub const NODES: [Node; 3] = [
     Node { name: "witness", address: IpAddr::V4(std::net::Ipv4Addr::new(127, 0, 0, 15)), witness: true },
 ];
 
+/// These lie below the ports that Linux gives to outgoing connections.
+const SPARE_PORTS: std::ops::Range<u16> = 18_440..18_540;
+
 /// The ports. They are the same on every address.
 #[derive(Clone, Copy, Debug)]
 pub struct Ports {
@@ -72,6 +75,17 @@ impl Plan {
         }
         wanted.retain(|address| TcpListener::bind(address).is_err());
         wanted
+    }
+
+    /// Chooses other ports if some are in use, as they are beside an installed node. Returns whether it has done so.
+    pub fn move_to_free_ports(&mut self) -> bool {
+        if self.busy().is_empty() {
+            return false;
+        }
+        let mut others = SPARE_PORTS.step_by(10).map(|base| Self { ports: Ports::new(Some(base)), ..self.clone() });
+        let Some(free) = others.find(|plan| plan.busy().is_empty()) else { return false };
+        *self = free;
+        true
     }
 
     #[must_use]
