@@ -30,8 +30,8 @@ select_tests() {
             *) filter+=" + (binary($program) & test(/^$word::/))" ;;
         esac
         targets+=(--test "$program")
-        # Cargo does not know that the simulator runs it.
-        [ "$program" != simulation ] || targets+=(--test local)
+        # Cargo does not know that these tests run the simulator, and that it runs licraft.
+        [ "$program" != simulation ] || targets+=(--test local --example simulate)
     done
     [ -z "$needs_all" ] || targets=()
 }

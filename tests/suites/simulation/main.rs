@@ -55,7 +55,7 @@ struct Options {
     /// Print the whole trace, with the logs of the nodes. LICRAFT_LOG sets their level
     #[arg(long)]
     trace: bool,
-    /// The binary under test. Default: the one beside this program
+    /// The binary under test. Default: the one of the same build
     #[arg(long)]
     binary: Option<PathBuf>,
 }

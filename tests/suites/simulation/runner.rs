@@ -85,13 +85,14 @@ fn compare_with_replay(options: &Options, seed: u64, schedule: u64, trace: &str)
 
 fn simulate(options: &Options, seed: u64) -> Result<(Outcome, String)> {
     let this = std::env::current_exe()?;
-    let binary = options.binary.clone().unwrap_or_else(|| this.with_file_name("licraft"));
+    let build = this.ancestors().nth(2).context("this program is not in a directory of Cargo")?;
+    let binary = options.binary.clone().unwrap_or_else(|| build.join("licraft"));
     let binary =
         binary.canonicalize().with_context(|| format!("{} is missing; use tests/simulate", binary.display()))?;
     let directory = tempfile::tempdir()?;
     // Through links, the processes see the same paths in every checkout.
     std::os::unix::fs::symlink(binary, directory.path().join(BINARY))?;
-    std::os::unix::fs::symlink(this.with_file_name("deps/liblicraft_preload.so"), directory.path().join("preload.so"))?;
+    std::os::unix::fs::symlink(build.join("deps/liblicraft_preload.so"), directory.path().join("preload.so"))?;
     for path in &options.story {
         std::fs::copy(path, directory.path().join(story::FILE))
             .with_context(|| format!("reading {}", path.display()))?;

@@ -8,7 +8,8 @@ use std::process::Command;
 fn simulate(arguments: &str) -> u64 {
     // Virtual time does not notice load, so the tests that run in real time come first.
     let mut command = Command::new("chrt");
-    command.args(["--idle", "0", env!("CARGO_BIN_EXE_simulate")]).args(arguments.split(' '));
+    let simulator = std::env::current_exe().unwrap().ancestors().nth(2).unwrap().join("examples/simulate");
+    command.args(["--idle", "0"]).arg(simulator).args(arguments.split(' '));
     let output = command.output().expect("chrt is needed, from util-linux");
     let report = String::from_utf8_lossy(&output.stdout);
     assert!(output.status.success(), "{report}{}", String::from_utf8_lossy(&output.stderr));
