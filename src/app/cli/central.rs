@@ -27,10 +27,15 @@ use central::{CentralError, Keys, Service, StoreError, serve};
 use clap::Subcommand;
 use machine::wall_clock;
 use print::done;
-use std::io::Write;
+use std::io::{ErrorKind, Write};
 use std::net::SocketAddr;
+use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
+use std::time::{Duration, Instant};
+
+/// How long a command waits for another process to release the store.
+const STORE_PATIENCE: Duration = Duration::from_secs(60);
 
 /// Run and manage central, the vendor's server: customers, orders, and on-prem servers.
 #[derive(clap::Args, Debug)]
@@ -205,7 +210,7 @@ async fn serve(dir: &Path, args: ServeArgs) -> Result<(), CliError> {
     telemetry::init_logs(telemetry::LogFormat::Text);
     net::raise_file_limit();
     let clock = wall_clock();
-    let service = open(dir).map_err(|e| failed(&e))?;
+    let service = open(dir).await.map_err(|e| failed(&e))?;
     let fingerprint = service.keys().fingerprint();
     let hosts = if args.hosts.is_empty() { vec![args.listen.ip().to_string()] } else { args.hosts };
     let mut running = serve::start(service, dir, args.listen, &hosts, clock).await.map_err(serve_failed)?;
@@ -259,9 +264,11 @@ async fn answer(dir: &Path, args: &AnswerArgs, format: Format) -> Result<(), Cli
 
 /// Carries out `request` on the store, or sends it to the central that is using the store.
 async fn ask(dir: &Path, request: AdminRequest) -> Result<AdminReply, CliError> {
-    match open(dir) {
+    match open(dir).await {
         Ok(service) => service.admin(&caller(), request).map_err(|e| failed(&e)),
-        Err(CentralError::Store(StoreError::Locked(_))) => serve::ask(dir, &request).await.map_err(serve_failed),
+        Err(CentralError::Store(StoreError::Locked(_))) if !nobody_serves(dir) => {
+            serve::ask(dir, &request).await.map_err(serve_failed)
+        }
         Err(error) => Err(failed(&error)),
     }
 }
@@ -271,10 +278,26 @@ async fn sales(dir: &Path, request: SalesRequest) -> Result<SalesReply, CliError
     Ok(reply)
 }
 
-fn open(dir: &Path) -> Result<Service, CentralError> {
-    let service = Service::open(dir, wall_clock())?;
-    service.upgraded().inspect(|note| eprintln!("{note}"));
-    Ok(service)
+/// Opens the store, and waits while another command uses it, or a central that is starting or stopping.
+async fn open(dir: &Path) -> Result<Service, CentralError> {
+    let deadline = Instant::now() + STORE_PATIENCE;
+    loop {
+        match Service::open(dir, wall_clock()) {
+            Err(CentralError::Store(StoreError::Locked(_))) if Instant::now() < deadline && nobody_serves(dir) => {
+                tokio::time::sleep(Duration::from_millis(20)).await;
+            }
+            opened => {
+                let service = opened?;
+                service.upgraded().inspect(|note| eprintln!("{note}"));
+                return Ok(service);
+            }
+        }
+    }
+}
+
+fn nobody_serves(dir: &Path) -> bool {
+    UnixStream::connect(serve::socket_path(dir))
+        .is_err_and(|error| matches!(error.kind(), ErrorKind::NotFound | ErrorKind::ConnectionRefused))
 }
 
 /// The user who runs this command.

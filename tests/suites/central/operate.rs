@@ -1,4 +1,4 @@
-//! Metrics, and the pages for users, tokens and settings.
+//! Metrics, concurrent commands, and the pages for users, tokens and settings.
 
 use super::pages::signed_in;
 use super::rest::{Rest, http};
@@ -63,4 +63,22 @@ async fn only_operators_manage_users_tokens_and_settings() {
         ann.post("/settings", &[("backup-keep", "3"), (key, value)]).await.says(why);
     }
     assert!(central_cli(&central.home(), &["settings", "get", "backup-keep", "-o", "plain"]).1.contains("\t14\t"));
+}
+
+#[test]
+fn commands_and_a_starting_central_wait_for_each_other() {
+    let dir = tempfile::tempdir().unwrap();
+    let home = &dir.path().join("central");
+    drop(Service::create(home, "Test", None, &operator(), wall_clock()).unwrap());
+    let names = ["A", "B", "C", "D", "E", "F"];
+    std::thread::scope(|scope| {
+        let commands = names.map(|name| scope.spawn(move || central_cli(home, &["account", "create", name])));
+        let _central = CentralProcess::start(home);
+        for command in commands {
+            let (code, _, errors) = command.join().unwrap();
+            assert_eq!(code, 0, "{errors}");
+        }
+        let (code, _, errors) = central_cli(home, &["serve", "--listen", "127.0.0.1:0"]);
+        assert!(code == 1 && errors.contains("in use by another process"), "{errors}");
+    });
 }
