@@ -127,3 +127,16 @@ fn ports_in_use_are_reported_before_anything_starts() {
     assert!(errors.contains(&address) && errors.contains("--port-base"), "{errors}");
     assert!(!folder.exists(), "something was started");
 }
+
+#[test]
+fn a_process_that_cannot_start_is_reported_with_its_reason() {
+    let dir = tempfile::tempdir().unwrap();
+    let output = Command::new(env!("CARGO_BIN_EXE_licraft"))
+        .args(["demo", "--bare", "--non-interactive", "--port-base", &port(50).to_string(), "--dir"])
+        // Central's socket still fits in this path, and that of a node does not.
+        .arg(dir.path().join("d".repeat(84 - dir.path().as_os_str().len())))
+        .output()
+        .unwrap();
+    let errors = String::from_utf8_lossy(&output.stderr);
+    assert!(errors.contains("primary-node has stopped") && errors.contains("107"), "{errors}");
+}

@@ -112,7 +112,7 @@ impl Scene {
     /// # Errors
     /// When it does not start.
     pub fn start(&mut self, name: &str) -> Result<()> {
-        let log = self.plan.dir.join(format!("{name}.log"));
+        let log = self.log(name);
         let child = if name == CENTRAL {
             let (dir, listen) = (path(self.plan.central_dir()), self.plan.central_listen().to_string());
             self.program.start(&["central", "serve", "--dir", &dir, "--listen", &listen], &log)?
@@ -122,6 +122,24 @@ impl Scene {
         };
         self.processes.insert(name.to_owned(), child);
         Ok(())
+    }
+
+    fn log(&self, name: &str) -> PathBuf {
+        self.plan.dir.join(format!("{name}.log"))
+    }
+
+    /// Fails with the end of its log if a process has ended, so that nobody waits for it.
+    fn ensure_running(&self) -> Result<()> {
+        let ended = self.processes.iter().find(|(_, child)| child.id().is_none_or(has_ended));
+        let Some((name, _)) = ended else { return Ok(()) };
+        let log = self.log(name);
+        let text = std::fs::read_to_string(&log).with_context(|| format!("reading {}", log.display()))?;
+        let lines: Vec<&str> = text.lines().collect();
+        let end = lines[lines.len().saturating_sub(5)..].join("\n");
+        bail!(
+            "{name} has stopped; correct the cause, or choose another directory with --dir. {} ends with:\n{end}",
+            log.display()
+        )
     }
 
     /// The names of the processes that have ended unexpectedly since the last call.
@@ -193,10 +211,11 @@ impl Scene {
     /// Repeats a command until `is` accepts its output.
     ///
     /// # Errors
-    /// When this takes longer than [`PATIENCE`].
+    /// When this takes longer than [`PATIENCE`], or a process has stopped.
     pub async fn until(&self, node: &Node, args: &[&str], what: &str, is: impl Fn(&Value) -> bool) -> Result<Value> {
         let deadline = Instant::now() + PATIENCE;
         loop {
+            self.ensure_running()?;
             let said = self.on(node, args).await;
             match said {
                 Ok(value) if is(&value) => return Ok(value),
@@ -212,10 +231,11 @@ impl Scene {
     /// The name of the active node. Any node that answers can report it.
     ///
     /// # Errors
-    /// When no node becomes active within [`PATIENCE`].
+    /// When no node becomes active within [`PATIENCE`], or a process has stopped.
     pub async fn active(&self) -> Result<String> {
         let deadline = Instant::now() + PATIENCE;
         loop {
+            self.ensure_running()?;
             for node in &NODES {
                 let Ok(status) = self.on(node, &["ha", "status"]).await else { continue };
                 if let Some(name) = status["vip"]["holder"].as_str() {
