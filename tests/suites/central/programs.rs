@@ -199,6 +199,7 @@ async fn the_schema_fuzzer_finds_no_failure_and_no_undescribed_answer() {
             // Central would send its events to random addresses.
             .args(["--exclude-name", "POST /api/v1/webhooks"]),
     );
-    assert!(said.contains("Tested: 42"), "{said}");
+    let tested: u32 = said.split_once("Tested: ").unwrap().1.split_whitespace().next().unwrap().parse().unwrap();
+    assert!(said.contains(&format!("Selected: {tested}/{}", tested + 1)), "only one is excluded: {said}");
     assert_eq!(rest.ok("GET", "/webhooks", None).await["webhooks"], json!([]));
 }
