@@ -23,7 +23,7 @@ fn charts_of_90_days_pass_the_checks_and_follow_the_search() {
         count(charts);
         found.extend(faults_here(&browser, name));
     }
-    browser.says("The charts show the 6 of 11 with the highest usage.");
+    browser.says("The charts show the 6 of 12 with the highest usage.");
     browser.fill("#q", "contact");
     browser.click(".search button");
     count(1);
