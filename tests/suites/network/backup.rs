@@ -1,7 +1,7 @@
 //! A site is lost completely and restored from a backup on other machines.
 
 use std::path::PathBuf;
-use testkit::cluster::{Cluster, PRIMARY, SECONDARY, THIRD, VIP, path, text};
+use testkit::cluster::{Cluster, PRIMARY, SECONDARY, THIRD, VIP, path, text, until};
 
 /// Saves a backup on a node and returns its path.
 fn save(cluster: &Cluster, node: &str, secret: &str) -> String {
@@ -40,6 +40,7 @@ fn a_lost_site_continues_from_a_backup_and_the_original_is_refused() {
     cluster.run(PRIMARY, &["sync", "now", "--account", "TEST-1"]);
     cluster.kill(PRIMARY);
     cluster.kill(SECONDARY);
+    until("the expiry of the virtual IP", || !cluster.host(PRIMARY).has(VIP));
 
     // A new machine becomes the server, at its own address. A machine of the old cluster joins it, and the
     // virtual address is set up again.
