@@ -118,7 +118,7 @@ impl Writer {
     fn collect(&self, first: Op) -> Vec<Op> {
         let mut size = first.size();
         let mut group = vec![first];
-        while size < GROUP_BYTES {
+        while size < machine::limit(GROUP_BYTES, 1 << 10) {
             match self.queue.try_recv() {
                 Ok(op) => {
                     size += op.size();
