@@ -1,6 +1,6 @@
 //! A run is a series of episodes. Each begins with a normal cluster, and the operator must make it normal again.
 
-use crate::faults::{Fault, PARTITION, impair, routes};
+use crate::faults::{Fault, PARTITION, impair, isolation};
 use crate::moments::{self, Moment};
 use crate::node::{Node, Outage};
 use crate::operator::Operator;
@@ -8,7 +8,7 @@ use crate::products::Products;
 use crate::setup::Access;
 use crate::story::Story;
 use crate::world::{FAILOVER_LIMIT, PRIVATE_NETWORK, SECOND, World, control, note, spawn};
-use crate::{Options, disasters, history, names, queue, setup};
+use crate::{Options, disasters, durability, history, leases, names, queue, setup};
 use anyhow::{Context, Result, ensure};
 use clap::ValueEnum;
 use futures::future::try_join_all;
@@ -29,6 +29,16 @@ pub enum Episode {
     Aimed,
     /// A voter restarts while the lease rests on it and a candidate asks for its vote
     RestartedVoter,
+    /// The leader is cut off just after a switchover, a new timing and a key rotation
+    CutOffCommand,
+    /// The leader is frozen together with its clock
+    SuspendedLeader,
+    /// The standby is promoted as early as possible, while the other node runs
+    HastyPromotion,
+    /// A node loses power while its disk is behind the quorum
+    LaggingDisk,
+    /// The two nodes that have the last writes fail
+    BareQuorum,
     /// A lasting fault, which three nodes must tolerate; if the status then tolerates a failure, a node fails
     Tolerance,
     /// A node is stopped, and the service continues, even if another one of three is dead
@@ -60,7 +70,11 @@ pub enum Episode {
 impl Episode {
     /// The access that it needs.
     pub fn access(self) -> Option<Access> {
-        matches!(self, Self::NameFailure | Self::UnlistedNode | Self::BootWithoutDns).then_some(Access::Balancer)
+        match self {
+            Self::NameFailure | Self::UnlistedNode | Self::BootWithoutDns => Some(Access::Balancer),
+            Self::SuspendedLeader => Some(Access::Vip),
+            _ => None,
+        }
     }
 }
 
@@ -93,13 +107,18 @@ pub async fn run(options: &Options) -> Result<()> {
             Episode::Storm => storm(world, &faults).await?,
             Episode::Aimed => moments::aimed(world).await?,
             Episode::RestartedVoter => moments::restarted_voter(world).await?,
+            Episode::CutOffCommand => leases::cut_off_command(world).await?,
+            Episode::SuspendedLeader => leases::suspended_leader(world, &token).await?,
+            Episode::HastyPromotion => leases::hasty_promotion(world).await?,
+            Episode::LaggingDisk => durability::lagging_disk(world).await?,
+            Episode::BareQuorum => durability::bare_quorum(world).await?,
             Episode::Tolerance => tolerance(world).await?,
             Episode::PlannedStop => planned_stop(world).await?,
             Episode::Shutdown => shutdown(world).await?,
             Episode::LastNodeLost => last_node_lost(world).await?,
             Episode::SlowSwitchover => slow_switchover(world).await?,
             Episode::RevertedDisk => reverted_disk(world).await?,
-            Episode::SplitBrain => split_brain(world).await,
+            Episode::SplitBrain => split_brain(world).await?,
             Episode::Restore => disasters::restore(world).await?,
             Episode::RestoreBesideOriginal => disasters::restore_beside_original(world).await?,
             Episode::SwappedAddresses => names::swapped_addresses(world).await?,
@@ -252,12 +271,7 @@ async fn slow_switchover(world: &World) -> Result<()> {
         sleep(duration).await;
         control(Control::Freeze(successor.host, false));
         let leader = world.pick(world.others(successor));
-        impair(
-            &routes(PRIVATE_NETWORK, leader.host, world.others(leader).map(|node| node.host)),
-            PARTITION,
-            2 * SECOND,
-        )
-        .await;
+        impair(&isolation(world, leader), PARTITION, 2 * SECOND).await;
     };
     tokio::join!(active.attempt(&command), stall);
     Ok(())
@@ -302,15 +316,26 @@ fn copy_directory(from: &Path, to: &Path) -> Result<()> {
     Ok(())
 }
 
-async fn split_brain(world: &World) {
+async fn split_brain(world: &World) -> Result<()> {
     let node = world.pick(world.data_nodes());
-    let routes = routes(PRIVATE_NETWORK, node.host, world.others(node).map(|other| other.host));
+    let routes = isolation(world, node);
     world.history.allow_split_brain();
-    let promotions = async {
-        sleep(3 * SECOND).await;
-        for promoted in world.data_nodes().filter(|other| other.host == node.host || world.chance(0.5)) {
-            promoted.attempt("ha promote --accept-data-loss --yes").await;
+    routes.iter().for_each(|route| control(Control::Link(*route, PARTITION)));
+    sleep(3 * SECOND).await;
+    for promoted in world.data_nodes().filter(|other| other.host == node.host || world.chance(0.5)) {
+        promoted.attempt("ha promote --accept-data-loss --yes").await;
+    }
+    let mut writers = Vec::new();
+    if world.chance(0.8) {
+        sleep(world.millis(10, 12_000)).await;
+        for (active, _) in world.all_active().await {
+            writers.extend(world.history.write(active).await.then_some(active));
         }
-    };
-    tokio::join!(impair(&routes, PARTITION, world.millis(3_000, 15_000)), promotions);
+    }
+    routes.iter().for_each(|route| control(Control::Link(*route, Link::default())));
+    // Both sides have acknowledged a write, so only an operator may choose between them.
+    for writer in writers.iter().filter(|_| writers.len() > 1) {
+        world.until_status(writer, "the conflict", |status| !status.conflict.is_empty()).await?;
+    }
+    Ok(())
 }

@@ -192,9 +192,14 @@ pub fn routes(network: u8, host: HostId, others: impl Iterator<Item = HostId>) -
         .collect()
 }
 
-/// All or some of a node's routes on the cluster network.
+/// All routes of a node on the cluster network.
+pub fn isolation(world: &World, node: &Node) -> Vec<Route> {
+    routes(PRIVATE_NETWORK, node.host, world.others(node).map(|other| other.host))
+}
+
+/// All or some of them.
 fn some_routes(world: &World, node: &Node) -> Vec<Route> {
-    let mut routes = world.shuffled(routes(PRIVATE_NETWORK, node.host, world.others(node).map(|other| other.host)));
+    let mut routes = world.shuffled(isolation(world, node));
     routes.truncate(world.pick([1, 2, 4]));
     routes
 }

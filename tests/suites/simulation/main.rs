@@ -5,9 +5,11 @@
 mod balancer;
 mod disasters;
 mod dns;
+mod durability;
 mod episodes;
 mod faults;
 mod history;
+mod leases;
 mod moments;
 mod names;
 mod node;

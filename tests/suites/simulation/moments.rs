@@ -1,6 +1,6 @@
 //! The moments at which a fault is most likely to find a bug, and the episodes that aim at them.
 
-use crate::faults::{PARTITION, impair, routes};
+use crate::faults::{PARTITION, impair, isolation, routes};
 use crate::node::Node;
 use crate::setup::DISK_LATENCY;
 use crate::world::{PRIVATE_NETWORK, SECOND, World, control, note};
@@ -109,7 +109,7 @@ async fn strike(world: &World, node: &Node, active: &Node) {
 }
 
 async fn isolate(world: &World, node: &Node, duration: Duration) {
-    impair(&routes(PRIVATE_NETWORK, node.host, world.others(node).map(|other| other.host)), PARTITION, duration).await;
+    impair(&isolation(world, node), PARTITION, duration).await;
 }
 
 /// The leader's lease rests on one voter, which restarts while a candidate asks for its vote.

@@ -37,7 +37,8 @@ pub struct Node {
     outages: watch::Sender<u32>,
     pid: watch::Sender<Option<Pid>>,
     pub disk_full: Cell<bool>,
-    /// Whether the disk has been full since the process started, so that it may exit with an error.
+    lacks_store: Cell<bool>,
+    /// Whether the disk has been full, or the store missing, since the process started. It may then exit with an error.
     pub may_fail: Cell<bool>,
     /// Whether it has lost its disk or may have been removed, since the cluster was last normal.
     pub discarded: Cell<bool>,
@@ -70,6 +71,7 @@ impl Node {
             outages: watch::Sender::default(),
             pid: watch::Sender::default(),
             disk_full: Cell::default(),
+            lacks_store: Cell::default(),
             may_fail: Cell::default(),
             discarded: Cell::default(),
         };
@@ -135,7 +137,7 @@ impl Node {
         loop {
             self.outages.subscribe().wait_for(|count| *count == 0).await?;
             note(format!("start {self}"));
-            self.may_fail.set(self.disk_full.get());
+            self.may_fail.set(self.disk_full.get() || self.lacks_store.get());
             let mut command = command(&format!("node --config {self}.toml"));
             command.env(HOST_VARIABLE, self.host.to_string()).envs(environment.clone()).stderr(Stdio::piped());
             let mut child = command.spawn()?;
@@ -197,9 +199,18 @@ impl Node {
     pub fn lose_disk(&self) -> Result<Outage<'_>> {
         control(Control::PowerOff(self.host));
         self.discarded.set(true);
+        self.lacks_store.set(false);
         std::fs::remove_dir_all(self.data_directory())?;
         std::fs::create_dir(self.data_directory())?;
         Ok(self.outage("erase the disk of"))
+    }
+
+    /// The node keeps its identity, and refuses to start until its disk is erased.
+    pub fn lose_store(&self) -> Result<Outage<'_>> {
+        control(Control::PowerOff(self.host));
+        self.lacks_store.set(true);
+        std::fs::remove_dir_all(self.data_directory().join("raft"))?;
+        Ok(self.outage("delete the store of"))
     }
 
     pub async fn status(&self) -> Option<ClusterStatus> {

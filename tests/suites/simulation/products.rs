@@ -1,5 +1,6 @@
 //! Products with the real agent core, which compete for licenses with hard limits.
 
+use crate::node::Node;
 use crate::setup::VENDOR_ROOT;
 use crate::world::{SECOND, World, note, spawn};
 use agent::{Action, AgentError, Call, Core, Event, Failure, LicenseCount, Now, Request, Setup};
@@ -18,6 +19,8 @@ pub struct License {
 
 pub const COUNTED: License = License { tag: "COUNTED", quantity: 3 };
 pub const SEATS: License = License { tag: "SEAT", quantity: 3 };
+/// Seats for which nobody competes.
+pub const SPARE: License = License { tag: "SPARE", quantity: 100 };
 pub const SEAT_LEASE: Duration = Duration::from_secs(15);
 const QUEUE_LIMIT_MS: u64 = 60_000;
 
@@ -178,11 +181,24 @@ impl Product {
     }
 }
 
+/// A new product with a seat, which always calls this node.
+pub async fn seated_at(world: &World, node: &Node, token: &str) -> Result<RefCell<Core>> {
+    let core = RefCell::new(open_at(&node.public_ip(), &[&format!("sn=spare-{}", now().wall)])?);
+    let seat = LicenseCount { tag: SPARE.tag.into(), count: 1 };
+    for call in
+        [Call::Register { token: token.to_owned(), new_key: false }, Call::Request(vec![seat]), Call::RenewSeats]
+    {
+        drive(world, &core, call, None).await?;
+    }
+    Ok(core)
+}
+
 pub fn open(world: &World, settings: &[&str]) -> Result<Core> {
-    let own = [
-        format!("url=https://{}/SmartTransport", world.access.host()),
-        format!("root={}", std::fs::read_to_string(VENDOR_ROOT)?),
-    ];
+    open_at(&world.access.host(), settings)
+}
+
+fn open_at(host: &str, settings: &[&str]) -> Result<Core> {
+    let own = [format!("url=https://{host}/SmartTransport"), format!("root={}", std::fs::read_to_string(VENDOR_ROOT)?)];
     let common = ["pid=SIM", "product_type=Solver", "software_version=1", "timeout_ms=5000"];
     let all = own.iter().map(String::as_str).chain(common).chain(settings.iter().copied());
     Ok(Core::open_with(None, Setup::parse(all)?, now())?)

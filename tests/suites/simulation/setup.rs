@@ -3,7 +3,7 @@
 use crate::episodes::Episode;
 use crate::history::History;
 use crate::node::{Node, WITNESS};
-use crate::products::{COUNTED, SEAT_LEASE, SEATS};
+use crate::products::{COUNTED, SEAT_LEASE, SEATS, SPARE};
 use crate::queue::{MESHER, SOLVER};
 use crate::world::{SECOND, VIP, World, command, control, field, licraft, note, spawn};
 use crate::{Options, balancer, dns, operator};
@@ -133,7 +133,7 @@ async fn sell(with_queue: bool) -> Result<String> {
     central("init --name Vendor").await?;
     central("account create Corp --virtual-account Site").await?;
     let seat_rules = format!("--over-use refuse --lease {}", SEAT_LEASE.as_secs());
-    let limited = [(COUNTED, "--over-use refuse"), (SEATS, &*seat_rules)];
+    let limited = [(COUNTED, "--over-use refuse"), (SEATS, &*seat_rules), (SPARE, "--lease 60")];
     let queued = [(SOLVER, "--lease 60 --borrow 1"), (MESHER, "--lease 60")];
     for (license, rules) in limited.into_iter().chain(queued.into_iter().filter(|_| with_queue)) {
         let order = format!("--license {0} --name {0} --quantity {1}", license.tag, license.quantity);

@@ -29,23 +29,37 @@ mod simulation {
 
     #[test]
     fn two_nodes_with_a_witness_stay_safe_and_recover() {
-        campaign("witness", 1000, 8);
+        campaign("witness", 1000, 6);
     }
 
     #[test]
     fn two_nodes_stay_safe_and_recover() {
-        campaign("two", 2000, 6);
+        campaign("two", 2000, 4);
     }
 
     #[test]
     fn three_nodes_stay_safe_and_recover() {
-        campaign("three", 3000, 4);
+        campaign("three", 3000, 3);
     }
 
     #[test]
     fn faults_at_the_worst_moments_break_no_promise() {
         simulate("1 --seeds=4 --episodes=1 --episode=aimed");
         simulate("1 --seeds=2 --episodes=1 --episode=restarted-voter --topology=three --access=vip");
+    }
+
+    #[test]
+    fn a_replaced_leader_stops_in_time() {
+        simulate("1 --episodes=1 --episode=cut-off-command --topology=witness --access=vip");
+        simulate("1 --episodes=1 --episode=suspended-leader --topology=witness");
+        simulate("1 --seeds=2 --episodes=1 --episode=hasty-promotion --topology=two --access=vip");
+    }
+
+    #[test]
+    fn acknowledged_writes_survive_on_few_disks() {
+        simulate("1 --seeds=2 --episodes=1 --episode=lagging-disk --topology=witness");
+        simulate("1 --episodes=1 --episode=bare-quorum --topology=three");
+        simulate("1 --seeds=2 --episodes=1 --episode=split-brain --topology=witness");
     }
 
     #[test]

@@ -86,11 +86,15 @@ impl World {
         futures::future::join_all(requests).await.into_iter().flatten().collect()
     }
 
-    /// A node that calls itself active.
-    pub async fn active(&self) -> Option<(&Node, ClusterStatus)> {
-        self.statuses().await.into_iter().find(|(node, status)| {
+    /// The nodes that call themselves active.
+    pub async fn all_active(&self) -> impl Iterator<Item = (&Node, ClusterStatus)> {
+        self.statuses().await.into_iter().filter(|(node, status)| {
             status.nodes.iter().any(|member| member.name == node.name && member.role() == NodeRole::Active)
         })
+    }
+
+    pub async fn active(&self) -> Option<(&Node, ClusterStatus)> {
+        self.all_active().await.next()
     }
 
     pub async fn need_active(&self) -> Result<&Node> {
