@@ -11,7 +11,7 @@ use license::{Millis, Severity};
 use machine::Clock;
 use operations::FailedAction;
 use raft::{Outcome, Pace, Replica, Target};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 /// Trouble that ends within this time needs no hand-over, for example a cable that is moved to another socket.
@@ -36,6 +36,7 @@ pub async fn watch(replica: &Replica, health: &Health, failed: &Failed, sighting
     let mut since: BTreeMap<Problem, (Millis, Instant)> = BTreeMap::new();
     let mut tried: Option<Instant> = None;
     let mut active_since: Option<Instant> = None;
+    let mut better_reached = BTreeSet::new();
     loop {
         let now = Instant::now();
         let trying_address = health.trying_address.try_lock().is_err();
@@ -44,6 +45,7 @@ pub async fn watch(replica: &Replica, health: &Health, failed: &Failed, sighting
         *health.unserved_since.lock() = unserved;
         active_since = (facts.active == Some(facts.me)).then(|| active_since.unwrap_or(now));
         let informed = active_since.is_some_and(|since| since.elapsed() >= FRESH_PROBES);
+        note_better_reached(&facts, &mut better_reached);
         let all = problems(&facts);
         since.retain(|problem, _| all.contains(problem));
         for problem in all {
@@ -61,14 +63,15 @@ pub async fn watch(replica: &Replica, health: &Health, failed: &Failed, sighting
             && let Some(successor) = facts.successor()
         {
             let lasts = |why: &String| since.get(&(name.clone(), SERVING, why.clone())).is_some_and(lasting);
+            let is_reached = facts.reach(successor) == Reach::Reached || better_reached.contains(&successor.id);
             // Another machine that claims the address would claim it from the next node, too.
-            let helps = |_: &String| {
-                informed && facts.reach(successor) == Reach::Reached && sightings.present_stranger().is_none()
-            };
+            let helps = |_: &String| informed && is_reached && sightings.present_stranger().is_none();
             let trouble = this.trouble.clone().filter(lasts).or_else(|| facts.unreached(this).filter(helps));
             let trouble = trouble.filter(|_| !trying_address);
             if this.leaves() || trouble.is_some() {
                 tried = Some(Instant::now());
+                // Old evidence counts only once, so two nodes cannot keep handing over to each other.
+                better_reached.clear();
                 hand_over(replica, trouble, successor, health).await;
             }
         }
@@ -77,6 +80,18 @@ pub async fn watch(replica: &Replica, health: &Health, failed: &Failed, sighting
             () = changes.next_or(due.filter(|due| *due > now).min()) => {}
             Ok(()) = holding.changed() => {}
         }
+    }
+}
+
+/// Remembers the nodes that products have reached while they did not reach this one. After the third node has failed,
+/// the probes between the other two no longer show which of them is cut off.
+fn note_better_reached(facts: &Facts, nodes: &mut BTreeSet<u64>) {
+    match facts.this().map(|this| facts.reach(this)) {
+        Some(Reach::Reached) => nodes.clear(),
+        Some(Reach::Unreached(_)) => {
+            nodes.extend(facts.others().filter(|other| facts.reach(other) == Reach::Reached).map(|other| other.id));
+        }
+        Some(Reach::Unprobed | Reach::Pending | Reach::Unknown(_)) | None => {}
     }
 }
 
