@@ -9,6 +9,7 @@ use crate::probing::name_check;
 use crate::probing::probe::{FIRST_PROBE, connector, ready, ready_by_name, time_to_move};
 use anyhow::Context;
 use config::{PRODUCT_PORT, split_port};
+use futures::stream::{FuturesUnordered, StreamExt};
 use license::Settings;
 use net::{AdminError, Kind};
 use operations::Progress;
@@ -18,6 +19,7 @@ use proto::admin::{Check, CheckResult, NoteGapRequest, SwitchoverReport, Switcho
 use raft::{Outcome, Pace, Target, TransferError};
 use std::net::{IpAddr, SocketAddr};
 use std::time::{Duration, Instant};
+use tokio::time::timeout;
 
 /// The new active node answers within a second. After this timeout, there is a problem.
 const GAP_PATIENCE: Duration = Duration::from_secs(5);
@@ -27,8 +29,9 @@ const GAP_STEP: Duration = Duration::from_millis(2);
 const BALANCER_PATIENCE: Duration = Duration::from_secs(30);
 /// [`GAP_STEP`] for a load balancer, which may log each connection.
 const BALANCER_STEP: Duration = Duration::from_millis(20);
-/// The first timeout of a check, because the address may accept connections without answering.
-const PROBE_TIMEOUT: Duration = Duration::from_millis(250);
+/// The wait before a check is started beside one without a response. It doubles, so that a slow link is not flooded.
+const FIRST_STAGGER: Duration = Duration::from_millis(10);
+const LONGEST_STAGGER: Duration = Duration::from_millis(250);
 /// Nodes report every half second. So after this time, an old problem of a node that has just
 /// come back is no longer shown.
 const SETTLE: Duration = Duration::from_secs(2);
@@ -107,7 +110,7 @@ async fn record_gap(local: &LocalMember, active: &str, gap_ms: u64) -> anyhow::R
     local.wait_for(RECORD, recorded).await.context("the switchover is not in the history yet")?;
     let mut client = ClusterClient::new(local.admin_of(active).context("the active node has no address")?);
     let request = operations::on_behalf(NoteGapRequest { term, gap_ms }, license::UPKEEP);
-    tokio::time::timeout(RECORD, client.note_gap(request)).await??;
+    timeout(RECORD, client.note_gap(request)).await??;
     Ok(())
 }
 
@@ -257,24 +260,27 @@ fn leads_here(local: &LocalMember, name: &str) -> bool {
 /// The time from `began` until another node serves by this `way`. `None` if none does.
 async fn clients_gap(local: &LocalMember, way: &Way, began: Instant) -> Result<Option<Duration>, AdminError> {
     let connector = connector(&local.identity, &local.state()).map_err(internal)?;
-    let mut patience = PROBE_TIMEOUT;
     let (longest, step) = match way {
         Way::Address(_) => (GAP_PATIENCE + time_to_move(&local.config), GAP_STEP),
         Way::Balancer(_) => (BALANCER_PATIENCE, BALANCER_STEP),
     };
-    while began.elapsed() < longest && !local.replica.serves() {
-        let answer = match way {
-            Way::Address(address) => tokio::time::timeout(patience, ready(&connector, *address, None)).await,
-            Way::Balancer(name) => tokio::time::timeout(patience, ready_by_name(&connector, name)).await,
+    let check = async || {
+        let response = match way {
+            Way::Address(address) => timeout(GAP_PATIENCE / 2, ready(&connector, *address, None)).await,
+            Way::Balancer(name) => timeout(GAP_PATIENCE / 2, ready_by_name(&connector, name)).await,
         };
-        if matches!(answer, Ok(Ok(true))) && !local.replica.serves() {
-            return Ok(Some(began.elapsed()));
+        matches!(response, Ok(Ok(true)))
+    };
+    // A check that begins while the address moves may never get a response, so the next one does not wait for it.
+    let mut checks = FuturesUnordered::new();
+    let mut stagger = FIRST_STAGGER;
+    while began.elapsed() < longest && !local.replica.serves() {
+        checks.push(check());
+        match timeout(stagger, checks.next()).await {
+            Ok(Some(true)) if !local.replica.serves() => return Ok(Some(began.elapsed())),
+            Ok(_) => tokio::time::sleep(step).await,
+            Err(_) => stagger = (stagger * 2).min(LONGEST_STAGGER),
         }
-        if answer.is_err() {
-            // On a slow link, no check would ever succeed.
-            patience = (patience * 2).min(GAP_PATIENCE / 2);
-        }
-        tokio::time::sleep(step).await;
     }
     Ok(None)
 }
