@@ -80,7 +80,7 @@ async fn follow_roles(
                 None => Cause::seen(replica, before, term, same),
             };
             metrics.became_active(word);
-            let gap_ms = gap_ms(replica, &mut last_service);
+            let gap_ms = gap_ms(replica, &mut last_service, sign, term);
             let command = Command::Resume { node_id: replica.options().node_id, term, cause, planned, gap_ms };
             while records.try_join_next().is_some() {}
             // The command `ha switchover` measures its interruption itself.
@@ -96,10 +96,17 @@ async fn follow_roles(
     }
 }
 
-/// How long no node has served.
-fn gap_ms(replica: &Replica, last_service: &mut LastService) -> u64 {
+/// How long no node has served before `term`. `heard` is this node's last contact with the former active node.
+fn gap_ms(replica: &Replica, last_service: &mut LastService, heard: Option<Instant>, term: u64) -> u64 {
     let state = replica.ledger().state();
-    let gap = last_service.resume(Duration::from_millis(state.time(machine::now()).0 - state.now().0));
+    let since_last_change = Duration::from_millis(state.time(machine::now()).0 - state.now().0);
+    let mut gap = last_service.resume(since_last_change);
+    // If this node was cut off, the log shows that the other one served for longer. The lease allows for clock skew.
+    let lease = replica.timing().lease();
+    let is_from_predecessor = state.meta().last_batch.0 < term;
+    if is_from_predecessor && heard.is_some_and(|at| at.elapsed() > since_last_change + lease) {
+        gap = gap.min(since_last_change.max(lease));
+    }
     if state.data_version() < 2 || state.role_changes().next().is_none() { 0 } else { whole_ms(gap) }
 }
 

@@ -37,6 +37,14 @@ impl Facts {
         self.active.is_none() && self.served_by(&self.able())
     }
 
+    /// A leading data node that does not answer here, and a member that still follows and reaches it.
+    pub(crate) fn leader_out_of_sight(&self) -> Option<(&Member, &Member)> {
+        self.others().find_map(|follower| {
+            let leader = self.member(follower.leader?)?;
+            (!leader.here && !leader.witness && follower.reaches(leader.id)).then_some((leader, follower))
+        })
+    }
+
     /// Why a member could not serve. The text follows its name. `None` if it could serve.
     #[must_use]
     pub fn unfit(&self, member: &Member) -> Option<String> {

@@ -43,6 +43,11 @@ pub(super) enum Situation<'a> {
     NoQuorum,
     /// A majority answers, but needs one of these offline nodes for an election.
     RanLast(Vec<&'a Member>),
+    /// Only this node has lost the leader, which may well serve.
+    CutOff {
+        leader: &'a Member,
+        follower: &'a Member,
+    },
     NoneCanServe,
     Changing,
     /// The election takes too long.
@@ -130,10 +135,11 @@ fn situation(facts: &Facts, state: ClusterState) -> Situation<'_> {
         (ClusterState::NoQuorum, ..) if judged.voters.is_empty() => Situation::WaitsForLog,
         (ClusterState::NoQuorum, ..) => Situation::NoQuorum,
         (ClusterState::Normal, ..) => Situation::Normal,
-        (ClusterState::Degraded, ..) => match judged.ran_last() {
+        (ClusterState::Degraded, ..) => match (judged.ran_last(), judged.leader_out_of_sight()) {
             _ if judged.active.is_some() && facts.differing.is_empty() => Situation::Degraded,
             _ if judged.active.is_some() => Situation::DataDiffers,
-            ran_last if !ran_last.is_empty() => Situation::RanLast(ran_last),
+            (ran_last, _) if !ran_last.is_empty() => Situation::RanLast(ran_last),
+            (_, Some((leader, follower))) => Situation::CutOff { leader, follower },
             _ if !judged.is_changing() => Situation::NoneCanServe,
             _ if facts.overdue => Situation::Overdue,
             _ => Situation::Changing,
@@ -183,6 +189,7 @@ fn next_steps(facts: &Facts, situation: &Situation<'_>) -> Vec<Step> {
         Situation::NoQuorum | Situation::RanLast(_) => {
             steps::during_outage(facts).into_iter().chain(steps::last_resort(facts)).collect()
         }
+        Situation::CutOff { leader, .. } => for_cut(facts, leader),
         Situation::NoneCanServe => steps::for_members(facts).collect(),
         Situation::Changing => only(Remedy::Wait, "Check again in a second."),
         Situation::Overdue => for_election(facts).into_iter().chain(steps::for_members(facts)).collect(),
@@ -195,6 +202,14 @@ fn next_steps(facts: &Facts, situation: &Situation<'_>) -> Vec<Step> {
             all
         }
     }
+}
+
+/// The steps when `leader` runs, but does not answer this node.
+fn for_cut(facts: &Facts, leader: &Member) -> Vec<Step> {
+    let start = Advice::new(Remedy::StartNode, &leader.name);
+    let check = || Step::new([Advice::new(Remedy::CheckNetwork, &facts.this_node)], CHECK_LINKS);
+    let all = steps::for_members(facts).map(|step| if step.advice.contains(&start) { check() } else { step });
+    all.chain([Step::new_address()]).collect()
 }
 
 /// The steps when a majority answers but elects nobody. There are none if the cause is known and is not the network.

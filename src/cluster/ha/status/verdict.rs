@@ -61,6 +61,12 @@ fn describe(facts: &Facts, situation: &Situation<'_>) -> String {
             names(members),
             causes(facts)
         ),
+        Situation::CutOff { leader, follower } => format!(
+            "This node does not reach {}, but {} still follows it, so licenses may be served: check the status there.{}",
+            leader.name,
+            follower.name,
+            causes(facts)
+        ),
         Situation::NoneCanServe => {
             let data = judged.members.iter().filter(|m| !m.witness && !m.retired);
             let why: Vec<String> = data.filter_map(|m| Some(format!("{} {}", m.name, judged.unfit(m)?))).collect();
