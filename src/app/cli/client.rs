@@ -6,8 +6,11 @@ use calls::REQUEST_ID_KEY;
 use grpc::MAY_BE_OLD_KEY;
 use net::{KIND_KEY, Kind};
 use pki::{random, tls};
+use proto::admin::cluster_client::ClusterClient;
+use proto::admin::{NodeRole, StatusRequest};
 use rustls_pki_types::ServerName;
 use std::ffi::OsString;
+use std::fmt;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Once};
@@ -21,6 +24,9 @@ const ADMIN_PORT: u16 = config::ADMIN_PORT;
 /// A normal change of the active node takes less than this time.
 const RETRY_FOR: Duration = Duration::from_secs(10);
 const RETRY_EVERY: Duration = Duration::from_millis(200);
+/// A working node accepts a connection or reports its status within milliseconds. The kernel would wait two minutes for
+/// a host that is off.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The node to connect to.
 #[derive(clap::Args, Debug)]
@@ -53,6 +59,22 @@ enum Endpoint {
     Https { host: String, port: u16 },
 }
 
+impl fmt::Display for Endpoint {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Socket(path) => write!(f, "{}", path.display()),
+            Self::Https { host, port } => write!(f, "{host}:{port}"),
+        }
+    }
+}
+
+/// Which endpoint to use if several answer.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Prefer {
+    First,
+    Active,
+}
+
 /// A connected node.
 pub struct Client {
     channel: Channel,
@@ -65,16 +87,42 @@ pub struct Client {
 impl Connect {
     /// Connects to the first endpoint that answers.
     pub async fn open(&self) -> Result<Client, CliError> {
+        self.choose(Prefer::First).await
+    }
+
+    /// Connects to the active node, for operations that other nodes do not forward. If no endpoint is the active node,
+    /// it connects to the first one that answers, and that node explains why it refuses.
+    pub async fn open_active(&self) -> Result<Client, CliError> {
+        self.choose(Prefer::Active).await
+    }
+
+    async fn choose(&self, prefer: Prefer) -> Result<Client, CliError> {
         let endpoints = self.endpoints()?;
         let mut failures = Vec::new();
-        for endpoint in &endpoints {
-            match self.try_open(endpoint).await {
-                Ok(channel) => {
-                    let remote = matches!(endpoint, Endpoint::Https { .. });
-                    return Ok(Client { channel, request_id: random::u128(), remote });
+        let mut fallback = None;
+        for (position, endpoint) in endpoints.iter().enumerate() {
+            let channel = match self.try_open(endpoint).await {
+                Ok(channel) => channel,
+                Err(error) => {
+                    failures.push(error);
+                    continue;
                 }
-                Err(error) => failures.push(error),
+            };
+            let remote = matches!(endpoint, Endpoint::Https { .. });
+            let client = Client { channel, request_id: random::u128(), remote };
+            let is_only_choice = position + 1 == endpoints.len() && fallback.is_none();
+            if is_only_choice {
+                return Ok(client);
             }
+            // A connection proves nothing: the kernel accepts it for a frozen node, and a proxy for a dead one.
+            match client.probe().await {
+                Ok(is_active) if is_active || prefer == Prefer::First => return Ok(client),
+                Ok(_) => fallback = fallback.or(Some(client)),
+                Err(why) => failures.push(CliError::cluster(format!("{endpoint} does not answer")).because(why)),
+            }
+        }
+        if let Some(client) = fallback {
+            return Ok(client);
         }
         match <[CliError; 1]>::try_from(failures) {
             Ok([only]) => Err(only),
@@ -117,7 +165,7 @@ impl Connect {
         let name = ServerName::try_from(host.trim_matches(['[', ']']).to_owned())
             .map_err(|_| CliError::usage(format!("`{host}` is neither a host name nor an address")))?;
         let address = format!("{host}:{port}");
-        net::dial(&address, tokio::net::TcpStream::connect).await.map_err(|e| {
+        net::dial_within(ANSWER_TIMEOUT, &address, tokio::net::TcpStream::connect).await.map_err(|e| {
             CliError::cluster(format!("{address} does not answer"))
                 .because(e.to_string())
                 .hint("add other nodes, separated by commas: any node forwards commands to the active one")
@@ -127,6 +175,22 @@ impl Connect {
 }
 
 impl Client {
+    /// Whether this node is active. The error says why it does not answer.
+    async fn probe(&self) -> Result<bool, String> {
+        let mut cluster = ClusterClient::new(self.channel.clone());
+        let response = tokio::time::timeout(ANSWER_TIMEOUT, cluster.status(StatusRequest {})).await;
+        match response {
+            Ok(Ok(response)) => {
+                let status = response.into_inner();
+                Ok(status.nodes.iter().any(|node| node.name == status.this_node && node.role() == NodeRole::Active))
+            }
+            // A refusal is an answer too.
+            Ok(Err(status)) if status.metadata().contains_key(KIND_KEY) => Ok(false),
+            Ok(Err(status)) => Err(status.message().to_owned()),
+            Err(_) => Err(format!("no response within {} s", ANSWER_TIMEOUT.as_secs())),
+        }
+    }
+
     /// Calls this node once. Such a call needs no request id.
     pub async fn direct<Q, T, F>(&self, message: Q, call: impl Fn(Channel, Request<Q>) -> F) -> Result<T, CliError>
     where

@@ -139,6 +139,11 @@ impl Context {
         self.connect.open().await
     }
 
+    /// Connects to the active node, if it is one of the endpoints.
+    async fn active_client(&self) -> Result<client::Client, CliError> {
+        self.connect.open_active().await
+    }
+
     /// Connects, and calls the active node.
     async fn call<Q: Clone, T, F>(&self, asked: Q, call: impl Fn(Channel, Request<Q>) -> F) -> Result<T, CliError>
     where

@@ -148,6 +148,7 @@ impl ClusterControl for Cluster {
         request: SwitchoverRequest,
         _: Progress,
     ) -> Result<Option<SwitchoverReport>, AdminError> {
+        self.calls.lock().push("switchover".into());
         let to = if request.to.is_empty() { "secondary-node".into() } else { request.to };
         if to == "nobody" {
             return Err(AdminError::new(Kind::ClusterState, "there is no data node `nobody`")

@@ -343,3 +343,31 @@ fn read_only_is_refused_by_every_call_that_does_not_only_read() {
                  Certificates/Show Settings/List AdminIdentities/List Doctor/Check";
     assert_eq!(allowed.join(" "), reads);
 }
+
+#[test]
+fn a_switchover_skips_dead_endpoints_and_standbys() {
+    let standby = Node::active();
+    standby.cluster.status.lock().this_node = "secondary-node".into();
+    let active = Node::with_account();
+    let address = Site::of(&active).open(&active, Route::Here);
+    create(&active, "ops", &["--role", "system-administrator"]).success();
+    // Like a frozen node: the kernel accepts connections, and nobody responds.
+    let frozen = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let frozen_endpoint = format!("https://{}", frozen.local_addr().unwrap());
+    let others = format!("unix:{}/none,unix:{}", standby.dir.path().display(), standby.socket().display());
+    let run = |endpoints: &str, args: &[&str]| {
+        let command = licraft().current_dir(active.dir.path()).args(["--endpoint", endpoints]);
+        command.args(["--identity", "ops.pem", "--cluster-ca", "ca.pem"]).args(args).assert()
+    };
+
+    run(&format!("{frozen_endpoint},{others},https://{address}"), &["ha", "switchover"]).success();
+    assert_eq!(*active.cluster.calls.lock(), ["switchover"]);
+    assert!(standby.cluster.calls.lock().is_empty());
+
+    // Other commands use the first node that answers, and so does a switchover without an active node.
+    let status = stdout(&run(&format!("{others},https://{address}"), &["ha", "status", "-o", "json"]).success());
+    let status: serde_json::Value = serde_json::from_str(&status).unwrap();
+    assert_eq!(status["this_node"], "secondary-node");
+    run(&format!("{others},unix:{}/none", active.dir.path().display()), &["ha", "switchover"]).success();
+    assert_eq!(*standby.cluster.calls.lock(), ["switchover"]);
+}

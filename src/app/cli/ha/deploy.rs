@@ -45,7 +45,7 @@ pub struct Args {
 }
 
 pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
-    let client = context.client().await?;
+    let client = context.active_client().await?;
     let vip: Vec<String> = args.vip.iter().map(ToString::to_string).collect();
     let names = ha::addresses::names::parse(&args.name)?;
     if !names.is_empty() {

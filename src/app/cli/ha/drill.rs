@@ -32,7 +32,7 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
             "The fence command turns the other node off. Until it is back, the cluster tolerates no failure. Continue?"
         }
     })?;
-    let client = context.client().await?;
+    let client = context.active_client().await?;
     let request = DrillRequest { fence: args.fence };
     let replies = client.direct(request, |c, r| async move { ClusterClient::new(c).drill(r).await }).await?;
     let mut done = None;

@@ -23,7 +23,7 @@ pub struct Args {
 }
 
 pub async fn run(args: &Args, context: &Context) -> Result<ExitCode, CliError> {
-    let client = context.client().await?;
+    let client = context.active_client().await?;
     let replies = client
         .direct(GenerateKeysRequest { nodes: args.nodes.unwrap_or(0) }, |c, r| async move {
             ClusterClient::new(c).generate_keys(r).await
