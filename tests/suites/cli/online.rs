@@ -1025,3 +1025,15 @@ fn certificates_are_shown_imported_and_removed() {
     assert!(said.starts_with("Changing the key for uid ") && said.ends_with("\nThe new keys are in use.\n"), "{said}");
     assert_eq!(node.cluster.calls.lock().last().map(String::as_str), Some("rotate-keys"));
 }
+
+#[test]
+fn teardown_asks_for_no_confirmation_on_a_retired_or_stopped_node() {
+    let node = Node::active();
+    node.cluster.status.lock().cluster = ClusterState::Retired;
+    assert_eq!(table(&node, &["ha", "teardown"]), "This node is already retired. Nothing is left to do.\n");
+    assert!(json(&node, &["ha", "teardown", "--yes"]).is_object());
+    node.cluster.status.lock().cluster = ClusterState::Stopped;
+    let error = stderr(&node.run(&["ha", "teardown"]).code(3));
+    assert!(error.starts_with("Error: cluster is not currently running on this node\n"), "{error}");
+    assert!(node.cluster.calls.lock().is_empty());
+}

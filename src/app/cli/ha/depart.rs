@@ -42,9 +42,22 @@ pub async fn remove(args: RemoveArgs, context: &Context) -> Result<ExitCode, Cli
 pub async fn teardown(args: TeardownArgs, context: &Context) -> Result<ExitCode, CliError> {
     let client = context.client().await?;
     let status = client.direct(StatusRequest {}, |c, r| async move { ClusterClient::new(c).status(r).await }).await?;
-    if status.cluster() == ClusterState::Standalone {
-        return Err(CliError::failed("HA is not enabled.")
-            .because("this is a stand-alone server: there is no cluster to tear down"));
+    // Ask for no confirmation if the node has nothing to tear down.
+    match status.cluster() {
+        ClusterState::Standalone => {
+            return Err(CliError::failed("HA is not enabled.")
+                .because("this is a stand-alone server: there is no cluster to tear down"));
+        }
+        ClusterState::Retired => {
+            context.done("This node is already retired. Nothing is left to do.", &());
+            return Ok(ExitCode::SUCCESS);
+        }
+        ClusterState::Stopped | ClusterState::Starting | ClusterState::Uninitialised => {
+            return Err(CliError::cluster("cluster is not currently running on this node")
+                .because(status.verdict)
+                .hint("`licraft ha status` shows the next step"));
+        }
+        ClusterState::Normal | ClusterState::Degraded | ClusterState::NoQuorum | ClusterState::Unspecified => {}
     }
     let others = status.nodes.iter().filter(|n| n.name != status.this_node);
     let others: Vec<&str> = others.map(|n| n.name.as_str()).collect();
