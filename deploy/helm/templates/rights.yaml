@@ -16,10 +16,12 @@ rules:
     resourceNames: [{{ $name }}]
     verbs: [get]
   # A server-side apply names its object, so `create` too is limited to this one.
+  # Nodes never delete the slice. But with OwnerReferencesPermissionEnforcement, as on OpenShift, they need `delete` to
+  # set the owner of a slice that was restored without one.
   - apiGroups: [discovery.k8s.io]
     resources: [endpointslices]
     resourceNames: [{{ $name }}]
-    verbs: [create, patch]
+    verbs: [create, patch, delete]
   {{- if include "licraft.openshift" . }}
   # OpenShift requires this for each write of a pod's address into a slice.
   - apiGroups: [discovery.k8s.io]

@@ -177,6 +177,13 @@ fn the_service_follows_the_active_pod_and_the_budget_keeps_the_quorum() {
     kubernetes.run("helm upgrade licraft ./helm --reuse-values");
     assert_eq!(kubernetes.get("secret licraft")["data"], secrets);
 
+    // Backup tools restore the slice without its owner.
+    let no_owner = json!({"metadata": {"ownerReferences": null}});
+    kubernetes.run(&format!("kubectl patch endpointslice licraft --type merge --patch {no_owner}"));
+    until("the owner of the slice", || {
+        kubernetes.get("endpointslice licraft")["metadata"]["ownerReferences"][0]["kind"] == "Service"
+    });
+
     let active = kubernetes.cluster.active();
     let other = PODS.into_iter().find(|pod| *pod != active).unwrap();
     until("a budget for one pod", || kubernetes.may_evict(other));
