@@ -21,6 +21,9 @@ const ONE_OF_SEVERAL: Duration = Duration::from_secs(1);
 
 /// How long [`resolve_current`] waits before it uses the last answer. libc tries the next server after five seconds.
 const SLOW_ANSWER: Duration = Duration::from_secs(6);
+/// How long [`resolve_current`] uses the last answer after lookups have begun to fail (RFC 8767 suggests one to three
+/// days). The error cannot tell an outage from a deleted name: with `hosts: files dns myhostname`, both are "unknown".
+const STALE_FOR: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// It stays small: only administrators and members choose the names.
 static HOSTS: Mutex<BTreeMap<String, watch::Sender<Host>>> = Mutex::new(BTreeMap::new());
@@ -33,6 +36,8 @@ struct Host {
     asked: Option<Instant>,
     waiting: bool,
     error: Option<String>,
+    /// The first failed lookup after the last answer.
+    failing_since: Option<Instant>,
     /// The address of this machine, if the name is its own.
     own: Option<IpAddr>,
 }
@@ -47,14 +52,21 @@ impl Host {
                 }
                 addresses.sort_by_key(|new| self.addresses.iter().position(|old| old == new).unwrap_or(usize::MAX));
                 (self.addresses, self.error) = (addresses, None);
+                self.failing_since = None;
             }
             Err(error) => {
                 if self.error.is_none() && !self.addresses.is_empty() {
                     tracing::warn!(name, %error, last = ?self.addresses, "a name does not resolve; using its last addresses");
                 }
                 self.error = Some(error.to_string());
+                self.failing_since.get_or_insert_with(Instant::now);
             }
         }
+    }
+
+    /// Whether lookups have failed for so long that the name has probably been deleted.
+    fn is_expired(&self, now: Instant) -> bool {
+        self.failing_since.is_some_and(|since| now.duration_since(since) >= STALE_FOR)
     }
 }
 
@@ -118,16 +130,18 @@ pub async fn resolve(name: &str) -> io::Result<Vec<IpAddr>> {
     resolve_within(name, PATIENCE).await
 }
 
-/// As [`resolve`], for other services than nodes. It waits for a slow answer, and does not use a deleted name.
+/// As [`resolve`], for other services than nodes. It waits for a slow answer, and gives up the last answer after a day
+/// of failed lookups, because the address of a deleted name may get another owner.
 ///
 /// # Errors
-/// When the name does not exist, or has never resolved.
+/// When the name has never resolved, or has not resolved for a day.
 pub async fn resolve_current(name: &str) -> io::Result<Vec<IpAddr>> {
     let addresses = resolve_within(name, SLOW_ANSWER).await?;
-    // The standard library keeps only the text of EAI_AGAIN, here from glibc and musl.
-    let is_outage =
-        |error: &io::Error| ["Temporary failure", "Try again"].iter().any(|text| error.to_string().contains(text));
-    lookup_error(name).filter(|error| !is_outage(error)).map_or(Ok(addresses), Err)
+    let is_expired = HOSTS.lock().get(name).is_some_and(|host| host.borrow().is_expired(Instant::now()));
+    match lookup_error(name) {
+        Some(error) if is_expired => Err(error),
+        _ => Ok(addresses),
+    }
 }
 
 /// The error of the last lookup, even if an earlier answer is still in use.
@@ -238,6 +252,25 @@ mod tests {
             host.send_modify(|host| host.answered("a.test", answer));
             assert_eq!(host.borrow().addresses, [works, silent]);
         }
+    }
+
+    #[tokio::test]
+    async fn other_services_get_the_last_answer_after_any_error_for_a_limited_time() {
+        let known = IpAddr::from([192, 0, 2, 7]);
+        let unknown = || io::Error::other("failed to lookup address information: Name or service not known");
+        // A lookup that starts in the future counts as recent, so that no real one is made.
+        let asked = Some(Instant::now() + STALE_FOR);
+        let mut host = Host { addresses: vec![known], asked, ..Host::default() };
+        host.answered("mail.test", Err(unknown()));
+        let host = watch::Sender::new(host);
+        HOSTS.lock().insert("mail.test".to_owned(), host.clone());
+        assert_eq!(resolve_current("mail.test").await.unwrap(), [known]);
+
+        let a_day_later = Instant::now() + STALE_FOR;
+        host.send_modify(|host| host.answered("mail.test", Err(unknown())));
+        assert!(host.borrow().is_expired(a_day_later), "another error must not extend the time");
+        host.send_modify(|host| host.answered("mail.test", Ok(vec![known])));
+        assert!(!host.borrow().is_expired(a_day_later));
     }
 
     #[test]
