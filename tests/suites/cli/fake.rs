@@ -442,8 +442,13 @@ impl Node {
     }
 
     pub fn register_using(&self, token: &str, sn: &str, host_name: Option<&str>, tag: &str, count: u64) {
+        self.register_using_all(token, sn, host_name, &[(tag, count)]);
+    }
+
+    pub fn register_using_all(&self, token: &str, sn: &str, host_name: Option<&str>, usage: &[(&str, u64)]) {
         let instance = self.admit(token, sn, host_name, Vec::new());
-        let action = InstanceAction::Authorize { usage: vec![(tag.into(), count)] };
+        let usage = usage.iter().map(|&(tag, count)| (tag.into(), count)).collect();
+        let action = InstanceAction::Authorize { usage };
         let numbered = Command::Numbered { instance, number: 1, digest: [1; 32], action, sender: Default::default() };
         assert!(matches!(self.propose(numbered), Outcome::Authorized(_)));
     }

@@ -1037,3 +1037,16 @@ fn teardown_asks_for_no_confirmation_on_a_retired_or_stopped_node() {
     assert!(error.starts_with("Error: cluster is not currently running on this node\n"), "{error}");
     assert!(node.cluster.calls.lock().is_empty());
 }
+
+#[test]
+fn the_alert_about_unknown_tags_counts_each_product_once() {
+    let node = Node::with_account();
+    let token = json(&node, &["token", "create", "--max-uses", "0"])["token"].as_str().unwrap().to_owned();
+    node.ledger.must(license::Command::UseDataVersion { version: license::DATA_VERSION });
+    node.register_using_all(&token, "SN1", None, &[("BASE", 1), ("LIFECYCLE", 34)]);
+    node.register_using_all(&token, "SN2", None, &[("ENHANCED", 3), ("PLUS", 1), ("ROOM", 1)]);
+    node.runtime.spawn(calls::Service::new(node.parts(Route::Here)).run_jobs());
+    let alerts = || json(&node, &["alert", "list"]).to_string();
+    testkit::wait::until("the alert", || alerts().contains("unknown tag"));
+    assert!(alerts().contains(", 2 products were denied"), "{}", alerts());
+}

@@ -7,7 +7,7 @@ use license::{
     VirtualAccountId,
 };
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use web::view::counted;
 
 /// The causes of one alert: for a pool, or for all unknown tags of a virtual account.
@@ -64,7 +64,9 @@ fn alert(
     minutes: u64,
 ) -> Option<Alert> {
     let va = state.virtual_account(va)?;
-    let products = counted(causes.denials.len(), "product was", "products were");
+    // A product has one denial for each of its unknown tags.
+    let requesters: BTreeSet<_> = causes.denials.iter().map(|demand| &demand.key.0).collect();
+    let products = counted(requesters.len(), "product was", "products were");
     let (source, what) = match license {
         Some(id) => {
             let name = &state.license(id)?.name;
