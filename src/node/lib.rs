@@ -8,6 +8,7 @@ mod address;
 mod admin;
 mod boot;
 mod certificates;
+mod data_directory;
 mod findings;
 mod follow_settings;
 mod gui;
@@ -78,6 +79,7 @@ pub fn run(path: &Path, check: bool) -> Result<ExitCode> {
         println!("{} is a valid configuration file for {}.", path.display(), config.name);
         return Ok(ExitCode::SUCCESS);
     }
+    data_directory::check(&config.data_dir)?;
     if let Some(folder) = config.admin.socket.parent() {
         std::fs::create_dir_all(folder).with_context(|| format!("making {}", folder.display()))?;
     }

@@ -244,7 +244,8 @@ impl Config {
 
     /// Reads and checks the file at `path`, with the environment over it. Only [`DEFAULT_FILE`] may be missing.
     pub fn load(path: &Path) -> Result<Self, ConfigError> {
-        if path == Path::new(DEFAULT_FILE) && !path.exists() {
+        // A file that cannot be examined is not missing: it may name another data directory.
+        if path == Path::new(DEFAULT_FILE) && matches!(path.try_exists(), Ok(false)) {
             return Self::with_variables(SHIPPED, environment::variables());
         }
         let fail = |problem: String| ConfigError { path: Some(path.to_owned()), problems: vec![problem] };

@@ -122,7 +122,8 @@ impl Store {
     /// [`StoreError::Missing`] if there is none, [`StoreError::Locked`] while another process uses it.
     pub fn open(dir: &Path) -> Result<Self, StoreError> {
         let path = dir.join(FILE);
-        if !path.is_file() {
+        let exists = path.try_exists().map_err(io(|| format!("reading {}", path.display())))?;
+        if !exists || !path.is_file() {
             return Err(StoreError::Missing(dir.to_owned()));
         }
         // Redb panics on some kinds of damage.

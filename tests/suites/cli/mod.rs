@@ -4,6 +4,7 @@ pub mod fake;
 mod monitoring;
 mod offline;
 mod online;
+mod process;
 mod remote;
 mod status_json;
 mod usability;

@@ -98,10 +98,16 @@ pub enum IdentityError {
     Pki(#[from] PkiError),
 }
 
-/// Whether `data_dir` belongs to a cluster. If not, the node is uninitialised.
+/// Whether `data_dir` belongs to a cluster. If not, the node is uninitialised. A directory that cannot be examined may
+/// have data, so it counts as initialised, and loading the identity reports the error.
 #[must_use]
 pub fn exists(data_dir: &Path) -> bool {
-    data_dir.join(NODE_FILE).exists()
+    may_exist(&data_dir.join(NODE_FILE))
+}
+
+/// Unlike [`Path::exists`], this does not mistake a missing permission or a disk error for a missing file.
+fn may_exist(path: &Path) -> bool {
+    !matches!(path.try_exists(), Ok(false))
 }
 
 /// Whether `data_dir` has all keys that a node needs to start.
@@ -290,11 +296,18 @@ impl NodeIdentity {
     /// the entries that it has acknowledged.
     ///
     /// # Errors
-    /// [`IdentityError::StoreGone`].
+    /// [`IdentityError::StoreGone`], or the reason why the store cannot be read.
     pub fn check_store(data_dir: &Path, store: &Path) -> Result<(), IdentityError> {
-        match data_dir.join(STORE_MADE).exists() && !Store::exists(store) {
-            true => Err(IdentityError::StoreGone { path: store.to_owned() }),
-            false => Ok(()),
+        if !may_exist(&data_dir.join(STORE_MADE)) || Store::exists(store) {
+            return Ok(());
+        }
+        // A log that cannot be read is not lost, so the operator must not be told to provision the node again.
+        let log = store.join("log");
+        match std::fs::read_dir(&log) {
+            Err(source) if source.kind() != std::io::ErrorKind::NotFound => {
+                Err(IdentityError::Io { what: "reading", path: log, source })
+            }
+            _ => Err(IdentityError::StoreGone { path: store.to_owned() }),
         }
     }
 
@@ -445,6 +458,18 @@ mod tests {
             r#"{"node_id":2,"name":"b","witness":false,"cluster_id":"c0ffee","epoch_counter":4,"epoch_id":"09",
             "heartbeat_ms":50,"election_min_ms":300,"election_max_ms":600}"#,
         );
+    }
+
+    #[test]
+    fn data_that_cannot_be_read_does_not_count_as_missing() {
+        let dir = tempfile::tempdir().unwrap();
+        assert!(!exists(dir.path()));
+        // A link to itself fails even for root.
+        let unreadable = dir.path().join("loop");
+        std::os::unix::fs::symlink(&unreadable, &unreadable).unwrap();
+        assert!(exists(&unreadable));
+        NodeIdentity::note_store(dir.path()).unwrap();
+        assert!(matches!(NodeIdentity::check_store(dir.path(), &unreadable), Err(IdentityError::Io { .. })));
     }
 
     #[test]
