@@ -85,7 +85,13 @@ pub fn run(path: &Path, check: bool) -> Result<ExitCode> {
     }
     // All files that are created from here on are only for this user, however the node was started.
     rustix::process::umask(Mode::RWXG | Mode::RWXO);
-    telemetry::init_logs(LogFormat::Text);
+    telemetry::init_queued_logs(LogFormat::Text).context("starting the log")?;
+    let result = supervise_or_serve(config, path);
+    telemetry::flush_logs();
+    result
+}
+
+fn supervise_or_serve(config: Config, path: &Path) -> Result<ExitCode> {
     raise_file_limit();
     if supervisor::wanted(&config) {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();

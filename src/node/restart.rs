@@ -58,6 +58,7 @@ pub fn exec(installation: &Installation) -> anyhow::Error {
     let start = |program: &Path| {
         let mut command = Command::new(program);
         command.arg0(&installation.program).args(["node", "--config"]).arg(&installation.node_file);
+        telemetry::flush_logs();
         command.env(PATH_VARIABLE, &installation.program).exec()
     };
     let error = start(&installation.program);

@@ -148,8 +148,10 @@ struct AnswerArgs {
 pub fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
     let runtime = tokio::runtime::Runtime::new()
         .map_err(|e| CliError::failed("the runtime could not be started").because(e.to_string()))?;
-    runtime.block_on(dispatch(args, context))?;
-    Ok(ExitCode::SUCCESS)
+    let result = runtime.block_on(dispatch(args, context));
+    drop(runtime);
+    telemetry::flush_logs();
+    result.map(|()| ExitCode::SUCCESS)
 }
 
 async fn dispatch(args: Args, context: &Context) -> Result<(), CliError> {
@@ -207,7 +209,8 @@ fn init(dir: &Path, args: &InitArgs, format: Format) -> Result<(), CliError> {
 }
 
 async fn serve(dir: &Path, args: ServeArgs) -> Result<(), CliError> {
-    telemetry::init_logs(telemetry::LogFormat::Text);
+    telemetry::init_queued_logs(telemetry::LogFormat::Text)
+        .map_err(|e| CliError::failed("the log could not be started").because(e.to_string()))?;
     net::raise_file_limit();
     let clock = wall_clock();
     let service = open(dir).await.map_err(|e| failed(&e))?;
@@ -217,7 +220,11 @@ async fn serve(dir: &Path, args: ServeArgs) -> Result<(), CliError> {
     if let Some(listen) = args.metrics {
         running.serve_metrics(listen).await.map_err(serve_failed)?;
     }
-    put(&format!("Serving https://{}\nVendor root fingerprint: {fingerprint}\n", running.address));
+    let banner = format!("Serving https://{}\nVendor root fingerprint: {fingerprint}\n", running.address);
+    // Standard output may be a full pipe. This thread is not joined, so it cannot prevent an orderly stop.
+    std::thread::Builder::new()
+        .spawn(move || put(&banner))
+        .map_err(|e| CliError::failed("a thread could not be started").because(e.to_string()))?;
     let stop = running.stopper();
     let signals = tokio::spawn(async move {
         if let Err(error) = interrupted().await {
@@ -288,7 +295,7 @@ async fn open(dir: &Path) -> Result<Service, CentralError> {
             }
             opened => {
                 let service = opened?;
-                service.upgraded().inspect(|note| eprintln!("{note}"));
+                service.upgraded().inspect(|note| telemetry::write_stderr(&format!("{note}\n")));
                 return Ok(service);
             }
         }

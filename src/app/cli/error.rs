@@ -47,8 +47,7 @@ impl CliError {
     /// Prints the error and returns the exit code.
     #[must_use]
     pub fn report(&self) -> ExitCode {
-        // Without standard error, the error cannot be reported.
-        let _ = std::io::Write::write_all(&mut std::io::stderr(), format!("{self}\n").as_bytes());
+        telemetry::write_stderr(&format!("{self}\n"));
         ExitCode::from(self.exit)
     }
 }

@@ -176,6 +176,7 @@ pub fn print_json(value: &impl Serialize) {
 pub fn put(text: &str) {
     let mut out = std::io::stdout().lock();
     if out.write_all(text.as_bytes()).and_then(|()| out.flush()).is_err() {
+        telemetry::flush_logs();
         std::process::exit(0);
     }
 }

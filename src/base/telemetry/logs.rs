@@ -1,5 +1,6 @@
 //! Writes logs to standard error, as text or as JSON lines. Keeps the newest lines for the diagnostic bundle.
 
+use crate::stderr::{self, LogWriter};
 use parking_lot::Mutex;
 use std::collections::VecDeque;
 use std::io;
@@ -37,7 +38,7 @@ pub fn init(format: LogFormat) {
         Ok("text") => false,
         _ => format == LogFormat::Json,
     };
-    let out = fmt::layer().with_writer(io::stderr).with_ansi(io::IsTerminal::is_terminal(&io::stderr()));
+    let out = fmt::layer().with_writer(|| LogWriter).with_ansi(io::IsTerminal::is_terminal(&io::stderr()));
     let out = if json { out.json().boxed() } else { out.with_target(false).boxed() };
     // Events and alerts contain data of customers. The bundle has its own copy of those that it may contain.
     let about_server = filter_fn(|line| line.target() != NEWS_TARGET);
@@ -45,6 +46,17 @@ pub fn init(format: LogFormat) {
     if tracing_subscriber::registry().with(filter).with(out).with(kept).try_init().is_err() {
         tracing::debug!("logging was started before");
     }
+}
+
+/// As [`init`], for a server: logging never blocks, and drops lines if nobody reads them. The caller must call
+/// [`crate::flush_logs`] before the process ends.
+///
+/// # Errors
+/// When the writer thread cannot be started.
+pub fn init_queued(format: LogFormat) -> io::Result<()> {
+    stderr::start()?;
+    init(format);
+    Ok(())
 }
 
 /// The newest lines of this process, oldest first.

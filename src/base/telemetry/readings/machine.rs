@@ -8,6 +8,8 @@ use sysinfo::{ProcessRefreshKind, ProcessesToUpdate, System};
 pub fn of_machine(readings: &mut Readings, host: &Host) {
     let version = env!("CARGO_PKG_VERSION").to_owned();
     readings.info("licraft_build", "The program that runs", vec![("version", version)]);
+    let dropped = crate::stderr::dropped_lines() as f64;
+    readings.counter("licraft_log_lines_dropped", "Log lines that standard error did not take", dropped);
     let disk = host.load().resources;
     if disk.disk_total > 0 {
         let free = disk.disk_total.saturating_sub(disk.disk_used);
