@@ -1,6 +1,7 @@
 //! Sends and reads ARP packets (RFC 826) on one Ethernet interface: announcements (RFC 5227), and
 //! the packets of other hosts.
 
+use super::segment::{CLAIM, Frame};
 use socket2::{Domain, Protocol, SockAddr, SockAddrStorage, Socket, Type};
 use std::io::{self, Read};
 use std::net::Ipv4Addr;
@@ -48,10 +49,22 @@ impl ArpSocket {
         self.socket.send(&frame(REQUEST, self.mac, Ipv4Addr::UNSPECIFIED, [0; 6], address)).map(drop)
     }
 
-    /// The hosts that claimed an address since the last call.
-    pub fn claims(&self) -> io::Result<Vec<(Ipv4Addr, Mac)>> {
-        let claims = self.packets()?.into_iter().filter(|packet| !packet.sender.is_unspecified());
-        Ok(claims.map(|packet| (packet.sender, packet.mac)).collect())
+    /// A probe with [`CLAIM`] as its target hardware address, which receivers of a request ignore.
+    pub fn claim(&self, address: Ipv4Addr) -> io::Result<()> {
+        self.socket.send(&frame(REQUEST, self.mac, Ipv4Addr::UNSPECIFIED, CLAIM, address)).map(drop)
+    }
+
+    /// What other hosts have said since the last call.
+    pub fn frames(&self) -> io::Result<Vec<Frame>> {
+        let frame = |packet: Packet| match packet.sender.is_unspecified() {
+            true => (packet.target_mac == CLAIM).then_some(Frame::Claims(packet.target.into())),
+            false => Some(Frame::Owns {
+                address: packet.sender.into(),
+                hardware: text(packet.mac),
+                is_reply: packet.target_mac == self.mac,
+            }),
+        };
+        Ok(self.packets()?.into_iter().filter_map(frame).collect())
     }
 
     /// Another host that has claimed `address` since the last call. A probe also counts, because its sender is
@@ -76,6 +89,7 @@ struct Packet {
     mac: Mac,
     /// Unspecified in a probe.
     sender: Ipv4Addr,
+    target_mac: Mac,
     target: Ipv4Addr,
 }
 
@@ -132,7 +146,8 @@ fn frame(operation: u16, mac: Mac, sender: Ipv4Addr, target_mac: Mac, target: Ip
 fn packet(frame: &[u8]) -> Option<Packet> {
     let packet = frame.get(14..FRAME).filter(|packet| packet[..6] == [0, 1, 8, 0, 6, 4])?;
     let address = |at: usize| Some(Ipv4Addr::from(<[u8; 4]>::try_from(&packet[at..at + 4]).ok()?));
-    Some(Packet { mac: Mac::try_from(&packet[8..14]).ok()?, sender: address(14)?, target: address(24)? })
+    let mac = |at: usize| Mac::try_from(&packet[at..at + 6]).ok();
+    Some(Packet { mac: mac(8)?, sender: address(14)?, target_mac: mac(18)?, target: address(24)? })
 }
 
 #[cfg(test)]
@@ -146,9 +161,15 @@ mod tests {
         let expected = "ffffffffffff0200000000050806\
                         00010800060400020200000000050a00000cffffffffffff0a00000c";
         assert_eq!(hex::encode(&announcement), expected.replace(char::is_whitespace, ""));
-        assert_eq!(packet(&announcement), Some(Packet { mac, sender: address, target: address }));
+        assert_eq!(
+            packet(&announcement),
+            Some(Packet { mac, sender: address, target_mac: BROADCAST, target: address })
+        );
         let probe = frame(REQUEST, mac, Ipv4Addr::UNSPECIFIED, [0; 6], address);
-        assert_eq!(packet(&probe), Some(Packet { mac, sender: Ipv4Addr::UNSPECIFIED, target: address }));
+        assert_eq!(
+            packet(&probe),
+            Some(Packet { mac, sender: Ipv4Addr::UNSPECIFIED, target_mac: [0; 6], target: address })
+        );
         assert_eq!(packet(&announcement[..30]), None);
     }
 }

@@ -1,13 +1,18 @@
 //! Duplicate address detection (RFC 4862, section 5.4): the same for IPv6 as ARP probes for IPv4.
 
-use super::arp::{Mac, received};
+use super::arp::{self, Mac, received};
 use super::neighbour::{HOP_LIMIT, NEIGHBOUR_ADVERTISEMENT, TARGET_HARDWARE};
+use super::segment::{CLAIM, Frame};
 use socket2::{Domain, Protocol, Socket, Type};
 use std::io;
 use std::net::{Ipv6Addr, SocketAddrV6};
 use std::num::NonZeroU32;
 
-const NEIGHBOUR_SOLICITATION: u8 = 135;
+pub(super) const NEIGHBOUR_SOLICITATION: u8 = 135;
+/// The flag of an advertisement that answers a host (flag S).
+const SOLICITED: u8 = 0x40;
+/// The option with a nonce of six bytes (RFC 7527).
+const NONCE: [u8; 2] = [14, 1];
 const ICMPV6: u8 = 58;
 
 /// A raw ICMPv6 socket on one interface, which writes its own IP headers. Needs CAP_NET_RAW.
@@ -23,13 +28,33 @@ impl DuplicateSocket {
         socket.bind_device_by_index_v6(NonZeroU32::new(index))?;
         // Otherwise the kernel would use an address of this host as the source, and this would change caches.
         socket.set_header_included_v6(true)?;
+        socket.set_multicast_loop_v6(false)?;
         Ok(Self { socket, index })
     }
 
     /// Asks which host has `address`.
     pub fn solicit(&self, address: Ipv6Addr) -> io::Result<()> {
+        self.send(address, &[])
+    }
+
+    /// The same with [`CLAIM`] as its nonce.
+    pub fn claim(&self, address: Ipv6Addr) -> io::Result<()> {
+        self.send(address, &[&NONCE[..], &CLAIM].concat())
+    }
+
+    fn send(&self, address: Ipv6Addr, options: &[u8]) -> io::Result<()> {
         let group = SocketAddrV6::new(solicited_node(address), 0, 0, self.index);
-        self.socket.send_to(&solicitation(address), &group.into()).map(drop)
+        self.socket.send_to(&solicitation(address, options), &group.into()).map(drop)
+    }
+
+    /// Receives the solicitations for `address`.
+    pub fn join(&self, address: Ipv6Addr) -> io::Result<()> {
+        self.socket.join_multicast_v6(&solicited_node(address), self.index)
+    }
+
+    /// The advertisements and claims since the last call.
+    pub fn frames(&self) -> io::Result<Vec<Frame>> {
+        received(&self.socket, frame)
     }
 
     /// A host that has reported since the last call that it has `address`.
@@ -39,16 +64,17 @@ impl DuplicateSocket {
 }
 
 /// The multicast group of all hosts with such an address (RFC 4291, section 2.7.1).
-fn solicited_node(address: Ipv6Addr) -> Ipv6Addr {
+pub(super) fn solicited_node(address: Ipv6Addr) -> Ipv6Addr {
     let [.., a, b, c] = address.octets();
     Ipv6Addr::from([0xff, 2, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1, 0xff, a, b, c])
 }
 
 /// The whole packet, with an unspecified source address.
-fn solicitation(address: Ipv6Addr) -> Vec<u8> {
+fn solicitation(address: Ipv6Addr, options: &[u8]) -> Vec<u8> {
     let mut message = vec![NEIGHBOUR_SOLICITATION, 0, 0, 0, 0, 0, 0, 0];
     message.extend(address.octets());
-    let length = u8::try_from(message.len()).expect("a solicitation has 24 bytes");
+    message.extend(options);
+    let length = u8::try_from(message.len()).expect("a solicitation has at most 32 bytes");
     let ends = [Ipv6Addr::UNSPECIFIED.octets(), solicited_node(address).octets()].concat();
     let sum = checksum(&[&ends[..], &[0, 0, 0, length, 0, 0, 0, ICMPV6], &message].concat());
     message[2..4].copy_from_slice(&sum.to_be_bytes());
@@ -75,13 +101,22 @@ fn advertiser(message: &[u8], address: Ipv6Addr) -> Option<Mac> {
     (about == address.octets()).then_some(mac)
 }
 
+fn frame(message: &[u8]) -> Option<Frame> {
+    let address = Ipv6Addr::from(<[u8; 16]>::try_from(message.get(8..24)?).ok()?);
+    if message[0] == NEIGHBOUR_SOLICITATION {
+        return (message[24..].strip_prefix(&NONCE) == Some(&CLAIM)).then_some(Frame::Claims(address.into()));
+    }
+    let hardware = arp::text(advertiser(message, address)?);
+    Some(Frame::Owns { address: address.into(), hardware, is_reply: message[4] & SOLICITED != 0 })
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
     fn a_solicitation_has_the_format_of_rfc_4862() {
-        let packet = solicitation("fd77::13".parse().unwrap());
+        let packet = solicitation("fd77::13".parse().unwrap(), &[]);
         let expected = "6000000000183aff\
                         00000000000000000000000000000000ff0200000000000000000001ff000013\
                         87007d0a00000000fd770000000000000000000000000013";

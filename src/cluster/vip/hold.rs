@@ -27,6 +27,8 @@ const CHECK: Duration = Duration::from_millis(500);
 const LOG_EVERY: Duration = Duration::from_secs(10);
 /// When the address is announced after a take-over: many times at first, and again later in case some were lost.
 const ANNOUNCE_AFTER_MS: [u64; 9] = [0, 20, 50, 100, 200, 500, 1_000, 2_000, 4_000];
+/// After that, it is announced this often. A router that has missed all of those may keep its entry for hours.
+const ANNOUNCE_EVERY: Duration = Duration::from_secs(5);
 /// The wait between two announcements against another host that claims the address. Otherwise forged frames
 /// could make us flood the link.
 const DEFEND_EVERY: Duration = Duration::from_secs(1);
@@ -66,6 +68,7 @@ struct Open {
     listeners: CancellationToken,
     since: Instant,
     announced: usize,
+    announced_at: Instant,
     defended: Instant,
     renewed: Instant,
     /// The end of the lease at the last renewal. If it has not changed, there was no new acknowledgement.
@@ -175,7 +178,17 @@ impl Loop {
             return Err(error);
         }
         let now = Instant::now();
-        Ok(Open { addresses: wanted.to_vec(), listeners, since: now, announced: 0, defended: now, renewed: now, lease })
+        let addresses = wanted.to_vec();
+        Ok(Open {
+            addresses,
+            listeners,
+            since: now,
+            announced: 0,
+            announced_at: now,
+            defended: now,
+            renewed: now,
+            lease,
+        })
     }
 
     /// The regular work of a holder: renew, announce, and defend the addresses.
@@ -188,8 +201,13 @@ impl Loop {
             open.renewed = Instant::now();
             open.lease = lease;
         }
-        if ANNOUNCE_AFTER_MS.get(open.announced).is_some_and(|at| age >= Duration::from_millis(*at)) {
+        let is_due = match ANNOUNCE_AFTER_MS.get(open.announced) {
+            Some(after) => age >= Duration::from_millis(*after),
+            None => open.announced_at.elapsed() >= ANNOUNCE_EVERY,
+        };
+        if is_due {
             open.announced += 1;
+            open.announced_at = Instant::now();
             self.driver.announce(&open.addresses)?;
         }
         for finding in self.driver.findings() {

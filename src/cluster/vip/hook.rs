@@ -1,91 +1,106 @@
 //! Driver `hook`: commands of the operator move the address, for clouds where only an API can do this.
 
+use super::Guard;
+use super::command::run_command;
 use super::driver::{Driver, Finding};
-use std::io::{self, Read};
+use parking_lot::Mutex;
+use std::io;
 use std::net::IpAddr;
-use std::process::{Child, Command, ExitStatus, Stdio};
-use std::time::{Duration, Instant};
+use std::process::Command;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 
-/// The timeout for one command. Then it is killed, and this counts as a failure.
-const LIMIT: Duration = Duration::from_secs(10);
-/// The wait between two checks of a running command.
-const LOOK: Duration = Duration::from_millis(5);
-/// How much output of a failed command the error message contains.
-const MOST_OUTPUT: u64 = 2_000;
+/// The timeout for one command, until [`HookControl::set_timeout`] is called.
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Runs `add` or `remove` once for each address. The address is the last argument.
 #[derive(Clone, Debug)]
 pub struct Hook {
     add: Vec<String>,
     remove: Vec<String>,
+    control: Option<Arc<HookControl>>,
+}
+
+/// What the node tells a running [`Hook`].
+pub struct HookControl {
+    guard: Arc<dyn Guard>,
+    timeout: Mutex<Duration>,
+    repeat: AtomicBool,
+}
+
+impl std::fmt::Debug for HookControl {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("HookControl").field("timeout", &self.timeout).finish_non_exhaustive()
+    }
+}
+
+impl HookControl {
+    #[must_use]
+    pub fn new(guard: Arc<dyn Guard>) -> Self {
+        Self { guard, timeout: Mutex::new(TIMEOUT), repeat: AtomicBool::new(false) }
+    }
+
+    pub fn set_timeout(&self, timeout: Duration) {
+        *self.timeout.lock() = timeout;
+    }
+
+    /// Runs `add` again, because the late `remove` of another node may have undone it.
+    pub fn repeat_add(&self) {
+        self.repeat.store(true, Ordering::Release);
+    }
 }
 
 impl Hook {
     /// Takes the programs with their arguments. The configuration has checked that they are set.
     #[must_use]
     pub const fn new(add: Vec<String>, remove: Vec<String>) -> Self {
-        Self { add, remove }
+        Self { add, remove, control: None }
     }
-}
 
-/// Runs one command. Kills it when `going_on` returns false or the time is up.
-fn run(command: &[String], address: IpAddr, going_on: &dyn Fn() -> bool) -> io::Result<()> {
-    let [program, arguments @ ..] = command else {
-        return Err(io::Error::new(io::ErrorKind::InvalidInput, "the hook has no program"));
-    };
-    let named = |e: io::Error| io::Error::new(e.kind(), format!("{program} {address}: {e}"));
-    let mut child = Command::new(program)
-        .args(arguments)
-        .arg(address.to_string())
-        .stdin(Stdio::null())
-        .stdout(Stdio::null())
-        .stderr(Stdio::piped())
-        .spawn()
-        .map_err(named)?;
-    let status = wait(&mut child, going_on).map_err(named)?;
-    if status.success() {
-        return Ok(());
+    #[must_use]
+    pub fn with_control(self, control: Arc<HookControl>) -> Self {
+        Self { control: Some(control), ..self }
     }
-    let mut said = String::new();
-    if let Some(errors) = child.stderr.take() {
-        errors.take(MOST_OUTPUT).read_to_string(&mut said).map_err(named)?;
-    }
-    Err(io::Error::other(format!("{program} {address} ended with {status}: {}", said.trim())))
-}
 
-fn wait(child: &mut Child, going_on: &dyn Fn() -> bool) -> io::Result<ExitStatus> {
-    let deadline = Instant::now() + LIMIT;
-    loop {
-        if let Some(status) = child.try_wait()? {
-            return Ok(status);
-        }
-        let over = Instant::now() > deadline;
-        if over || !going_on() {
-            child.kill()?;
-            child.wait()?;
-            let why = if over { format!("no end within {} s", LIMIT.as_secs()) } else { "no longer serving".into() };
-            return Err(io::Error::new(io::ErrorKind::TimedOut, why));
-        }
-        std::thread::sleep(LOOK);
+    fn run(&self, words: &[String], address: IpAddr, is_wanted: &dyn Fn() -> bool) -> io::Result<()> {
+        let [program, arguments @ ..] = words else {
+            return Err(io::Error::new(io::ErrorKind::InvalidInput, "the hook has no program"));
+        };
+        let mut command = Command::new(program);
+        command.args(arguments).arg(address.to_string());
+        let timeout = self.control.as_ref().map_or(TIMEOUT, |control| *control.timeout.lock());
+        run_command(command, timeout, is_wanted)
+            .map_err(|error| io::Error::new(error.kind(), format!("{program} {address} {error}")))
     }
 }
 
 impl Driver for Hook {
     fn raise(&mut self, addresses: &[IpAddr], serving: &dyn Fn() -> bool) -> io::Result<()> {
-        let raised = addresses.iter().try_for_each(|address| run(&self.add, *address, serving));
+        let raised = addresses.iter().try_for_each(|address| self.run(&self.add, *address, serving));
         if raised.is_err() {
             self.lower(addresses)?;
         }
         raised
     }
 
-    fn renew(&mut self, _: &[IpAddr]) -> io::Result<()> {
+    fn renew(&mut self, addresses: &[IpAddr]) -> io::Result<()> {
+        let Some(control) = &self.control else { return Ok(()) };
+        if !control.repeat.swap(false, Ordering::AcqRel) {
+            return Ok(());
+        }
+        for address in addresses {
+            // A command may well fail because the address is still here.
+            if let Err(error) = self.run(&self.add, *address, &|| control.guard.serving_until().is_some()) {
+                tracing::warn!(%error, "the virtual IP could not be added again");
+            }
+        }
         Ok(())
     }
 
     /// Tries to remove all addresses, then reports the first error.
     fn lower(&mut self, addresses: &[IpAddr]) -> io::Result<()> {
-        let lowered: Vec<_> = addresses.iter().map(|address| run(&self.remove, *address, &|| true)).collect();
+        let lowered: Vec<_> = addresses.iter().map(|address| self.run(&self.remove, *address, &|| true)).collect();
         lowered.into_iter().collect()
     }
 
@@ -142,14 +157,12 @@ mod tests {
     #[test]
     fn a_command_ends_with_the_lease() {
         let mut hook = Hook::new(shell("exec sleep 60"), shell("true"));
-        let began = Instant::now();
         let looks = std::cell::Cell::new(0);
         let serving = || {
             looks.set(looks.get() + 1);
             looks.get() < 5
         };
         let error = hook.raise(&[[10, 0, 0, 12].into()], &serving).unwrap_err().to_string();
-        assert!(error.contains("no longer serving"), "{error}");
-        assert!(began.elapsed() < LIMIT, "the command was not stopped");
+        assert!(error.contains("was stopped"), "{error}");
     }
 }

@@ -4,8 +4,9 @@ use super::arp::ArpSocket;
 use super::interface::{find, mac};
 use super::probe::ask;
 use super::rtnetlink::Rtnetlink;
+use super::segment::Frame;
 use std::io;
-use std::net::{IpAddr, Ipv4Addr};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 /// The routers and the other IPv4 hosts that the kernel knows on the interface `wanted`, or on the one with the
 /// address `own`. Routers come first.
@@ -37,6 +38,23 @@ fn listed(interface: &str, routes: &str, cache: &str) -> Vec<Ipv4Addr> {
     hosts
 }
 
+/// The IPv6 routers on the same interface as in [`neighbours`].
+///
+/// # Errors
+/// When the interface is missing, or the table of the kernel cannot be read.
+pub fn ipv6_routers(wanted: Option<&str>, own: IpAddr) -> io::Result<Vec<Ipv6Addr>> {
+    let link = find(&mut Rtnetlink::open()?, wanted, Some(own))?;
+    let routes = match std::fs::read_to_string("/proc/self/net/ipv6_route") {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
+        routes => routes?,
+    };
+    let router = |line: &str| match line.split_whitespace().collect::<Vec<_>>()[..] {
+        [_, _, _, _, next_hop, .., on] if on == link.name => u128::from_str_radix(next_hop, 16).ok(),
+        _ => None,
+    };
+    Ok(routes.lines().filter_map(router).filter(|bits| *bits != 0).map(Ipv6Addr::from).collect())
+}
+
 /// True with a default route for IPv4, false without any router, and `None` with routes to only some networks.
 ///
 /// # Errors
@@ -62,7 +80,9 @@ pub fn is_routed() -> io::Result<Option<bool>> {
 pub fn any_answers(wanted: Option<&str>, own: IpAddr, hosts: &[Ipv4Addr]) -> io::Result<bool> {
     let link = find(&mut Rtnetlink::open()?, wanted, Some(own))?;
     let socket = ArpSocket::open(link.index, mac(&link)?)?;
-    let answer = || Ok(socket.claims()?.into_iter().find(|(host, _)| hosts.contains(host)).map(|(_, mac)| mac));
+    let is_host =
+        |frame: &Frame| matches!(frame, Frame::Owns { address: IpAddr::V4(host), .. } if hosts.contains(host));
+    let answer = || Ok(socket.frames()?.into_iter().find(is_host));
     Ok(ask(|| hosts.iter().try_for_each(|host| socket.probe(*host)), answer)?.is_some())
 }
 

@@ -3,6 +3,7 @@
 use super::arp::{self, Mac};
 use super::probe;
 use super::rtnetlink::{Assigned, Link, Rtnetlink};
+use super::segment::{Frame, Segment};
 use super::subnet::Subnet;
 use std::io;
 use std::net::IpAddr;
@@ -44,6 +45,30 @@ pub fn usable(wanted: Option<&str>, own: IpAddr, address: IpAddr, ours: bool) ->
     }
     let taken_by = probe::holder(&link, address)?.map(arp::text);
     Ok(Usable { interface: link.name, taken_by })
+}
+
+/// The hardware address of the other host with `address`. The interface is the same as in [`usable`]. This blocks for
+/// up to 600 ms.
+///
+/// # Errors
+/// When the interface cannot be used, or no other host answers for the address there.
+pub fn find_host(wanted: Option<&str>, own: IpAddr, address: IpAddr) -> io::Result<String> {
+    let segment = Segment::open(wanted, own)?;
+    let interface = &segment.link.name;
+    let all = Rtnetlink::open()?.addresses()?;
+    if all.iter().any(|assigned| assigned.address == address) {
+        return Err(io::Error::other(format!("{address} is an address of this host")));
+    }
+    let is_link_local = matches!(address, IpAddr::V6(address) if address.is_unicast_link_local());
+    if !is_link_local && let Some(why) = outside(interface, &subnets(&segment.link, &all), address) {
+        return Err(io::Error::other(why));
+    }
+    let reply = |frame| match frame {
+        Frame::Owns { address: owned, hardware, is_reply: true } if owned == address => Some(hardware),
+        _ => None,
+    };
+    let found = probe::ask(|| segment.ask(address), || Ok(segment.frames()?.into_iter().find_map(reply)))?;
+    found.ok_or_else(|| io::Error::other(format!("no host answers for {address} on {interface}")))
 }
 
 /// Why products would not find `address` on this host. The interface is the same as in [`usable`].

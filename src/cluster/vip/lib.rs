@@ -7,6 +7,7 @@
 
 mod arp;
 mod bind;
+mod command;
 mod driver;
 mod duplicate;
 mod hold;
@@ -19,16 +20,19 @@ mod netlink;
 mod park;
 mod probe;
 mod rtnetlink;
+mod segment;
 mod subnet;
 
 pub use bind::Bind;
+pub use command::run_command;
 pub use driver::{Driver, Finding};
 pub use hold::{Holder, MARGIN, hold};
-pub use hook::Hook;
-pub use hosts::{any_answers, is_routed, neighbours};
-pub use interface::{Usable, misplaced, usable};
-pub use link::cut_off;
+pub use hook::{Hook, HookControl};
+pub use hosts::{any_answers, ipv6_routers, is_routed, neighbours};
+pub use interface::{Usable, find_host, misplaced, usable};
+pub use link::{cut_off, is_down, is_local};
 pub use netlink::Netlink;
+pub use segment::{Frame, Segment};
 
 use std::io;
 use std::net::IpAddr;

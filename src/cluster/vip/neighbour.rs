@@ -1,6 +1,7 @@
 //! Unsolicited neighbour advertisements (RFC 4861, section 7.2.6): the same for IPv6 as ARP announcements for IPv4.
 
 use super::arp::Mac;
+use super::duplicate::{NEIGHBOUR_SOLICITATION, solicited_node};
 use socket2::{Domain, Protocol, Socket, Type};
 use std::io;
 use std::net::{Ipv6Addr, SocketAddrV6};
@@ -10,6 +11,8 @@ pub(super) const NEIGHBOUR_ADVERTISEMENT: u8 = 136;
 const OVERRIDE: u8 = 0x20;
 /// The option with the sender's hardware address. Its length is one unit of eight bytes.
 pub(super) const TARGET_HARDWARE: [u8; 2] = [2, 1];
+/// The same in a solicitation.
+const SOURCE_HARDWARE: [u8; 2] = [1, 1];
 const ALL_NODES: Ipv6Addr = Ipv6Addr::new(0xff02, 0, 0, 0, 0, 0, 0, 1);
 /// Routers do not forward packets with this hop limit, and receivers accept no other (section 7.1.2).
 pub(super) const HOP_LIMIT: u8 = 255;
@@ -35,6 +38,14 @@ impl NeighbourSocket {
     pub fn announce(&self, address: Ipv6Addr) -> io::Result<()> {
         let all = SocketAddrV6::new(ALL_NODES, 0, 0, self.index);
         self.socket.send_to(&advertisement(self.mac, address), &all.into()).map(drop)
+    }
+
+    /// Asks the host with `address` for an advertisement to this host alone (section 7.2.2).
+    pub fn solicit(&self, address: Ipv6Addr) -> io::Result<()> {
+        let header = [NEIGHBOUR_SOLICITATION, 0, 0, 0, 0, 0, 0, 0];
+        let message = [&header[..], &address.octets(), &SOURCE_HARDWARE, &self.mac].concat();
+        let group = SocketAddrV6::new(solicited_node(address), 0, 0, self.index);
+        self.socket.send_to(&message, &group.into()).map(drop)
     }
 }
 

@@ -1,18 +1,15 @@
 //! Driver `netlink`. It adds the addresses to an interface for one second at a time. So the kernel removes them if this
 //! process no longer confirms that it leads.
 
-use super::arp::{self, ArpSocket};
 use super::driver::{Driver, Finding};
 use super::interface;
-use super::neighbour::NeighbourSocket;
-use super::rtnetlink::{Assigned, Link, Rtnetlink};
+use super::rtnetlink::{Assigned, Rtnetlink};
+use super::segment::{Frame, Segment};
 use std::io;
 use std::net::IpAddr;
 
 /// The lifetime of an address in seconds. The kernel accepts only whole seconds.
 pub(super) const LIFETIME: u32 = 1;
-/// The driver looks for other hosts with the address after this many renewals, which is every ten seconds.
-const PROBE_EVERY: u32 = 50;
 
 /// Adds addresses to an interface with rtnetlink, and announces them with ARP and neighbour advertisements. Needs
 /// CAP_NET_ADMIN and CAP_NET_RAW.
@@ -22,18 +19,9 @@ pub struct Netlink {
     /// This node's own addresses, which are never removed.
     own: Vec<IpAddr>,
     kernel: Rtnetlink,
-    bound: Option<Bound>,
+    bound: Option<Segment>,
     held: Vec<IpAddr>,
-    renewals: u32,
     findings: Vec<Finding>,
-}
-
-/// The interface and its sockets.
-struct Bound {
-    link: Link,
-    arp: ArpSocket,
-    /// An error on a host without IPv6. It matters only for an IPv6 address.
-    neighbours: io::Result<NeighbourSocket>,
 }
 
 impl Netlink {
@@ -44,18 +32,18 @@ impl Netlink {
     /// When the kernel cannot be reached.
     pub fn new(interface: Option<String>, own: Vec<IpAddr>) -> io::Result<Self> {
         let kernel = Rtnetlink::open()?;
-        Ok(Self { interface, own, kernel, bound: None, held: Vec::new(), renewals: 0, findings: Vec::new() })
+        Ok(Self { interface, own, kernel, bound: None, held: Vec::new(), findings: Vec::new() })
     }
 
     /// The present interface. An error if it does not exist or is down.
-    fn bound(&mut self) -> io::Result<&Bound> {
+    fn bound(&mut self) -> io::Result<&Segment> {
         let own = self.own.first().copied();
         let link = interface::find(&mut self.kernel, self.interface.as_deref(), own)?;
         interface::is_up(&link)?;
         match self.bound.take() {
             Some(bound) if bound.link == link => Ok(self.bound.insert(bound)),
             // The interface is another card, or has a new name.
-            _ => Ok(self.bound.insert(Bound::new(link)?)),
+            _ => Ok(self.bound.insert(Segment::on(link)?)),
         }
     }
 
@@ -72,30 +60,6 @@ impl Netlink {
     fn put(&mut self, address: IpAddr) -> io::Result<()> {
         let index = self.bound()?.link.index;
         self.kernel.put(index, address, LIFETIME).map_err(|e| change(e, "added", address))
-    }
-
-    /// Asks the link whether another host has one of `addresses`. Answers become findings.
-    fn probe(&self, addresses: &[IpAddr]) -> io::Result<()> {
-        let Some(bound) = &self.bound else { return Ok(()) };
-        addresses.iter().try_for_each(|address| match address {
-            IpAddr::V4(address) => bound.arp.probe(*address),
-            IpAddr::V6(_) => Ok(()),
-        })
-    }
-}
-
-impl Bound {
-    fn new(link: Link) -> io::Result<Self> {
-        let mac = interface::mac(&link)?;
-        let raw = |e: io::Error| match e.kind() {
-            io::ErrorKind::PermissionDenied => {
-                io::Error::other(format!("CAP_NET_RAW is missing to announce an address on {}", link.name))
-            }
-            _ => e,
-        };
-        let arp = ArpSocket::open(link.index, mac).map_err(raw)?;
-        let neighbours = NeighbourSocket::open(link.index, mac).map_err(raw);
-        Ok(Self { link, arp, neighbours })
     }
 }
 
@@ -127,8 +91,7 @@ impl Driver for Netlink {
             }
             self.put(*address)?;
         }
-        self.renewals += 1;
-        if self.renewals.is_multiple_of(PROBE_EVERY) { self.probe(addresses) } else { Ok(()) }
+        Ok(())
     }
 
     fn lower(&mut self, addresses: &[IpAddr]) -> io::Result<()> {
@@ -137,17 +100,9 @@ impl Driver for Netlink {
     }
 
     fn announce(&mut self, addresses: &[IpAddr]) -> io::Result<()> {
-        let bound = self.bound()?;
-        for address in addresses {
-            match address {
-                IpAddr::V4(address) => bound.arp.announce(*address)?,
-                IpAddr::V6(address) => match &bound.neighbours {
-                    Ok(socket) => socket.announce(*address)?,
-                    Err(error) => return Err(io::Error::other(format!("{address} cannot be announced: {error}"))),
-                },
-            }
-        }
-        self.probe(addresses)
+        let segment = self.bound()?;
+        // The answers to the probes become findings.
+        addresses.iter().try_for_each(|address| segment.announce(*address).and_then(|()| segment.probe(*address)))
     }
 
     fn check(&mut self) -> io::Result<()> {
@@ -161,13 +116,13 @@ impl Driver for Netlink {
     }
 
     fn findings(&mut self) -> Vec<Finding> {
-        let claims = self.bound.as_ref().map(|bound| bound.arp.claims());
-        match claims {
-            Some(Ok(claims)) => {
-                for (address, mac) in claims {
-                    let address = IpAddr::V4(address);
-                    if self.held.contains(&address) {
-                        self.findings.push(Finding::Stranger { address, hardware: arp::text(mac) });
+        match self.bound.as_ref().map(Segment::frames) {
+            Some(Ok(frames)) => {
+                for frame in frames {
+                    if let Frame::Owns { address, hardware, .. } = frame
+                        && self.held.contains(&address)
+                    {
+                        self.findings.push(Finding::Stranger { address, hardware });
                     }
                 }
             }

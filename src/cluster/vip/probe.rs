@@ -34,17 +34,17 @@ pub(super) fn holder(link: &Link, address: IpAddr) -> io::Result<Option<Mac>> {
     }
 }
 
-pub(super) fn ask(
+pub(super) fn ask<T>(
     probe: impl Fn() -> io::Result<()>,
-    answer: impl Fn() -> io::Result<Option<Mac>>,
-) -> io::Result<Option<Mac>> {
+    answer: impl Fn() -> io::Result<Option<T>>,
+) -> io::Result<Option<T>> {
     for _ in 0..PROBES {
         probe()?;
         let sent = Instant::now();
         while sent.elapsed() < ANSWER {
             std::thread::sleep(LOOK);
-            if let Some(mac) = answer()? {
-                return Ok(Some(mac));
+            if let Some(found) = answer()? {
+                return Ok(Some(found));
             }
         }
     }

@@ -5,6 +5,7 @@ use netlink_packet_core::{
 };
 use netlink_packet_route::address::{AddressAttribute, AddressFlags, AddressMessage, CacheInfo};
 use netlink_packet_route::link::{LinkAttribute, LinkFlags, LinkMessage};
+use netlink_packet_route::route::{RouteAttribute, RouteMessage, RouteType};
 use netlink_packet_route::{AddressFamily, RouteNetlinkMessage};
 use netlink_sys::{Socket, SocketAddr, protocols::NETLINK_ROUTE};
 use std::io;
@@ -81,6 +82,18 @@ impl Rtnetlink {
     pub fn links(&mut self) -> io::Result<Vec<Link>> {
         let replies = self.ask(RouteNetlinkMessage::GetLink(LinkMessage::default()), NLM_F_DUMP)?;
         Ok(replies.into_iter().filter_map(link).collect())
+    }
+
+    /// Whether the route to `address` ends on this host.
+    pub fn is_local(&mut self, address: IpAddr) -> io::Result<bool> {
+        let host = host_address(0, address).header;
+        let mut message = RouteMessage::default();
+        message.header.address_family = host.family;
+        message.header.destination_prefix_length = host.prefix_len;
+        message.attributes.push(RouteAttribute::Destination(address.into()));
+        let replies = self.ask(RouteNetlinkMessage::GetRoute(message), NLM_F_ACK)?;
+        let is_local = |reply: &RouteNetlinkMessage| matches!(reply, RouteNetlinkMessage::NewRoute(route) if route.header.kind == RouteType::Local);
+        Ok(replies.iter().any(is_local))
     }
 
     /// Sends one request and reads all its replies.
@@ -168,5 +181,6 @@ mod tests {
         let lo = links.iter().find(|l| l.name == "lo").unwrap();
         let home = Assigned { index: lo.index, address: IpAddr::from([127, 0, 0, 1]), prefix: 8 };
         assert!(kernel.addresses().unwrap().contains(&home));
+        assert!(kernel.is_local(home.address).unwrap());
     }
 }

@@ -4,7 +4,7 @@ use parking_lot::Mutex;
 use std::net::IpAddr;
 use std::time::{Duration, Instant};
 
-/// The driver looks for strangers every ten seconds. One that was not found in this time has gone.
+/// The driver looks for strangers every five seconds. One that was not found in this time has gone.
 const STRANGER_GONE: Duration = Duration::from_secs(25);
 
 /// Another machine that answers for a virtual address.
