@@ -15,7 +15,7 @@ pub struct Split {
     pub counter: u64,
     /// The last log entry before the new epoch.
     pub index: u64,
-    /// The time of the promotion. `None` if an operator has chosen this part after a conflict.
+    /// Later changes of the other part are a split-brain. `None` if an operator has chosen this part after a conflict.
     pub at: Option<Millis>,
 }
 

@@ -87,6 +87,8 @@ pub(super) trait Core: Send + Sync + 'static {
     async fn snapshot(&self, vote: Vote, meta: SnapshotMeta, data: SnapshotReader) -> Result<Vote, PeerError>;
     async fn initialize(&self, members: BTreeMap<u64, NodeInfo>) -> Result<(), String>;
     async fn change(&self, members: Members, retain: bool) -> Result<LogId, String>;
+    /// Makes `me` the only one of two voters, in a single step.
+    async fn shrink_to(&self, me: u64) -> Result<(), String>;
     /// Starts an election. With `pre_vote`, only asks whether this node could win.
     async fn elect(&self, pre_vote: bool) -> Result<(), String>;
     async fn transfer_to(&self, node_id: u64) -> Result<(), String>;
@@ -199,6 +201,14 @@ impl<M: RaftStateMachine<TypeConfig>> Core for Engine<M> {
         let written: Result<_, RaftError<TypeConfig, ClientWriteError<TypeConfig>>> =
             self.raft.change_membership(members, retain).await;
         written.map(|w| w.log_id).map_err(|e| e.to_string())
+    }
+
+    async fn shrink_to(&self, me: u64) -> Result<(), String> {
+        let present = self.raft.server_metrics().borrow_watched().membership_config.clone();
+        let nodes: BTreeMap<_, _> = present.nodes().map(|(id, info)| (*id, info.clone())).collect();
+        let alone = Membership::new(vec![[me].into()], nodes).map_err(|e| e.to_string())?;
+        let unchanged = Precondition::LastMembershipLogId { last_membership_log_id: *present.log_id() };
+        self.raft.append_membership(alone, EntryPayload::Blank, [unchanged]).await.map(drop).map_err(|e| e.to_string())
     }
 
     async fn elect(&self, pre_vote: bool) -> Result<(), String> {

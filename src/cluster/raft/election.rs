@@ -5,6 +5,7 @@
 //! as the fallback.
 
 use super::core::{Core, MetricsWatch};
+use super::inbound::Inbound;
 use super::peer::{Leaving, NodeReport};
 use super::peers::Peers;
 use super::timing::Timing;
@@ -51,8 +52,8 @@ fn rank(metrics: &MetricsWatch, peers: &Peers, own: &NodeReport) -> usize {
     data_nodes.filter(|other| other.voter && Some(other.node_id) != leader && order(other) < order(own)).count()
 }
 
-/// Runs on a data node until Raft ends. `report` returns the node's own report.
-pub(super) async fn stand_in_turn(core: &dyn Core, timing: &Timing, peers: &Peers, report: impl Fn() -> NodeReport) {
+/// Runs on a data node until Raft ends.
+pub(super) async fn stand_in_turn(core: &dyn Core, timing: &Timing, peers: &Peers, inbound: &Inbound) {
     let metrics = core.metrics();
     let mut handled = None;
     loop {
@@ -66,14 +67,15 @@ pub(super) async fn stand_in_turn(core: &dyn Core, timing: &Timing, peers: &Peer
         if lease_end(&metrics, timing) != end {
             continue;
         }
-        let turns = rank(&metrics, peers, &report()) + usize::from(due.elapsed() > STALL);
+        let turns = rank(&metrics, peers, &inbound.own_report()) + usize::from(due.elapsed() > STALL);
         for _ in 0..turns {
             sleep(timing.lease() / TURNS_IN_A_LEASE).await;
         }
         // A new heartbeat moves the end, and a vote for another candidate removes it.
         if lease_end(&metrics, timing) == end {
             handled = end;
-            if can_replace_leader(&metrics)
+            // A leader that is refused still runs, and can vote.
+            if (can_replace_leader(&metrics) || inbound.refuses_leader())
                 && let Err(error) = core.elect(true).await
             {
                 return tracing::debug!(error, "Raft has ended, and with it the elections");

@@ -39,6 +39,10 @@ pub struct Inbound {
     handed: Mutex<Option<Vote>>,
     /// When each node last sent something as the leader.
     heard: Mutex<std::collections::BTreeMap<u64, Instant>>,
+    /// See [`Self::refuse_leader`].
+    refused: Mutex<Option<(Vote, Instant)>>,
+    /// See [`Self::last_report`].
+    reported: Mutex<Option<Instant>>,
 }
 
 pub(super) struct InboundParts {
@@ -70,6 +74,8 @@ impl Inbound {
             report,
             handed: Mutex::default(),
             heard: Mutex::default(),
+            refused: Mutex::default(),
+            reported: Mutex::default(),
         }
     }
 
@@ -122,8 +128,26 @@ impl Inbound {
     /// A refusal, or an error because this node has stopped.
     pub async fn append(&self, from: u64, request: Append) -> Result<Appended, PeerError> {
         self.check_leader(from, &request.vote)?;
-        self.heard.lock().insert(from, Instant::now());
+        self.hear(from, &request.vote)?;
         self.core.append(request).await
+    }
+
+    fn hear(&self, leader: u64, vote: &Vote) -> Result<(), Refusal> {
+        if self.refused.lock().is_some_and(|(refused, until)| refused == *vote && Instant::now() < until) {
+            return Err(Refusal::Remote("this node sees no service from the leader, and wants another one".into()));
+        }
+        self.heard.lock().insert(leader, Instant::now());
+        Ok(())
+    }
+
+    /// Acknowledges nothing to the present leader for this long. If a majority does so, its lease ends.
+    pub fn refuse_leader(&self, duration: std::time::Duration) {
+        let vote = self.metrics.borrow().vote;
+        *self.refused.lock() = Some((vote, Instant::now() + duration));
+    }
+
+    pub(super) fn refuses_leader(&self) -> bool {
+        self.refused.lock().is_some_and(|(_, until)| Instant::now() < until)
     }
 
     /// Accepts appends until one is refused.
@@ -138,7 +162,7 @@ impl Inbound {
             let checked = request.and_then(|r| {
                 inbound.check_member(from)?;
                 inbound.check_leader(from, &r.vote)?;
-                inbound.heard.lock().insert(from, Instant::now());
+                inbound.hear(from, &r.vote)?;
                 Ok(r)
             });
             // The stream ends, so the caller sends a new request and receives the reason.
@@ -246,6 +270,17 @@ impl Inbound {
     /// The status report of this node.
     #[must_use]
     pub fn report(&self) -> NodeReport {
+        *self.reported.lock() = Some(Instant::now());
+        self.own_report()
+    }
+
+    /// The same for this node's own use.
+    pub(super) fn own_report(&self) -> NodeReport {
         (self.report)()
+    }
+
+    /// When another node last asked for a report.
+    pub fn last_report(&self) -> Option<std::time::Instant> {
+        self.reported.lock().map(Instant::into_std)
     }
 }

@@ -1,6 +1,7 @@
 //! Decides until when this node may serve. This depends on the acknowledgements of a quorum, not
 //! only on the role of leader.
 
+use super::alone::StandIn;
 use super::core::MetricsWatch;
 use super::probing::{Outcome, Probe, Probing};
 use super::timing::Timing;
@@ -46,6 +47,7 @@ pub struct LeaseGuard {
     /// Wakes the role when one of these two has changed.
     pub(super) switched: Arc<Notify>,
     pub(super) timing: Arc<Timing>,
+    pub(super) stand_in: Arc<StandIn>,
     me: u64,
     witness: bool,
 }
@@ -55,6 +57,7 @@ impl LeaseGuard {
         metrics: MetricsWatch,
         store: Arc<dyn StoreCheck>,
         timing: Arc<Timing>,
+        stand_in: Arc<StandIn>,
         me: u64,
         witness: bool,
     ) -> Self {
@@ -65,6 +68,7 @@ impl LeaseGuard {
             barred: Arc::default(),
             switched: Arc::default(),
             timing,
+            stand_in,
             me,
             witness,
         }
@@ -112,7 +116,11 @@ impl LeaseGuard {
         }
         let others = configs.iter().flatten().filter(|id| **id != self.me);
         let others = others.filter_map(|id| Some((*id, metrics.heartbeat.as_ref()?.get(id)?.as_ref()?.0)));
-        let until = self.timing.lease_end(metrics.last_quorum_acked?.0, others);
+        let acked = metrics.last_quorum_acked?.0;
+        if !self.stand_in.is_real(acked) {
+            return None;
+        }
+        let until = self.timing.lease_end(acked, others);
         debug_assert!(metrics.last_applied.map(|id| id.index) <= metrics.last_log_index, "applied beyond the log");
         (until > now).then_some(Leading { leader, until })
     }

@@ -1,6 +1,7 @@
 //! Replication with openraft. Only this crate and `store` use openraft.
 
 mod agreement;
+mod alone;
 mod ballot;
 mod branch;
 mod changes;

@@ -132,6 +132,30 @@ impl Membership {
         }
     }
 
+    /// See [`super::Replica::continue_alone`]. It does not wait for its turn: a change in progress needs the lost voter.
+    pub(super) async fn become_sole_voter(&self) -> Result<(), MembershipError> {
+        match tokio::time::timeout(CHANGE_TIMEOUT, self.core.shrink_to(self.me)).await {
+            Ok(shrunk) => shrunk.map_err(MembershipError::Raft),
+            Err(_) => Err(MembershipError::NotConfirmed),
+        }
+    }
+
+    /// Whether no entry can be committed without `node`, by the newest membership and by the committed one.
+    #[must_use]
+    pub fn needs(&self, node: u64) -> bool {
+        let metrics = self.core.metrics();
+        let metrics = metrics.borrow();
+        let memberships = [&metrics.membership_config, &metrics.committed_membership_config];
+        let mut sets = memberships.into_iter().flat_map(|membership| membership.get_joint_config());
+        sets.all(|voters| voters.contains(&node) && voters.len() <= 2)
+    }
+
+    /// The index of the newest membership that is known here.
+    #[must_use]
+    pub fn index(&self) -> u64 {
+        self.core.metrics().borrow().membership_config.log_id().map_or(0, |id| id.index)
+    }
+
     /// Completes a change that another leader has started.
     ///
     /// # Errors

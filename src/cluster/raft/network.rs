@@ -1,5 +1,6 @@
 //! Connects openraft to [`Peer`]s, and adds the timeouts that openraft does not have.
 
+use super::alone::StandIn;
 use super::config::{AFTER_REFUSAL, APPEND_STALL, SNAPSHOT_TIMEOUT};
 use super::core::SnapshotBytes;
 use super::pacing::{LazyCommits, Paced, StandbyProgress};
@@ -26,6 +27,7 @@ pub(super) struct Network<S> {
     pub connect: Arc<dyn Connect>,
     pub snapshots: Arc<dyn SnapshotBytes<S>>,
     pub standby: Arc<StandbyProgress>,
+    pub stand_in: Arc<StandIn>,
 }
 
 impl<S: Send + 'static> Network<S> {
@@ -37,6 +39,7 @@ impl<S: Send + 'static> Network<S> {
             peer: self.connect.peer(target, node, lane),
             snapshots: self.snapshots.clone(),
             standby: self.standby.clone(),
+            stand_in: None,
             streaming,
         }
     }
@@ -51,7 +54,7 @@ impl<S: Send + 'static> RaftNetworkFactory<C> for Network<S> {
 
     /// Each heartbeat is one call, because a stream would cost more.
     async fn new_heartbeat_client(&mut self, target: u64, node: &NodeInfo) -> Client<S> {
-        self.client(target, node, Lane::Main, false)
+        Client { stand_in: Some(self.stand_in.clone()), ..self.client(target, node, Lane::Main, false) }
     }
 
     async fn new_snapshot_client(&mut self, target: u64, node: &NodeInfo) -> Client<S> {
@@ -67,6 +70,8 @@ pub(super) struct Client<S> {
     peer: Arc<dyn Peer>,
     snapshots: Arc<dyn SnapshotBytes<S>>,
     standby: Arc<StandbyProgress>,
+    /// Only for heartbeats.
+    stand_in: Option<Arc<StandIn>>,
     streaming: bool,
 }
 
@@ -107,8 +112,16 @@ impl<S: Send + 'static> RaftNetworkV2<C> for Client<S> {
         request: AppendEntriesRequest<C>,
         option: RPCOption,
     ) -> Result<AppendResult<C>, RPCError<C>> {
-        let call = self.peer.append(request);
-        let response = self.timed(RPCTypes::AppendEntries, Stretch::timeout(option.hard_ttl()), call).await?;
+        let matching = request.prev_log_id;
+        let call = self.timed(RPCTypes::AppendEntries, Stretch::timeout(option.hard_ttl()), self.peer.append(request));
+        let response = match &self.stand_in {
+            Some(stand_in) => tokio::select! {
+                biased;
+                () = stand_in.answer() => return Ok(Ok(matching)),
+                response = call => response?,
+            },
+            None => call.await?,
+        };
         Ok(response.map_err(Into::into))
     }
 

@@ -1,6 +1,7 @@
 //! One replica. It connects Raft, the network, the proposer, the lease, the members and the role.
 
 use super::agreement::{Agreement, Taken};
+use super::alone::StandIn;
 use super::branch::Branch;
 use super::changes::{self, Changes, Pace};
 use super::clock::{Stamper, Watch};
@@ -39,6 +40,11 @@ use tokio::net::TcpListener;
 use tokio::sync::{mpsc, watch};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
+
+/// How long a replica that stops waits for the other nodes to close their connections.
+const CLOSE: Duration = Duration::from_secs(1);
+/// The same if none of them answers. The wait then delays a takeover.
+const CLOSE_ALONE: Duration = Duration::from_millis(50);
 
 /// A running replica.
 pub struct Replica {
@@ -132,12 +138,19 @@ impl Replica {
         };
         let config = openraft_config(&options.cluster_id, options.timings)?;
         let timing = Timing::new(options.timings, options.stretch);
-        let network = Network { me, connect: connect.clone(), snapshots: snapshots.clone(), standby: Arc::default() };
+        let stand_in = Arc::<StandIn>::default();
+        let network = Network {
+            me,
+            connect: connect.clone(),
+            snapshots: snapshots.clone(),
+            standby: Arc::default(),
+            stand_in: stand_in.clone(),
+        };
 
         let raft = timing.stretch.scope(Raft::new(me, config, network, log, machine)).await;
         let raft = raft.map_err(|e| ReplicaError::Start(e.to_string()))?;
         let core: Arc<dyn Core> = Arc::new(Engine { raft, snapshots, stretch: timing.stretch.clone() });
-        let guard = LeaseGuard::new(core.metrics(), view.clone(), timing.clone(), me, is_witness);
+        let guard = LeaseGuard::new(core.metrics(), view.clone(), timing.clone(), stand_in, me, is_witness);
         let stop = CancellationToken::new();
         if is_witness {
             let (metrics, connect, stop) = (core.metrics(), connect.clone(), stop.clone());
@@ -241,7 +254,7 @@ impl Replica {
                 witness::play(core, me, &timing, hold_until, shorter_log, stop).await;
             } else {
                 hold_elections(core.clone(), me, hold_until, stop.clone()).await;
-                stop.run_until_cancelled(election::stand_in_turn(&*core, &timing, &peers, || inbound.report())).await;
+                stop.run_until_cancelled(election::stand_in_turn(&*core, &timing, &peers, &inbound)).await;
             }
         });
     }
@@ -420,6 +433,12 @@ impl Replica {
         self.peers.views().values().filter_map(PeerView::fresh).cloned().collect()
     }
 
+    /// The last known data of each peer, however old it is.
+    #[must_use]
+    pub fn peer_views(&self) -> std::collections::BTreeMap<u64, PeerView> {
+        self.peers.views()
+    }
+
     /// What the other data nodes report now about probes.
     #[must_use]
     pub fn probing_of_data_nodes(&self) -> Vec<(u64, Probing)> {
@@ -429,7 +448,10 @@ impl Replica {
     /// The status of this replica and its peers.
     #[must_use]
     pub fn status(&self) -> ReplicaStatus {
-        let metrics = self.core.metrics().borrow().clone();
+        let mut metrics = self.core.metrics().borrow().clone();
+        for acked in metrics.heartbeat.iter_mut().flat_map(|all| all.values_mut()) {
+            acked.take_if(|at| !self.guard.stand_in.is_real(at.0));
+        }
         let me = self.options.node_id;
         let voters: Vec<u64> = metrics.membership_config.voter_ids().collect();
         ReplicaStatus {
@@ -521,7 +543,8 @@ impl Replica {
         }
         self.tasks.close();
         // The listener waits for its connections. The other nodes close them when Raft no longer answers.
-        if tokio::time::timeout(Duration::from_secs(1), self.tasks.wait()).await.is_err() {
+        let patience = if self.peers.fresh_reports() > 0 { CLOSE } else { CLOSE_ALONE };
+        if tokio::time::timeout(patience, self.tasks.wait()).await.is_err() {
             tracing::debug!("some connections of other nodes are still open");
         }
     }

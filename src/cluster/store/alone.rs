@@ -3,10 +3,12 @@
 use super::LogStore;
 use super::open::{Store, StoreOptions};
 use super::types::{Entry, LeaderId, LogId, NodeInfo, TypeConfig, Vote};
+use license::Millis;
 use openraft::storage::{RaftLogReader, RaftLogStorage, RaftLogStorageExt};
 use openraft::{EntryPayload, Membership, StorageHelper};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
+use std::ops::RangeInclusive;
 use std::path::Path;
 
 impl Store {
@@ -19,18 +21,44 @@ impl Store {
     /// # Errors
     /// When the store cannot be opened or written, or `node_id` is no member.
     pub async fn make_sole_voter(dir: &Path, options: StoreOptions, node_id: u64) -> io::Result<u64> {
+        Ok(Self::split_off(dir, options, node_id).await?.0)
+    }
+
+    /// As [`Self::make_sole_voter`], and also returns the time of the last command in the log, applied or not.
+    ///
+    /// # Errors
+    /// See [`Self::make_sole_voter`].
+    pub async fn split_off(dir: &Path, options: StoreOptions, node_id: u64) -> io::Result<(u64, Millis)> {
         let dir = dir.to_owned();
         let opened = tokio::task::spawn_blocking(move || Self::open(&dir, options)).await?;
         let (mut log, mut machine, handle) = opened?;
-        let mut helper = StorageHelper::<TypeConfig, _, _>::new(&mut log, &mut machine).with_id(node_id);
-        let known = helper.get_membership().await.map_err(io::Error::other);
-        let done = match known.map(|known| known.effective().membership().clone()) {
-            Ok(known) => append(&mut log, node_id, &known).await,
-            Err(error) => Err(error),
+        let done = async {
+            let mut helper = StorageHelper::<TypeConfig, _, _>::new(&mut log, &mut machine).with_id(node_id);
+            let known = helper.get_membership().await.map_err(io::Error::other)?;
+            let last = append(&mut log, node_id, known.effective().membership()).await?;
+            let applied = handle.applied().borrow().map_or(0, |id| id.index);
+            let unapplied = last_stamp(&mut log, applied + 1..=last).await?;
+            Ok((last, unapplied.unwrap_or_else(|| handle.state().now())))
         };
+        let done = done.await;
         tokio::task::spawn_blocking(move || handle.close()).await?;
         done
     }
+}
+
+/// The time stamp of the last batch among these entries.
+async fn last_stamp(log: &mut LogStore, indexes: RangeInclusive<u64>) -> io::Result<Option<Millis>> {
+    let mut reader = log.get_log_reader().await;
+    for index in indexes.rev() {
+        for entry in reader.try_get_log_entries(index..=index).await? {
+            if let EntryPayload::Normal(envelope) = &entry.payload
+                && let Ok(batch) = envelope.open(entry.log_id.leader_id, None)
+            {
+                return Ok(Some(batch.stamp.at));
+            }
+        }
+    }
+    Ok(None)
 }
 
 async fn append(log: &mut LogStore, node_id: u64, known: &Membership<u64, NodeInfo>) -> io::Result<u64> {
