@@ -16,7 +16,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio::runtime::Handle;
 use tokio::sync::{mpsc, oneshot, watch};
-use vip::{Bind, Driver, Finding, Holder, Hook, Netlink};
+use vip::{Bind, Driver, Finding, Holder, Hook, HookControl, Netlink};
 
 /// A finding that stays true becomes an event again only after this time.
 const REPEAT: Duration = Duration::from_secs(600);
@@ -30,12 +30,17 @@ pub(super) fn hold(
     served: Served,
     ports: Arc<Ports>,
     addresses: watch::Receiver<Vec<IpAddr>>,
+    control: Arc<HookControl>,
 ) -> Result<(oneshot::Receiver<()>, mpsc::UnboundedReceiver<Finding>)> {
     let (findings, found) = mpsc::unbounded_channel();
     let report = member.health.holding.clone();
     let stop = member.ended.child_token();
     let holder = Holder { guard: Arc::new(served), stage: ports, addresses, report, findings, stop };
-    let end = vip::hold(holder, driver(&member.config)?, Handle::current());
+    let driver = match &member.config.vip.driver {
+        VipDriver::Hook { add, remove } => Box::new(Hook::new(add.clone(), remove.clone()).with_control(control)),
+        _ => driver(&member.config)?,
+    };
+    let end = vip::hold(holder, driver, Handle::current());
     Ok((end.context("starting the thread of the virtual IP")?, found))
 }
 

@@ -2,7 +2,6 @@
 
 use super::lifecycle::{HALTED, Node};
 use super::{promote, retired};
-use calls::Progress;
 use ha::identity::{NodeIdentity, write_whole};
 use ha::observation::finding::{Finding, Found};
 use std::sync::Arc;
@@ -34,10 +33,8 @@ async fn carry_out(node: &Node, identity: &Arc<NodeIdentity>, finding: Finding) 
             }
         }
         Finding::Fenced(peer) => {
-            let why = format!("{} fenced {peer} and became active without a quorum", identity.file.name);
-            match promote::go_alone(node, false, why, &Progress::channel().0).await {
-                Ok(_) => tracing::warn!(node = peer, "the other node was fenced; this node serves alone"),
-                Err(error) => tracing::error!(%error, "the other node was fenced, but this one cannot continue alone"),
+            if let Err(error) = promote::take_over(node, &peer).await {
+                tracing::error!(%error, "the other node is lost, but this one cannot continue alone");
             }
         }
     }

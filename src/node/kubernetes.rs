@@ -19,6 +19,8 @@ const GIVE_UP: Duration = Duration::from_secs(3);
 const GIVE_UP_CLAIMED: Duration = Duration::from_secs(15);
 /// A dry run may succeed where the update fails. This pause keeps two such nodes from handing over back and forth.
 const QUARANTINE: Duration = Duration::from_secs(30);
+/// A standby reports the end of a failure this late. The active node may not have tried again yet, and would hand over.
+const RECOVER: Duration = Duration::from_secs(10);
 
 /// The start of the failed action, by which the health check knows it.
 pub const POINT_SERVICE: &str = "point the Service";
@@ -64,6 +66,9 @@ async fn claim(member: &LocalMember, service: &Service, active: bool, failing: &
             && let Some(FailedAction { what, why, .. }) = &failed
         {
             tracing::error!(why, "cannot {what}; check the chart's Role, and that pods may reach the API server");
+        }
+        if *failing && !active && failed.is_none() {
+            tokio::time::sleep(RECOVER).await;
         }
         *failing = failing_since.is_some_and(|(_, since)| *failing || since.elapsed() >= patience);
         let lasting = failed.as_ref().filter(|_| *failing);

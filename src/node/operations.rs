@@ -13,6 +13,7 @@ use ha::failover::{drill, switchover};
 use ha::identity::set_aside;
 use ha::joining::invite;
 use ha::keys::{certify, sealing};
+use ha::membership::tiebreaker;
 use ha::membership::{deploy, leave, preflight};
 use ha::probing::outside;
 use ha::recovery::{digests, restore};
@@ -25,6 +26,7 @@ use proto::admin::{
     CertifyNodeRequest, Check, DrillReport, FenceDrillReport, InitializeReply, PairingCode, PromoteRequest,
     PromotionStakes, ProvisionRequest, RestartRequest, SetAside, SwitchoverReport, SwitchoverRequest,
 };
+use std::net::IpAddr;
 use upstream::Asked;
 
 #[async_trait]
@@ -47,6 +49,7 @@ impl ClusterControl for Node {
         let status = &mut advised.status;
         if let Some(member) = self.member() {
             upgrade::describe(&member.replica, status);
+            advised.pair = status::pair::describe(&member);
         }
         if let Some(waits) = self.set_up_waits.lock().clone() {
             let first = if self.uninitialised().is_ok() { "This node has no data yet." } else { &status.verdict };
@@ -76,6 +79,25 @@ impl ClusterControl for Node {
     async fn deploy(&self, request: Deploy, progress: Progress) -> Result<(), AdminError> {
         let member = self.need_member()?;
         member.unless_ended(deploy::deploy(&member, request, &progress)).await
+    }
+
+    async fn deploy_with_tiebreaker(
+        &self,
+        request: Deploy,
+        address: IpAddr,
+        progress: Progress,
+    ) -> Result<(), AdminError> {
+        let member = self.need_member()?;
+        member.unless_ended(deploy::deploy_with(&member, request, Some(address), &progress)).await
+    }
+
+    async fn check_tiebreaker(&self, address: IpAddr) -> Result<(), AdminError> {
+        let member = self.need_member()?;
+        member.unless_ended(tiebreaker::need_usable(&member, address)).await
+    }
+
+    async fn find_tiebreaker(&self, address: IpAddr) -> Result<String, AdminError> {
+        tiebreaker::find(&self.config(), address).await
     }
 
     async fn switchover(

@@ -11,7 +11,8 @@ use ha::recovery::promote::{self, Resolution};
 use ha::recovery::twins;
 use net::AdminError;
 use proto::admin::{PromoteRequest, PromotionStakes};
-use raft::Branch;
+use raft::{Branch, Replica};
+use std::sync::Arc;
 
 /// `ha promote`.
 pub async fn promote(
@@ -28,24 +29,29 @@ pub async fn promote(
         }
         return Ok(stakes);
     }
+    promote::until_settled(&*node.need_member()?).await;
     if request.only_look {
         return promote::stakes(&*node.need_member()?);
     }
     let why = format!("{} was promoted without a quorum", node.config().name);
-    let stakes = go_alone(node, request.accept_data_loss, why, progress).await?;
+    let (change, stakes) = promote::promotion(&*node.need_member()?, request.accept_data_loss, why)?;
+    promote::announce(&*node.need_member()?).await;
+    go_to(node, &change, progress).await?;
     note_operation(&*node.need_member()?, progress, &format!("the promotion of {}", node.config().name)).await;
     Ok(stakes)
 }
 
-/// Promotes this node for the reason `why`. The caller holds the lock.
-pub async fn go_alone(
-    node: &Node,
-    accept_data_loss: bool,
-    why: String,
-    progress: &Progress,
-) -> Result<PromotionStakes, AdminError> {
-    let (change, stakes) = promote::promotion(&*node.need_member()?, accept_data_loss, why)?;
-    go_to(node, &change, progress).await.map(|()| stakes)
+/// Continues without the other node of a pair, if its rules still allow that. The caller holds the lock.
+pub async fn take_over(node: &Node, peer: &str) -> Result<(), AdminError> {
+    let Some(takeover) = promote::takeover(&*node.need_member()?, peer)? else { return Ok(()) };
+    let replica = stop(node).await?;
+    if takeover.needs_last_election && !replica.was_elected_last() {
+        drop(replica);
+        return node.start_running().await.map_err(internal);
+    }
+    start_in(node, replica, &takeover.change, &Progress::channel().0).await?;
+    tracing::warn!(node = peer, "the other node is lost; this node serves alone");
+    Ok(())
 }
 
 /// `ha resolve`.
@@ -77,8 +83,17 @@ async fn go_to(node: &Node, change: &Change, progress: &Progress) -> Result<(), 
     if change.how == How::Alone {
         progress.step(format!("Setting a copy of the data aside as {}...", change.aside));
     }
+    start_in(node, stop(node).await?, change, progress).await
+}
+
+/// Returns the stopped replica.
+async fn stop(node: &Node) -> Result<Arc<Replica>, AdminError> {
     let replica = node.need_member()?.replica.clone();
     node.stop_running("this node goes to another epoch of the cluster").await;
+    Ok(replica)
+}
+
+async fn start_in(node: &Node, replica: Arc<Replica>, change: &Change, progress: &Progress) -> Result<(), AdminError> {
     // A leader that is cut off, or whose disk hangs, has the address until the lease that this node has renewed ends.
     let lease = replica.lease_left();
     drop(replica);

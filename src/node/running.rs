@@ -8,11 +8,12 @@ use super::site::Site;
 use super::sync::UpstreamKeeper;
 use super::{address, certificates, kubernetes, news, supervisor};
 use anyhow::{Context, Result};
-use config::NodeRole;
+use config::{NodeRole, VipDriver};
 use futures::future::BoxFuture;
 use ha::addresses::moved;
 use ha::failover::fence::Fencer;
-use ha::failover::{gray, takeover};
+use ha::failover::lookout::Lookout;
+use ha::failover::{depose, gray, takeover};
 use ha::keys::renewal::Renewal;
 use ha::keys::sealing;
 use ha::member::{LocalMember, upgrade_period};
@@ -30,7 +31,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
 use tokio_util::task::TaskTracker;
-use vip::Stage;
+use vip::{HookControl, Stage};
 
 /// How long all parts may take to end before they are cut off.
 const SHUTDOWN: Duration = Duration::from_secs(10);
@@ -71,7 +72,8 @@ impl Running {
     /// The tasks of every member, also of a witness.
     fn run_member(&self, process: &Process) {
         let reporter = || Reporter::new(self.member.identity.clone(), process.findings.clone());
-        self.spawn(|m| async move { gray::watch(&m.replica, &m.health, &m.failed, &m.sightings, &m.clock).await });
+        self.spawn(|m| async move { gray::watch_member(&m).await });
+        self.spawn(|m| async move { depose::watch(&m.replica).await });
         self.spawn(|m| async move { moved::follow(&m.replica).await });
         self.spawn(|m| async move { m.redirects.keep(&m.replica).await });
         self.spawn(|m| async move { timing::follow(&m.config.data_dir, &m.replica).await });
@@ -114,7 +116,11 @@ impl Running {
         if let Some(socket) = process.supervisor.clone() {
             self.tasks.spawn(supervisor::inform(socket, member.replica.clone(), wanted.clone(), member.ended.clone()));
         }
-        let (removed, findings) = address::hold(&member, served.clone(), ports.clone(), wanted)?;
+        let hook = Arc::new(HookControl::new(Arc::new(served.clone())));
+        let (removed, findings) = address::hold(&member, served.clone(), ports.clone(), wanted, hook.clone())?;
+        if matches!(config.vip.driver, VipDriver::Hook { .. }) {
+            self.spawn(|m| async move { ha::failover::hook::steer(&m, &hook).await });
+        }
         self.tasks.spawn(removed);
         self.spawn(|m| async move { address::note(&m.replica, &m.sightings, findings).await });
         self.spawn(|m| async move {
@@ -133,11 +139,14 @@ impl Running {
         });
         self.spawn(|m| async move { epoch::conclude(&m.config.data_dir, &m.replica, &served.ready).await });
         self.spawn(kubernetes::keep_service);
+        let reporter = Reporter::new(member.identity.clone(), process.findings.clone());
+        let connector = probe::peer_connector()?;
+        let lookout = Lookout::start(member.clone()).context("starting the thread that watches the other nodes")?;
+        self.spawn(|_| lookout.run(reporter.clone(), connector));
         if let Some(fence) = config.fence.clone() {
-            let reporter = Reporter::new(member.identity.clone(), process.findings.clone());
             self.spawn(|m| async move {
                 let LocalMember { replica, failed, clock, config, .. } = &*m;
-                Fencer { fence: &fence, replica, failed, reporter, clock, own: config.raft.listen.ip() }.run().await;
+                Fencer { fence: &fence, replica, failed, reporter, clock, own: config.address }.run().await;
             });
         }
 

@@ -3,7 +3,7 @@
 use connectors::kubernetes::Service;
 use ha::member::LocalMember;
 use ha::observation::facts::{active_name, look};
-use ha::probing::ingress::{CLUSTER_HEADER, Ingress, PROBE_AGENT, cluster_tag};
+use ha::probing::ingress::{CLUSTER_HEADER, Ingress, PAIR_HEADER, PROBE_AGENT, cluster_tag, pair_intent};
 use ha::twins::Twins;
 use http::header::{HOST, USER_AGENT};
 use http::{HeaderMap, HeaderName, HeaderValue, Uri};
@@ -81,7 +81,14 @@ impl ServingGuard for Served {
             self.ingress.note_health_check();
         }
         let tag = HeaderValue::try_from(cluster_tag(&self.replica.options().cluster_id));
-        tag.into_iter().map(|tag| (HeaderName::from_static(CLUSTER_HEADER), tag)).collect()
+        let mut response: HeaderMap =
+            tag.into_iter().map(|tag| (HeaderName::from_static(CLUSTER_HEADER), tag)).collect();
+        if headers.get(USER_AGENT).is_some_and(|agent| agent == PROBE_AGENT)
+            && let Some(intent) = pair_intent(&self.replica)
+        {
+            response.insert(PAIR_HEADER, HeaderValue::from_static(intent));
+        }
+        response
     }
 
     fn has_quorum(&self) -> bool {

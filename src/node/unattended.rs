@@ -113,7 +113,7 @@ async fn get_data(node: &Node, discovery: &Discovery, failures: &mut u32) -> Res
 
 /// Deploys the cluster when all peers have joined.
 async fn complete(member: &LocalMember, discovery: &Discovery, failures: &mut u32) -> Result<()> {
-    let (Cluster { peers, names, vip, .. }, state) = (&discovery.cluster, member.state());
+    let (Cluster { peers, names, vip, tiebreaker, .. }, state) = (&discovery.cluster, member.state());
     let joined = |peer: &String| state.members().any(|m| !m.is_retired() && m.public_address == *peer);
     if let Some(peer) = peers.iter().find(|peer| !joined(peer)) {
         let theirs = discovery.greet(peer, false).await?.cluster_id;
@@ -123,7 +123,9 @@ async fn complete(member: &LocalMember, discovery: &Discovery, failures: &mut u3
     }
     let (progress, mut told) = Progress::channel();
     let request = Deploy { vip: vip.clone(), names: names.clone(), interface: None, dry_run: false };
-    let Err(error) = deploy::deploy(member, request, &progress.by(ACTOR)).await else { return Ok(()) };
+    let Err(error) = deploy::deploy_with(member, request, *tiebreaker, &progress.by(ACTOR)).await else {
+        return Ok(());
+    };
     let mut failed = Vec::new();
     while let Ok(line) = told.try_recv() {
         if let Told::Check(check) = line

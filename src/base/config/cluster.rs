@@ -20,6 +20,8 @@ pub struct Cluster {
     pub vip: Vec<IpAddr>,
     pub secret_file: Option<PathBuf>,
     pub password_file: Option<PathBuf>,
+    /// As `ha deploy --tiebreaker`.
+    pub tiebreaker: Option<IpAddr>,
 }
 
 impl Cluster {
@@ -49,6 +51,7 @@ impl Cluster {
                 "products need one address: set `cluster.vip`, or `cluster.name` for a load balancer",
             ),
             (!several && !self.vip.is_empty(), "`cluster.vip` needs at least two nodes in `cluster.peers`"),
+            (self.tiebreaker.is_some() && self.vip.is_empty(), "`cluster.tiebreaker` needs `cluster.vip`"),
             (in_family(false).max(in_family(true)) > 1, "`cluster.vip` has at most one IPv4 and one IPv6 address"),
             (
                 self.secret_file.iter().chain(&self.password_file).any(|file| !file.is_absolute()),

@@ -4,7 +4,7 @@
 //! Within an epoch, Raft keeps the replicas equal. When an operator promotes a node without a quorum, this node starts
 //! a new epoch and continues alone. A node that comes back from the old epoch then gives way to it.
 
-use crate::identity::set_aside::{FOLDER, Keep, STORE, keep};
+use crate::identity::set_aside::{self, FOLDER, Keep, STORE, keep};
 use crate::identity::{IdentityError, NodeFile, NodeIdentity, read_whole, remove_leftover, write_whole};
 use crate::observation::finding::{Finding, Reporter};
 use anyhow::{Context, Result};
@@ -33,6 +33,15 @@ const LIFE: &str = "incarnation.raise";
 const SPLITS: &str = "splits.json";
 /// The highest number of stored starts. A node that missed more promotions gives way without a conflict.
 const MOST_SPLITS: usize = 16;
+/// As [`Change::at`], it stands for the time of the last command in the log. Any later change of another node is then a
+/// split-brain.
+pub(crate) const NO_LOSS: Millis = Millis(0);
+/// The end of the reason for a change of epoch that no operator has asked for.
+pub(crate) const AUTOMATIC: &str = "and became active without a quorum";
+/// The end of the reason for set-aside data that is not the only copy of any change.
+pub(crate) const REDUNDANT: &str = "; it has every change of this data";
+/// So many such copies are kept.
+const MOST_REDUNDANT: usize = 2;
 /// The wait after a command has failed.
 const RETRY: Duration = Duration::from_secs(1);
 
@@ -55,11 +64,11 @@ pub struct Change {
     pub epoch_counter: u64,
     /// Random 128 bits as hex.
     pub epoch_id: String,
-    /// The name of the set-aside data.
+    /// The name of the set-aside data. With [`How::Alone`], it is empty if no copy is needed.
     pub aside: String,
     /// The reason, for people.
     pub why: String,
-    /// When it was decided.
+    /// The operator has given up what other nodes have changed until this time. See [`NO_LOSS`].
     pub at: Millis,
     /// The number of ids that other nodes may have assigned after the split.
     pub skip_ids: u64,
@@ -93,12 +102,15 @@ impl Change {
         let mut splits = self.splits.clone();
         match self.how {
             How::Alone => {
-                set_aside(data_dir, self, Keep::Copy).await?;
-                let index = go_on_alone(data_dir, &file).await?;
-                splits.push(Split { counter: self.epoch_counter, index, at: Some(self.at) });
+                if !self.aside.is_empty() {
+                    set_aside(data_dir, self, Keep::Copy).await?;
+                }
+                let (index, last_command) = go_on_alone(data_dir, &file).await?;
+                let at = if self.at == NO_LOSS { last_command } else { self.at };
+                splits.push(Split { counter: self.epoch_counter, index, at: Some(at) });
             }
             How::Kept => {
-                let index = go_on_alone(data_dir, &file).await?;
+                let (index, _) = go_on_alone(data_dir, &file).await?;
                 splits.push(Split { counter: self.epoch_counter, index, at: None });
             }
             How::FromOthers => {
@@ -122,10 +134,10 @@ impl Change {
     }
 }
 
-/// Makes this node the only voter. Returns the last log entry before this.
-async fn go_on_alone(data_dir: &Path, file: &NodeFile) -> Result<u64> {
+/// Makes this node the only voter. Returns the last log entry before this, and the time of the last command.
+async fn go_on_alone(data_dir: &Path, file: &NodeFile) -> Result<(u64, Millis)> {
     let store = data_dir.join(STORE);
-    let alone = Store::make_sole_voter(&store, StoreOptions::default(), file.node_id);
+    let alone = Store::split_off(&store, StoreOptions::default(), file.node_id);
     let last = alone.await.context("making this node the only voter")?;
     // There is no other node to copy from.
     remove_leftover(&data_dir.join(REJOINING))?;
@@ -267,10 +279,16 @@ pub(crate) fn rejoining(data_dir: &Path) -> bool {
 
 /// Ends [`rejoining`] when the node votes again.
 pub async fn rejoined(data_dir: &Path, replica: &Replica) {
-    if replica.until_votes().await.is_ok()
-        && let Err(error) = remove_leftover(&data_dir.join(REJOINING))
-    {
+    if replica.until_votes().await.is_err() {
+        return;
+    }
+    if let Err(error) = remove_leftover(&data_dir.join(REJOINING)) {
         tracing::warn!(%error, "after a restart this node waits for a leader before it starts an election");
+    }
+    let data_dir = data_dir.to_owned();
+    let deleting = tokio::task::spawn_blocking(move || set_aside::delete_oldest(&data_dir, REDUNDANT, MOST_REDUNDANT));
+    if let Err(error) = deleting.await.unwrap_or_else(|error| Err(error.into())) {
+        tracing::warn!(%error, "old set-aside data stays; delete it with `licraft ha set-aside delete NAME`");
     }
 }
 

@@ -17,12 +17,15 @@ pub struct AdvisedStatus {
     pub peer_errors: Vec<pb::PeerError>,
     #[serde(serialize_with = "name_checks")]
     pub name_checks: Vec<pb::NameCheck>,
+    /// `None` unless the cluster is two data nodes without a witness.
+    #[serde(serialize_with = "pair")]
+    pub pair: Option<pb::Pair>,
 }
 
 impl AdvisedStatus {
     #[must_use]
     pub const fn new(status: ClusterStatus, advice: Vec<Advice>) -> Self {
-        Self { status, advice, peer_errors: Vec::new(), name_checks: Vec::new() }
+        Self { status, advice, peer_errors: Vec::new(), name_checks: Vec::new(), pair: None }
     }
 }
 
@@ -38,6 +41,29 @@ fn name_checks<S: Serializer>(checks: &[pb::NameCheck], serializer: S) -> Result
         let state = kebab_case(check.state().as_str_name(), "NAME_STATE_");
         BTreeMap::from([("name", check.name.clone()), ("state", state), ("detail", check.detail.clone())])
     }))
+}
+
+fn pair<S: Serializer>(pair: &Option<pb::Pair>, serializer: S) -> Result<S::Ok, S::Error> {
+    #[derive(Serialize)]
+    struct Json<'a> {
+        mode: &'a str,
+        tiebreaker: &'a str,
+        fencing_nodes: &'a [String],
+        last_fence_drill: Option<String>,
+        survives: &'a str,
+        assumption: &'a str,
+        recommendation: &'a str,
+    }
+    let json = pair.as_ref().map(|pair| Json {
+        mode: &pair.mode,
+        tiebreaker: &pair.tiebreaker,
+        fencing_nodes: &pair.fencing_nodes,
+        last_fence_drill: pair.last_fence_drill_ms.map(|at| machine::rfc3339(license::Millis(at))),
+        survives: &pair.survives,
+        assumption: &pair.assumption,
+        recommendation: &pair.recommendation,
+    });
+    json.serialize(serializer)
 }
 
 fn kebab_case(value: &str, prefix: &str) -> String {
@@ -93,11 +119,12 @@ pub enum Remedy {
     CheckDns,
     SetAddress,
     CheckLoadBalancer,
+    Switchover,
 }
 
 impl From<AdvisedStatus> for pb::ClusterStatus {
-    fn from(AdvisedStatus { status, advice, peer_errors, name_checks }: AdvisedStatus) -> Self {
-        Self { advice: advice.into_iter().map(Into::into).collect(), peer_errors, name_checks, ..status.into() }
+    fn from(AdvisedStatus { status, advice, peer_errors, name_checks, pair }: AdvisedStatus) -> Self {
+        Self { advice: advice.into_iter().map(Into::into).collect(), peer_errors, name_checks, pair, ..status.into() }
     }
 }
 
@@ -106,7 +133,8 @@ impl From<pb::ClusterStatus> for AdvisedStatus {
         let advice = std::mem::take(&mut status.advice).into_iter().map(Into::into).collect();
         let peer_errors = std::mem::take(&mut status.peer_errors);
         let name_checks = std::mem::take(&mut status.name_checks);
-        Self { status: status.into(), advice, peer_errors, name_checks }
+        let pair = status.pair.take();
+        Self { status: status.into(), advice, peer_errors, name_checks, pair }
     }
 }
 
@@ -126,6 +154,7 @@ impl From<Advice> for pb::Advice {
             Remedy::CheckDns => pb::Remedy::CheckDns,
             Remedy::SetAddress => pb::Remedy::SetAddress,
             Remedy::CheckLoadBalancer => pb::Remedy::CheckLoadBalancer,
+            Remedy::Switchover => pb::Remedy::Switchover,
         };
         Self { action: action.into(), node, command, only_if_lost }
     }
@@ -148,6 +177,7 @@ impl From<pb::Advice> for Advice {
             pb::Remedy::CheckDns => Remedy::CheckDns,
             pb::Remedy::SetAddress => Remedy::SetAddress,
             pb::Remedy::CheckLoadBalancer => Remedy::CheckLoadBalancer,
+            pb::Remedy::Switchover => Remedy::Switchover,
         };
         Self { action, node: advice.node, command: advice.command, only_if_lost: advice.only_if_lost }
     }

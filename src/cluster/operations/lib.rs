@@ -2,12 +2,14 @@
 //! administration depend on no replication.
 
 mod advice;
+mod pair;
 mod status;
 mod timing;
 mod upgrade;
 mod wire;
 
 pub use advice::{Advice, AdvisedStatus, Remedy};
+pub use pair::{PairMode, Seconds, tiebreaker_assumption};
 pub use status::*;
 pub use timing::FailoverTiming;
 pub use upgrade::Upgrade;
@@ -87,6 +89,26 @@ pub trait ClusterControl: Send + Sync + 'static {
     /// First does all checks and reports them through `progress`. If one fails, it returns an error and changes
     /// nothing. Then it makes the joined nodes voters, and sets the virtual address.
     async fn deploy(&self, request: Deploy, progress: Progress) -> Result<(), AdminError>;
+
+    /// As [`Self::deploy`], and sets the tiebreaker of a pair.
+    async fn deploy_with_tiebreaker(
+        &self,
+        _request: Deploy,
+        _tiebreaker: IpAddr,
+        _progress: Progress,
+    ) -> Result<(), AdminError> {
+        Err(not_built())
+    }
+
+    /// Checks on all data nodes whether the cluster can use this tiebreaker.
+    async fn check_tiebreaker(&self, _address: IpAddr) -> Result<(), AdminError> {
+        Err(not_built())
+    }
+
+    /// The MAC address that answers this node for a tiebreaker.
+    async fn find_tiebreaker(&self, _address: IpAddr) -> Result<String, AdminError> {
+        Err(not_built())
+    }
 
     /// A planned change of the active node. `dry_run` only reports the checks and returns `None`.
     async fn switchover(

@@ -40,6 +40,7 @@ impl From<ClusterStatus> for pb::ClusterStatus {
             advice: Vec::new(),
             peer_errors: Vec::new(),
             name_checks: Vec::new(),
+            pair: None,
             conflict: s.conflict,
         }
     }

@@ -4,7 +4,9 @@ pub use connectors::settings::{Input, Setting};
 
 use connectors::settings::{BACKUP_KEEP, BACKUP_PASSPHRASE, DIRECTORY_CHECK, LDAP, OPENID, OUTGOING, TRUST, setting};
 use license::{Settings, State};
-use operations::{FailoverTiming, Upgrade};
+use net::{AdminError, Kind};
+use operations::{FailoverTiming, PairMode, Seconds, Upgrade};
+use std::net::IpAddr;
 use upstream::VendorRoot;
 
 /// The settings by group.
@@ -59,6 +61,18 @@ pub const GROUPS: [(&str, &[Setting]); 11] = {
             setting(FailoverTiming::SETTING, "Failover timing", OneOf(&FailoverTiming::NAMES), FailoverTiming::NAMES[0],
                 "how long a node may be unresponsive before a failover: fast 0.6 s, moderate 2.4 s, slow 6 s; choose a \
                  slower one for overloaded machines or slow links"),
+            setting(PairMode::SETTING, "Pair mode", OneOf(&PairMode::NAMES), PairMode::NAMES[0],
+                "which node of two serves alone when the other fails: strict, neither; continue, the active node; \
+                 tiebreaker, either one"),
+            setting(PairMode::TIEBREAKER_SETTING, "Tiebreaker", Text, "",
+                "a router in the subnet of a pair, with which the standby takes over; nodes that both reach it must \
+                 also reach each other"),
+            setting(Seconds::FENCE_DELAY.key, "Fence delay", Number("seconds", 1, 600), Seconds::FENCE_DELAY.default,
+                "how long the active node waits for a lost standby before it runs the fence command"),
+            setting(Seconds::FENCE_TIMEOUT.key, "Fence timeout", Number("seconds", 1, 600), Seconds::FENCE_TIMEOUT.default,
+                "how long the fence command may run"),
+            setting(Seconds::HOOK_TIMEOUT.key, "Hook timeout", Number("seconds", 1, 600), Seconds::HOOK_TIMEOUT.default,
+                "how long a command of the virtual IP driver `hook` may run"),
             setting(Upgrade::SETTING, "Finish an upgrade after", Number("days", 1, 365), Upgrade::DEFAULT_DAYS,
                 "how long you can roll back after the last node has started the new release"),
             DIRECTORY_CHECK,
@@ -97,6 +111,11 @@ pub(crate) fn set(setting: &Setting, settings: &mut Settings, text: &str, state:
         FailoverTiming::SETTING if state.data_version() < 3 && !text.is_empty() && text != setting.default => {
             return Err("it must be fast until the upgrade is finished with `licraft ha upgrade --finish`".into());
         }
+        PairMode::TIEBREAKER_SETTING if !text.is_empty() && text.parse::<IpAddr>().is_err() => {
+            return Err("it must be an IP address, as in 10.0.0.1".into());
+        }
+        // Even the default is stored, so that the first deployment keeps this choice.
+        PairMode::SETTING if !text.is_empty() => drop(settings.named.insert(setting.key.to_owned(), text)),
         "host-common-name" => settings.host_common_name = text,
         "central-url" => settings.central_url = text,
         "vendor-root" => {
@@ -108,5 +127,26 @@ pub(crate) fn set(setting: &Setting, settings: &mut Settings, text: &str, state:
         "directory-roles" => setting.put(settings, crate::roles::checked_rules(&text, state)?),
         _ => setting.put(settings, text),
     }
+    Ok(())
+}
+
+/// Makes the pair's mode and its tiebreaker fit each other, after a request has changed one or both of them.
+///
+/// # Errors
+/// For the mode `tiebreaker` without an address.
+pub(crate) fn align_pair(settings: &mut Settings, before: &Settings) -> Result<(), AdminError> {
+    let is_changed = |key| value(settings, key) != value(before, key);
+    let address = value(settings, PairMode::TIEBREAKER_SETTING).parse().ok();
+    let mode = match (value(settings, PairMode::SETTING), address) {
+        (_, Some(address)) if is_changed(PairMode::TIEBREAKER_SETTING) => PairMode::Tiebreaker(address),
+        ("tiebreaker", None) if is_changed(PairMode::SETTING) => {
+            let error = AdminError::new(Kind::Invalid, "this mode needs an address").at(PairMode::TIEBREAKER_SETTING);
+            return Err(error.run("settings set tiebreaker ADDRESS"));
+        }
+        ("tiebreaker", None) | ("continue", Some(_)) => PairMode::Continue,
+        ("strict", Some(_)) => PairMode::Strict,
+        _ => return Ok(()),
+    };
+    mode.store(settings);
     Ok(())
 }

@@ -79,11 +79,12 @@ fn node_file() -> Vec<(&'static str, String, &'static str)> {
         (
             "fence.command",
             none(),
-            "a list: the [fence command](../cluster.md#two-nodes-with-a-fence-command) and its arguments",
+            "a list: the [fence command](../pair.md#fence-command) and its arguments",
         ),
         ("cluster.peers", none(), "for an [unattended setup](../unattended.md): `host` or `address` of all nodes"),
         ("cluster.name", none(), "the names that products use, as in `ha deploy --name`"),
         ("cluster.vip", none(), "the virtual IP, as in `ha deploy --vip`"),
+        ("cluster.tiebreaker", none(), "the tiebreaker of a pair, as in `ha deploy --tiebreaker`"),
         ("cluster.secret_file", none(), "a file with the join secret, the same on all nodes"),
         ("cluster.password_file", none(), "a file with the first password of `admin`; only the first peer reads it"),
     ]

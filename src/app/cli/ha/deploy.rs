@@ -6,7 +6,9 @@ use super::super::client::Client;
 use super::super::error::CliError;
 use super::super::stream;
 use super::super::terminal::Yes;
+use calls::PairMode;
 use license::Settings;
+use net::{AdminError, Kind};
 use proto::admin::certificates_client::CertificatesClient;
 use proto::admin::cluster_client::ClusterClient;
 use proto::admin::deploy_reply::Reply;
@@ -20,6 +22,7 @@ use std::process::ExitCode;
 #[derive(clap::Args, Debug)]
 #[command(after_help = "Examples:
   licraft ha deploy --vip 10.0.0.12
+  licraft ha deploy --vip 10.0.0.12 --tiebreaker 10.0.0.1
   licraft ha deploy --vip 10.0.0.12,2001:db8::12 --interface ens192
   licraft ha deploy --vip 10.0.0.12 --dry-run
   licraft ha deploy --name licenses.example.com
@@ -34,6 +37,9 @@ pub struct Args {
     /// commands use the first name.
     #[arg(long, value_name = "HOST[:PORT]", value_delimiter = ',')]
     name: Vec<String>,
+    /// For two nodes without a witness: a router in their subnet, with which the standby takes over by itself.
+    #[arg(long, value_name = "ADDRESS")]
+    tiebreaker: Option<std::net::IpAddr>,
     /// Network interface for the address. Default: the interface that reaches it.
     #[arg(long, value_name = "IF")]
     interface: Option<String>,
@@ -48,8 +54,12 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
     let client = context.active_client().await?;
     let vip: Vec<String> = args.vip.iter().map(ToString::to_string).collect();
     let names = ha::addresses::names::parse(&args.name)?;
-    if !names.is_empty() {
-        need_names(&client).await?;
+    if !names.is_empty() && !knows(&client, Settings::NAMES).await? {
+        return Err(ha::addresses::names::too_old().into());
+    }
+    if args.tiebreaker.is_some() && !knows(&client, PairMode::TIEBREAKER_SETTING).await? {
+        let error = AdminError::new(Kind::ClusterState, "this node runs a version without tiebreakers");
+        return Err(error.hint("upgrade both nodes first").into());
     }
     if let Some(warning) = warning(&client, &vip, &names).await? {
         eprintln!("WARNING: {warning}");
@@ -57,7 +67,9 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
             args.yes.confirm("Change the address for products?")?;
         }
     }
-    let request = DeployRequest { vip, names, interface: args.interface.unwrap_or_default(), dry_run: args.dry_run };
+    let tiebreaker = args.tiebreaker.map(|address| address.to_string()).unwrap_or_default();
+    let request =
+        DeployRequest { tiebreaker, vip, names, interface: args.interface.unwrap_or_default(), dry_run: args.dry_run };
     let replies = client.direct(request, |c, r| async move { ClusterClient::new(c).deploy(r).await }).await?;
     let mut checks = Checks::new(context.format);
     let ended = stream::each(replies, "deploying", |reply, spinner| match reply.reply {
@@ -77,15 +89,12 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
     Ok(ExitCode::SUCCESS)
 }
 
-/// An older node would ignore the names, and report success. It is known by its lack of their setting.
-async fn need_names(client: &Client) -> Result<(), CliError> {
+/// Whether the node has this setting. An older node would ignore the option for it, and report success.
+async fn knows(client: &Client, key: &str) -> Result<bool, CliError> {
     let reply = client
         .direct(ListSettingsRequest::default(), |c, r| async move { SettingsClient::new(c).list(r).await })
         .await?;
-    if reply.settings.iter().any(|setting| setting.key == Settings::NAMES) {
-        return Ok(());
-    }
-    Err(ha::addresses::names::too_old().into())
+    Ok(reply.settings.iter().any(|setting| setting.key == key))
 }
 
 /// Warns about the products if the cluster loses an address or a name. `None` if it keeps all.

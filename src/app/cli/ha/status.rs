@@ -4,7 +4,7 @@ use super::super::Context;
 use super::super::error::{CLUSTER_FORBIDS, CliError};
 use super::super::output::{Format, Row, cell, print_json, print_list, put, text_or_none};
 use super::render::{render_status, render_unreachable};
-use super::summary::render_summary;
+use super::summary::{render_pair, render_summary};
 use calls::{AdvisedStatus, ClusterState, NodeStatus};
 use proto::admin::StatusRequest;
 use proto::admin::cluster_client::ClusterClient;
@@ -31,7 +31,7 @@ pub async fn run(context: &Context) -> Result<ExitCode, CliError> {
     let advised = AdvisedStatus::from(reply);
     let status = &advised.status;
     match context.format {
-        Format::Table => put(&(render_summary(status) + &render_status(status))),
+        Format::Table => put(&(render_summary(status) + &render_pair(advised.pair.as_ref()) + &render_status(status))),
         Format::Json => print_json(&advised),
         Format::Plain => print_list(Format::Plain, "nodes", &status.nodes.iter().map(row).collect::<Vec<_>>()),
     }

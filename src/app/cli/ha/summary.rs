@@ -1,6 +1,8 @@
 //! The summary on top of `licraft ha status`.
 
 use calls::{ClusterState, ClusterStatus, NodeRole};
+use license::Millis;
+use proto::admin::Pair;
 
 /// Health, active node and address. Empty if this node serves nothing: scripts expect the error line first.
 pub fn render_summary(status: &ClusterStatus) -> String {
@@ -10,6 +12,25 @@ pub fn render_summary(status: &ClusterStatus) -> String {
     let own_address = status.this().filter(|_| is_standalone).map(|node| &node.public_address);
     let addresses = status.names.iter().chain(&status.vip.addresses).chain(own_address).map(String::as_str);
     format!("Health:       {health}\nActive node:  {}\nAddress:      {}\n\n", list(active), list(addresses))
+}
+
+/// What a pair survives. Empty for other clusters.
+pub(super) fn render_pair(pair: Option<&Pair>) -> String {
+    let Some(pair) = pair else { return String::new() };
+    let drill = pair.last_fence_drill_ms.map_or_else(|| "none".to_owned(), |at| machine::rfc3339(Millis(at)));
+    let fencing = match pair.fencing_nodes.as_slice() {
+        [] => "not configured".to_owned(),
+        nodes => format!("configured on {}; last drill: {drill}", nodes.join(" and ")),
+    };
+    let lines = [
+        ("Pair mode:", format!("{} {}", pair.mode, pair.tiebreaker)),
+        ("Fencing:", fencing),
+        ("Survives:", pair.survives.clone()),
+        ("Assumes:", pair.assumption.clone()),
+        ("Recommended:", pair.recommendation.clone()),
+    ];
+    let lines = lines.iter().filter(|(_, text)| !text.is_empty());
+    lines.map(|(label, text)| format!("{label:14}{}\n", text.trim_end())).collect::<String>() + "\n"
 }
 
 /// The same words as on the High Availability page.

@@ -29,7 +29,7 @@ pub struct Args {
 
 pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
     let client = context.active_client().await?;
-    let request = SwitchoverRequest { to: args.to.unwrap_or_default(), dry_run: args.dry_run };
+    let request = SwitchoverRequest { to: args.to.unwrap_or_default(), dry_run: args.dry_run, ..Default::default() };
     let replies = client.direct(request, |c, r| async move { ClusterClient::new(c).switchover(r).await }).await?;
     // A real switchover prints its report as data, not its checks.
     let mut checks = Checks::new(if args.dry_run { context.format } else { Format::Table });

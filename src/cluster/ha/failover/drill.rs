@@ -1,7 +1,8 @@
 //! Drills: a switchover to another node and back, and a test of the fence command. Both check
 //! that everything is as before.
 
-use super::{fence, switchover};
+use super::fence;
+use super::switchover::{self, Switched};
 use crate::member::LocalMember;
 use crate::member::audit::note_operation;
 use crate::membership::leave::STEP_ASIDE;
@@ -9,7 +10,7 @@ use crate::observation::facts::{is_fresh, look, whole_ms};
 use crate::recovery::digests;
 use license::{Command, DRILL_PASSED, NewEvent, Severity};
 use net::{AdminError, Kind};
-use operations::Progress;
+use operations::{Progress, Seconds};
 use proto::admin::{DrillReport, FenceDrillReport, SwitchoverRequest};
 use raft::{CAUGHT_UP_WITHIN, PeerStatus};
 use std::time::{Duration, Instant};
@@ -20,6 +21,8 @@ const OFF: Duration = Duration::from_secs(10);
 const BACK: Duration = Duration::from_mins(10);
 /// How long a product waits for a machine that has died, which a drill does not show.
 const HANGING_REQUEST_SECONDS: u64 = 10;
+/// The start of the event by which the status knows the last drill of the fence command.
+pub(crate) const FENCE_DRILL_PASSED: &str = "The fence drill passed";
 /// Marks a step that the CLI shows in every output format.
 pub const WARNING: &str = "WARNING: ";
 
@@ -35,10 +38,11 @@ pub async fn switch_and_return(local: &LocalMember, progress: &Progress) -> Resu
     note_operation(local, progress, "a drill").await;
     // Before the drill, which may cost those seats.
     let shortest_lease = local.state().seat_holders().map(|(_, seconds)| seconds).min();
-    let there = switchover::switchover(local, &SwitchoverRequest::default(), progress).await?;
-    let there = there.ok_or_else(|| AdminError::new(Kind::Internal, "the switchover gave no report"))?;
+    let there = switchover::switch(local, &SwitchoverRequest::default(), progress).await?;
+    let Switched { report: there, is_verified } =
+        there.ok_or_else(|| AdminError::new(Kind::Internal, "the switchover gave no report"))?;
     progress.step(format!("{} is active; clients waited {} ms.", there.to, there.gap_ms));
-    let back = switchover::ask_back(local, progress).await.map_err(|error| {
+    let back = switchover::ask_back(local, String::new(), progress).await.map_err(|error| {
         let what = format!("{} took over, but did not switch back", there.to);
         AdminError::new(Kind::ClusterState, what)
             .because(error.to_string())
@@ -49,19 +53,32 @@ pub async fn switch_and_return(local: &LocalMember, progress: &Progress) -> Resu
     })?;
     local.until_active().await?;
     progress.step(format!("{} is active again; clients waited {} ms.", back.to, back.gap_ms));
+    // Nothing but a request from outside shows that the commands of a hook have any effect.
+    if !is_verified && !local.hook_time().is_zero() && !local.state().settings().vip.is_empty() {
+        return Err(AdminError::new(Kind::ClusterState, "the drill has not passed: the virtual IP may not have moved")
+            .because(format!("the commands of the hook succeeded, but no other node has reached {} there", there.to))
+            .hint("licenses are served; add a witness, which can check this, or ")
+            .run("ha switchover")
+            .then(" and request /readyz from the products' network"));
+    }
     let digests = equal_digests(local).await?;
     let warning = shortest_lease.and_then(|seconds| lease_warning(there.gap_ms.max(back.gap_ms), seconds));
     let message = format!(
         "The drill passed: {} ms without service on the way to {}, {} ms on the way back.",
         there.gap_ms, there.to, back.gap_ms
     );
-    let event = NewEvent { severity: Severity::Informational, account: None, kind: DRILL_PASSED.to_owned(), message };
-    local.ledger().propose(0, progress.actor(), Command::NoteEvent { event }).await?;
+    note_passed(local, progress, message).await?;
     if let Some(warning) = warning {
         progress.step(format!("{WARNING}{warning}"));
         crate::commands::event(&*local.ledger(), Severity::Minor, "failed-action", warning).await;
     }
     Ok(DrillReport { other: there.to, there_ms: there.gap_ms, back_ms: back.gap_ms, digests })
+}
+
+async fn note_passed(local: &LocalMember, progress: &Progress, message: String) -> Result<(), AdminError> {
+    let event = NewEvent { severity: Severity::Informational, account: None, kind: DRILL_PASSED.to_owned(), message };
+    local.ledger().propose(0, progress.actor(), Command::NoteEvent { event }).await?;
+    Ok(())
 }
 
 /// A product renews after a third of its lease and retries within a sixth, so it survives a gap of half a lease.
@@ -92,6 +109,7 @@ pub async fn fence_and_wait(local: &LocalMember, progress: &Progress) -> Result<
     let back = began.elapsed();
     progress.step(format!("{other} is back and votes again."));
     let digests = equal_digests(local).await?;
+    note_passed(local, progress, format!("{FENCE_DRILL_PASSED}: {other} was off after {} ms.", whole_ms(off))).await?;
     Ok(FenceDrillReport { fenced: other, off_ms: whole_ms(off), back_ms: whole_ms(back), digests })
 }
 
@@ -127,7 +145,9 @@ async fn fence_other(local: &LocalMember, progress: &Progress) -> Result<(String
     progress.step(format!("Running {}...", fence.command.join(" ")));
     let began = Instant::now();
     let fenced = async {
-        fence::run(fence, &info).await.map_err(|e| format!("{e:#}"))?;
+        fence::run(fence, &info, Seconds::FENCE_TIMEOUT.of(local.state().settings()))
+            .await
+            .map_err(|e| format!("{e:#}"))?;
         match until(local, OFF, |peer| !is_fresh(peer)).await {
             true => Ok(()),
             false => Err(format!("the command ended with success, but {} still answers", other.name)),

@@ -1,37 +1,37 @@
 //! The fence command. In a cluster of two nodes without a witness, it makes sure that the other node is off. Then this
 //! node can be promoted without an operator.
 //!
-//! This happens only if the promotion can lose no data. When two nodes lose contact, the former leader runs its command
-//! first. The other node runs its command only after the first one has ended in any case. After that, their turns never
+//! This happens only if the promotion can lose no data, and only on a node that products can reach. When two nodes lose
+//! contact, the former leader runs its command first. While they reach each other on the public network, their turns never
 //! overlap.
 
+use crate::judge::Facts;
 use crate::observation::facts::look;
 use crate::observation::failed::{Failed, Unrecorded};
 use crate::observation::finding::{Finding, Reporter};
 use config::Fence;
 use machine::Clock;
 use machine::rfc3339;
-use operations::FailedAction;
+use operations::{FailedAction, Seconds};
 use raft::{Pace, Replica};
 use store::NodeInfo;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result, anyhow};
 use std::net::IpAddr;
-use std::process::Stdio;
+use std::process::Command;
 use std::time::{Duration, Instant};
-use tokio::io::AsyncReadExt;
-use tokio::process::Command;
+use tokio_util::sync::CancellationToken;
 
-/// While the other node is lost, this node checks its own link this often. A link gives no sign of a change.
-const CHECK_LINK: Duration = Duration::from_millis(100);
-/// The timeout for one command. Then it is killed, and this counts as a failure.
-const LIMIT: Duration = Duration::from_secs(10);
-/// The wait before the turn of the node that did not lead.
-const SECOND: Duration = Duration::from_secs(15);
-/// The time from one turn of a node to its next turn.
-const AGAIN: Duration = Duration::from_secs(30);
-/// How much output of a failed command the log contains.
-const MOST_OUTPUT: u64 = 2_000;
+/// While the other node is lost, this node checks this often whether it is its turn.
+const CHECK: Duration = Duration::from_millis(100);
+/// A check that comes this late shows that this node has not run, so the other one may be back.
+const PAUSE: Duration = Duration::from_secs(1);
+/// The length of a turn while the other node runs no command, for example because it is dead.
+const SHORT_TURN: Duration = Duration::from_secs(10);
+/// Otherwise a turn is this much longer than the timeout, because the nodes notice the loss at different times.
+const MARGIN: Duration = Duration::from_secs(3);
+/// After a problem of this node has ended, the other one gets this long to connect again.
+const RECONNECT: Duration = Duration::from_secs(10);
 
 /// Runs the command when the other node is lost.
 pub struct Fencer<'a> {
@@ -40,28 +40,53 @@ pub struct Fencer<'a> {
     pub failed: &'a Failed,
     pub reporter: Reporter,
     pub clock: &'a Clock,
-    /// The address that this node uses to reach the other one.
+    /// The public address of this node.
     pub own: IpAddr,
+}
+
+/// The turns of the two nodes during one loss of contact.
+struct Turns {
+    /// The start of the former leader's first turn, without the delay.
+    since: Instant,
+    leads: bool,
+    /// When this node's command has last ended.
+    tried: Option<Instant>,
+}
+
+impl Turns {
+    /// Whether a turn of this node has begun since its last command.
+    fn is_due(&self, now: Instant, delay: Duration, turn: Duration) -> bool {
+        let mut start = self.since + delay + if self.leads { Duration::ZERO } else { turn };
+        while self.tried.is_some_and(|tried| tried >= start) {
+            start += 2 * turn;
+        }
+        now >= start
+    }
 }
 
 impl Fencer<'_> {
     /// Reports when the other node is off.
     pub async fn run(self) {
-        let mut turn = None;
+        let mut turns: Option<Turns> = None;
         let mut logged = None;
         let mut unrecorded = Unrecorded::default();
         let mut changes = self.replica.changes(Pace::Normal);
         loop {
-            changes.next_or(turn.map(|_| Instant::now() + CHECK_LINK)).await;
-            let Some(peer) = lost(self.replica) else {
-                (turn, logged) = (None, None);
+            let checked = Instant::now();
+            changes.next_or(turns.as_ref().map(|_| checked + CHECK)).await;
+            let now = Instant::now();
+            let facts = look(self.replica);
+            let Some(peer) = lost(self.replica, &facts) else {
+                (turns, logged) = (None, None);
                 self.failed.set("fence", Vec::new());
                 unrecorded.record(self.replica, "failed-action").await;
                 continue;
             };
-            let problem = self.own_problem().await;
-            if problem != logged
-                && let Some(why) = &problem
+            let was_paused = turns.is_some() && now - checked > PAUSE;
+            let turns = turns.get_or_insert(Turns { since: now, leads: self.replica.was_elected_last(), tried: None });
+            let obstacle = facts.fence_obstacle();
+            if obstacle != logged
+                && let Some(why) = &obstacle
             {
                 tracing::warn!(
                     node = peer.name,
@@ -69,40 +94,29 @@ impl Fencer<'_> {
                     "the other node is lost, but this one may be the cause; it waits"
                 );
             }
-            logged = problem;
-            if logged.is_some() {
-                // After this, the other node needs time to connect again.
-                turn = Some(Instant::now() + SECOND);
+            logged = obstacle;
+            if logged.is_some() || was_paused {
+                turns.since = now + RECONNECT;
                 continue;
             }
-            let me = self.replica.options().node_id;
-            let leads = self.replica.roles().borrow().leader == Some(me);
-            let due = *turn.get_or_insert_with(|| Instant::now() + if leads { Duration::ZERO } else { SECOND });
-            if Instant::now() < due {
+            let settings = self.replica.ledger().state().settings().clone();
+            let timeout = Seconds::FENCE_TIMEOUT.of(&settings);
+            let turn = if peer_may_fence(&facts) { SHORT_TURN.max(timeout + MARGIN) } else { SHORT_TURN };
+            if !turns.is_due(now, Seconds::FENCE_DELAY.of(&settings), turn) {
                 continue;
             }
-            turn = Some(Instant::now() + AGAIN);
-            tracing::warn!(
-                node = peer.name,
-                command = self.fence.command.join(" "),
-                "the other node is lost; fencing it"
-            );
-            match run(self.fence, &peer).await {
+            let command = self.fence.command.join(" ");
+            tracing::warn!(node = peer.name, own = %self.own, command, "the other node is lost; fencing it");
+            match run(self.fence, &peer, timeout).await {
                 // The other node may have come back in the meantime.
-                Ok(()) if lost(self.replica).is_some() => self.reporter.report(Finding::Fenced(peer.name)),
+                Ok(()) if lost(self.replica, &look(self.replica)).is_some() => {
+                    self.reporter.report(Finding::Fenced(peer.name));
+                }
                 Ok(()) => {}
                 Err(error) => unrecorded.put(self.failed_to(&peer.name, &format!("{error:#}"))),
             }
+            turns.tried = Some(Instant::now());
         }
-    }
-
-    /// Why this node itself may be the reason for the lost contact.
-    async fn own_problem(&self) -> Option<String> {
-        let own = self.own;
-        let link = tokio::task::spawn_blocking(move || vip::cut_off(own)).await;
-        let facts = look(self.replica);
-        let trouble = || facts.this().and_then(|this| this.trouble.clone()).unwrap_or_else(|| "it is stopping".into());
-        link.unwrap_or_else(|error| Some(error.to_string())).or_else(|| (!facts.may_fence()).then(trouble))
     }
 
     /// Shows the failure in the status. Returns the message for an event, which is recorded
@@ -118,35 +132,30 @@ impl Fencer<'_> {
 }
 
 /// The only other node, if it is lost and this one can continue without losing data.
-fn lost(replica: &Replica) -> Option<NodeInfo> {
-    let lost = look(replica).lost()?.id;
-    let waits = replica.guard().barred() || !replica.lease_left().is_zero();
-    if waits { None } else { replica.membership().members().remove(&lost) }
+fn lost(replica: &Replica, facts: &Facts) -> Option<NodeInfo> {
+    let lost = facts.lost()?;
+    // A node whose disk hangs keeps the lease alive.
+    let may_return = !lost.here && !replica.lease_left().is_zero();
+    if may_return || replica.guard().barred() { None } else { replica.membership().members().remove(&lost.id) }
+}
+
+/// Whether the lost node may be running its own command. One that still reports is lost for a problem of its own.
+fn peer_may_fence(facts: &Facts) -> bool {
+    let says_so = facts.this().and_then(|this| this.pair()).is_some_and(|pair| pair.peer_may_fence);
+    says_so && facts.lost().is_some_and(|peer| !peer.here)
 }
 
 /// Runs the command. Exit code 0 means that the other node is off.
-pub(crate) async fn run(fence: &Fence, peer: &NodeInfo) -> Result<()> {
+pub(crate) async fn run(fence: &Fence, peer: &NodeInfo, timeout: Duration) -> Result<()> {
     let (program, arguments) = fence.command.split_first().context("the fence command has no program")?;
-    let mut child = Command::new(program)
+    let mut command = Command::new(program);
+    command
         .args(arguments)
         .env("LICRAFT_PEER_NAME", &peer.name)
         .env("LICRAFT_PEER_ADDRESS", &peer.public_address)
-        .env("LICRAFT_PEER_CLUSTER_ADDRESS", &peer.cluster_address)
-        .stdin(Stdio::null())
-        .stdout(Stdio::null())
-        .stderr(Stdio::piped())
-        .kill_on_drop(true)
-        .spawn()
-        .with_context(|| format!("starting {program}"))?;
-    let errors = child.stderr.take();
-    let ended = async {
-        let mut said = String::new();
-        if let Some(errors) = errors {
-            errors.take(MOST_OUTPUT).read_to_string(&mut said).await?;
-        }
-        let status = child.wait().await?;
-        ensure!(status.success(), "{program} ended with {status}: {}", said.trim());
-        Ok(())
-    };
-    tokio::time::timeout(LIMIT, ended).await.with_context(|| format!("{program} did not finish within {LIMIT:?}"))?
+        .env("LICRAFT_PEER_CLUSTER_ADDRESS", &peer.cluster_address);
+    let dropped = CancellationToken::new();
+    let _kills_on_drop = dropped.clone().drop_guard();
+    let ended = tokio::task::spawn_blocking(move || vip::run_command(command, timeout, &|| !dropped.is_cancelled()));
+    ended.await?.map_err(|error| anyhow!("{program} {error}"))
 }

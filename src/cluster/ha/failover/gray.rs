@@ -1,12 +1,16 @@
 //! Gray failures: the leader runs, but cannot do its work, so it hands over to another node. It detects a disk that
 //! hangs, an interface that is down, a listener that no longer answers, and a public network that others find dead.
 
+use super::brake::Brake;
+use super::probation::Probation;
 use crate::commands::event;
 use crate::judge::{Facts, Member, Reach};
+use crate::member::LocalMember;
 use crate::observation::facts::look;
 use crate::observation::failed::Failed;
 use crate::observation::health::Health;
 use crate::observation::sightings::Sightings;
+use crate::probing::probe::time_to_move;
 use license::{Millis, Severity};
 use machine::Clock;
 use operations::FailedAction;
@@ -29,56 +33,118 @@ type Problem = (String, &'static str, String);
 
 /// Watches for trouble and publishes it. Hands over when the trouble of this node lasts, or when this
 /// node will soon be offline.
+pub async fn watch_member(local: &LocalMember) {
+    let LocalMember { replica, health, failed, sightings, clock, .. } = local;
+    Watcher::new(replica, health, sightings, Some(local)).run(failed, clock).await;
+}
+
+/// As [`watch_member`], for a replica without a data directory or a hook.
 pub async fn watch(replica: &Replica, health: &Health, failed: &Failed, sightings: &Sightings, clock: &Clock) {
-    let name = &replica.options().info.name;
-    let mut changes = replica.changes(Pace::Normal);
-    let mut holding = health.holding.subscribe();
-    let mut since: BTreeMap<Problem, (Millis, Instant)> = BTreeMap::new();
-    let mut tried: Option<Instant> = None;
-    let mut active_since: Option<Instant> = None;
-    let mut better_reached = BTreeSet::new();
-    loop {
-        let now = Instant::now();
-        let trying_address = health.trying_address.try_lock().is_err();
-        let facts = look(replica);
-        let unserved = facts.active.is_none().then(|| health.unserved_since.lock().unwrap_or_else(|| clock()));
-        *health.unserved_since.lock() = unserved;
-        active_since = (facts.active == Some(facts.me)).then(|| active_since.unwrap_or(now));
-        let informed = active_since.is_some_and(|since| since.elapsed() >= FRESH_PROBES);
-        note_better_reached(&facts, &mut better_reached);
-        let all = problems(&facts);
-        since.retain(|problem, _| all.contains(problem));
-        for problem in all {
-            since.entry(problem).or_insert_with(|| (clock(), Instant::now()));
+    Watcher::new(replica, health, sightings, None).run(failed, clock).await;
+}
+
+struct Watcher<'a> {
+    replica: &'a Replica,
+    health: &'a Health,
+    sightings: &'a Sightings,
+    local: Option<&'a LocalMember>,
+    since: BTreeMap<Problem, (Millis, Instant)>,
+    tried: Option<Instant>,
+    /// While this node is active: since when.
+    tenure: Option<(Instant, Probation)>,
+    better_reached: BTreeSet<u64>,
+    brake: Brake,
+}
+
+impl<'a> Watcher<'a> {
+    fn new(replica: &'a Replica, health: &'a Health, sightings: &'a Sightings, local: Option<&'a LocalMember>) -> Self {
+        Self {
+            replica,
+            health,
+            sightings,
+            local,
+            since: BTreeMap::new(),
+            tried: None,
+            tenure: None,
+            better_reached: BTreeSet::new(),
+            brake: Brake::default(),
         }
-        let actions = since.iter().map(|((node, what, why), (at, _))| FailedAction {
+    }
+
+    async fn run(mut self, failed: &Failed, clock: &Clock) {
+        let mut changes = self.replica.changes(Pace::Normal);
+        let mut holding = self.health.holding.subscribe();
+        loop {
+            let now = Instant::now();
+            let trying_address = self.health.trying_address.try_lock().is_err();
+            let facts = look(self.replica);
+            let unserved = facts.active.is_none().then(|| self.health.unserved_since.lock().unwrap_or_else(|| clock()));
+            *self.health.unserved_since.lock() = unserved;
+            self.publish_problems(&facts, failed, clock);
+            self.remember(&facts, now).await;
+            if self.tried.is_none_or(|at| at.elapsed() >= RETRY) {
+                self.hand_over_if_due(&facts, trying_address).await;
+            }
+            let due = self.since.values().map(|(_, at)| *at + PATIENCE).chain(self.tried.map(|at| at + RETRY));
+            tokio::select! {
+                () = changes.next_or(due.filter(|due| *due > now).min()) => {}
+                Ok(()) = holding.changed() => {}
+            }
+        }
+    }
+
+    fn publish_problems(&mut self, facts: &Facts, failed: &Failed, clock: &Clock) {
+        let all = problems(facts);
+        self.since.retain(|problem, _| all.contains(problem));
+        for problem in all {
+            self.since.entry(problem).or_insert_with(|| (clock(), Instant::now()));
+        }
+        let actions = self.since.iter().map(|((node, what, why), (at, _))| FailedAction {
             at: *at,
             node: node.clone(),
             what: (*what).into(),
             why: why.clone(),
         });
         failed.set("trouble", actions.collect());
-        if let Some(this) =
-            facts.this().filter(|this| facts.active == Some(this.id) && tried.is_none_or(|at| at.elapsed() >= RETRY))
-            && let Some(successor) = facts.successor()
-        {
-            let lasts = |why: &String| since.get(&(name.clone(), SERVING, why.clone())).is_some_and(lasting);
-            let is_reached = facts.reach(successor) == Reach::Reached || better_reached.contains(&successor.id);
-            // Another machine that claims the address would claim it from the next node, too.
-            let helps = |_: &String| informed && is_reached && sightings.present_stranger().is_none();
-            let trouble = this.trouble.clone().filter(lasts).or_else(|| facts.unreached(this).filter(helps));
-            let trouble = trouble.filter(|_| !trying_address);
-            if this.leaves() || trouble.is_some() {
-                tried = Some(Instant::now());
-                // Old evidence counts only once, so two nodes cannot keep handing over to each other.
-                better_reached.clear();
-                hand_over(replica, trouble, successor, health).await;
-            }
+    }
+
+    async fn remember(&mut self, facts: &Facts, now: Instant) {
+        note_better_reached(facts, &mut self.better_reached);
+        let this = facts.active_member().filter(|active| active.id == facts.me);
+        self.tenure = this.map(|_| self.tenure.take().unwrap_or((now, Probation::default())));
+        self.brake.observe(facts, self.local.map_or(Duration::ZERO, |local| time_to_move(&local.config)), now);
+        let Some(local) = self.local else { return };
+        local.own_report.publish(self.replica, |report| report.hand_overs = self.brake.changes());
+        if let (Some(this), Some((since, probation))) = (this, &mut self.tenure) {
+            probation.observe(local, facts, this, now - *since).await;
         }
-        let due = since.values().map(|(_, at)| *at + PATIENCE).chain(tried.map(|at| at + RETRY));
-        tokio::select! {
-            () = changes.next_or(due.filter(|due| *due > now).min()) => {}
-            Ok(()) = holding.changed() => {}
+    }
+
+    async fn hand_over_if_due(&mut self, facts: &Facts, trying_address: bool) {
+        let (Some(this), Some((since, probation)), Some(successor)) = (facts.this(), &self.tenure, facts.successor())
+        else {
+            return;
+        };
+        let lasts = |why: &String| self.since.get(&(this.name.clone(), SERVING, why.clone())).is_some_and(lasting);
+        let is_reached = facts.reach(successor) == Reach::Reached || self.better_reached.contains(&successor.id);
+        // Another machine that claims the address would claim it from the next node, too.
+        let move_helps = since.elapsed() >= FRESH_PROBES && is_reached && self.sightings.present_stranger().is_none();
+        let trouble = this.trouble.clone().filter(lasts).or_else(|| facts.unreached(this).filter(|_| move_helps));
+        let is_braked = since.elapsed() < self.brake.wait(facts.failed_takeover(successor).is_some());
+        let trouble = if trying_address || is_braked { None } else { trouble };
+        if trouble.is_none() && !this.leaves() {
+            return;
+        }
+        if let (Some(local), Some(why)) = (self.local, &trouble) {
+            probation.note_problem(local, facts, this, why).await;
+        }
+        self.tried = Some(Instant::now());
+        // Old evidence counts only once, so two nodes cannot keep handing over to each other.
+        self.better_reached.clear();
+        let is_automatic = trouble.is_some();
+        let released = self.health.address_released(self.local.map_or(Duration::ZERO, LocalMember::hook_time));
+        if hand_over(self.replica, trouble, successor, released).await && is_automatic {
+            self.brake.note_change();
         }
     }
 }
@@ -112,8 +178,13 @@ fn lasting((_, at): &(Millis, Instant)) -> bool {
     at.elapsed() >= PATIENCE
 }
 
-/// Hands over to `successor`, because of `trouble` or because this node will be offline.
-async fn hand_over(replica: &Replica, trouble: Option<String>, successor: &Member, health: &Health) {
+/// Hands over to `successor`, because of `trouble` or because this node will be offline. Returns whether it has.
+async fn hand_over(
+    replica: &Replica,
+    trouble: Option<String>,
+    successor: &Member,
+    released: impl Future<Output = ()> + Send,
+) -> bool {
     if let Some(why) = trouble {
         let message =
             format!("{} has a problem ({why}). Switching over to {}", replica.options().info.name, successor.name);
@@ -125,8 +196,10 @@ async fn hand_over(replica: &Replica, trouble: Option<String>, successor: &Membe
             tracing::info!("handing over before the event is recorded");
         }
     }
-    match replica.transfer_to(successor.id, health.address_released()).await {
+    let transferred = replica.transfer_to(successor.id, released).await;
+    match &transferred {
         Ok(_) => tracing::info!(to = successor.name, "handed over"),
         Err(error) => tracing::error!(%error, "the hand-over failed; trying again soon"),
     }
+    transferred.is_ok()
 }

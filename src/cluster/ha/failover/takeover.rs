@@ -1,6 +1,7 @@
 //! Records each time that this node becomes active: why, and how long no node has served.
 
 use super::last_service::LastService;
+use crate::epoch::AUTOMATIC;
 use crate::member::LocalMember;
 use crate::observation::facts::{active_node, look, whole_ms};
 use license::{Command, UPKEEP};
@@ -76,7 +77,7 @@ async fn follow_roles(
             tracing::info!(term, "this node is active");
             // The reason at the start does not matter any more after another node was active.
             let Cause { word, text: cause, planned } = match promotion.take().filter(|_| before.is_none()) {
-                Some(text) => Cause { word: "promotion", text, planned: true },
+                Some(text) => Cause { word: "promotion", planned: !text.ends_with(AUTOMATIC), text },
                 None => Cause::seen(replica, before, term, same),
             };
             metrics.became_active(word);

@@ -172,6 +172,12 @@ pub fn delete(data_dir: &Path, name: &str) -> io::Result<()> {
     fs::remove_dir_all(data_dir.join(FOLDER).join(name))
 }
 
+/// Deletes the set-aside data whose reason ends with `reason`, except the newest `kept`.
+pub(crate) fn delete_oldest(data_dir: &Path, reason: &str, kept: usize) -> io::Result<()> {
+    let matching = list(data_dir)?.into_iter().filter(|aside| aside.why.ends_with(reason));
+    matching.rev().skip(kept).try_for_each(|aside| delete(data_dir, &aside.name))
+}
+
 /// Deletes the keys in the set-aside data of the member `retired`. This machine may be another member now.
 ///
 /// # Errors

@@ -93,7 +93,7 @@ impl Facts {
     }
 
     /// Why this node may lack data that the others have. `None` if it has all. Two voters can only agree together, so
-    /// each of them has all acknowledged data, unless an operator has promoted the other one.
+    /// each of them has all acknowledged data, unless the other one has been promoted or has continued alone.
     fn lacks(&self, this: &Member) -> Option<String> {
         let others: Vec<&Member> = self.others().collect();
         let why = match others.as_slice() {
@@ -103,7 +103,7 @@ impl Facts {
                 "this node had no vote, so the other nodes could make changes without it".to_owned()
             }
             [other] if self.votes(other.id) && !other.witness && self.voters.len() == 1 => match other.seen {
-                true => return None,
+                true => return this.pair()?.lacks.clone(),
                 false => format!(
                     "this node has had no contact with {} since it started; that node may have been promoted in the \
                      meantime",
@@ -115,17 +115,23 @@ impl Facts {
         Some(why)
     }
 
-    /// The other one of two nodes, if it does not answer and this one could be promoted without losing data.
+    /// The other one of two nodes, if it cannot vote and this one could be promoted without losing data.
     #[must_use]
     pub fn lost(&self) -> Option<&Member> {
         self.stakes().ok().filter(|stakes| stakes.lacks.is_none())?;
-        self.others().find(|other| !other.here)
+        self.others().find(|other| !other.is_able())
     }
 
-    /// Whether this node may turn off the lost one. This node must have no problem that could itself be the
-    /// reason for the lost contact.
-    #[must_use]
+    #[cfg(test)]
     pub fn may_fence(&self) -> bool {
-        self.lost().is_some() && self.this().is_some_and(|this| this.trouble.is_none() && !this.leaves())
+        self.lost().is_some() && self.fence_obstacle().is_none()
+    }
+
+    /// Why this node must not turn off the lost one. A problem of its own could be the reason for the lost contact.
+    #[must_use]
+    pub fn fence_obstacle(&self) -> Option<String> {
+        let this = self.this()?;
+        let stops = || this.leaves().then(|| "it is stopping".to_owned());
+        this.trouble.clone().or_else(stops).or_else(|| this.pair()?.obstacle.clone())
     }
 }

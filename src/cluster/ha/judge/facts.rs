@@ -1,5 +1,6 @@
 //! The facts on which the judge decides.
 
+use super::self_report::SelfReport;
 use raft::{Leaving, Probing};
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -57,6 +58,7 @@ pub struct Member {
     /// The leader that it follows.
     pub leader: Option<u64>,
     pub probing: Option<Probing>,
+    pub report: Option<SelfReport>,
 }
 
 impl Member {

@@ -8,8 +8,10 @@
 mod alone;
 mod facts;
 mod ingress;
+mod pair;
 mod problem;
 mod reach;
+mod self_report;
 mod service;
 mod voters;
 
@@ -20,6 +22,7 @@ pub(super) use facts::{Facts, Member, names};
 pub(super) use ingress::{MAX_NAMES, name_subject};
 pub(super) use problem::Problem;
 pub(super) use reach::Reach;
+pub(super) use self_report::{PairReport, SelfReport, Standing};
 pub(super) use voters::Step;
 
 #[cfg(test)]

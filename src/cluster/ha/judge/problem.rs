@@ -27,6 +27,11 @@ pub(crate) enum Problem {
     /// The first probe has no result yet.
     Unchecked,
     Leaves,
+    /// Its vote would come too late.
+    Distant(String),
+    /// A witness beside only one data node.
+    IdleWitness,
+    FailedTakeover(String),
 }
 
 impl fmt::Display for Problem {
@@ -35,7 +40,11 @@ impl fmt::Display for Problem {
             Self::Joined => f.write_str("has joined"),
             Self::Stopped => f.write_str("is stopped"),
             Self::Offline => f.write_str("is offline"),
-            Self::Trouble(why) | Self::SlowDisk(why) | Self::Unreached(why) | Self::BrokenLink(why) => {
+            Self::Trouble(why)
+            | Self::SlowDisk(why)
+            | Self::Unreached(why)
+            | Self::BrokenLink(why)
+            | Self::Distant(why) => {
                 write!(f, "has a problem: {why}")
             }
             Self::Differs => f.write_str("has different data than another node"),
@@ -43,6 +52,8 @@ impl fmt::Display for Problem {
             Self::VoteChanges => f.write_str("is catching up"),
             Self::Unchecked => f.write_str("is being checked"),
             Self::Leaves => f.write_str("is about to stop"),
+            Self::IdleWitness => f.write_str("has no vote, because there is only one data node"),
+            Self::FailedTakeover(why) => write!(f, "has failed in its last takeover: {why}"),
         }
     }
 }
@@ -56,17 +67,25 @@ impl Facts {
         if !member.here {
             return vec![if member.leaving == Leaving::Stops { Problem::Stopped } else { Problem::Offline }];
         }
+        let is_unchecked =
+            self.reach(member) == Reach::Pending || self.active != Some(member.id) && self.pair_is_pending();
+        let data_nodes = self.members.iter().filter(|m| !m.witness && !m.retired).count();
+        let is_idle_witness = member.witness && data_nodes == 1 && self.active.is_some();
         let found = [
             member.trouble.clone().map(Problem::Trouble),
             member.differs.then_some(Problem::Differs),
             member.slow_disk().map(|why| Problem::SlowDisk(why.to_owned())),
+            self.distance(member).map(Problem::Distant),
             member.starves().then(|| Problem::Starves(member.lag())),
             self.unreached(member).map(Problem::Unreached),
             self.broken_link(member).map(Problem::BrokenLink),
             member.lags().then(|| Problem::Lags(member.lag())),
             (!self.votes_as_wanted(member.id)).then_some(Problem::VoteChanges),
-            (self.reach(member) == Reach::Pending).then_some(Problem::Unchecked),
+            is_unchecked.then_some(Problem::Unchecked),
             member.leaves().then_some(Problem::Leaves),
+            is_idle_witness.then_some(Problem::IdleWitness),
+            // Last, because its remedy is a switchover, which any other problem prevents.
+            self.failed_takeover(member).map(|why| Problem::FailedTakeover(why.to_owned())),
         ];
         found.into_iter().flatten().collect()
     }

@@ -92,6 +92,29 @@ impl Facts {
         self.members.iter().filter(counts).find_map(either)
     }
 
+    /// Why a voter is too far away from all others to vote in time. In a pair, the standby is blamed.
+    #[must_use]
+    pub fn distance(&self, member: &Member) -> Option<String> {
+        if !self.votes(member.id) || self.active == Some(member.id) {
+            return None;
+        }
+        let measured = |from: &Member, to: &Member| from.report.as_ref()?.distant.get(&to.id).copied();
+        let others = self.members.iter().filter(|other| other.id != member.id && other.here && self.votes(other.id));
+        let round_trips: Option<Vec<u64>> =
+            others.map(|other| measured(other, member).or_else(|| measured(member, other))).collect();
+        let shortest = round_trips?.into_iter().min()?;
+        Some(format!("it is too far away to vote in time: a round trip takes over {shortest} ms"))
+    }
+
+    /// Why the last takeover of a standby has failed. Such a fault may show only while the node is active.
+    #[must_use]
+    pub fn failed_takeover<'a>(&self, member: &'a Member) -> Option<&'a str> {
+        if self.active == Some(member.id) {
+            return None;
+        }
+        member.report.as_ref()?.failed_takeover.as_deref()
+    }
+
     /// Whether this node follows, but a data node that answers it cannot call it, as while DNS has its old address.
     /// In an idle cluster it lacks no entry, so only the other's report shows this.
     #[must_use]

@@ -1,7 +1,9 @@
 //! Decides which node serves, which nodes could serve, and how many may fail.
 
 use super::facts::{Facts, Member};
+use super::problem::Problem;
 use super::reach::Reach;
+use raft::{Outcome, Target};
 use std::collections::BTreeSet;
 
 /// Whether the nodes in `alive` are a majority of `voters`.
@@ -72,20 +74,27 @@ impl Facts {
     /// How many of the running nodes may fail, in any combination, while licenses are still served.
     #[must_use]
     pub fn tolerated(&self) -> u32 {
-        let can_vote = self.members.iter().filter(|m| m.is_able() && m.slow_disk().is_none());
+        let can_vote = self.members.iter().filter(|m| m.is_able() && self.votes_in_time(m));
         let here: Vec<u64> = can_vote.map(|m| m.id).collect();
         // There are only a few members, so check every combination of failures.
         let sets = 0..1_u32 << here.len().min(16);
         let rest = |failed: u32| here.iter().enumerate().filter(move |(n, _)| failed >> n.min(&31) & 1 == 0);
         let sure: Vec<u64> = self.members.iter().filter(|m| self.is_sure(m)).map(|m| m.id).collect();
-        let served = |alive: BTreeSet<u64>| self.quorum(&alive) && sure.iter().any(|id| alive.contains(id));
+        let has_tiebreaker = self.tiebreaker_decides();
+        let served =
+            |alive: BTreeSet<u64>| (has_tiebreaker || self.quorum(&alive)) && sure.iter().any(|id| alive.contains(id));
         let fatal = sets.filter(|failed| !served(rest(*failed).map(|(_, id)| *id).collect()));
         fatal.map(u32::count_ones).min().unwrap_or_default().saturating_sub(1)
     }
 
     /// Whether a member could serve, and nothing says that products would not reach it.
     fn is_sure(&self, member: &Member) -> bool {
-        self.unfit(member).is_none() && self.doubt(member).is_none() && member.slow_disk().is_none()
+        let is_trusted = self.doubt(member).is_none() && self.failed_takeover(member).is_none();
+        self.unfit(member).is_none() && is_trusted && self.votes_in_time(member)
+    }
+
+    fn votes_in_time(&self, member: &Member) -> bool {
+        member.slow_disk().is_none() && self.distance(member).is_none()
     }
 
     /// The data nodes that can become active: they are in sync, have no problem, and have a vote. The
@@ -99,20 +108,42 @@ impl Facts {
         self.unfit(member).or_else(|| self.stands_still().then(|| "cannot be elected without a quorum".to_owned()))
     }
 
-    /// Why a member is not safe to promote, so that no switchover goes to it. The text follows its name.
+    /// Why no switchover goes to a member. The text follows its name. A failed takeover is no objection, because only
+    /// another one can show that its cause is gone.
     pub(crate) fn objection(&self, member: &Member) -> Option<String> {
-        self.cannot_take_over(member).or_else(|| self.problems(member).first().map(ToString::to_string))
+        let problem =
+            || self.problems(member).into_iter().find(|problem| !matches!(problem, Problem::FailedTakeover(_)));
+        self.cannot_take_over(member).or_else(|| Some(problem()?.to_string()))
     }
 
     pub fn safe_to_promote(&self) -> impl Iterator<Item = &Member> {
-        self.standbys().filter(|m| self.objection(m).is_none())
+        self.standbys().filter(|m| self.is_well(m))
     }
 
     /// The node that takes over from this one: one that products reach, and that lacks the fewest entries.
     #[must_use]
     pub fn successor(&self) -> Option<&Member> {
-        let rank = |m: &&Member| (self.doubt(m).is_some(), self.reach(m) != Reach::Reached, m.behind, m.id);
+        let rank = |m: &&Member| {
+            let has_failed = self.failed_takeover(m).is_some();
+            (self.doubt(m).is_some(), has_failed, self.reach(m) != Reach::Reached, m.behind, m.id)
+        };
         self.standbys().filter(|m| m.id != self.me).min_by_key(rank)
+    }
+
+    /// Why the followers must replace the active node, if it does not hand over by itself.
+    #[must_use]
+    pub fn reason_to_depose(&self) -> Option<String> {
+        let active = self.active_member().filter(|active| active.id != self.me)?;
+        // A leader whose disk hangs keeps its lease, but cannot vote for a successor.
+        if active.stuck && self.tiebreaker_decides() && self.this().is_some_and(|this| self.unfit(this).is_none()) {
+            return active.trouble.clone();
+        }
+        let is_silent = matches!(self.seen(active, Target::Product), Some(Outcome::Fails(_)));
+        let has_successor = self.safe_to_promote().next().is_some();
+        if !is_silent || !has_successor {
+            return None;
+        }
+        active.trouble.clone().or_else(|| self.unreached(active))
     }
 
     /// Why no node would serve without the member `id`. `None` if another one would, or if no licenses are served now.

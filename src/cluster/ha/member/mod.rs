@@ -8,20 +8,23 @@ pub use excused::Excused;
 
 use crate::addresses::redirects::Redirects;
 use crate::epoch::{self, Conflict};
-use crate::identity::NodeIdentity;
 use crate::identity::own_certificate::OwnCertificate;
+use crate::identity::{NodeIdentity, read_whole};
+use crate::judge::SelfReport;
 use crate::observation::facts::{active_name, look};
 use crate::observation::failed::Failed;
 use crate::observation::health::Health;
+use crate::observation::own_report::OwnReport;
 use crate::observation::sightings::Sightings;
 use crate::probing::ingress::Ingress;
 use crate::twins::{Side, Twins};
 use anyhow::{Context, Result};
-use config::Config;
+use config::{Config, VipDriver};
 use ledger::Ledger;
 use license::{BatchAuth, State};
 use machine::{Clock, Host};
 use net::{AdminError, HostCache, Kind};
+use operations::Seconds;
 use parking_lot::Mutex;
 use pki::tls::{Expected, NodeTls};
 use raft::{NodeReport, Pace, Replica, ReplicaOptions, Role, StoreParts, Transport};
@@ -37,6 +40,8 @@ use tonic::transport::Channel;
 const FIRST_ELECTION: Duration = Duration::from_secs(10);
 /// This file in the data directory has the last answers of DNS.
 const HOST_CACHE: &str = "hosts.json";
+/// This file says why the last takeover of this node has failed, or has `null`.
+pub(crate) const FAILED_TAKEOVER: &str = "failed-takeover.json";
 
 /// `ha stop` waits until nobody holds it. So wait only with [`Self::unless_ended`] or [`Self::wait_for`].
 pub struct LocalMember {
@@ -61,6 +66,7 @@ pub struct LocalMember {
     pub ingress: Arc<Ingress>,
     pub twins: Arc<Twins>,
     pub redirects: Redirects,
+    pub(crate) own_report: Arc<OwnReport>,
     _host_cache: Arc<HostCache>,
     _held: TaskTrackerToken,
 }
@@ -98,8 +104,13 @@ impl LocalMember {
         let health = Arc::default();
         let ingress = Arc::<Ingress>::default();
         let host_cache = HostCache::open(config.data_dir.join(HOST_CACHE));
+        let own_report = Arc::new(OwnReport::new(SelfReport {
+            has_fence: config.fence.is_some(),
+            failed_takeover: read_whole(&config.data_dir.join(FAILED_TAKEOVER))?.flatten(),
+            ..SelfReport::default()
+        }));
         let (store, replica) =
-            start_replica(&config, &identity, node_tls.clone(), &health, ingress.clone(), host).await?;
+            start_replica(&config, &identity, node_tls.clone(), &health, ingress.clone(), &own_report, host).await?;
         let redirects = Redirects::load(&config.data_dir, &replica);
         started.get_or_init(|| Arc::downgrade(&replica));
         if conflict.as_ref().is_some_and(|conflict| conflict.yields) {
@@ -123,6 +134,7 @@ impl LocalMember {
             ingress,
             twins: Arc::default(),
             redirects,
+            own_report,
             _host_cache: host_cache,
             _held: holders.token(),
         })
@@ -142,6 +154,16 @@ impl LocalMember {
     pub fn twin_side(&self) -> Side<'_> {
         let Self { twins, config, clock, identity, replica, ingress, health, .. } = self;
         Side { twins, config, clock, identity, replica, ingress, health }
+    }
+
+    /// How long the commands of the driver `hook` may need to add or to remove the virtual IPs. Zero for other drivers.
+    pub(crate) fn hook_time(&self) -> Duration {
+        if !matches!(self.config.vip.driver, VipDriver::Hook { .. }) {
+            return Duration::ZERO;
+        }
+        let state = self.state();
+        let addresses = if state.settings().vip.len() > 1 { 2 } else { 1 };
+        Seconds::HOOK_TIMEOUT.of(state.settings()) * addresses
     }
 
     /// Runs work that waits for the cluster. It is dropped when this node is stopped, promoted or retired.
@@ -268,6 +290,7 @@ async fn start_replica(
     tls: NodeTls,
     health: &Arc<Health>,
     ingress: Arc<Ingress>,
+    own_report: &Arc<OwnReport>,
     host: Arc<Host>,
 ) -> Result<(StoreHandle, Arc<Replica>)> {
     let file = &identity.file;
@@ -285,15 +308,21 @@ async fn start_replica(
     options.auth.clone_from(&auth);
     options.rejoining = epoch::rejoining(&config.data_dir);
     options.splits = epoch::splits(&config.data_dir)?;
-    let troubled = health.clone();
-    options.trouble = Arc::new(move || troubled.trouble());
+    let (troubled, stuck) = (health.clone(), own_report.clone());
+    options.trouble = Arc::new(move || stuck.trouble().or_else(|| troubled.trouble()));
     let leaver = health.clone();
     options.leaving = Arc::new(move || *leaver.leaving.lock());
     health.probing.lock().public_address = Some(config.public_address());
     health.probing.lock().cluster_address = Some(config.cluster_address());
     let prober = health.clone();
     let me = file.node_id;
-    options.probing = Arc::new(move || Some(ingress.add_to(prober.probing.lock().clone(), me)));
+    let own_report = (!file.witness).then(|| own_report.clone());
+    options.probing = Arc::new(move || {
+        let probing = ingress.add_to(prober.probing.lock().clone(), me);
+        let Some(own_report) = &own_report else { return Some(probing) };
+        let holds_vip = !prober.holding.borrow().held.is_empty();
+        Some(own_report.add_to(probing, holds_vip))
+    });
     let (measured, installed) = (host.clone(), host.clone());
     options.resources = Arc::new(move || Some(measured.resources()));
     options.program = Arc::new(move || installed.program());

@@ -2,15 +2,17 @@
 //! joined, now or later, becomes a full member automatically (see `keeper`). This command only waits for it.
 
 use super::preflight::preflight;
+use super::tiebreaker;
 use crate::addresses::names;
 use crate::commands::commit;
-use crate::judge::{self, Reach};
+use crate::judge::{self, Problem};
 use crate::member::LocalMember;
 use crate::observation::facts::{is_deployed, look};
 use crate::probing::probe::FIRST_PROBE;
 use license::{Command, Member, Settings};
 use net::{AdminError, Kind};
-use operations::{Deploy, Progress};
+use operations::{Deploy, PairMode, Progress, tiebreaker_assumption};
+use proto::admin::CheckResult;
 use raft::Pace;
 use std::net::IpAddr;
 use std::time::{Duration, Instant};
@@ -27,9 +29,24 @@ const RAISE: Duration = Duration::from_secs(10);
 /// # Errors
 /// When a check fails, before any change, or when a node does not catch up.
 pub async fn deploy(local: &LocalMember, request: Deploy, progress: &Progress) -> Result<(), AdminError> {
+    deploy_with(local, request, None, progress).await
+}
+
+/// As [`deploy`], and sets the tiebreaker if there is one.
+///
+/// # Errors
+/// See [`deploy`].
+pub async fn deploy_with(
+    local: &LocalMember,
+    request: Deploy,
+    tiebreaker: Option<IpAddr>,
+    progress: &Progress,
+) -> Result<(), AdminError> {
     local.need_active()?;
     let request = with_address(local, request)?;
-    let common_name = settings(local, &request).host_common_name;
+    let planned = settings(local, &request, tiebreaker);
+    let mode = PairMode::of(&planned);
+    let common_name = planned.host_common_name;
     let families = |v6| request.vip.iter().any(|vip| vip.is_ipv6() == v6);
     if families(false) && families(true) && common_name.parse::<IpAddr>().is_ok() {
         return Err(AdminError::new(Kind::Invalid, "with an IPv4 and an IPv6 virtual IP, products need a host name")
@@ -38,7 +55,20 @@ pub async fn deploy(local: &LocalMember, request: Deploy, progress: &Progress) -
             .command("cert set-common-name licenses.example.com"));
     }
     let joined = joined(local);
-    let failed = preflight(local, &request, &joined, progress).await;
+    let mut failed = preflight(local, &request, mode, &joined, progress).await;
+    if let Some(address) = tiebreaker.or(mode.tiebreaker()) {
+        let mut check = tiebreaker::check_for(local, address, &request.vip).await;
+        match check.result() {
+            // A tiebreaker that is down must not prevent a repair.
+            CheckResult::Failed if tiebreaker.is_none() => check.set_result(CheckResult::Warning),
+            result => failed += usize::from(result == CheckResult::Failed),
+        }
+        let has_passed = check.result() == CheckResult::Passed;
+        progress.check(check);
+        if has_passed {
+            progress.step(format!("Assumption: {}", tiebreaker_assumption(address)));
+        }
+    }
     if failed > 0 {
         return Err(AdminError::new(
             Kind::ClusterState,
@@ -54,10 +84,17 @@ pub async fn deploy(local: &LocalMember, request: Deploy, progress: &Progress) -
     progress.step(if request.vip.is_empty() { "Setting the name..." } else { "Setting the virtual IP..." });
     let trying = local.health.trying_address.lock().await;
     let before = local.state().settings().clone();
-    let settings = settings(local, &request);
+    let settings = settings(local, &request, tiebreaker);
+    let patience = RAISE + 2 * local.hook_time();
     commit(&*local.ledger(), "deploy", Command::SetSettings { settings }).await?;
     let mut holding = local.health.holding.subscribe();
-    if !matches!(tokio::time::timeout(RAISE, holding.wait_for(|h| h.held == request.vip)).await, Ok(Ok(_))) {
+    let moved = async {
+        let outcome = holding.wait_for(|h| h.held == request.vip || h.trouble.is_some()).await.map(drop);
+        // The driver tries again after an error.
+        let retried = tokio::time::timeout(RAISE, holding.wait_for(|h| h.held == request.vip)).await;
+        outcome.is_ok() && matches!(retried, Ok(Ok(_)))
+    };
+    if !matches!(tokio::time::timeout(patience, moved).await, Ok(true)) {
         let why = local.health.holding.borrow().trouble.clone().unwrap_or_default();
         commit(&*local.ledger(), "deploy", Command::SetSettings { settings: before }).await?;
         // Problems with this address end when it is removed.
@@ -85,7 +122,7 @@ async fn taken_in(local: &LocalMember, joined: &[Member], progress: &Progress) -
         if waiting.is_empty() {
             let checked = || {
                 let facts = look(&local.replica);
-                facts.members.iter().all(|m| facts.reach(m) != Reach::Pending).then_some(())
+                facts.members.iter().all(|m| !facts.problems(m).contains(&Problem::Unchecked)).then_some(())
             };
             // So that the status after this command has the first probes.
             local.wait_for(FIRST_PROBE, checked).await;
@@ -133,7 +170,7 @@ fn with_address(local: &LocalMember, mut request: Deploy) -> Result<Deploy, Admi
 
 /// The settings after `request`. The first of new names becomes the host common name. Otherwise that changes only if it
 /// was the node's own address, or an IP address that is given up: a DNS name can be led to the virtual address.
-fn settings(local: &LocalMember, request: &Deploy) -> Settings {
+fn settings(local: &LocalMember, request: &Deploy, tiebreaker: Option<IpAddr>) -> Settings {
     let state = local.state();
     let (before, name) = (state.settings(), &state.settings().host_common_name);
     let mut settings = Settings { vip: request.vip.iter().map(ToString::to_string).collect(), ..before.clone() };
@@ -149,6 +186,14 @@ fn settings(local: &LocalMember, request: &Deploy) -> Settings {
     let renamed = first_name.is_some() && request.names != before.names();
     if let Some(first) = first_name.or(settings.vip.first().cloned()).filter(|_| own || given_up || renamed) {
         settings.host_common_name = first;
+    }
+    match tiebreaker {
+        Some(address) => PairMode::Tiebreaker(address).store(&mut settings),
+        // A cluster that an older version has deployed stays strict.
+        None if !is_deployed(before) && !before.named.contains_key(PairMode::SETTING) => {
+            PairMode::Continue.store(&mut settings)
+        }
+        None => {}
     }
     settings
 }

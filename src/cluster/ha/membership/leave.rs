@@ -63,11 +63,12 @@ async fn step_aside_unless(
     }
     announce(local, how);
     let announced = Instant::now();
+    let patience = STEP_ASIDE + local.hook_time();
     let gone =
-        local.wait_for(STEP_ASIDE, || (goes_on_without(&local.replica, announced) || pointless()).then_some(())).await;
+        local.wait_for(patience, || (goes_on_without(&local.replica, announced) || pointless()).then_some(())).await;
     if gone.is_none() && !local.ended.is_cancelled() {
         announce(local, Leaving::Stays);
-        return Err(needed(format!("the other nodes did not continue without it within {} s", STEP_ASIDE.as_secs())));
+        return Err(needed(format!("the other nodes did not continue without it within {} s", patience.as_secs())));
     }
     Ok(())
 }

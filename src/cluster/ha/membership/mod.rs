@@ -6,3 +6,4 @@ pub mod leave;
 pub mod name_checks;
 pub mod preflight;
 pub mod stop;
+pub mod tiebreaker;

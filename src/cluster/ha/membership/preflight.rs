@@ -6,9 +6,9 @@ use crate::probing::probe::{self, answers_as_a_product, peer_connector};
 use CheckResult::{Failed, Passed, Warning};
 use config::{Config, NodeRole, VipDriver, with_port};
 use license::{Member, Settings};
-use operations::{Deploy, Preflight, Progress};
+use operations::{Deploy, PairMode, Preflight, Progress};
 use proto::admin::cluster_client::ClusterClient;
-use proto::admin::{Check, CheckResult, PreflightRequest};
+use proto::admin::{Check, CheckResult, PreflightReply, PreflightRequest};
 use raft::{CLOCK_TOLERANCE_MS, PeerError};
 use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
@@ -27,13 +27,19 @@ const SLOW_BARRIER: Duration = Duration::from_millis(20);
 const CLOCK_WORTH_A_WORD_MS: u64 = 1_000;
 
 /// Reports every check. Returns the number of failed ones.
-pub(crate) async fn preflight(local: &LocalMember, request: &Deploy, joined: &[Member], progress: &Progress) -> usize {
+pub(crate) async fn preflight(
+    local: &LocalMember,
+    request: &Deploy,
+    mode: PairMode,
+    joined: &[Member],
+    progress: &Progress,
+) -> usize {
     let mut failed = 0;
     let mut tell = |check: Check| {
         failed += usize::from(!matches!(check.result(), Passed | Warning));
         progress.check(check);
     };
-    tell(nodes(joined, local.replica.membership().voters().len(), request));
+    tell(nodes(joined, local.replica.membership().voters().len(), request, mode));
     match &local.config.vip.driver {
         _ if request.vip.is_empty() => {}
         VipDriver::Bind => {
@@ -116,16 +122,21 @@ fn unfit(address: IpAddr, driver: &VipDriver, members: &[&Member]) -> Option<Str
     })
 }
 
-fn check(name: impl Into<String>, result: CheckResult, detail: impl Into<String>) -> Check {
+pub(super) fn check(name: impl Into<String>, result: CheckResult, detail: impl Into<String>) -> Check {
     Check { name: name.into(), result: result.into(), detail: detail.into() }
 }
 
-fn nodes(joined: &[Member], voters: usize, request: &Deploy) -> Check {
+fn nodes(joined: &[Member], voters: usize, request: &Deploy, mode: PairMode) -> Check {
     let (result, detail): (_, String) = match (joined.len(), voters) {
         (0, 1) if request.vip.is_empty() => (Warning, "no node has joined: this stays a stand-alone server".into()),
         (0, 1) => (Failed, "no node has joined; run `licraft ha generate-keys` and provision one".into()),
         (1, 1) if joined[0].witness => (Failed, "only a witness has joined; provision a standby too".into()),
-        (1, 1) => (Warning, "two nodes without a witness: a crash of one stops service".into()),
+        (1, 1) if mode == PairMode::Strict => {
+            (Warning, "two nodes without a witness: a crash of one stops service".into())
+        }
+        (1, 1) if mode == PairMode::Continue => {
+            (Warning, "two nodes without a witness or a tiebreaker: a crash of the active one stops service".into())
+        }
         (n, v) => (Passed, format!("{v} voting, {n} to be added")),
     };
     check("nodes", result, detail)
@@ -161,7 +172,7 @@ async fn member_checks(local: &LocalMember, there: &Preflight, member: &Member) 
     if let Some(trouble) = report.trouble {
         found.push(check(format!("health of {name}"), Failed, trouble));
     }
-    match ask_member(local, there, member).await {
+    match checks_on(local, there, member).await {
         Ok(mut more) if more.len() >= there.reach_hosts.len() => {
             // The checks come in the order of the addresses. The last one is the product port of this node.
             let reaches_us = more.remove(there.reach_hosts.len() - 1).result() == Passed;
@@ -190,7 +201,7 @@ async fn product_port(name: &str, address: SocketAddr, reaches_us: bool) -> Chec
 /// Whether a data node that already votes could take the address.
 async fn voter_checks(local: &LocalMember, here: &Preflight, member: &Member) -> Vec<Check> {
     let name = &member.name;
-    let why = match ask_member(local, here, member).await {
+    let why = match checks_on(local, here, member).await {
         Ok(found) => return found,
         Err(why) => why,
     };
@@ -201,19 +212,32 @@ async fn voter_checks(local: &LocalMember, here: &Preflight, member: &Member) ->
 }
 
 /// Runs the checks on another node.
-async fn ask_member(local: &LocalMember, there: &Preflight, member: &Member) -> Result<Vec<Check>, String> {
-    let host = &member.public_address;
-    let channel = admin_channel(&local.config, &local.node_tls, member.node_id, host).ok_or("no address")?;
+async fn checks_on(local: &LocalMember, there: &Preflight, member: &Member) -> Result<Vec<Check>, String> {
     let request = PreflightRequest {
         reach: there.reach_hosts.clone(),
         vip: there.vip.iter().map(ToString::to_string).collect(),
         interface: there.interface.clone().unwrap_or_default(),
         ours: there.ours.iter().map(ToString::to_string).collect(),
+        tiebreaker: String::new(),
     };
+    Ok(ask_member(local, request, member).await?.checks)
+}
+
+pub(super) async fn ask_member(
+    local: &LocalMember,
+    request: PreflightRequest,
+    member: &Member,
+) -> Result<PreflightReply, String> {
+    let host = &member.public_address;
+    let channel = admin_channel(&local.config, &local.node_tls, member.node_id, host).ok_or("no address")?;
+    let is_about_tiebreaker = !request.tiebreaker.is_empty();
     let mut client = ClusterClient::new(channel);
     let asked = tokio::time::timeout(THERE, client.preflight(operations::on_behalf(request, "deploy"))).await;
     let why = match asked {
-        Ok(Ok(reply)) => return Ok(reply.into_inner().checks),
+        Ok(Ok(reply)) => return Ok(reply.into_inner()),
+        Ok(Err(status)) if is_about_tiebreaker && status.code() == tonic::Code::InvalidArgument => {
+            return Err(status.message().to_owned());
+        }
         Ok(Err(status)) => status.message().to_owned(),
         Err(_) => format!("no answer within {THERE:?}"),
     };

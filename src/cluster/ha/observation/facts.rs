@@ -1,6 +1,6 @@
 //! What this node knows about itself and its peers: the facts for the judge.
 
-use crate::judge::{Facts, Member};
+use crate::judge::{Facts, Member, SelfReport};
 use license::{Settings, State};
 use raft::{Agreement, Leaving, PeerStatus, REPORT_FRESH, Replica, ReplicaStatus};
 use std::time::Duration;
@@ -26,7 +26,9 @@ pub(crate) fn look_since(replica: &Replica, present: Option<u64>) -> Facts {
     let agreement = replica.agreement_by(&status);
     let differing = if let Agreement::Differs { peers, .. } = &agreement { peers.as_slice() } else { &[] };
     let leads = status.role.leader == Some(me);
-    let view = View { leads, newest, present: present.unwrap_or(newest), differing, state: &state };
+    // A member that has just lost its vote still seems to answer, and has all earlier entries.
+    let present = present.unwrap_or(newest).max(replica.membership().index());
+    let view = View { leads, newest, present, differing, state: &state };
     let mut members = vec![this(replica, &status, &state, newest, agreement != Agreement::Equal)];
     members.extend(status.peers.iter().map(|peer| view.peer(peer)));
     let joined = state.members().filter(|m| !m.is_retired() && members.iter().all(|known| known.id != m.node_id));
@@ -57,6 +59,7 @@ pub(crate) fn look_since(replica: &Replica, present: Option<u64>) -> Facts {
 
 fn this(replica: &Replica, status: &ReplicaStatus, state: &State, newest: u64, differs: bool) -> Member {
     let (options, me) = (replica.options(), status.node_id);
+    let probing = replica.probing();
     Member {
         id: me,
         name: options.info.name.clone(),
@@ -73,7 +76,8 @@ fn this(replica: &Replica, status: &ReplicaStatus, state: &State, newest: u64, d
         differs,
         leaving: (options.leaving)(),
         leader: status.role.leader,
-        probing: replica.probing(),
+        report: probing.as_ref().and_then(SelfReport::of),
+        probing,
         retired: state.member(me).is_some_and(license::Member::is_retired),
     }
 }
@@ -111,6 +115,7 @@ impl View<'_> {
             late: peer.late,
             leader: peer.leader,
             probing: peer.probing.clone(),
+            report: peer.probing.as_ref().and_then(SelfReport::of),
             retired: self.state.member(peer.node_id).is_some_and(license::Member::is_retired),
         }
     }

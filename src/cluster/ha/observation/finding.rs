@@ -16,7 +16,8 @@ pub enum Finding {
     Outvoted { index: u64 },
     /// The member with this name is in a higher epoch, so this node gives way.
     Above(String, Branch),
-    /// The fence command has made sure that the other node is off. This is its name.
+    /// The other node of a pair cannot serve: the fence command has turned it off, or this node has claimed the virtual IP.
+    /// This is its name.
     Fenced(String),
 }
 

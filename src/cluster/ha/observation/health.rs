@@ -50,10 +50,11 @@ impl Health {
         }
     }
 
-    /// Waits until the holder has removed the address, as it does when this node stops serving.
-    pub(crate) async fn address_released(&self) {
+    /// Waits until the holder has removed the address, as it does when this node stops serving. A hook needs up to
+    /// `hook_time` for that, and could undo the work of the next node's hook if they overlapped.
+    pub(crate) async fn address_released(&self, hook_time: Duration) {
         let mut holding = self.holding.subscribe();
-        if tokio::time::timeout(RELEASE, holding.wait_for(|h| h.held.is_empty())).await.is_err() {
+        if tokio::time::timeout(RELEASE + hook_time, holding.wait_for(|h| h.held.is_empty())).await.is_err() {
             tracing::warn!("the virtual address was not released in time");
         }
     }

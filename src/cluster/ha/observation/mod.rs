@@ -4,5 +4,6 @@ pub mod facts;
 pub mod failed;
 pub mod finding;
 pub mod health;
+pub(crate) mod own_report;
 pub(crate) mod peer_errors;
 pub mod sightings;

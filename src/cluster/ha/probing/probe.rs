@@ -170,12 +170,21 @@ pub(crate) async fn ready(
     address: SocketAddr,
     from: Option<IpAddr>,
 ) -> std::io::Result<bool> {
+    Ok(readiness(connector, address, from).await?.is_ok())
+}
+
+/// As [`ready`], with the whole response.
+pub(crate) async fn readiness(
+    connector: &TlsConnector,
+    address: SocketAddr,
+    from: Option<IpAddr>,
+) -> std::io::Result<Response> {
     let socket = if address.is_ipv4() { TcpSocket::new_v4()? } else { TcpSocket::new_v6()? };
     if let Some(from) = from {
         socket.bind(SocketAddr::new(from, 0))?;
     }
     let stream = connector.connect(address.ip().into(), socket.connect(address).await?).await?;
-    Ok(exchange(stream, READY, &address.to_string(), &[]).await?.is_ok())
+    exchange(stream, READY, &address.to_string(), &[]).await
 }
 
 /// The same at one of [`Settings::names`].

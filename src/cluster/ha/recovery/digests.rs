@@ -180,7 +180,7 @@ impl Compare<'_> {
         if !self.replica.serves() {
             return;
         }
-        match self.replica.transfer_to(target.node_id, self.health.address_released()).await {
+        match self.replica.transfer_to(target.node_id, self.health.address_released(std::time::Duration::ZERO)).await {
             Ok(_) => tracing::info!(to = target.info.name, "handed over"),
             Err(error) => tracing::error!(%error, "the hand-over failed; the other nodes elect a new leader"),
         }

@@ -2,20 +2,70 @@
 //! conflict between two promoted nodes ends. The result is a change of epoch, for which the node restarts its replica.
 
 use crate::commands::internal;
-use crate::epoch::{self, Change, How};
+use crate::epoch::{self, AUTOMATIC, Change, How, NO_LOSS, REDUNDANT};
 use crate::identity::set_aside::{free_name, store_bytes};
-use crate::judge::Stakes;
+use crate::judge::{Member, Stakes};
 use crate::member::LocalMember;
 use crate::observation::facts::look;
 use license::RESTORED_IDS;
 use machine::rfc3339;
 use net::{AdminError, Kind};
-use operations::{Progress, on_behalf};
+use operations::{PairMode, Progress, on_behalf};
 use proto::admin::cluster_client::ClusterClient;
 use proto::admin::{PromotionStakes, ResolveRequest};
-use raft::Branch;
+use raft::{Branch, REPORT_FRESH};
 use std::path::Path;
+use std::time::Duration;
 use tonic::transport::Channel;
+
+/// Beside the lease, this is enough to see whether the other node of a pair continues alone.
+const SETTLE: Duration = Duration::from_secs(5);
+
+/// Waits until [`stakes`] can tell whether the other node of a pair has continued alone.
+pub async fn until_settled(local: &LocalMember) {
+    let is_settled = || {
+        let facts = look(&local.replica);
+        (facts.has_quorum() || !facts.this().and_then(Member::pair).is_some_and(|pair| pair.is_unsettled)).then_some(())
+    };
+    local.wait_for(local.replica.timing().lease() + SETTLE, is_settled).await;
+}
+
+/// Tells a peer that still answers about a promotion. It would otherwise continue alone if its disk recovered.
+pub async fn announce(local: &LocalMember) {
+    local.own_report.depart();
+    let is_heard = look(&local.replica).peer().is_some_and(|peer| peer.here);
+    if is_heard && PairMode::of(local.state().settings()) != PairMode::Strict {
+        tokio::time::sleep(REPORT_FRESH).await;
+    }
+}
+
+/// A change of epoch without an operator.
+#[non_exhaustive]
+pub struct Takeover {
+    pub change: Change,
+    /// Whether it is safe only if no other node has been elected by the time this replica has stopped.
+    pub needs_last_election: bool,
+}
+
+/// How this node continues without `peer`, after [`crate::observation::finding::Finding::Fenced`]. `None` if the rules
+/// of the pair no longer allow it.
+///
+/// # Errors
+/// When the earlier epochs cannot be read.
+pub fn takeover(local: &LocalMember, peer: &str) -> Result<Option<Takeover>, AdminError> {
+    let is_fenced = local.config.fence.is_some();
+    if is_fenced {
+        local.own_report.depart();
+    } else if !local.own_report.depart_if_allowed() {
+        return Ok(None);
+    }
+    let verb = if is_fenced { "fenced" } else { "lost" };
+    let why = format!("{} {verb} {peer} {AUTOMATIC}", local.identity.file.name);
+    let has_tiebreaker = local.own_report.get().pair.is_some_and(|pair| pair.mode.tiebreaker().is_some());
+    let change = new_epoch(local, local.identity.file.epoch_counter, How::Alone, 0, why)?;
+    let change = Change { at: NO_LOSS, aside: String::new(), ..change };
+    Ok(Some(Takeover { change, needs_last_election: !is_fenced && !has_tiebreaker }))
+}
 
 /// The risks of promoting this node.
 ///
@@ -46,7 +96,9 @@ pub fn promotion(
     }
     room_for_copy(&local.config.data_dir)?;
     let skip_ids = if stakes.lacks.is_empty() { 0 } else { RESTORED_IDS };
-    Ok((new_epoch(local, local.identity.file.epoch_counter, How::Alone, skip_ids, why)?, stakes))
+    let change = new_epoch(local, local.identity.file.epoch_counter, How::Alone, skip_ids, why)?;
+    let at = if stakes.lacks.is_empty() { NO_LOSS } else { change.at };
+    Ok((Change { at, ..change }, stakes))
 }
 
 /// A change to a new epoch after `counter`. The others may have assigned `skip_ids` ids.
@@ -66,7 +118,13 @@ pub fn giving_way(local: &LocalMember, name: &str, other: &Branch) -> anyhow::Re
     }
     let counter = other.epoch.counter;
     tracing::warn!(node = name, epoch = counter, "another node was promoted; the data here is set aside");
-    let why = format!("another node was promoted: {name}, to epoch {counter}");
+    let own = local.replica.branch();
+    let next_split = other.splits.iter().find(|split| split.counter == own.epoch.counter + 1);
+    // Only in a pair does the same index mean the same entries.
+    let is_pair = look(&local.replica).peer().is_some();
+    let is_redundant = is_pair && next_split.is_some_and(|split| split.at.is_some() && own.last <= split.index);
+    let why =
+        format!("another node was promoted: {name}, to epoch {counter}{}", if is_redundant { REDUNDANT } else { "" });
     Ok(Some(Change::to(other, free_name(data_dir, (local.clock)()), why)))
 }
 

@@ -1,7 +1,8 @@
 //! Alerts about nodes. The active node raises and clears them. It also lets the state time pass when
 //! there are no other commands.
 
-use super::steps::{self, CHECK_NAME};
+use super::steps::{self, CHECK_NAME, CHECK_TIEBREAKER};
+use super::verdict::{ONE_COPY, without_tiebreaker};
 use crate::commands::alert;
 use crate::epoch::Conflict;
 use crate::joining::discovery::REPLACED;
@@ -130,6 +131,8 @@ impl Observer<'_> {
         let names = state.settings().names();
         let failing = facts.failing_names().filter_map(|(index, why)| Some(name_alert(names.get(index)?, why)));
         let here = here.into_iter().chain(lost).chain(conflict).chain(stranger).chain(copy).chain(moved);
+        let tiebreaker = without_tiebreaker(&facts).map(|why| degraded_because("tiebreaker", &why, CHECK_TIEBREAKER));
+        let here = here.chain(tiebreaker).chain(role_loop(&facts));
         peers.chain(here).chain(twin).chain(failing).chain(members).map(|alert| (alert.key.clone(), alert)).collect()
     }
 }
@@ -161,6 +164,14 @@ fn address_lost(state: &State) -> Option<Alert> {
     let action = "Run `licraft ha history` to see the causes, for example a node that fails, is overloaded, or loses \
                   contact with the others.";
     (losses >= LOSSES).then(|| alert(AlertKind::ClusterDegraded, what, Severity::Major, message, action))
+}
+
+/// The alert for hand-overs that have not brought a healthy active node.
+fn role_loop(facts: &Facts) -> Option<Alert> {
+    let hand_overs: u32 = facts.members.iter().filter_map(|member| Some(member.report.as_ref()?.hand_overs)).sum();
+    let why = "the active node has changed repeatedly because of problems, so further changes are delayed";
+    let action = "Run `licraft ha status` and `licraft event list` to see the problems.";
+    (hand_overs as usize >= LOSSES).then(|| degraded_because("role changes", why, action))
 }
 
 fn stranger_alert(stranger: &Stranger) -> Alert {
@@ -214,8 +225,18 @@ pub(super) fn about_members(facts: &Facts, absent: &BTreeMap<u64, Diagnosis>, ha
         let step = || steps::for_problem(facts, member, &problem, None, has_vip).words;
         let plain = match &problem {
             Problem::Offline | Problem::Stopped if member.witness => witness_lost(name, facts.tolerated()),
+            Problem::Offline | Problem::Stopped if facts.has_one_copy() => {
+                let plain = degraded(name);
+                Alert { message: plain.message + ONE_COPY, ..plain }
+            }
             Problem::Offline | Problem::Stopped => degraded(name),
-            Problem::Unreached(_) => degraded_because(name, &format!("{name} {problem}"), &step()?),
+            Problem::Trouble(_) | Problem::SlowDisk(_) if facts.has_one_copy() => {
+                let plain = degraded_because(name, &format!("{name} cannot store changes"), "Run `licraft ha status`.");
+                Alert { message: plain.message + ONE_COPY, ..plain }
+            }
+            Problem::Unreached(_) | Problem::Distant(_) | Problem::FailedTakeover(_) => {
+                degraded_because(name, &format!("{name} {problem}"), &step()?)
+            }
             Problem::Starves(_) => degraded_because(name, &format!("changes do not reach {name}"), &step()?),
             Problem::BrokenLink(why) => degraded_because(name, why, &step()?),
             _ => return None,

@@ -83,7 +83,7 @@ fn state(facts: &Facts) -> ClusterState {
     if !judged.has_quorum() {
         return ClusterState::NoQuorum;
     }
-    let well = judged.unwell().next().is_none();
+    let well = judged.unwell().next().is_none() && judged.missing_tiebreaker().is_empty();
     let agreed = facts.conflict.is_none() && facts.twin.is_none() && facts.differing.is_empty();
     let reachable = judged.active.is_some() && judged.failing_names().next().is_none();
     if reachable && well && agreed { ClusterState::Normal } else { ClusterState::Degraded }
@@ -195,6 +195,7 @@ fn next_steps(facts: &Facts, situation: &Situation<'_>) -> Vec<Step> {
         Situation::Overdue => for_election(facts).into_iter().chain(steps::for_members(facts)).collect(),
         Situation::DataDiffers | Situation::Degraded => {
             let mut all: Vec<Step> = steps::for_names(facts).into_iter().chain(steps::for_members(facts)).collect();
+            all.extend(steps::for_tiebreaker(&facts.judged));
             if facts.moves && facts.judged.others().any(|member| !member.here) {
                 all.push(Step::new_address());
             }

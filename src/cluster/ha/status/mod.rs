@@ -4,6 +4,7 @@
 pub mod alerts;
 mod decision;
 pub mod overview;
+pub mod pair;
 mod steps;
 mod verdict;
 
@@ -150,10 +151,12 @@ fn node_status(facts: &Facts, m: &judge::Member) -> NodeStatus {
         _ => NodeState::Online,
     };
     let trouble = problems.into_iter().find_map(|problem| match problem {
-        Problem::Trouble(why) | Problem::SlowDisk(why) | Problem::Unreached(why) | Problem::BrokenLink(why) => {
-            Some(why)
-        }
-        Problem::Differs => Some(format!("it {problem}")),
+        Problem::Trouble(why)
+        | Problem::SlowDisk(why)
+        | Problem::Unreached(why)
+        | Problem::BrokenLink(why)
+        | Problem::Distant(why) => Some(why),
+        Problem::Differs | Problem::FailedTakeover(_) => Some(format!("it {problem}")),
         _ => None,
     });
     let active = judged.active == Some(m.id);

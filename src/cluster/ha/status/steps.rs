@@ -12,6 +12,9 @@ pub(super) const CHECK_LINKS: &str =
     "Check that each node reaches each other one at its cluster address, in both directions.";
 const CHECK_BALANCER: &str = "Check that the load balancer lists it and reaches it, and check its `https.proxy_from`.";
 pub(super) const CHECK_NAME: &str = "Check DNS and the load balancer.";
+pub(super) const CHECK_TIEBREAKER: &str =
+    "Check the tiebreaker, or choose another one with `licraft settings set tiebreaker ADDRESS`.";
+const ADD_STANDBY: &str = "A witness needs two data nodes: run `licraft ha generate-keys`, and provision a standby.";
 const NEW_ADDRESS: &str = "If a node has a new address, correct DNS or run `licraft ha set-address NODE ADDRESS`.";
 
 /// One sentence of the verdict, and the same for scripts.
@@ -43,6 +46,12 @@ pub(super) fn for_names(facts: &Facts) -> Option<Step> {
     Some(Step::new([Advice::new(Remedy::CheckLoadBalancer, &facts.this_node)], CHECK_NAME))
 }
 
+pub(super) fn for_tiebreaker(judged: &judge::Facts) -> Option<Step> {
+    let missing = judged.missing_tiebreaker();
+    let advice = missing.iter().map(|member| Advice::new(Remedy::CheckNetwork, &member.name));
+    (!missing.is_empty()).then(|| Step::new(advice, CHECK_TIEBREAKER))
+}
+
 pub(super) fn for_members(facts: &Facts) -> impl Iterator<Item = Step> {
     facts.judged.unwell().map(|(member, problem)| {
         for_problem(&facts.judged, member, &problem, facts.absent.get(&member.id), !facts.vip.is_empty())
@@ -62,10 +71,9 @@ pub(super) fn for_problem(
     let diagnosed = || diagnosis.and_then(|found| Some(Step::new([found.advice.clone()], found.instruction.clone()?)));
     match problem {
         Problem::Joined => match judged.active_member().filter(|_| !judged.deployed) {
-            Some(active) if judged.others().all(|other| other.witness) => Step::new(
-                [Advice::new(Remedy::Repair, &active.name)],
-                "A witness needs two data nodes: run `licraft ha generate-keys`, and provision a standby.",
-            ),
+            Some(active) if judged.others().all(|other| other.witness) => {
+                Step::new([Advice::new(Remedy::Repair, &active.name)], ADD_STANDBY)
+            }
             Some(active) => Step::new(
                 [Advice::new(Remedy::Deploy, &active.name)],
                 "Run `licraft ha deploy --vip ADDRESS`, or with --name HOST.",
@@ -88,6 +96,21 @@ pub(super) fn for_problem(
             [advice(Remedy::Repair)],
             format!("Repair the disk of {name}, or choose a slower `failover-timing`."),
         ),
+        Problem::Distant(_) => Step::new(
+            [advice(Remedy::CheckNetwork)],
+            format!("Choose a slower `failover-timing`, or move {name} closer to the other nodes."),
+        ),
+        Problem::IdleWitness => {
+            let active = judged.active_member().map_or(name, |active| &active.name);
+            Step::new([Advice::new(Remedy::Repair, active)], ADD_STANDBY)
+        }
+        Problem::FailedTakeover(_) => match judged.active_member() {
+            Some(active) => Step::new(
+                [Advice::new(Remedy::Switchover, &active.name).run(&format!("ha switchover --to {name}"))],
+                format!("Fix the cause, then run `licraft ha switchover --to {name}`."),
+            ),
+            None => Step::implied(advice(Remedy::Wait)),
+        },
         Problem::Starves(_) => Step::new([advice(Remedy::CheckNetwork)], CHECK_PRIVATE),
         Problem::Unreached(_) => {
             let (action, words) = way_to_products(judged, member, has_vip);

@@ -8,6 +8,8 @@ use operations::RESTORE_CONFLICT;
 use proto::admin::NameState;
 use raft::Leaving;
 
+pub(super) const ONE_COPY: &str = " Changes now exist on one disk only.";
+
 pub(super) fn verdict(facts: &Facts, decision: &Decision<'_>) -> String {
     let mut sentences = vec![describe(facts, &decision.situation)];
     sentences.extend(decision.steps.iter().filter_map(|step| step.words.clone()));
@@ -100,6 +102,9 @@ fn no_quorum(judged: &judge::Facts) -> String {
     if elsewhere {
         said.push(format!("{} may serve without it: check the status there.", names(&silent)));
     }
+    if let Some(why) = judged.this().and_then(|this| this.pair()?.obstacle.as_ref()) {
+        said.push(format!("This node does not continue alone: {why}."));
+    }
     if !judged.votes(judged.me) && !silent.is_empty() {
         said.push(format!("{} ran last and may have newer data, so this node cannot start alone.", names(&silent)));
     }
@@ -116,6 +121,7 @@ fn causes(facts: &Facts) -> String {
 fn degraded(judged: &judge::Facts) -> String {
     let mut what: Vec<String> = judged.unwell().map(|(m, problem)| format!("{} {problem}", m.name)).collect();
     what.extend(judged.failing_names().map(|(_, why)| why.clone()));
+    what.extend(without_tiebreaker(judged));
     let is_impaired = |active: &&Member| active.trouble.is_some() || judged.unreached(active).is_some();
     let served = match (judged.active_member().filter(is_impaired), judged.safe_to_promote().next()) {
         (Some(active), Some(_)) => format!("{} is still active", active.name),
@@ -123,7 +129,14 @@ fn degraded(judged: &judge::Facts) -> String {
         _ if judged.failing_names().next().is_some() => "products that use this name may get no licenses".to_owned(),
         _ => "licenses are served".to_owned(),
     };
-    format!("Cluster is degraded: {}; {served}.", what.join("; "))
+    let copies = if judged.has_one_copy() { ONE_COPY } else { "" };
+    format!("Cluster is degraded: {}; {served}.{copies}", what.join("; "))
+}
+
+pub(super) fn without_tiebreaker(judged: &judge::Facts) -> Option<String> {
+    let missing = judged.missing_tiebreaker();
+    (!missing.is_empty())
+        .then(|| format!("the tiebreaker does not answer {}, so the standby cannot take over", names(&missing)))
 }
 
 fn promises(facts: &Facts) -> String {

@@ -52,9 +52,15 @@ impl proto::calls::Cluster for Service {
     async fn deploy(&self, request: Request<DeployRequest>) -> Result<Replies<DeployReply>, AdminError> {
         use deploy_reply::Reply;
         let (cluster, _) = self.verbs(&request)?;
+        let tiebreaker = tiebreaker(&request.get_ref().tiebreaker)?;
         let deploy = deploy(request.into_inner())?;
         Ok(stream_work(
-            |progress| async move { cluster.deploy(deploy, progress).await },
+            move |progress| async move {
+                match tiebreaker {
+                    Some(address) => cluster.deploy_with_tiebreaker(deploy, address, progress).await,
+                    None => cluster.deploy(deploy, progress).await,
+                }
+            },
             |told| {
                 let reply = match told {
                     Told::Step(text) => Reply::Step(Step { text }),
@@ -222,8 +228,12 @@ impl proto::calls::Cluster for Service {
 
     async fn preflight(&self, request: Request<PreflightRequest>) -> Result<PreflightReply, AdminError> {
         let (cluster, _) = self.verbs(&request)?;
+        let tiebreaker_hardware = match tiebreaker(&request.get_ref().tiebreaker)? {
+            Some(address) => cluster.find_tiebreaker(address).await?,
+            None => String::new(),
+        };
         let checks = cluster.preflight(preflight(request.into_inner())?).await?;
-        Ok(PreflightReply { checks })
+        Ok(PreflightReply { checks, tiebreaker_hardware })
     }
 
     async fn take_sealing_key(
@@ -314,6 +324,17 @@ fn given(text: String) -> Option<String> {
 fn deploy(request: DeployRequest) -> Result<Deploy, AdminError> {
     let (vip, interface) = (virtual_addresses(&request.vip)?, given(request.interface));
     Ok(Deploy { vip, names: request.names, interface, dry_run: request.dry_run })
+}
+
+fn tiebreaker(text: &str) -> Result<Option<IpAddr>, AdminError> {
+    if text.is_empty() {
+        return Ok(None);
+    }
+    text.parse().map(Some).map_err(|_| {
+        AdminError::new(Kind::Invalid, format!("`{text}` is not an IP address"))
+            .at("tiebreaker")
+            .hint("give the address of a router in the nodes' subnet, as in 10.0.0.1")
+    })
 }
 
 fn preflight(request: PreflightRequest) -> Result<Preflight, AdminError> {

@@ -5,7 +5,7 @@ use crate::caller::Permit;
 use crate::service::{Call, Service};
 use license::{AccountStatus, Action, Millis, State};
 use net::{AdminError, Kind};
-use operations::{ClusterState, FailoverTiming, NodeDigest};
+use operations::{AdvisedStatus, ClusterState, FailoverTiming, NodeDigest, PairMode};
 use proto::admin::{BundleReply, Check, CheckResult, DoctorReply};
 use tonic::Request;
 use upstream::Deadlines;
@@ -44,7 +44,8 @@ impl Service {
         let findings = tokio::task::spawn_blocking(move || (counted.check(), first_proof_expiry(&counted)));
         let (findings, proof_expiry) =
             findings.await.map_err(|_| AdminError::new(Kind::Internal, "the recount ended unexpectedly"))?;
-        let status = self.cluster_status().await;
+        let AdvisedStatus { status, pair, .. } = self.advised_status().await;
+        let pair = pair.map(|pair| ("pair", survival(&pair)));
         let built = Build::this().map(|this| ("build", build(this, &status.this_node)));
         let checks = [
             ("stored totals", totals(&findings, state.instance_count())),
@@ -59,7 +60,7 @@ impl Service {
         let check =
             |(name, (result, detail)): (&str, Found)| Check { name: name.into(), result: result.into(), detail };
         let names = self.cluster(permit).check_names().await;
-        Ok(checks.into_iter().chain(built).map(check).chain(names).collect())
+        Ok(checks.into_iter().chain(pair).chain(built).map(check).chain(names).collect())
     }
 }
 
@@ -109,6 +110,12 @@ fn cluster(state: ClusterState) -> CheckResult {
         ClusterState::Degraded => CheckResult::Warning,
         _ => CheckResult::Failed,
     }
+}
+
+fn survival(pair: &proto::admin::Pair) -> Found {
+    let survives_nothing = pair.mode == PairMode::Strict.name() && pair.fencing_nodes.len() < 2;
+    let detail = format!("{}. {} {}", pair.mode, pair.survives, pair.recommendation);
+    (if survives_nothing { CheckResult::Warning } else { CheckResult::Passed }, detail.trim_end().to_owned())
 }
 
 fn failed_actions(count: usize) -> Found {

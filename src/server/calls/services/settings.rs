@@ -6,6 +6,7 @@ use crate::settings::{self, Input};
 use connectors::settings::{BACKUP_PASSPHRASE, check_together, unseal};
 use license::{Action, Command, Sealed, Settings, State};
 use net::{AdminError, Kind};
+use operations::PairMode;
 use proto::admin::*;
 use tonic::Request;
 use zeroize::Zeroizing;
@@ -25,15 +26,13 @@ impl proto::calls::Settings for Service {
     async fn set(&self, request: Request<SetSettingRequest>) -> Result<Setting, AdminError> {
         let (call, asked) = Call::split(request)?;
         let setting = find(&asked.key)?;
-        let _lock = self.changing_settings.lock().await;
-        self.change_server(&call, Action::ManageSettings, |state| self.changed(state, &[asked])).await?;
+        self.change_settings(&call, &[asked]).await?;
         Ok(message(setting, &self.state()))
     }
 
     async fn set_several(&self, request: Request<SetSettingsRequest>) -> Result<(), AdminError> {
         let (call, asked) = Call::split(request)?;
-        let _lock = self.changing_settings.lock().await;
-        self.change_server(&call, Action::ManageSettings, |state| self.changed(state, &asked.settings)).await
+        self.change_settings(&call, &asked.settings).await
     }
 }
 
@@ -50,6 +49,20 @@ pub(super) fn all(state: &State) -> impl Iterator<Item = Setting> {
 }
 
 impl Service {
+    async fn change_settings(&self, call: &Call, asked: &[SetSettingRequest]) -> Result<(), AdminError> {
+        let _lock = self.changing_settings.lock().await;
+        let state = self.state();
+        let tiebreaker = asked.iter().rfind(|setting| setting.key == PairMode::TIEBREAKER_SETTING);
+        let tiebreaker =
+            tiebreaker.and_then(|setting| input::typed::trim(&input::text::clean(&setting.value)).parse().ok());
+        if let Some(address) = tiebreaker
+            && PairMode::of(state.settings()).tiebreaker() != Some(address)
+        {
+            self.cluster(&call.permit(Action::ManageSettings, &state)?).check_tiebreaker(address).await?;
+        }
+        self.change_server(call, Action::ManageSettings, |state| self.changed(state, asked)).await
+    }
+
     fn changed(&self, state: &State, asked: &[SetSettingRequest]) -> Result<Command, AdminError> {
         let mut settings = state.settings().clone();
         for SetSettingRequest { key, value } in asked {
@@ -66,6 +79,7 @@ impl Service {
             setting.put_secret(&mut settings, self.seal(setting.context(), value)?);
         }
         check_together(&settings)?;
+        settings::align_pair(&mut settings, state.settings())?;
         Ok(Command::SetSettings { settings })
     }
 

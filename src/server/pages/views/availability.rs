@@ -16,9 +16,10 @@ use http::StatusCode;
 use license::{Action, Place, State};
 use machine::Resources;
 use net::{AdminError, Kind};
-use proto::admin::SwitchoverRequest;
+use proto::admin::{Pair, SwitchoverRequest};
 use std::sync::Arc;
 use std::time::Duration;
+use web::cell::{Cell, prose};
 use web::routing::{get, post};
 use web::table::Verb;
 
@@ -224,6 +225,35 @@ fn replication(status: &ClusterStatus, n: &NodeStatus) -> String {
     if lags.is_empty() { position } else { format!("{position}; lag: {}", lags.join(", ")) }
 }
 
+/// What this setup survives, and what it assumes.
+fn survival(status: &ClusterStatus, pair: Option<Pair>) -> Vec<(&'static str, Cell)> {
+    let Some(pair) = pair else {
+        let has_majority = status.nodes.iter().filter(|node| node.state != NodeState::Joined).count() > 2;
+        let facts = [
+            ("Survives", "The service continues when any one node fails."),
+            ("Assumes", "No two nodes share a host, a power supply or a disk."),
+        ];
+        return facts.into_iter().filter(|_| has_majority).map(|(label, text)| (label, text.into())).collect();
+    };
+    let fencing = match (pair.fencing_nodes.join(" and "), pair.last_fence_drill_ms) {
+        (nodes, _) if nodes.is_empty() => "Not configured".to_owned(),
+        (nodes, None) => format!("Configured on {nodes}; no drill has passed yet"),
+        (nodes, Some(at)) => format!("Configured on {nodes}; last drill: {}", web::view::minute(license::Millis(at))),
+    };
+    let facts = [
+        ("Pair mode", format!("{} {}", pair.mode, pair.tiebreaker)),
+        ("Survives", pair.survives),
+        ("Assumes", pair.assumption),
+        ("Fencing", fencing),
+        ("Recommended", pair.recommendation),
+    ];
+    facts
+        .into_iter()
+        .filter(|(_, text)| !text.is_empty())
+        .map(|(label, text)| (label, prose(text.trim_end())))
+        .collect()
+}
+
 /// A change of the active node.
 struct Change {
     at: Time,
@@ -239,6 +269,7 @@ struct AvailabilityPage {
     shell: Shell,
     headline: Headline,
     verdict: String,
+    survival: Vec<(&'static str, Cell)>,
     upgrade: Option<String>,
     standalone: bool,
     connection: Badge,
@@ -253,7 +284,8 @@ struct AvailabilityPage {
 }
 
 async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Response {
-    let status = app.context.service.cluster_status().await;
+    let calls::AdvisedStatus { status, pair, .. } = app.context.service.advised_status().await;
+    let survival = survival(&status, pair);
     let state = app.state();
     let name = |id| state.member(id).map_or_else(|| format!("node {id}"), |m| m.name.clone());
     let changes: Vec<_> = state.role_changes().map(|r| (r, name(r.node_id))).collect();
@@ -281,6 +313,7 @@ async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Re
             .lead((!successor).then_some("No standby can take over now.")),
         verdict: headline.rest_of(&status.verdict).to_owned(),
         headline,
+        survival,
         upgrade: status.upgrade.as_ref().map(ToString::to_string),
         standalone: status.cluster == ClusterState::Standalone,
         connection: connection(&status),

@@ -178,6 +178,10 @@ fn deploy_fields(state: &State) -> Vec<Field> {
             .value(state.settings().vip.join(","))
             .hint("An unused IP address in the subnet of both nodes. Products use it in their URL."),
         field("interface", "Interface").hint("Leave empty to use the interface in that subnet."),
+        field("tiebreaker", "Tiebreaker").hint(
+            "For two nodes without a witness: a router in that subnet, with which the standby takes over by itself. \
+             Nodes that both reach it must also reach each other. Leave empty to keep the current setting.",
+        ),
         field("names", "Names").value(state.settings().names().join(",")).hint(
             "For a load balancer or DNS failover: HOST or HOST:PORT, separated by commas. A virtual IP is then \
              optional.",
@@ -244,8 +248,13 @@ async fn deploy(Of(app): Of<Arc<App>>, Posted { viewer, mut form }: Posted) -> A
         merge(&deploy_fields(&app.state()), &mut form)?;
         let list = |key| form.text(key).split([',', ' ']).filter(|one| !one.is_empty()).map(str::to_owned).collect();
         let old = app.state().settings().clone();
-        let asked =
-            DeployRequest { vip: list("vip"), names: list("names"), interface: form.text("interface"), dry_run: false };
+        let asked = DeployRequest {
+            vip: list("vip"),
+            names: list("names"),
+            interface: form.text("interface"),
+            dry_run: false,
+            tiebreaker: form.text("tiebreaker"),
+        };
         if asked.vip.is_empty() && asked.names.is_empty() {
             return Err(AdminError::new(Kind::Invalid, "enter a virtual IP or a name").at("vip"));
         }

@@ -6,7 +6,7 @@ mod name_probe;
 
 pub use name_probe::watch;
 
-use crate::judge::name_subject;
+use crate::judge::{SelfReport, Standing, name_subject};
 use health_checks::HealthChecks;
 use parking_lot::Mutex;
 use raft::{Outcome, Probe, Probing, Target};
@@ -15,6 +15,12 @@ use std::time::{Duration, Instant};
 
 /// The response header of `/readyz` that identifies the cluster.
 pub const CLUSTER_HEADER: &str = "licraft-cluster";
+/// The response header of `/readyz` by which a node of a pair tells its peer what it does without it.
+pub const PAIR_HEADER: &str = "licraft-pair";
+/// It continues alone, or is about to.
+pub(crate) const ALONE: &str = "alone";
+/// It runs its fence command in its turn.
+pub(crate) const FENCING: &str = "fencing";
 /// The `User-Agent` of the probes between nodes, which are no health checks.
 pub const PROBE_AGENT: &str = "licraft-probe";
 /// For this long, a rejected PROXY header explains a failure, and is not logged again.
@@ -24,6 +30,17 @@ const PROXY_REMEMBERED: Duration = Duration::from_mins(1);
 #[must_use]
 pub fn cluster_tag(cluster_id: &str) -> String {
     hex::encode(&pki::sha256(cluster_id.as_bytes())[..8])
+}
+
+/// The value of [`PAIR_HEADER`].
+#[must_use]
+pub fn pair_intent(replica: &raft::Replica) -> Option<&'static str> {
+    let report = SelfReport::of(&replica.probing()?)?;
+    let pair = report.pair?;
+    if pair.standing != Standing::Together {
+        return Some(ALONE);
+    }
+    (report.has_fence && pair.obstacle.is_none()).then_some(FENCING)
 }
 
 /// What this node has seen of the way that products come.

@@ -1,0 +1,204 @@
+//! Two data nodes without a witness: when one is lost, the other one continues as far as `pair-mode` allows.
+
+mod link;
+mod rules;
+
+use crate::judge::{Facts, Member, SelfReport};
+use crate::member::LocalMember;
+use crate::observation::facts::look;
+use crate::observation::finding::{Finding, Reporter};
+use crate::probing::ingress::{ALONE, CLUSTER_HEADER, FENCING, PAIR_HEADER, cluster_tag};
+use crate::probing::probe::{PEER_PATIENCE, product_port, readiness};
+use link::{Addresses, Link};
+use operations::PairMode;
+use parking_lot::Mutex;
+use raft::{PeerView, Probing};
+use rules::{PeerPort, Rules, View};
+use std::net::{IpAddr, SocketAddr};
+use std::time::{Duration, Instant};
+use tokio::sync::watch;
+use tokio_rustls::TlsConnector;
+
+/// How often the product port of a lost peer is asked.
+const ASK_EVERY: Duration = Duration::from_millis(200);
+/// The wait before a takeover that the node has declined is offered again.
+const RETRY: Duration = Duration::from_secs(1);
+
+/// What the thread with the rules and the tasks that act on them share.
+#[derive(Default)]
+pub(super) struct Shared {
+    /// The id and the name of the peer, while this node may continue without it and needs no fence command.
+    won: watch::Sender<Option<(u64, String)>>,
+    /// The product port of the peer, while it is lost.
+    lost_port: watch::Sender<Option<SocketAddr>>,
+    peer_port: Mutex<PeerPort>,
+}
+
+/// Applies the rules. It exists while the cluster is a pair of the same two nodes.
+pub(super) struct Pair<'a> {
+    local: &'a LocalMember,
+    shared: &'a Shared,
+    pub peer: u64,
+    rules: Rules,
+    link: Link<'a>,
+    next_view: Instant,
+    is_watching: bool,
+}
+
+impl<'a> Pair<'a> {
+    pub fn new(local: &'a LocalMember, shared: &'a Shared, peer: u64) -> Self {
+        let now = Instant::now();
+        Self {
+            local,
+            shared,
+            peer,
+            rules: Rules::new(now),
+            link: Link::new(&local.config),
+            next_view: now,
+            is_watching: false,
+        }
+    }
+
+    /// Returns when it must be called again. `last` has the peer's last report.
+    pub fn step(&mut self, facts: &Facts, this: &Member, peer: &Member, last: Option<&PeerView>) -> Instant {
+        // Each step of a watch sends probes, so other changes must not hasten it.
+        if self.is_watching && Instant::now() < self.next_view {
+            return self.next_view;
+        }
+        let LocalMember { replica, own_report, config, .. } = self.local;
+        let report =
+            last.and_then(|last| last.report.as_ref().map(|(report, arrived)| (report, *arrived - last.round_trip)));
+        let probing = report.and_then(|(report, _)| report.probing.as_ref());
+        let port = probing.and_then(product_port);
+        let setting = PairMode::of(self.local.state().settings());
+        let addresses = self.addresses(setting, probing, port);
+        let heard = self.link.listen(&addresses);
+        let leads = replica.was_elected_last();
+        // A disk that was restored from a copy has an old vote, and fewer entries than the peer.
+        let has_longer_log = report.and_then(|(report, _)| report.last_log).map(|id| id.index)
+            <= replica.raft_metrics().borrow().last_log_index;
+        let lease_left = replica.lease_left();
+        let view = View {
+            now: Instant::now(),
+            setting,
+            has_fence: config.fence.is_some(),
+            leads,
+            is_leader: leads && replica.raft_metrics().borrow().state.is_leader(),
+            has_lower_id: this.id < peer.id,
+            // A standby in the middle of a change may have missed its last entry.
+            is_needed: if leads {
+                facts.votes(this.id) && has_longer_log
+            } else {
+                facts.voters == [[this.id, peer.id].into()]
+            },
+            needs_peer: facts.votes(peer.id),
+            peer_has_all: replica.membership().needs(peer.id),
+            is_stalled: lease_left.is_zero() || leads && facts.stands_still(),
+            is_unplugged: config.fence.is_some() && self.is_watching && vip::is_down(None, config.raft.listen.ip()),
+            has_trouble: this.trouble.is_some(),
+            is_able: this.is_able() && !this.leaves() && !this.differs && !facts.learning && !replica.guard().barred(),
+            peer_name: peer.name.clone(),
+            peer_is_able: peer.is_able(),
+            peer_report: report.map(|(_, asked)| (asked, probing.and_then(SelfReport::of))),
+            reported: replica.inbound().last_report(),
+            heard,
+            peer_port: *self.shared.peer_port.lock(),
+        };
+        let orders = self.rules.decide(&view);
+        own_report.allow_departure(orders.has_won);
+        own_report.publish(replica, |report| report.pair = Some(orders.report.clone()));
+        self.link.send(&addresses, &orders);
+        *own_report.neighbours.lock() = self.link.answering();
+        replace(&self.shared.won, (orders.has_won && !view.has_fence).then(|| (peer.id, peer.name.clone())));
+        replace(&self.shared.lost_port, port.filter(|_| orders.watches));
+        self.is_watching = orders.watches;
+        self.next_view =
+            if lease_left.is_zero() { orders.next_view } else { orders.next_view.min(view.now + lease_left) };
+        self.next_view
+    }
+
+    fn addresses(&self, setting: PairMode, probing: Option<&Probing>, port: Option<SocketAddr>) -> Addresses {
+        let state = self.local.state();
+        let vips: Vec<IpAddr> = state.settings().vip.iter().filter_map(|vip| vip.parse().ok()).collect();
+        let peer = port.map(|port| port.ip());
+        let cluster_hosts = state.members().filter_map(|member| member.cluster_address.parse().ok());
+        let cluster_hosts = cluster_hosts.map(|address: SocketAddr| address.ip());
+        Addresses {
+            vip: vips.first().copied(),
+            tiebreaker: self.rules.tiebreaker(setting),
+            peer,
+            cluster: vips.into_iter().chain(peer).chain([self.local.config.address]).chain(cluster_hosts).collect(),
+            told: probing.map(|probing| probing.neighbours.clone()).unwrap_or_default(),
+        }
+    }
+}
+
+impl Drop for Pair<'_> {
+    fn drop(&mut self) {
+        self.local.own_report.allow_departure(false);
+        self.local.own_report.publish(&self.local.replica, |report| report.pair = None);
+        replace(&self.shared.won, None);
+        replace(&self.shared.lost_port, None);
+    }
+}
+
+fn replace<T: PartialEq>(sender: &watch::Sender<T>, value: T) {
+    if *sender.borrow() != value {
+        sender.send_replace(value);
+    }
+}
+
+/// Continues alone whenever the rules allow it.
+pub(super) async fn act(local: &LocalMember, shared: &Shared, reporter: &Reporter) {
+    let mut won = shared.won.subscribe();
+    loop {
+        let Ok(Some((id, name))) = won.wait_for(Option::is_some).await.map(|won| won.clone()) else { return };
+        if local.replica.was_elected_last() {
+            let excuse = local.excused.excuse(id);
+            match local.replica.continue_alone().await {
+                Ok(()) => {
+                    tracing::warn!(node = name, "the other node is lost; this node continues alone");
+                    until_fit(local, id).await;
+                    continue;
+                }
+                Err(error) => tracing::info!(%error, "this node needs a new epoch to continue alone"),
+            }
+            drop(excuse);
+        }
+        reporter.report(Finding::Fenced(name));
+        tokio::time::sleep(RETRY).await;
+    }
+}
+
+/// Waits until a lost peer would not stop the service again as soon as it has its vote back.
+async fn until_fit(local: &LocalMember, id: u64) {
+    let began = Instant::now();
+    let is_fit = || {
+        let facts = look(&local.replica);
+        let Some(peer) = facts.member(id) else { return Some(()) };
+        let has_reported = local.replica.peer_views().get(&id)?.report.as_ref()?.1 > began;
+        let is_near = !local.own_report.get().distant.contains_key(&id);
+        (has_reported && peer.is_able() && peer.slow_disk().is_none() && is_near).then_some(())
+    };
+    let is_over = || if look(&local.replica).peer().is_none() { Some(()) } else { is_fit() };
+    local.wait_for(Duration::MAX, is_over).await;
+}
+
+/// Asks a lost peer what it does. This works with every driver, and behind a load balancer.
+pub(super) async fn ask_lost_peer(local: &LocalMember, shared: &Shared, connector: &TlsConnector) {
+    let tag = cluster_tag(&local.replica.options().cluster_id);
+    let mut lost_port = shared.lost_port.subscribe();
+    while let Ok(Some(port)) = lost_port.wait_for(Option::is_some).await.map(|port| *port) {
+        let began = Instant::now();
+        if let Ok(Ok(response)) = tokio::time::timeout(PEER_PATIENCE, readiness(connector, port, None)).await
+            && response.header(CLUSTER_HEADER) == Some(&tag)
+        {
+            match response.header(PAIR_HEADER) {
+                Some(ALONE) => shared.peer_port.lock().left = Some(began),
+                Some(FENCING) => shared.peer_port.lock().fences = Some(began),
+                _ => {}
+            }
+        }
+        tokio::time::sleep_until((began + ASK_EVERY).into()).await;
+    }
+}

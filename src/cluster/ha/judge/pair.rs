@@ -1,0 +1,66 @@
+//! Decides what two data nodes without a witness can promise.
+
+use super::facts::{Facts, Member};
+use super::self_report::PairReport;
+use operations::PairMode;
+
+impl Member {
+    #[must_use]
+    pub fn pair(&self) -> Option<&PairReport> {
+        self.report.as_ref()?.pair.as_ref()
+    }
+}
+
+impl Facts {
+    /// The other node, if the cluster is two data nodes without a witness.
+    #[must_use]
+    pub fn peer(&self) -> Option<&Member> {
+        // A node that has only joined, or that was removed and has lost its vote, takes no part.
+        let takes_part = |member: &&Member| member.replicates && (!member.retired || self.votes(member.id));
+        let members: Vec<&Member> = self.members.iter().filter(takes_part).collect();
+        let [one, other] = members[..] else { return None };
+        let peer = if one.id == self.me { other } else { one };
+        let is_pair = members.iter().all(|member| !member.witness && !member.retired);
+        (is_pair && members.iter().any(|member| member.id == self.me)).then_some(peer)
+    }
+
+    /// The reports of both nodes, while they are in contact and both vote.
+    fn pair_reports(&self) -> Option<[&PairReport; 2]> {
+        let (this, peer) = (self.this()?, self.peer()?);
+        if !peer.here || !self.votes(this.id) || !self.votes(peer.id) {
+            return None;
+        }
+        Some([this.pair()?, peer.pair()?])
+    }
+
+    /// Whether the nodes have yet to tell each other that they would follow their mode.
+    pub(super) fn pair_is_pending(&self) -> bool {
+        let Some((this, peer)) = self.this().zip(self.peer()) else { return false };
+        let exchange_reports = this.report.is_some() && peer.report.is_some() && self.active.is_some();
+        let both_vote = self.votes(this.id) && self.votes(peer.id);
+        let is_ready = |member: &Member| member.pair().is_some_and(|pair| pair.is_ready);
+        exchange_reports && both_vote && !(is_ready(this) && is_ready(peer))
+    }
+
+    /// Whether either node would continue without the other one, by means of the tiebreaker.
+    pub(super) fn tiebreaker_decides(&self) -> bool {
+        let decides = |pair: &PairReport| pair.is_ready && matches!(pair.mode, PairMode::Tiebreaker(_));
+        self.pair_reports().is_some_and(|reports| reports.into_iter().all(decides))
+    }
+
+    /// The nodes of a pair that get no answer from the tiebreaker.
+    #[must_use]
+    pub fn missing_tiebreaker(&self) -> Vec<&Member> {
+        let misses = |member: &&Member| member.here && member.pair().is_some_and(|pair| pair.misses_tiebreaker);
+        self.members.iter().filter(misses).collect()
+    }
+
+    /// Whether the active node makes changes that no other node must store.
+    #[must_use]
+    pub fn has_one_copy(&self) -> bool {
+        let is_sole_voter = |active: u64| self.voters.iter().all(|voters| voters.iter().eq([&active]));
+        let stores = |member: &Member| member.is_able() && member.slow_disk().is_none();
+        let is_missed = self.members.iter().any(|member| member.replicates && !member.retired && !stores(member));
+        self.active.is_some_and(is_sole_voter) && is_missed
+    }
+}
