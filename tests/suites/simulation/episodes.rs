@@ -7,8 +7,8 @@ use crate::operator::Operator;
 use crate::products::Products;
 use crate::setup::Access;
 use crate::story::Story;
-use crate::world::{FAILOVER_LIMIT, PRIVATE_NETWORK, SECOND, World, control, note, spawn};
-use crate::{Options, disasters, durability, history, leases, names, queue, setup};
+use crate::world::{PRIVATE_NETWORK, SECOND, World, control, note, spawn};
+use crate::{Options, disasters, durability, history, leases, names, queue, setup, unattended};
 use anyhow::{Context, Result, ensure};
 use clap::ValueEnum;
 use futures::future::try_join_all;
@@ -41,6 +41,10 @@ pub enum Episode {
     BareQuorum,
     /// A lasting fault, which three nodes must tolerate; if the status then tolerates a failure, a node fails
     Tolerance,
+    /// One node fails for good, and no operator acts
+    LastingFault,
+    /// Links, the gateway and nodes come and go around the waits of a pair; then a node may die
+    Flapping,
     /// A node is stopped, and the service continues, even if another one of three is dead
     PlannedStop,
     /// SIGTERM to all nodes; of three, any two must serve again
@@ -99,7 +103,12 @@ pub async fn run(options: &Options) -> Result<()> {
         let possible = Episode::value_variants()
             .iter()
             .filter(|episode| episode.access().is_none_or(|access| access == world.access));
-        let any = if world.chance(0.5) { Episode::Storm } else { *world.pick(possible) };
+        let common = if world.pair.is_some() {
+            world.pick([Episode::Storm, Episode::LastingFault, Episode::Flapping])
+        } else {
+            Episode::Storm
+        };
+        let any = if world.chance(0.5) { common } else { *world.pick(possible) };
         let episode = options.episode.unwrap_or(any);
         note(format!("episode {episode:?}"));
         sleep(world.millis(1, 2_000)).await;
@@ -113,6 +122,8 @@ pub async fn run(options: &Options) -> Result<()> {
             Episode::LaggingDisk => durability::lagging_disk(world).await?,
             Episode::BareQuorum => durability::bare_quorum(world).await?,
             Episode::Tolerance => tolerance(world).await?,
+            Episode::LastingFault => unattended::lasting_fault(world).await?,
+            Episode::Flapping => unattended::flapping(world).await?,
             Episode::PlannedStop => planned_stop(world).await?,
             Episode::Shutdown => shutdown(world).await?,
             Episode::LastNodeLost => last_node_lost(world).await?,
@@ -128,7 +139,8 @@ pub async fn run(options: &Options) -> Result<()> {
         }
         Operator::new(world).restore_cluster().await?;
     }
-    products.until_all_granted().await
+    let roles = async { if options.episodes > 0 { unattended::roles_stay(world).await } else { Ok(()) } };
+    tokio::try_join!(products.until_all_granted(), roles).map(drop)
 }
 
 async fn storm(world: &'static World, faults: &[Fault]) -> Result<()> {
@@ -159,7 +171,7 @@ async fn pause(world: &World) -> &Node {
 }
 
 /// Restores the service while these nodes are dead. They then come back, with or without their disks.
-async fn recover_without(world: &World, dead: Vec<Outage<'_>>) -> Result<()> {
+pub async fn recover_without(world: &World, dead: Vec<Outage<'_>>) -> Result<()> {
     let mut operator = Operator::new(world);
     operator.restore_service().await?;
     if dead.is_empty() {
@@ -207,16 +219,18 @@ async fn tolerance(world: &World) -> Result<()> {
     let failure = async {
         sleep(DETECTION).await;
         if status.failure_tolerance > 0 {
-            world.eventually("the fault is tolerated", DETECTION, async || Ok(world.serves().await)).await?;
+            let limit = if world.has_fence { world.failover_limit() } else { DETECTION };
+            world.eventually("the fault is tolerated", limit, async || Ok(world.serves().await)).await?;
         }
-        let keeps_its_lease = matches!(fault, SlowDisk | HungDisk) || status.failure_tolerance > 0;
+        let keeps_its_lease =
+            matches!(fault, SlowDisk | HungDisk) || status.failure_tolerance > 0 && world.pair.is_none();
         if node.host != before.host && keeps_its_lease {
             let stayed = world.active().await.is_some_and(|(active, _)| active.host == before.host);
             ensure!(stayed, "a fault of {node} has cost {before} its role");
         }
         fail_if_tolerated(world).await
     };
-    tokio::try_join!(fault.inject(world, node, 2 * DETECTION + FAILOVER_LIMIT), failure).map(drop)
+    tokio::try_join!(fault.inject(world, node, 2 * DETECTION + world.failover_limit()), failure).map(drop)
 }
 
 async fn planned_stop(world: &World) -> Result<()> {

@@ -3,27 +3,37 @@
 use crate::dns::{self, Resolver};
 use crate::node::Node;
 use crate::operator;
-use crate::setup::{Access, DISK_LATENCY};
+use crate::setup::{Access, DISK_LATENCY, gateway};
 use crate::world::{CLIENT_HOST, PRIVATE_NETWORK, PUBLIC_NETWORK, World, control, note};
 use anyhow::Result;
 use futures::future::try_join_all;
-use simulator::protocol::{Control, HostId, Link, Route};
+use simulator::protocol::{Control, GATEWAY, HostId, Link, Route};
 use std::time::Duration;
 use tokio::time::sleep;
 
-pub const PARTITION: Link = Link { delay: Duration::ZERO, loss: 1.0, duplication: 0.0, reset: 0.0 };
+pub const PARTITION: Link =
+    Link { latency: Duration::ZERO, delay: Duration::ZERO, loss: 1.0, duplication: 0.0, reset: 0.0 };
 const AMPLE_SPACE: u64 = 1 << 40;
 
 #[derive(Clone, Copy, Debug, clap::ValueEnum)]
 pub enum Fault {
     Crash,
     PowerCut,
+    /// Of one node only.
+    PowerLoss,
     Terminate,
     Freeze,
+    /// A paused virtual machine, whose kernel is silent too.
+    Pause,
+    StuckWorkers,
     BusyCpu,
     Partition,
     BrokenLink,
     PublicOutage,
+    /// Both networks of a node, with a carrier.
+    NetworkOutage,
+    GatewayOutage,
+    SwitchRestart,
     FlakyLink,
     SlowDisk,
     HungDisk,
@@ -36,6 +46,7 @@ pub enum Fault {
     Replace,
     RotateKeys,
     ChangeTiming,
+    ChangePairMode,
     CompareReplicas,
     SlowDns,
     DnsOutage,
@@ -45,8 +56,7 @@ pub enum Fault {
 
 impl Fault {
     pub fn fits(self, access: Access) -> bool {
-        access == Access::Balancer
-            || !matches!(self, Self::SlowDns | Self::DnsOutage | Self::LostDnsRecord | Self::Unlisted)
+        access.has_balancer() || !matches!(self, Self::SlowDns | Self::DnsOutage | Self::LostDnsRecord | Self::Unlisted)
     }
 
     pub async fn inject(self, world: &World, node: &Node, duration: Duration) -> Result<()> {
@@ -61,6 +71,24 @@ impl Fault {
             Self::Crash => keep(node.crash(), duration).await,
             Self::PowerCut | Self::Terminate => self.stop_several(world, node, duration).await?,
             Self::Freeze => toggle(Control::Freeze(host, true), Control::Freeze(host, false)).await,
+            Self::PowerLoss => keep(node.power_off(), duration).await,
+            Self::Pause => {
+                let routes = all_routes(world, node);
+                let freeze = toggle(Control::Freeze(host, true), Control::Freeze(host, false));
+                tokio::join!(impair(&routes, PARTITION, duration), freeze);
+            }
+            Self::StuckWorkers => toggle(Control::StallWorkers(host, true), Control::StallWorkers(host, false)).await,
+            Self::NetworkOutage => impair(&all_routes(world, node), PARTITION, duration).await,
+            Self::GatewayOutage => toggle(Control::PowerOff(GATEWAY), Control::PowerOn(GATEWAY)).await,
+            Self::SwitchRestart => {
+                let routes: Vec<Route> = world.nodes.iter().flat_map(|node| all_routes(world, node)).collect();
+                impair(&routes, PARTITION, duration).await;
+            }
+            Self::ChangePairMode => {
+                let tiebreaker = format!("tiebreaker {}", gateway());
+                let setting = world.pick(["pair-mode strict", "pair-mode continue", &tiebreaker]);
+                on_active(world, &format!("settings set {setting}")).await;
+            }
             Self::BusyCpu => {
                 toggle(
                     Control::SchedulingDelay(host, world.millis(1, 4)),
@@ -76,10 +104,7 @@ impl Fault {
             Self::HungDisk => {
                 toggle(Control::DiskLatency(host, 100 * duration), Control::DiskLatency(host, DISK_LATENCY)).await
             }
-            Self::PublicOutage => {
-                let others = world.others(node).map(|other| other.host).chain([CLIENT_HOST]);
-                impair(&routes(PUBLIC_NETWORK, host, others), PARTITION, duration).await;
-            }
+            Self::PublicOutage => impair(&public_routes(world, node), PARTITION, duration).await,
             Self::FlakyLink => impair(&some_routes(world, node), flaky_link(world), duration).await,
             Self::SlowDisk => {
                 toggle(Control::DiskLatency(host, world.millis(20, 30_000)), Control::DiskLatency(host, DISK_LATENCY))
@@ -197,7 +222,15 @@ pub fn isolation(world: &World, node: &Node) -> Vec<Route> {
     routes(PRIVATE_NETWORK, node.host, world.others(node).map(|other| other.host))
 }
 
-/// All or some of them.
+pub fn public_routes(world: &World, node: &Node) -> Vec<Route> {
+    routes(PUBLIC_NETWORK, node.host, world.others(node).map(|other| other.host).chain([CLIENT_HOST, GATEWAY]))
+}
+
+pub fn all_routes(world: &World, node: &Node) -> Vec<Route> {
+    [isolation(world, node), public_routes(world, node)].concat()
+}
+
+/// All or some routes of a node on the cluster network.
 fn some_routes(world: &World, node: &Node) -> Vec<Route> {
     let mut routes = world.shuffled(isolation(world, node));
     routes.truncate(world.pick([1, 2, 4]));

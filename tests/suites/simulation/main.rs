@@ -1,7 +1,9 @@
 //! Runs real `licraft` processes in the simulator; see `docs/simulation.md`.
 //!
-//! This binary has two roles. Outside the simulator it is the `runner`, which starts it again inside as the scenario.
+//! This binary has three roles. Outside the simulator it is the `runner`, which starts it again inside as the scenario.
+//! Nodes start it as their fence command and their hook.
 
+mod agents;
 mod balancer;
 mod disasters;
 mod dns;
@@ -19,6 +21,7 @@ mod queue;
 mod runner;
 mod setup;
 mod story;
+mod unattended;
 mod world;
 
 use clap::{Parser, ValueEnum};
@@ -51,6 +54,12 @@ struct Options {
     /// Use only this way to the active node
     #[arg(long)]
     access: Option<setup::Access>,
+    /// Use only this mode for a pair
+    #[arg(long)]
+    pair: Option<setup::PairMode>,
+    /// Whether a pair has fence commands
+    #[arg(long)]
+    fence: Option<bool>,
     /// Run each seed twice, and fail if its trace or its thread schedule differs
     #[arg(long)]
     twice: bool,
@@ -76,18 +85,26 @@ impl Options {
         arguments.extend(access.map(|value| format!("--access={}", value.get_name())));
         arguments.extend(episode.map(|value| format!("--episode={}", value.get_name())));
         arguments.extend(topology.map(|value| format!("--topology={}", value.get_name())));
+        let pair = self.pair.and_then(|pair| pair.to_possible_value());
+        arguments.extend(pair.map(|value| format!("--pair={}", value.get_name())));
+        arguments.extend(self.fence.map(|fence| format!("--fence={fence}")));
         arguments.extend(self.queue.then(|| "--queue".to_owned()));
         arguments
     }
 }
 
 fn main() -> anyhow::Result<ExitCode> {
+    let runtime = || tokio::runtime::Builder::new_current_thread().enable_all().build();
+    if let [program, verb, ..] = &Vec::from_iter(std::env::args())[..]
+        && program.ends_with(agents::PROGRAM)
+    {
+        return runtime()?.block_on(agents::run(verb)).map(|()| ExitCode::SUCCESS);
+    }
     let options = Options::parse();
     if std::env::var_os(simulator::protocol::HOST_VARIABLE).is_none() {
         return runner::run(&options);
     }
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    tokio::task::LocalSet::new().block_on(&runtime, async {
+    tokio::task::LocalSet::new().block_on(&runtime()?, async {
         world::or_fail(episodes::run(&options).await);
         // The simulator ends all other processes.
         std::process::exit(0)

@@ -2,7 +2,6 @@
 
 use crate::dns;
 use crate::moments::Moment;
-use crate::setup::Access;
 use crate::world::{LOG_MARK, PRIVATE_NETWORK, PUBLIC_NETWORK, SECOND, command, control, licraft, note};
 use anyhow::{Context, Result, ensure};
 use proto::admin::alerts_client::AlertsClient;
@@ -30,7 +29,9 @@ pub struct Node {
     pub name: &'static str,
     pub host: HostId,
     pub admin: Channel,
-    access: Access,
+    /// The end of its configuration file.
+    extra_configuration: String,
+    pub activations: Cell<u32>,
     /// The last byte of its addresses.
     pub number: Cell<u8>,
     /// The number of [`Outage`]s.
@@ -60,12 +61,13 @@ impl std::fmt::Display for Node {
 }
 
 impl Node {
-    pub fn new(name: &'static str, host: HostId, access: Access) -> Result<Self> {
+    pub fn new(name: &'static str, host: HostId, extra_configuration: String) -> Result<Self> {
         std::fs::create_dir(name)?;
         let node = Self {
             name,
             host,
-            access,
+            extra_configuration,
+            activations: Cell::default(),
             number: Cell::default(),
             admin: net::socket_channel(format!("{name}.sock").into()),
             outages: watch::Sender::default(),
@@ -85,10 +87,6 @@ impl Node {
         self.number.set(number);
         let role = if self.is_witness() { "witness" } else { "data" };
         let public = self.public_ip();
-        let names = match self.access {
-            Access::Vip => String::new(),
-            Access::Balancer => format!("host = '{self}.test'\nraft.host = '{self}.private'"),
-        };
         let configuration = format!(
             "name = '{self}'
              role = '{role}'
@@ -97,9 +95,9 @@ impl Node {
              admin.socket = '/proc/self/cwd/{self}.sock'
              raft.listen = '{}:7441'
              metrics.listen = '{public}:9440'
-             vip.driver = 'bind'
-             {names}",
-            self.private_ip()
+             {}",
+            self.private_ip(),
+            self.extra_configuration
         );
         Ok(std::fs::write(format!("{self}.toml"), configuration)?)
     }
@@ -137,6 +135,7 @@ impl Node {
         loop {
             self.outages.subscribe().wait_for(|count| *count == 0).await?;
             note(format!("start {self}"));
+            control(Control::Number(self.host, self.number.get()));
             self.may_fail.set(self.disk_full.get() || self.lacks_store.get());
             let mut command = command(&format!("node --config {self}.toml"));
             command.env(HOST_VARIABLE, self.host.to_string()).envs(environment.clone()).stderr(Stdio::piped());
@@ -149,6 +148,7 @@ impl Node {
                 let message = message.find("panicked at").map_or(message, |start| &message[start..]);
                 note(format!("{self}{LOG_MARK}{message}"));
                 Moment::of_log_line(message).signal(self);
+                self.activations.update(|count| count + u32::from(message.contains("this node is active")));
                 ensure!(!ALARMS.iter().any(|alarm| message.contains(alarm)), "{self}: {message}");
                 // sled panics if it cannot sync a file that it closes.
                 let excused = self.may_fail.get() && message.contains("/sled-");

@@ -1,7 +1,7 @@
 //! Runs seeds, one on each CPU at a time, and reports those that fail.
 
 use crate::world::{BINARY, CLIENT_HOST, LOG_MARK};
-use crate::{Options, moments, story};
+use crate::{Options, agents, moments, story};
 use anyhow::{Context, Result, anyhow, ensure};
 use rustix::thread::{CpuSet, sched_getaffinity, sched_setaffinity};
 use simulator::Outcome;
@@ -93,6 +93,7 @@ fn simulate(options: &Options, seed: u64) -> Result<(Outcome, String)> {
     // Through links, the processes see the same paths in every checkout.
     std::os::unix::fs::symlink(binary, directory.path().join(BINARY))?;
     std::os::unix::fs::symlink(build.join("deps/liblicraft_preload.so"), directory.path().join("preload.so"))?;
+    std::os::unix::fs::symlink(&this, directory.path().join(agents::PROGRAM))?;
     for path in &options.story {
         std::fs::copy(path, directory.path().join(story::FILE))
             .with_context(|| format!("reading {}", path.display()))?;

@@ -5,11 +5,11 @@ use crate::history::History;
 use crate::node::{Node, WITNESS};
 use crate::products::{COUNTED, SEAT_LEASE, SEATS, SPARE};
 use crate::queue::{MESHER, SOLVER};
-use crate::world::{SECOND, VIP, World, command, control, field, licraft, note, spawn};
-use crate::{Options, balancer, dns, operator};
+use crate::world::{CLIENT_HOST, SECOND, VIP, World, command, control, field, licraft, note, spawn};
+use crate::{Options, agents, balancer, dns, operator};
 use anyhow::{Result, anyhow};
 use rand::SeedableRng;
-use simulator::protocol::Control;
+use simulator::protocol::{Control, GATEWAY, PROC_DIRECTORY};
 use std::cell::RefCell;
 use std::process::Stdio;
 use std::time::Duration;
@@ -18,7 +18,7 @@ pub const VENDOR_ROOT: &str = "central/vendor-root.pem";
 pub const DISK_LATENCY: Duration = Duration::from_millis(1);
 const CENTRAL: &str = "10.0.0.9:8444";
 
-#[derive(Clone, Copy, Debug, clap::ValueEnum)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 pub enum Topology {
     /// Two data nodes and a witness
     Witness,
@@ -29,22 +29,69 @@ pub enum Topology {
 /// How products reach the active node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 pub enum Access {
+    /// A virtual IP with the default driver, and ARP
     Vip,
+    /// A virtual IP with the driver `bind`, which is quicker to simulate
+    Bind,
+    /// A virtual IP that commands move through a cloud API
+    Hook,
     /// A load balancer, and DNS names for the nodes
     Balancer,
+    /// The same, but each node routes the balancer's address to itself
+    Passthrough,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
+pub enum PairMode {
+    Strict,
+    Continue,
+    Tiebreaker,
 }
 
 impl Access {
+    pub const fn has_balancer(self) -> bool {
+        matches!(self, Self::Balancer | Self::Passthrough)
+    }
+
+    pub const fn has_hook(self) -> bool {
+        matches!(self, Self::Hook)
+    }
+
     pub fn host(self) -> String {
-        match self {
-            Self::Vip => VIP.ip().to_string(),
-            Self::Balancer => dns::NAME.to_owned(),
-        }
+        if self.has_balancer() { dns::NAME.to_owned() } else { VIP.ip().to_string() }
     }
 
     pub fn deploy_command(self) -> String {
-        format!("ha deploy --yes --{} {}", if self == Self::Vip { "vip" } else { "name" }, self.host())
+        format!("ha deploy --yes --{} {}", if self.has_balancer() { "name" } else { "vip" }, self.host())
     }
+
+    fn configuration(self, node: &str) -> String {
+        match self {
+            Self::Vip => String::new(),
+            Self::Bind => "vip.driver = 'bind'".to_owned(),
+            Self::Hook => {
+                let [add, remove] = ["add", "remove"].map(agents::command);
+                format!("vip = {{ driver = 'hook', add_command = {add}, remove_command = {remove} }}")
+            }
+            Self::Balancer | Self::Passthrough => format!("host = '{node}.test'\nraft.host = '{node}.private'"),
+        }
+    }
+}
+
+pub fn gateway() -> String {
+    format!("10.0.0.{GATEWAY}")
+}
+
+/// Writes what the nodes read about their network: a default route, and the products' host as a neighbour.
+fn describe_network() -> Result<()> {
+    std::fs::create_dir(PROC_DIRECTORY)?;
+    let gateway = u32::from_ne_bytes([10, 0, 0, GATEWAY]);
+    let files = [
+        ("route", format!("Iface Destination Gateway\neth0 00000000 {gateway:08X}\n")),
+        ("arp", format!("10.0.0.{CLIENT_HOST} 0x1 0x2 02:00:00:00:00:09 * eth0\n")),
+        ("status", "CapEff: 3400\n".to_owned()),
+    ];
+    Ok(files.iter().try_for_each(|(name, text)| std::fs::write(format!("{PROC_DIRECTORY}/{name}"), text))?)
 }
 
 impl Topology {
@@ -69,26 +116,27 @@ pub fn start_nodes(options: &Options) -> Result<&'static World> {
         rng,
         https,
         access: Access::Vip,
+        pair: None,
+        has_fence: false,
+        agents: Default::default(),
         balancer: Default::default(),
         is_idle: false.into(),
     };
-    let topology =
-        options.topology.unwrap_or(world.pick([Topology::Witness, Topology::Witness, Topology::Two, Topology::Three]));
-    let access = options.access.or(options.episode.and_then(Episode::access));
-    world.access = access.unwrap_or(world.pick([Access::Vip, Access::Vip, Access::Balancer]));
-    world.nodes = topology
-        .names()
-        .iter()
-        .zip(1..)
-        .map(|(name, host)| Node::new(name, host, world.access))
-        .collect::<Result<_>>()?;
+    let topology = choose_cluster(&mut world, options);
+    describe_network()?;
+    control(Control::BehindRouter(CLIENT_HOST));
+    let fence = if world.has_fence { format!("fence.command = {}", agents::command("fence")) } else { String::new() };
+    let node = |(name, host): (&&'static str, u8)| {
+        Node::new(name, host, format!("{}\n{fence}", world.access.configuration(name)))
+    };
+    world.nodes = topology.names().iter().zip(1..).map(node).collect::<Result<_>>()?;
     let mut environment = vec![("TOKIO_WORKER_THREADS", if world.chance(0.15) { "2" } else { "1" })];
     environment.extend(world.chance(0.7).then_some(("LICRAFT_TEST_SMALL_LIMITS", "1")));
     // Coarse timers save most idle wake-ups.
     let timers = Duration::from_millis(if world.chance(0.15) { 1 } else { 30 });
     note(format!(
-        "seed {}, topology {topology:?}, {:?}, timers {timers:?}, {environment:?}",
-        options.seed, world.access
+        "seed {}, topology {topology:?}, {:?}, pair {:?}, fence {}, timers {timers:?}, {environment:?}",
+        options.seed, world.access, world.pair, world.has_fence
     ));
     let world = &*Box::leak(Box::new(world));
     for node in &world.nodes {
@@ -96,12 +144,40 @@ pub fn start_nodes(options: &Options) -> Result<&'static World> {
         control(Control::TimerResolution(node.host, timers.mul_f64(1.0 + f64::from(node.host) / 100.0)));
         spawn(node.keep_running(environment.clone()));
     }
-    if world.access == Access::Balancer {
+    agents::serve(world)?;
+    if world.access == Access::Passthrough {
+        let address = format!("{}:443", balancer::ADDRESS).parse()?;
+        world.data_nodes().for_each(|node| control(Control::LocalRoute(node.host, address)));
+    }
+    if world.access.has_balancer() {
         dns::set(dns::NAME, balancer::ADDRESS)?;
         spawn(balancer::forward(world));
         world.data_nodes().for_each(|node| spawn(balancer::check(world, node)));
     }
     Ok(world)
+}
+
+/// Completes the options with seeded choices.
+fn choose_cluster(world: &mut World, options: &Options) -> Topology {
+    use Access::{Balancer, Bind, Hook, Passthrough, Vip};
+    use PairMode::{Continue, Strict, Tiebreaker};
+    let any = world.pick([Topology::Witness, Topology::Witness, Topology::Two, Topology::Two, Topology::Three]);
+    let topology = options.topology.or(options.pair.map(|_| Topology::Two)).unwrap_or(any);
+    let is_pair = topology == Topology::Two;
+    let any = match options.pair {
+        Some(Tiebreaker) => Vip,
+        _ if is_pair => world.pick([Vip, Vip, Vip, Vip, Vip, Hook, Balancer, Passthrough]),
+        _ => world.pick([Vip, Vip, Bind, Bind, Hook, Balancer, Balancer, Passthrough]),
+    };
+    world.access = options.access.or(options.episode.and_then(Episode::access)).unwrap_or(any);
+    let any = world.pick([Strict, Continue, Continue, Tiebreaker, Tiebreaker]);
+    let any = if any == Tiebreaker && world.access != Vip { Continue } else { any };
+    world.pair = is_pair.then_some(options.pair.unwrap_or(any));
+    world.has_fence = is_pair && options.fence.unwrap_or(world.chance(0.15));
+    world.agents.fence_time.set(world.millis(100, 20_000));
+    world.agents.add_time.set(world.millis(20, 1_000));
+    world.agents.remove_time.set(world.millis(20, 2_000));
+    topology
 }
 
 /// Returns a registration token.
@@ -117,7 +193,13 @@ pub async fn deploy(world: &World, with_queue: bool) -> Result<String> {
     for node in world.others(first) {
         operator::provision(node, first).await?;
     }
-    first.run(&world.access.deploy_command()).await?;
+    let mut deploy = world.access.deploy_command();
+    match world.pair {
+        Some(PairMode::Strict) => drop(first.run("settings set pair-mode strict").await?),
+        Some(PairMode::Tiebreaker) => deploy += &format!(" --tiebreaker {}", gateway()),
+        Some(PairMode::Continue) | None => {}
+    }
+    first.run(&deploy).await?;
     first.run(&format!("settings set vendor-root @{VENDOR_ROOT}")).await?;
     first.run(&format!("settings set central-url https://{CENTRAL}")).await?;
     let customer = "--smart-account Corp --virtual-account Site --requested-by admin";

@@ -3,21 +3,19 @@
 
 use crate::Options;
 use crate::dns::{self, Resolver};
-use crate::faults::{PARTITION, routes};
+use crate::faults::{PARTITION, all_routes, isolation, public_routes, routes};
 use crate::node::{Node, Outage};
 use crate::operator;
-use crate::setup::DISK_LATENCY;
-use crate::world::{
-    CLIENT_HOST, FAILOVER_LIMIT, PRIVATE_NETWORK, PUBLIC_NETWORK, REPORT_LIMIT, World, control, note, output,
-};
+use crate::setup::{DISK_LATENCY, PairMode};
+use crate::world::{PRIVATE_NETWORK, PUBLIC_NETWORK, REPORT_LIMIT, World, control, note, output};
 use anyhow::{Context, Result, anyhow, bail, ensure};
 use clap::ValueEnum;
 use proto::admin::ClusterState;
-use simulator::protocol::{Control, Link, Route};
+use simulator::protocol::{Control, GATEWAY, Link, Route};
 use std::collections::BTreeSet;
 use std::os::unix::net::UnixStream;
 use std::process::Output;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use tokio::task::JoinHandle;
 
 /// The story's name in the directory of a run.
@@ -35,6 +33,8 @@ struct Stage<'a> {
     background: Option<JoinHandle<Result<Output>>>,
     /// Connections to admin sockets that send nothing.
     stalled_clients: Vec<UnixStream>,
+    /// The activations before the story.
+    activations: u32,
 }
 
 impl Story {
@@ -48,18 +48,28 @@ impl Story {
         )))
     }
 
-    /// The first line is `TOPOLOGY ACCESS`.
+    /// The first line is `TOPOLOGY ACCESS [PAIR-MODE] [fence]`.
     pub fn options(&self, options: &Options) -> Result<Options> {
-        let (topology, access) =
-            self.0.first().and_then(|line| line.split_once(' ')).context("the story names no cluster")?;
-        let topology = Some(ValueEnum::from_str(topology, false).map_err(|error| anyhow!(error))?);
-        let access = Some(ValueEnum::from_str(access, false).map_err(|error| anyhow!(error))?);
-        Ok(Options { topology, access, episodes: 0, ..options.clone() })
+        fn parse<T: ValueEnum>(word: &str) -> Result<Option<T>> {
+            T::from_str(word, false).map(Some).map_err(|error| anyhow!(error))
+        }
+        let words = Vec::from_iter(self.0.first().context("the story is empty")?.split(' '));
+        let [topology, access, ref rest @ ..] = words[..] else { bail!("the story names no cluster") };
+        let pair =
+            rest.iter().find(|word| **word != "fence").map_or(Ok(Some(PairMode::Continue)), |word| parse(word))?;
+        let fence = Some(rest.contains(&"fence"));
+        Ok(Options { topology: parse(topology)?, access: parse(access)?, pair, fence, episodes: 0, ..options.clone() })
     }
 
     pub async fn tell(&self, world: &World) -> Result<()> {
-        let mut stage =
-            Stage { world, outages: Vec::new(), repairs: Vec::new(), background: None, stalled_clients: Vec::new() };
+        let mut stage = Stage {
+            world,
+            outages: Vec::new(),
+            repairs: Vec::new(),
+            background: None,
+            stalled_clients: Vec::new(),
+            activations: world.activations(),
+        };
         for line in &self.0[1..] {
             note(format!("> {line}"));
             stage.step(line).await.with_context(|| line.clone())?;
@@ -74,9 +84,41 @@ impl<'a> Stage<'a> {
         let world = self.world;
         match Vec::from_iter(line.splitn(3, ' '))[..] {
             ["normal"] => self.until_normal().await?,
-            ["heal"] => self.repairs.drain(..).for_each(control),
+            ["heal"] => {
+                self.repairs.drain(..).for_each(control);
+                world.agents.failing.take();
+                world.agents.lying.take();
+            }
             ["accept-data-loss"] => world.history.accept_data_loss(BTreeSet::new()),
             ["allow-split-brain"] => world.history.allow_split_brain(),
+            ["gateway", "dies"] => self.begin(Control::PowerOff(GATEWAY), Control::PowerOn(GATEWAY)),
+            ["products", "miss", node] => {
+                let route =
+                    Route { network: PUBLIC_NETWORK, from: world.node(node)?.host, to: crate::world::CLIENT_HOST };
+                self.begin(Control::Link(route, PARTITION), Control::Link(route, Link::default()));
+            }
+            [command @ ("fence" | "add" | "remove"), "takes", seconds] => {
+                let time = match command {
+                    "fence" => &world.agents.fence_time,
+                    "add" => &world.agents.add_time,
+                    _ => &world.agents.remove_time,
+                };
+                time.set(Duration::from_secs_f64(seconds.parse()?));
+            }
+            ["fencings", count] => {
+                ensure!(world.agents.fencings.get() == count.parse::<u32>()?, "{:?}", world.agents.fencings)
+            }
+            ["activations", "at-most", count] => {
+                let activations = world.activations() - self.activations;
+                ensure!(activations <= count.parse()?, "a node has become active {activations} times");
+            }
+            ["served", "within", seconds] => served_within(world, Duration::from_secs_f64(seconds.parse()?)).await?,
+            ["repeat", count, steps] => {
+                for step in (0..count.parse()?).flat_map(|_: u32| steps.split("; ")) {
+                    note(format!("> {step}"));
+                    Box::pin(self.step(step)).await.with_context(|| step.to_owned())?;
+                }
+            }
             ["no-workload"] => world.is_idle.set(true),
             ["wait", seconds] => tokio::time::sleep(Duration::from_secs_f64(seconds.parse()?)).await,
             ["background", verb @ ("succeeds" | "fails"), ref text @ ..] => {
@@ -118,7 +160,7 @@ impl<'a> Stage<'a> {
             "alerts" | "clears" => world.until_alert(node, rest, verb == "alerts").await?,
             "serves" => {
                 let serves = async || Ok(world.is_ready(&node.public_ip()).await && world.serves().await);
-                world.eventually("it serves", FAILOVER_LIMIT, serves).await?;
+                world.eventually("it serves", world.failover_limit(), serves).await?;
             }
             "is-ready" => ensure!(world.is_ready(&node.public_ip()).await, "{node} is not ready"),
             "idles" => ensure!(!world.is_ready(&node.public_ip()).await, "{node} serves"),
@@ -126,6 +168,26 @@ impl<'a> Stage<'a> {
             "dies" => self.outages.push(node.power_off()),
             "crashes" => self.outages.push(node.crash()),
             "terminates" => self.outages.push(node.terminate().await?),
+            "stalls" => self.begin(Control::StallWorkers(host, true), Control::StallWorkers(host, false)),
+            "commands" if rest == "fail" => drop(world.agents.failing.borrow_mut().insert(host)),
+            "commands" if rest == "lie" => drop(world.agents.lying.borrow_mut().insert(host)),
+            "keeps-aside" => {
+                let list: Vec<serde_json::Value> = serde_json::from_str(&node.run("ha set-aside list -o json").await?)?;
+                ensure!(list.len() == rest.parse::<usize>()?, "{list:?}");
+            }
+            "is-away" => {
+                let distant = Link { latency: Duration::from_millis(rest.parse()?) / 2, ..Link::default() };
+                self.impair(isolation(world, node), distant);
+            }
+            "cannot-reach" => {
+                let other = world.node(rest)?.host;
+                self.impair(
+                    [PUBLIC_NETWORK, PRIVATE_NETWORK]
+                        .map(|network| routes(network, host, [other].into_iter()))
+                        .concat(),
+                    PARTITION,
+                );
+            }
             "starts" => {
                 self.outages.retain(|outage| outage.0.host != host);
                 tokio::task::yield_now().await;
@@ -144,12 +206,9 @@ impl<'a> Stage<'a> {
                 Control::ClockOffset { host, seconds: rest.parse()? },
                 Control::ClockOffset { host, seconds: 0 },
             ),
-            "loses" => {
-                let network = if rest == "public" { PUBLIC_NETWORK } else { PRIVATE_NETWORK };
-                for route in routes(network, host, world.others(node).map(|other| other.host).chain([CLIENT_HOST])) {
-                    self.begin(Control::Link(route, PARTITION), Control::Link(route, Link::default()));
-                }
-            }
+            "loses" if rest == "public" => self.impair(public_routes(world, node), PARTITION),
+            "loses" if rest == "private" => self.impair(isolation(world, node), PARTITION),
+            "loses" if rest == "both" => self.impair(all_routes(world, node), PARTITION),
             "cannot-send-to" => {
                 for receiver in self.nodes(rest).await? {
                     let route = Route { network: PRIVATE_NETWORK, from: host, to: receiver.host };
@@ -169,6 +228,12 @@ impl<'a> Stage<'a> {
             _ => bail!("unknown step"),
         }
         Ok(())
+    }
+
+    fn impair(&mut self, routes: Vec<Route>, link: Link) {
+        for route in routes {
+            self.begin(Control::Link(route, link), Control::Link(route, Link::default()));
+        }
     }
 
     fn begin(&mut self, fault: Control, repair: Control) {
@@ -207,6 +272,20 @@ impl<'a> Stage<'a> {
         };
         world.eventually("the cluster is normal", REPORT_LIMIT, is_normal).await
     }
+}
+
+/// Checks how soon after a fault products are served again.
+async fn served_within(world: &World, limit: Duration) -> Result<()> {
+    const STEP: Duration = Duration::from_millis(100);
+    let began = Instant::now();
+    // The old lease must end first.
+    tokio::time::sleep(limit.min(7 * STEP)).await;
+    while tokio::time::timeout(STEP, world.is_ready(&world.access.host())).await != Ok(true) {
+        ensure!(began.elapsed() < limit, "no node serves");
+        tokio::time::sleep(STEP / 5).await;
+    }
+    note(format!("ok: served after {:?}", began.elapsed()));
+    Ok(())
 }
 
 /// Checks that the last interruption in the history is within `FROM..TO` seconds.

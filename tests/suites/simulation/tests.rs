@@ -38,6 +38,14 @@ mod simulation {
     }
 
     #[test]
+    fn a_pair_continues_as_far_as_its_mode_allows() {
+        for mode in ["continue", "tiebreaker"] {
+            simulate(&format!("1 --seeds=2 --episodes=2 --episode=lasting-fault --pair={mode}"));
+            simulate(&format!("1 --seeds=2 --episodes=2 --episode=flapping --pair={mode}"));
+        }
+    }
+
+    #[test]
     fn three_nodes_stay_safe_and_recover() {
         campaign("three", 3000, 3);
     }
@@ -45,12 +53,12 @@ mod simulation {
     #[test]
     fn faults_at_the_worst_moments_break_no_promise() {
         simulate("1 --seeds=4 --episodes=1 --episode=aimed");
-        simulate("1 --seeds=2 --episodes=1 --episode=restarted-voter --topology=three --access=vip");
+        simulate("1 --seeds=2 --episodes=1 --episode=restarted-voter --topology=three --access=bind");
     }
 
     #[test]
     fn a_replaced_leader_stops_in_time() {
-        simulate("1 --episodes=1 --episode=cut-off-command --topology=witness --access=vip");
+        simulate("1 --episodes=1 --episode=cut-off-command --topology=witness --access=bind");
         simulate("1 --episodes=1 --episode=suspended-leader --topology=witness");
         simulate("1 --seeds=2 --episodes=1 --episode=hasty-promotion --topology=two --access=vip");
     }

@@ -1,9 +1,10 @@
 //! What all parts of a scenario share: the nodes, the seeded choices, the trace, and access to the simulator.
 
+use crate::agents::Agents;
 use crate::balancer::Balancer;
 use crate::history::History;
 use crate::node::Node;
-use crate::setup::Access;
+use crate::setup::{Access, PairMode};
 use anyhow::{Context, Result, ensure};
 use proto::admin::{ClusterStatus, NodeRole};
 use rand::RngExt;
@@ -31,6 +32,8 @@ pub const LOG_MARK: &str = " | ";
 pub const SECOND: Duration = Duration::from_secs(1);
 /// For a failover without an operator, with the slowest timing that the simulation sets.
 pub const FAILOVER_LIMIT: Duration = Duration::from_secs(20);
+/// The same with a fence command, which may need the standby's turn and 20 s.
+const FENCE_LIMIT: Duration = Duration::from_secs(50);
 /// For the status or an alert to show a cause.
 pub const REPORT_LIMIT: Duration = Duration::from_secs(45);
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(90);
@@ -42,6 +45,10 @@ pub struct World {
     pub rng: RefCell<Xoshiro256PlusPlus>,
     pub https: reqwest::Client,
     pub access: Access,
+    /// The mode with which a pair is deployed.
+    pub pair: Option<PairMode>,
+    pub has_fence: bool,
+    pub agents: Agents,
     pub balancer: Balancer,
     /// Whether products and administrators pause.
     pub is_idle: Cell<bool>,
@@ -118,9 +125,18 @@ impl World {
         }
     }
 
+    pub const fn failover_limit(&self) -> Duration {
+        if self.has_fence { FENCE_LIMIT } else { FAILOVER_LIMIT }
+    }
+
+    /// How often any node has become active.
+    pub fn activations(&self) -> u32 {
+        self.nodes.iter().map(|node| node.activations.get()).sum()
+    }
+
     /// Waits for the service, without an operator.
     pub async fn until_served(&self, what: &str) -> Result<()> {
-        self.eventually(what, FAILOVER_LIMIT, async || Ok(self.serves().await)).await
+        self.eventually(what, self.failover_limit(), async || Ok(self.serves().await)).await
     }
 
     pub async fn until_status(&self, node: &Node, what: &str, is: impl Fn(&ClusterStatus) -> bool) -> Result<()> {

@@ -3,6 +3,7 @@
 use crate::Outcome;
 use crate::clock::Clock;
 use crate::disk::Disk;
+use crate::lan::FIRST_DEVICE;
 use crate::network::{EndId, Network};
 use crate::processes::{Processes, Thread, ThreadId};
 use crate::protocol::{self, Blocker, Call, Control, HostId, Namespace, Reply};
@@ -41,6 +42,8 @@ struct Host {
     /// While it is frozen: the threads that would have run.
     frozen: Option<Vec<ThreadId>>,
     thawed: Duration,
+    /// The same while only its workers are stalled.
+    stalled: Option<Vec<ThreadId>>,
 }
 
 pub struct Kernel {
@@ -118,7 +121,10 @@ impl Kernel {
         let mut keys: Vec<u64> = ready.iter().map(|event| event.data.u64()).collect();
         keys.sort_unstable();
         for end in keys.iter().filter_map(|key| EndId::try_from(*key).ok()) {
-            self.network.collect(end, &mut self.timeline)?;
+            match end {
+                FIRST_DEVICE.. => self.network.broadcast(end, &mut self.timeline)?,
+                _ => self.network.collect(end, &mut self.timeline)?,
+            }
         }
         self.wake(|thread| {
             matches!(thread.blocker, Some(Blocker::Epoll(fd)) if keys.contains(&protocol::epoll_key(thread.pid, fd)))
@@ -128,7 +134,7 @@ impl Kernel {
     fn check_exclusive(&mut self) -> Result<()> {
         let Some(address) = self.exclusive else { return Ok(()) };
         let runs = |host: &Host| host.frozen.is_none() && host.thawed + THAW < self.timeline.now;
-        match self.network.rivals(address, |host| self.hosts.get(&host).is_some_and(runs))? {
+        match self.network.rivals(address, self.timeline.now, |host| self.hosts.get(&host).is_some_and(runs))? {
             Some(hosts) => bail!("the hosts {hosts:?} listen on {address} at the same time"),
             None => Ok(()),
         }
@@ -138,7 +144,7 @@ impl Kernel {
         let Some(thread) = self.processes.threads.get_mut(&id) else { return Ok(()) };
         let pid = thread.pid;
         let host = self.hosts.entry(thread.host).or_default();
-        if let Some(waiting) = &mut host.frozen {
+        if let Some(waiting) = host.frozen.as_mut().or(host.stalled.as_mut().filter(|_| thread.is_worker)) {
             waiting.push(id);
             return Ok(());
         }
@@ -159,6 +165,10 @@ impl Kernel {
                     let join = Blocker::Join(thread.handle);
                     self.processes.threads.remove(&id);
                     return self.wake(|other| other.pid == pid && other.blocker == Some(join));
+                }
+                Some(Call::IsWorker) => {
+                    thread.is_worker = true;
+                    self.reply(id, 0)?;
                 }
                 Some(Call::FutexWake { address, count }) => return self.wake_futex(id, address, count),
                 Some(call) => {
@@ -192,6 +202,8 @@ impl Kernel {
             Call::Kill { pid, signal } => self.signal(pid, signal)?,
             Call::Listen(address) => self.network.listen(host, address),
             Call::Connect(address) => self.network.connect(host, address, &mut self.timeline)?,
+            Call::Open(device) => self.network.lan.open(host, device)?,
+            Call::Netlink => self.network.lan.serve_netlink(host, self.timeline.now)?,
             Call::BeforeWrite { fd, offset, length } => {
                 self.host(host).disk.before_write(&descriptor(pid, fd), offset, length)?;
             }
@@ -212,6 +224,17 @@ impl Kernel {
                     self.resume_after(thread, Duration::ZERO);
                 }
             }
+            Control::StallWorkers(host, true) => _ = self.host(host).stalled.get_or_insert_default(),
+            Control::StallWorkers(host, false) => {
+                for thread in self.host(host).stalled.take().unwrap_or_default() {
+                    self.resume_after(thread, Duration::ZERO);
+                }
+            }
+            Control::PowerOn(host) => self.network.power_on(host),
+            Control::Number(host, number) => _ = self.network.lan.numbers.insert(host, number),
+            Control::BehindRouter(host) => _ = self.network.lan.routed.insert(host),
+            Control::Assign(address, host) => self.network.lan.assign(address, host),
+            Control::LocalRoute(host, address) => _ = self.network.lan.local_routes.insert((host, address)),
             Control::Crash(host) => self.processes.newest_on(host).map_or(Ok(()), |pid| self.processes.kill(pid))?,
             Control::PowerOff(host) => {
                 while let Some(pid) = self.processes.newest_on(host) {

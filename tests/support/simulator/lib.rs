@@ -1,12 +1,13 @@
 //! A deterministic simulator for unchanged Linux processes. It knows nothing about licraft.
 //!
-//! The library in `preload` replaces the functions of libc for time, randomness, threads, TCP and disk syncs. A thread
+//! The library in `preload` replaces the functions of libc for time, randomness, threads, TCP, ARP and disk syncs. A thread
 //! that would block calls the simulator instead, which lets exactly one thread of all processes run at a time. Pipes,
 //! Unix sockets, epoll and files stay real: with one running thread, they are deterministic.
 
 mod clock;
 mod disk;
 mod kernel;
+mod lan;
 mod network;
 mod processes;
 pub mod protocol;

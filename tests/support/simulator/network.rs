@@ -1,6 +1,7 @@
 //! TCP. Both ends of a connection are Unix sockets that lead here, and their bytes travel as delayed segments.
 
-use crate::protocol::{CONNECT_PADDING, HostId, Link, Namespace, Route, SEND_BUFFER, unix_socket};
+use crate::lan::Lan;
+use crate::protocol::{CONNECT_PADDING, GATEWAY, HostId, Link, Namespace, Route, SEND_BUFFER, unix_socket};
 use crate::timeline::{Event, Timeline};
 use anyhow::{Context, Result};
 use rand::RngExt;
@@ -47,6 +48,7 @@ struct End {
 }
 
 pub struct Network {
+    pub lan: Lan,
     namespace: Namespace,
     switch: OwnedFd,
     epoll: OwnedFd,
@@ -68,6 +70,7 @@ impl Network {
         rustix::net::bind(&switch, &namespace.switch()?)?;
         rustix::net::listen(&switch, 1)?;
         Ok(Self {
+            lan: Lan::new(&namespace, epoll.try_clone()?)?,
             namespace,
             switch,
             epoll,
@@ -87,9 +90,15 @@ impl Network {
     }
 
     /// The hosts that listen on `address`, if there are several among those that `count`.
-    pub fn rivals(&mut self, address: SocketAddrV4, count: impl Fn(HostId) -> bool) -> Result<Option<Vec<HostId>>> {
+    pub fn rivals(
+        &mut self,
+        address: SocketAddrV4,
+        now: Duration,
+        count: impl Fn(HostId) -> bool,
+    ) -> Result<Option<Vec<HostId>>> {
         let hosts = self.listeners.entry(address).or_default();
-        let mut rivals: Vec<HostId> = hosts.iter().copied().filter(|host| count(*host)).collect();
+        let has_address = |host| !self.lan.is_floating(*address.ip()) || self.lan.has(host, *address.ip(), now);
+        let mut rivals: Vec<HostId> = hosts.iter().copied().filter(|host| count(*host) && has_address(*host)).collect();
         if rivals.len() < 2 {
             return Ok(None);
         }
@@ -105,7 +114,7 @@ impl Network {
     pub fn connect(&mut self, from: HostId, address: SocketAddrV4, timeline: &mut Timeline) -> Result<()> {
         let socket = rustix::net::accept_with(&self.switch, SocketFlags::NONBLOCK | SocketFlags::CLOEXEC)?;
         let network = address.ip().octets()[1];
-        let to = self.destination(from, address)?;
+        let to = self.destination(from, address, timeline.now)?;
         self.last_id += 2;
         let end = |route, socket| End { route, socket, outgoing: VecDeque::new(), retries: 0, readable: false };
         self.ends.insert(self.last_id, end(Route { network, from, to }, Some(socket)));
@@ -114,7 +123,13 @@ impl Network {
     }
 
     /// Where several hosts have an address, the caller itself wins, and then its last owner.
-    fn destination(&self, from: HostId, address: SocketAddrV4) -> Result<HostId> {
+    fn destination(&mut self, from: HostId, address: SocketAddrV4, now: Duration) -> Result<HostId> {
+        if self.lan.local_routes.contains(&(from, address)) {
+            return Ok(from);
+        }
+        if self.lan.is_floating(*address.ip()) {
+            return Ok(self.lan.resolve(from, *address.ip(), now).unwrap_or(GATEWAY));
+        }
         let owner = self.owners.get(address.ip()).copied().unwrap_or(address.ip().octets()[3]);
         let Some(hosts) = self.listeners.get(&address).filter(|hosts| hosts.len() > 1) else { return Ok(owner) };
         for host in [from, owner].into_iter().chain(hosts.iter().copied()) {
@@ -131,7 +146,31 @@ impl Network {
 
     pub fn power_off(&mut self, host: HostId) {
         self.powered_off.insert(host);
+        self.lan.power_off(host);
         self.ends.values_mut().filter(|end| end.route.from == host).for_each(End::close);
+    }
+
+    /// Delivers the ARP frames that a process has written. They take no time.
+    pub fn broadcast(&mut self, device: u32, timeline: &mut Timeline) -> Result<()> {
+        self.lan.broadcast(device, timeline.now, |from, to| {
+            let loss = self.links.get(&Route { network: 0, from, to }).map_or(0.0, |link| link.loss);
+            !self.powered_off.contains(&to) && !timeline.rng.random_bool(loss)
+        })
+    }
+
+    /// Routes a SYN for a floating address by the present ARP cache. Returns whether it goes to a host without it.
+    fn is_misdirected(&mut self, id: EndId, now: Duration) -> Result<bool> {
+        let Some(End { route, outgoing, .. }) = self.ends.get(&id) else { return Ok(false) };
+        let (Route { from, .. }, Some(&(_, Segment::Syn(address)))) = (*route, outgoing.front()) else {
+            return Ok(false);
+        };
+        if !self.lan.is_floating(*address.ip()) {
+            return Ok(false);
+        }
+        let to = self.destination(from, address, now)?;
+        self.end(id)?.route.to = to;
+        self.end(id ^ 1)?.route.from = to;
+        Ok(!self.lan.has(to, *address.ip(), now))
     }
 
     /// Sends what a process has written.
@@ -158,7 +197,7 @@ impl Network {
     }
 
     fn send(&mut self, id: EndId, segment: Segment, timeline: &mut Timeline) -> Result<()> {
-        let delay = timeline.up_to(LATENCY + self.link(id).delay);
+        let delay = self.link(id).latency + timeline.up_to(LATENCY + self.link(id).delay);
         let end = self.end(id)?;
         if end.outgoing.is_empty() {
             timeline.schedule(delay, Event::Deliver(id));
@@ -168,11 +207,15 @@ impl Network {
     }
 
     pub fn deliver(&mut self, id: EndId, timeline: &mut Timeline) -> Result<()> {
+        let is_misdirected = self.is_misdirected(id, timeline.now)?;
         let link = self.link(id);
         let Some(end) = self.ends.get_mut(&id) else { return Ok(()) };
         let Some((_, segment)) = end.outgoing.pop_front() else { return Ok(()) };
         let blocked = matches!(segment, Segment::Syn(to) if self.blocked.get(&(end.route, to.port())) == Some(&true));
-        let lost = blocked || self.powered_off.contains(&end.route.to) || timeline.rng.random_bool(link.loss);
+        let lost = blocked
+            || is_misdirected
+            || self.powered_off.contains(&end.route.to)
+            || timeline.rng.random_bool(link.loss);
         if timeline.rng.random_bool(link.reset) || end.retries == MAX_RETRIES {
             self.remove(id);
             return Ok(());
@@ -227,6 +270,8 @@ impl Network {
     fn accept(&mut self, id: EndId, address: SocketAddrV4) -> Result<bool> {
         let Route { network, from: server, to: client } = self.end(id)?.route;
         let source = SocketAddrV4::new(Ipv4Addr::new(10, network, 0, client), (id / 2) as u16 | FIRST_EPHEMERAL_PORT);
+        let is_local = self.lan.local_routes.contains(&(server, address));
+        let address = if is_local { SocketAddrV4::new(Ipv4Addr::UNSPECIFIED, address.port()) } else { address };
         let socket = unix_socket(SocketType::STREAM, SocketFlags::NONBLOCK)?;
         rustix::net::bind(&socket, &self.namespace.tcp(client, source)?)?;
         match rustix::net::connect(&socket, &self.namespace.tcp(server, address)?) {

@@ -28,6 +28,7 @@ pub struct Thread {
     /// When it resumes, and with which result.
     pub ticket: Option<Ticket>,
     pub result: i64,
+    pub is_worker: bool,
 }
 
 impl Thread {
@@ -85,7 +86,7 @@ impl Processes {
 
     fn insert(&mut self, connection: OwnedFd, pid: i32, host: HostId, handle: u64) -> ThreadId {
         self.last_id += 1;
-        let thread = Thread { connection, pid, host, handle, blocker: None, ticket: None, result: 0 };
+        let thread = Thread { connection, pid, host, handle, blocker: None, ticket: None, result: 0, is_worker: false };
         self.threads.insert(self.last_id, thread);
         self.last_id
     }

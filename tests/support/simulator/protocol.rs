@@ -4,7 +4,7 @@ use bincode::{Decode, Encode};
 use rustix::io::retry_on_intr;
 use rustix::net::{AddressFamily, RecvFlags, SendFlags, SocketAddrUnix, SocketFlags, SocketType};
 use std::io;
-use std::net::SocketAddrV4;
+use std::net::{Ipv4Addr, SocketAddrV4};
 use std::os::fd::{AsFd, OwnedFd};
 use std::time::Duration;
 
@@ -24,6 +24,17 @@ const MAX_MESSAGE: usize = 128;
 
 /// Host `H` has the address `10.N.0.H` on each network `N`.
 pub type HostId = u8;
+/// A router on network 0. It runs no process, and only answers ARP.
+pub const GATEWAY: HostId = 254;
+/// Stands for `/proc/self`, as far as that describes the network and the capabilities.
+pub const PROC_DIRECTORY: &str = "proc";
+
+/// A socket whose other end is the simulator.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+pub enum Device {
+    Netlink,
+    Arp,
+}
 
 #[derive(Clone, Copy, Debug, Encode, Decode)]
 pub enum Call {
@@ -57,6 +68,12 @@ pub enum Call {
     Listen(SocketAddrV4),
     /// The caller has connected its socket to [`Namespace::switch`].
     Connect(SocketAddrV4),
+    /// The caller has connected a socket to [`Namespace::devices`].
+    Open(Device),
+    /// The caller is about to read the reply to an rtnetlink request.
+    Netlink,
+    /// The calling thread belongs to the main runtime.
+    IsWorker,
     BeforeWrite {
         fd: i32,
         offset: u64,
@@ -80,10 +97,22 @@ pub enum Blocker {
 #[derive(Clone, Copy, Debug, Encode, Decode)]
 pub enum Control {
     Freeze(HostId, bool),
+    /// Stops only the threads of the main runtime.
+    StallWorkers(HostId, bool),
     /// Kills the newest process of the host.
     Crash(HostId),
     /// Kills all its processes silently, and undoes their unsynced `pwrite`s. The next process powers the host on.
     PowerOff(HostId),
+    /// Powers on a host without a process.
+    PowerOn(HostId),
+    /// Gives a host the addresses with this last byte.
+    Number(HostId, u8),
+    /// Puts a host behind a router, whose ARP cache lasts for hours.
+    BehindRouter(HostId),
+    /// Moves a floating address as a cloud does.
+    Assign(Ipv4Addr, Option<HostId>),
+    /// Connects a host to its own wildcard listener when it calls this address.
+    LocalRoute(HostId, SocketAddrV4),
     /// The longest time for which a runnable thread waits for a CPU.
     SchedulingDelay(HostId, Duration),
     /// Timeouts end at the next multiple of this.
@@ -117,6 +146,8 @@ pub struct Route {
 /// The faults of a [`Route`]. The probabilities apply to each segment.
 #[derive(Clone, Copy, Debug, Default, Encode, Decode)]
 pub struct Link {
+    /// The shortest time on the way.
+    pub latency: Duration,
     /// The longest added delay.
     pub delay: Duration,
     /// A lost segment is retransmitted with back-off, as in TCP. 1 is a partition.
@@ -175,6 +206,10 @@ impl Namespace {
     /// Receives all outgoing connections.
     pub fn switch(&self) -> io::Result<SocketAddrUnix> {
         self.name("switch/0.0.0.0:0")
+    }
+
+    pub fn devices(&self) -> io::Result<SocketAddrUnix> {
+        self.name("devices")
     }
 
     pub fn tcp(&self, host: HostId, address: SocketAddrV4) -> io::Result<SocketAddrUnix> {

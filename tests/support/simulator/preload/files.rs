@@ -41,6 +41,11 @@ unsafe fn redirect(path: *const c_char) -> *const c_char {
         // Where this device exists, AWS-LC takes its entropy from `getrandom` instead of CPU jitter.
         b"/dev/sysgenid" => c"/dev/zero".as_ptr(),
         b"/proc/stat" | b"/proc/meminfo" | b"/proc/cpuinfo" => c"".as_ptr(),
+        // See `PROC_DIRECTORY`.
+        b"/proc/self/net/route" => c"proc/route".as_ptr(),
+        b"/proc/self/net/arp" => c"proc/arp".as_ptr(),
+        b"/proc/self/status" => c"proc/status".as_ptr(),
+        b"/proc/self/net/ipv6_route" => c"".as_ptr(),
         other if other.starts_with(b"/sys/") => c"".as_ptr(),
         _ => path,
     }

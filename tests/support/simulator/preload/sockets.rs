@@ -1,17 +1,50 @@
-//! Turns non-blocking TCP sockets into Unix sockets that lead to the simulator. Nothing reaches a real network.
+//! Turns non-blocking TCP sockets, ARP sockets and rtnetlink into Unix sockets that lead to the simulator. Nothing reaches a real network.
 
 use crate::connection::{HOST, NAMESPACE, call, or_exit};
 use crate::fail;
 use libc::{c_int, c_void, sockaddr, sockaddr_in, sockaddr_un, socklen_t};
 use rustix::net::sockopt::set_socket_send_buffer_size;
-use simulator::protocol::{CONNECT_PADDING, Call, SEND_BUFFER};
+use rustix::net::{SocketFlags, SocketType};
+use simulator::protocol::{CONNECT_PADDING, Call, Device, SEND_BUFFER, unix_socket};
 use std::net::SocketAddrV4;
-use std::os::fd::BorrowedFd;
+use std::os::fd::{BorrowedFd, IntoRawFd};
 
 #[unsafe(no_mangle)]
 unsafe extern "C" fn socket(family: c_int, kind: c_int, _protocol: c_int) -> c_int {
     let is_tcp = family == libc::AF_INET && kind & !(libc::SOCK_NONBLOCK | libc::SOCK_CLOEXEC) == libc::SOCK_STREAM;
-    if is_tcp || family == libc::AF_UNIX { real!(socket(libc::AF_UNIX, kind, 0)) } else { fail(libc::EAFNOSUPPORT) }
+    match family {
+        libc::AF_NETLINK => open_device(Device::Netlink),
+        libc::AF_PACKET => open_device(Device::Arp),
+        _ if is_tcp || family == libc::AF_UNIX => real!(socket(libc::AF_UNIX, kind, 0)),
+        _ => fail(libc::EAFNOSUPPORT),
+    }
+}
+
+unsafe fn open_device(device: Device) -> c_int {
+    let socket = or_exit(unix_socket(SocketType::SEQPACKET, SocketFlags::empty()));
+    or_exit(rustix::net::connect(&socket, &or_exit(NAMESPACE.devices())));
+    call(Call::Open(device));
+    socket.into_raw_fd()
+}
+
+unsafe fn is_device(address: *const sockaddr) -> bool {
+    [libc::AF_NETLINK, libc::AF_PACKET].contains(&(*address).sa_family.into())
+}
+
+/// Only a reader of rtnetlink asks for the length of the next message.
+#[unsafe(no_mangle)]
+unsafe extern "C" fn recvfrom(
+    fd: c_int,
+    buffer: *mut c_void,
+    size: usize,
+    flags: c_int,
+    address: *mut sockaddr,
+    length: *mut socklen_t,
+) -> isize {
+    if flags == libc::MSG_PEEK | libc::MSG_TRUNC {
+        call(Call::Netlink);
+    }
+    real!(recvfrom(fd, buffer, size, flags, address, length))
 }
 
 #[unsafe(no_mangle)]
@@ -22,6 +55,9 @@ unsafe extern "C" fn getifaddrs(list: *mut *mut c_void) -> c_int {
 
 #[unsafe(no_mangle)]
 unsafe extern "C" fn bind(fd: c_int, address: *const sockaddr, length: socklen_t) -> c_int {
+    if is_device(address) {
+        return 0;
+    }
     let Some(address) = internet(address) else { return real!(bind(fd, address, length)) };
     // The simulator chooses the source address of a connection.
     if address.port() == 0 {
@@ -36,6 +72,9 @@ unsafe extern "C" fn bind(fd: c_int, address: *const sockaddr, length: socklen_t
 
 #[unsafe(no_mangle)]
 unsafe extern "C" fn connect(fd: c_int, address: *const sockaddr, length: socklen_t) -> c_int {
+    if is_device(address) {
+        return 0;
+    }
     let Some(address) = internet(address) else { return real!(connect(fd, address, length)) };
     let socket = BorrowedFd::borrow_raw(fd);
     or_exit(rustix::net::connect(socket, &or_exit(NAMESPACE.switch())));
@@ -95,6 +134,9 @@ unsafe extern "C" fn accept4(fd: c_int, address: *mut sockaddr, length: *mut soc
 
 #[unsafe(no_mangle)]
 unsafe extern "C" fn getsockname(fd: c_int, address: *mut sockaddr, length: *mut socklen_t) -> c_int {
+    if *length as usize == size_of::<libc::sockaddr_nl>() {
+        return 0;
+    }
     with_internet_name(address, length, || real!(getsockname(fd, address, length)))
 }
 

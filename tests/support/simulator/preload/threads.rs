@@ -53,6 +53,15 @@ unsafe extern "C" fn exit_round(rounds_left: *mut c_void) {
     }
 }
 
+/// A new thread names itself.
+#[unsafe(no_mangle)]
+unsafe extern "C" fn pthread_setname_np(thread: pthread_t, name: *const c_char) -> c_int {
+    if std::ffi::CStr::from_ptr(name).to_bytes().starts_with(b"tokio") {
+        call(Call::IsWorker);
+    }
+    real!(pthread_setname_np(thread, name))
+}
+
 #[unsafe(no_mangle)]
 unsafe extern "C" fn pthread_join(thread: pthread_t, result: *mut *mut c_void) -> c_int {
     wait(Blocker::Join(thread), None);
