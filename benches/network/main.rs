@@ -9,6 +9,7 @@
 //! - `switchover`.
 //! - `stop`: `ha stop`.
 //! - `container`: `dead` in turns with `kill -9` of the active container behind a balancer. It runs only alone.
+//! - `pair`: two nodes without a witness, of which one loses power or its network. It runs only alone.
 //! - `overload`: eight busy loops and a disk writer run on the machine that all nodes share. This takes half an hour.
 //!
 //! In each trial, a product requests a license in a tight loop through the virtual address, and repeats a request
@@ -23,6 +24,7 @@ mod container;
 #[allow(dead_code, reason = "the tests use more of it")]
 #[path = "../../tests/suites/containers/engine.rs"]
 mod engine;
+mod pair;
 #[allow(dead_code, reason = "`cluster` uses more of it")]
 #[path = "../cluster/report.rs"]
 mod report;
@@ -67,11 +69,14 @@ fn main() {
     if named == ["container"] {
         return container::compare(if quick { 3 } else { 20 });
     }
+    if named == ["pair"] {
+        return pair::measure(if quick { 3 } else { 10 });
+    }
     if let Some(unknown) =
         named.iter().find(|name| **name != "overload" && !PARTS.iter().any(|(part, ..)| part == **name))
     {
         eprintln!(
-            "there is no part {unknown}; parts: {}, overload; or only container",
+            "there is no part {unknown}; parts: {}, overload; or only container or pair",
             PARTS.map(|(part, ..)| part).join(", ")
         );
         std::process::exit(2);

@@ -46,6 +46,16 @@ fn another_machine_with_the_address_is_reported_and_takes_nothing() {
 }
 
 #[test]
+fn another_machine_with_the_ipv6_address_is_reported_too() {
+    let cluster = Cluster::deployed(VIP6);
+    let client = cluster.host(CLIENT);
+    ip(&["-n", &client.space, "addr", "add", &format!("{VIP6}/64"), "dev", "eth0", "nodad"]);
+    cluster.event(PRIMARY, &format!("another machine ({}) uses the virtual address {VIP6}", client.hardware()));
+    cluster.alerts(PRIMARY, &[("cluster-degraded", VIP6)]);
+    cluster.held_by(SECONDARY, PRIMARY);
+}
+
+#[test]
 fn ipv4_and_ipv6_addresses_move_together_and_clients_learn_the_new_node() {
     let mut cluster = Cluster::deployed(&format!("{VIP},{VIP6}"));
     let client = cluster.host(CLIENT);

@@ -4,7 +4,7 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::process::Stdio;
 use testkit::cluster::{Cluster, PRIMARY, SECONDARY, until};
-use testkit::lab::Net;
+use testkit::lab::{Lab, Net};
 
 /// Records the node that it must fence, kills the processes in `victims`, and exits with the code in `code`.
 const COMMAND: &str = "#!/bin/sh
@@ -69,28 +69,29 @@ fn a_drill_turns_the_other_one_off_and_waits_until_it_is_back() {
     assert_eq!(cluster.status(PRIMARY, "a status", |_| true)["epoch"], 1);
 }
 
-/// Its cables are disconnected, so it does not know the state of the other node, which soon serves.
+/// Its network is dead, with or without a carrier, so it does not know the state of the other node, which soon serves.
 #[test]
 fn a_node_that_is_cut_off_does_not_fence_the_other_one() {
-    for nets in [&[Net::Public, Net::Private][..], &[Net::Private]] {
+    for (nets, has_carrier) in [(&[Net::Public, Net::Private][..], true), (&[Net::Private], false)] {
         let (fence, cluster) = Fence::two();
         fence.say("code", "0");
         fence.say("victims", "");
         let primary = cluster.host(PRIMARY);
-        nets.iter().for_each(|net| cluster.lab.cable(&primary, *net, false));
+        let connect = if has_carrier { Lab::connect } else { Lab::cable };
+        nets.iter().for_each(|net| connect(&cluster.lab, &primary, *net, false));
         let alone = |s: &serde_json::Value| s["vip"]["holder"] == SECONDARY && s["epoch"] == 2;
         cluster.status(SECONDARY, "the address, in a new epoch", alone);
         assert_eq!(fence.asked(), ["primary-node 10.77.0.5"], "the fenced nodes");
         assert!(cluster.log(PRIMARY).contains("this one may be the cause"), "the log says why it did not fence");
         cluster.request("router-1", 2);
-        nets.iter().for_each(|net| cluster.lab.cable(&primary, *net, true));
+        nets.iter().for_each(|net| connect(&cluster.lab, &primary, *net, true));
         cluster.normal();
         assert_eq!(cluster.in_use(PRIMARY), 2);
     }
 }
 
 #[test]
-fn the_former_leader_fences_at_once_and_the_other_node_later() {
+fn the_former_leader_fences_first_and_the_other_node_later() {
     let (fence, mut cluster) = Fence::two();
     cluster.request("router-1", 2);
 

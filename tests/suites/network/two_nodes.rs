@@ -1,4 +1,5 @@
-//! Two nodes without a witness: planned work never ends the service. A crash does, and the status says so.
+//! Two nodes without a witness: planned work never ends the service. In a strict pair a crash does, and
+//! the status says so.
 
 use testkit::cluster::{Cluster, PRIMARY, SECONDARY, VIP};
 
@@ -42,7 +43,7 @@ fn a_planned_stop_of_one_node_leaves_the_other_one_serving() {
 #[test]
 #[ignore = "long: CI simulates it as the story promotion-of-two"]
 fn after_a_crash_of_one_node_the_other_one_waits_and_says_why() {
-    let mut cluster = Cluster::two_alone();
+    let mut cluster = Cluster::two_strict();
     cluster.licensed();
     cluster.register("router-1");
     cluster.request("router-1", 2);

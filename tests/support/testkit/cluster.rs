@@ -137,6 +137,15 @@ impl Cluster {
         Self::two_with("")
     }
 
+    /// As [`Self::two_alone`], but the service needs both nodes.
+    pub fn two_strict() -> Self {
+        let cluster = Self::with(&[PRIMARY, SECONDARY], "");
+        cluster.run(PRIMARY, &["settings", "set", "pair-mode", "strict"]);
+        cluster.run(PRIMARY, &["ha", "deploy", "--vip", VIP]);
+        cluster.normal();
+        cluster
+    }
+
     /// As [`Self::two_alone`], with more lines in the node files.
     pub fn two_with(lines: &str) -> Self {
         let cluster = Self::with(&[PRIMARY, SECONDARY], lines);
