@@ -18,7 +18,7 @@ pub struct AdvisedStatus {
     #[serde(serialize_with = "name_checks")]
     pub name_checks: Vec<pb::NameCheck>,
     /// `None` unless the cluster is two data nodes without a witness.
-    #[serde(serialize_with = "pair")]
+    #[serde(serialize_with = "pair", skip_serializing_if = "Option::is_none")]
     pub pair: Option<pb::Pair>,
 }
 

@@ -76,11 +76,7 @@ fn node_file() -> Vec<(&'static str, String, &'static str)> {
         ("vip.add_command", none(), "for `hook`: the program that takes the address, and its arguments, as a list"),
         ("vip.remove_command", none(), "for `hook`: the same, to release the address"),
         ("metrics.listen", code(metrics.listen), "metrics, without a sign-in"),
-        (
-            "fence.command",
-            none(),
-            "a list: the [fence command](../pair.md#fence-command) and its arguments",
-        ),
+        ("fence.command", none(), "a list: the [fence command](../pair.md#fence-command) and its arguments"),
         ("cluster.peers", none(), "for an [unattended setup](../unattended.md): `host` or `address` of all nodes"),
         ("cluster.name", none(), "the names that products use, as in `ha deploy --name`"),
         ("cluster.vip", none(), "the virtual IP, as in `ha deploy --vip`"),

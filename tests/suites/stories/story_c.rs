@@ -20,7 +20,11 @@ fn the_pages_after_teardown_of_the_standby_and_then_of_the_active_node() {
     // The standby leaves. The active node keeps the virtual address.
     let said = cluster.run_any(SECONDARY, &["ha", "teardown", "--yes"]);
     assert!(said.contains("secondary-node has left the cluster and is retired."), "{said}");
-    person.sees_cluster(&["Normal The status", "held by primary-node", "Active Server Active primary-node"]);
+    person.sees_cluster(&[
+        "A witness needs two data nodes",
+        "held by primary-node",
+        "Active Server Active primary-node",
+    ]);
     until("a cluster without the standby", || !person.text().contains("Standby Server"));
     person.until_says("Connection status: No standby");
     person.station("01-active-alone");

@@ -131,7 +131,8 @@ impl Network {
             return Ok(self.lan.resolve(from, *address.ip(), now).unwrap_or(GATEWAY));
         }
         let owner = self.owners.get(address.ip()).copied().unwrap_or(address.ip().octets()[3]);
-        let Some(hosts) = self.listeners.get(&address).filter(|hosts| hosts.len() > 1) else { return Ok(owner) };
+        let has_other_listener = |hosts: &&BTreeSet<HostId>| hosts.iter().any(|host| *host != owner);
+        let Some(hosts) = self.listeners.get(&address).filter(has_other_listener) else { return Ok(owner) };
         for host in [from, owner].into_iter().chain(hosts.iter().copied()) {
             if is_listening(&self.namespace, host, address)? {
                 return Ok(host);

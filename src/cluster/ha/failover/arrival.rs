@@ -73,7 +73,7 @@ impl Way {
             let facts = look(&local.replica);
             let holds = || {
                 let facts = look(&local.replica);
-                let report = facts.member(target)?.report.as_ref();
+                let report = facts.member(target)?.report();
                 report.is_none_or(|report| report.holds_vip).then_some(())
             };
             local.wait_for(local.hook_time(), holds).await;

@@ -95,7 +95,7 @@ impl Fencer<'_> {
                 );
             }
             logged = obstacle;
-            if logged.is_some() || was_paused {
+            if !facts.may_fence() || was_paused {
                 turns.since = now + RECONNECT;
                 continue;
             }

@@ -22,7 +22,7 @@ impl Probation {
     /// Call it while this node is active. `tenure` is for how long it has been.
     pub async fn observe(&mut self, local: &LocalMember, facts: &Facts, this: &Member, tenure: Duration) {
         let has_vip = !local.state().settings().vip.is_empty();
-        let holds = !has_vip || this.report.as_ref().is_some_and(|report| report.holds_vip);
+        let holds = !has_vip || this.report().is_some_and(|report| report.holds_vip);
         if holds && !self.has_held && this.trouble.is_none() {
             self.has_held = true;
             record(local, None).await;

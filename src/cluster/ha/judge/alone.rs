@@ -103,7 +103,7 @@ impl Facts {
                 "this node had no vote, so the other nodes could make changes without it".to_owned()
             }
             [other] if self.votes(other.id) && !other.witness && self.voters.len() == 1 => match other.seen {
-                true => return this.pair()?.lacks.clone(),
+                true => return this.pair()?.lacks,
                 false => format!(
                     "this node has had no contact with {} since it started; that node may have been promoted in the \
                      meantime",
@@ -115,14 +115,15 @@ impl Facts {
         Some(why)
     }
 
-    /// The other one of two nodes, if it cannot vote and this one could be promoted without losing data.
+    /// The other one of two nodes, if it is silent or its disk hangs, and this one could be promoted without losing data.
     #[must_use]
     pub fn lost(&self) -> Option<&Member> {
         self.stakes().ok().filter(|stakes| stakes.lacks.is_none())?;
-        self.others().find(|other| !other.is_able())
+        self.others().find(|other| !other.here || other.stuck)
     }
 
-    #[cfg(test)]
+    /// Whether this node may turn off the lost one.
+    #[must_use]
     pub fn may_fence(&self) -> bool {
         self.lost().is_some() && self.fence_obstacle().is_none()
     }
@@ -132,6 +133,6 @@ impl Facts {
     pub fn fence_obstacle(&self) -> Option<String> {
         let this = self.this()?;
         let stops = || this.leaves().then(|| "it is stopping".to_owned());
-        this.trouble.clone().or_else(stops).or_else(|| this.pair()?.obstacle.clone())
+        this.trouble.clone().or_else(stops).or_else(|| this.pair()?.obstacle)
     }
 }

@@ -1,6 +1,5 @@
 //! The facts on which the judge decides.
 
-use super::self_report::SelfReport;
 use raft::{Leaving, Probing};
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -58,7 +57,6 @@ pub struct Member {
     /// The leader that it follows.
     pub leader: Option<u64>,
     pub probing: Option<Probing>,
-    pub report: Option<SelfReport>,
 }
 
 impl Member {

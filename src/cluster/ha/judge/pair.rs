@@ -1,13 +1,17 @@
 //! Decides what two data nodes without a witness can promise.
 
 use super::facts::{Facts, Member};
-use super::self_report::PairReport;
+use super::self_report::{PairReport, SelfReport};
 use operations::PairMode;
 
 impl Member {
-    #[must_use]
-    pub fn pair(&self) -> Option<&PairReport> {
-        self.report.as_ref()?.pair.as_ref()
+    /// `None` for a witness, an older version, and a member that does not answer.
+    pub(crate) fn report(&self) -> Option<SelfReport> {
+        SelfReport::of(self.probing.as_ref()?)
+    }
+
+    pub(crate) fn pair(&self) -> Option<PairReport> {
+        self.report()?.pair
     }
 }
 
@@ -25,7 +29,7 @@ impl Facts {
     }
 
     /// The reports of both nodes, while they are in contact and both vote.
-    fn pair_reports(&self) -> Option<[&PairReport; 2]> {
+    fn pair_reports(&self) -> Option<[PairReport; 2]> {
         let (this, peer) = (self.this()?, self.peer()?);
         if !peer.here || !self.votes(this.id) || !self.votes(peer.id) {
             return None;
@@ -36,7 +40,7 @@ impl Facts {
     /// Whether the nodes have yet to tell each other that they would follow their mode.
     pub(super) fn pair_is_pending(&self) -> bool {
         let Some((this, peer)) = self.this().zip(self.peer()) else { return false };
-        let exchange_reports = this.report.is_some() && peer.report.is_some() && self.active.is_some();
+        let exchange_reports = this.report().is_some() && peer.report().is_some() && self.active.is_some();
         let both_vote = self.votes(this.id) && self.votes(peer.id);
         let is_ready = |member: &Member| member.pair().is_some_and(|pair| pair.is_ready);
         exchange_reports && both_vote && !(is_ready(this) && is_ready(peer))
@@ -44,7 +48,7 @@ impl Facts {
 
     /// Whether either node would continue without the other one, by means of the tiebreaker.
     pub(super) fn tiebreaker_decides(&self) -> bool {
-        let decides = |pair: &PairReport| pair.is_ready && matches!(pair.mode, PairMode::Tiebreaker(_));
+        let decides = |pair: PairReport| pair.is_ready && matches!(pair.mode, PairMode::Tiebreaker(_));
         self.pair_reports().is_some_and(|reports| reports.into_iter().all(decides))
     }
 

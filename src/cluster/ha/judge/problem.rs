@@ -85,7 +85,7 @@ impl Facts {
             member.leaves().then_some(Problem::Leaves),
             is_idle_witness.then_some(Problem::IdleWitness),
             // Last, because its remedy is a switchover, which any other problem prevents.
-            self.failed_takeover(member).map(|why| Problem::FailedTakeover(why.to_owned())),
+            self.failed_takeover(member).map(Problem::FailedTakeover),
         ];
         found.into_iter().flatten().collect()
     }

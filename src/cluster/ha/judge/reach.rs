@@ -95,10 +95,10 @@ impl Facts {
     /// Why a voter is too far away from all others to vote in time. In a pair, the standby is blamed.
     #[must_use]
     pub fn distance(&self, member: &Member) -> Option<String> {
-        if !self.votes(member.id) || self.active == Some(member.id) {
+        if self.active == Some(member.id) {
             return None;
         }
-        let measured = |from: &Member, to: &Member| from.report.as_ref()?.distant.get(&to.id).copied();
+        let measured = |from: &Member, to: &Member| from.report()?.distant.get(&to.id).copied();
         let others = self.members.iter().filter(|other| other.id != member.id && other.here && self.votes(other.id));
         let round_trips: Option<Vec<u64>> =
             others.map(|other| measured(other, member).or_else(|| measured(member, other))).collect();
@@ -108,11 +108,11 @@ impl Facts {
 
     /// Why the last takeover of a standby has failed. Such a fault may show only while the node is active.
     #[must_use]
-    pub fn failed_takeover<'a>(&self, member: &'a Member) -> Option<&'a str> {
+    pub fn failed_takeover(&self, member: &Member) -> Option<String> {
         if self.active == Some(member.id) {
             return None;
         }
-        member.report.as_ref()?.failed_takeover.as_deref()
+        member.report()?.failed_takeover
     }
 
     /// Whether this node follows, but a data node that answers it cannot call it, as while DNS has its old address.

@@ -1,6 +1,6 @@
 //! What this node knows about itself and its peers: the facts for the judge.
 
-use crate::judge::{Facts, Member, SelfReport};
+use crate::judge::{Facts, Member};
 use license::{Settings, State};
 use raft::{Agreement, Leaving, PeerStatus, REPORT_FRESH, Replica, ReplicaStatus};
 use std::time::Duration;
@@ -59,7 +59,6 @@ pub(crate) fn look_since(replica: &Replica, present: Option<u64>) -> Facts {
 
 fn this(replica: &Replica, status: &ReplicaStatus, state: &State, newest: u64, differs: bool) -> Member {
     let (options, me) = (replica.options(), status.node_id);
-    let probing = replica.probing();
     Member {
         id: me,
         name: options.info.name.clone(),
@@ -76,8 +75,7 @@ fn this(replica: &Replica, status: &ReplicaStatus, state: &State, newest: u64, d
         differs,
         leaving: (options.leaving)(),
         leader: status.role.leader,
-        report: probing.as_ref().and_then(SelfReport::of),
-        probing,
+        probing: replica.probing(),
         retired: state.member(me).is_some_and(license::Member::is_retired),
     }
 }
@@ -115,7 +113,6 @@ impl View<'_> {
             late: peer.late,
             leader: peer.leader,
             probing: peer.probing.clone(),
-            report: peer.probing.as_ref().and_then(SelfReport::of),
             retired: self.state.member(peer.node_id).is_some_and(license::Member::is_retired),
         }
     }

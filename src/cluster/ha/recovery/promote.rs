@@ -4,7 +4,7 @@
 use crate::commands::internal;
 use crate::epoch::{self, AUTOMATIC, Change, How, NO_LOSS, REDUNDANT};
 use crate::identity::set_aside::{free_name, store_bytes};
-use crate::judge::{Member, Stakes};
+use crate::judge::{Facts, Member, Stakes};
 use crate::member::LocalMember;
 use crate::observation::facts::look;
 use license::RESTORED_IDS;
@@ -13,13 +13,22 @@ use net::{AdminError, Kind};
 use operations::{PairMode, Progress, on_behalf};
 use proto::admin::cluster_client::ClusterClient;
 use proto::admin::{PromotionStakes, ResolveRequest};
-use raft::{Branch, REPORT_FRESH};
+use raft::{Branch, Leaving, REPORT_FRESH};
 use std::path::Path;
 use std::time::Duration;
 use tonic::transport::Channel;
 
 /// Beside the lease, this is enough to see whether the other node of a pair continues alone.
 const SETTLE: Duration = Duration::from_secs(5);
+
+/// The stakes of a node that has continued without its lost peer. A script for a strict pair still promotes it.
+fn when_alone(local: &LocalMember, facts: &Facts) -> Option<Stakes> {
+    let peer = facts.peer()?;
+    let is_lost = !peer.is_able() && peer.leaving == Leaving::Stays && !facts.votes(peer.id);
+    let continues = PairMode::of(local.state().settings()) != PairMode::Strict;
+    (continues && is_lost && facts.active == Some(facts.me))
+        .then(|| Stakes { others: vec![peer.name.clone()], lacks: None })
+}
 
 /// Waits until [`stakes`] can tell whether the other node of a pair has continued alone.
 pub async fn until_settled(local: &LocalMember) {
@@ -73,7 +82,8 @@ pub fn takeover(local: &LocalMember, peer: &str) -> Result<Option<Takeover>, Adm
 /// When a promotion is not needed or not possible.
 pub fn stakes(local: &LocalMember) -> Result<PromotionStakes, AdminError> {
     local.need_no_conflict()?;
-    let Stakes { others, lacks } = look(&local.replica).stakes()?;
+    let facts = look(&local.replica);
+    let Stakes { others, lacks } = when_alone(local, &facts).map_or_else(|| facts.stakes(), Ok)?;
     let newest = rfc3339(local.state().now());
     let lacks = lacks.map(|why| format!("licenses granted after {newest} may be unknown here: {why}"));
     Ok(PromotionStakes { others, lacks: lacks.unwrap_or_default(), next: String::new() })

@@ -168,7 +168,7 @@ fn address_lost(state: &State) -> Option<Alert> {
 
 /// The alert for hand-overs that have not brought a healthy active node.
 fn role_loop(facts: &Facts) -> Option<Alert> {
-    let hand_overs: u32 = facts.members.iter().filter_map(|member| Some(member.report.as_ref()?.hand_overs)).sum();
+    let hand_overs: u32 = facts.members.iter().filter_map(|member| Some(member.report()?.hand_overs)).sum();
     let why = "the active node has changed repeatedly because of problems, so further changes are delayed";
     let action = "Run `licraft ha status` and `licraft event list` to see the problems.";
     (hand_overs as usize >= LOSSES).then(|| degraded_because("role changes", why, action))

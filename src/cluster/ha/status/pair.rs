@@ -28,7 +28,7 @@ pub fn describe(local: &LocalMember) -> Option<Pair> {
     let fencing: Vec<&Member> = fencing.into_iter().filter_map(|(node, has_fence)| has_fence.then_some(node)).collect();
     let more =
         if state.settings().vip.is_empty() || !local.hook_time().is_zero() { ADD_WITNESS } else { ADD_TIEBREAKER };
-    let is_peer_older = peer.probing.is_some() && peer.report.is_none();
+    let is_peer_older = peer.probing.is_some() && peer.report().is_none();
     let (survives, assumption, recommendation) = match (mode, fencing.as_slice()) {
         (_, [_, _]) => (EITHER, FENCE_WORKS.to_owned(), String::new()),
         _ if is_peer_older => (NEITHER, String::new(), format!("Upgrade {}, which is always strict.", peer.name)),

@@ -102,7 +102,7 @@ fn no_quorum(judged: &judge::Facts) -> String {
     if elsewhere {
         said.push(format!("{} may serve without it: check the status there.", names(&silent)));
     }
-    if let Some(why) = judged.this().and_then(|this| this.pair()?.obstacle.as_ref()) {
+    if let Some(why) = judged.this().and_then(|this| this.pair()?.obstacle) {
         said.push(format!("This node does not continue alone: {why}."));
     }
     if !judged.votes(judged.me) && !silent.is_empty() {

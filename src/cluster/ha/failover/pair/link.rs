@@ -172,6 +172,8 @@ impl<'a> Link<'a> {
             routers.chain(hosts.map(IpAddr::from)).filter(|host| !addresses.cluster.contains(host)).collect();
         // The kernel forgets hosts while the link is dead, so only one that is gone may be forgotten here.
         self.neighbours.retain(|address, neighbour| !neighbour.is_gone || known.contains(address));
+        // The peer's address may have been unknown at the last refresh.
+        self.neighbours.retain(|address, _| !addresses.cluster.contains(address));
         for host in known {
             if self.present().count() < MAX_NEIGHBOURS {
                 self.neighbours.entry(host).or_default();

@@ -77,13 +77,14 @@ impl<'a> Pair<'a> {
         // A disk that was restored from a copy has an old vote, and fewer entries than the peer.
         let has_longer_log = report.and_then(|(report, _)| report.last_log).map(|id| id.index)
             <= replica.raft_metrics().borrow().last_log_index;
+        let is_leader = leads && replica.raft_metrics().borrow().state.is_leader();
         let lease_left = replica.lease_left();
         let view = View {
             now: Instant::now(),
             setting,
             has_fence: config.fence.is_some(),
             leads,
-            is_leader: leads && replica.raft_metrics().borrow().state.is_leader(),
+            is_leader,
             has_lower_id: this.id < peer.id,
             // A standby in the middle of a change may have missed its last entry.
             is_needed: if leads {
