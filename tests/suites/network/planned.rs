@@ -71,7 +71,7 @@ fn a_standby_is_removed_while_the_witness_is_off() {
     cluster.run(PRIMARY, &["ha", "remove", SECONDARY, "--yes"]);
     cluster.request("router-1", 2);
     cluster.start(WITNESS);
-    cluster.status(PRIMARY, "a normal cluster", |s| s["cluster"] == "normal");
+    cluster.status(PRIMARY, "the advice", |s| s["verdict"].to_string().contains("A witness needs two data nodes"));
     // A single data node needs no witness.
     cluster.kill(WITNESS);
     cluster.request("router-1", 3);

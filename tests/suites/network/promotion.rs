@@ -160,7 +160,7 @@ fn a_node_that_may_lack_changes_is_promoted_only_if_the_operator_accepts_data_lo
 #[ignore = "long: CI simulates it as the story two-promotions"]
 fn two_promoted_nodes_keep_all_data_until_the_operator_decides() {
     for keep_the_one_that_yields in [false, true] {
-        let mut cluster = Cluster::two_alone();
+        let mut cluster = Cluster::two_strict();
         cluster.licensed();
         cluster.register("router-1");
         cluster.request("router-1", 2);

@@ -111,7 +111,7 @@ fn end_of_a_standby(topology: Topology) {
     assert!(!said.contains(DESTROYED), "the cluster continues: {said}");
     retired(&mut cluster, SECONDARY);
     cluster.request("router-1", 2);
-    let status = cluster.status(PRIMARY, "a cluster without it", |s| s["cluster"] == "normal");
+    let status = cluster.status(PRIMARY, "a cluster without it", is_settled);
     assert_eq!(status["nodes"].as_array().unwrap().len(), topology.nodes().len() - 1, "{status}");
     assert_eq!(status["vip"]["holder"], PRIMARY);
     // The last node gives up the address with its own teardown.
@@ -138,8 +138,7 @@ fn replacement(topology: Topology) {
     assert!(cluster.refused(PRIMARY, &["ha", "remove", "nobody", "--yes"]).contains("no member called nobody"));
     cluster.kill(SECONDARY);
     if topology == Topology::TwoAlone {
-        cluster.status(PRIMARY, "no quorum", |s| s["cluster"] == "no-quorum");
-        cluster.run(PRIMARY, &["ha", "promote", "--yes"]);
+        cluster.status(PRIMARY, "that it is alone", |s| s["verdict"].to_string().contains("on one disk only"));
     }
     let said = cluster.run_any(PRIMARY, &["ha", "remove", SECONDARY, "--yes"]);
     assert!(said.contains("secondary-node does not answer") && said.contains("was removed from the cluster"), "{said}");
@@ -147,7 +146,7 @@ fn replacement(topology: Topology) {
     // The same machine, started again by mistake, does not take part in the cluster.
     cluster.start(SECONDARY);
     let without = |s: &Value| s["nodes"].as_array().unwrap().iter().all(|node| node["name"] != SECONDARY);
-    cluster.status(PRIMARY, "a cluster without it", |s| s["cluster"] == "normal" && without(s));
+    cluster.status(PRIMARY, "a cluster without it", |s| is_settled(s) && without(s));
     cluster.request("router-1", 3);
     cluster.join(SECONDARY, &["--replace"]);
     cluster.run(PRIMARY, &["ha", "deploy", "--vip", VIP]);
@@ -155,4 +154,9 @@ fn replacement(topology: Topology) {
     assert_eq!(cluster.in_use(SECONDARY), 3);
     cluster.run(PRIMARY, &["ha", "switchover", "--to", SECONDARY]);
     cluster.held_by(SECONDARY, SECONDARY);
+}
+
+/// Whether nothing is wrong, except that a witness has only one data node left.
+fn is_settled(status: &Value) -> bool {
+    status["cluster"] == "normal" || status["verdict"].to_string().contains("degraded: witness has no vote")
 }

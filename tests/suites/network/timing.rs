@@ -74,7 +74,7 @@ fn doctor_suggests_a_slower_timing_which_outlasts_pauses_and_still_fails_over() 
 #[test]
 #[ignore = "long: CI simulates it as the story promotion-with-long-lease"]
 fn a_promotion_waits_for_the_long_lease_of_a_node_that_is_cut_off() {
-    let cluster = Cluster::two_alone();
+    let cluster = Cluster::two_strict();
     set(&cluster, &[PRIMARY, SECONDARY], "slow", "6s");
     let primary = cluster.host(PRIMARY);
     cluster.lab.connect(&primary, Net::Private, false);
