@@ -165,6 +165,8 @@ impl Rules {
         let has_won = self.claim.is_some_and(|claim| claim.is_won);
         let awaits_claim = view.has_fence && mode.is_some_and(|mode| needs_claim(view, mode)) && !has_won;
         let (watches, _) = self.phase;
+        // Only an operator can have promoted the peer then.
+        let is_strict = view.setting == PairMode::Strict;
         let report = PairReport {
             mode: self.offer.0,
             standing: match self.claim {
@@ -174,7 +176,7 @@ impl Rules {
             },
             is_ready: self.is_ready(mode),
             misses_tiebreaker: self.misses_tiebreaker,
-            lacks: self.doubt(view).map(|doubt| doubt.why.clone()),
+            lacks: if is_strict { None } else { self.doubt(view).map(|doubt| doubt.why.clone()) },
             is_unsettled: self.is_unsettled(view),
             obstacle: obstacle.or_else(|| awaits_claim.then(|| "it has not claimed the virtual IP yet".to_owned())),
             peer_has_fence: peer(view).is_some_and(|peer| peer.has_fence),
