@@ -78,6 +78,7 @@ pub struct Seconds {
 
 impl Seconds {
     pub const FENCE_DELAY: Self = Self { key: "fence-delay-seconds", default: "5" };
+    pub const FENCE_TURN: Self = Self { key: "fence-turn-seconds", default: "10" };
     pub const FENCE_TIMEOUT: Self = Self { key: "fence-timeout-seconds", default: "60" };
     pub const HOOK_TIMEOUT: Self = Self { key: "hook-timeout-seconds", default: "60" };
 

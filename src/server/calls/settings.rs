@@ -69,6 +69,9 @@ pub const GROUPS: [(&str, &[Setting]); 11] = {
                  also reach each other"),
             setting(Seconds::FENCE_DELAY.key, "Fence delay", Number("seconds", 1, 600), Seconds::FENCE_DELAY.default,
                 "how long the active node waits for a lost standby before it runs the fence command"),
+            setting(Seconds::FENCE_TURN.key, "Fence turn", Number("seconds", 1, 900), Seconds::FENCE_TURN.default,
+                "how much longer the standby waits, so that the nodes do not turn each other off; a fence drill \
+                 raises it to what the command needs"),
             setting(Seconds::FENCE_TIMEOUT.key, "Fence timeout", Number("seconds", 1, 600), Seconds::FENCE_TIMEOUT.default,
                 "how long the fence command may run"),
             setting(Seconds::HOOK_TIMEOUT.key, "Hook timeout", Number("seconds", 1, 600), Seconds::HOOK_TIMEOUT.default,

@@ -57,6 +57,10 @@ fn with_a_tiebreaker_the_standby_takes_over_unless_it_has_seen_a_claim() {
         cluster.held_by(SECONDARY, SECONDARY);
         until("an answer", || cluster.ready(vip) == Some(200));
         assert!(!primary.has(vip));
+        let history = || cluster.json(SECONDARY, &["ha", "history"]).as_array().unwrap().clone();
+        let takeover = || history().into_iter().find(|change| change["activeNode"] == SECONDARY);
+        until("the takeover in the history", || takeover().is_some());
+        assert!(takeover().unwrap()["gapMs"].as_u64() >= Some(2_000), "the standby waits longer: {:?}", history());
         connect(true);
         cluster.normal();
     }

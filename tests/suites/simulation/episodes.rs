@@ -139,7 +139,9 @@ pub async fn run(options: &Options) -> Result<()> {
         }
         Operator::new(world).restore_cluster().await?;
     }
-    let roles = async { if options.episodes > 0 && options.episode.is_none() { unattended::roles_stay(world).await } else { Ok(()) } };
+    let roles = async {
+        if options.episodes > 0 && options.episode.is_none() { unattended::roles_stay(world).await } else { Ok(()) }
+    };
     tokio::try_join!(products.until_all_granted(), roles).map(drop)
 }
 

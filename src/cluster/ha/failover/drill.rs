@@ -98,6 +98,7 @@ pub async fn fence_and_wait(local: &LocalMember, progress: &Progress) -> Result<
     let (other, began) = fence_other(local, progress).await?;
     let off = began.elapsed();
     progress.step(format!("{other} is off; licenses are served without it. Waiting until it is back..."));
+    lengthen_turn(local, off + fence::MARGIN, progress).await?;
     let is_back =
         |peer: &PeerStatus| peer.voter && is_fresh(peer) && peer.behind.is_some_and(|n| n <= CAUGHT_UP_WITHIN);
     if !until(local, BACK, is_back).await {
@@ -111,6 +112,18 @@ pub async fn fence_and_wait(local: &LocalMember, progress: &Progress) -> Result<
     let digests = equal_digests(local).await?;
     note_passed(local, progress, format!("{FENCE_DRILL_PASSED}: {other} was off after {} ms.", whole_ms(off))).await?;
     Ok(FenceDrillReport { fenced: other, off_ms: whole_ms(off), back_ms: whole_ms(back), digests })
+}
+
+/// Makes the standby wait until the active node's command has had its effect.
+async fn lengthen_turn(local: &LocalMember, needed: Duration, progress: &Progress) -> Result<(), AdminError> {
+    let mut settings = local.state().settings().clone();
+    if needed <= Seconds::FENCE_TURN.of(&settings) {
+        return Ok(());
+    }
+    let (key, seconds) = (Seconds::FENCE_TURN.key, needed.as_secs() + 1);
+    progress.step(format!("Setting `{key}` to {seconds}, so that the nodes cannot turn each other off..."));
+    settings.named.insert(key.to_owned(), seconds.to_string());
+    crate::commands::commit(&*local.ledger(), progress.actor(), Command::SetSettings { settings }).await.map(drop)
 }
 
 async fn fence_other(local: &LocalMember, progress: &Progress) -> Result<(String, Instant), AdminError> {

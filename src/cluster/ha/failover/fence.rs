@@ -26,10 +26,8 @@ use tokio_util::sync::CancellationToken;
 const CHECK: Duration = Duration::from_millis(100);
 /// A check that comes this late shows that this node has not run, so the other one may be back.
 const PAUSE: Duration = Duration::from_secs(1);
-/// The length of a turn while the other node runs no command, for example because it is dead.
-const SHORT_TURN: Duration = Duration::from_secs(10);
-/// Otherwise a turn is this much longer than the timeout, because the nodes notice the loss at different times.
-const MARGIN: Duration = Duration::from_secs(3);
+/// A turn is this much longer than a command, because the nodes notice the loss at different times.
+pub(super) const MARGIN: Duration = Duration::from_secs(3);
 /// After a problem of this node has ended, the other one gets this long to connect again.
 const RECONNECT: Duration = Duration::from_secs(10);
 
@@ -101,7 +99,9 @@ impl Fencer<'_> {
             }
             let settings = self.replica.ledger().state().settings().clone();
             let timeout = Seconds::FENCE_TIMEOUT.of(&settings);
-            let turn = if peer_may_fence(&facts) { SHORT_TURN.max(timeout + MARGIN) } else { SHORT_TURN };
+            // A silent peer is usually dead, and the whole timeout would delay each failover.
+            let usual = Seconds::FENCE_TURN.of(&settings);
+            let turn = if peer_may_fence(&facts) { usual.max(timeout + MARGIN) } else { usual };
             if !turns.is_due(now, Seconds::FENCE_DELAY.of(&settings), turn) {
                 continue;
             }

@@ -4,7 +4,7 @@ use super::last_service::LastService;
 use crate::epoch::AUTOMATIC;
 use crate::member::LocalMember;
 use crate::observation::facts::{active_node, look, whole_ms};
-use license::{Command, UPKEEP};
+use license::{Command, Millis, UPKEEP};
 use pki::random;
 use raft::{Pace, Replica, Role};
 use std::sync::Arc;
@@ -25,7 +25,9 @@ const LONGEST_RAISE: Duration = Duration::from_mins(2);
 /// Follows the role of this node. `promotion` is the reason for the first take-over, if it is known.
 pub async fn watch(local: &LocalMember, metrics: &Metrics, promotion: Option<String>) {
     let holding = local.health.holding.subscribe();
-    let following = |last| follow_roles(&local.replica, metrics, promotion, last, holding);
+    // A promoted node may commit its first command before the file below is open.
+    let started = local.state().now();
+    let following = |last| follow_roles(&local.replica, metrics, promotion, last, started, holding);
     match LastService::open(&local.config.data_dir).await {
         Ok((last, saving)) => drop(tokio::join!(following(last), saving)),
         Err(error) => {
@@ -37,7 +39,15 @@ pub async fn watch(local: &LocalMember, metrics: &Metrics, promotion: Option<Str
 
 /// As [`watch`], for a replica without a data directory or a virtual IP.
 pub async fn follow(replica: &Arc<Replica>, metrics: &Metrics, promotion: Option<String>) {
-    follow_roles(replica, metrics, promotion, LastService::default(), Sender::default().subscribe()).await;
+    follow_roles(
+        replica,
+        metrics,
+        promotion,
+        LastService::default(),
+        replica.ledger().state().now(),
+        Sender::default().subscribe(),
+    )
+    .await;
 }
 
 async fn follow_roles(
@@ -45,6 +55,7 @@ async fn follow_roles(
     metrics: &Metrics,
     mut promotion: Option<String>,
     mut last_service: LastService,
+    started: Millis,
     holding: Receiver<Holding>,
 ) {
     let mut roles = replica.roles();
@@ -60,8 +71,11 @@ async fn follow_roles(
         let role = roles.borrow_and_update().clone();
         let term = role.term;
         let active = role.role == Role::Active;
-        let sign =
-            if was_active { Some(Instant::now()) } else { before.and_then(|node| replica.inbound().heard(node)) };
+        let sign = match (was_active, active) {
+            (true, true) => Some(Instant::now()),
+            (true, false) => Some(last_grant(replica)),
+            (false, _) => before.and_then(|node| replica.inbound().heard(node)),
+        };
         match was_active == active {
             true => last_service.observe(&look(replica), sign),
             false => last_service.note(sign),
@@ -81,7 +95,7 @@ async fn follow_roles(
                 None => Cause::seen(replica, before, term, same),
             };
             metrics.became_active(word);
-            let gap_ms = gap_ms(replica, &mut last_service, sign, term);
+            let gap_ms = gap_ms(replica, &mut last_service, sign, started, term);
             let command = Command::Resume { node_id: replica.options().node_id, term, cause, planned, gap_ms };
             while records.try_join_next().is_some() {}
             // The command `ha switchover` measures its interruption itself.
@@ -97,14 +111,29 @@ async fn follow_roles(
     }
 }
 
-/// How long no node has served before `term`. `heard` is this node's last contact with the former active node.
-fn gap_ms(replica: &Replica, last_service: &mut LastService, heard: Option<Instant>, term: u64) -> u64 {
+/// When this node, which has stopped serving, could last grant a license. That ends with its quorum, not its lease.
+fn last_grant(replica: &Replica) -> Instant {
+    let status = replica.status();
+    let age = if status.draining { None } else { status.quorum_ack_age };
+    Instant::now() - age.unwrap_or_default()
+}
+
+/// How long no node has served before `term`. `heard` is this node's last contact with the former active node, and
+/// `started` the time of the last change when this replica started.
+fn gap_ms(
+    replica: &Replica,
+    last_service: &mut LastService,
+    heard: Option<Instant>,
+    started: Millis,
+    term: u64,
+) -> u64 {
     let state = replica.ledger().state();
-    let since_last_change = Duration::from_millis(state.time(machine::now()).0 - state.now().0);
+    let is_from_predecessor = state.meta().last_batch.0 < term;
+    let last_change = if is_from_predecessor { state.now() } else { started };
+    let since_last_change = Duration::from_millis(state.time(machine::now()).0.saturating_sub(last_change.0));
     let mut gap = last_service.resume(since_last_change);
     // If this node was cut off, the log shows that the other one served for longer. The lease allows for clock skew.
     let lease = replica.timing().lease();
-    let is_from_predecessor = state.meta().last_batch.0 < term;
     if is_from_predecessor && heard.is_some_and(|at| at.elapsed() > since_last_change + lease) {
         gap = gap.min(since_last_change.max(lease));
     }

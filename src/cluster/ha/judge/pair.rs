@@ -52,6 +52,11 @@ impl Facts {
         self.pair_reports().is_some_and(|reports| reports.into_iter().all(decides))
     }
 
+    /// Whether either node would turn the other one off, and then continue.
+    pub(super) fn fencing_decides(&self) -> bool {
+        self.pair_reports().is_some_and(|reports| reports.iter().all(|pair| pair.is_ready && pair.peer_has_fence))
+    }
+
     /// The nodes of a pair that get no answer from the tiebreaker.
     #[must_use]
     pub fn missing_tiebreaker(&self) -> Vec<&Member> {

@@ -80,9 +80,9 @@ impl Facts {
         let sets = 0..1_u32 << here.len().min(16);
         let rest = |failed: u32| here.iter().enumerate().filter(move |(n, _)| failed >> n.min(&31) & 1 == 0);
         let sure: Vec<u64> = self.members.iter().filter(|m| self.is_sure(m)).map(|m| m.id).collect();
-        let has_tiebreaker = self.tiebreaker_decides();
+        let one_is_enough = self.tiebreaker_decides() || self.fencing_decides();
         let served =
-            |alive: BTreeSet<u64>| (has_tiebreaker || self.quorum(&alive)) && sure.iter().any(|id| alive.contains(id));
+            |alive: BTreeSet<u64>| (one_is_enough || self.quorum(&alive)) && sure.iter().any(|id| alive.contains(id));
         let fatal = sets.filter(|failed| !served(rest(*failed).map(|(_, id)| *id).collect()));
         fatal.map(u32::count_ones).min().unwrap_or_default().saturating_sub(1)
     }

@@ -6,13 +6,15 @@ use raft::{Probing, Replica};
 use std::net::Ipv4Addr;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-/// How far this node has gone towards a new epoch without its peer.
+/// How far this node has gone towards serving without its peer.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 enum Departure {
     #[default]
     Stays,
     /// The rules of the pair allow it at present.
     Allowed,
+    /// The leader takes its peer's vote. The rules do not know that until it is done.
+    Shrinking,
     /// Final for this member.
     Decided,
 }
@@ -48,7 +50,7 @@ impl OwnReport {
     pub fn add_to(&self, mut probing: Probing, holds_vip: bool) -> Probing {
         let mut report = SelfReport { holds_vip, ..self.get() };
         if let Some(pair) = &mut report.pair
-            && *self.departure.lock() == Departure::Decided
+            && matches!(*self.departure.lock(), Departure::Shrinking | Departure::Decided)
         {
             pair.standing = Standing::Alone;
         }
@@ -66,7 +68,7 @@ impl OwnReport {
     /// Says whether [`Self::depart_if_allowed`] succeeds. Withdraw it before the peer is told that this node stays.
     pub fn allow_departure(&self, is_allowed: bool) {
         let mut departure = self.departure.lock();
-        if *departure != Departure::Decided {
+        if matches!(*departure, Departure::Stays | Departure::Allowed) {
             *departure = if is_allowed { Departure::Allowed } else { Departure::Stays };
         }
     }
@@ -76,11 +78,35 @@ impl OwnReport {
         *self.departure.lock() = Departure::Decided;
     }
 
+    /// The same until the result is dropped.
+    pub fn shrink_if_allowed(&self) -> Option<Shrinking<'_>> {
+        self.advance(Departure::Allowed, Departure::Shrinking).then(|| Shrinking(self))
+    }
+
+    pub fn may_depart(&self) -> bool {
+        *self.departure.lock() == Departure::Allowed
+    }
+
     pub fn depart_if_allowed(&self) -> bool {
+        self.advance(Departure::Allowed, Departure::Decided)
+    }
+
+    /// Returns whether the departure was at `from`.
+    fn advance(&self, from: Departure, to: Departure) -> bool {
         let mut departure = self.departure.lock();
-        if *departure == Departure::Allowed {
-            *departure = Departure::Decided;
+        let is_there = *departure == from;
+        if is_there {
+            *departure = to;
         }
-        *departure == Departure::Decided
+        is_there
+    }
+}
+
+/// See [`OwnReport::shrink_if_allowed`].
+pub(crate) struct Shrinking<'a>(&'a OwnReport);
+
+impl Drop for Shrinking<'_> {
+    fn drop(&mut self) {
+        self.0.advance(Departure::Shrinking, Departure::Stays);
     }
 }

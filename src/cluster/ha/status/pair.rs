@@ -29,14 +29,16 @@ pub fn describe(local: &LocalMember) -> Option<Pair> {
     let more =
         if state.settings().vip.is_empty() || !local.hook_time().is_zero() { ADD_WITNESS } else { ADD_TIEBREAKER };
     let is_peer_older = peer.probing.is_some() && peer.report().is_none();
+    let by_mode = if mode == PairMode::Strict { NEITHER } else { STANDBY };
     let (survives, assumption, recommendation) = match (mode, fencing.as_slice()) {
         (_, [_, _]) => (EITHER, FENCE_WORKS.to_owned(), String::new()),
         _ if is_peer_older => (NEITHER, String::new(), format!("Upgrade {}, which is always strict.", peer.name)),
         (PairMode::Tiebreaker(address), _) => (EITHER, tiebreaker_assumption(address), String::new()),
+        // Whether the peer has a fence command is unknown until it has answered.
+        (_, [_]) if !peer.seen => (by_mode, String::new(), String::new()),
         (_, [one]) => {
             let other = if one.id == this.id { peer } else { this };
-            let survives = if mode == PairMode::Strict { NEITHER } else { STANDBY };
-            (survives, String::new(), format!("For automatic failover, give {} a fence command too.", other.name))
+            (by_mode, String::new(), format!("For automatic failover, give {} a fence command too.", other.name))
         }
         (PairMode::Strict, _) => (NEITHER, String::new(), format!("{CONTINUE} {more}")),
         _ => (STANDBY, String::new(), more.to_owned()),

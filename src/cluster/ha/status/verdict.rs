@@ -105,6 +105,10 @@ fn no_quorum(judged: &judge::Facts) -> String {
     if let Some(why) = judged.this().and_then(|this| this.pair()?.obstacle) {
         said.push(format!("This node does not continue alone: {why}."));
     }
+    let has_fence = judged.this().and_then(Member::report).is_some_and(|report| report.has_fence);
+    if let Some(lost) = judged.lost().filter(|_| has_fence && judged.may_fence()) {
+        said.push(format!("This node continues by itself as soon as it has fenced {}.", lost.name));
+    }
     if !judged.votes(judged.me) && !silent.is_empty() {
         said.push(format!("{} ran last and may have newer data, so this node cannot start alone.", names(&silent)));
     }

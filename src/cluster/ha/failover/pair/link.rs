@@ -1,6 +1,6 @@
 //! One node's ear on the public link: for the virtual IP, and for hosts whose answers show that its network works.
 
-use super::rules::{Heard, Orders};
+use super::view::{Heard, Orders};
 use config::{Config, VipDriver};
 use raft::MAX_NEIGHBOURS;
 use std::collections::BTreeMap;

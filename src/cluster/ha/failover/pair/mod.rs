@@ -2,6 +2,7 @@
 
 mod link;
 mod rules;
+mod view;
 
 use crate::judge::{Facts, Member, SelfReport};
 use crate::member::LocalMember;
@@ -13,14 +14,17 @@ use link::{Addresses, Link};
 use operations::PairMode;
 use parking_lot::Mutex;
 use raft::{PeerView, Probing};
-use rules::{PeerPort, Rules, View};
+use rules::Rules;
 use std::net::{IpAddr, SocketAddr};
 use std::time::{Duration, Instant};
 use tokio::sync::watch;
 use tokio_rustls::TlsConnector;
+use view::{PeerPort, View};
 
 /// How often the product port of a lost peer is asked.
 const ASK_EVERY: Duration = Duration::from_millis(200);
+/// The wait between two checks of what the rules allow.
+const CHECK: Duration = Duration::from_millis(20);
 /// The wait before a takeover that the node has declined is offered again.
 const RETRY: Duration = Duration::from_secs(1);
 
@@ -154,8 +158,10 @@ pub(super) async fn act(local: &LocalMember, shared: &Shared, reporter: &Reporte
     let mut won = shared.won.subscribe();
     loop {
         let Ok(Some((id, name))) = won.wait_for(Option::is_some).await.map(|won| won.clone()) else { return };
-        if local.replica.was_elected_last() {
-            let excuse = local.excused.excuse(id);
+        if local.replica.was_elected_last()
+            && let Some(_shrinking) = local.own_report.shrink_if_allowed()
+        {
+            let _excuse = local.excused.excuse(id);
             match local.replica.continue_alone().await {
                 Ok(()) => {
                     tracing::warn!(node = name, "the other node is lost; this node continues alone");
@@ -164,7 +170,11 @@ pub(super) async fn act(local: &LocalMember, shared: &Shared, reporter: &Reporte
                 }
                 Err(error) => tracing::info!(%error, "this node needs a new epoch to continue alone"),
             }
-            drop(excuse);
+        }
+        // The rules must allow it again after a failed attempt.
+        let deadline = Instant::now() + RETRY;
+        while !local.own_report.may_depart() && Instant::now() < deadline {
+            tokio::time::sleep(CHECK).await;
         }
         reporter.report(Finding::Fenced(name));
         tokio::time::sleep(RETRY).await;

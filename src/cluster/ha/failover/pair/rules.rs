@@ -1,6 +1,7 @@
 //! The rules by which one of two data nodes continues without the other. They are pure, and `docs/failover.md` says why
 //! they are safe.
 
+use super::view::{Orders, View};
 use crate::judge::{PairReport, SelfReport, Standing};
 use operations::PairMode;
 use std::time::{Duration, Instant};
@@ -32,70 +33,6 @@ const CLOSE_WATCH: Duration = Duration::from_secs(10);
 const LOOSE_PROBE_EVERY: Duration = Duration::from_secs(1);
 const LOOSE_GAP: Duration = Duration::from_millis(3_500);
 
-/// What a node knows at one moment.
-#[derive(Clone, Debug)]
-pub(super) struct View {
-    pub now: Instant,
-    pub setting: PairMode,
-    pub has_fence: bool,
-    /// Whether this node has won the last election.
-    pub leads: bool,
-    /// Whether it has led ever since, without a restart.
-    pub is_leader: bool,
-    pub has_lower_id: bool,
-    /// Whether, by its own log, nothing is committed without this node.
-    pub is_needed: bool,
-    pub needs_peer: bool,
-    /// Whether the peer has every committed entry. A peer that is getting its vote back may not.
-    pub peer_has_all: bool,
-    /// Whether it neither serves with a quorum nor follows a leader.
-    pub is_stalled: bool,
-    /// Whether the interface of its cluster address has no carrier. Known only if it has a fence command.
-    pub is_unplugged: bool,
-    pub has_trouble: bool,
-    /// Whether it could store changes, and is not about to stop.
-    pub is_able: bool,
-    pub peer_name: String,
-    pub peer_is_able: bool,
-    /// When this node has asked for the peer's last report, and what that said. An older version says nothing.
-    pub peer_report: Option<(Instant, Option<SelfReport>)>,
-    /// When the peer has last asked for this node's report.
-    pub reported: Option<Instant>,
-    pub heard: Heard,
-    pub peer_port: PeerPort,
-}
-
-/// When the last requests to the peer's product port began that had each result.
-#[derive(Clone, Copy, Debug, Default)]
-pub(super) struct PeerPort {
-    /// It was ready to run its fence command.
-    pub fences: Option<Instant>,
-    /// It claimed the virtual IP, or was alone.
-    pub left: Option<Instant>,
-}
-
-/// What has arrived on the public link since the last view.
-#[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Heard {
-    /// An answer of the tiebreaker, or without one, of any other host. Also true if no host is known.
-    pub answer: bool,
-    pub claim: bool,
-    /// Another host has the virtual IP.
-    pub holder: bool,
-}
-
-/// What the node must do now.
-#[derive(Clone, Debug)]
-pub(super) struct Orders {
-    pub report: PairReport,
-    /// Whether to probe for the virtual IP and for other hosts. Otherwise the nodes are in contact.
-    pub watches: bool,
-    pub claims: bool,
-    /// Whether this node may continue alone, after its fence command if it has one.
-    pub has_won: bool,
-    pub next_view: Instant,
-}
-
 /// A reason why the peer may have continued alone. A later report in which it stands with this node refutes it.
 #[derive(Clone, Debug)]
 struct Doubt {
@@ -114,8 +51,9 @@ struct Claim {
 #[derive(Debug)]
 pub(super) struct Rules {
     viewed: Instant,
-    /// The mode that this node offers, and since when.
-    offer: (PairMode, Instant),
+    /// The mode that this node offers.
+    offer: PairMode,
+    offered: Instant,
     /// When this node has asked for the last report in which the peer stood with it.
     proof: Option<Instant>,
     /// What this node has seen of the peer.
@@ -123,8 +61,9 @@ pub(super) struct Rules {
     /// When this node could not have seen it.
     blind_spot: Option<Doubt>,
     answered: Option<Instant>,
-    /// Since when the nodes are in contact, or since when this node watches.
-    phase: (bool, Instant),
+    is_watching: bool,
+    /// When `is_watching` has last changed.
+    phase_began: Instant,
     misses_tiebreaker: bool,
     stalled_since: Option<Instant>,
     claim: Option<Claim>,
@@ -134,12 +73,14 @@ impl Rules {
     pub const fn new(now: Instant) -> Self {
         Self {
             viewed: now,
-            offer: (PairMode::Strict, now),
+            offer: PairMode::Strict,
+            offered: now,
             proof: None,
             sighting: None,
             blind_spot: None,
             answered: None,
-            phase: (false, now),
+            is_watching: false,
+            phase_began: now,
             misses_tiebreaker: false,
             stalled_since: None,
             claim: None,
@@ -148,7 +89,7 @@ impl Rules {
 
     /// The host that this node must reach, or `None` for any host.
     pub const fn tiebreaker(&self, setting: PairMode) -> Option<std::net::IpAddr> {
-        if self.phase.0 { self.offer.0.tiebreaker() } else { setting.tiebreaker() }
+        if self.is_watching { self.offer.tiebreaker() } else { setting.tiebreaker() }
     }
 
     pub fn decide(&mut self, view: &View) -> Orders {
@@ -164,11 +105,10 @@ impl Rules {
 
         let has_won = self.claim.is_some_and(|claim| claim.is_won);
         let awaits_claim = view.has_fence && mode.is_some_and(|mode| needs_claim(view, mode)) && !has_won;
-        let (watches, _) = self.phase;
         // Only an operator can have promoted the peer then.
         let is_strict = view.setting == PairMode::Strict;
         let report = PairReport {
-            mode: self.offer.0,
+            mode: self.offer,
             standing: match self.claim {
                 _ if !view.peer_has_all => Standing::Alone,
                 Some(_) => Standing::Claiming,
@@ -180,9 +120,15 @@ impl Rules {
             is_unsettled: self.is_unsettled(view),
             obstacle: obstacle.or_else(|| awaits_claim.then(|| "it has not claimed the virtual IP yet".to_owned())),
             peer_has_fence: peer(view).is_some_and(|peer| peer.has_fence),
-            peer_may_fence: view.peer_port.fences.is_some_and(|at| view.now - at < LOOSE_GAP && at >= self.phase.1),
+            peer_may_fence: view.peer_port.fences.is_some_and(|at| view.now - at < LOOSE_GAP && at >= self.phase_began),
         };
-        Orders { report, watches, claims: self.claim.is_some(), has_won, next_view: self.next_view(view) }
+        Orders {
+            report,
+            watches: self.is_watching,
+            claims: self.claim.is_some(),
+            has_won,
+            next_view: self.next_view(view),
+        }
     }
 
     fn read_report(&mut self, view: &View) {
@@ -208,13 +154,14 @@ impl Rules {
         let View { now, heard, peer_name, .. } = view;
         let due = self.proof.map(|proof| proof + WATCH_AFTER).filter(|due| due <= now);
         let watches = view.needs_peer && (due.is_some() || view.is_stalled || !view.peer_is_able);
-        if watches != self.phase.0 {
-            self.phase = (watches, if watches { due.unwrap_or(*now).max(self.viewed) } else { *now });
+        if watches != self.is_watching {
+            self.is_watching = watches;
+            self.phase_began = if watches { due.unwrap_or(*now).max(self.viewed) } else { *now };
         }
         let doubt = |why: String| Some(Doubt { at: *now, why });
         // Before that, the peer has promised not to finish a claim.
         if let Some(due) = due.filter(|_| watches) {
-            let start = due.max(self.phase.1);
+            let start = due.max(self.phase_began);
             let is_blind_since = |last: Option<Instant>| *now - last.unwrap_or(start).max(start) > self.longest_gap();
             let unseen = format!("so {peer_name} may have continued alone unseen");
             if is_blind_since(Some(self.viewed)) {
@@ -233,8 +180,13 @@ impl Rules {
         }
     }
 
+    /// For how long no answer has arrived in this phase.
+    fn silence(&self, view: &View) -> Duration {
+        view.now - self.answered.map_or(self.phase_began, |at| at.max(self.phase_began))
+    }
+
     fn no_answer(&self, verb: &str) -> String {
-        match self.offer.0.tiebreaker() {
+        match self.offer.tiebreaker() {
             Some(address) => format!("the tiebreaker {address} {verb}"),
             None => format!("the other hosts on the public link {verb}"),
         }
@@ -242,14 +194,13 @@ impl Rules {
 
     /// While the tiebreaker is down, both nodes fall back to [`PairMode::Continue`]. They change only while in contact.
     fn choose_offer(&mut self, view: &View) {
-        let (watches, since) = self.phase;
         let is_in_contact = view.peer_report.as_ref().is_some_and(|(asked, _)| view.now - *asked < LOOSE_GAP);
-        if view.setting.tiebreaker().is_none() || view.heard.answer && !watches {
+        if view.setting.tiebreaker().is_none() || view.heard.answer && !self.is_watching {
             self.misses_tiebreaker = false;
-        } else if !watches && view.now - self.answered.unwrap_or(since).max(since) > LOOSE_GAP {
+        } else if !self.is_watching && self.silence(view) > LOOSE_GAP {
             self.misses_tiebreaker = true;
         }
-        if watches && self.proof.is_some() || !is_in_contact && view.needs_peer {
+        if self.is_watching && self.proof.is_some() || !is_in_contact && view.needs_peer {
             return;
         }
         let peer_misses_it = peer_pair(view).is_some_and(|pair| pair.misses_tiebreaker);
@@ -258,17 +209,18 @@ impl Rules {
             PairMode::Tiebreaker(_) if self.misses_tiebreaker || peer_misses_it => PairMode::Continue,
             setting => setting,
         };
-        if mode != self.offer.0 {
-            self.offer = (mode, view.now);
+        if mode != self.offer {
+            self.offer = mode;
+            self.offered = view.now;
         }
     }
 
     /// The offer, if the peer has reported the same one since it was made.
     fn agreed_mode(&self, view: &View) -> Option<PairMode> {
-        let (mode, since) = self.offer;
+        let mode = self.offer;
         let (asked, report) = view.peer_report.as_ref()?;
         let Some(report) = report else { return (mode == PairMode::Strict).then_some(mode) };
-        (*asked > since && report.pair.as_ref()?.mode == mode).then_some(mode)
+        (*asked > self.offered && report.pair.as_ref()?.mode == mode).then_some(mode)
     }
 
     /// Why the peer may have made changes without this node.
@@ -280,18 +232,18 @@ impl Rules {
     fn peer_acts_unasked(&self, view: &View) -> bool {
         let acts_in = |mode| mode != PairMode::Strict && (mode != PairMode::Continue || !view.leads);
         let peer_mode = peer_pair(view).map(|pair| pair.mode);
-        peer(view).is_some_and(|peer| !peer.has_fence) && (acts_in(self.offer.0) || peer_mode.is_some_and(acts_in))
+        peer(view).is_some_and(|peer| !peer.has_fence) && (acts_in(self.offer) || peer_mode.is_some_and(acts_in))
     }
 
     fn obstacle(&self, view: &View, mode: Option<PairMode>) -> Option<String> {
-        let (watches, since) = self.phase;
         let peer_name = &view.peer_name;
-        if !watches || !view.has_fence && mode.unwrap_or(view.setting) == PairMode::Strict {
+        if !self.is_watching || !view.has_fence && mode.unwrap_or(view.setting) == PairMode::Strict {
             return None;
         }
-        let (Some(mode), Some(_)) = (mode, self.proof) else {
-            return Some(format!("it has not agreed with {peer_name} on the `{}`", PairMode::SETTING));
-        };
+        if self.proof.is_none() {
+            return Some(format!("it has not been in step with {peer_name} since it started"));
+        }
+        let Some(mode) = mode else { return Some(format!("it has lost {peer_name} during a change of the mode")) };
         if let Some(doubt) = self.doubt(view) {
             return Some(doubt.why.clone());
         }
@@ -302,10 +254,10 @@ impl Rules {
         if let Some(doubt) = self.blind_spot.as_ref().filter(|_| mode.tiebreaker().is_some() && !view.has_fence) {
             return Some(doubt.why.clone());
         }
-        if view.is_unplugged && view.now - since < UNPLUGGED_WAIT {
+        if view.is_unplugged && view.now - self.phase_began < UNPLUGGED_WAIT {
             return Some("the interface of its cluster address is down".to_owned());
         }
-        let is_cut_off = view.now - self.answered.unwrap_or(since).max(since) > self.longest_gap();
+        let is_cut_off = self.silence(view) > self.longest_gap();
         is_cut_off.then(|| self.no_answer("cannot be reached"))
     }
 
@@ -327,7 +279,7 @@ impl Rules {
 
     /// A node that nobody hears must not claim: its peer could hear the claim all the same, and would then stand back.
     fn continue_claim(&self, view: &View) -> Option<Claim> {
-        let is_heard = self.answered.is_some_and(|at| at >= self.phase.1 && view.now - at <= LONGEST_GAP_IN_CLAIM);
+        let is_heard = self.answered.is_some_and(|at| at >= self.phase_began && view.now - at <= LONGEST_GAP_IN_CLAIM);
         let has_run = view.now - self.viewed <= LONGEST_GAP_IN_CLAIM;
         match self.claim {
             Some(claim) if claim.is_won => Some(claim),
@@ -346,7 +298,7 @@ impl Rules {
 
     fn is_ready(&self, mode: Option<PairMode>) -> bool {
         let Some(mode) = mode else { return false };
-        let has_tiebreaker = mode.tiebreaker().is_none() || self.answered.is_some_and(|at| at >= self.offer.1);
+        let has_tiebreaker = mode.tiebreaker().is_none() || self.answered.is_some_and(|at| at >= self.offered);
         self.proof.is_some() && self.sighting.is_none() && self.blind_spot.is_none() && has_tiebreaker
     }
 
@@ -358,9 +310,9 @@ impl Rules {
 
     fn is_close_watch(&self) -> bool {
         let is_candidate = self.sighting.is_none() && self.blind_spot.is_none() && self.proof.is_some();
-        let began = self.stalled_since.map_or(self.phase.1, |since| since.max(self.phase.1));
+        let began = self.stalled_since.map_or(self.phase_began, |since| since.max(self.phase_began));
         let is_recent = |since: Instant| self.viewed.saturating_duration_since(since) < CLOSE_WATCH;
-        self.claim.is_some() || is_recent(began) || is_candidate && self.offer.0.tiebreaker().is_some()
+        self.claim.is_some() || is_recent(began) || is_candidate && self.offer.tiebreaker().is_some()
     }
 
     fn longest_gap(&self) -> Duration {
@@ -369,16 +321,16 @@ impl Rules {
 
     fn next_view(&self, view: &View) -> Instant {
         let latest = view.now + LOOSE_PROBE_EVERY;
-        match self.phase {
-            (true, _) if self.is_close_watch() || self.continues_now(view) => view.now + PROBE_EVERY,
-            (true, _) => latest,
-            (false, _) => self.proof.map(|at| at + WATCH_AFTER).filter(|due| *due > view.now).unwrap_or(latest),
+        match self.is_watching {
+            true if self.is_close_watch() || self.continues_now(view) => view.now + PROBE_EVERY,
+            true => latest,
+            false => self.proof.map(|at| at + WATCH_AFTER).filter(|due| *due > view.now).unwrap_or(latest),
         }
     }
 
     /// Whether this node would claim as soon as it is heard.
     fn continues_now(&self, view: &View) -> bool {
-        view.heard.answer && view.leads && self.offer.0 == PairMode::Continue && self.sighting.is_none()
+        view.heard.answer && view.leads && self.offer == PairMode::Continue && self.sighting.is_none()
     }
 }
 
