@@ -271,7 +271,7 @@ impl State {
                 );
                 (action, detail)
             }
-            Command::WithSource { command, .. } => self.audit_line(actor, command)?,
+            Command::WithSource { command, .. } | Command::Enforcing { command } => self.audit_line(actor, command)?,
             Command::Report(report) if report.by_file => {
                 ("report-upload", format!("{}:{}", report.udi.pid, report.udi.sn))
             }

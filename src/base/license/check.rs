@@ -143,11 +143,11 @@ impl State {
             if owner.is_none() || owner != self.license(*license).map(|l| l.account) || pool.is_empty() {
                 found.push(what("it should not exist"));
             }
-            let expiring = pool.expiring(self.settings.licenses_expiring()).is_some();
+            let expiring = self.expiring_term(pool).is_some();
             for (kind, expected) in [
                 (AlertKind::InsufficientLicenses, short),
                 (AlertKind::LicensesExpiring, expiring),
-                (AlertKind::LicensesExpired, pool.expired().is_some()),
+                (AlertKind::LicensesExpired, self.ended_term(pool).is_some()),
             ] {
                 let alert = self.pool_alert_key(kind, pool).and_then(|k| self.alert(&k));
                 differs(found, what(kind.as_str()), alert.is_some(), expected);

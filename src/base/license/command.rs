@@ -551,6 +551,10 @@ pub enum Command {
         account: AccountId,
         days: u64,
     },
+    /// Carries out [`Self::Numbered`] for a product that stops after the term and its grace period under every policy.
+    Enforcing {
+        command: Box<Command>,
+    },
     #[cfg(feature = "next")]
     NoteUser {
         name: String,

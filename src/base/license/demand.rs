@@ -76,6 +76,12 @@ impl Denial {
     pub const fn is_shortage(self) -> bool {
         matches!(self, Self::NotEnough { .. } | Self::Unavailable { .. })
     }
+
+    /// Whether every start of the product is denied until the vendor changes the license, or somebody the product.
+    pub(super) const fn is_lockout(self) -> bool {
+        use Denial::{MaintenanceEnded, NotASeat, SeatsUnsupported, Unknown, UserMissing, VersionNotAllowed};
+        matches!(self, Unknown | NotASeat | SeatsUnsupported | UserMissing | VersionNotAllowed | MaintenanceEnded)
+    }
 }
 
 impl RefusedLicense {

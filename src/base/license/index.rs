@@ -43,7 +43,7 @@ pub(super) struct Index {
     /// Instances that have failed to connect, and to renew, by the day on which they are lost.
     pub silent: OrdMap<VirtualAccountId, OrdSet<(u64, InstanceId)>>,
     pub unrenewed: OrdMap<VirtualAccountId, OrdSet<(u64, InstanceId)>>,
-    /// Pools by the next time at which their terms have an effect ([`Pool::next_boundary`]).
+    /// Pools by the next time at which their terms have an effect ([`State::next_boundary`]).
     pub boundaries: OrdSet<(Millis, VirtualAccountId, LicenseId)>,
     /// Accounts by the time at which their synchronization becomes overdue, except those that already are.
     pub syncs_due: OrdSet<(Millis, AccountId)>,
@@ -79,7 +79,7 @@ impl Index {
             index.groups.extend(substitution::groups(licenses.into_iter()));
         }
         for pool in state.pools.values() {
-            let boundary = pool.next_boundary(state.settings.licenses_expiring());
+            let boundary = state.next_boundary(pool);
             index.move_boundary(pool.va, pool.license, None, boundary);
         }
         for token in state.tokens.values() {

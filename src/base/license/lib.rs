@@ -17,6 +17,8 @@ mod check;
 mod command;
 mod deletion;
 mod demand;
+mod expiry;
+mod grace;
 mod history;
 mod holders;
 mod ids;

@@ -111,6 +111,10 @@ pub(crate) const MAX_UNMET_DEMANDS: usize = 200_000;
 /// How long a denied job or seat counts as unmet without a retry, unless two leases are longer. It outlasts the
 /// intervals of retry loops and of monitoring.
 pub(crate) const DENIAL_MEMORY: u64 = 10 * Millis::MINUTE;
+/// The same for a denial that every further start would get, too. It outlasts a weekend.
+pub(crate) const LOCKOUT_MEMORY: u64 = 3 * Millis::DAY;
+/// A product that gives up this soon after a denial has failed to start. Later, it has stopped needing the license.
+pub(crate) const LONGEST_START: u64 = Millis::HOUR;
 /// The entries in a block of the demand log. Each new entry copies its block.
 pub(crate) const DEMAND_BLOCK: usize = 32;
 /// The blocks of one pool, for about 20,000 requests, and of all pools: about 40 MB. The oldest make room.

@@ -6,6 +6,7 @@
 //! products are.
 
 use super::*;
+use std::collections::BTreeMap;
 
 impl OverUse {
     /// How many more licenses than `purchased` products can use. `None`: no limit.
@@ -77,7 +78,8 @@ impl State {
         }
         // Its own licenses are needed only for what they can cover.
         let covered = group.iter().filter(|id| **id == license || self.lenders(**id).contains(&license));
-        let own = self.pool(va, license).map_or(0, Pool::spare).min(here);
+        let pool = self.pool(va, license).zip(self.license(license));
+        let own = pool.map_or(0, |(pool, license)| self.usable_spare(pool, license)).min(here);
         Some(covered.filter_map(missing_elsewhere).fold(own, u64::saturating_sub).max(free))
     }
 
@@ -86,10 +88,11 @@ impl State {
         let license @ License { account, .. } = self.license(id)?;
         let others = self.virtual_accounts(*account).filter(|other| other.id != va);
         let room = others.filter_map(|other| self.pool(other.id, id)).try_fold(0, |room: i64, pool| {
+            let in_grace = self.in_grace_period(pool.va, license).min(pool.shortage());
             Some(
                 room.saturating_add(pool.balance())
-                    .saturating_add_unsigned(self.in_grace(*account, pool))
-                    .saturating_add_unsigned(license.over_use().beyond(pool.purchased)?),
+                    .saturating_add_unsigned(self.in_grace(*account, pool).max(in_grace))
+                    .saturating_add_unsigned(license.over_use().beyond(self.usable(pool, license))?),
             )
         });
         Some(room?.min(0).unsigned_abs())
@@ -137,6 +140,8 @@ impl State {
             Some(Cause::Lent)
         } else if others.flat_map(|other| pools(other.id)).map(Pool::spare).sum::<u64>() >= missing {
             Some(Cause::Elsewhere)
+        } else if self.in_grace_period(va, license) > 0 {
+            None
         } else if purchased > 0 {
             let ended = pools(va).filter_map(Pool::expired).filter(|(_, fewer)| *fewer >= missing);
             ended.max().map(|(end, _)| Cause::Ended(end))
@@ -147,18 +152,19 @@ impl State {
     }
 
     fn free_in(&self, va: VirtualAccountId, license: LicenseId) -> Option<u64> {
-        let beyond = |id: LicenseId| {
-            let purchased = self.pool(va, id).map_or(0, |pool| pool.purchased);
-            self.license(id)?.over_use().beyond(purchased)
-        };
-        let limit = beyond(license)?;
+        let requested = self.license(license).filter(|license| license.over_use() != OverUse::Allow)?;
+        let usable = |id: LicenseId| self.pool(va, id).map_or(0, |pool| self.usable(pool, requested));
         let Some(group) = self.index.groups.get(&license) else {
-            let (purchased, in_use) = self.pool(va, license).map_or((0, 0), |pool| (pool.purchased, pool.in_use));
-            return Some((purchased + limit).saturating_sub(in_use));
+            let usable = usable(license);
+            return Some((usable + requested.over_use().beyond(usable)?).saturating_sub(self.in_use(va, license)));
         };
+        let usable: BTreeMap<_, _> = group.iter().map(|id| (*id, usable(*id))).collect();
+        let beyond = |id: LicenseId| self.license(id)?.over_use().beyond(usable[&id]);
+        let limit = beyond(license)?;
         // Other licenses may cover this one. Nothing that is taken may be missing elsewhere.
         let missing = |more: u64| {
-            let (_, left) = self.loans_with(va, group, (license, more));
+            let taken = |id| self.in_use(va, id) + if id == license { more } else { 0 };
+            let (_, left) = self.substituted(group, |id| usable[&id].cast_signed() - taken(id).cast_signed());
             group.iter().map(|id| left[id].min(0).unsigned_abs()).collect::<Vec<_>>()
         };
         let before = missing(0);
@@ -168,7 +174,7 @@ impl State {
                 beyond(*id).is_none_or(|beyond| after <= beyond.max(*before)) && (*id != license || after <= limit)
             })
         };
-        let covered: u64 = group.iter().filter_map(|id| self.pool(va, *id)).map(|pool| pool.purchased).sum();
+        let covered: u64 = usable.values().sum();
         Some(highest(covered + limit + 1, fits))
     }
 }

@@ -6,6 +6,13 @@
 use super::*;
 use smallvec::SmallVec;
 
+/// Whether the terms of a pool are enough for a rank, and the last and the next time at which they stop being enough.
+pub(super) struct Coverage {
+    pub is_enough: bool,
+    pub lost: Option<Millis>,
+    pub will_lose: Option<Millis>,
+}
+
 impl State {
     /// Calls `each` at every start and end of a term, in order, with what is then purchased of each license in `group`.
     fn follow_terms(&self, va: VirtualAccountId, group: &[LicenseId], mut each: impl FnMut(Millis, &[i64])) {
@@ -68,6 +75,14 @@ impl State {
         rule: OverUse,
     ) -> Option<Millis> {
         let now = self.meta.expiry;
+        let Coverage { is_enough, lost, will_lose } = self.coverage(va, license, rank, rule);
+        // A transfer leaves no ended term behind.
+        let short = || self.pool(va, license).and_then(|pool| pool.out_of_compliance_since);
+        if is_enough { will_lose } else { Some(lost.max(short()).unwrap_or(now).min(now)) }
+    }
+
+    pub(super) fn coverage(&self, va: VirtualAccountId, license: LicenseId, rank: u64, rule: OverUse) -> Coverage {
+        let now = self.meta.expiry;
         let in_use = |id| match (rule, id == license) {
             (OverUse::Allow, own) => u64::from(own),
             (_, true) => rank,
@@ -82,9 +97,7 @@ impl State {
                 lost = Some(time);
             }
         });
-        // A transfer leaves no ended term behind.
-        let short = || self.pool(va, license).and_then(|pool| pool.out_of_compliance_since);
-        if has { will_lose } else { Some(lost.max(short()).unwrap_or(now).min(now)) }
+        Coverage { is_enough: has, lost, will_lose }
     }
 
     /// When the grace of a holder with this rank is over. `None`: never.

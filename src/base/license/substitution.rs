@@ -61,21 +61,8 @@ impl State {
     }
 
     pub(super) fn loans_among(&self, va: VirtualAccountId, group: &[LicenseId]) -> Vec<Loan> {
-        self.loans_with(va, group, (LicenseId(0), 0)).0
-    }
-
-    /// The loans if products used `more.1` more of the license `more.0`, and then the balance of each license.
-    pub(super) fn loans_with(
-        &self,
-        va: VirtualAccountId,
-        group: &[LicenseId],
-        more: (LicenseId, u64),
-    ) -> (Vec<Loan>, BTreeMap<LicenseId, i64>) {
         // Counts are at most MAX_COUNT (2^40), so these casts are exact.
-        self.substituted(group, |id| {
-            let balance = self.pool(va, id).map_or(0, |p| p.purchased as i64 - p.in_use as i64);
-            balance - if id == more.0 { more.1 as i64 } else { 0 }
-        })
+        self.substituted(group, |id| self.pool(va, id).map_or(0, |p| p.purchased as i64 - p.in_use as i64)).0
     }
 
     /// The loans in a [`Self::group`] whose licenses have these balances of their `own`, and the balances after them.

@@ -11,7 +11,7 @@ use super::{
 };
 
 /// The newest version of the data that this program supports.
-pub const DATA_VERSION: u64 = if cfg!(feature = "next") { 7 } else { 6 };
+pub const DATA_VERSION: u64 = if cfg!(feature = "next") { 8 } else { 7 };
 
 impl Command {
     /// The first version of the data that supports this command and its content.
@@ -21,7 +21,8 @@ impl Command {
     pub fn data_version(&self) -> u64 {
         match self {
             #[cfg(feature = "next")]
-            Self::NoteUser { .. } => 7,
+            Self::NoteUser { .. } => 8,
+            Self::Enforcing { command } => command.data_version().max(7),
             Self::WithHolder { command, .. } | Self::WithSource { command, .. } => command.data_version().max(6),
             Self::SetAllocationRule { .. }
             | Self::ChangeGroup { .. }
@@ -189,6 +190,13 @@ impl State {
     #[must_use]
     pub fn has_deadline_alerts(&self) -> bool {
         self.data_version() >= 6
+    }
+
+    /// Whether all nodes give the grace period to the pool, deny products that enforce their term, and keep a denial
+    /// after its product has given up.
+    #[must_use]
+    pub fn has_pool_grace(&self) -> bool {
+        self.data_version() >= 7
     }
 
     /// Whether all nodes support secrets of [`crate::MAX_LONG_SECRET`] bytes.

@@ -98,7 +98,7 @@ fn response(state: &State, va: VirtualAccountId, pools: &[(&License, &Pool)]) ->
         status.name.clone_from(&license.name);
         status.purchased = pool.purchased;
         status.in_use = pool.in_use;
-        status.free = pool.spare().min(state.free(va, license.id).unwrap_or(u64::MAX));
+        status.free = state.usable_spare(pool, license).min(state.free(va, license.id).unwrap_or(u64::MAX));
         status.reserved = state.reserved_unused(va, license.id).min(status.free);
         status.free -= status.reserved;
         status.waiting = state.queue(va, license.id).count() as u64;

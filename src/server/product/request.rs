@@ -91,6 +91,8 @@ pub(super) struct Numbered {
     pub digest: Digest32,
     pub asked: Asked,
     pub sender: Sender,
+    /// The product stops after the term and its grace period under every policy.
+    pub enforces: bool,
 }
 
 #[derive(Debug, PartialEq, Eq)]
@@ -265,7 +267,7 @@ pub(super) fn numbered(mut payload: RequestPayload) -> Result<Numbered, Problem>
         (None, "", "") => asked.digest(),
         more => sha256(serde_json::json!([asked.digest(), more]).to_string().as_bytes()),
     };
-    Ok(Numbered { number, digest, asked, sender })
+    Ok(Numbered { number, digest, asked, sender, enforces: payload.enforce.unwrap_or_default() })
 }
 
 /// Parses a report. `bytes` are its payload.

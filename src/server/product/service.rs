@@ -342,7 +342,7 @@ impl Service {
         separately: bool,
         address: Option<IpAddr>,
     ) -> Result<Signed, Problem> {
-        let Numbered { number, digest, asked, mut sender } = request;
+        let Numbered { number, digest, asked, mut sender, enforces } = request;
         let (asker, may_free, sender, before) = {
             let state = self.context.ledger.state();
             let known = state.instance(id);
@@ -365,6 +365,9 @@ impl Service {
             Asked::Deregister => (InstanceAction::Deregister, None),
         };
         let mut command = Command::Numbered { instance: id, number, digest, action, sender };
+        if enforces && self.context.ledger.state().has_pool_grace() {
+            command = Command::Enforcing { command: command.into() };
+        }
         if let Some(address) = address {
             command = Command::WithSource { address: address.to_string(), command: command.into() };
         }
@@ -381,6 +384,9 @@ impl Service {
                 let (copies, now) = (&self.leases.copies, self.now());
                 let admitted = known.zip(asker).is_none_or(|(known, asker)| copies.admit(&state, known, asker, now));
                 let withheld = if admitted { Vec::new() } else { withhold(&mut authorization, now) };
+                if let Some(known) = known.filter(|_| enforces) {
+                    state.add_enforced_dates(known, &mut authorization);
+                }
                 // If the seats or their licenses have changed in the meantime, the product must not receive their key.
                 let counts = || authorization.licenses.iter().map(|license| license.count);
                 let same = known.filter(|known| {

@@ -77,8 +77,8 @@ fn date(day: u64) -> Cell {
     Cell::from(machine::date(Millis(day * Millis::DAY))).class("whole")
 }
 
-const fn status(balance: i64) -> Badge {
-    if balance < 0 { Badge(Tone::Bad, "Out of Compliance") } else { Badge(Tone::Good, "In Compliance") }
+const fn status(is_short: bool) -> Badge {
+    if is_short { Badge(Tone::Bad, "Out of Compliance") } else { Badge(Tone::Good, "In Compliance") }
 }
 
 pub(crate) fn position(scope: &Scope<'_>, asked: &Asked) -> Table {
@@ -102,6 +102,9 @@ pub(crate) fn position(scope: &Scope<'_>, asked: &Asked) -> Table {
             .into_iter()
             .rfind(|known| known.day <= day)
             .filter(|then| then.purchased + then.in_use > 0)?;
+        let is_today = day == scope.state.now().0 / Millis::DAY;
+        let license = scope.state.license(held.license).filter(|_| is_today);
+        let is_blocked = license.is_some_and(|license| scope.state.denies_every_start(held.va, license));
         Some(cells![
             held.license_link(scope.state),
             held.tag,
@@ -111,7 +114,7 @@ pub(crate) fn position(scope: &Scope<'_>, asked: &Asked) -> Table {
             then.in_use,
             Cell::from(then.substitution).class("neutral"),
             then.balance(),
-            status(then.balance())
+            status(then.balance() < 0 || is_blocked)
         ])
     });
     Table::of(asked, &columns, rows).search(SEARCH).empty(NONE).input("until", "Date", "date")
@@ -203,7 +206,7 @@ pub(crate) fn use_by_day(scope: &Scope<'_>, asked: &Asked) -> Table {
             day.peak,
             day.in_use,
             day.lowest,
-            status(day.lowest)
+            status(day.lowest < 0)
         ]
         .into()
     });

@@ -25,10 +25,12 @@ const BEFORE_BOUNDARY: u64 = HOUR;
 const CLOCK_MARGIN: u64 = MINUTE;
 /// Together with [`CLOCK_MARGIN`], it keeps the last attempt before the end of the term.
 const TERM_JITTER: u64 = 8 * MINUTE;
-/// Denials cause a synchronization at most this often. The pause grows with the time for which they have lasted, up to
-/// one limit if there are new denials, and another if the same products keep asking.
-const FIRST_DENIAL_PAUSE: u64 = 5 * MINUTE;
-const NEW_DENIAL_PAUSE: u64 = HOUR;
+/// While products work in a grace period, the payment can arrive at any time, and ends the alerts.
+const GRACE_PAUSE: u64 = 4 * HOUR;
+/// Denials cause a synchronization at most this often. Without a new denial, the pause grows with the time since the
+/// last one: up to one limit while a product waits for a seat, and up to another otherwise.
+const DENIAL_PAUSE: u64 = 5 * MINUTE;
+const WAITING_PAUSE: u64 = 15 * MINUTE;
 const OLD_DENIAL_PAUSE: u64 = 6 * HOUR;
 /// Short, because a user is waiting.
 const DENIAL_JITTER: u64 = MINUTE;
@@ -117,26 +119,36 @@ fn around_terms(state: &State, pool: &Pool, last: Millis) -> Option<Millis> {
             first = Some(attempt);
         }
     }
-    first
+    first.into_iter().chain(in_grace(pool, grace, last)).min()
+}
+
+/// The time after `last` that unpaid use calls for, while a grace period runs.
+fn in_grace(pool: &Pool, grace: u64, last: Millis) -> Option<Millis> {
+    let due = last.plus(GRACE_PAUSE);
+    let has_lapsed = |end: Millis| pool.purchased_at(Millis(end.0.saturating_sub(1))) > pool.purchased;
+    let mut ends = pool.terms.iter().filter_map(|term| term.end);
+    let is_in_grace = ends.any(|end| end <= last && due < end.plus(grace) && has_lapsed(end));
+    let was_short = pool.last_day.is_some_and(|day| day.lowest < 0 && day.day >= last.0 / DAY);
+    (is_in_grace && (was_short || pool.balance() < 0)).then_some(due)
 }
 
 /// The time after `last` that denials call for.
 fn after_denials(state: &State, account: &Account, last: Millis) -> Option<Millis> {
     let demands = state.virtual_accounts(account.id).flat_map(|va| state.unmet_demands(va.id));
-    let mut denials: Vec<_> = demands.filter(|demand| order_could_meet(demand)).map(|demand| demand.since).collect();
-    let is_unmet = !denials.is_empty();
-    // The demand of a job is forgotten after minutes, but the log keeps its denial.
+    let demands: Vec<_> = demands.filter(|demand| order_could_meet(demand)).collect();
+    let mut denials: Vec<_> = demands.iter().map(|demand| demand.since.max(demand.attempted)).collect();
+    // A demand can be forgotten while central is out of reach, but the log keeps its denial.
     for pool in pools(state, account).filter(|pool| state.pool_totals(pool).is_some_and(|totals| totals.denials > 0)) {
-        let log = state.demand_log(pool.va, pool.license).rev();
-        let recent = log.take_while(|entry| entry.at.plus(2 * NEW_DENIAL_PAUSE) > last);
+        let recent = state.demand_log(pool.va, pool.license).rev().take_while(|entry| entry.at > last);
         denials.extend(recent.filter(|entry| entry.kind == DemandKind::Denied).map(|entry| entry.at));
     }
-    let lasted = last.0.saturating_sub(denials.iter().min()?.0);
-    let after_pause = |longest| last.plus(lasted.clamp(FIRST_DENIAL_PAUSE, longest));
-    match denials.into_iter().filter(|time| *time > last).min() {
-        Some(new) => Some(new.max(after_pause(NEW_DENIAL_PAUSE))),
-        None => is_unmet.then(|| after_pause(OLD_DENIAL_PAUSE)),
+    if let Some(new) = denials.iter().copied().filter(|time| *time > last).min() {
+        return Some(new.max(last.plus(DENIAL_PAUSE)));
     }
+    let is_waiting = demands.iter().any(|demand| demand.is_standing && demand.expires.is_some());
+    let longest = if is_waiting { WAITING_PAUSE } else { OLD_DENIAL_PAUSE };
+    let quiet = last.0.saturating_sub(denials.iter().max()?.0);
+    Some(last.plus(quiet.clamp(DENIAL_PAUSE, longest)))
 }
 
 /// The customer's own caps and deny rules are no reason to ask central.

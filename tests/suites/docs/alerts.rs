@@ -21,9 +21,10 @@ fn cause(kind: AlertKind) -> String {
             `queue-alert-minutes`; see [Unmet demand](../demand.md)"
             .into(),
         LicensesRunningOut => "the use of a license has reached the setting `licenses-in-use-percent`".into(),
-        LicensesExpiring => "a term ends within the setting `licenses-expiring-days`, and leaves fewer licenses".into(),
+        LicensesExpiring => "a term ends [soon](../terms.md#alerts), and leaves fewer licenses".into(),
         LicensesExpired => {
-            format!("a term ended in the last {}, and left fewer licenses", days(license::LICENSES_EXPIRED_SHOWN))
+            let shown = days(license::LICENSES_EXPIRED_SHOWN);
+            format!("a term ended and left fewer licenses; for {shown}, and at least through the grace period")
         }
         FailedToConnect => format!(
             "product instances had no contact for {}; the date shows when the first one is removed",

@@ -11,6 +11,7 @@ mod conditions;
 mod copies;
 mod directory;
 mod events;
+mod grace;
 mod jobs;
 mod keys;
 mod life;

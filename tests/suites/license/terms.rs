@@ -4,34 +4,34 @@ use super::policy::*;
 use fixtures::rig::*;
 use license::*;
 
-const fn day(n: u64) -> Millis {
+pub const fn day(n: u64) -> Millis {
     Millis(START + n * Millis::DAY)
 }
 
-const fn term(quantity: u64, from: u64, to: u64, series: u64) -> Term {
+pub const fn term(quantity: u64, from: u64, to: u64, series: u64) -> Term {
     Term { quantity, start: day(from), end: Some(day(to)), billing: Billing::Prepaid, series }
 }
 
-fn limited(grace_days: u64) -> Policy {
+pub fn limited(grace_days: u64) -> Policy {
     Policy { over_use: OverUse::Refuse, grace_days: Some(grace_days), ..Policy::default() }
 }
 
 impl Server {
-    fn selling(policy: Policy, terms: &[Term]) -> Self {
+    pub fn selling(policy: Policy, terms: &[Term]) -> Self {
         let mut server = Self::with(policy);
         server.terms(terms);
         server
     }
 
-    fn terms(&mut self, terms: &[Term]) {
+    pub fn terms(&mut self, terms: &[Term]) {
         self.sell(|base| base.terms = terms.to_vec());
     }
 
-    fn give_lab(&mut self, quantity: u64, start: Option<u64>) {
+    pub fn give_lab(&mut self, quantity: u64, start: Option<u64>) {
         assert_eq!(self.run(Command::transfer(self.base(), self.vas, quantity, start.map(day))), Outcome::Done);
     }
 
-    fn join_lab(&mut self, product: usize) {
+    pub fn join_lab(&mut self, product: usize) {
         self.run(Command::TransferInstance { instance: self.products[product], to: self.vas[1] });
     }
 
@@ -179,7 +179,7 @@ fn only_the_holders_beyond_what_stays_paid_lose_their_licenses() {
     let ending = [Some(day(30)), Some(day(37))];
     assert_eq!([server.dates(0, 4), server.dates(1, 3), server.dates(0, 4)], [[None; 2], ending, [None; 2]]);
     server.now = day(36).0;
-    assert_eq!((server.dates(1, 3), server.ask(2, 1)), (ending, (0, because(0, Cause::Ended(day(30))))));
+    assert_eq!((server.dates(1, 3), server.ask(2, 4)), (ending, (0, Some(Denial::NotEnough { free: 3 }))));
     assert_eq!([server.in_use_after(Millis::DAY - 1), server.in_use_after(1)], [7, 5]);
     assert_eq!([server.dates(0, 4), server.dates(1, 1)], [[None; 2]; 2]);
 }

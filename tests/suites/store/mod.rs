@@ -11,3 +11,4 @@ mod support;
 mod types;
 mod version_2;
 mod version_6;
+mod version_7;

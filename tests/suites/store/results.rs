@@ -229,7 +229,8 @@ pub fn pinned(version: u64) -> Vec<Requests> {
         3 => version_3,
         4 => version_4,
         5 => version_5,
-        _ => super::version_6::requests,
+        6 => super::version_6::requests,
+        _ => super::version_7::requests,
     };
     codec::decode(&golden(&format!("commands-{version}.bin"), || codec::encode(&make()).unwrap())).unwrap()
 }

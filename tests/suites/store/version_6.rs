@@ -5,16 +5,25 @@ use fixtures::rig::{Rig, authorize, create_token, register};
 use licraft::license::*;
 use std::fmt::Write;
 
-struct Server {
-    state: State,
-    requests: Requests,
-    outcomes: String,
+pub struct Server {
+    pub state: State,
+    pub requests: Requests,
+    pub outcomes: String,
 }
 
 impl Server {
-    fn run(&mut self, command: Command) -> Outcome {
+    pub fn after(requests: Requests) -> Self {
+        let mut state = State::default();
+        requests.iter().for_each(|(at, request)| _ = state.apply(Stamp::at(*at), request, &mut Changes::new()));
+        Self { state, requests, outcomes: String::new() }
+    }
+
+    pub fn run(&mut self, command: Command) -> Outcome {
+        self.run_at(self.state.now().plus(20_000), command)
+    }
+
+    pub fn run_at(&mut self, at: Millis, command: Command) -> Outcome {
         let request = Request { id: None, actor: "ann".into(), command };
-        let at = self.state.now().plus(20_000);
         let outcome = self.state.apply(Stamp::at(at), &request, &mut Changes::new());
         assert_eq!(self.state.check(), [""; 0]);
         self.requests.push((at, request));
@@ -75,11 +84,9 @@ fn reconnect(server: &mut Server, account: AccountId) {
 
 pub fn requests() -> Vec<Requests> {
     let before = pinned(5).pop().unwrap();
-    let mut state = State::default();
-    before.iter().for_each(|(at, request)| _ = state.apply(Stamp::at(*at), request, &mut Changes::new()));
-    let Account { id: account, default_va: va, .. } = *state.accounts().next().unwrap();
-    let licenses = ["SEAT", "SOFT"].map(|tag| state.license_by_tag(account, tag).unwrap().id);
-    let mut server = Server { state, requests: before.clone(), outcomes: String::new() };
+    let mut server = Server::after(before.clone());
+    let Account { id: account, default_va: va, .. } = *server.state.accounts().next().unwrap();
+    let licenses = ["SEAT", "SOFT"].map(|tag| server.state.license_by_tag(account, tag).unwrap().id);
     server.run(Command::SetSeatRule {
         va,
         license: licenses[0],

@@ -147,7 +147,10 @@ impl State {
             let pool = self.pool(instance.va, id)?;
             let Unused { own, others } = reservations.unused(instance);
             let taken = reservations.total - own - others;
-            let there = if id == license.id { pool.purchased.saturating_sub(taken) } else { pool.spare() };
+            let there = match id == license.id {
+                true => self.usable(pool, license).saturating_sub(taken),
+                false => self.usable_spare(pool, license),
+            };
             Some(others.min(there.min(free).saturating_sub(own)))
         };
         self.lenders(license.id).into_iter().chain([license.id]).filter_map(blocked).fold(free, u64::saturating_sub)

@@ -82,6 +82,7 @@ impl Apply<'_> {
         if version > self.state.data_version() {
             let had_orders = self.state.has_orders();
             let had_allocation = self.state.has_allocation();
+            let had_pool_grace = self.state.has_pool_grace();
             self.state.meta.data_version = version;
             if self.state.has_orders() && !had_orders {
                 self.state.meta.orders_since = self.now;
@@ -89,6 +90,9 @@ impl Apply<'_> {
             }
             if self.state.has_allocation() && !had_allocation {
                 self.begin_allocation();
+            }
+            if self.state.has_pool_grace() && !had_pool_grace {
+                self.watch_terms_anew();
             }
             let message =
                 format!("All nodes know version {version} of the data. An older licraft can no longer read it.");

@@ -37,7 +37,7 @@ impl Apply<'_> {
             });
             match denied {
                 Some(denied) if self.missing(instance, denied).is_some() => {}
-                None if !has_got_more => self.withdraw_demand(&demand),
+                None if !has_got_more => self.withdraw_demand(&demand, !instance.usage.is_empty()),
                 _ => self.remove_demand(&demand.full_key()),
             }
         }
@@ -76,10 +76,16 @@ impl Apply<'_> {
         let lease = license.map_or(0, |license| license.policy.lease_seconds * 1_000);
         let license = license.map(|license| license.id);
         let key = (instance.va, (instance.requester(), printable(&denied.tag)));
-        let since = self.state.unmet_demands.get(&key).map(|earlier| earlier.since);
+        let earlier = self.state.unmet_demands.get(&key);
+        let since = earlier.map(|earlier| earlier.since);
+        let is_retry = |earlier: &&Arc<UnmetDemand>| {
+            earlier.instance == instance.id && (earlier.is_standing || instance.ephemeral)
+        };
+        let attempted = earlier.filter(is_retry).map_or(self.now, |earlier| earlier.attempted);
         if since.is_none() && !self.make_room_for_demand() {
             return;
         }
+        let memory = if instance.ephemeral { self.denial_memory(denied.reason) } else { DENIAL_MEMORY };
         self.put_demand(UnmetDemand {
             va: instance.va,
             key: key.1,
@@ -94,7 +100,8 @@ impl Apply<'_> {
             rule: self.state.deciding_rule(instance, denied),
             since: since.unwrap_or(self.now),
             is_standing: !instance.ephemeral,
-            expires: (instance.ephemeral || lease > 0).then(|| self.now.plus(DENIAL_MEMORY.max(2 * lease))),
+            expires: (instance.ephemeral || lease > 0).then(|| self.now.plus(memory.max(2 * lease))),
+            attempted: if self.state.has_pool_grace() { attempted } else { Millis(0) },
         });
         if let Some(license) = license.filter(|_| since.is_none()) {
             self.totals((instance.va, license)).denials += 1;
@@ -117,19 +124,34 @@ impl Apply<'_> {
         self.state.unmet_demands_of(instance).cloned().collect()
     }
 
-    /// The requester no longer asks. A program that is denied a seat usually ends, but its user still needs the seat.
-    fn withdraw_demand(&mut self, demand: &UnmetDemand) {
-        match demand.expires {
-            Some(at) => {
-                let expires = Some(at.min(self.now.plus(DENIAL_MEMORY)));
-                self.put_demand(UnmetDemand { is_standing: false, expires, ..demand.clone() });
-            }
-            None => self.remove_demand(&demand.full_key()),
+    fn denial_memory(&self, reason: Denial) -> u64 {
+        if reason.is_lockout() && self.state.has_pool_grace() { LOCKOUT_MEMORY } else { DENIAL_MEMORY }
+    }
+
+    /// The requester no longer asks. A program that is denied usually cleans up and ends, but its user still needs the
+    /// license. One that `works` with other licenses is not locked out.
+    fn withdraw_demand(&mut self, demand: &UnmetDemand, works: bool) {
+        let forgotten = self.now.plus(if works { DENIAL_MEMORY } else { self.denial_memory(demand.reason) });
+        let is_failed_start = demand.is_standing && self.now < demand.attempted.plus(LONGEST_START);
+        let expires = match demand.expires {
+            _ if is_failed_start => forgotten,
+            Some(at) => at.min(forgotten),
+            None => return self.remove_demand(&demand.full_key()),
+        };
+        self.put_demand(UnmetDemand { is_standing: false, expires: Some(expires), ..demand.clone() });
+    }
+
+    /// Forgets the denials of products that have given up, if the vendor has changed one of these licenses since.
+    pub fn forget_denials(&mut self, account: AccountId, changed: &[String]) {
+        let demands = self.state.virtual_accounts(account).flat_map(|va| self.state.unmet_demands(va.id));
+        let outdated = demands.filter(|demand| !demand.is_standing && changed.iter().any(|tag| tag == demand.tag()));
+        for key in Vec::from_iter(outdated.map(UnmetDemand::full_key)) {
+            self.remove_demand(&key);
         }
     }
 
     pub fn withdraw_demands(&mut self, removed: &Instance) {
-        self.demands_by(removed).iter().for_each(|demand| self.withdraw_demand(demand));
+        self.demands_by(removed).iter().for_each(|demand| self.withdraw_demand(demand, false));
     }
 
     pub fn transfer_demands(&mut self, instance: &Instance, to: VirtualAccountId) {

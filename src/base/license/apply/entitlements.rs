@@ -19,6 +19,7 @@ impl Apply<'_> {
 
     /// Sets the purchased terms of the account. Licenses that are not named no longer have any.
     pub fn set_entitlements(&mut self, id: AccountId, entitlements: &[Entitlement], last_sync: Millis) {
+        let revisions: BTreeMap<_, _> = self.state.licenses(id).map(|license| (license.id, license.revision)).collect();
         for entitlement in entitlements {
             self.intern_license(id, entitlement);
         }
@@ -35,6 +36,12 @@ impl Apply<'_> {
             self.share_terms(id, license, last_sync, |held| share(held, terms));
         }
         self.substitute_anew(id, &released);
+        if self.state.has_pool_grace() {
+            let changed =
+                self.state.licenses(id).filter(|license| revisions.get(&license.id) != Some(&license.revision));
+            let tags: Vec<_> = changed.map(|license| license.tag.clone()).collect();
+            self.forget_denials(id, &tags);
+        }
     }
 
     /// Connects the account's licenses by their current rules. Returns the licenses that were connected before.

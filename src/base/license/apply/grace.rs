@@ -35,7 +35,7 @@ impl Apply<'_> {
         let mut refused = Vec::new();
         for &(id, count) in instance.usage.clone().iter() {
             let Some(license) = self.state.license(id) else { continue };
-            let (kept, reason) = match (instance.barred(license, release_date), instance.claim(id)) {
+            let (kept, reason) = match (self.barred(instance, license, release_date), instance.claim(id)) {
                 (Some(reason), _) => (0, reason),
                 (None, Some(claim)) if !instance.leases(id) => {
                     (self.state.keeps(instance.va, license, count, claim.rank), GRACE_OVER)

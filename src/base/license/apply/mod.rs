@@ -80,6 +80,8 @@ struct Apply<'a> {
     ended: Vec<(VirtualAccountId, LicenseId, Millis)>,
     /// See [`Command::WithSource`].
     source: Option<String>,
+    /// See [`Command::Enforcing`].
+    enforces: bool,
 }
 
 impl State {
@@ -137,6 +139,7 @@ impl<'a> Apply<'a> {
             short: Vec::new(),
             ended: Vec::new(),
             source: None,
+            enforces: false,
         }
     }
 
@@ -267,6 +270,10 @@ impl<'a> Apply<'a> {
             Command::DeleteGroup { group } => self.delete_group(*group),
             Command::LimitOverage { license, limit } => self.limit_overage(*license, *limit),
             Command::WithHolder { user, group, command } => self.create_token_for(user, *group, command),
+            Command::Enforcing { command } => {
+                self.enforces = true;
+                self.carry_out(command)
+            }
             Command::WithSource { address, command } => {
                 inputs::text("address", address, MAX_NAME)?;
                 self.source = Some(address.clone());

@@ -1,6 +1,7 @@
 //! Alerts that follow from a pool: too few licenses, and terms that end soon or have ended.
 
 use super::*;
+use crate::expiry::NOTICE;
 
 impl Apply<'_> {
     /// Raises, updates or clears the alert about too few licenses.
@@ -18,20 +19,43 @@ impl Apply<'_> {
 
     /// Raises, updates or clears the alerts about terms.
     pub fn alert_terms(&mut self, pool: &Pool) {
-        let expiring = pool.expiring(self.state.settings.licenses_expiring()).map(|(end, fewer)| {
+        let expiring = self.state.expiring_term(pool).map(|(end, fewer)| {
             let words = move |va: &str, license: &str| {
                 format!("Virtual account \"{va}\" will have {fewer} fewer of \"{license}\": their term ends.")
             };
             (Severity::Minor, end, words, "Renew them with the vendor, then synchronize the account.")
         });
         self.alert_pool(AlertKind::LicensesExpiring, pool, expiring);
-        let expired = pool.expired().map(|(end, fewer)| {
+        self.alert_ended_term(pool);
+    }
+
+    /// An administrator may have acknowledged the alert months ago, so it is repeated before products stop.
+    fn alert_ended_term(&mut self, pool: &Pool) {
+        let ended = self.state.ended_term(pool);
+        let grace = if self.state.has_pool_grace() { self.state.grace_of(pool) } else { 0 };
+        let stop = ended.filter(|_| grace > 0).map(|(end, _)| end.plus(grace));
+        let is_last_week = stop.is_some_and(|stop| pool.evaluated < stop && stop <= pool.evaluated.plus(NOTICE));
+        let about_grace = match stop.map(|stop| (stop <= pool.evaluated, stop.last_day())) {
+            None => String::new(),
+            Some((true, day)) => format!(" The grace period ended on {day}."),
+            Some((false, day)) if is_last_week => format!(" The grace period is almost over: its last day is {day}."),
+            Some((false, day)) => format!(" The last day of the grace period is {day}."),
+        };
+        let key = self.state.pool_alert_key(AlertKind::LicensesExpired, pool);
+        let open = key.as_ref().and_then(|key| self.state.alert(key));
+        let must_repeat = is_last_week && open.is_some_and(|open| !open.message.ends_with(&about_grace));
+        let about = ended.map(|(end, fewer)| {
             let words = move |va: &str, license: &str| {
-                format!("Virtual account \"{va}\" has {fewer} fewer of \"{license}\" since their term ended.")
+                format!(
+                    "Virtual account \"{va}\" has {fewer} fewer of \"{license}\" since their term ended.{about_grace}"
+                )
             };
             (Severity::Major, end, words, "Renew them with the vendor, then synchronize the account.")
         });
-        self.alert_pool(AlertKind::LicensesExpired, pool, expired);
+        self.alert_pool(AlertKind::LicensesExpired, pool, about);
+        if let Some(key) = key.filter(|_| must_repeat) {
+            self.repeat_alert(&key);
+        }
     }
 
     /// Raises or updates an alert with the names of the virtual account and the license. Without `about`, clears it.

@@ -13,8 +13,7 @@ impl Apply<'_> {
         if terms.is_empty() && self.state.pool(va, license).is_none() {
             return;
         }
-        let lead = self.state.settings.licenses_expiring();
-        let boundary = |state: &State| state.pool(va, license).and_then(|pool| pool.next_boundary(lead));
+        let boundary = |state: &State| state.pool(va, license).and_then(|pool| state.next_boundary(pool));
         let old = boundary(self.state);
         let now = self.state.meta.expiry;
         if let Some(old) = self.state.pool(va, license).filter(|_| self.state.has_orders()) {
@@ -36,11 +35,9 @@ impl Apply<'_> {
         }
     }
 
-    /// The setting for the alert about ending terms has changed. Updates all pools, because this setting changes
-    /// rarely.
+    /// The setting or the rules for the alerts about terms have changed. Updates all pools, because that is rare.
     pub fn watch_terms_anew(&mut self) {
-        let lead = self.state.settings.licenses_expiring();
-        let boundaries = |pool: &Pool| pool.next_boundary(lead).map(|at| (at, pool.va, pool.license));
+        let boundaries = |pool: &Pool| self.state.next_boundary(pool).map(|at| (at, pool.va, pool.license));
         self.state.index.boundaries = self.state.pools.values().filter_map(|pool| boundaries(pool)).collect();
         let dated = |pool: &&Arc<Pool>| pool.terms.iter().any(|term| term.end.is_some());
         for pool in self.state.pools.values().filter(dated).cloned().collect::<Vec<_>>() {

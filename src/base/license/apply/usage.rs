@@ -156,6 +156,10 @@ impl Apply<'_> {
                 self.change_use(instance.va, id, before, after);
                 self.log_use(instance, id, before, after, sender.waits);
             }
+            // Each start begins a new shortage, which must not begin a new grace period.
+            if let Some(license) = self.state.license(id).filter(|_| after > before) {
+                self.ended.extend(self.state.grace_began(instance.va, license).map(|at| (instance.va, id, at)));
+            }
         }
         wanted.retain(|(_, count)| *count > 0);
     }
@@ -170,7 +174,7 @@ impl Apply<'_> {
         admission: &Admission,
     ) -> Option<(u64, Denial)> {
         let (id, before) = (license.id, instance.count(license.id));
-        if let Some(reason) = instance.barred(license, &sender.release_date) {
+        if let Some(reason) = self.barred(instance, license, &sender.release_date) {
             return Some((0, reason));
         }
         if borrow::days(license, sender) == Some(0) {
@@ -194,7 +198,8 @@ impl Apply<'_> {
         let seats = seats.map(|(limit, reason)| (limit.max(before), reason));
         let needed = self.state.adds(instance, id, asked) - self.state.adds(instance, id, before);
         let lasts = self.borrowable_until(instance.va, license, self.state.in_use(instance.va, id) + needed);
-        let ended = lasts.is_some_and(|end| end <= self.state.meta.expiry);
+        let ended = lasts.is_some_and(|end| end <= self.state.meta.expiry)
+            && self.state.in_grace_period(instance.va, license) == 0;
         let free = self.state.free(instance.va, id).or(ended.then_some(0));
         let is_ample = |free| {
             self.state.has_allocation()
@@ -232,6 +237,12 @@ impl Apply<'_> {
         } else {
             seats
         }
+    }
+
+    /// Why an instance may have none of a license.
+    pub fn barred(&self, instance: &Instance, license: &License, release_date: &str) -> Option<Denial> {
+        let by_term = || self.enforces.then(|| self.state.denial_by_term(instance.va, license)).flatten();
+        instance.barred(license, release_date).or_else(by_term)
     }
 
     /// Records refused licenses as an event. If the product asks for the same ones again, there is no new event.
@@ -288,8 +299,11 @@ impl Apply<'_> {
         left.iter().for_each(|(license, ..)| self.pass_on_over_use(instance, *license));
         for (license, before, after) in differences(before, &counted).chain(left) {
             let mut now = None;
+            let in_grace =
+                self.state.license(license).map_or(0, |known| self.state.in_grace_period(instance.va, known));
             if let Some(pool) = self.state.pools.get_mut(&(instance.va, license)).filter(|pool| pool.shortage() > 0) {
-                let (held, taken) = (instance.over_used(pool), after.saturating_sub(before).min(pool.shortage()));
+                let held = instance.over_used(pool);
+                let taken = after.saturating_sub(before).min(pool.shortage().saturating_sub(in_grace));
                 let count = (held + taken).saturating_sub(before.saturating_sub(after));
                 Arc::make_mut(pool).over_used = pool.over_used - held + count;
                 self.changes.insert(RecordKey::Pool(instance.va, license));

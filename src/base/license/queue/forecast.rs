@@ -31,7 +31,7 @@ pub(super) struct CapLeft {
 /// One pool of a forecast.
 #[derive(Default)]
 struct Stock {
-    /// Purchased and not in use. Negative with overage or substitution.
+    /// Purchased or in their grace period, and not in use. Negative with overage or substitution.
     free: i64,
     /// What is kept counts as their use.
     reservations: Option<Reservations>,
@@ -110,7 +110,7 @@ impl<'a> Forecast<'a> {
             in_use += self.held.as_ref().map_or(0, |_| state.index.holdings.without_lease(pool));
         }
         let reservations = self.holders().reservations((self.va, license)).cloned();
-        let free = pool.purchased.cast_signed().saturating_sub_unsigned(in_use);
+        let free = state.most_usable(pool).cast_signed().saturating_sub_unsigned(in_use);
         Stock { free, reservations, ..Stock::default() }
     }
 

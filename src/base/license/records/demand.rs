@@ -29,6 +29,8 @@ pub struct UnmetDemand {
     pub is_standing: bool,
     /// When a job or a request for seats is forgotten without a retry.
     pub expires: Option<Millis>,
+    /// When the requester last began to ask, as a product does at each start. 0 before data version 7.
+    pub attempted: Millis,
 }
 
 /// Counters of a pool that never decrease, for metrics.

@@ -162,7 +162,7 @@ impl Pool {
         news.map(|end| (end, fewer(end))).filter(|(_, fewer)| *fewer > 0).max()
     }
 
-    fn purchased_before(&self, at: Millis) -> u64 {
+    pub(crate) fn purchased_before(&self, at: Millis) -> u64 {
         self.purchased_at(Millis(at.0.saturating_sub(1)))
     }
 }

@@ -233,7 +233,7 @@ fn alerts<'a>(state: &'a State, pool: &'a license::Pool) -> impl Iterator<Item =
 }
 
 fn message(state: &State, license: &license::License, va: &license::VirtualAccount, pool: &license::Pool) -> License {
-    let short = pool.balance() < 0;
+    let short = pool.balance() < 0 || state.denies_every_start(va.id, license);
     License {
         id: license.id.0,
         license: license.name.clone(),

@@ -127,12 +127,18 @@ fn answer(mut shell: Shell, scope: &Scope<'_>, needs: &[Need<'_>], out: Option<(
         shell.lead = Cell::from(&alert.message).class("dot bad").and(denials);
         return shell;
     }
+    let blocked: Vec<_> = scope.vas.iter().flat_map(|(_, va)| scope.state.blocked_licenses(va.id)).collect();
     (shell.heading, shell.lead) = match out {
         None if !needs.is_empty() => (missing, Cell::from(denials).class("dot bad")),
         None if denied > 0 => (
             format!("{} denied", counted(denied, "license was", "licenses were")),
             Cell::from("Enough licenses are purchased. The reasons are below.").class("dot bad"),
         ),
+        None if !blocked.is_empty() => {
+            let names = Cell::joined(blocked.iter().take(SHOWN).map(|license| links::license(license)), ", ");
+            let lead = Cell::from("No term or grace period is running for").class("dot bad").and(names);
+            (format!("{} cannot be used", counted(blocked.len(), "license", "licenses")), lead)
+        }
         None if instances == 0 => ("No licenses are in use yet".into(), "No product instances are registered.".into()),
         None => (
             "Every license in use is covered".into(),

@@ -106,7 +106,11 @@ impl From<admin::License> for License {
             end_date: time(&term.end),
         };
         Self {
-            status: if license.balance < 0 { "Out Of Compliance" } else { "In Compliance" },
+            status: if license.status() == admin::LicenseStatus::OutOfCompliance {
+                "Out Of Compliance"
+            } else {
+                "In Compliance"
+            },
             billing_type: if license.billing() == Billing::Usage { "USAGE" } else { "PREPAID" },
             license_details: license.terms.iter().map(detail).collect(),
             license: license.license,
@@ -240,7 +244,8 @@ impl Device {
         let usage = instance.usage.iter().filter_map(|(id, quantity)| {
             Some(LicenseUsage { license: state.license(*id)?.name.clone(), quantity: *quantity })
         });
-        let fine = state.authorization(instance.id).is_none_or(|a| a.in_compliance());
+        let is_denied = instance.usage.is_empty() && state.unmet_demands_of(instance).next().is_some();
+        let fine = !is_denied && state.authorization(instance.id).is_none_or(|a| a.in_compliance());
         Self {
             host_name: instance.host_name.as_deref().map(str::to_owned),
             sudi: Sudi { udi_pid: instance.udi.pid.to_string(), udi_serial_number: instance.udi.sn.to_string() },
