@@ -18,6 +18,8 @@ pub(super) struct Grant<'a> {
     /// For a license that keeps its count after its terms: the end of the grace, and whether it has come.
     pub enforce_from: Option<u64>,
     pub overdue: bool,
+    /// While the license is in a grace period after which its count is 0: the end of that period.
+    pub grace_ends: Option<u64>,
 }
 
 /// `None` is never.
@@ -50,21 +52,28 @@ impl Record {
             unpaid: false,
             attributes: &license.attributes,
             paid_until: license.paid_until,
-            valid_until: earlier(license.valid_until, proof.filter(|_| self.require_proof).map(|proof| proof.expires)),
+            valid_until: license.valid_until,
             enforce_from: None,
             overdue: false,
+            grace_ends: None,
         };
         match proof.filter(|proof| time < proof.expires) {
             Some(proof) => self.cut(&mut grant, proof, time),
             None if self.require_proof => grant.count = Err("Not Proven"),
             None => {}
         }
+        // Overage is not paid for either, but ends with a term that still runs.
+        let grace = proof.map_or(u64::MAX, |proof| proof.policy.grace());
+        let follows_term =
+            |end: &u64| grant.paid_until.is_some_and(|paid| paid <= time && end.saturating_sub(paid) <= grace);
+        grant.grace_ends = grant.valid_until.filter(|_| grant.count.is_ok()).filter(follows_term);
+        grant.valid_until = earlier(grant.valid_until, proof.filter(|_| self.require_proof).map(|proof| proof.expires));
         grant
     }
 
     fn cut<'a>(&self, grant: &mut Grant<'a>, proof: &'a Proof, time: u64) {
         let (version, release_date) = &self.own_release;
-        grant.count = match proof.most(time) {
+        grant.count = match proof.most(time, self.enforces) {
             _ if !proof.policy.allows(version.as_deref().unwrap_or_default(), release_date.as_deref()) => {
                 Err("Version Not Allowed")
             }
@@ -75,7 +84,7 @@ impl Record {
         grant.attributes = &proof.policy.attributes;
         let paid_until = proof.paid_until(time);
         grant.paid_until = earlier(grant.paid_until, paid_until);
-        if proof.policy.ends() {
+        if self.enforces || proof.policy.ends() {
             let end = paid_until.map(|end| end.saturating_add(proof.policy.grace()));
             grant.valid_until = earlier(grant.valid_until, end);
         } else {

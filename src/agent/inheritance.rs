@@ -81,7 +81,7 @@ impl Core {
         self.inherited.iter().filter(move |(instance, _)| Some(*instance) != own).flat_map(move |(_, record)| {
             let time = record.time.at(now);
             record.grants(now).map(move |grant| {
-                let most = record.proof(&grant.license.tag).map_or(u64::MAX, |proof| proof.most(time));
+                let most = record.proof(&grant.license.tag).map_or(u64::MAX, |proof| proof.most(time, record.enforces));
                 (LicenseLine::of(&grant, record.lease_left(grant.license, now), None, time), most)
             })
         })

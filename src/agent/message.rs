@@ -172,9 +172,6 @@ pub struct RequestPayload {
     /// The product waits in the queue if too few seats are free.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub wait: Option<bool>,
-    /// The product stops after the term and its grace period, even under a policy that lets it decide.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub enforce: Option<bool>,
     /// The members that the reader has ignored.
     #[serde(skip)]
     pub ignored: Vec<String>,

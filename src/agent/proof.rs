@@ -132,14 +132,14 @@ impl Proof {
         in_force.fold(0, |sum, term| sum.saturating_add(term.quantity))
     }
 
-    /// The highest count that one product may have.
-    pub(super) fn most(&self, at: u64) -> u64 {
+    /// The highest count that one product may have. If it `enforces` its term, that is 0 after the grace.
+    pub(super) fn most(&self, at: u64, enforces: bool) -> u64 {
         let from = at.saturating_sub(self.policy.grace());
         let rises = self.terms().map(|term| term.start).filter(|start| (from..=at).contains(start));
         let peak = rises.map(|start| self.quantity(start)).fold(self.quantity(from), u64::max);
         match self.policy.tolerance() {
             Some(percent) => peak.saturating_add(peak.saturating_mul(percent) / 100),
-            None if peak == 0 && self.policy.ends() => 0,
+            None if peak == 0 && (enforces || self.policy.ends()) => 0,
             None => u64::MAX,
         }
     }

@@ -194,6 +194,9 @@ pub(super) struct Record {
     /// Never stored: the customer can change the state.
     #[serde(skip)]
     pub require_proof: bool,
+    /// Every license ends after its term and its grace period, whatever its policy.
+    #[serde(skip)]
+    pub enforces: bool,
     /// The saved state has another user or label.
     #[serde(skip)]
     pub renamed: bool,
@@ -286,6 +289,7 @@ impl Record {
         let kept_date = self.release_date.take().filter(|_| setup.product.is_none());
         self.merge(setup.settings, setup.product)?;
         self.require_proof = setup.require_proof;
+        self.enforces = setup.enforce == Some(true);
         self.job = setup.ephemeral.then(String::new);
         self.release_date = setup.release_date.or(kept_date).filter(|date| !date.is_empty());
         if let (Some(product), Some(version)) = (&mut self.product, setup.software_version) {

@@ -19,6 +19,8 @@ struct Extended {
     payload: RequestPayload,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     separately: bool,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    enforce: bool,
 }
 
 impl Core {
@@ -132,7 +134,9 @@ impl Core {
             header = header.with_kid(&self.record.registration()?.instance);
         }
         let separately = payload.wait.is_some() && self.record.waits_separately(self.now);
-        let bytes = serde_json::to_vec(&Extended { payload, separately })
+        let enforce =
+            self.record.enforces && matches!(payload.kind, RequestType::Authorize | RequestType::RenewAuthorization);
+        let bytes = serde_json::to_vec(&Extended { payload, separately, enforce })
             .expect("a struct of strings and numbers always serialises");
         let body = serde_json::to_vec(&Jws::sign(key, header, &bytes)?).expect("a struct of strings always serialises");
         Ok((body, sha256(&bytes)))

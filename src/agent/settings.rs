@@ -68,6 +68,9 @@ pub struct Setup {
     pub ephemeral: bool,
     /// Gives the URLs and the CA unless `settings` has them, and the token for a registration with an empty one.
     pub connection: Option<crate::ConnectionString>,
+    /// Whether a license ends after its term and its grace period, even if its policy lets the product decide. This is
+    /// never stored. Default: true for a checkout, and false otherwise.
+    pub enforce: Option<bool>,
 }
 
 impl Setup {
@@ -76,21 +79,22 @@ impl Setup {
         Self { settings, product, ..Self::default() }
     }
 
-    /// As [`Settings::parse`], and also reads `require_proof`, `release_date`, `ephemeral` and `connection`.
+    /// As [`Settings::parse`], and also reads `require_proof`, `enforce`, `release_date`, `ephemeral` and `connection`.
     ///
     /// # Errors
     /// When a name is unknown, or a value is malformed.
     pub fn parse<'a>(pairs: impl IntoIterator<Item = &'a str>) -> Result<Self, AgentError> {
         let (mut require_proof, mut release_date, mut others) = (false, "", Vec::new());
-        let mut ephemeral = false;
+        let (mut ephemeral, mut enforce) = (false, None);
         let mut connection = None;
+        let flag = |name: &str, value: &str| {
+            value.parse().map_err(|_| AgentError::invalid(format!("the setting {name:?}"), "expected true or false"))
+        };
         for pair in pairs {
             match pair.split_once('=') {
-                Some((name @ ("require_proof" | "ephemeral"), value)) => {
-                    let wrong = |_| AgentError::invalid(format!("the setting {name:?}"), "expected true or false");
-                    let flag = if name == "ephemeral" { &mut ephemeral } else { &mut require_proof };
-                    *flag = value.parse().map_err(wrong)?;
-                }
+                Some((name @ "require_proof", value)) => require_proof = flag(name, value)?,
+                Some((name @ "ephemeral", value)) => ephemeral = flag(name, value)?,
+                Some((name @ "enforce", value)) => enforce = Some(flag(name, value)?),
                 Some(("release_date", value)) => release_date = value,
                 Some(("connection", value)) => connection = Some(value.parse()?),
                 _ => others.push(pair),
@@ -102,6 +106,7 @@ impl Setup {
             require_proof,
             connection,
             ephemeral,
+            enforce,
             release_date: Some(release_date.into()),
             ..Self::new(settings, product)
         })

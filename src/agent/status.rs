@@ -192,6 +192,19 @@ impl Status {
     }
 }
 
+impl crate::Core {
+    /// What to tell the user while this license is in its grace period.
+    #[must_use]
+    pub fn grace_notice(&self, tag: &str, now: Now) -> Option<String> {
+        let grant = self.record.grants(now).find(|grant| grant.license.tag == tag)?;
+        let last_day = date(grant.grace_ends?.saturating_sub(1));
+        let (last_day, _) = last_day.split_once('T')?;
+        Some(format!(
+            "The term of {tag} has ended. It works until {last_day} (UTC). Ask your license administrator to renew it."
+        ))
+    }
+}
+
 fn registration_line(record: &Record, now: u64) -> String {
     if let Some(registration) = &record.registration {
         return if now >= registration.certificate.not_after {

@@ -138,6 +138,11 @@ impl Run {
         self.log[self.log.len().saturating_sub(24)..].into()
     }
 
+    /// Whether the driver has written `text` to standard error.
+    pub fn has_printed(&self, text: &str) -> bool {
+        self.log.iter().any(|line| line.starts_with("  stderr: ") && line.contains(text))
+    }
+
     pub fn note(&mut self, line: impl ToString) {
         self.log.push(line.to_string().chars().take(300).collect());
     }

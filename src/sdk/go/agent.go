@@ -43,6 +43,9 @@ type Config struct {
 	// of URLs, CA and the token. If it and URLs are empty, the agent reads LICRAFT_CONNECTION.
 	Connection string
 	Boot       uint64 // Identifies the boot from which Clock counts. Default: SystemBoot().
+
+	// NoEnforce lets a Checkout go on after the term and its grace period, if the license's policy allows overage.
+	NoEnforce bool
 }
 
 // Codes of errors that the agent finds itself. All other codes come from the server.
@@ -91,6 +94,7 @@ type Agent struct {
 	ca, root   anchors
 	connection *connection   // Nil without a connection string.
 	calling    chan struct{} // Held for a whole call that makes a request.
+	enforces   bool          // Every license ends after its term and its grace period, whatever its policy.
 
 	mu        sync.Mutex // Guards the rest. It is released while a call waits for the network.
 	closed    bool
@@ -124,7 +128,7 @@ type Agent struct {
 // Open reads the state, or creates it. It sends nothing.
 func Open(config Config) (*Agent, error) { return newAgent(config, false) }
 
-func newAgent(config Config, needsServer bool) (*Agent, error) {
+func newAgent(config Config, isCheckout bool) (*Agent, error) {
 	if config.Ephemeral {
 		config.SN = "job" // The server gives each job its own.
 		if config.User == "" {
@@ -156,7 +160,8 @@ func newAgent(config Config, needsServer bool) (*Agent, error) {
 		config.ProductType = config.PID
 	}
 	a := &Agent{config: config, calling: make(chan struct{}, 1), seatFiles: seatFilesOfEnvironment()}
-	if err := a.connect(needsServer); err != nil {
+	a.enforces = isCheckout && !config.NoEnforce
+	if err := a.connect(isCheckout); err != nil {
 		return nil, err
 	}
 	_, uptime, err := config.Clock()

@@ -21,8 +21,9 @@ var temporaryDenials = map[string]bool{"queued": true, "not-enough-licenses": tr
 type Seat struct {
 	agent    *Agent
 	licenses counts
-	patience time.Duration // For a lost license.
-	failure  chan error    // Why the last wait for one has failed.
+	patience time.Duration   // For a lost license.
+	failure  chan error      // Why the last wait for one has failed.
+	told     map[string]bool // The notices in the log.
 
 	stopRenewing context.CancelFunc
 	hasStopped   chan struct{}
@@ -34,7 +35,8 @@ type Seat struct {
 // server. The product runs as a job if the Config has no Folder, or if the token is for jobs.
 //
 // ctx only cancels this call: the licenses are held until Close. If a license is denied, the Error has the code of the
-// denial, and the other licenses are released.
+// denial, and the other licenses are released. The licenses end after their term and its grace period, unless
+// Config.NoEnforce is set. During the grace period, Config.Log gets the date.
 func Checkout(ctx context.Context, config Config, licenses map[string]int64, limit time.Duration) (*Seat, error) {
 	if err := validateCounts(licenses); err != nil {
 		return nil, err
@@ -43,7 +45,7 @@ func Checkout(ctx context.Context, config Config, licenses map[string]int64, lim
 	if err != nil {
 		return nil, err
 	}
-	seat := &Seat{agent: agent, licenses: counts{}.union(licenses), hasStopped: make(chan struct{})}
+	seat := &Seat{agent: agent, licenses: counts{}.union(licenses), told: map[string]bool{}, hasStopped: make(chan struct{})}
 	seat.failure = make(chan error, 1)
 	seat.patience = duration(most(limit.Milliseconds(), agent.config.Timeout.Milliseconds()))
 	if err := seat.acquire(ctx, limit); err != nil {
@@ -52,6 +54,7 @@ func Checkout(ctx context.Context, config Config, licenses map[string]int64, lim
 		}
 		return nil, err
 	}
+	seat.tellGrace()
 	// The wrapper requests its lost seats again, and must not compete with its own job.
 	rejoins := !agent.inheritsAny(licenses)
 	renewing, stop := context.WithCancel(context.Background())
@@ -240,6 +243,16 @@ func (s *Seat) renew(ctx context.Context, rejoins bool) {
 			return
 		} else if err != nil {
 			a.config.Log.Printf("licraft: %v", err)
+		}
+		s.tellGrace()
+	}
+}
+
+func (s *Seat) tellGrace() {
+	for _, notice := range s.agent.graceNotices(s.licenses) {
+		if !s.told[notice] {
+			s.told[notice] = true
+			s.agent.config.Log.Printf("licraft: %s", notice)
 		}
 	}
 }

@@ -156,6 +156,9 @@ func (a *Agent) payload(r *request) object {
 			}
 		}
 	}
+	if a.enforces && (r.Type == "authorize" || r.Type == "renew-authorization") {
+		p["enforce"] = true
+	}
 	return p
 }
 

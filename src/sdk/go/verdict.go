@@ -1,10 +1,12 @@
 package licraft
 
 import (
+	"fmt"
 	"math"
 	"math/big"
 	"regexp"
 	"strings"
+	"time"
 )
 
 const (
@@ -19,6 +21,7 @@ type verdict struct {
 	beyondPurchase                     bool
 	attributes                         map[string]string
 	paidUntil, validUntil, enforceFrom int64
+	graceEnds                          int64 // Forever, unless a grace period runs after which the count is 0.
 }
 
 func (a *Agent) judge(l granted, agentTime int64) verdict {
@@ -35,14 +38,11 @@ func (a *Agent) judgeBy(p *proof, l granted, agentTime int64) verdict {
 	}
 	v := verdict{
 		count: l.Count, attributes: l.Attributes,
-		paidUntil: orForever(l.PaidUntil), validUntil: orForever(l.ValidUntil), enforceFrom: forever,
-	}
-	if a.config.RequireProof && p != nil {
-		v.validUntil = least(v.validUntil, p.Expires)
+		paidUntil: orForever(l.PaidUntil), validUntil: orForever(l.ValidUntil), enforceFrom: forever, graceEnds: forever,
 	}
 	switch {
 	case p != nil && now < p.Expires:
-		v.limit(p, now)
+		v.limit(p, now, a.enforces)
 		if v.enforceFrom <= now {
 			v.enforceFrom = least(v.enforceFrom, agentTime) // The product compares it with Status.Now.
 		}
@@ -52,26 +52,50 @@ func (a *Agent) judgeBy(p *proof, l granted, agentTime int64) verdict {
 	case a.config.RequireProof:
 		v.stopped = ReasonNotProven
 	}
+	// Overage is not paid for either, but ends with a term that still runs.
+	if v.paidUntil <= now && (p == nil || v.validUntil-v.paidUntil <= p.Policy.grace()) {
+		v.graceEnds = v.validUntil
+	}
+	if a.config.RequireProof && p != nil {
+		v.validUntil = least(v.validUntil, p.Expires)
+	}
 	if v.stopped == "" && now >= v.validUntil {
 		v.stopped = ReasonExpired
 	}
 	if v.stopped != "" {
-		v.count, v.attributes = 0, nil
+		v.count, v.attributes, v.graceEnds = 0, nil, forever
 	}
 	return v
 }
 
-// limit cuts the verdict down to what was sold.
-func (v *verdict) limit(p *proof, now int64) {
-	grace, paid := defaultGraceDays*day, p.Terms.paidUntil(now)
-	if p.Policy.GraceDays != nil {
-		grace = times(*p.Policy.GraceDays, day)
+func (p *policy) grace() int64 {
+	if p.GraceDays == nil {
+		return defaultGraceDays * day
 	}
+	return times(*p.GraceDays, day)
+}
+
+// graceNotices are what to tell the user about those of the licenses that are in their grace period.
+func (a *Agent) graceNotices(licenses counts) (notices []string) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for _, l := range a.state.Grant.Licenses {
+		if end := a.judge(l, a.now()).graceEnds; licenses.has(l.Tag) && end < forever {
+			lastDay := time.UnixMilli(end - 1).UTC().Format("2006-01-02")
+			notices = append(notices, fmt.Sprintf("The term of %s has ended. It works until %s (UTC). Ask your license administrator to renew it.", l.Tag, lastDay))
+		}
+	}
+	return notices
+}
+
+// limit cuts the verdict down to what was sold. With enforces, the license ends under every policy.
+func (v *verdict) limit(p *proof, now int64, enforces bool) {
+	grace, paid := p.Policy.grace(), p.Terms.paidUntil(now)
 	peak := p.Terms.peak(now-grace, now)
 	if p.Policy.OverUse.limited {
 		v.count = least(v.count, peak+times(peak, p.Policy.OverUse.percent)/100)
 	}
-	if p.Policy.OverUse.limited || p.Policy.GraceDays != nil {
+	if enforces || p.Policy.OverUse.limited || p.Policy.GraceDays != nil {
 		v.validUntil = least(v.validUntil, paid+grace)
 		if peak == 0 {
 			v.stopped = ReasonExpired

@@ -90,6 +90,12 @@ impl Agent {
         self.client.status()
     }
 
+    /// As [`Client::grace_notices`].
+    #[must_use]
+    pub fn grace_notices(&self, licenses: &[LicenseCount]) -> Vec<String> {
+        self.client.grace_notices(licenses)
+    }
+
     /// # Errors
     /// As [`Client::call`].
     pub async fn call(&mut self, call: Call) -> Result<(), AgentError> {

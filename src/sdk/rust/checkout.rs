@@ -3,6 +3,7 @@
 use crate::{Client, LONGEST_SLEEP, has_all};
 use agent::{AgentError, Call, LicenseCount, Retry, Setup, Status};
 use parking_lot::Mutex;
+use std::io::Write;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
@@ -17,6 +18,9 @@ const REJOIN_AFTER: Duration = Duration::from_secs(30);
 pub const TEMPORARY_DENIALS: [&str; 4] = ["queued", "not-enough-licenses", "seats-recovering", "user-capped"];
 
 /// Licenses that are held until this is dropped. A thread renews them.
+///
+/// They end after their term and its grace period, unless [`Setup::enforce`] is false. During the grace period, the
+/// checkout writes [`Client::grace_notices`] to standard error.
 #[must_use = "the licenses are released when it is dropped"]
 pub struct Checkout {
     holder: Arc<Holder>,
@@ -72,6 +76,7 @@ impl Checkout {
             return Err(AgentError::invalid("the token is not for jobs", advice));
         }
         setup.ephemeral |= folder.is_none() || is_job_token == Some(true);
+        setup.enforce.get_or_insert(true);
         let is_job = setup.ephemeral;
         let client = Client::open_with(folder.unwrap_or(Path::new("")), setup)?;
         let patience = wait.max(Duration::from_millis(client.inner.lock().core.timeout_ms));
@@ -82,9 +87,10 @@ impl Checkout {
         let thread = std::thread::Builder::new().name("licraft".into()).spawn(move || {
             let result = worker.acquire(wait);
             let is_held = result.is_ok();
+            let told = if is_held { worker.tell_grace(&[]) } else { Vec::new() };
             if sender.send(result).is_ok() && is_held {
                 drop(sender);
-                worker.renew();
+                worker.renew(told);
             }
         });
         let thread = thread.map_err(|error| AgentError::invalid("starting a thread", error))?;
@@ -272,8 +278,18 @@ impl Holder {
         Err(self.denial().unwrap_or_else(|| denied("not-granted", &missing.tag, &detail)))
     }
 
+    /// Prints the notices that are not among `told`, and returns all.
+    fn tell_grace(&self, told: &[String]) -> Vec<String> {
+        let notices = self.client.grace_notices(&self.licenses);
+        for notice in notices.iter().filter(|notice| !told.contains(notice)) {
+            // A product without a terminal must not fail for this.
+            _ = writeln!(std::io::stderr(), "licraft: {notice}");
+        }
+        notices
+    }
+
     /// Runs until the interrupt. The status has the last failure, and the agent tries again by itself.
-    fn renew(&self) {
+    fn renew(&self, mut told: Vec<String>) {
         // The wrapper asks for its seats again, and must not compete with its own job.
         let inherits = self.client.inherits(&self.licenses);
         let mut rejoin_at = Instant::now();
@@ -286,6 +302,7 @@ impl Holder {
                 *self.failure.lock() = Some(error);
                 rejoin_at = Instant::now() + REJOIN_AFTER;
             }
+            told = self.tell_grace(&told);
         }
     }
 

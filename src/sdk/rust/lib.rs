@@ -245,6 +245,13 @@ impl Client {
         status
     }
 
+    /// What to tell the user about those of `licenses` that are in their grace period.
+    #[must_use]
+    pub fn grace_notices(&self, licenses: &[LicenseCount]) -> Vec<String> {
+        let Inner { core, clock, .. } = &mut *self.inner.lock();
+        licenses.iter().filter_map(|license| core.grace_notice(&license.tag, clock())).collect()
+    }
+
     /// The time until [`Call::Maintain`] has something to do.
     #[must_use]
     pub fn due_in(&self) -> Duration {

@@ -91,8 +91,6 @@ pub(super) struct Numbered {
     pub digest: Digest32,
     pub asked: Asked,
     pub sender: Sender,
-    /// The product stops after the term and its grace period under every policy.
-    pub enforces: bool,
 }
 
 #[derive(Debug, PartialEq, Eq)]
@@ -140,19 +138,35 @@ pub(super) fn payload(bytes: &[u8]) -> Result<RequestPayload, Problem> {
     Ok(payload)
 }
 
-/// Reads the member `separately`, for which the released [`RequestPayload`] has no field.
-pub(super) fn separately(payload: &mut RequestPayload, bytes: &[u8]) -> Result<bool, Problem> {
+/// The members for which the released [`RequestPayload`] has no field.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Extensions {
+    pub separately: bool,
+    pub enforce: bool,
+}
+
+/// Reads them. `separately` stays ignored until the cluster `has_backfill`.
+pub(super) fn extensions(
+    payload: &mut RequestPayload,
+    bytes: &[u8],
+    has_backfill: bool,
+) -> Result<Extensions, Problem> {
     #[derive(Deserialize)]
-    struct Member {
-        separately: Option<bool>,
+    struct Members {
+        separately: Option<serde_json::Value>,
+        enforce: Option<serde_json::Value>,
     }
-    if payload.kind != RequestType::Authorize || payload.ignored.is_empty() {
-        return Ok(false);
+    let kind = payload.kind;
+    if !matches!(kind, RequestType::Authorize | RequestType::RenewAuthorization) || payload.ignored.is_empty() {
+        return Ok(Extensions::default());
     }
-    payload.ignored.retain(|name| name != "separately");
-    let member: Member =
-        serde_json::from_slice(bytes).map_err(|error| malformed(format!("separately is true or false: {error}")))?;
-    Ok(member.separately == Some(true))
+    let members: Members = serde_json::from_slice(bytes).map_err(|error| malformed(error.to_string()))?;
+    let mut flag = |name: &str, value: Option<serde_json::Value>| {
+        payload.ignored.retain(|ignored| ignored != name);
+        value.map_or(Ok(false), |value| value.as_bool().ok_or_else(|| malformed(format!("{name} is true or false"))))
+    };
+    let separately = has_backfill && kind == RequestType::Authorize && flag("separately", members.separately)?;
+    Ok(Extensions { separately, enforce: flag("enforce", members.enforce)? })
 }
 
 /// Ignores the members that only other types of requests have. A later version may add them to this type.
@@ -267,7 +281,7 @@ pub(super) fn numbered(mut payload: RequestPayload) -> Result<Numbered, Problem>
         (None, "", "") => asked.digest(),
         more => sha256(serde_json::json!([asked.digest(), more]).to_string().as_bytes()),
     };
-    Ok(Numbered { number, digest, asked, sender, enforces: payload.enforce.unwrap_or_default() })
+    Ok(Numbered { number, digest, asked, sender })
 }
 
 /// Parses a report. `bytes` are its payload.

@@ -316,7 +316,7 @@ impl Service {
             Ok(payload) => payload,
             Err(problem) => return Attributed::new(&signer, &bytes, None, self.now()).refuse_problem(&problem),
         };
-        let separately = if has_backfill { request::separately(&mut payload, &bytes) } else { Ok(false) };
+        let extensions = request::extensions(&mut payload, &bytes, has_backfill);
         let ask = self.attribute(&signer, &bytes, &payload);
         match payload.kind {
             RequestType::Time => return ask.answer(AnswerBody::Time),
@@ -328,8 +328,8 @@ impl Service {
         if let Err(problem) = self.check_clock(&payload) {
             return ask.refuse_problem(&problem);
         }
-        match (request::numbered(payload), separately) {
-            (Ok(numbered), Ok(separately)) => self.carry_out(&ask, id, numbered, separately, address).await,
+        match (request::numbered(payload), extensions) {
+            (Ok(numbered), Ok(extensions)) => self.carry_out(&ask, id, numbered, extensions, address).await,
             (Err(problem), _) | (_, Err(problem)) => ask.refuse_problem(&problem),
         }
     }
@@ -339,10 +339,10 @@ impl Service {
         ask: &Attributed<'_>,
         id: InstanceId,
         request: Numbered,
-        separately: bool,
+        request::Extensions { separately, enforce: enforces }: request::Extensions,
         address: Option<IpAddr>,
     ) -> Result<Signed, Problem> {
-        let Numbered { number, digest, asked, mut sender, enforces } = request;
+        let Numbered { number, digest, asked, mut sender } = request;
         let (asker, may_free, sender, before) = {
             let state = self.context.ledger.state();
             let known = state.instance(id);

@@ -44,6 +44,9 @@ pub(super) struct Args {
     /// Name of the job for administrators. Default: the name of this machine.
     #[arg(long, requires = "command")]
     name: Option<String>,
+    /// Run the command even after the term and its grace period, if the license's policy allows overage.
+    #[arg(long, requires = "command")]
+    no_enforce: bool,
     /// The program and its arguments.
     #[arg(last = true, requires = "licenses")]
     pub command: Vec<OsString>,
@@ -68,6 +71,7 @@ pub(super) fn run(mut args: Args) -> Result<ExitCode, CliError> {
         return Err(CliError::usage(format!("the count of {tag} is 0; ask for at least 1")));
     }
     args.token = args.job_token()?;
+    args.connection.enforces = !args.no_enforce;
     if args.inherits_all()? {
         let error = std::process::Command::new(&args.command[0])
             .args(&args.command[1..])
@@ -186,6 +190,7 @@ impl Args {
 
     async fn supervise(&self, caller: &mut Caller, agent: &Agent) -> io::Result<Exit> {
         let warn = |error| say(format!("a product with its own agent cannot use the seats of this job: {error}"));
+        agent.grace_notices(&self.licenses).into_iter().for_each(say);
         let seat_file = SeatFile::create(agent).map_err(warn).ok();
         let seats = seat_file.as_ref().map(|file| (client::SEATS_VARIABLE, file.variable.clone()));
         let variables: Vec<_> = seats.into_iter().chain(self.connection_variable()).collect();

@@ -129,6 +129,8 @@ struct Connection {
     /// the vendor root.
     #[arg(long, requires = "RootArgs")]
     require_proof: bool,
+    #[arg(skip)]
+    enforces: bool,
     /// Version of the product's software, after an update. Saved for later calls.
     #[arg(long, value_name = "VERSION")]
     software_version: Option<String>,
@@ -408,6 +410,7 @@ fn setup(connection: &Connection, product: Option<Product>) -> Result<Setup, Cli
     setup.connection =
         connection.connection_string.clone().map(|text| Ok::<_, CliError>(secret(text)?.parse()?)).transpose()?;
     setup.require_proof = connection.require_proof;
+    setup.enforce = Some(connection.enforces);
     setup.software_version.clone_from(&connection.software_version);
     setup.release_date.clone_from(&connection.release_date);
     Ok(setup)

@@ -5,6 +5,9 @@ use crate::server::{JOB_TOKEN, TOKEN};
 use crate::{Rule, Run};
 use agent::ConnectionString;
 use anyhow::{Result, ensure};
+use license::Millis;
+use serde_json::{Value, json};
+use std::time::{Duration, Instant};
 
 pub(super) const RULES: &[Rule] = &[
     rule(
@@ -19,6 +22,12 @@ pub(super) const RULES: &[Rule] = &[
     ),
     rule("checkout.job", job, "With a token for jobs, it waits through an outage and leaves nothing behind."),
     rule("checkout.denied", denied, "It fails with the code of the denial, and then holds nothing."),
+    rule("checkout.grace", grace, "It works during the grace period, and tells the user the last day."),
+    rule(
+        "checkout.enforced",
+        enforced,
+        "It stops after the grace period under every policy, unless that is turned off.",
+    ),
     rule("checkout.offline", offline, "It uses a borrowed seat without a server, and does not return it."),
     rule("checkout.wrapped", wrapped, "It uses the seats of its job without a connection string."),
 ];
@@ -96,7 +105,7 @@ fn lose_seat(run: &mut Run) -> Result<()> {
         if line == "ok false" {
             return Ok(());
         }
-        std::thread::sleep(std::time::Duration::from_millis(100));
+        std::thread::sleep(Duration::from_millis(100));
     }
     anyhow::bail!("the seat outlasts its lease")
 }
@@ -111,7 +120,7 @@ fn job(run: &mut Run) -> Result<()> {
     }
     run.set("timeout_ms", "1000");
     run.start("checkout - 600000 SEAT=1")?;
-    run.outage(std::time::Duration::from_millis(1_200))?;
+    run.outage(Duration::from_millis(1_200))?;
     run.ends("ok")?;
     run.says("held", "true")
 }
@@ -132,6 +141,50 @@ fn denied(run: &mut Run) -> Result<()> {
     run.fails(&format!("{} 600000 BASE=1", with_directory(run)), "not-granted")?;
     connect_by_environment(run, "a-wrong-token");
     run.fails(&format!("{}-2 600000 BASE=1", with_directory(run)), "token-unknown")
+}
+
+/// Starts a checkout of BASE, whose term ends on day `end` under the default policy. The server sets no date.
+fn check_out_sold(run: &mut Run, end: i64) -> Result<Value> {
+    connect_by_environment(run, TOKEN);
+    let sent = run.sends(&format!("{} 0 BASE=1", with_directory(run)), "authorize")?;
+    let (request, answer) = (sent.payload.clone(), run.execute(&sent)?.json());
+    let proof = run.proof(&run.sold(Some(end), &json!({"over_use": "allow"})))?;
+    let reply = run.claim(answer, &json!({}), proof)?;
+    run.reply(sent, &reply);
+    Ok(request)
+}
+
+fn grace(run: &mut Run) -> Result<()> {
+    for (end, is_told) in [(5, false), (-80, true)] {
+        check_out_sold(run, end)?;
+        run.ends("ok")?;
+        run.says("held", "true")?;
+        run.ok("checkin")?;
+        let last_day = Millis(run.day(end + 89)).day();
+        let has_told = |run: &Run| run.has_printed(&last_day);
+        // Standard error is another pipe, and can be late.
+        let deadline = Instant::now() + Duration::from_secs(10);
+        while is_told && !has_told(run) && Instant::now() < deadline {
+            run.value("state")?;
+        }
+        ensure!(has_told(run) == is_told, "the term ends on day {end}; is {last_day} on standard error? {}", !is_told);
+    }
+    Ok(())
+}
+
+fn enforced(run: &mut Run) -> Result<()> {
+    ensure!(check_out_sold(run, -91)?["enforce"] == true, "the request does not say that it enforces");
+    run.ends("error not-granted")?;
+    run.set("enforce", "false");
+    ensure!(check_out_sold(run, -91)?["enforce"] != true, "the request says that it enforces");
+    run.ends("ok")?;
+    run.says("held", "true")?;
+
+    run.set("enforce", "");
+    run.licensed("BASE=1")?;
+    ensure!(run.saw("authorize")?["enforce"] != true, "an agent without a checkout says that it enforces");
+    run.grant_sold(&json!({}), Some(-91), &json!({"over_use": "allow"}))?;
+    run.shows(1, "Out of Compliance")
 }
 
 fn offline(run: &mut Run) -> Result<()> {

@@ -53,6 +53,7 @@ func configure(arguments []string) (config licraft.Config, clockFile string) {
 		HostName: args["host_name"], User: args["user"], Label: args["label"], Devices: devices(args["devices"]),
 		Timeout:     time.Duration(number(args["timeout_ms"])) * time.Millisecond,
 		ReleaseDate: args["release_date"], RequireProof: args["require_proof"] == "true", Ephemeral: args["ephemeral"] == "true",
+		NoEnforce: args["enforce"] == "false",
 	}
 	if sender := devices(args["device"]); len(sender) > 0 {
 		config.Device = &sender[0]

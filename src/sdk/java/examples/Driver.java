@@ -63,6 +63,7 @@ public final class Driver {
                 case "ca" -> builder.ca(value);
                 case "root" -> builder.root(value);
                 case "require_proof" -> builder.requireProof(Boolean.parseBoolean(value));
+                case "enforce" -> builder.enforce(Boolean.parseBoolean(value));
                 case "release_date" -> builder.releaseDate(LocalDate.parse(value));
                 case "proxy" -> builder.proxy(value);
                 case "user" -> builder.user(value);

@@ -12,6 +12,8 @@ settings: dict[str, Any] = dict(argument.split("=", 1) for argument in sys.argv[
 clock_file, timeout = Path(settings.pop("clock")), int(settings.pop("timeout_ms")) / 1000
 settings["require_proof"] = settings.get("require_proof") == "true"
 settings["ephemeral"] = settings.get("ephemeral") == "true"
+if "enforce" in settings:
+    settings["enforce"] = settings["enforce"] == "true"
 scope = AsyncExitStack()
 checkouts: list[licraft.Checkout] = []
 

@@ -58,6 +58,7 @@ class Agent:
         clock: Callable[[Now], None] | None = None,
         ephemeral: bool = False,
         connection: str | None = None,
+        enforce: bool | None = None,
     ) -> None:
         given: dict[str, Sequence[str] | None] = {
             "pid": pid, "sn": sn, "product_type": product_type, "software_version": software_version,
@@ -65,6 +66,7 @@ class Agent:
             "devices": devices, "device": device, "timeout_ms": str(int(timeout * 1000)),
             "require_proof": "true" if require_proof else "false", "release_date": release_date,
             "ephemeral": "true" if ephemeral else "false", "connection": connection,
+            "enforce": None if enforce is None else str(bool(enforce)).lower(),
         }
         settings = [
             text(f"{name}={value if isinstance(value, str) else ','.join(value)}")

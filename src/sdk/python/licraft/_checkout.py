@@ -18,6 +18,7 @@ class Options(TypedDict, total=False):
     connection: str | None
     root: str | None
     require_proof: bool
+    enforce: bool
     release_date: str | None
     sn: str
     product_type: str
@@ -70,7 +71,8 @@ class Checkout:
     """Holds `licenses` within `with` or `async with`: it registers, waits up to `wait` seconds, renews and releases.
 
     It runs as a job if there is no `folder` or the token is for jobs. The default of `connection` is
-    LICRAFT_CONNECTION. A denial raises `Error` with its code.
+    LICRAFT_CONNECTION. A denial raises `Error` with its code. The licenses end after their term and its grace period,
+    unless `enforce` is false.
     """
 
     def __init__(

@@ -25,6 +25,7 @@ public final class Builder {
     private String version = "unknown";
     private String releaseDate;
     private boolean requireProof;
+    private boolean enforce = true;
     private List<URI> urls = List.of();
     private List<String> caFingerprints = List.of();
     private List<X509Certificate> caCertificates = List.of();
@@ -40,7 +41,7 @@ public final class Builder {
     /** A copy that cannot change. Optional values are null. */
     record Settings(String pid, String serial, String hostName, String productType, String version, List<URI> urls,
             String token, String root, String user, String label, List<Device> devices, Device sender, long timeout,
-            String releaseDate, boolean requireProof, boolean ephemeral) {
+            String releaseDate, boolean requireProof, boolean ephemeral, boolean enforces) {
         Device identity(State s) {
             return new Device(pid, serial == null ? s.serial : serial, hostName);
         }
@@ -105,6 +106,15 @@ public final class Builder {
     /** Whether a license counts only with the vendor's proof. It needs {@link #root}. Build both into the product. */
     public Builder requireProof(boolean required) {
         requireProof = required;
+        return this;
+    }
+
+    /**
+     * Whether the licenses of a checkout end after their term and its grace period, even if their policy allows
+     * overage. The default is true.
+     */
+    public Builder enforce(boolean enforced) {
+        enforce = enforced;
         return this;
     }
 
@@ -174,7 +184,7 @@ public final class Builder {
 
     /** Reads the state, or creates it. It sends nothing. Several agents can share it, each with its own requests. */
     public Agent open() throws LicenseException {
-        return open(folder, connectionOrDefault());
+        return open(folder, connectionOrDefault(), false);
     }
 
     /**
@@ -192,7 +202,7 @@ public final class Builder {
             throw new LicenseException("invalid", "The token is not for jobs. Give the product a state directory,"
                     + " or use a token of `licraft token create --ephemeral`.");
         }
-        return Checkout.open(open(server != null && server.isForJobs ? null : folder, server), limit, counts);
+        return Checkout.open(open(server != null && server.isForJobs ? null : folder, server, enforce), limit, counts);
     }
 
     private ConnectionString connectionOrDefault() {
@@ -205,7 +215,7 @@ public final class Builder {
         return name.equals("?") ? System.getenv().getOrDefault("LOGNAME", System.getenv("USER")) : name;
     }
 
-    private Agent open(Path directory, ConnectionString server) throws LicenseException {
+    private Agent open(Path directory, ConnectionString server, boolean enforces) throws LicenseException {
         boolean hasCa = !caFingerprints.isEmpty() || !caCertificates.isEmpty();
         if (!urls.isEmpty() && !hasCa && server == null) {
             throw new IllegalArgumentException("The TLS authority is missing. Call ca() with the --ca of the token.");
@@ -219,7 +229,7 @@ public final class Builder {
         String token = server == null ? null : server.token;
         String holder = isJob && (user == null || user.isEmpty()) ? loginName() : user;
         var settings = new Settings(pid, isJob ? "job" : serial, hostName, productType, version, addresses, token, root,
-                holder, label, devices, sender, timeout, releaseDate, requireProof, isJob);
+                holder, label, devices, sender, timeout, releaseDate, requireProof, isJob, enforces);
         var http = new Http(new Tls(fingerprints, caCertificates), proxy);
         var clock = new Timekeeper(clocks);
         var inheritance = new Inheritance(settings, clock);

@@ -2,6 +2,7 @@ package licraft;
 
 import java.time.Duration;
 import java.util.Comparator;
+import java.util.HashSet;
 import java.util.Optional;
 import java.util.Set;
 import licraft.Builder.Settings;
@@ -25,6 +26,8 @@ public final class Checkout implements AutoCloseable {
     private final Counts licenses;
     private final Thread renewer = new Thread(this::renew, "licraft-checkout");
     private final Duration limit;
+    /** The notices in the log. */
+    private final Set<String> told = new HashSet<>();
     private volatile boolean isReleased;
     /** Why the last wait for a lost license has failed. */
     private volatile LicenseException failure;
@@ -43,6 +46,7 @@ public final class Checkout implements AutoCloseable {
         boolean opened = false;
         try {
             checkout.acquire(limit);
+            checkout.tellGrace();
             checkout.renewer.setDaemon(true);
             checkout.renewer.start();
             opened = true;
@@ -193,6 +197,12 @@ public final class Checkout implements AutoCloseable {
         throw new LicenseException("not-granted", tag + " is denied: its count is " + agent.count(tag) + reason + ".");
     }
 
+    private void tellGrace() {
+        for (Verdict verdict : store.get().verdicts(settings, store.now(), store.wall())) {
+            if (licenses.has(verdict.license.text("tag"))) verdict.graceNotice().filter(told::add).ifPresent(Agent::warn);
+        }
+    }
+
     private void renew() {
         // The wrapper requests its seats again, and must not compete with its own job.
         boolean inherits = !licenses.map(agent::inherited).isEmpty();
@@ -211,6 +221,7 @@ public final class Checkout implements AutoCloseable {
                     if (rejoins) rejoinAt = SystemClocks.awake() + REJOIN_AFTER;
                     if (e.code().equals("storage")) Thread.sleep(LONGEST_SLEEP);
                 }
+                tellGrace();
             }
         } catch (InterruptedException e) {
             if (!isReleased) Agent.warn("The thread of a checkout was interrupted. It no longer renews the licenses.");

@@ -84,7 +84,7 @@ final class Exchange {
         if (body.is("type", "authorize") || body.is("type", "renew-authorization")) {
             Json release = s.release(settings);
             payload = payload.with("software_version", release.text("software_version"),
-                    "release_date", release.text("release_date", null));
+                    "release_date", release.text("release_date", null), "enforce", settings.enforces() ? true : null);
         }
         if (body.is("type", "authorize")) {
             List<Json> seats = s.licenses().stream().filter(license -> license.has("lease_seconds"))

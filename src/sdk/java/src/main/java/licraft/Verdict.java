@@ -3,6 +3,8 @@ package licraft;
 import static licraft.State.NEVER;
 
 import java.time.Instant;
+import java.time.LocalDate;
+import java.time.ZoneOffset;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -17,6 +19,7 @@ final class Verdict {
     boolean beyondPurchase;
     long validUntil;
     long enforceFrom = NEVER;
+    private long graceEnds = NEVER; // of a running grace period after which the count is 0
     private long paidUntil;
     private Map<String, String> attributes;
 
@@ -30,15 +33,17 @@ final class Verdict {
         // The server tells the agent's time, and could hold it back.
         long now = settings.requireProof() ? Math.max(agentTime, wall) : agentTime;
         if (proof != null) now = Math.max(now, proof.issued);
-        if (proof != null && settings.requireProof()) validUntil = Math.min(validUntil, proof.expires);
         if (proof != null && now < proof.expires) {
-            limit(proof, now);
+            limit(proof, now, settings.enforces() || proof.ends);
             // The product compares it with Status.time().
             if (enforceFrom <= now) enforceFrom = Math.min(enforceFrom, agentTime);
             if (!proof.allows(settings.version(), settings.releaseDate())) stopped = Reason.VERSION_NOT_ALLOWED;
         } else if (settings.requireProof()) {
             stopped = Reason.NOT_PROVEN;
         }
+        // Overage is not paid for either, but ends with a term that still runs.
+        if (paidUntil <= now && (proof == null || validUntil - paidUntil <= proof.grace)) graceEnds = validUntil;
+        if (proof != null && settings.requireProof()) validUntil = Math.min(validUntil, proof.expires);
         if (stopped == null && now >= validUntil) stopped = Reason.EXPIRED;
         if (stopped != null) {
             count = 0;
@@ -47,16 +52,23 @@ final class Verdict {
         }
     }
 
-    private void limit(Proof proof, long now) {
+    private void limit(Proof proof, long now, boolean ends) {
         long paid = proof.paidUntil(now);
         long limit = proof.limit(now);
         count = Math.min(count, limit);
-        if (limit == 0) stopped = Reason.EXPIRED;
+        if (limit == 0 || ends && proof.peak(now - proof.grace, now) == 0) stopped = Reason.EXPIRED;
         beyondPurchase = count > proof.quantity(now);
         attributes = proof.attributes;
         paidUntil = Math.min(paidUntil, paid);
-        if (proof.ends) validUntil = Math.min(validUntil, paid + proof.grace);
+        if (ends) validUntil = Math.min(validUntil, paid + proof.grace);
         else if (proof.peak(now, NEVER) == 0) enforceFrom = paid + proof.grace;
+    }
+
+    /** What to tell the user while the license is in its grace period. */
+    Optional<String> graceNotice() {
+        return date(graceEnds).filter(end -> stopped == null).map(end -> "The term of " + license.text("tag")
+                + " has ended. It works until " + LocalDate.ofInstant(end.minusMillis(1), ZoneOffset.UTC)
+                + " (UTC). Ask your license administrator to renew it.");
     }
 
     /** For a product whose lease or borrowed time leaves it this count. */
