@@ -12,12 +12,15 @@ use std::time::{Duration, Instant};
 
 const ROUNDS: usize = 5;
 const HEADER: &str =
-    "Customer;Reference;License;License name;Quantity;First day;Last day;Serial number;Virtual account";
+    "Customer;Reference;License;License name;Quantity;First day;Last day;Serial number;Virtual account;External ID";
+
+/// No account has room for this shape, so only its refusal is measured.
+const TOO_MANY: &str = "one customer, a license for each row";
 
 type Row = fn(usize) -> String;
 
 /// Shapes that have a limit reach it with 10,000 rows.
-const SHAPES: [(&str, Row); 10] = [
+const SHAPES: [(&str, Row); 12] = [
     ("a customer for each row", |n| format!("Customer {n};INV-{n};L{};Base;5;13.01.2020;31.12.2999;", n % 20)),
     ("one customer, running terms", |n| format!("One;INV-{n};L{};Base;5;13.01.2020;31.12.2999;", n % 20)),
     ("one customer, ended terms", |n| format!("One;INV-{n};L;Base;5;13.01.2020;31.12.2020;")),
@@ -26,12 +29,14 @@ const SHAPES: [(&str, Row); 10] = [
     ("one customer, many virtual accounts", |n| format!("One;INV-{n};L;Base;5;;31.12.2999;;Site {}", n / 10)),
     ("one customer, many licenses", |n| format!("One;INV-{n};L{};Base;5;;31.12.2999;", n / 17)),
     ("a license for each row", |n| format!("Customer {n};INV-{n};L{n};Base;5;;31.12.2999;")),
+    ("one name, an id for each row", |n| format!("One;INV-{n};L;Base;5;;31.12.2999;;;cus_{n}")),
+    (TOO_MANY, |n| format!("One;INV-{n};L{n};Base;5;;31.12.2999;")),
     ("ten orders with many lines", |n| format!("One;INV-{};L{};Base;{};;31.12.2999;", n % 10, n % 20, n + 1)),
     ("ten old licenses with many lines", |n| format!(";;L{};Base;5;;;PAK-{}", n / 10, n % 10)),
 ];
 
 /// Seconds on the clock and of the CPU: for the import, and then for its repeat.
-fn measure(row: Row, rows: usize) -> anyhow::Result<Vec<f64>> {
+fn measure((name, row): (&str, Row), rows: usize) -> anyhow::Result<Vec<f64>> {
     let (dir, caller) = (tempfile::tempdir()?, Caller::operator("bench"));
     let service = Service::create(&dir.path().join("central"), "Bench", None, &caller, licraft::machine::wall_clock())?;
     let file = [HEADER.to_owned()].into_iter().chain((0..rows).map(row)).collect::<Vec<_>>().join("\r\n");
@@ -41,7 +46,7 @@ fn measure(row: Row, rows: usize) -> anyhow::Result<Vec<f64>> {
         let start = (Instant::now(), cpu());
         let reply = service.admin(&caller, ShopRequest::Import(import).into())?;
         times.extend([start.0.elapsed(), Duration::try_from(cpu() - start.1)?].map(|time| time.as_secs_f64()));
-        let done = matches!(&reply, AdminReply::Shop(ShopReply::Import(r)) if !r.is_refused() && r.known_rows == known);
+        let done = matches!(&reply, AdminReply::Shop(ShopReply::Import(r)) if name == TOO_MANY || !r.is_refused() && r.known_rows == known);
         anyhow::ensure!(done, "{reply:?}");
     }
     Ok(times)
@@ -53,7 +58,7 @@ fn main() -> anyhow::Result<()> {
         let mut best = [[f64::MAX; 4]; 2];
         for _ in 0..ROUNDS {
             for (best, rows) in best.iter_mut().zip([1_000, 10_000]) {
-                best.iter_mut().zip(measure(row, rows)?).for_each(|(best, time)| *best = best.min(time));
+                best.iter_mut().zip(measure((name, row), rows)?).for_each(|(best, time)| *best = best.min(time));
             }
         }
         let [small, large] = best;

@@ -6,6 +6,7 @@ pub mod ha;
 pub mod license;
 pub mod pki;
 mod release_0_1;
+mod release_0_2;
 
 /// The agent for products in Rust.
 pub mod agent {

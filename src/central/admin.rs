@@ -1,21 +1,26 @@
 //! The public types of requests and replies.
 
 pub use crate::access::{TokenRow, UserRow};
-pub use crate::api::{AdminReply, AdminRequest, OperateRequest, SalesReply, SalesRequest, ShopReply, ShopRequest};
+pub use crate::api::{
+    AdminReply, AdminRequest, CustomerKey, CustomerReply, CustomerRequest, OperateRequest, Reply, Request, SalesReply,
+    SalesRequest, ShopReply, ShopRequest,
+};
 pub use crate::caller::Caller;
 pub use crate::catalog::{Grace, PolicyChange, attribute, rules_in_words};
 pub use crate::customers::{
-    AccountRow, Balance, Customer, CustomerRow, Ending, Happening, OverUsed, RENEWAL_DAYS, Renewals,
+    AccountRow, Balance, Customer, CustomerRow, Destination, Ending, Happening, OverUsed, RENEWAL_DAYS, Renewals,
 };
 pub use crate::day::Day;
-pub use crate::events::{AddWebhook, AuditRow, EVENT_KINDS, NewWebhook, WebhookRow};
+pub use crate::events::{AddWebhook, AuditRow, EVENT_KINDS, Event, NewWebhook, WebhookRow};
 pub use crate::issuing::IssuingRow;
+pub use crate::moment::Moment;
 pub use crate::orders::{
-    AddOrder, Booking, BookingOptions, CancelOrder, CatalogRow, ChangeOrder, Converted, Effect, Entitle, Exception,
-    FindOrders, Holding, LineRow, NewLine, OldLicense, OrderAction, OrderEvent, OrderReply, OrderRequest, OrderRow,
-    QuantityFrom, Quote, Reach, RenewOrder, Renewal, Sale, SaleLine, SetCatalog, SetLicense, SetOldLicense, SetPolicy,
-    tag_and_quantity,
+    AddOrder, Booking, BookingOptions, CancelOrder, CancelSubscription, CatalogRow, ChangeOrder, ChangeSubscription,
+    Converted, Effect, Entitle, Exception, FindOrders, Holding, LineRow, NewLine, OldLicense, OrderAction, OrderEvent,
+    OrderReply, OrderRequest, OrderRow, QuantityFrom, Quote, Reach, RenewOrder, RenewSubscription, Renewal,
+    RenewalRules, Sale, SaleLine, SetCatalog, SetLicense, SetOldLicense, SetPolicy, Subscription, SubscriptionAction,
+    SubscriptionEvent, tag_and_quantity,
 };
 pub use crate::servers::{MeterSum, OfflineTerms, RegistrationRow, ServerRow, Unmet};
 pub use crate::settings::SettingRow;
-pub use crate::store::{CentralEvent, Order};
+pub use crate::store::{CentralEvent, CustomerDetails, Order, WithDetails};

@@ -16,6 +16,7 @@ mod issuing;
 mod jobs;
 mod keys;
 mod metrics;
+mod moment;
 mod open;
 mod orders;
 mod pages;

@@ -1,7 +1,7 @@
 //! Opens central's ports: documents, pages and the REST API over HTTPS, and the operator's requests over a Unix
 //! socket in central's folder.
 
-use crate::api::{AdminReply, AdminRequest};
+use crate::api::{AdminReply, AdminRequest, Reply, Request};
 use crate::caller::Caller;
 use crate::jobs::{deliver_events, run_daily_backups, run_timer};
 use crate::metrics::{METRICS_PATH, metrics_page};
@@ -211,6 +211,14 @@ pub fn socket_path(dir: &Path) -> PathBuf {
 /// # Errors
 /// When central refuses or does not answer.
 pub async fn ask(dir: &Path, request: &AdminRequest) -> Result<AdminReply, ServeError> {
+    Ok(self::request(dir, &request.clone().into()).await?.into_admin()?)
+}
+
+/// [`ask`] for any request.
+///
+/// # Errors
+/// When central refuses the request, or cannot be reached.
+pub async fn request(dir: &Path, request: &Request) -> Result<Reply, ServeError> {
     let failed = |e: &dyn std::fmt::Display| ServeError::Io {
         what: format!("asking the central that serves {}", dir.display()),
         source: std::io::Error::other(e.to_string()),
@@ -243,10 +251,10 @@ async fn administer(
     State(shared): State<Shared>,
     ConnectInfo(SocketUser(uid)): ConnectInfo<SocketUser>,
     body: Bytes,
-) -> Result<axum::Json<AdminReply>, Problem> {
-    let request: AdminRequest =
+) -> Result<axum::Json<Reply>, Problem> {
+    let request: Request =
         serde_json::from_slice(&body).map_err(|e| Problem::invalid(format!("not a request to central: {e}")))?;
-    shared.admin(Caller::uid(uid), request).await.map(axum::Json)
+    shared.request(Caller::uid(uid), request).await.map(axum::Json)
 }
 
 /// The user at the other end of the operator's socket.

@@ -1,6 +1,6 @@
 //! What all entry points of a running central share: the service, its failure, and the limits for each source.
 
-use crate::api::{AdminReply, AdminRequest, ShopRequest, answer_for};
+use crate::api::{AdminReply, AdminRequest, Reply, Request, ShopRequest, answer_for};
 use crate::caller::Caller;
 use crate::jobs::send_test_event;
 use crate::refusal::{CentralError, Refusal};
@@ -10,7 +10,7 @@ use crate::settings::load_settings;
 use crate::store::Snapshot;
 use crate::worklists::WorklistCache;
 use axum::Extension;
-use axum::extract::{Request, State};
+use axum::extract::State;
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use net::{Limiter, Peer, Problem};
@@ -43,14 +43,22 @@ impl Shared {
         self.read(load_settings).await.ok()
     }
 
-    /// Carries out an administrative request.
+    /// [`Self::request`] for an [`AdminRequest`].
     pub async fn admin(&self, caller: Caller, request: AdminRequest) -> Result<AdminReply, Problem> {
+        let reply = self.request(caller, request.into()).await?;
+        reply.into_admin().map_err(|error| Problem::failed(error.to_string()))
+    }
+
+    /// Carries out an administrative request.
+    pub async fn request(&self, caller: Caller, request: Request) -> Result<Reply, Problem> {
         // It waits for another server, which nothing in the service may do.
-        if let (AdminRequest::Shop(ShopRequest::TestWebhook { name }), None) = (&request, &caller.smart_account) {
-            return send_test_event(self, name.clone()).await;
+        if let (Request::Admin(AdminRequest::Shop(ShopRequest::TestWebhook { name })), None) =
+            (&request, &caller.smart_account)
+        {
+            return send_test_event(self, name.clone()).await.map(Reply::Admin);
         }
-        let rolls_over = matches!(request, AdminRequest::UseIssuing { .. });
-        let reply = self.run(move |service| service.admin(&caller, request)).await?;
+        let rolls_over = matches!(request, Request::Admin(AdminRequest::UseIssuing { .. }));
+        let reply = self.run(move |service| service.request(&caller, request)).await?;
         if rolls_over {
             self.rolled_over.notify_one();
         }
@@ -111,7 +119,7 @@ impl Shared {
 pub async fn limit(
     State(shared): State<Shared>,
     Extension(Peer(peer)): Extension<Peer>,
-    request: Request,
+    request: axum::extract::Request,
     next: Next,
 ) -> Response {
     match shared.limiter.take(peer.ip(), Instant::now()) {

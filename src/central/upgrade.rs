@@ -41,6 +41,12 @@ pub fn bring_up_to_date(service: &Service, meta: &[u8]) -> Result<Option<String>
     if format < 3 {
         convert_to_format_3(service)?;
     }
+    if format < 4 {
+        // No record changes. The commit creates the new index, and keeps out versions that would ignore a suspension.
+        let mut change = service.begin("upgrade")?;
+        change.meta.format = 4;
+        service.finish(change)?;
+    }
     Ok(note)
 }
 

@@ -2,6 +2,7 @@
 
 mod account;
 mod audit;
+mod booking;
 mod catalog;
 mod entitle;
 mod host;
@@ -14,6 +15,7 @@ mod overview;
 mod print;
 mod registration;
 mod server;
+mod subscription;
 mod token;
 mod user;
 mod webhook;
@@ -21,7 +23,10 @@ mod webhook;
 use super::Context;
 use super::error::CliError;
 use super::output::{Format, Row, cell, print_one, put};
-use central::admin::{AdminReply, AdminRequest, Caller, SalesReply, SalesRequest};
+use central::admin::{
+    AdminReply, AdminRequest, Caller, CustomerDetails, CustomerReply, CustomerRequest, Reply, Request, SalesReply,
+    SalesRequest,
+};
 use central::serve::ServeError;
 use central::{CentralError, Keys, Service, StoreError, serve};
 use clap::Subcommand;
@@ -43,8 +48,9 @@ const STORE_PATIENCE: Duration = Duration::from_secs(60);
   licraft central init --dir /var/lib/central
   licraft central serve --dir /var/lib/central --listen 0.0.0.0:9444 --host central.example.com
   licraft central account create Example --virtual-account Default --dir /var/lib/central
-  licraft central entitle --smart-account Example --virtual-account Default \\
-      --license LIC_BASE --name \"Base License\" --quantity 100 --dir /var/lib/central
+  licraft central catalog set LIC_BASE --name \"Base License\" --dir /var/lib/central
+  licraft central order add --smart-account Example --virtual-account Default \\
+      --license LIC_BASE --quantity 100 --years 1 --dir /var/lib/central
   licraft central user create ann --dir /var/lib/central")]
 pub struct Args {
     #[command(subcommand)]
@@ -71,6 +77,7 @@ enum Command {
     Host(host::Args),
     Entitle(Box<entitle::Args>),
     Order(order::Args),
+    Subscription(subscription::Args),
     /// List the usage totals that products have reported.
     #[command(after_help = "Examples:\n  licraft central usage -o json")]
     Usage,
@@ -167,6 +174,7 @@ async fn dispatch(args: Args, context: &Context) -> Result<(), CliError> {
         Command::Usage => print::list(format, ask(dir, AdminRequest::Metered).await?),
         Command::OldLicense(args) => old_license::run(dir, args, format).await,
         Command::Order(args) => order::run(dir, args, format).await,
+        Command::Subscription(args) => subscription::run(dir, args, format).await,
         Command::Import(args) => import::run(dir, args, format).await,
         Command::Webhook(args) => webhook::run(dir, args, format).await,
         Command::Registration(args) => registration::run(dir, args, format).await,
@@ -270,14 +278,33 @@ async fn answer(dir: &Path, args: &AnswerArgs, format: Format) -> Result<(), Cli
 }
 
 /// Carries out `request` on the store, or sends it to the central that is using the store.
-async fn ask(dir: &Path, request: AdminRequest) -> Result<AdminReply, CliError> {
+async fn send(dir: &Path, request: Request) -> Result<Reply, CliError> {
     match open(dir).await {
-        Ok(service) => service.admin(&caller(), request).map_err(|e| failed(&e)),
+        Ok(service) => service.request(&caller(), request).map_err(|e| failed(&e)),
         Err(CentralError::Store(StoreError::Locked(_))) if !nobody_serves(dir) => {
-            serve::ask(dir, &request).await.map_err(serve_failed)
+            serve::request(dir, &request).await.map_err(serve_failed)
         }
         Err(error) => Err(failed(&error)),
     }
+}
+
+async fn ask(dir: &Path, request: AdminRequest) -> Result<AdminReply, CliError> {
+    ask_any(dir, request.into()).await
+}
+
+/// [`send`] for a request whose reply is an [`AdminReply`].
+async fn ask_any(dir: &Path, request: Request) -> Result<AdminReply, CliError> {
+    let Reply::Admin(reply) = send(dir, request).await? else { return Err(unexpected()) };
+    Ok(reply)
+}
+
+/// The details of these customers, in the same order.
+async fn details(dir: &Path, ids: impl Iterator<Item = Option<u64>>) -> Result<Vec<CustomerDetails>, CliError> {
+    let request = CustomerRequest::Details { ids: ids.map(Option::unwrap_or_default).collect() };
+    let Reply::Customer(CustomerReply::Details(all)) = send(dir, request.into()).await? else {
+        return Err(unexpected());
+    };
+    Ok(all)
 }
 
 async fn sales(dir: &Path, request: SalesRequest) -> Result<SalesReply, CliError> {

@@ -29,8 +29,9 @@ pub mod document {
 }
 
 pub mod import {
+    pub use super::super::release_0_2::Column;
     pub use ::central::import::{
-        Choice, Column, Counts, Fault, IGNORE, Import, MAX_FILE, PreviewRow, Question, Reading, Report,
+        Choice, Counts, Fault, IGNORE, Import, MAX_FILE, PreviewRow, Question, Reading, Report,
     };
 }
 

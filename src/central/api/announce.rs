@@ -1,7 +1,6 @@
 //! The event that each request causes.
 
 use super::{AdminReply, AdminRequest, SalesReply, SalesRequest};
-use crate::orders::OrderAction;
 use crate::store::CentralEvent;
 
 impl CentralEvent {
@@ -19,12 +18,7 @@ impl CentralEvent {
             R::DeleteVirtualAccount { smart_account, virtual_account } => {
                 Self::about("virtual-account-deleted", smart_account, Some(virtual_account))
             }
-            R::Order(_) | R::Book(_) => plain(match request.booking()?.action {
-                OrderAction::Add(_) => "order-added",
-                OrderAction::Renew(..) => "order-renewed",
-                OrderAction::Change(..) => "order-changed",
-                OrderAction::Cancel(..) => "order-cancelled",
-            }),
+            R::Order(_) | R::Book(_) => plain(request.booking()?.action.names().1),
             R::Entitle(asked) => license(&asked.smart_account, &asked.virtual_account),
             R::SetLicense(asked) => license(&asked.smart_account, &asked.virtual_account),
             R::SetPolicy(asked) => license(&asked.smart_account, &asked.virtual_account),

@@ -1,18 +1,21 @@
 //! The requests of people and programs to central. The command line, the pages and the REST API use the same ones. The
 //! command line works directly on the store, or through the Unix socket in central's folder while `serve` runs.
 
-use super::{AdminReply, AdminRequest, answer_for, carry_out_once, check_rights, operate, sales, shop, tidy_if_due};
+use super::{
+    AdminReply, AdminRequest, Reply, Request, answer_for, carry_out_once, check_rights, customer, if_match, operate,
+    sales, shop, tidy_if_due,
+};
 use crate::access::{create_token, create_user, delete_user, list_tokens, list_users, revoke_token, set_password};
 use crate::backups::back_up;
 use crate::caller::Caller;
 use crate::customers::{
     create_account, delete_account, delete_virtual_account, list_accounts, rename_account, rename_virtual_account,
 };
-use crate::events::{AuditCheck, events_after, list_audit, verify_audit};
+use crate::events::{AuditCheck, events_after, list_audit, plain_events_after, verify_audit};
 use crate::issuing::{show_issuing, use_issuing};
 use crate::orders::{
     OldLicense, announce_ends, apply_order, due_ends, entitle, list_changes, order_book, set_old_license, set_policy,
-    show_order,
+    show_order, show_subscription,
 };
 use crate::refusal::{Result, refused};
 use crate::servers::{
@@ -20,7 +23,7 @@ use crate::servers::{
     readopt_server, release_account, revoke_registration, revoke_server, set_offline_terms,
 };
 use crate::service::Service;
-use crate::store::{CentralEvent, Change, Snapshot, Window};
+use crate::store::{CentralEvent, Change, CustomerDetails, Snapshot, Window};
 use documents::RefusalReason;
 
 impl Service {
@@ -28,33 +31,53 @@ impl Service {
     ///
     /// # Errors
     /// `Refused` if the request is wrong. All others are errors of central.
-    pub fn admin(&self, caller: &Caller, request: AdminRequest) -> Result<AdminReply> {
-        use AdminRequest as R;
+    pub fn request(&self, caller: &Caller, request: Request) -> Result<Reply> {
         check_rights(caller, &request)?;
         if request.only_reads() {
             let snapshot = current_snapshot(self)?;
-            return carry_out(
+            return execute(
                 &snapshot,
                 caller,
                 request,
                 &mut Change::new(snapshot.meta()?, snapshot.now, &caller.actor),
             );
         }
-        if let R::Answer { document } = request {
+        if let Request::Admin(AdminRequest::Answer { document }) = request {
             let answer = answer_for(self, caller, document.as_bytes())?;
-            return Ok(AdminReply::Document(String::from_utf8_lossy(&answer).into_owned()));
+            return Ok(AdminReply::Document(String::from_utf8_lossy(&answer).into_owned()).into());
         }
         let _one_at_a_time = self.writer.lock();
         catch_up(self)?;
         let mut change = self.begin(&caller.actor)?;
-        if let R::UseIssuing { number } = request {
-            return use_issuing(self, number, change).map(AdminReply::Done);
+        if let Request::Admin(AdminRequest::UseIssuing { number }) = request {
+            return Ok(AdminReply::Done(use_issuing(self, number, change)?).into());
         }
-        let reply = carry_out(&self.snapshot()?, caller, request, &mut change)?;
+        let reply = execute(&self.snapshot()?, caller, request, &mut change)?;
         if !change.is_empty() {
             self.finish(change)?;
         }
         Ok(reply)
+    }
+
+    /// [`Self::request`] for an [`AdminRequest`].
+    ///
+    /// # Errors
+    /// `Refused` if the request is wrong. All others are errors of central.
+    pub fn admin(&self, caller: &Caller, request: AdminRequest) -> Result<AdminReply> {
+        self.request(caller, request.into())?.into_admin()
+    }
+}
+
+pub fn execute(snapshot: &Snapshot, caller: &Caller, request: Request, change: &mut Change) -> Result<Reply> {
+    match request {
+        Request::Admin(request) => carry_out(snapshot, caller, request, change).map(Reply::Admin),
+        Request::Customer(request) => customer(snapshot, caller, request, change),
+        Request::ShowSubscription { order } => {
+            Ok(AdminReply::Order(show_subscription(snapshot, caller, &order)?).into())
+        }
+        Request::EventFeed { after, limit } => events_after(snapshot, after, limit).map(Reply::EventFeed),
+        Request::Keyed { key, request } => carry_out_once(snapshot, caller, &key, *request, change),
+        Request::Conditional { tags, request } => if_match(snapshot, caller, &tags, *request, change),
     }
 }
 
@@ -68,7 +91,8 @@ pub fn carry_out(
     let (line, event, audited) = (request.audit_line(), CentralEvent::of(&request), changes.meta.last_audit);
     let reply = match request {
         R::CreateAccount { smart_account, virtual_accounts } => {
-            create_account(snapshot, &smart_account, &virtual_accounts, changes).map(AdminReply::Done)
+            create_account(snapshot, &smart_account, &virtual_accounts, CustomerDetails::default(), changes)
+                .map(AdminReply::Done)
         }
         R::RenameAccount { smart_account, name } => {
             rename_account(snapshot, &smart_account, &name, changes).map(AdminReply::Done)
@@ -91,7 +115,7 @@ pub fn carry_out(
         R::Book(booking) => apply_order(snapshot, booking, changes).map(AdminReply::Order),
         R::ShowOrder { order } => show_order(snapshot, caller, &order, changes.now).map(AdminReply::Order),
         R::OrderBook(wanted) => order_book(snapshot, caller, &wanted, changes.now).map(AdminReply::OrderBook),
-        R::Once { key, request } => carry_out_once(snapshot, caller, &key, *request, changes),
+        R::Once { key, request } => carry_out_once(snapshot, caller, &key, (*request).into(), changes)?.into_admin(),
         R::Metered => Ok(AdminReply::Metered(list_metered(snapshot, caller, Window::ALL)?.rows)),
         R::SetOldLicense(asked) => set_old_license(snapshot, asked, changes).map(AdminReply::Done),
         R::OldLicenses => Ok(AdminReply::OldLicenses(snapshot.scan(&[OldLicense::TABLE])?)),
@@ -119,7 +143,7 @@ pub fn carry_out(
         R::CheckResponse { document } => {
             Ok(AdminReply::Done(outdated_warning(snapshot, caller, document.as_bytes())?.unwrap_or_default()))
         }
-        R::Events => events_after(snapshot, 0, u64::MAX).map(AdminReply::Events),
+        R::Events => plain_events_after(snapshot, 0, u64::MAX).map(AdminReply::Events),
         R::Shop(asked) => shop(snapshot, caller, asked, changes),
         R::CreateUser { name, smart_account, password_hash, must_change } => {
             create_user(snapshot, &name, smart_account, password_hash, must_change, changes).map(AdminReply::Done)

@@ -4,7 +4,9 @@
 mod announce;
 mod answer;
 mod condition;
+mod customer;
 mod dispatch;
+mod envelope;
 mod once;
 mod operate;
 mod request;
@@ -15,7 +17,9 @@ mod shop;
 
 pub use answer::*;
 pub use condition::*;
+pub use customer::*;
 pub use dispatch::*;
+pub use envelope::*;
 pub use once::*;
 pub use operate::*;
 pub use request::*;

@@ -1,6 +1,6 @@
 //! Carries out a request once for each `Idempotency-Key`. The reply is committed together with the change.
 
-use super::{AdminReply, AdminRequest, ShopReply, carry_out};
+use super::{AdminReply, Reply, Request, ShopReply, execute};
 use crate::caller::Caller;
 use crate::events::WebhookSecret;
 use crate::fingerprint::fingerprint;
@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 pub struct KeptReply {
     pub at: Millis,
     request: Digest,
-    reply: AdminReply,
+    reply: Reply,
     /// The secret of a new webhook, which is left empty in `reply`.
     #[serde(skip_serializing_if = "Option::is_none")]
     sealed_secret: Option<WebhookSecret>,
@@ -26,9 +26,9 @@ impl KeptReply {
     /// Shops repeat a call for a few days.
     pub const KEPT: u64 = 30 * Millis::DAY;
 
-    fn new(snapshot: &Snapshot, at: Millis, request: Digest, mut reply: AdminReply) -> Result<Self> {
+    fn new(snapshot: &Snapshot, at: Millis, request: Digest, mut reply: Reply) -> Result<Self> {
         let sealed_secret = match &mut reply {
-            AdminReply::Shop(ShopReply::Webhook(new)) => {
+            Reply::Admin(AdminReply::Shop(ShopReply::Webhook(new))) => {
                 Some(WebhookSecret::seal(snapshot, &std::mem::take(&mut new.secret))?)
             }
             _ => None,
@@ -36,10 +36,10 @@ impl KeptReply {
         Ok(Self { at, request, reply, sealed_secret })
     }
 
-    fn repeat(mut self, snapshot: &Snapshot) -> Result<AdminReply> {
+    fn repeat(mut self, snapshot: &Snapshot) -> Result<Reply> {
         match (&mut self.reply, self.sealed_secret) {
-            (AdminReply::Order(order), _) => order.repeated = true,
-            (AdminReply::Shop(ShopReply::Webhook(new)), Some(sealed)) => {
+            (Reply::Admin(AdminReply::Order(order)), _) => order.repeated = true,
+            (Reply::Admin(AdminReply::Shop(ShopReply::Webhook(new))), Some(sealed)) => {
                 new.secret = sealed.open(&load_sealer(snapshot)?)?.to_string();
             }
             _ => {}
@@ -52,9 +52,9 @@ pub fn carry_out_once(
     snapshot: &Snapshot,
     caller: &Caller,
     name: &str,
-    request: AdminRequest,
+    request: Request,
     change: &mut Change,
-) -> Result<AdminReply> {
+) -> Result<Reply> {
     let bare = input::idempotency::key(name);
     check_text("Idempotency-Key", &bare)?;
     let digest = fingerprint(&request);
@@ -64,9 +64,9 @@ pub fn carry_out_once(
     }
     let Some(kept) = kept else {
         let key = key(&[KeptReply::TABLE, &caller.actor, &bare]);
-        let reply = carry_out(snapshot, caller, request, change)?;
+        let reply = execute(snapshot, caller, request, change)?;
         // A preview or a refused file leaves the key free for the import itself.
-        if !matches!(&reply, AdminReply::Shop(ShopReply::Import(report)) if !report.imported) {
+        if !matches!(&reply, Reply::Admin(AdminReply::Shop(ShopReply::Import(report))) if !report.imported) {
             change.batch.put(&key, &KeptReply::new(snapshot, change.now, digest, reply.clone())?);
         }
         return Ok(reply);

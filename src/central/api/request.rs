@@ -17,6 +17,7 @@ use documents::Digest;
 use serde::{Deserialize, Serialize};
 use std::path::PathBuf;
 
+/// Programs match on all its variants, so new requests go into [`Request`](super::Request).
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum AdminRequest {
@@ -268,10 +269,6 @@ impl AdminRequest {
             None => format!("{name}, operator"),
         };
         Some(match self {
-            Self::CreateAccount { smart_account, virtual_accounts } => {
-                let names = virtual_accounts.iter().map(|name| format!(", {smart_account}/{name}"));
-                ("account-create", format!("{smart_account}{}", names.collect::<String>()))
-            }
             Self::RenameAccount { smart_account, name } => ("account-rename", format!("{smart_account} to {name}")),
             Self::DeleteAccount { smart_account } => ("account-delete", smart_account.clone()),
             Self::RenameVirtualAccount { smart_account, virtual_account, name } => {
@@ -303,7 +300,7 @@ impl AdminRequest {
             // They write an entry only if they change something. A repeated answer is not a change.
             Self::Answer { .. } | Self::UseIssuing { .. } | Self::Order(_) | Self::Once { .. } => return None,
             Self::Shop(_) | Self::Operate(_) | Self::Entitle(_) | Self::SetLicense(_) | Self::Sales(_) => return None,
-            Self::Book(_) | Self::SetOfflineTerms { .. } => return None,
+            Self::Book(_) | Self::SetOfflineTerms { .. } | Self::CreateAccount { .. } => return None,
             Self::CheckResponse { .. }
             | Self::ListAccounts
             | Self::Orders { .. }

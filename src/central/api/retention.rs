@@ -7,6 +7,7 @@ use crate::servers::{fold_sums, forget_usage_records, withdraw_registrations};
 use crate::service::Service;
 use crate::store::{AccountRecord, BOOKS_KEPT, Change, Registration, ServerRecord, Snapshot, TlsIssuer, decode};
 use license::Millis;
+use std::collections::HashSet;
 
 ///  The caller must hold `writer`.
 pub fn tidy_if_due(service: &Service) -> Result<()> {
@@ -25,17 +26,35 @@ pub fn tidy_if_due(service: &Service) -> Result<()> {
         Ok(())
     })?;
     let cut = Millis(then.0.saturating_sub(BOOKS_KEPT));
-    snapshot.each(&[OrderRecord::TABLE], |key, value| {
-        let order: OrderRecord = decode(key, value)?;
-        if order.lines.iter().all(|line| line.is_over(cut)) && order.history.iter().all(|event| event.at < cut) {
-            order.all_keys().for_each(|key| change.batch.remove(&key));
-        }
-        Ok(())
-    })?;
+    forget_orders(snapshot, cut, &mut change)?;
     forget_servers(snapshot, cut, &mut change)?;
     forget_usage_records(snapshot, then, &mut change)?;
     fold_sums(snapshot, cut, &mut change)?;
     service.finish(change)
+}
+
+/// The first order of a subscription has its reference, so it stays as long as any renewal does.
+fn forget_orders(snapshot: &Snapshot, cut: Millis, change: &mut Change) -> Result<()> {
+    let mut old = Vec::new();
+    let mut kept_series = HashSet::new();
+    snapshot.each(&[OrderRecord::TABLE], |key, value| {
+        let order: OrderRecord = decode(key, value)?;
+        if order.lines.iter().all(|line| line.is_over(cut)) && order.history.iter().all(|event| event.at < cut) {
+            old.push(order);
+        } else {
+            kept_series.extend(order.lines.iter().map(|line| line.series));
+        }
+        Ok(())
+    })?;
+    for order in old {
+        let is_first = |series: u64| series / OrderRecord::MAX_LINES as u64 == order.number;
+        let names_subscription = order.reference.is_some()
+            && order.lines.iter().any(|line| is_first(line.series) && kept_series.contains(&line.series));
+        if !names_subscription {
+            order.all_keys().for_each(|key| change.batch.remove(&key));
+        }
+    }
+    Ok(())
 }
 
 fn forget_servers(snapshot: &Snapshot, cut: Millis, change: &mut Change) -> Result<()> {

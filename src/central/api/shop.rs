@@ -1,14 +1,15 @@
 //! What the vendor's other systems need: customers by id, conditions, numbered events, webhooks and the import.
 
-use super::{AdminReply, AdminRequest, SalesRequest, carry_out, if_match, sales};
+use super::customer::add_customer;
+use super::{AdminReply, AdminRequest, CustomerKey, SalesRequest, carry_out, if_match, sales};
 use crate::caller::Caller;
 use crate::customers::{CustomerRow, list_customers};
 use crate::events::{
-    AddWebhook, NewWebhook, WebhookRow, add_webhook, delete_webhook, events_after, find_webhook, list_webhooks,
+    AddWebhook, NewWebhook, WebhookRow, add_webhook, delete_webhook, find_webhook, list_webhooks, plain_events_after,
 };
 use crate::import::{Import, Report, import_file};
 use crate::refusal::{Result, refused};
-use crate::store::{Change, SmartAccount, Snapshot, Window};
+use crate::store::{Change, CustomerDetails, Snapshot, Window};
 use documents::{Digest, RefusalReason};
 use pki::registration::RegistrationCode;
 use serde::{Deserialize, Serialize};
@@ -82,14 +83,23 @@ impl From<ShopRequest> for AdminRequest {
 pub fn shop(snapshot: &Snapshot, caller: &Caller, request: ShopRequest, change: &mut Change) -> Result<AdminReply> {
     use ShopRequest as R;
     Ok(AdminReply::Shop(match request {
-        R::Customers { after } => ShopReply::Customers(list_customers(snapshot, caller, after, Window::ALL)?.rows),
-        R::Customer { id } => return customer_by_id(snapshot, caller, id, change),
-        R::AddCustomer { name, virtual_accounts } => add_customer(snapshot, caller, name, virtual_accounts, change)?,
+        R::Customers { after } => {
+            ShopReply::Customers(list_customers(snapshot, caller, after, Window::ALL)?.map(|row| row.record).rows)
+        }
+        R::Customer { id } => {
+            let smart_account = CustomerKey::Id(id).find(snapshot, caller)?.name;
+            return sales(snapshot, caller, SalesRequest::Customer { smart_account }, change);
+        }
+        R::AddCustomer { name, virtual_accounts } => ShopReply::Customer(
+            add_customer(snapshot, name, virtual_accounts, CustomerDetails::default(), change)?.record,
+        ),
         R::AddCode { smart_account, virtual_account, days } => {
             add_code(snapshot, caller, (smart_account, virtual_account), days, change)?
         }
-        R::IfMatch { tags, request } => return if_match(snapshot, caller, &tags, *request, change),
-        R::Events { after, limit } => return events_after(snapshot, after, limit).map(AdminReply::Events),
+        R::IfMatch { tags, request } => {
+            return if_match(snapshot, caller, &tags, (*request).into(), change)?.into_admin();
+        }
+        R::Events { after, limit } => return plain_events_after(snapshot, after, limit).map(AdminReply::Events),
         R::Webhooks => ShopReply::Webhooks(list_webhooks(snapshot)?),
         R::AddWebhook(asked) => ShopReply::Webhook(add_webhook(snapshot, asked, change)?),
         R::DeleteWebhook { name } => return delete_webhook(snapshot, &name, change).map(AdminReply::Done),
@@ -100,31 +110,6 @@ pub fn shop(snapshot: &Snapshot, caller: &Caller, request: ShopRequest, change: 
         }
         R::Import(asked) => ShopReply::Import(import_file(snapshot, &asked, change)?.into()),
     }))
-}
-
-fn customer_by_id(snapshot: &Snapshot, caller: &Caller, id: u64, change: &mut Change) -> Result<AdminReply> {
-    let unknown = || refused(RefusalReason::NotFound, format!("no customer has the id {id}; see GET /customers"));
-    let account = snapshot.smart_account_by_id(id)?.filter(|account| caller.sees(&account.name)).ok_or_else(unknown)?;
-    sales(snapshot, caller, SalesRequest::Customer { smart_account: account.name }, change)
-}
-
-fn add_customer(
-    snapshot: &Snapshot,
-    caller: &Caller,
-    name: String,
-    mut virtual_accounts: Vec<String>,
-    change: &mut Change,
-) -> Result<ShopReply> {
-    if let Some(SmartAccount { id, .. }) = snapshot.get(&SmartAccount::key(&name))? {
-        return Err(refused(RefusalReason::Exists, format!("there already is the customer {name}, with id {id}")));
-    }
-    virtual_accounts.sort();
-    virtual_accounts.dedup();
-    // The customer gets its id before its virtual accounts.
-    let id = change.meta.last_id + 1;
-    let row = CustomerRow { id, name: name.clone(), created: change.now, virtual_accounts: virtual_accounts.clone() };
-    carry_out(snapshot, caller, AdminRequest::CreateAccount { smart_account: name, virtual_accounts }, change)?;
-    Ok(ShopReply::Customer(row))
 }
 
 /// A kept reply has the code. That gives nothing away: the store also has its key, which proves the same.

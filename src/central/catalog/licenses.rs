@@ -15,6 +15,8 @@ pub struct Catalog {
     licenses: Licenses,
     /// The tags by their looks.
     looks: BTreeMap<String, String>,
+    /// The tags that other licenses cover.
+    covered: BTreeSet<String>,
     unsaved: BTreeSet<String>,
 }
 
@@ -41,6 +43,10 @@ impl Catalog {
         self.licenses.values()
     }
 
+    pub fn covered_tags(&self) -> impl Iterator<Item = &String> {
+        self.covered.iter()
+    }
+
     pub fn with_covers<'a>(&'a self, tag: &'a str) -> Vec<&'a str> {
         with_covers(&self.licenses, tag)
     }
@@ -53,6 +59,11 @@ impl Catalog {
     pub(crate) fn put(&mut self, license: LicenseTerms) {
         self.looks.insert(look(&license.tag), license.tag.clone());
         self.unsaved.insert(license.tag.clone());
+        if license.covered_by.is_empty() {
+            self.covered.remove(&license.tag);
+        } else {
+            self.covered.insert(license.tag.clone());
+        }
         self.licenses.insert(license.tag.clone(), license);
     }
 

@@ -1,27 +1,30 @@
 //! Smart accounts and their virtual accounts.
 
+use super::changed_details;
 use crate::access::{tokens_of, users_of};
 use crate::orders::{EntitlementRecord, OldLicense, OrderRecord, book_of};
 use crate::refusal::{CentralError, Result, check_account_name, check_distinct, refused};
 use crate::servers::{FreedEarly, shortfalls_key, withdraw_registrations};
 use crate::service::Service;
 use crate::store::{
-    AccountRecord, CentralEvent, Change, FormerName, Index, Registration, SmartAccount, Snapshot, TokenRecord,
-    UserRecord, VirtualAccount, ascending, new_virtual_account,
+    AccountRecord, CentralEvent, Change, CustomerDetails, FormerName, Index, Registration, SmartAccount, Snapshot,
+    TokenRecord, UserRecord, VirtualAccount, ascending, new_virtual_account,
 };
 use documents::RefusalReason;
 
+/// `details` count only for a new customer.
 pub fn create_account(
     snapshot: &Snapshot,
     smart_account: &str,
     virtual_accounts: &[String],
+    details: CustomerDetails,
     change: &mut Change,
 ) -> Result<String> {
     check_account_name("smart account", smart_account)?;
     let mut made = Vec::new();
     if snapshot.get::<SmartAccount>(&SmartAccount::key(smart_account))?.is_none() {
         check_distinct("smart account", smart_account, look_alikes(snapshot, smart_account)?)?;
-        change.add_customer(smart_account);
+        change.add_customer(smart_account, changed_details(snapshot, None, details)?);
         let message = format!("Created smart account {smart_account}.");
         change.announce(CentralEvent { message, ..CentralEvent::about("customer-created", smart_account, None) });
         made.push(format!("smart account {smart_account}"));
@@ -38,6 +41,8 @@ pub fn create_account(
     if made.is_empty() {
         return Err(refused(RefusalReason::Exists, format!("smart account {smart_account} exists; nothing to create")));
     }
+    let names: String = virtual_accounts.iter().map(|name| format!(", {smart_account}/{name}")).collect();
+    change.audit("account-create", &format!("{smart_account}{names}"));
     Ok(format!("Created {}.", made.join(", ")))
 }
 
@@ -163,7 +168,7 @@ pub fn delete_virtual_account(snapshot: &Snapshot, smart: &str, name: &str, chan
 
 /// Updates the accounts of servers, the registrations and the conversions of the customer `smart`. `new_names` gives
 /// the new names for a virtual account, if they change.
-fn rename_references(
+pub(super) fn rename_references(
     snapshot: &Snapshot,
     smart: &str,
     new_names: impl Fn(&str) -> Option<(String, String)>,
@@ -194,7 +199,7 @@ fn rename_references(
 }
 
 /// Moves the virtual account and its entitlements to another smart account or another name.
-fn move_virtual_account(
+pub(super) fn move_virtual_account(
     snapshot: &Snapshot,
     account: VirtualAccount,
     smart: &str,

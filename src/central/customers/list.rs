@@ -4,7 +4,7 @@ use crate::caller::Caller;
 use crate::orders::{Book, book_of};
 use crate::refusal::Result;
 use crate::servers::FreedEarly;
-use crate::store::{Index, Page, SEPARATOR, SmartAccount, Snapshot, Window, ascending};
+use crate::store::{Index, Page, SEPARATOR, SmartAccount, Snapshot, Window, WithDetails, ascending};
 use documents::{LicenseTerms, TagUsage};
 use input::name::folded;
 use license::Millis;
@@ -51,7 +51,12 @@ pub struct CustomerRow {
 }
 
 /// The customers with a higher id than `after`, in the order of their ids.
-pub fn list_customers(snapshot: &Snapshot, caller: &Caller, after: u64, window: Window) -> Result<Page<CustomerRow>> {
+pub fn list_customers(
+    snapshot: &Snapshot,
+    caller: &Caller,
+    after: u64,
+    window: Window,
+) -> Result<Page<WithDetails<CustomerRow>>> {
     let page = match snapshot.own_account(caller)? {
         Some(own) => Page::of(Vec::from_iter((own.id > after).then_some(own)), window),
         None => {
@@ -72,9 +77,20 @@ pub fn list_customers(snapshot: &Snapshot, caller: &Caller, after: u64, window: 
             Page { total: page.total - passed, ..page }
         }
     };
-    page.try_map(|SmartAccount { id, name, created }| {
-        Ok(CustomerRow { virtual_accounts: snapshot.names(&["virtual-account", &name])?, id, name, created })
-    })
+    page.try_map(|customer| customer_row(snapshot, customer))
+}
+
+pub fn customer_row(snapshot: &Snapshot, customer: SmartAccount) -> Result<WithDetails<CustomerRow>> {
+    let SmartAccount { id, name, created, details } = customer;
+    let record = CustomerRow { virtual_accounts: snapshot.names(&["virtual-account", &name])?, id, name, created };
+    Ok(WithDetails { record, details })
+}
+
+impl SmartAccount {
+    /// The texts by which a search finds it.
+    pub fn search_terms(&self) -> impl Iterator<Item = &String> {
+        [&self.name].into_iter().chain(&self.details.external_id).chain(&self.details.contact)
+    }
 }
 
 /// The virtual accounts of one customer, or of all.
@@ -88,26 +104,26 @@ pub fn list_accounts(snapshot: &Snapshot, customer: Option<&str>, window: Window
     })
 }
 
-/// The customers whose names contain `search`, in alphabetical order, each with its virtual accounts.
+/// The customers whose names or details contain `search`, in alphabetical order, each with its virtual accounts.
 pub fn accounts_by_customer(
     snapshot: &Snapshot,
     caller: &Caller,
     search: &str,
     window: Window,
-) -> Result<Page<Vec<AccountRow>>> {
-    let names = |window| -> Result<Page<String>> {
-        let page = snapshot.entries(Index::CustomersByName, &[], window)?;
-        Ok(page.map(|(_, key)| key.rsplit(SEPARATOR).take(1).collect()))
-    };
+) -> Result<Page<WithDetails<Vec<AccountRow>>>> {
     let wanted = folded(input::typed::trim(search));
-    let matching =
-        |all: Vec<String>| Page::of(all.into_iter().filter(|name| folded(name).contains(&wanted)).collect(), window);
-    let page = match &caller.smart_account {
-        Some(own) => matching(vec![own.clone()]),
-        None if wanted.is_empty() => names(window)?,
-        None => matching(names(Window::ALL)?.rows),
+    let matching = |mut all: Vec<SmartAccount>| {
+        all.retain(|customer| customer.search_terms().any(|text| folded(text).contains(&wanted)));
+        Page::of(all, window)
     };
-    page.try_map(|name| Ok(list_accounts(snapshot, Some(&name), Window::ALL)?.rows))
+    let page = match snapshot.own_account(caller)? {
+        Some(own) => matching(vec![own]),
+        None if wanted.is_empty() => snapshot.page(Index::CustomersByName, &[], window)?,
+        None => matching(snapshot.page(Index::CustomersByName, &[], Window::ALL)?.rows),
+    };
+    page.try_map(|SmartAccount { name, details, .. }| {
+        Ok(WithDetails { record: list_accounts(snapshot, Some(&name), Window::ALL)?.rows, details })
+    })
 }
 
 pub fn account_row(snapshot: &Snapshot, book: &Book, now: Millis) -> Result<AccountRow> {

@@ -2,12 +2,16 @@
 
 mod accounts;
 mod details;
+mod external;
 mod list;
+mod moves;
 mod renewals;
 mod search;
 
 pub use accounts::*;
 pub use details::*;
+pub use external::*;
 pub use list::*;
+pub use moves::*;
 pub use renewals::*;
 pub use search::*;

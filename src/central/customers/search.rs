@@ -1,10 +1,10 @@
-//! Finds customers, orders and licenses by a part of their names or references.
+//! Finds customers, orders and licenses by a part of their names, details or references.
 
 use crate::caller::Caller;
 use crate::catalog::load_catalog;
 use crate::orders::{EntitlementRecord, OrderRecord, OrderRow, Reference, numbered_order};
 use crate::refusal::Result;
-use crate::store::{Snapshot, VirtualAccount};
+use crate::store::{SmartAccount, Snapshot, VirtualAccount};
 use documents::LicenseTerms;
 use input::name::look;
 use std::collections::BTreeSet;
@@ -13,7 +13,7 @@ use std::collections::BTreeSet;
 pub const MAX_RESULTS: usize = 25;
 
 pub struct SearchResults {
-    pub customers: Vec<String>,
+    pub customers: Vec<SmartAccount>,
     pub orders: Vec<OrderRow>,
     pub licenses: Vec<LicenseTerms>,
 }
@@ -21,15 +21,15 @@ pub struct SearchResults {
 pub fn search_all(snapshot: &Snapshot, caller: &Caller, text: &str) -> Result<SearchResults> {
     let wanted = look(text);
     let matches = |name: &str| !wanted.is_empty() && look(name).contains(&wanted);
-    let mut customers = snapshot.names(&["smart-account"])?;
-    customers.retain(|name| caller.sees(name) && matches(name));
     let places = snapshot.scan::<VirtualAccount>(&["virtual-account"])?.into_iter();
-    customers.extend(
-        places
-            .filter(|va| caller.sees(&va.smart_account) && matches(&va.name) && !matches(&va.smart_account))
-            .map(|va| va.smart_account),
-    );
-    customers.dedup();
+    let by_place: BTreeSet<_> = places.filter(|va| matches(&va.name)).map(|va| va.smart_account).collect();
+    let is_named = |customer: &SmartAccount| customer.search_terms().any(|text| matches(text));
+    let mut customers = snapshot.scan::<SmartAccount>(&["smart-account"])?;
+    customers
+        .retain(|customer| caller.sees(&customer.name) && (by_place.contains(&customer.name) || is_named(customer)));
+    // An exact external id comes first, and a match of only a virtual account last.
+    customers
+        .sort_by_cached_key(|customer| (customer.details.external_id.as_deref() != Some(text), !is_named(customer)));
     customers.truncate(MAX_RESULTS);
 
     let mut references = snapshot.names(&[Reference::TABLE])?;

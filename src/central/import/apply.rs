@@ -9,7 +9,7 @@ use crate::catalog::{Catalog, Description, PolicyChange, load_catalog};
 use crate::day::Day;
 use crate::orders::{Book, NewLine, OldLicense, book_of, check_purchase};
 use crate::refusal::{CentralError, Result, check_account_name, check_distinct, check_text, invalid};
-use crate::store::{Change, SmartAccount, Snapshot, VirtualAccount};
+use crate::store::{Change, CustomerDetails, SmartAccount, Snapshot, VirtualAccount};
 use documents::{BillingKind, Digest, LicenseTerms, TermTerms};
 use indexmap::IndexMap;
 use input::name::look;
@@ -18,13 +18,13 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use web::view::counted;
 
 /// The virtual account of a customer for which the file names none.
-const DEFAULT: &str = "Default";
+pub const DEFAULT: &str = "Default";
 
 /// A row that has a license.
 pub type Sale<'a> = (&'a Row, &'a NewLine);
 
 struct Customer {
-    id: u64,
+    record: SmartAccount,
     /// The names of its virtual accounts, by their looks.
     accounts: HashMap<String, String>,
     /// The virtual account of rows that name none, if it is clear.
@@ -63,6 +63,8 @@ pub struct Run<'a> {
     places: IndexMap<(&'a str, String), Place<'a>>,
     /// The rows that add something, with their virtual accounts.
     new: BTreeMap<u64, (&'a Row, Option<String>)>,
+    /// The rows that give an existing customer its external id or contact.
+    describing: Vec<&'a Row>,
 }
 
 pub fn run(
@@ -85,6 +87,7 @@ pub fn run(
         customers: HashMap::new(),
         places: IndexMap::new(),
         new: BTreeMap::new(),
+        describing: Vec::new(),
     };
     run.licenses()?;
     // A row with only a name comes last: it needs no virtual account if another row has given one.
@@ -97,15 +100,31 @@ pub fn run(
     run.orders(&places)?;
     run.old_licenses()?;
     run.catalog.save(run.change);
-    run.report.known_rows = (table.rows.len() - run.new.len()) as u64;
+    run.describing.retain(|row| !run.new.contains_key(&row.number));
+    run.report.known_rows = (table.rows.len() - run.new.len() - run.describing.len()) as u64;
     if run.report.is_refused() {
         return Ok(());
     }
     run.note_perpetual();
     let now = run.change.now;
-    run.report.preview =
-        run.new.into_values().take(MAX_PREVIEW).map(|(row, va)| preview(row, va, now)).collect::<Result<_>>()?;
+    let new = run.new.into_values().map(|(row, va)| preview(row, va, now));
+    let described = run.describing.into_iter().map(|row| Ok(preview_customer(row)));
+    run.report.preview = new.chain(described).take(MAX_PREVIEW).collect::<Result<_>>()?;
     Ok(())
+}
+
+fn preview_customer(row: &Row) -> PreviewRow {
+    PreviewRow {
+        row: row.number,
+        kind: "customer".into(),
+        smart_account: row.customer.clone(),
+        virtual_account: None,
+        reference: None,
+        tag: None,
+        quantity: None,
+        first_day: None,
+        last_day: None,
+    }
 }
 
 const fn is_bare(row: &Row) -> bool {
@@ -138,6 +157,8 @@ impl<'a> Run<'a> {
         let Err(CentralError::Refused(refusal)) = result else { return result.map(Some) };
         let column = match refusal.field {
             "smart account" => C::Customer,
+            "external id" => C::ExternalId,
+            "contact" => C::Contact,
             "reference" | "lines" => C::Reference,
             "license tag" => C::License,
             "license name" => C::LicenseName,
@@ -209,26 +230,48 @@ impl<'a> Run<'a> {
     /// Finds or creates the customer and the virtual account of a row.
     fn place(&mut self, row: &'a Row) -> Result<()> {
         let Some(smart) = row.customer.as_deref() else { return Ok(()) };
-        let mut customer = self.customers.remove(smart).map_or_else(|| self.customer(smart), Ok)?;
+        row.details.check()?;
+        let mut customer = self.customers.remove(smart).map_or_else(|| self.customer(smart, &row.details), Ok)?;
+        self.describe(row, &mut customer.record);
         let placed = self.place_with(row, smart, &mut customer);
         self.customers.insert(smart, customer);
         placed
     }
 
-    fn customer(&mut self, name: &str) -> Result<Customer> {
+    /// Adds the details that the customer lacks. An import changes none.
+    fn describe(&mut self, row: &'a Row, customer: &mut SmartAccount) {
+        let CustomerDetails { external_id, contact } = customer.details.clone();
+        let details = CustomerDetails {
+            external_id: external_id.or_else(|| row.details.external_id.clone()),
+            contact: contact.or_else(|| row.details.contact.clone()),
+        };
+        if let Some(kept) =
+            details.contact.as_ref().filter(|kept| row.details.contact.as_ref().is_some_and(|new| new != *kept))
+        {
+            self.report.note(format!("{} keeps its contact {}.", quoted(&customer.name), quoted(kept)));
+        }
+        if details != customer.details {
+            customer.details = details;
+            self.change.batch.put(&SmartAccount::key(&customer.name), customer);
+            self.describing.push(row);
+        }
+    }
+
+    fn customer(&mut self, name: &str, details: &CustomerDetails) -> Result<Customer> {
         check_account_name("smart account", name)?;
         let (store, key) = (self.snapshot, SmartAccount::key(name));
-        if let Some(SmartAccount { id, .. }) = store.get(&key)? {
+        if let Some(record) = store.get(&key)? {
             let names = store.names(&["virtual-account", name])?;
             let usual = match &names[..] {
                 [only] => Some(only.clone()),
                 all => (all.is_empty() || all.iter().any(|name| name == DEFAULT)).then(|| DEFAULT.to_owned()),
             };
-            return Ok(Customer { id, accounts: by_looks(names), usual });
+            return Ok(Customer { record, accounts: by_looks(names), usual });
         }
         check_distinct("smart account", name, [self.names.entry(look(name)).or_insert_with(|| name.to_owned())])?;
         self.report.new.customers += 1;
-        Ok(Customer { id: self.change.add_customer(name).id, accounts: HashMap::new(), usual: Some(DEFAULT.into()) })
+        let record = self.change.add_customer(name, details.clone());
+        Ok(Customer { record, accounts: HashMap::new(), usual: Some(DEFAULT.into()) })
     }
 
     fn place_with(&mut self, row: &'a Row, smart: &'a str, customer: &mut Customer) -> Result<()> {
@@ -239,7 +282,7 @@ impl<'a> Run<'a> {
         let key = (smart, row.virtual_account.clone().or_else(|| customer.usual.clone()).ok_or_else(which)?);
         if !self.places.contains_key(&key) {
             let book = self.book(row, (smart, &key.1), customer)?;
-            self.places.insert(key.clone(), Place { customer: customer.id, book, sales: Vec::new() });
+            self.places.insert(key.clone(), Place { customer: customer.record.id, book, sales: Vec::new() });
         }
         let line = row.line.as_ref().filter(|line| row.old.is_none() && self.catalog.get(&line.tag).is_some());
         self.places[&key].sales.extend(line.map(|line| (row, line)));
@@ -258,7 +301,7 @@ impl<'a> Run<'a> {
         self.change.batch.put(&key, &account);
         self.report.new.virtual_accounts += 1;
         self.adds(row, Some(name));
-        Ok(Book::new(customer.id, account))
+        Ok(Book::new(customer.record.id, account))
     }
 
     fn old_licenses(&mut self) -> Result<()> {
@@ -280,7 +323,8 @@ impl<'a> Run<'a> {
         };
         check_text("serial number", &description)?;
         let refuse = |why: String| Err(invalid("serial number", format!("this legacy license {why}")));
-        let owner = row.customer.as_deref().and_then(|name| self.customers.get(name)).map(|customer| customer.id);
+        let owner =
+            row.customer.as_deref().and_then(|name| self.customers.get(name)).map(|customer| customer.record.id);
         let (now, end, quantity) = (self.change.now, line.last_day.map(Day::end), line.quantity);
         if !listed.contains_key(&sha256) {
             let stored = self.snapshot.get(&OldLicense::key(sha256))?;

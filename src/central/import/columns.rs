@@ -3,7 +3,7 @@
 use super::export::Layout;
 use super::report::{Report, quoted};
 use super::sheet::{Flaw, Record};
-use super::{Reading, dates};
+use super::{Reading, dates, status};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,6 +15,7 @@ const MAX_UNKNOWN: usize = 25;
 const MAX_TITLE: usize = 60;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[non_exhaustive]
 pub enum Column {
     Customer,
     VirtualAccount,
@@ -32,12 +33,15 @@ pub enum Column {
     Years,
     CustomerId,
     VirtualAccountId,
+    ExternalId,
+    Contact,
+    Status,
 }
 
 use Column as C;
 
 /// In the order of the variants: the title, and the [`key`]s of other usual titles.
-const TITLES: [(Column, &str, &str); 16] = [
+const TITLES: [(Column, &str, &str); 19] = [
     (C::Customer, "Customer", "smartaccount customername company companyname account accountname client"),
     (C::VirtualAccount, "Virtual account", "site"),
     (C::Reference, "Reference", "ref order orderreference ordernumber orderno orderid invoice invoicenumber invoiceno"),
@@ -59,6 +63,14 @@ const TITLES: [(Column, &str, &str); 16] = [
     (C::Years, "Years", "termyears terminyears durationyears"),
     (C::CustomerId, "Customer ID", "smartaccountid"),
     (C::VirtualAccountId, "Virtual account ID", ""),
+    (
+        C::ExternalId,
+        "External ID",
+        "customerno customernumber customerreference accountid accountno accountnumber accountcode clientid companyid \
+         crmid billingid",
+    ),
+    (C::Contact, "Contact", "email emailaddress customeremail contactemail billingemail contactaddress"),
+    (C::Status, "Status", "subscriptionstatus subscriptionstate orderstatus licensestatus"),
 ];
 
 /// The columns that give the length of a term.
@@ -90,7 +102,7 @@ impl Column {
     }
 }
 
-fn key(title: &str) -> String {
+pub fn key(title: &str) -> String {
     let letters = title.chars().take(MAX_TITLE).filter(|c| c.is_alphanumeric()).flat_map(char::to_lowercase);
     letters.collect::<String>().replace("licence", "license")
 }
@@ -134,6 +146,8 @@ pub struct Columns {
 #[derive(Default)]
 struct Content {
     has_dates: bool,
+    /// A cell says that a subscription has stopped.
+    has_statuses: bool,
     /// The first row that has a value here, and would be perpetual without it.
     endless_row: Option<u64>,
 }
@@ -142,6 +156,7 @@ impl Columns {
     pub fn find(header: Record, rows: &[Record], reading: &Reading, report: &mut Report) -> Option<Self> {
         let mut found = Self { export: Layout::find(&header, rows), header, places: BTreeMap::new(), last_end: None };
         let unknown = found.place(reading, report);
+        found.take_foreign_ids(rows, reading, report);
         let last_unknown = unknown.iter().rfind(|index| !found.header.cell(**index).is_empty());
         found.last_end = ENDS.iter().filter_map(|column| found.places.get(column)).max().or(last_unknown).copied();
         let missing = found.missing();
@@ -204,10 +219,31 @@ impl Columns {
         unknown
     }
 
+    /// Billing systems call their own ids "Customer ID" too. Those of central are numbers.
+    fn take_foreign_ids(&mut self, rows: &[Record], reading: &Reading, report: &mut Report) {
+        let Some(&index) = self.places.get(&C::CustomerId) else { return };
+        let mut ids = rows.iter().map(|row| row.cell(index)).filter(|cell| !cell.is_empty()).peekable();
+        let are_foreign = ids.peek().is_some() && ids.all(|id| id.parse::<u64>().is_err());
+        if are_foreign && !self.has(C::ExternalId) && !reading.columns.contains_key(&key(self.header.cell(index))) {
+            self.places.remove(&C::CustomerId);
+            self.places.insert(C::ExternalId, index);
+            report.note(format!("Column {} is read as \"External ID\".", self.name_at(index)));
+        }
+    }
+
+    /// Whether a row has a value that the import reads. A status alone says nothing.
+    pub fn has_content(&self, record: &Record) -> bool {
+        self.all().any(|column| column != C::Status && !self.cell(record, column).is_empty())
+    }
+
     fn missing(&self) -> Option<Column> {
         let old = self.has(C::Serial) || self.has(C::Sha256);
         let sells = old || self.has(C::License) || self.has(C::Quantity);
-        let needs = [(C::Customer, !old && !self.has(C::CustomerId)), (C::License, sells), (C::Quantity, sells)];
+        let needs = [
+            (C::Customer, !old && !self.has(C::CustomerId) && !self.has(C::ExternalId)),
+            (C::License, sells),
+            (C::Quantity, sells),
+        ];
         needs.into_iter().find(|(column, needed)| *needed && !self.has(*column)).map(|(column, _)| column)
     }
 
@@ -220,6 +256,7 @@ impl Columns {
             for index in within.filter(|index| !row.cell(*index).is_empty()) {
                 let content = contents.entry(index).or_default();
                 content.has_dates = content.has_dates || dates::looks_like_one(row.cell(index));
+                content.has_statuses = content.has_statuses || status::is_stopped(row.cell(index));
                 content.endless_row = content.endless_row.or(endless_row);
             }
         }
@@ -230,10 +267,13 @@ impl Columns {
     fn may_be_missing(&self, index: usize, content: &Content) -> bool {
         let title = key(self.header.cell(index));
         let similar = |own: &str| strsim::osa_distance(&title, &key(own)) <= own.len() / 5;
-        // "Customer no" and "Year" are common, and are not typing errors.
-        let is_exempt = |column: &Column| matches!(column, C::CustomerId | C::Months | C::Years);
+        // "Year" and "Contract" are common, and are not typing errors.
+        let is_exempt = |column: &Column| matches!(column, C::CustomerId | C::Months | C::Years | C::Contact);
         let misspelled = TITLES.iter().any(|(column, own, _)| !self.has(*column) && !is_exempt(column) && similar(own));
-        misspelled || (self.has(C::License) && !self.has(C::FirstDay) && content.has_dates)
+        let may_be_start = !self.has(C::FirstDay) && content.has_dates;
+        let is_about_status = title == "active" || ["status", "cancel"].iter().any(|word| title.contains(word));
+        let may_be_status = !self.has(C::Status) && self.export.is_none() && (is_about_status || content.has_statuses);
+        misspelled || (self.has(C::License) && (may_be_start || may_be_status))
     }
 
     /// Whether the row sells a license and says nothing about its end. In an export, an empty end means perpetual.

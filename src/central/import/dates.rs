@@ -28,6 +28,18 @@ const SERIALS: std::ops::Range<u64> = 25_569..109_575;
 /// Thai spreadsheets count from 543 years earlier. These are 1970 to 2055.
 const BUDDHIST: std::ops::Range<u32> = 2_513..2_599;
 
+/// The time zones west of UTC that exports name, with their hours behind it. Elsewhere, a day ends before it does in UTC.
+const ZONES: [(&str, u64); 8] = [
+    ("adt brt art", 3),
+    ("ast edt nst ndt", 4),
+    ("est et cdt", 5),
+    ("cst ct mdt", 6),
+    ("mst mt pdt", 7),
+    ("pst pt akdt", 8),
+    ("akst", 9),
+    ("hst", 10),
+];
+
 /// Which part of a date comes first, where the date does not show it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Order {
@@ -82,6 +94,48 @@ pub fn readings(cell: &str) -> [Option<Day>; 3] {
         }
         _ => [None; 3],
     }
+}
+
+/// Whether the time in a cell is after the end of its day in UTC. The cell or the `title` of its column has the zone.
+pub fn is_next_day_in_utc(cell: &str, title: &str) -> bool {
+    let text = plain(cell);
+    let Some((before, rest)) = text.split_once(':') else { return false };
+    let hour = before.rsplit(|c: char| !c.is_ascii_digit()).next().and_then(|digits| digits.parse::<u64>().ok());
+    let Some((hour, minute)) = hour.filter(|hour| *hour <= 24).zip(two_digits(rest)) else { return false };
+    let second = rest.get(2..).and_then(|rest| two_digits(rest.strip_prefix(':')?)).unwrap_or_default();
+    let hour = match words(rest).find(|word| ["am", "pm"].contains(word)) {
+        Some(half) => hour % 12 + if half == "pm" { 12 } else { 0 },
+        None => hour,
+    };
+    let behind = minutes_behind_utc(rest).or_else(|| minutes_behind_utc(&plain(title))).unwrap_or_default();
+    (hour * 60 + minute + behind) * 60 + second > Millis::DAY / 1_000
+}
+
+fn two_digits(text: &str) -> Option<u64> {
+    text.get(..2)?.parse().ok()
+}
+
+fn words(text: &str) -> impl Iterator<Item = &str> {
+    text.split(|c: char| !c.is_alphabetic())
+}
+
+/// Reads `-08:00`, `-0800`, `GMT-8` or `PST`. A zone that is ahead of UTC gives 0.
+fn minutes_behind_utc(text: &str) -> Option<u64> {
+    if text.contains('+') || words(text).any(|word| word == "z") {
+        return Some(0);
+    }
+    let offset = text.rsplit_once('-').map(|(_, offset)| offset.replace(':', "")).unwrap_or_default();
+    let digits = offset.split(|c: char| !c.is_ascii_digit()).next().filter(|digits| digits.len() <= 4);
+    if let Some((digits, number)) = digits.and_then(|digits| Some((digits.len(), digits.parse::<u64>().ok()?))) {
+        return Some(if digits <= 2 { number * 60 } else { number / 100 * 60 + number % 100 });
+    }
+    let zone = ZONES.iter().find(|(names, _)| words(text).any(|word| names.split(' ').any(|name| name == word)));
+    zone.map(|(_, hours)| hours * 60)
+}
+
+pub fn end_of_month(day: Day) -> Day {
+    let last = day.to_string().parse::<jiff::civil::Date>().map(|date| date.last_of_month().to_string());
+    last.ok().and_then(|text| text.parse().ok()).unwrap_or(day)
 }
 
 /// Whether it is a date, and not just a number that could be one.

@@ -6,8 +6,8 @@ use crate::day::Day;
 use crate::orders::{OrderRecord, QuantityFrom};
 use serde::Deserialize;
 
-/// The columns of `order book -o plain`, which prints no header.
-const PLAIN: [&str; 12] = [
+/// The columns of `order book -o plain`, which prints no header. Only its JSON has the last two.
+const PLAIN: [&str; 14] = [
     "ID",
     "Reference",
     "Customer",
@@ -20,6 +20,8 @@ const PLAIN: [&str; 12] = [
     "Billing",
     "Status",
     "Next",
+    "External ID",
+    "Contact",
 ];
 
 /// The positions of the columns that only an export has.
@@ -74,12 +76,14 @@ impl Layout {
         self.read(record).is_some() && !["future", "active", "ended"].contains(&status.as_str())
     }
 
-    /// Drops cancelled lines, and removes the apostrophe that keeps a name from becoming a formula.
+    /// Drops cancelled and suspended lines, and removes the apostrophe that keeps a name from becoming a formula.
     pub fn clean(self, records: &mut Vec<Record>, report: &mut Report) {
-        let before = records.len();
-        records.retain(|record| !record.cell(self.status).eq_ignore_ascii_case("cancelled"));
-        if records.len() < before {
-            report.note(format!("Cancelled lines are not imported. The file has {}.", before - records.len()));
+        for status in ["Cancelled", "Suspended"] {
+            let dropped =
+                records.extract_if(.., |record| record.cell(self.status).eq_ignore_ascii_case(status)).count();
+            if dropped > 0 {
+                report.note(format!("{status} lines are not imported. The file has {dropped}."));
+            }
         }
         for cell in records.iter_mut().flat_map(|record| &mut record.cells) {
             if cell.strip_prefix('\'').is_some_and(|rest| rest.starts_with(['=', '+', '-', '@'])) {
@@ -126,6 +130,8 @@ struct JsonOrder {
     reference: Option<String>,
     smart_account: String,
     virtual_account: String,
+    external_id: Option<String>,
+    contact: Option<String>,
     lines: Vec<JsonLine>,
 }
 
@@ -151,7 +157,7 @@ fn from_json(text: &str) -> Result<Vec<Record>, String> {
     // Each row repeats the names of its order.
     let repeated = |order: &JsonOrder| {
         let texts = [&order.id, &order.smart_account, &order.virtual_account].into_iter().chain(&order.reference);
-        texts.map(String::len).sum::<usize>() * order.lines.len()
+        texts.chain(&order.external_id).chain(&order.contact).map(String::len).sum::<usize>() * order.lines.len()
     };
     if orders.iter().map(repeated).sum::<usize>() > super::MAX_FILE {
         return Err("the file is too large; import it in parts".into());
@@ -171,6 +177,8 @@ fn from_json(text: &str) -> Result<Vec<Record>, String> {
             line.billing.clone(),
             line.status.clone(),
             line.planned.first().map(ToString::to_string).unwrap_or_default(),
+            order.external_id.clone().unwrap_or_default(),
+            order.contact.clone().unwrap_or_default(),
         ];
         Record::whole(number, cells.into())
     })))

@@ -1,11 +1,12 @@
 //! Replaces ids and former names by the current names of customers and virtual accounts.
 
+use super::apply::DEFAULT;
 use super::columns::Column as C;
 use super::report::{Report, quoted};
 use super::rows::{Row, Table};
 use crate::orders::numbered_order;
 use crate::refusal::{CentralError, Result, invalid};
-use crate::store::{FormerName, SmartAccount, Snapshot, VirtualAccount};
+use crate::store::{CustomerDetails, FormerName, SmartAccount, Snapshot, VirtualAccount};
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
 
@@ -84,7 +85,7 @@ impl Scope<'_> {
             };
             // An export may have the ids of another central.
             if row.exported.is_none() || name.is_none() {
-                return Err(invalid(field, format!("{why}; correct it, or remove a column with another system's ids")));
+                return Err(invalid(field, format!("{why}; {}", other_ids(self.id_column()))));
             }
         }
         let Some(name) = name else { return Ok(None) };
@@ -103,6 +104,14 @@ impl Scope<'_> {
             ));
         }
         Ok(renamed.pop())
+    }
+}
+
+/// What to do about an id in this column that central does not know.
+pub const fn other_ids(column: C) -> &'static str {
+    match column {
+        C::CustomerId => "correct it, or give a column with another system's ids the title \"External ID\"",
+        _ => "correct it, or remove a column with another system's ids",
     }
 }
 
@@ -142,7 +151,29 @@ fn is_orphan(snapshot: &Snapshot, number: u64, row: &Row) -> Result<bool> {
     Ok(same && snapshot.virtual_account_by_id(order.virtual_account_id)?.is_none())
 }
 
+/// The current name of the existing customer that a row means.
+pub fn find_customer(snapshot: &Snapshot, row: &Row) -> Result<Option<String>> {
+    Ok(Scope::Customers.find(snapshot, row)?.map(|customer| customer.name))
+}
+
+/// An old file must not sell the orders of a moved site again, to its former customer.
+fn follow_move(snapshot: &Snapshot, row: &mut Row, report: &mut Report) -> Result<()> {
+    let Some(customer) = row.customer.as_deref().filter(|_| row.line.is_some() || row.virtual_account.is_some()) else {
+        return Ok(());
+    };
+    let name = row.virtual_account.as_deref().unwrap_or(DEFAULT);
+    let Some(site) = snapshot.moved_site(customer, name)? else { return Ok(()) };
+    let [old, new] = [format!("{customer}/{name}"), format!("{}/{}", site.smart_account, site.name)];
+    report.note(format!("{} has moved to {}.", quoted(&old), quoted(&new)));
+    row.customer = Some(site.smart_account);
+    row.virtual_account = Some(site.name);
+    row.customer_id = None;
+    row.details = CustomerDetails::default();
+    Ok(())
+}
+
 fn rename(snapshot: &Snapshot, row: &mut Row, report: &mut Report) -> Result<()> {
+    follow_move(snapshot, row, report)?;
     let customer = Scope::Customers.find(snapshot, row)?;
     let virtual_account = Scope::Within(customer.as_ref()).find(snapshot, row)?;
     for (name, account) in [(&mut row.customer, customer), (&mut row.virtual_account, virtual_account)] {

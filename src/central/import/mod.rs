@@ -1,7 +1,8 @@
 //! Imports customers, orders and old licenses from a spreadsheet. [`sheet`] finds the cells, [`columns`] their meaning,
-//! [`rows`] their values, [`identity`] their accounts, and [`apply`] makes one change of them.
+//! [`rows`] their values, [`buyers`] and [`identity`] their accounts, and [`apply`] makes one change of them.
 
 mod apply;
+mod buyers;
 mod columns;
 mod dates;
 mod export;
@@ -13,6 +14,7 @@ mod report;
 mod rows;
 mod sheet;
 mod spelling;
+mod status;
 mod workbook;
 
 pub use columns::{Column, IGNORE};
@@ -47,6 +49,11 @@ pub struct Reading {
     add_similar: Option<bool>,
     /// By title. `None`: it is ignored.
     columns: BTreeMap<String, Option<Column>>,
+    /// Whether the rows with each status are sold. Left out if empty, because idempotency keys are bound to the JSON.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    statuses: BTreeMap<String, bool>,
+    /// Whether one name with two email addresses is two customers.
+    separate_namesakes: Option<bool>,
 }
 
 impl Reading {
@@ -66,7 +73,14 @@ impl Reading {
             ("similar", "add" | "skip") => self.add_similar = Some(value == "add"),
             ("similar", _) => return Err("similar is add or skip".into()),
             ("column", _) => self.columns.extend([columns::assignment(value)?]),
-            _ => return Err(format!("{option:?} is not dates, decimal, encoding, sheet, similar or column")),
+            ("status", _) => self.statuses.extend([status::answer(value)?]),
+            ("namesakes", "separate" | "merge") => self.separate_namesakes = Some(value == "separate"),
+            ("namesakes", _) => return Err("namesakes is separate or merge".into()),
+            _ => {
+                return Err(format!(
+                    "{option:?} is not dates, decimal, encoding, sheet, similar, column, status or namesakes"
+                ));
+            }
         }
         Ok(())
     }
@@ -77,6 +91,7 @@ pub(crate) fn import_file(snapshot: &Snapshot, asked: &Import, change: &mut Chan
     let (mut report, mut draft) = (Report::default(), change.clone());
     if let Some(mut table) = rows::read(&asked.file.0, &asked.reading, &mut report) {
         spelling::settle(snapshot, &mut table.rows, &mut report)?;
+        buyers::settle(snapshot, &mut table, asked.reading.separate_namesakes, &mut report)?;
         identity::settle(snapshot, &mut table, &mut report)?;
         apply::run(snapshot, &table, &asked.reading, &mut draft, &mut report)?;
     }

@@ -122,7 +122,13 @@ impl Report {
     /// Whether the file can be imported, and has something new.
     #[must_use]
     pub fn has_news(&self) -> bool {
-        !self.is_refused() && self.new != Counts::default()
+        !self.is_refused() && (self.new != Counts::default() || !self.preview.is_empty())
+    }
+
+    /// What the import adds, in words.
+    #[must_use]
+    pub fn additions(&self) -> String {
+        if self.new == Counts::default() { "details of existing customers".into() } else { self.new.to_string() }
     }
 
     pub(super) fn note(&mut self, note: String) {
@@ -156,9 +162,9 @@ impl Report {
                 n => format!("Nothing was imported: the file has {}.", counted(n, "error", "errors")),
             }
         } else if self.imported {
-            format!("Imported {}.{known}", self.new)
+            format!("Imported {}.{known}", self.additions())
         } else if self.has_news() {
-            format!("The import adds {}.{known}", self.new)
+            format!("The import adds {}.{known}", self.additions())
         } else {
             format!("Nothing to import.{known}")
         };

@@ -6,9 +6,10 @@ use super::export::Exported;
 use super::numbers::SIGNS;
 use super::report::{Report, quoted};
 use super::sheet::{Flaw, Record};
-use super::{Reading, dates, numbers, sheet};
+use super::{Reading, dates, identity, numbers, sheet, status};
 use crate::day::Day;
 use crate::orders::{Length, NewLine};
+use crate::store::CustomerDetails;
 use documents::{BillingKind, Digest};
 
 /// What people write as the last day of a perpetual license.
@@ -28,6 +29,7 @@ pub struct Row {
     pub virtual_account: Option<String>,
     pub customer_id: Option<u64>,
     pub virtual_account_id: Option<u64>,
+    pub details: CustomerDetails,
     pub reference: Option<String>,
     pub license_name: Option<String>,
     /// `None`: the row has only a customer.
@@ -53,7 +55,9 @@ impl Row {
 pub fn read(file: &[u8], reading: &Reading, report: &mut Report) -> Option<Table> {
     let (header, mut records) = sheet::read(file, reading, report)?;
     let columns = Columns::find(header, &records, reading, report)?;
+    leave_out_empty(&columns, &mut records, report);
     leave_out_remarks(&columns, &mut records, report);
+    status::leave_out_stopped(&columns, &mut records, reading, report);
     if let Some(export) = columns.export {
         export.clean(&mut records, report);
     }
@@ -76,6 +80,16 @@ pub fn read(file: &[u8], reading: &Reading, report: &mut Report) -> Option<Table
     }
     let rows = records.iter().filter_map(|record| Reader { columns: &columns, record, order, sign, report }.row());
     Some(Table { rows: rows.collect(), columns })
+}
+
+/// People fill a formula down far below their table.
+fn leave_out_empty(columns: &Columns, records: &mut Vec<Record>, report: &mut Report) {
+    let empty: Vec<_> =
+        records.extract_if(.., |record| !columns.has_content(record)).map(|record| record.number).collect();
+    if let Some(first) = empty.first() {
+        let rows = web::view::counted(empty.len() as u64, "row has", "rows have");
+        report.note(format!("{rows} values only in columns that are not read (first in row {first})."));
+    }
 }
 
 /// Sums, comments and footnotes must not become customers.
@@ -177,7 +191,7 @@ fn objection(flaw: Flaw, column: C, cell: &str) -> Option<String> {
         Flaw::Number { from_1904: true, .. } if matches!(column, C::FirstDay | C::LastDay) => {
             format!("{} is a number, and this workbook counts days from 1904; enter it as a date", quoted(cell))
         }
-        Flaw::Number { .. } => return None,
+        Flaw::Number { .. } | Flaw::MonthOnly => return None,
     })
 }
 
@@ -199,7 +213,10 @@ impl Reader<'_> {
         let old = self.old_license();
         let of_line = [C::License, C::LicenseName, C::Quantity, C::FirstDay, C::LastDay, C::Serial, C::Sha256];
         let sells = of_line.into_iter().chain(LENGTHS).any(|column| self.text(column).is_some());
-        let needs_name = old.is_none() && self.text(C::CustomerId).is_none();
+        let details = CustomerDetails { external_id: self.text(C::ExternalId), contact: self.text(C::Contact) };
+        let has_email = details.contact.as_ref().is_some_and(|contact| contact.contains('@'));
+        let needs_name =
+            old.is_none() && self.text(C::CustomerId).is_none() && details.external_id.is_none() && !has_email;
         let customer = if needs_name { self.needed(C::Customer) } else { self.text(C::Customer) };
         let line = sells.then(|| self.line());
         let mut row = Row {
@@ -208,6 +225,7 @@ impl Reader<'_> {
             virtual_account: self.text(C::VirtualAccount),
             customer_id: self.id(C::CustomerId),
             virtual_account_id: self.id(C::VirtualAccountId),
+            details,
             reference: self.text(C::Reference),
             license_name: self.text(C::LicenseName),
             length: line.as_ref().map_or(Some(Length::Perpetual), |line| self.length(line))?,
@@ -253,7 +271,7 @@ impl Reader<'_> {
             self.report.fail(Some(record.number), Some(columns.name_at(index)), message);
         }
         if let Some(export) = columns.export.filter(|export| export.lacks_status(record)) {
-            let message = "the status is not future, active, ended or cancelled; export the orders again";
+            let message = "the status is not future, active, ended, cancelled or suspended; export the orders again";
             self.report.fail(Some(record.number), Some(columns.name_at(export.status)), message);
         }
         for column in columns.all() {
@@ -292,8 +310,8 @@ impl Reader<'_> {
     }
 
     fn id(&mut self, column: C) -> Option<u64> {
-        let why = "is not an id of central; correct it, or remove a column with another system's ids";
-        self.value(column, why, |text| text.parse().ok())
+        let why = format!("is not an id of central; {}", identity::other_ids(column));
+        self.value(column, &why, |text| text.parse().ok())
     }
 
     fn line(&mut self) -> NewLine {
@@ -301,7 +319,7 @@ impl Reader<'_> {
             tag: self.needed(C::License).unwrap_or_default(),
             quantity: self.needed(C::Quantity).and_then(|_| self.number(C::Quantity)).unwrap_or_default(),
             first_day: self.day(C::FirstDay),
-            last_day: if self.says_perpetual() { None } else { self.day(C::LastDay) },
+            last_day: if self.says_perpetual() { None } else { self.last_day() },
             days: self.number(C::Days),
             billing: self.value(C::Billing, "is not prepaid or usage", |text| {
                 [BillingKind::Prepaid, BillingKind::Usage].into_iter().find(|k| text.eq_ignore_ascii_case(k.as_str()))
@@ -333,6 +351,24 @@ impl Reader<'_> {
             self.wrong(column, &format!("is not {} as the other dates; write it like 2030-12-31", self.order.name()));
         }
         day
+    }
+
+    /// A term is never shorter than the cell shows.
+    fn last_day(&mut self) -> Option<Day> {
+        let day = self.day(C::LastDay)?;
+        let title = self.columns.name(C::LastDay);
+        let cell = self.columns.cell(self.record, C::LastDay);
+        if self.columns.flaws(self.record, C::LastDay).any(|flaw| matches!(flaw, Flaw::MonthOnly)) {
+            self.report.note(format!("Where column {title} shows only a month, the term ends with that month."));
+            return Some(dates::end_of_month(day));
+        }
+        if dates::is_next_day_in_utc(cell, &title) {
+            self.report.note(format!(
+                "Where the time in column {title} is on the next day in UTC, the term includes that day."
+            ));
+            return Some(Day::of(day.end()));
+        }
+        Some(day)
     }
 
     fn number(&mut self, column: C) -> Option<u64> {

@@ -9,9 +9,9 @@ use std::cmp::Reverse;
 /// The first is in no text. It is for a file of one column, whose commas a spreadsheet may not have quoted.
 const SEPARATORS: [char; 5] = ['\0', ',', ';', '\t', '|'];
 /// The header is among so many rows with content.
-const TOP: usize = 50;
+pub const TOP: usize = 50;
 /// Other changes wait during an import.
-const MAX_ROWS: usize = 100_000;
+pub const MAX_ROWS: usize = 100_000;
 
 /// What the type "CSV" of Excel is on the systems of the world. The first [`LATIN`] ones share many letters.
 const CODE_PAGES: [(&str, &str); 15] = [
@@ -39,6 +39,8 @@ pub enum Flaw {
     Error,
     Uncalculated,
     Merged,
+    /// It has the first day of a month, but shows only the month and the year.
+    MonthOnly,
     /// It is stored as a number. So `1.234` is not 1,234, and as a date it depends on the workbook's date system.
     Number {
         fraction: bool,

@@ -3,15 +3,21 @@
 //! Cells are streamed, because calamine's `worksheet_range` allocates the whole rectangle up to the farthest cell.
 
 use super::report::{Report, quoted};
-use super::sheet::{Flaw, Record};
+use super::sheet::{Flaw, MAX_ROWS, Record, TOP};
 use super::{MAX_FILE, Reading};
 use calamine::{DataRef, Dimensions, Reader, SheetType, SheetVisible, Xlsx, XlsxError};
 use std::collections::BTreeMap;
 use std::io::{Cursor, Read};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
-/// Limits the unpacked XML, and the memory of the cells. Real workbooks unpack to about ten times their size.
+/// Limits the unpacked XML. Real workbooks unpack to about ten times their size.
 const MAX_UNPACKED: usize = 32 * MAX_FILE;
+/// The shared strings are not streamed. They take up to this many times their size.
+const LOADED: usize = 4;
+/// Limits the memory of the cells. It is enough for the most rows with a dozen columns.
+const MAX_CELL_BYTES: usize = 24 * MAX_FILE;
+/// What the allocator adds to a text.
+const ALLOCATION: usize = 16;
 /// Each sheet is a choice in a question.
 const MAX_SHEETS: usize = 200;
 /// 9999-12-31, as days since 1900 and since 1904. calamine turns every larger number into that day.
@@ -27,6 +33,8 @@ enum Unreadable {
     Damaged(#[from] XlsxError),
     #[error("the workbook is too large; copy only the table into a new workbook, or import it in parts")]
     TooLarge,
+    #[error("the file has more than {MAX_ROWS} rows; delete the unused rows, or import it in parts")]
+    TooManyRows,
     #[error("the workbook has no sheet {0}; omit the option to see its sheets")]
     NoSheet(String),
 }
@@ -66,9 +74,10 @@ fn check_unpacked_size(file: &[u8]) -> Result<(), Unreadable> {
     let mut archive = zip::ZipArchive::new(Cursor::new(file)).map_err(XlsxError::Zip)?;
     let mut budget = Budget(MAX_UNPACKED);
     for index in 0..archive.len() {
-        let mut part = archive.by_index(index).map_err(XlsxError::Zip)?.take(budget.0 as u64 + 1);
-        let size = std::io::copy(&mut part, &mut std::io::sink()).map_err(XlsxError::Io)?;
-        budget.spend(usize::try_from(size).unwrap_or(usize::MAX))?;
+        let part = archive.by_index(index).map_err(XlsxError::Zip)?;
+        let weight = if part.name_raw().to_ascii_lowercase().ends_with(b"sharedstrings.xml") { LOADED } else { 1 };
+        let size = std::io::copy(&mut part.take(budget.0 as u64 + 1), &mut std::io::sink()).map_err(XlsxError::Io)?;
+        budget.spend(usize::try_from(size).unwrap_or(usize::MAX).saturating_mul(weight))?;
     }
     Ok(())
 }
@@ -121,7 +130,7 @@ fn records(workbook: &mut Workbook<'_>, sheet: &str) -> Result<Vec<Record>, Unre
     let from_1904 = workbook.has_1904_epoch();
     let merged = workbook.merge_cells_by_sheet_name(sheet)?;
     let mut cells = workbook.worksheet_cells_reader(sheet)?;
-    let mut budget = Budget(MAX_UNPACKED);
+    let mut budget = Budget(MAX_CELL_BYTES);
     let mut rows = BTreeMap::new();
     while let Some(cell) = cells.next_cell_with_formula_metadata()? {
         // Libraries do not calculate the formulas that they write: they store no result, or 0.
@@ -136,13 +145,46 @@ fn records(workbook: &mut Workbook<'_>, sheet: &str) -> Result<Vec<Record>, Unre
         let column = column as usize;
         let record = rows.entry(row).or_insert_with(|| Record::whole(u64::from(row) + 1, Vec::new()));
         let width = record.cells.len().max(column + 1);
-        budget.spend(text.len() + (width - record.cells.len()) * size_of::<String>())?;
+        let before = memory(record);
         record.cells.resize(width, String::new());
         text.clone_into(&mut record.cells[column]);
         record.flaws.extend(flaw.map(|flaw| (column, flaw)));
+        budget.spend(memory(record) - before + text.len() + ALLOCATION)?;
+        if rows.len() > TOP + MAX_ROWS {
+            return Err(Unreadable::TooManyRows);
+        }
     }
+    drop(cells);
     mark_merged(&mut rows, &merged, &mut budget)?;
+    mark_months(workbook, sheet, &mut rows)?;
     Ok(rows.into_values().collect())
+}
+
+fn memory(record: &Record) -> usize {
+    record.cells.capacity() * size_of::<String>() + record.flaws.capacity() * size_of::<(usize, Flaw)>()
+}
+
+/// Who types "Dec 2027" gets the first of December, and does not see that.
+fn mark_months(workbook: &mut Workbook<'_>, sheet: &str, rows: &mut BTreeMap<u32, Record>) -> Result<(), XlsxError> {
+    let mut cells = workbook.worksheet_cells_reader(sheet)?;
+    let formats = cells.styles().iter().map(|style| style.number_format.as_ref());
+    let hides_day: Vec<_> =
+        formats.map(|format| format.is_some_and(|format| is_month_only(&format.format_code))).collect();
+    if !hides_day.contains(&true) {
+        return Ok(());
+    }
+    while let Some((row, column, style)) = cells.next_style_id()? {
+        let column = column as usize;
+        let record = rows.get_mut(&row).filter(|record| hides_day[style] && record.cell(column).ends_with("-01"));
+        record.into_iter().for_each(|record| record.flaws.push((column, Flaw::MonthOnly)));
+    }
+    Ok(())
+}
+
+/// Brackets and quotes in a number format hold a locale or a text.
+fn is_month_only(format: &str) -> bool {
+    let codes = format.split(['[', ']', '"']).step_by(2).collect::<String>().to_lowercase();
+    codes.contains('y') && codes.contains('m') && !codes.contains('d')
 }
 
 /// Only the first cell of a merged range has the value. The others look filled, but are empty.

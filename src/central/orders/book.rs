@@ -98,29 +98,41 @@ impl Book {
         licenses
     }
 
+    pub(crate) fn all_lines(&self) -> impl Iterator<Item = (Place, &OrderLine)> {
+        let orders = self.orders.iter().enumerate();
+        orders.flat_map(|(o, order)| order.lines.iter().enumerate().map(move |(l, line)| ((o, l), line)))
+    }
+
     /// The lines of one license, oldest order first.
     pub(crate) fn lines(&self, tag: &str) -> impl Iterator<Item = (Place, &OrderLine)> {
-        let orders = self.orders.iter().enumerate();
-        let lines = orders.flat_map(|(o, order)| order.lines.iter().enumerate().map(move |(l, line)| ((o, l), line)));
-        lines.filter(move |(_, line)| line.tag == tag)
+        self.all_lines().filter(move |(_, line)| line.tag == tag)
     }
 
     pub(crate) fn line(&self, (order, line): Place) -> &OrderLine {
         &self.orders[order].lines[line]
     }
 
+    /// For a change that is not worth an entry in the history.
+    pub(super) fn line_mut(&mut self, (order, line): Place) -> &mut OrderLine {
+        &mut self.orders[order].lines[line]
+    }
+
+    /// A line with its renewals and the lines that it renews, oldest order first.
+    pub(crate) fn series<'a>(&'a self, of: &'a OrderLine) -> impl Iterator<Item = (Place, &'a OrderLine)> {
+        self.all_lines().filter(|(_, line)| line.item() == of.item())
+    }
+
     /// The last renewal of a line, or the line itself.
     pub(crate) fn newest(&self, place: Place) -> Place {
-        let own = self.line(place);
-        let series = self.lines(&own.tag).filter(|(_, line)| line.series == own.series && !line.is_void());
+        let series = self.series(self.line(place)).filter(|(_, line)| !line.is_void());
         series.max_by_key(|(_, line)| line.start).map_or(place, |(place, _)| place)
     }
 
-    /// The series of a line that ends where `new` starts, and has no renewal yet.
-    pub(crate) fn series_before(&self, new: &OrderLine) -> Option<u64> {
+    /// The line that ends where `new` starts, and has no renewal yet.
+    pub(crate) fn line_before(&self, new: &OrderLine) -> Option<&OrderLine> {
         let ending = self.lines(&new.tag).filter(|(_, old)| old.ends() == Some(new.start) && !old.is_void());
         let free = ending.filter(|(place, _)| self.newest(*place) == *place);
-        free.map(|(_, old)| old).min_by_key(|old| old.billing != new.billing).map(|old| old.series)
+        free.map(|(_, old)| old).min_by_key(|old| old.billing != new.billing)
     }
 
     /// Adds an order, and returns its index. A line without a series starts one.
@@ -142,6 +154,7 @@ impl Book {
             virtual_account: self.account.name.clone(),
             lines,
             history: vec![order_event(change, what)],
+            subscription: BTreeMap::new(),
         });
         self.orders.len() - 1
     }
@@ -153,7 +166,7 @@ impl Book {
         let before = line.clone();
         let what = edit(line);
         if *line != before {
-            order.history.push(order_event(change, format!("line {} ({}): {what}", index + 1, line.tag)));
+            order.history.push(order_event(change, format!("line {} ({}): {what}", index + 1, before.tag)));
         }
     }
 

@@ -1,11 +1,9 @@
 //! The full form of a request that changes orders. Its JSON extends that of an [`OrderRequest`], so a reference
 //! recognizes a repeat in either form.
 
-use super::{AddOrder, CancelOrder, ChangeOrder, NewLine, OrderRequest, RenewOrder};
+use super::{AddOrder, CancelOrder, ChangeOrder, NewLine, OrderRequest, RenewOrder, SubscriptionAction};
 use crate::day::Day;
-use crate::refusal::{Result, invalid};
-use crate::store::Change;
-use license::Millis;
+use crate::moment;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -39,6 +37,8 @@ pub enum OrderAction {
     Renew(String, Renewal),
     Change(String, ChangeOrder),
     Cancel(String, CancelOrder),
+    /// Acts on the order together with all its renewals.
+    Subscription(String, SubscriptionAction),
 }
 
 /// A new order.
@@ -76,9 +76,35 @@ pub struct Renewal {
     #[serde(flatten)]
     pub order: RenewOrder,
     /// For a late renewal. By default, it starts when the previous term ends.
+    #[serde(default, deserialize_with = "moment::first_day")]
     pub first_day: Option<Day>,
     pub months: Option<u64>,
     pub years: Option<u64>,
+    /// By default, a renewal keeps the rules of its order, unless it turns a trial into a longer term.
+    pub rules: Option<RenewalRules>,
+}
+
+/// Which rules a renewal has.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum RenewalRules {
+    /// Those of the order that it renews.
+    Keep,
+    /// Those of the catalog, with the customer's exceptions.
+    Catalog,
+}
+
+impl std::str::FromStr for RenewalRules {
+    type Err = &'static str;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        match text {
+            "keep" => Ok(Self::Keep),
+            "catalog" => Ok(Self::Catalog),
+            _ => Err("the rules are keep or catalog"),
+        }
+    }
 }
 
 impl From<NewLine> for SaleLine {
@@ -123,6 +149,20 @@ impl From<OrderRequest> for Booking {
 }
 
 impl OrderAction {
+    /// Its action in the audit log, and the kind of its event.
+    pub(crate) const fn names(&self) -> (&'static str, &'static str) {
+        use SubscriptionAction as S;
+        match self {
+            Self::Add(_) => ("order-add", "order-added"),
+            Self::Renew(..) | Self::Subscription(_, S::Renew(_)) => ("order-renew", "order-renewed"),
+            Self::Change(..) | Self::Subscription(_, S::Change(_)) => ("order-change", "order-changed"),
+            Self::Cancel(..) | Self::Subscription(_, S::Cancel(_)) => ("order-cancel", "order-cancelled"),
+            Self::Subscription(_, S::Reactivate(_)) => ("order-reactivate", "order-reactivated"),
+            Self::Subscription(_, S::Suspend(_)) => ("order-suspend", "order-suspended"),
+            Self::Subscription(_, S::Resume(_)) => ("order-resume", "order-resumed"),
+        }
+    }
+
     /// The billing system's name for this request. Central carries out each one once.
     pub(crate) fn reference(&self) -> Option<&str> {
         match self {
@@ -130,42 +170,7 @@ impl OrderAction {
             | Self::Renew(_, Renewal { order: RenewOrder { reference, .. }, .. })
             | Self::Change(_, ChangeOrder { reference, .. })
             | Self::Cancel(_, CancelOrder { reference, .. }) => reference.as_deref(),
+            Self::Subscription(_, action) => action.event().reference.as_deref(),
         }
-    }
-}
-
-/// For this long after a restore, a past date in a request is taken as a sign of a replay.
-const REPLAY_EXPECTED: u64 = 90 * Millis::DAY;
-
-impl Booking {
-    /// The time as of which the request is carried out: now, unless it replays what a restore has lost.
-    pub(crate) fn effective_time(&self, change: &Change) -> Result<Millis> {
-        let was_lost = |day: Day, margin| {
-            change.meta.lost.is_some_and(|(from, to)| (Day::of(from)..=Day::of(to.plus(margin))).contains(&day))
-        };
-        let own_date = match &self.action {
-            OrderAction::Change(_, request) => request.from.or(request.last_day),
-            OrderAction::Cancel(_, request) => request.from,
-            OrderAction::Renew(_, renewal) => renewal.order.last_day,
-            OrderAction::Add(sale) => {
-                sale.lines.iter().filter(|new| new.line.first_day.is_none()).filter_map(|new| new.line.last_day).min()
-            }
-        };
-        let has_reference = self.action.reference().is_some();
-        let day = match self.options.ordered_on {
-            Some(_) if !has_reference => {
-                return Err(invalid(
-                    "reference",
-                    "a replayed request needs its reference, so that it is carried out once",
-                ));
-            }
-            Some(day) if !was_lost(day, 0) => {
-                let message =
-                    format!("no restore has lost the orders of {day}; send the request without the day of the order");
-                return Err(invalid("ordered on", message));
-            }
-            day => day.or(own_date.filter(|day| has_reference && was_lost(*day, REPLAY_EXPECTED))),
-        };
-        Ok(day.filter(|day| *day < Day::of(change.now)).map_or(change.now, Day::start))
     }
 }

@@ -2,6 +2,7 @@
 
 use super::{Book, OrderLine, check_purchase, check_tag};
 use crate::catalog::{Catalog, PolicyChange, load_catalog};
+use crate::moment;
 use crate::refusal::{Result, check_text, refused};
 use crate::store::{CentralEvent, Change, Snapshot, key};
 use documents::{BillingKind, Digest, LicenseTerms, OldQuestion, RefusalReason, TermTerms};
@@ -43,6 +44,7 @@ pub struct SetOldLicense {
     /// 0 removes the license.
     pub quantity: u64,
     /// The first moment after the term.
+    #[serde(default, deserialize_with = "moment::term_end")]
     pub term_end: Option<Millis>,
     #[serde(default)]
     #[schemars(with = "Option<bool>")]

@@ -64,7 +64,10 @@ pub fn entitle(snapshot: &Snapshot, asked: SetLicense, change: &mut Change) -> R
     book.save(&before, change)?;
     let what = quantity.map_or_else(|| tag.clone(), |quantity| format!("{quantity} of {tag}"));
     change.audit("entitle", &format!("{}: {what}", book.customer()));
-    Ok(book.confirmation(&book.news(&before).join("\n"), &book.holdings(&[&tag], change.now)))
+    let mut holdings = book.holdings(&[&tag], change.now);
+    book.spell_out_rules(&mut holdings, |_| change.now);
+    let confirmation = book.confirmation(&book.news(&before).join("\n"), &holdings);
+    Ok([vec![confirmation], book.new_exceptions(&before)].concat().join("\n"))
 }
 
 pub fn set_policy(snapshot: &Snapshot, asked: SetPolicy, change: &mut Change) -> Result<String> {
@@ -117,7 +120,10 @@ impl Book {
         let Some(first) = places.iter().copied().min_by_key(|place| self.line(*place).start) else {
             let (end, billing) = (meant.end.map(|end| end.0), meant.billing.unwrap_or(BillingKind::Prepaid));
             let mut line = OrderLine::new(meant.tag, &TermTerms { quantity, start: start.0, end, billing, series: 0 });
-            line.series = self.series_before(&line).unwrap_or_default();
+            if let Some(before) = self.line_before(&line) {
+                line.series = before.series;
+                line.first_tag.clone_from(&before.first_tag);
+            }
             self.add(vec![line], "adds", change);
             return;
         };

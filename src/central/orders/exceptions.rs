@@ -29,12 +29,12 @@ impl Book {
 
     /// Gives all licenses the rules of the catalog, apart from their exceptions.
     pub fn follow(&mut self, catalog: &Catalog) {
-        self.follow_where(catalog, |_| true);
+        let listed = self.held.values().filter(|own| catalog.get(&own.tag).is_some());
+        self.follow_with(catalog, listed.cloned().collect());
     }
 
-    fn follow_where(&mut self, catalog: &Catalog, which: impl Fn(&LicenseTerms) -> bool) {
-        let chosen = self.held.values().filter(|own| catalog.get(&own.tag).is_some_and(&which));
-        for own in chosen.cloned().collect::<Vec<_>>() {
+    fn follow_with(&mut self, catalog: &Catalog, licenses: Vec<LicenseTerms>) {
+        for own in licenses {
             let mut new = self.standard(catalog, &own);
             self.exceptions.get(&own.tag).into_iter().flatten().for_each(|rule| rule.copy(&own, &mut new));
             self.held.insert(own.tag, new);
@@ -45,8 +45,26 @@ impl Book {
     fn pick(&mut self, catalog: &Catalog, license: &LicenseTerms) -> LicenseTerms {
         let picked = self.standard(catalog, license);
         self.held.insert(picked.tag.clone(), picked.clone());
-        self.follow_where(catalog, |listed| !listed.covered_by.is_empty());
+        let covered = catalog.covered_tags().filter_map(|tag| self.held.get(tag));
+        self.follow_with(catalog, covered.cloned().collect());
         picked
+    }
+
+    /// A sentence for each license that has more exceptions than `before`.
+    pub(super) fn new_exceptions(&self, before: &Self) -> Vec<String> {
+        let sentences = self.exceptions.iter().filter_map(|(tag, rules)| {
+            let new = rules.iter().filter(|rule| before.exceptions.get(tag).is_none_or(|old| !old.contains(rule)));
+            let new: Vec<_> = new.map(|rule| rule.in_words()).collect();
+            (!new.is_empty()).then(|| {
+                format!(
+                    "{} now has an exception for {tag} ({}). Other customers get the rules of the catalog; set those \
+                     with `licraft central catalog set`.",
+                    self.customer(),
+                    new.join(", ")
+                )
+            })
+        });
+        sentences.collect()
     }
 
     /// A rule that changes becomes an exception, unless it changes to that of the catalog.

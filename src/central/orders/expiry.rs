@@ -20,11 +20,10 @@ impl Book {
     ) -> Vec<(&OrderRecord, u64, &OrderLine, Millis)> {
         let lines = self.orders.iter().flat_map(|order| (1..).zip(&order.lines).map(move |(n, line)| (order, n, line)));
         let lines: Vec<_> = lines.filter(|(.., line)| !line.is_void()).collect();
-        let starts: BTreeSet<_> = lines.iter().map(|(.., line)| (&line.tag, line.series, line.start)).collect();
+        let starts: BTreeSet<_> = lines.iter().map(|(.., line)| (line.item(), line.start)).collect();
         let mut new_sales = BTreeMap::<_, u64>::new();
         for (.., line) in &lines {
-            if starts.range((&line.tag, line.series, Millis(0))..(&line.tag, line.series, line.start)).next().is_none()
-            {
+            if starts.range((line.item(), Millis(0))..(line.item(), line.start)).next().is_none() {
                 *new_sales.entry((&line.tag, line.start)).or_default() += line.quantity;
             }
         }
@@ -33,7 +32,7 @@ impl Book {
             let Some(end) = line.ends().filter(|end| period.contains(end)) else { continue };
             // A gap that is already closed needs no call.
             let latest = end.max(now);
-            if starts.range((&line.tag, line.series, end)..=(&line.tag, line.series, latest)).next().is_some() {
+            if starts.range((line.item(), end)..=(line.item(), latest)).next().is_some() {
                 continue;
             }
             let needed = line.level(end);

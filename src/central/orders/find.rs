@@ -6,7 +6,7 @@ use crate::day::Day;
 use crate::refusal::{CentralError, Result, invalid, refused};
 use crate::store::{Index, Page, SEPARATOR, SmartAccount, Snapshot, VirtualAccount, Window, ascending, descending};
 use documents::{BillingKind, RefusalReason};
-use license::Millis;
+use license::{Millis, OverUse};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -38,11 +38,11 @@ pub struct LineRow {
     /// A cancellation moves it, unless the line never began. `None`: perpetual.
     pub last_day: Option<Day>,
     pub billing: BillingKind,
-    /// `future`, `active`, `ended` or `cancelled`.
-    #[schemars(extend("enum" = ["future", "active", "ended", "cancelled"]))]
+    /// `future`, `active`, `ended`, `cancelled` or `suspended`.
+    #[schemars(extend("enum" = ["future", "active", "ended", "cancelled", "suspended"]))]
     pub status: String,
     pub cancelled_from: Option<Day>,
-    /// The changes that are still to come.
+    /// The changes that are still to come. Those after the last day apply if the line is renewed.
     pub planned: Vec<QuantityFrom>,
     /// The rules that this line has sold, in words.
     #[serde(default)]
@@ -60,14 +60,18 @@ impl OrderRow {
 impl LineRow {
     #[must_use]
     pub fn is_open(&self) -> bool {
-        matches!(self.status.as_str(), "future" | "active")
+        matches!(self.status.as_str(), "future" | "active" | "suspended")
     }
 
     /// What is still to come. Empty if nothing is.
     #[must_use]
     pub fn plans_in_words(&self) -> String {
         let cancelled = self.cancelled_from.filter(|_| self.is_open()).map(|day| format!("cancelled from {day}"));
-        self.planned.iter().map(ToString::to_string).chain(cancelled).collect::<Vec<_>>().join(", ")
+        let planned = self.planned.iter().map(|step| match self.last_day {
+            Some(last_day) if last_day < step.from => format!("{step} if it is renewed"),
+            _ => step.to_string(),
+        });
+        planned.chain(cancelled).collect::<Vec<_>>().join(", ")
     }
 }
 
@@ -139,14 +143,17 @@ impl OrderRecord {
             billing: line.billing,
             status: match (line.is_over(now), line.cancelled) {
                 (true, Some(_)) => "cancelled",
+                _ if line.is_suspended() => "suspended",
                 (true, None) => "ended",
                 _ if line.start > now => "future",
                 _ => "active",
             }
             .into(),
-            rules: line.rules.iter().flat_map(|rules| rules.in_words()).collect(),
+            rules: (line.rules.iter().flat_map(|rules| rules.in_words()))
+                .chain(line.next_tag.iter().map(|tag| format!("renews as {tag}")))
+                .collect(),
             cancelled_from: line.cancelled.map(Day::of),
-            planned: line.steps().filter(|(from, _)| *from > now).map(Into::into).collect(),
+            planned: line.steps().filter(|(from, _)| *from > now).chain(line.next_steps()).map(Into::into).collect(),
         };
         OrderRow {
             id: self.id(),
@@ -175,6 +182,17 @@ impl Book {
         holdings.collect()
     }
 
+    /// A sale also names the two defaults that decide what a customer can use without paying. `starts` tells when the
+    /// sold licenses of a tag do.
+    pub(crate) fn spell_out_rules(&self, holdings: &mut [Holding], starts: impl Fn(&str) -> Millis) {
+        for holding in holdings {
+            let policy = self.policy(&holding.tag, starts(&holding.tag));
+            let overage = (policy.over_use == OverUse::Allow).then(|| "over-use: allow (no limit)".to_owned());
+            let grace = policy.grace_days.is_none().then(|| format!("grace: {} days", policy.grace() / Millis::DAY));
+            holding.rules = overage.into_iter().chain(policy.in_words()).chain(grace).collect();
+        }
+    }
+
     pub(crate) fn confirmation(&self, done: &str, holdings: &[Holding]) -> String {
         let has = holdings.iter().map(|holding| format!("{} has {holding}", self.customer()));
         done.lines().map(str::to_owned).chain(has).collect::<Vec<_>>().join("\n")
@@ -182,18 +200,19 @@ impl Book {
 
     pub(crate) fn reply(&self, order: usize, done: &str, now: Millis) -> Box<OrderReply> {
         let order = &self.orders[order];
-        let holdings = self.holdings(&order.lines.iter().map(|line| &line.tag).collect::<Vec<_>>(), now);
+        let items: BTreeSet<_> = order.lines.iter().map(OrderLine::item).collect();
+        let series = self.all_lines().filter(|(_, line)| items.contains(&line.item()));
+        let holdings = self.holdings(&series.map(|(_, line)| &line.tag).collect::<Vec<_>>(), now);
         let done = self.confirmation(done, &holdings);
-        let series: BTreeSet<_> = order.lines.iter().map(|line| (&line.tag, line.series)).collect();
         let later = self.orders.iter().filter(|other| other.number > order.number);
-        let renewals = later.filter(|other| other.lines.iter().any(|line| series.contains(&(&line.tag, line.series))));
+        let renewals = later.filter(|other| other.lines.iter().any(|line| items.contains(&line.item())));
         let renewals = renewals.map(|other| other.row(now)).collect();
         Box::new(OrderReply { order: order.row(now), holdings, repeated: false, done, renewals, quote: None })
     }
 }
 
 fn unknown(name: &str) -> CentralError {
-    let message = format!("no order has the id or reference {name:?}; see `licraft central order book`");
+    let message = format!("no order has the id or reference {name:?}; see `licraft central order list`");
     refused(RefusalReason::NotFound, message)
 }
 
@@ -236,8 +255,23 @@ pub fn order_reply(snapshot: &Snapshot, order: &OrderRecord, done: &str, now: Mi
     Ok(book.reply(index, done, now))
 }
 
-pub fn show_order(snapshot: &Snapshot, caller: &Caller, name: &str, now: Millis) -> Result<Box<OrderReply>> {
+/// The first order of the subscription to which the named order belongs.
+pub fn find_subscription(snapshot: &Snapshot, name: &str) -> Result<OrderRecord> {
     let order = find_order(snapshot, name)?;
+    let Some((mut book, index)) = book_with(snapshot, &order)? else { return Ok(order) };
+    let first = book.series(book.line((index, 0))).next().map_or(index, |((first, _), _)| first);
+    Ok(book.orders.swap_remove(first))
+}
+
+pub fn show_order(snapshot: &Snapshot, caller: &Caller, name: &str, now: Millis) -> Result<Box<OrderReply>> {
+    show(snapshot, caller, name, find_order(snapshot, name)?, now)
+}
+
+pub fn show_subscription(snapshot: &Snapshot, caller: &Caller, name: &str) -> Result<Box<OrderReply>> {
+    show(snapshot, caller, name, find_subscription(snapshot, name)?, snapshot.now)
+}
+
+fn show(snapshot: &Snapshot, caller: &Caller, name: &str, order: OrderRecord, now: Millis) -> Result<Box<OrderReply>> {
     if snapshot.own_account(caller)?.is_some_and(|own| own.id != order.smart_account_id) {
         return Err(unknown(name));
     }

@@ -1,11 +1,12 @@
 //! The stored orders, and the terms that their lines give.
 
-use super::{Anniversary, LineRules};
+use super::{Anniversary, ItemState, LineRules};
 use crate::store::key;
 use documents::{BillingKind, Digest, TermTerms};
 use license::Millis;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Ids start with it, so that no id is mistaken for a reference of the shop.
 const ID_PREFIX: &str = "ord_";
@@ -22,6 +23,9 @@ pub struct OrderRecord {
     pub lines: Vec<OrderLine>,
     /// Oldest first.
     pub history: Vec<OrderEvent>,
+    /// Only in the first order of a subscription, by the index of the line.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub subscription: BTreeMap<usize, ItemState>,
 }
 
 /// Who did what with an order.
@@ -90,7 +94,7 @@ pub struct OrderLine {
     pub quantity: u64,
     pub start: Millis,
     pub end: Option<Millis>,
-    /// Each later quantity after its first moment, oldest first.
+    /// Each later quantity after its first moment, oldest first. Those from `end` on are for the next renewal.
     pub changes: Vec<(Millis, u64)>,
     /// The line ends at this time instead.
     pub cancelled: Option<Millis>,
@@ -99,6 +103,23 @@ pub struct OrderLine {
     pub anniversary: Option<Anniversary>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rules: Option<Box<LineRules>>,
+    /// Oldest first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub pauses: Vec<Pause>,
+    /// The license with which its series began, if the subscription has changed to another one since.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub first_tag: Option<String>,
+    /// The license that the next renewal sells instead.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub next_tag: Option<String>,
+}
+
+/// A time in which a line gives nothing.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Pause {
+    pub from: Millis,
+    /// `None`: the line is suspended.
+    pub until: Option<Millis>,
 }
 
 impl OrderLine {
@@ -114,7 +135,58 @@ impl OrderLine {
             cancelled: None,
             anniversary: None,
             rules: None,
+            pauses: Vec::new(),
+            first_tag: None,
+            next_tag: None,
         }
+    }
+
+    /// What a line has in common with its renewals. Together, they are one item of a subscription.
+    pub fn item(&self) -> (&str, u64) {
+        (self.first_tag.as_ref().unwrap_or(&self.tag), self.series)
+    }
+
+    /// Makes it a line of another license, in the same item. Its rules were those of the old license.
+    pub fn set_license(&mut self, tag: &str) {
+        self.next_tag = None;
+        if self.tag != tag {
+            self.first_tag.get_or_insert(std::mem::replace(&mut self.tag, tag.to_owned()));
+            self.rules = None;
+        }
+    }
+
+    pub fn is_suspended(&self) -> bool {
+        self.pauses.iter().any(|pause| pause.until.is_none())
+    }
+
+    /// The quantity that the customer may use at `at`.
+    pub fn granted(&self, at: Millis) -> u64 {
+        let is_paused = self.pauses.iter().any(|pause| pause.from <= at && pause.until.is_none_or(|until| at < until));
+        if self.runs(at) && !is_paused { self.level(at) } else { 0 }
+    }
+
+    /// The quantity at `at` if the line had no end.
+    pub fn planned_level(&self, at: Millis) -> u64 {
+        self.changes.iter().rfind(|(from, _)| *from <= at).map_or(self.quantity, |(_, quantity)| *quantity)
+    }
+
+    /// The changes that wait for a renewal.
+    pub fn next_steps(&self) -> impl Iterator<Item = (Millis, u64)> {
+        self.changes.iter().copied().filter(|(from, _)| self.end.is_some_and(|end| *from >= end))
+    }
+
+    /// A copy that starts at `start`, with the quantities and pauses that are planned from then on.
+    pub fn continued_from(&self, start: Millis) -> Self {
+        let mut line = Self { start, quantity: self.planned_level(start), ..self.clone() };
+        line.changes.retain(|(from, _)| *from > start);
+        line.pauses.retain(|pause| pause.until.is_none_or(|until| until > start));
+        line
+    }
+
+    /// Drops what was planned for after its end, because another line has taken it over.
+    pub fn hand_over(&mut self) {
+        self.changes.retain(|(from, _)| self.end.is_none_or(|end| *from < end));
+        self.next_tag = None;
     }
 
     pub fn ends(&self) -> Option<Millis> {
@@ -149,13 +221,16 @@ impl OrderLine {
     pub fn set_quantity(&mut self, from: Millis, quantity: u64) -> String {
         let from = from.max(self.start);
         let mut what = format!("{quantity} from {}", from.day());
-        for (at, planned) in self.steps().filter(|(at, _)| *at > from) {
+        if self.end.is_some_and(|end| end <= from) {
+            what += " if it is renewed";
+        }
+        for (at, planned) in self.steps().chain(self.next_steps()).filter(|(at, _)| *at > from) {
             what += &format!(", not {planned} from {}", at.day());
         }
         self.changes.retain(|(at, _)| *at < from);
         if from == self.start {
             self.quantity = quantity;
-        } else if self.level(from) != quantity {
+        } else if self.planned_level(from) != quantity {
             self.changes.push((from, quantity));
         }
         what
@@ -177,6 +252,17 @@ impl OrderLine {
         format!("cancelled from {}", from.day())
     }
 
+    /// Each granted quantity with its first moment, oldest first.
+    fn grants(&self) -> Vec<(Millis, u64)> {
+        let steps = [(self.start, self.quantity)].into_iter().chain(self.steps());
+        if self.pauses.is_empty() {
+            return steps.collect();
+        }
+        let edges = self.pauses.iter().flat_map(|pause| [Some(pause.from), pause.until]).flatten();
+        let edges: BTreeSet<_> = steps.map(|(at, _)| at).chain(edges).filter(|at| self.runs(*at)).collect();
+        edges.into_iter().map(|at| (at, self.granted(at))).collect()
+    }
+
     /// The line in layers: an increase is a term on top, and a decrease ends the top ones. So the licenses that remain
     /// keep their start, by which servers follow their transfers.
     pub fn terms(&self) -> Vec<TermTerms> {
@@ -185,7 +271,7 @@ impl OrderLine {
         }
         let (end, billing, series) = (self.ends().map(|end| end.0), self.billing, self.series);
         let (mut layers, mut ended, mut height) = (Vec::new(), Vec::new(), 0);
-        for (at, quantity) in [(self.start, self.quantity)].into_iter().chain(self.steps()) {
+        for (at, quantity) in self.grants() {
             if quantity > height {
                 layers.push(TermTerms { quantity: quantity - height, start: at.0, end, billing, series });
                 height = quantity;

@@ -10,6 +10,9 @@ use license::{Millis, Policy};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
+/// A longer term is no trial, even without a grace period.
+const LONGEST_TRIAL: u64 = 92 * Millis::DAY;
+
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LineRules {
     /// Only these parts of `policy` count.
@@ -47,7 +50,7 @@ pub fn policy_at<'a>(base: &Policy, lines: impl Iterator<Item = &'a OrderLine>, 
     let last_end = lines.iter().filter_map(|line| line.ends()).filter(|end| *end <= at).max();
     let mut policy = base.clone();
     for (line, rules) in lines.iter().filter_map(|line| Some((line, line.rules.as_ref()?))) {
-        let expired = line.is_over(at) && line.cancelled.is_none();
+        let expired = line.is_over(at) && line.ends() == line.end;
         // While no line runs, the last one still decides what products may do, or else the coming ones.
         let is_nearest = !any_runs && (last_end.is_none() || line.ends() == last_end);
         let in_grace = is_nearest && expired && grace_end(base, line).is_some_and(|end| at < end);
@@ -69,12 +72,23 @@ fn grace_end(base: &Policy, line: &OrderLine) -> Option<Millis> {
 }
 
 impl Book {
-    fn base_policy(&self, tag: &str) -> Policy {
+    /// The policy without the rules of lines.
+    pub(super) fn base_policy(&self, tag: &str) -> Policy {
         self.held.get(tag).map(|license| license.policy.clone()).unwrap_or_default()
     }
 
     pub fn policy(&self, tag: &str, at: Millis) -> Policy {
         policy_at(&self.base_policy(tag), self.lines(tag).map(|(_, line)| line), at)
+    }
+
+    /// Whether a line was sold as a trial, compared with the policy `usual`: an attribute says so, or it is a short term
+    /// of days that has given up the grace period.
+    pub(super) fn is_trial(&self, line: &OrderLine, usual: &Policy) -> bool {
+        let base = self.base_policy(&line.tag);
+        let policy = line.rules.iter().fold(base, |policy, rules| rules.applied_to(policy));
+        let says_so = |policy: &Policy| policy.attributes.values().any(|value| value.eq_ignore_ascii_case("trial"));
+        let is_short = line.anniversary.is_none() && line.end.is_some_and(|end| end <= line.start.plus(LONGEST_TRIAL));
+        (says_so(&policy) && !says_so(usual)) || (is_short && policy.grace() == 0 && usual.grace() > 0)
     }
 
     /// The moments after `now` at which the policy of a license changes, in order.

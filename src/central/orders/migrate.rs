@@ -27,7 +27,7 @@ fn order_terms_of(snapshot: &Snapshot, account: VirtualAccount, change: &mut Cha
         let mut lines: Vec<_> = license.terms.iter().map(|term| OrderLine::new(&license.tag, term)).collect();
         lines.sort_by_key(|line| line.start);
         for mut line in lines {
-            line.series = book.series_before(&line).unwrap_or_else(|| series(&line));
+            line.series = book.line_before(&line).map_or_else(|| series(&line), |before| before.series);
             book.add(vec![line], "takes over the term", change);
         }
     }

@@ -1,5 +1,6 @@
 //! Orders are the truth about what a customer has. The terms in lists, documents and proofs are computed from them.
 
+mod apply;
 mod book;
 mod booking;
 mod catalog_changes;
@@ -14,11 +15,15 @@ mod line;
 mod line_rules;
 mod migrate;
 mod quote;
+mod references;
 mod renew;
+mod replay;
 mod request;
 mod sell;
 mod size;
+mod subscription;
 
+pub use apply::*;
 pub use book::*;
 pub use booking::*;
 pub use catalog_changes::*;
@@ -32,6 +37,8 @@ pub use line::*;
 pub use line_rules::*;
 pub use migrate::*;
 pub use quote::*;
+pub use references::*;
 pub use request::*;
 pub use sell::*;
 pub use size::*;
+pub use subscription::*;

@@ -1,6 +1,7 @@
 //! What a request changes for the customer. A confirmation shows it, and then books exactly that.
 
 use super::{Book, OrderLine};
+use crate::catalog::Catalog;
 use crate::day::Day;
 use crate::fingerprint::fingerprint;
 use documents::TagUsage;
@@ -40,28 +41,30 @@ impl fmt::Display for Effect {
 
 impl Book {
     fn quantity(&self, tag: &str, at: Millis) -> u64 {
-        self.lines(tag).filter(|(_, line)| line.runs(at)).map(|(_, line)| line.level(at)).sum()
+        self.lines(tag).map(|(_, line)| line.granted(at)).sum()
     }
 
-    /// Compares the order at `index` with the book `before` the request.
-    pub(super) fn quote(&self, before: &Self, index: usize, usage: &[TagUsage], now: Millis) -> Quote {
-        let order = &self.orders[index];
-        let old_lines = before.orders.get(index).map_or(&[][..], |old| &old.lines);
+    /// Compares the book with the one `before` the request. `warnings` are those that the request itself has given.
+    pub(super) fn quote(&self, before: &Self, usage: &[TagUsage], mut warnings: Vec<String>, now: Millis) -> Quote {
         let mut moments = BTreeSet::new();
-        let mut warnings = Vec::new();
-        for (n, line) in order.lines.iter().enumerate().filter(|(n, line)| old_lines.get(*n) != Some(line)) {
-            for version in old_lines.get(n).into_iter().chain([line]) {
-                let edges = version.steps().map(|(at, _)| at).chain([now, version.start]).chain(version.ends());
-                moments.extend(edges.map(|at| (&line.tag, at.max(now))));
+        for ((order, n), line) in self.all_lines() {
+            let old = before.orders.get(order).map(|old| &old.lines[n]);
+            if old.is_some_and(|old| old == line || old.tag == line.tag && old.terms() == line.terms()) {
+                continue;
             }
-            warnings.extend(self.gaps(line, now).first().map(|gap| {
+            for version in old.into_iter().chain([line]) {
+                let edges = version.steps().map(|(at, _)| at).chain([now, version.start]).chain(version.ends());
+                moments.extend(edges.map(|at| (&version.tag, at.max(now))));
+            }
+            let gap = self.gaps(line, now).first().map(|gap| {
                 let [first, last] = [gap.start.day(), gap.end.last_day()];
                 format!(
                     "The subscription to {} has a gap from {first} to {last}. A renewal with these days closes it.",
                     line.tag
                 )
-            }));
-            if old_lines.is_empty() {
+            });
+            warnings.extend(gap);
+            if old.is_none() {
                 warnings.extend(before.sale_warnings(line, now));
             }
         }
@@ -82,14 +85,54 @@ impl Book {
                 warnings.push(format!("The rules change for all {after} of {tag} from {from}."));
             }
         }
+        let mut seen = BTreeSet::new();
+        warnings.retain(|warning| seen.insert(warning.clone()));
+        let changed = self
+            .orders
+            .iter()
+            .enumerate()
+            .filter(|(n, order)| before.orders.get(*n).is_none_or(|old| old.lines != order.lines));
+        let lines: Vec<_> = changed.map(|(_, order)| order.row(now).lines).collect();
         // Usage changes with each synchronization. That needs a new confirmation only if it adds a warning.
-        let shown = fingerprint(&(self.account.id, order.row(now).lines, &effects, warnings.len()));
+        let shown = fingerprint(&(self.account.id, lines, &effects, warnings.len()));
         Quote { id: hex::encode(&shown.0[..16]), effects, warnings }
+    }
+
+    /// Says where the rules of the orders that are new since `before` are not those of the catalog.
+    pub(super) fn rule_warnings(&self, before: &Self, catalog: &Catalog) -> Vec<String> {
+        let mut warnings = self.new_exceptions(before);
+        for line in self.orders[before.orders.len()..].iter().flat_map(|order| &order.lines) {
+            let tag = &line.tag;
+            let Some(old) = before.series(line).map(|(_, old)| old).filter(|old| old.tag == *tag).last() else {
+                let rules = line.rules.as_ref().filter(|_| self.policy(tag, line.start) != self.base_policy(tag));
+                warnings.extend(rules.map(|rules| {
+                    let rules = rules.in_words().join("; ");
+                    format!("This order and its renewals have an exception from the catalog for {tag} ({rules}).")
+                }));
+                continue;
+            };
+            let listed = catalog.get(tag).map(|license| license.policy.clone()).unwrap_or_default();
+            if !before.is_trial(old, &listed) {
+                continue;
+            }
+            let as_trial = OrderLine { rules: line.rules.clone(), ..old.clone() };
+            warnings.push(match (self.is_trial(&as_trial, &listed), line.rules.is_some()) {
+                (false, _) => format!("The trial of {tag} ends: the renewal has the rules of the catalog."),
+                (true, true) => format!(
+                    "The renewal of {tag} keeps the rules of the trial. For a paid term, choose the rules of the catalog."
+                ),
+                (true, false) => format!(
+                    "The rules of the trial of {tag} stay, as an exception of this customer. For a paid term, remove \
+                     it with `licraft central catalog follow`."
+                ),
+            });
+        }
+        warnings
     }
 
     fn sale_warnings(&self, new: &OrderLine, now: Millis) -> impl Iterator<Item = String> {
         let tag = &new.tag;
-        let is_renewal = self.lines(tag).any(|(_, line)| line.series == new.series);
+        let is_renewal = self.series(new).next().is_some();
         let past = match new.end {
             Some(end) if end <= now => Some(format!("The term of {tag} has already ended, on {}.", end.last_day())),
             _ if is_renewal && Day::of(new.start) < Day::of(now) => {
@@ -98,7 +141,7 @@ impl Book {
             _ => None,
         };
         let subscribes = self.lines(tag).last().is_some_and(|(_, line)| line.end.is_some());
-        let perpetual = (new.end.is_none() && subscribes)
+        let perpetual = (new.end.is_none() && subscribes && !is_renewal)
             .then(|| format!("This line of {tag} is perpetual, but the last order of it had a term."));
         let is_first = |line: &OrderLine| {
             self.lines(tag).all(|(_, other)| other.series != line.series || other.start >= line.start)
@@ -113,7 +156,8 @@ impl Book {
                 new.start.day()
             )
         });
-        past.into_iter().chain(perpetual).chain(twice)
+        let suspended = new.is_suspended().then(|| format!("{tag} stays suspended until you resume the subscription."));
+        past.into_iter().chain(perpetual).chain(twice).chain(suspended)
     }
 }
 

@@ -1,11 +1,14 @@
 //! Renews orders. The lines of a subscription form a series, in which no two terms overlap.
 
-use super::{Book, Length, OrderLine, Place, Renewal, check_line};
+use super::{Book, Length, OrderLine, Place, Renewal, RenewalRules, check_line};
 use crate::day::Day;
 use crate::refusal::{Result, invalid, refused};
 use crate::store::Change;
 use documents::RefusalReason;
 use license::Millis;
+
+/// Months differ by this much, so a renewal that is no longer than this only repeats its term.
+const SAME_LENGTH: u64 = 3 * Millis::DAY;
 
 /// The time between two terms of a series.
 pub(super) struct Gap<'a> {
@@ -29,13 +32,16 @@ impl Book {
             if let Some(line) = self.fill_gap(place, renewal, change.now)? {
                 lines.push(line);
             } else if let Some(paid_until) = old.end.filter(|_| old.cancelled.is_none()) {
-                lines.push(next_term(old, paid_until, renewal, change.now)?);
+                lines.push(self.take_next_term(newest, paid_until, renewal, change.now)?);
             } else if newest != place {
                 obstacle = format!("order {}, the last renewal of {id}", self.orders[newest.0].id());
             }
         }
         if lines.is_empty() {
-            let message = format!("{obstacle}: what is perpetual or cancelled cannot be renewed; add a new order");
+            let message = format!(
+                "{obstacle}: what is perpetual or cancelled cannot be renewed; add a new order, or continue a cancelled \
+                 subscription with `licraft central subscription renew`"
+            );
             return Err(refused(RefusalReason::InUse, message));
         }
         if request.quantity.is_some() && lines.len() > 1 {
@@ -46,8 +52,7 @@ impl Book {
 
     /// The gaps in the series of `line` that are not yet past, in order.
     pub(super) fn gaps(&self, line: &OrderLine, now: Millis) -> Vec<Gap<'_>> {
-        let series =
-            self.lines(&line.tag).map(|(place, _)| self.line(place)).filter(|other| other.series == line.series);
+        let series = self.series(line).map(|(place, _)| self.line(place));
         let (void, mut terms): (Vec<_>, Vec<_>) = series.partition(|other| other.is_void());
         terms.sort_by_key(|term| term.start);
         let gaps = terms.windows(2).filter_map(|pair| {
@@ -61,11 +66,13 @@ impl Book {
     }
 
     /// A renewal goes into the gap that has its first day. Without a first day, it replaces a refunded one if it fits.
-    fn fill_gap(&self, place: Place, renewal: &Renewal, now: Millis) -> Result<Option<OrderLine>> {
+    pub(super) fn fill_gap(&self, place: Place, renewal: &Renewal, now: Millis) -> Result<Option<OrderLine>> {
         let is_meant =
             |gap: &Gap| renewal.first_day.map_or(gap.is_refunded, |day| gap.start < day.end() && day.start() < gap.end);
         let Some(gap) = self.gaps(self.line(place), now).into_iter().find(is_meant) else { return Ok(None) };
-        let line = next_term(gap.previous, gap.start, renewal, now)?;
+        // What a cancellation has cut off does not come back.
+        let previous = OrderLine { changes: gap.previous.steps().collect(), next_tag: None, ..gap.previous.clone() };
+        let line = self.next_term(&previous, gap.start, renewal, now)?;
         let fits = line.end <= Some(gap.end);
         if !fits && renewal.first_day.is_some() {
             let message = format!(
@@ -78,34 +85,55 @@ impl Book {
         }
         Ok(fits.then_some(line))
     }
-}
 
-/// The line that renews `old`, with the same rules.
-fn next_term(old: &OrderLine, paid_until: Millis, renewal: &Renewal, now: Millis) -> Result<OrderLine> {
-    let tag = &old.tag;
-    let too_early =
-        |field| invalid(field, format!("{tag} is already ordered until {}; choose a later day", paid_until.last_day()));
-    if renewal.first_day.is_some_and(|day| day < Day::of(paid_until)) {
-        return Err(too_early("first day"));
+    /// The line that renews the one at `place`. It takes over what was planned for it.
+    pub(super) fn take_next_term(
+        &mut self,
+        place: Place,
+        paid_until: Millis,
+        renewal: &Renewal,
+        now: Millis,
+    ) -> Result<OrderLine> {
+        let line = self.next_term(self.line(place), paid_until, renewal, now)?;
+        self.line_mut(place).hand_over();
+        Ok(line)
     }
-    let start = renewal.first_day.map_or(paid_until, Day::start).max(paid_until);
-    let length = Length::of(renewal.order.last_day, renewal.order.days, renewal.months, renewal.years)?;
-    let end = length.end_after(start, old.anniversary)?;
-    let end =
-        end.ok_or_else(|| invalid("last day", "a renewal needs its last day, or a number of days, months or years"))?;
-    if end <= paid_until {
-        return Err(too_early("last day"));
-    }
-    if end <= now && renewal.first_day.is_none() {
-        let [first, last, today] = [start.day(), end.last_day(), now.day()];
-        let message = format!(
-            "this renewal of {tag} would cover only past days, {first} to {last}. Set its first day: {today} to start \
+
+    fn next_term(&self, old: &OrderLine, paid_until: Millis, renewal: &Renewal, now: Millis) -> Result<OrderLine> {
+        let tag = &old.tag;
+        let too_early = |field| {
+            invalid(field, format!("{tag} is already ordered until {}; choose a later day", paid_until.last_day()))
+        };
+        if renewal.first_day.is_some_and(|day| day < Day::of(paid_until)) {
+            return Err(too_early("first day"));
+        }
+        let start = renewal.first_day.map_or(paid_until, Day::start).max(paid_until);
+        let length = Length::of(renewal.order.last_day, renewal.order.days, renewal.months, renewal.years)?;
+        let end = length.end_after(start, old.anniversary)?;
+        let end = end
+            .ok_or_else(|| invalid("last day", "a renewal needs its last day, or a number of days, months or years"))?;
+        if end <= paid_until {
+            return Err(too_early("last day"));
+        }
+        if end <= now && renewal.first_day.is_none() {
+            let [first, last, today] = [start.day(), end.last_day(), now.day()];
+            let message = format!(
+                "this renewal of {tag} would cover only past days, {first} to {last}. Set its first day: {today} to start \
              today, or {first} to book the past days"
-        );
-        return Err(invalid("first day", message));
+            );
+            return Err(invalid("first day", message));
+        }
+        let anniversary = length.anniversary(start, old.anniversary);
+        let mut line = OrderLine { end: Some(end), cancelled: None, anniversary, ..old.continued_from(start) };
+        line.quantity = renewal.order.quantity.unwrap_or(line.quantity);
+        check_line(line.quantity, start, Some(end))?;
+        line.set_license(old.next_tag.as_ref().unwrap_or(tag));
+        let is_longer =
+            anniversary.is_some() || end.0 - start.0 > paid_until.0.saturating_sub(old.start.0) + SAME_LENGTH;
+        let ends_trial = is_longer && self.is_trial(old, &self.base_policy(tag));
+        if renewal.rules.map_or(ends_trial, |rules| rules == RenewalRules::Catalog) {
+            line.rules = None;
+        }
+        Ok(line)
     }
-    let quantity = renewal.order.quantity.unwrap_or(old.level(paid_until));
-    check_line(quantity, start, Some(end))?;
-    let anniversary = length.anniversary(start, old.anniversary);
-    Ok(OrderLine { quantity, start, end: Some(end), changes: Vec::new(), cancelled: None, anniversary, ..old.clone() })
 }

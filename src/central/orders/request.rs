@@ -2,6 +2,7 @@
 
 use crate::catalog::PolicyChange;
 use crate::day::Day;
+use crate::moment;
 use documents::BillingKind;
 use license::Millis;
 use schemars::JsonSchema;
@@ -33,8 +34,10 @@ pub struct NewLine {
     pub tag: String,
     pub quantity: u64,
     /// `None`: now.
+    #[serde(default, deserialize_with = "moment::first_day")]
     pub first_day: Option<Day>,
     /// Without it and without a length, the line is perpetual.
+    #[serde(default, deserialize_with = "moment::last_day")]
     pub last_day: Option<Day>,
     /// The length of the term. The first day counts.
     pub days: Option<u64>,
@@ -67,6 +70,7 @@ pub struct RenewOrder {
     /// Lines are numbered from 1. `None`: all that have a last day and are not cancelled.
     pub line: Option<u64>,
     /// Either this or a length is needed.
+    #[serde(default, deserialize_with = "moment::last_day")]
     pub last_day: Option<Day>,
     pub days: Option<u64>,
     /// `None`: that of the old line on its last day.
@@ -82,7 +86,9 @@ pub struct ChangeOrder {
     pub line: Option<u64>,
     pub quantity: Option<u64>,
     /// The first day with the new quantity. `None` or today: now.
+    #[serde(default, deserialize_with = "moment::first_day")]
     pub from: Option<Day>,
+    #[serde(default, deserialize_with = "moment::last_day")]
     pub last_day: Option<Day>,
 }
 
@@ -93,6 +99,7 @@ pub struct CancelOrder {
     /// `None`: all.
     pub line: Option<u64>,
     /// The first day without the licenses. `None` or today: now.
+    #[serde(default, deserialize_with = "moment::next_midnight")]
     pub from: Option<Day>,
 }
 
@@ -119,10 +126,14 @@ pub struct SetLicense {
     pub name: Option<String>,
     /// Of the term with this end and billing. 0 cancels that term, or all terms if no end is given.
     pub quantity: Option<u64>,
+    #[serde(default, deserialize_with = "moment::first_day")]
     pub first_day: Option<Day>,
+    #[serde(default, deserialize_with = "moment::last_day")]
     pub last_day: Option<Day>,
     /// Instead of the days: the first moment of the term, and the first one after it.
+    #[serde(default, deserialize_with = "moment::term_start")]
     pub term_start: Option<Millis>,
+    #[serde(default, deserialize_with = "moment::term_end")]
     pub term_end: Option<Millis>,
     pub billing: Option<BillingKind>,
     pub export_controlled: Option<bool>,

@@ -1,10 +1,12 @@
-//! Renames a customer or a virtual account, and sets the offline terms of a virtual account.
+//! The small forms of a customer's page: names, details, moves and offline terms.
 
 use super::customer::{page_of, place};
-use super::values::number;
+use super::values::{number, text};
 use super::{Answer, App, Viewer, entered};
-use crate::api::AdminRequest;
+use crate::api::{AdminRequest, CustomerKey, CustomerRequest};
+use crate::customers::Destination;
 use crate::servers::{OFFLINE_DAYS, OfflineTerms};
+use crate::store::CustomerDetails;
 use axum::extract::State;
 use axum::http::Uri;
 use axum::response::Response;
@@ -20,6 +22,8 @@ pub fn routes() -> Router<Arc<App>> {
     Router::new()
         .route("/customer/rename", get(show_rename).merge(post(rename)))
         .route("/customer/offline", get(show_offline).merge(post(set_offline)))
+        .route("/customer/details", get(show_details).merge(post(set_details)))
+        .route("/customer/move", get(show_move).merge(post(move_site)))
 }
 
 fn names(uri: &Uri) -> [String; 2] {
@@ -52,6 +56,81 @@ async fn rename(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer
     };
     let Err(problem) = app.shared.admin(viewer.caller(), request).await else { return Ok(see_other(&back)) };
     rename_page(&viewer, &uri, entered(form, problem))
+}
+
+pub async fn details(app: &App, viewer: &Viewer, name: &str) -> Result<CustomerDetails, Response> {
+    let name = name.to_owned();
+    Ok(app.read(viewer, move |snapshot, caller| snapshot.smart_account_for(caller, &name)).await?.details)
+}
+
+pub fn detail_fields(of: CustomerDetails) -> [Field; 2] {
+    [
+        field("external-id", "External ID")
+            .about("external id")
+            .value(of.external_id.unwrap_or_default())
+            .hint("Optional. The customer's ID in your billing system."),
+        field("contact", "Contact").value(of.contact.unwrap_or_default()).hint("Optional, such as an email address."),
+    ]
+}
+
+pub fn entered_details(form: &Form) -> CustomerDetails {
+    CustomerDetails { external_id: Some(form.text("external-id")), contact: Some(form.text("contact")) }
+}
+
+async fn details_page(app: &App, viewer: &Viewer, uri: &Uri, entered: Entered) -> Answer {
+    let smart = query(uri, "smart");
+    let form = Fields::new("", "", "Save", detail_fields(details(app, viewer.operator()?, &smart).await?)).editing();
+    let shell = viewer.shell("/customers", &format!("Details of {smart}")).entered(entered);
+    Ok(shell.form(form.cancel(&page_of(&smart))).page())
+}
+
+async fn show_details(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>, uri: Uri) -> Answer {
+    details_page(&app, &viewer, &uri, Entered::default()).await
+}
+
+async fn set_details(
+    State(app): State<Arc<App>>,
+    Extension(viewer): Extension<Viewer>,
+    uri: Uri,
+    mut form: Form,
+) -> Answer {
+    let smart = query(&uri, "smart");
+    let _lock = app.edits.lock("details", &smart).await;
+    if let Err(error) = merge(&detail_fields(details(&app, viewer.operator()?, &smart).await?), &mut form) {
+        return details_page(&app, &viewer, &uri, Entered::refused(form, error)).await;
+    }
+    let request = CustomerRequest::SetDetails(CustomerKey::Name(smart.clone()), entered_details(&form));
+    let Err(problem) = app.shared.request(viewer.caller(), request.into()).await else {
+        return Ok(see_other(&page_of(&smart)));
+    };
+    details_page(&app, &viewer, &uri, entered(form, problem)).await
+}
+
+fn move_page(viewer: &Viewer, uri: &Uri, entered: Entered) -> Answer {
+    let [smart, va] = names(uri);
+    let fields = [
+        field("to", "New customer").about("smart account").required().hint("The name of an existing customer."),
+        field("name", "Name of the virtual account there").about("virtual account").value(&va).required(),
+    ];
+    let form = Fields::new("", "", "Move", fields).says(
+        "The virtual account keeps its server, orders and exceptions. From then on, only the users of the new customer \
+         see it.",
+    );
+    let shell = viewer.operator()?.shell("/customers", &format!("Move {smart}/{va}")).entered(entered);
+    Ok(shell.form(form.cancel(&page_of(&smart))).page())
+}
+
+async fn show_move(Extension(viewer): Extension<Viewer>, uri: Uri) -> Answer {
+    move_page(&viewer, &uri, Entered::default())
+}
+
+async fn move_site(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>, uri: Uri, form: Form) -> Answer {
+    let [smart_account, virtual_account] = names(&uri);
+    let destination = Destination { to: form.text("to"), name: text(&form, "name") };
+    let back = page_of(&destination.to);
+    let request = CustomerRequest::Move { smart_account, virtual_account, destination };
+    let Err(problem) = app.shared.request(viewer.caller(), request.into()).await else { return Ok(see_other(&back)) };
+    move_page(&viewer, &uri, entered(form, problem))
 }
 
 async fn offline_fields(app: &App, viewer: &Viewer, uri: &Uri) -> Result<[Field; 2], Response> {

@@ -1,7 +1,7 @@
 //! The page of one customer. It has the first rows of each list; a long list also has a page of its own.
 
 use super::accounts::customer;
-use super::{Answer, App, Viewer, accounts, connect, not_found, orders, registrations, servers};
+use super::{Answer, App, Viewer, account_forms, accounts, connect, not_found, orders, registrations, servers};
 use crate::customers::{AccountRow, Customer, customer_history, show_customer};
 use axum::Extension;
 use axum::extract::{Path, State};
@@ -108,6 +108,7 @@ fn sites(of: &Customer, viewer: &Viewer) -> List {
             verb("New code", "/accounts/new"),
             verb("Offline terms", "/customer/offline"),
             verb("Rename", "/customer/rename"),
+            verb("Move", "/customer/move"),
         ]
         .into_iter()
         .flatten();
@@ -172,10 +173,17 @@ pub async fn show(State(app): State<Arc<App>>, Extension(viewer): Extension<View
         ("New virtual account", "/accounts/new"),
         ("New user", "/users"),
         ("Rename", "/customer/rename"),
+        ("Edit details", "/customer/details"),
     ];
     let verbs = verbs.map(|(text, path)| Verb::link(text, href(path, [("smart", &*found.name)])));
     let mut shell = viewer.shell("/customers", &found.name).lead(summary(&found));
     shell.crumb = link("Customers", "/customers");
+    let details = account_forms::details(&app, &viewer, &found.name).await?;
+    let facts = [("External ID", details.external_id), ("Contact", details.contact)];
+    let facts: Vec<_> = facts.into_iter().filter_map(|(name, text)| Some((name, Cell::from(text?)))).collect();
+    if !facts.is_empty() {
+        shell = shell.facts(facts);
+    }
     for List { title, empty, columns, rows } in lists(&app, &viewer, &found).await? {
         let all = format!("/customer/~{}/{}", segment(&found.name), title.to_lowercase());
         let more = (rows.len() > SHOWN).then(|| link(format!("Show all {}", number(rows.len())), all).class("links"));

@@ -4,7 +4,7 @@ use super::accounts::customer;
 use super::{Answer, App, Viewer, accounts, sorted_by};
 use crate::caller::Caller;
 use crate::customers::{AccountRow, accounts_by_customer};
-use crate::store::Snapshot;
+use crate::store::{Snapshot, WithDetails};
 use axum::Extension;
 use axum::extract::State;
 use axum::http::Uri;
@@ -21,9 +21,12 @@ const COLUMNS: &[Column] = &[
     numbers("Missing"),
     column("Next Change"),
     numbers("Servers"),
+    column("External ID").optional(),
+    column("Contact").optional(),
 ];
 
-fn row(accounts: &[AccountRow], tag: &str, viewer: &Viewer) -> Row {
+fn row(of: &WithDetails<Vec<AccountRow>>, tag: &str, viewer: &Viewer) -> Row {
+    let WithDetails { record: accounts, details } = of;
     let name = accounts[0].smart_account.as_str();
     let purchased =
         accounts.iter().flat_map(|account| account.purchased.values().copied()).fold(0, u64::saturating_add);
@@ -35,18 +38,19 @@ fn row(accounts: &[AccountRow], tag: &str, viewer: &Viewer) -> Row {
     let missing = if missing > 0 { Cell::from(missing).class("short") } else { missing.into() };
     let servers = accounts.iter().filter(|account| account.server.is_some()).count();
     let order = viewer.is_operator().then(|| Verb::link("Order", href("/orders/new", [("smart", name), ("tag", tag)])));
-    Row::new(cells![customer(name, name), purchased, in_use, missing, next.map(|(at, _)| at.day()), servers], order)
+    let totals = cells![customer(name, name), purchased, in_use, missing, next.map(|(at, _)| at.day()), servers];
+    Row::new([totals, cells![details.external_id.as_ref(), details.contact.as_ref()]].concat(), order)
 }
 
 /// The same list is the first step of a new order. There, `show` carries the chosen tag through searches and pages.
 pub async fn show(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>, uri: Uri) -> Answer {
     let asked = sorted_by(&uri, "Customer");
-    let row = |own: Vec<AccountRow>| row(&own, asked.filter("show"), &viewer);
+    let row = |own: WithDetails<Vec<AccountRow>>| row(&own, asked.filter("show"), &viewer);
     let search = asked.search.clone();
     let list =
         move |snapshot: &Snapshot, caller: &Caller, window| accounts_by_customer(snapshot, caller, &search, window);
     let table = app.table(&viewer, &asked, (COLUMNS, "Customer"), list, row).await?;
-    let table = table.search("Customer").empty("No customers yet.").counting_all();
+    let table = table.search("Name, external ID or contact").empty("No customers yet.").counting_all();
     let shell = match uri.path() {
         "/customers" => accounts::frame(&viewer, "/customers", "Customers"),
         _ => viewer

@@ -60,11 +60,11 @@ fn file_form(title: &'static str) -> Fields {
 
 fn start(viewer: &Viewer, error: Option<String>) -> Answer {
     let kinds = [
-        cells!["A customer", "Customer", "Virtual account, Customer ID, Virtual account ID"],
+        cells!["A customer", "Customer", "Virtual account, External ID, Contact, Customer ID, Virtual account ID"],
         cells![
             "An order line",
             "Customer, License, Quantity",
-            "Virtual account, Reference, License name, First day, Last day (or Days, Months, Years), Billing"
+            "Virtual account, Reference, License name, First day, Last day (or Days, Months, Years), Billing, Status"
         ],
         cells!["A legacy license", "Serial number or SHA-256, License, Quantity", "Customer, License name, Last day"],
     ];

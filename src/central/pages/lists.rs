@@ -3,7 +3,7 @@
 use super::accounts::customer;
 use super::{Answer, App, Viewer};
 use crate::caller::Caller;
-use crate::events::{AuditRow, events_after, last_audit, list_audit};
+use crate::events::{AuditRow, last_audit, list_audit, plain_events_after};
 use crate::orders::list_changes;
 use crate::servers::{MeterSum, latest_metered};
 use crate::store::{CentralEvent, Order, Page, Snapshot, Window};
@@ -58,7 +58,7 @@ pub async fn changes(State(app): State<Arc<App>>, Extension(viewer): Extension<V
         app.read(&viewer, |snapshot, caller| list_changes(snapshot, caller, (None, None, None), NEWEST)).await?;
     let columns = ["By", "License", "Change"];
     let shell = super::orders::frame(&viewer, "/orders/changes");
-    let shell = newest(shell, orders.len() as u64 >= NEWEST, "licraft central order list");
+    let shell = newest(shell, orders.len() as u64 >= NEWEST, "licraft central order changes");
     Ok(show(shell, &uri, columns, orders.into_iter().map(order).collect()))
 }
 
@@ -99,7 +99,7 @@ pub async fn usage(State(app): State<Arc<App>>, Extension(viewer): Extension<Vie
 }
 
 pub async fn events(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>, uri: Uri) -> Answer {
-    let events = app.read(viewer.operator()?, |snapshot, _| events_after(snapshot, 0, u64::MAX)).await?;
+    let events = app.read(viewer.operator()?, |snapshot, _| plain_events_after(snapshot, 0, u64::MAX)).await?;
     let row = |event: CentralEvent| {
         let of = [event.account.as_str(), &event.server].join(" ").trim().to_owned();
         Row { time: Time(event.at), who: of.into(), what: event.kind.into(), about: event.message }

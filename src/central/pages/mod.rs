@@ -29,6 +29,7 @@ mod servers;
 mod sessions;
 mod settings;
 mod sign_in;
+mod subscriptions;
 mod two_factor;
 mod values;
 mod webhooks;
@@ -250,6 +251,9 @@ pub fn router(shared: Shared, clock: Clock, tasks: &mut JoinSet<()>) -> Router {
     // An upload uses an attempt of its source, as a document over the network does.
     let upload = post(files::answer).layer::<_, Infallible>(from_fn_with_state(shared, limit));
     let upload = upload.layer(DefaultBodyLimit::max(MAX_UPLOAD));
+    let subscription_forms = subscriptions::Action::ALL.into_iter().fold(Router::new(), |router, action| {
+        router.route(action.path(), get(order_forms::show).merge(post(order_forms::send)))
+    });
     let signed_in = Router::new()
         .route("/", get(accounts::overview))
         .route("/accounts", get(accounts::show))
@@ -275,6 +279,7 @@ pub fn router(shared: Shared, clock: Clock, tasks: &mut JoinSet<()>) -> Router {
         .route("/orders/renew", get(order_forms::show).merge(post(order_forms::send)))
         .route("/orders/change", get(order_forms::show).merge(post(order_forms::send)))
         .route("/orders/cancel", get(order_forms::show).merge(post(order_forms::send)))
+        .merge(subscription_forms)
         .route("/orders/show", get(orders::one))
         .route("/orders/changes", get(lists::changes))
         .route("/servers", get(servers::show).merge(post(servers::act)))

@@ -1,8 +1,10 @@
 //! New customers with their registration codes.
 
+use super::account_forms::{detail_fields, entered_details};
 use super::customer::{named, page_of};
 use super::{Answer, App, Viewer, connect, entered};
-use crate::api::AdminRequest;
+use crate::api::{AdminRequest, CustomerRequest, Request};
+use crate::store::CustomerDetails;
 use axum::Extension;
 use axum::extract::State;
 use axum::http::Uri;
@@ -37,7 +39,8 @@ fn customer_page(viewer: &Viewer, uri: &Uri, entered: Entered) -> Answer {
             .required()
             .hint("A site or a department. One on-prem account can use it."),
     ];
-    let form = Fields::new("", "", "Create", fields).says(
+    let details = detail_fields(CustomerDetails::default()).into_iter().filter(|_| smart.is_empty());
+    let form = Fields::new("", "", "Create", fields.into_iter().chain(details)).says(
         "This creates a registration code for the customer's server. If the accounts already exist, only a new \
          code is created.",
     );
@@ -58,8 +61,13 @@ pub async fn customer(
     // If this fails for another reason than a new name, so does the next request.
     let found = named(&app, viewer.operator()?, &smart).await.unwrap_or_default();
     let known = found.accounts.iter().any(|row| row.virtual_account.as_ref() == Some(&va));
-    let create = (!known)
-        .then(|| AdminRequest::CreateAccount { smart_account: smart.clone(), virtual_accounts: vec![va.clone()] });
+    let virtual_accounts = vec![va.clone()];
+    let has_details = ["external-id", "contact"].iter().any(|name| !form.text(name).is_empty());
+    let create: Option<Request> = if has_details {
+        Some(CustomerRequest::Add { name: smart.clone(), virtual_accounts, details: entered_details(&form) }.into())
+    } else {
+        (!known).then(|| AdminRequest::CreateAccount { smart_account: smart.clone(), virtual_accounts }.into())
+    };
     let register = AdminRequest::CreateRegistration {
         smart_account: smart.clone(),
         virtual_account: va.clone(),
@@ -67,8 +75,8 @@ pub async fn customer(
         key: Digest(code.key().0),
         days: CODE_DAYS,
     };
-    for request in create.into_iter().chain([register]) {
-        if let Err(problem) = app.shared.admin(viewer.caller(), request).await {
+    for request in create.into_iter().chain([register.into()]) {
+        if let Err(problem) = app.shared.request(viewer.caller(), request).await {
             return customer_page(&viewer, &uri, entered(form, problem));
         }
     }

@@ -10,28 +10,35 @@ use web::shell::Shell;
 use web::table::{Table, column, numbers, sentences};
 use web::view::{Badge, Tone};
 
-fn row(effect: &Effect) -> Vec<Cell> {
-    let words = |rules: &[String]| if rules.is_empty() { "default rules".to_owned() } else { rules.join("; ") };
-    let rules_before =
-        (effect.rules_before != effect.rules_after).then(|| format!("Before: {}", words(&effect.rules_before)));
-    cells![
-        &effect.tag,
-        effect.from.to_string(),
-        effect.before,
-        effect.after,
-        Cell::from(words(&effect.rules_after)).below(rules_before)
-    ]
+/// `previous` is the row above. Rules that it has already named are left out.
+fn row(effect: &Effect, previous: Option<&Effect>) -> Vec<Cell> {
+    let words = |rules: &[String]| {
+        if rules.is_empty() { "Default: overage has no limit".to_owned() } else { rules.join("; ") }
+    };
+    let is_known = previous.is_some_and(|above| above.tag == effect.tag && above.rules_after == effect.rules_after);
+    let has_changed = effect.rules_before != effect.rules_after;
+    let rules = (!is_known).then(|| {
+        Cell::from(words(&effect.rules_after))
+            .below(has_changed.then(|| format!("Before: {}", words(&effect.rules_before))))
+    });
+    cells![&effect.tag, effect.from.to_string(), effect.before, effect.after, rules]
 }
 
 pub fn page(mut shell: Shell, preview: &OrderReply, form: Fields) -> Response {
     shell.crumb = customer::place(&preview.order.smart_account, &preview.order.virtual_account);
-    shell = shell.lead("Review the result before you confirm. Nothing has been changed yet.");
+    // The other lines say what the table does.
+    shell = shell.lead(preview.done.lines().next());
     if let Some(quote) = &preview.quote {
         for warning in &quote.warnings {
             shell = shell.part(Some(Cell::from(Badge(Tone::Warn, "Warning")).and(warning).class("caution")));
         }
+        let changes = quote.effects.iter().filter(|one| one.before != one.after || one.rules_before != one.rules_after);
+        let previous = [None].into_iter().chain(changes.clone().map(Some));
+        let rows = changes.zip(previous).map(|(effect, previous)| row(effect, previous));
         let columns = [column("License"), column("From"), numbers("Before"), numbers("After"), sentences("Rules")];
-        shell = shell.table(Table::small(&columns, quote.effects.iter().map(row)).empty("Nothing changes."));
+        shell = shell.table(Table::small(&columns, rows).empty("No quantity changes."));
     }
-    shell.form(form.says("The customer's server receives the change at its next synchronization.")).page()
+    let says = "Nothing has been changed yet. After you confirm, the customer's server receives the change at its next \
+                synchronization.";
+    shell.form(form.says(says)).page()
 }

@@ -2,7 +2,7 @@
 
 use super::orders::{named, page_of};
 use super::values::{confirmed, number, text, value};
-use super::{Answer, App, Viewer, customer, entered, order_confirmation, unexpected};
+use super::{Answer, App, Viewer, customer, entered, order_confirmation, subscriptions, unexpected};
 use crate::api::{AdminReply, AdminRequest};
 use crate::catalog::{Catalog, PolicyChange, load_catalog};
 use crate::customers::Customer;
@@ -27,12 +27,12 @@ use web::view::see_other;
 
 /// The fields of all four forms, apart from the lines of a new order. The confirmation carries them along.
 const NAMES: &str = "smart place reference quantity first last days months years perpetual billing over-use grace \
-                     versions maintenance line from";
+                     versions maintenance line from rules at-term-end";
 /// The most lines in the form of a new order, and where its button for one more line sends it.
 const MAX_LINES: usize = 25;
 const ADD_LINE: &str = "/orders/new?add=line";
 /// With a larger catalog, the tag is typed, so that the page stays small.
-const MAX_CHOICES: usize = 500;
+pub const MAX_CHOICES: usize = 500;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Action {
@@ -40,6 +40,7 @@ enum Action {
     Renew,
     Change,
     Cancel,
+    Subscription(subscriptions::Action),
 }
 
 impl Action {
@@ -48,7 +49,7 @@ impl Action {
             "/orders/renew" => Self::Renew,
             "/orders/change" => Self::Change,
             "/orders/cancel" => Self::Cancel,
-            _ => Self::Add,
+            path => subscriptions::Action::at(path).map_or(Self::Add, Self::Subscription),
         }
     }
 
@@ -58,19 +59,20 @@ impl Action {
             Self::Renew => "Renew order",
             Self::Change => "Change order",
             Self::Cancel => "Remove licenses",
+            Self::Subscription(action) => action.button(),
         }
     }
 }
 
-fn quantity() -> Field {
+pub fn quantity() -> Field {
     field("quantity", "Quantity").number(1, MAX_COUNT, "")
 }
 
-fn last_day(label: &str) -> Field {
+pub fn last_day(label: &str) -> Field {
     field("last", label).about("last day").kind("date").hint("The term includes this day (UTC).")
 }
 
-fn length() -> [Field; 3] {
+pub fn length() -> [Field; 3] {
     let units = [("years", "Years"), ("months", "Or months"), ("days", "Or days")];
     side_by_side(units.map(|(name, label)| field(name, label).kind("number").with("min", 1)))
 }
@@ -116,7 +118,15 @@ async fn read_catalog(app: &App, viewer: &Viewer) -> Result<Catalog, Response> {
     app.read(viewer.operator()?, |snapshot, _| load_catalog(snapshot)).await
 }
 
-fn reference() -> Field {
+pub fn renewal_rules() -> Field {
+    field("rules", "Rules").select([
+        ("", "Those of the last term, unless a trial ends"),
+        ("keep", "Those of the last term"),
+        ("catalog", "Those of the catalog"),
+    ])
+}
+
+pub fn reference() -> Field {
     field("reference", "Reference").hint("Optional, such as an invoice number. Each reference is processed only once.")
 }
 
@@ -170,7 +180,7 @@ fn order_form(action: Action, order: &OrderRow, uri: &Uri) -> (String, Fields) {
     let line = field("line", "Line").select(all.into_iter().chain(lines)).value(query(uri, "line"));
     let from = |label| field("from", label).kind("date").hint("Leave empty to apply it now.");
     let (verb, says, own) = match action {
-        Action::Add | Action::Renew => (
+        Action::Add | Action::Renew | Action::Subscription(_) => (
             "Renew",
             "The new order starts when this order or its latest renewal expires.",
             length()
@@ -182,6 +192,7 @@ fn order_form(action: Action, order: &OrderRow, uri: &Uri) -> (String, Fields) {
                         .kind("date")
                         .hint("For a late renewal. By default, the renewal starts the day after the last term."),
                     quantity().hint("Defaults to the quantity at the end of this order or its latest renewal."),
+                    renewal_rules(),
                 ])
                 .collect(),
         ),
@@ -226,6 +237,12 @@ async fn form_page(app: &App, viewer: &Viewer, uri: &Uri, entered: Entered) -> A
                 .says("This order adds to the customer's existing licenses.")
                 .or((lines < MAX_LINES).then_some(("Add a line", ADD_LINE)));
             (link(&smart, &back), (format!("New order for {smart}"), form))
+        }
+        Action::Subscription(action) => {
+            let subscription = subscriptions::named(app, viewer, uri).await?;
+            let first = &subscription.orders[0];
+            let catalog = read_catalog(app, viewer).await?;
+            (customer::place(&first.smart_account, &first.virtual_account), action.form(&subscription, &catalog))
         }
         action => {
             let order = named(app, viewer, uri).await?.order;
@@ -296,10 +313,12 @@ fn request(form: &Form, uri: &Uri, catalog: &Catalog) -> Result<OrderAction, Pro
                 first_day: value(form, "first")?,
                 months: number(form, "months")?,
                 years: number(form, "years")?,
+                rules: value(form, "rules")?,
             },
         ),
         Action::Change => OrderAction::Change(order, ChangeOrder { reference, line, quantity, from, last_day }),
         Action::Cancel => OrderAction::Cancel(order, CancelOrder { reference, line, from }),
+        Action::Subscription(action) => OrderAction::Subscription(order, action.request(form)?),
     })
 }
 
@@ -333,6 +352,6 @@ pub async fn send(State(app): State<Arc<App>>, Extension(viewer): Extension<View
     let more_lines: Vec<_> = (2..=line_count(&form)).flat_map(line_names).collect();
     let names = format!("{NAMES} tag {}", more_lines.join(" "));
     let quote = preview.quote.as_ref().map(|quote| quote.id.as_str());
-    let fields = confirmed(&form, &names, Action::of(&uri).button(), &preview.done, quote).cancel(&back(&uri, &form));
+    let fields = confirmed(&form, &names, Action::of(&uri).button(), "", quote).cancel(&back(&uri, &form));
     Ok(order_confirmation::page(shell, &preview, fields))
 }

@@ -1,10 +1,10 @@
 //! The order book, and the page of one order.
 
 use super::accounts::customer;
-use super::{Answer, App, Viewer};
+use super::{Answer, App, Viewer, subscriptions};
 use crate::caller::Caller;
 use crate::orders::{FindOrders, LineRow, OrderReply, OrderRow, list_order_lines, order_book, show_order};
-use crate::store::{Page, Snapshot};
+use crate::store::{Page, Snapshot, WithDetails};
 use axum::Extension;
 use axum::extract::State;
 use axum::http::Uri;
@@ -44,6 +44,7 @@ pub fn line_cells(line: &LineRow) -> Vec<Cell> {
         "active" => Badge(Tone::Good, "Active"),
         "future" => Badge(Tone::Plain, "Future"),
         "cancelled" => Badge(Tone::Warn, "Cancelled"),
+        "suspended" => Badge(Tone::Bad, "Suspended"),
         _ => Badge(Tone::Plain, "Ended"),
     };
     let quantity = Cell::from(line.quantity).below(line.plans_in_words());
@@ -57,38 +58,54 @@ fn customer_of(order: &OrderRow) -> Cell {
 }
 
 fn columns() -> Vec<Column> {
-    let for_import =
-        ["Virtual Account", "Customer ID", "Virtual Account ID", "Next"].map(|title| column(title).optional());
+    let for_import = ["Virtual Account", "Customer ID", "Virtual Account ID", "Next", "External ID", "Contact"]
+        .map(|title| column(title).optional());
     [&["Order", "Reference", "Customer"].map(column), LINE, &for_import].concat()
 }
 
 /// For an order with one line; see [`OrderRow::split`].
-fn row(order: OrderRow) -> Row {
+fn row(WithDetails { record: order, details }: WithDetails<OrderRow>) -> Row {
     let head = cells![link(&order.id, page_of(&order.id)), order.reference.as_ref(), customer_of(&order)];
     let [customer_id, account_id] =
         [order.smart_account_id, order.virtual_account_id].map(|id| id.map(|id| id.to_string()));
     let line = &order.lines[0];
-    [head, line_cells(line), cells![&order.virtual_account, customer_id, account_id, line.plans_in_words()]]
-        .concat()
-        .into()
+    [
+        head,
+        line_cells(line),
+        cells![&order.virtual_account, customer_id, account_id, line.plans_in_words()],
+        cells![details.external_id, details.contact],
+    ]
+    .concat()
+    .into()
 }
 
 pub fn table_of(orders: Vec<OrderRow>) -> Table {
-    Table::small(&columns(), orders.into_iter().flat_map(OrderRow::split).map(row))
+    Table::small(&columns(), orders.into_iter().flat_map(OrderRow::split).map(|order| row(order.into())))
 }
 
 pub async fn all(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>, uri: Uri) -> Answer {
     let asked = Asked::read(&uri);
     let status = asked.filter("show").to_owned();
     let list = move |snapshot: &Snapshot, caller: &Caller, window| {
-        if status.is_empty() && caller.smart_account.is_none() {
-            return list_order_lines(snapshot, window);
-        }
-        let lines =
-            order_book(snapshot, caller, &FindOrders::default(), snapshot.now)?.into_iter().flat_map(OrderRow::split);
-        Ok(Page::of(lines.filter(|order| status.is_empty() || order.lines[0].status == status).collect(), window))
+        let page = if status.is_empty() && caller.smart_account.is_none() {
+            list_order_lines(snapshot, window)?
+        } else {
+            let orders = order_book(snapshot, caller, &FindOrders::default(), snapshot.now)?;
+            let lines = orders.into_iter().flat_map(OrderRow::split);
+            Page::of(lines.filter(|order| status.is_empty() || order.lines[0].status == status).collect(), window)
+        };
+        page.try_map(|order| {
+            let customer = order.smart_account_id;
+            snapshot.with_details(order, customer)
+        })
     };
-    let statuses = [("active", "Active"), ("future", "Future"), ("ended", "Ended"), ("cancelled", "Cancelled")];
+    let statuses = [
+        ("active", "Active"),
+        ("future", "Future"),
+        ("ended", "Ended"),
+        ("cancelled", "Cancelled"),
+        ("suspended", "Suspended"),
+    ];
     let table = app.table(&viewer, &asked, (&columns(), ""), list, row).await?;
     let table = table.search("Order, customer or license").choice("show", "Any status", statuses);
     Ok(frame(&viewer, "/orders").table(table.empty("No orders yet.").counting_all()).page())
@@ -130,6 +147,7 @@ pub async fn one(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewe
         .lead(customer_of(&order).and(order.reference.as_ref().map(|reference| format!("· Reference {reference}"))))
         .verbs(verbs(&order, None).into_iter().filter(|_| offered))
         .table(Table::small(&[&[column("Line")], LINE].concat(), lines));
+    shell = subscriptions::section(shell, &subscriptions::named(&app, &viewer, &uri).await?, offered);
     if !renewals.is_empty() {
         shell = shell.heading("Renewals").table(table_of(renewals));
     }

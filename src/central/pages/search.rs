@@ -17,11 +17,17 @@ pub async fn show(State(app): State<Arc<App>>, Extension(viewer): Extension<View
     let mut shell = viewer.shell("/search", "Search");
     let wanted = text.clone();
     let found = app.read(&viewer, move |snapshot, caller| search_all(snapshot, caller, &wanted)).await?;
-    let customers = found.customers.iter().map(|name| cells![customer(name, name)]);
+    let customers = found.customers.iter().map(|one| {
+        cells![customer(&one.name, &one.name), one.details.external_id.as_ref(), one.details.contact.as_ref()]
+    });
     let licenses =
         found.licenses.iter().map(|one| cells![link(&one.name, href("/accounts", [("label", &*one.tag)])), &one.tag]);
     let sections = [
-        ("Customers", found.customers.len(), Table::small(&[column("Customer")], customers)),
+        (
+            "Customers",
+            found.customers.len(),
+            Table::small(&["Customer", "External ID", "Contact"].map(column), customers),
+        ),
         ("Orders", found.orders.len(), orders::table_of(found.orders)),
         ("Licenses", found.licenses.len(), Table::small(&["License", "Tag"].map(column), licenses)),
     ];

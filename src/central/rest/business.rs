@@ -3,10 +3,13 @@
 use super::call::{Answer, Call, Sent, body};
 use super::list::List;
 use super::{Named, Wanted, at, invalid, read};
-use crate::api::{AdminReply, AdminRequest, SalesRequest, ShopReply, ShopRequest};
+use crate::api::{
+    AdminReply, AdminRequest, CustomerKey, CustomerRequest, Reply, Request, SalesRequest, ShopReply, ShopRequest,
+};
 use crate::customers::{RENEWAL_DAYS, list_customers};
 use crate::import::{Import, Reading, Report};
 use crate::shared::Shared;
+use crate::store::CustomerDetails;
 use axum::extract::{Path, Query};
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
@@ -26,14 +29,15 @@ pub fn routes() -> Router<Shared> {
     let catalog = |call: Call| call.show(AdminRequest::Sales(SalesRequest::Catalog));
     Router::new()
         .route(&at("/customers"), get(customers).merge(post(add_customer)))
-        .route(&at("/customers/{customer}"), get(customer))
+        .route(&at("/customers/{customer}"), get(customer).merge(patch(set_details)))
         .route(&at("/catalog"), get(catalog).merge(post(set_catalog)))
         .route(&at("/catalog/{tag}"), delete(remove_from_catalog))
         .route(&at("/accounts/{smart_account}/virtual-accounts/{virtual_account}/exceptions/{tag}"), delete(follow))
         .route(&at("/accounts/{smart_account}/virtual-accounts/{virtual_account}/offline"), patch(offline))
+        .route(&at("/accounts/{smart_account}/virtual-accounts/{virtual_account}/move"), post(move_site))
         .route(&at("/renewals"), get(renewals))
         .route(&at("/events"), get(events))
-        .route(&at("/webhooks"), get(|call: Call| call.ask(ShopRequest::Webhooks.into())).merge(post(add_webhook)))
+        .route(&at("/webhooks"), get(|call: Call| call.ask(ShopRequest::Webhooks)).merge(post(add_webhook)))
         .route(&at("/webhooks/{name}"), delete(delete_webhook))
         .route(&at("/webhooks/{name}/test"), post(test_webhook))
         .route(&at("/import"), post(import))
@@ -57,29 +61,59 @@ pub struct NewCustomer {
     name: String,
     #[serde(default)]
     virtual_accounts: Vec<String>,
+    #[serde(flatten)]
+    details: CustomerDetails,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct WantedCustomers {
+    #[serde(default)]
+    after: u64,
+    external_id: Option<String>,
 }
 
 async fn customers(list: List) -> Answer {
-    let super::After { after } = list.filters()?;
+    let WantedCustomers { after, external_id } = list.filters()?;
     let list = list.limited(CUSTOMERS).by("after", "id");
-    let request = ShopRequest::Customers { after }.into();
+    if let Some(external_id) = external_id {
+        return list.ask(CustomerRequest::Find { external_id }).await;
+    }
+    let request = CustomerRequest::List { after };
     list.paged("customers", request, move |snapshot, caller, window| list_customers(snapshot, caller, after, window))
         .await
 }
 
-async fn customer(call: Call, path: Named<u64>) -> Answer {
+fn customer_id(path: Named<u64>) -> Result<CustomerKey, Problem> {
     let Path(id) = path.map_err(|_| invalid("the id of a customer is a number; for a name, use /accounts/NAME"))?;
-    call.show(ShopRequest::Customer { id }.into()).await
+    Ok(CustomerKey::Id(id))
+}
+
+async fn customer(call: Call, path: Named<u64>) -> Answer {
+    call.show(CustomerRequest::Show(customer_id(path)?)).await
+}
+
+async fn set_details(call: Call, path: Named<u64>, Sent(body): Sent) -> Answer {
+    call.ask(CustomerRequest::SetDetails(customer_id(path)?, read(&body)?)).await
+}
+
+async fn move_site(call: Call, path: Named<(String, String)>, Sent(body): Sent) -> Answer {
+    let Path((smart_account, virtual_account)) = path.map_err(invalid)?;
+    call.ask(CustomerRequest::Move { smart_account, virtual_account, destination: read(&body)? }).await
 }
 
 pub async fn named_customer(call: Call, path: Named<String>) -> Answer {
     let Path(smart_account) = path.map_err(invalid)?;
-    call.show(AdminRequest::Sales(SalesRequest::Customer { smart_account })).await
+    call.show(CustomerRequest::Show(CustomerKey::Name(smart_account))).await
 }
 
 async fn add_customer(call: Call, Sent(body): Sent) -> Answer {
-    let NewCustomer { name, virtual_accounts } = read(&body)?;
-    call.ask(ShopRequest::AddCustomer { name, virtual_accounts }.into()).await
+    let NewCustomer { name, virtual_accounts, details } = read(&body)?;
+    // An idempotency key from before an upgrade is bound to the older form of the request.
+    if details == CustomerDetails::default() {
+        return call.ask(ShopRequest::AddCustomer { name, virtual_accounts }).await;
+    }
+    call.ask(CustomerRequest::Add { name, virtual_accounts, details }).await
 }
 
 async fn set_catalog(call: Call, Sent(body): Sent) -> Answer {
@@ -107,22 +141,22 @@ async fn renewals(call: Call, query: Wanted<WantedRenewals>) -> Answer {
 
 async fn events(mut list: List) -> Answer {
     let request = match list.filters()? {
-        WantedEvents { after: Some(after) } => ShopRequest::Events { after, limit: list.needs(EVENTS) }.into(),
-        WantedEvents { after: None } => AdminRequest::Events,
+        WantedEvents { after: Some(after) } => Request::EventFeed { after, limit: list.needs(EVENTS) },
+        WantedEvents { after: None } => Request::EventFeed { after: 0, limit: u64::MAX },
     };
     list.by("after", "seq").ask(request).await
 }
 
 async fn add_webhook(call: Call, Sent(body): Sent) -> Answer {
-    call.ask(ShopRequest::AddWebhook(read(&body)?).into()).await
+    call.ask(ShopRequest::AddWebhook(read(&body)?)).await
 }
 
 async fn delete_webhook(call: Call, path: Named<String>) -> Answer {
-    call.ask(ShopRequest::DeleteWebhook { name: path.map_err(invalid)?.0 }.into()).await
+    call.ask(ShopRequest::DeleteWebhook { name: path.map_err(invalid)?.0 }).await
 }
 
 async fn test_webhook(call: Call, path: Named<String>) -> Answer {
-    call.without_key().ask(ShopRequest::TestWebhook { name: path.map_err(invalid)?.0 }.into()).await
+    call.without_key().ask(ShopRequest::TestWebhook { name: path.map_err(invalid)?.0 }).await
 }
 
 async fn import(call: Call, query: Wanted<Vec<(String, String)>>, Sent(file): Sent) -> Answer {
@@ -134,8 +168,8 @@ async fn import(call: Call, query: Wanted<Vec<(String, String)>>, Sent(file): Se
             option => asked.reading.set(option, &value).map_err(invalid)?,
         }
     }
-    Ok(match call.reply(ShopRequest::Import(asked).into()).await? {
-        AdminReply::Shop(ShopReply::Import(report)) if report.is_refused() => not_imported(&report),
+    Ok(match call.reply(ShopRequest::Import(asked)).await? {
+        Reply::Admin(AdminReply::Shop(ShopReply::Import(report))) if report.is_refused() => not_imported(&report),
         reply => Json(body(&reply)).into_response(),
     })
 }

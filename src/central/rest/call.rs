@@ -1,7 +1,9 @@
 //! What all calls share: `Idempotency-Key`, entity tags, and the form of an answer.
 
 use super::{invalid, no_token};
-use crate::api::{AdminReply, AdminRequest, ShopReply, ShopRequest, check_rights, entity_tag, is_for_billing};
+use crate::api::{
+    AdminReply, AdminRequest, CustomerReply, Reply, Request, ShopReply, check_rights, entity_tag, is_for_billing,
+};
 use crate::caller::{BillingToken, Caller};
 use crate::day::Day;
 use crate::refusal::CentralError;
@@ -9,7 +11,7 @@ use crate::shared::Shared;
 use crate::store::Snapshot;
 use axum::Json;
 use axum::body::Bytes;
-use axum::extract::{FromRequest, FromRequestParts, Request};
+use axum::extract::{FromRequest, FromRequestParts};
 use axum::http::header::{ETAG, IF_MATCH, IF_NONE_MATCH};
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, HeaderName, StatusCode};
@@ -60,7 +62,7 @@ pub struct Sent(pub Bytes);
 impl FromRequest<Shared> for Sent {
     type Rejection = Problem;
 
-    async fn from_request(request: Request, shared: &Shared) -> Result<Self, Problem> {
+    async fn from_request(request: axum::extract::Request, shared: &Shared) -> Result<Self, Problem> {
         Bytes::from_request(request, shared).await.map(Self).map_err(|why| match why.status() {
             StatusCode::PAYLOAD_TOO_LARGE => Problem::too_large(documents::MAX_DOCUMENT_BYTES),
             _ => invalid(why),
@@ -79,7 +81,7 @@ impl Call {
         Self { key: None, ..self }
     }
 
-    fn check_role(&self, request: &AdminRequest) -> Result<(), Problem> {
+    fn check_role(&self, request: &Request) -> Result<(), Problem> {
         if self.billing && !is_for_billing(request) {
             let message = "a billing token manages only customers and orders; use the token of an operator";
             return Err(RefusalReason::Denied.problem(message.to_owned()));
@@ -90,7 +92,7 @@ impl Call {
     /// Reads a part of what `request` would return, with the same rights.
     pub async fn read<T: Send + 'static>(
         self,
-        request: AdminRequest,
+        request: Request,
         work: impl FnOnce(&Snapshot, &Caller) -> Result<T, CentralError> + Send + 'static,
     ) -> Result<T, Problem> {
         self.check_role(&request)?;
@@ -98,46 +100,55 @@ impl Call {
         shared.read(move |snapshot| check_rights(&caller, &request).and_then(|()| work(snapshot, &caller))).await
     }
 
-    pub async fn reply(self, mut request: AdminRequest) -> Result<AdminReply, Problem> {
+    pub async fn reply(self, request: impl Into<Request>) -> Result<Reply, Problem> {
+        let mut request = request.into();
         self.check_role(&request)?;
         if !self.expected.is_empty() {
-            request = ShopRequest::IfMatch { tags: self.expected, request: request.into() }.into();
+            request = request.if_match(self.expected);
         }
         // Outside the condition, because the first attempt has changed the tag.
         if let Some(key) = self.key {
-            request = AdminRequest::Once { key, request: request.into() };
+            request = request.once(key);
         }
-        self.shared.admin(self.caller, request).await
+        self.shared.request(self.caller, request).await
     }
 
-    pub async fn ask(self, request: AdminRequest) -> Answer {
+    pub async fn ask(self, request: impl Into<Request>) -> Answer {
         Ok(Json(body(&self.reply(request).await?)).into_response())
     }
 
     pub async fn answer_file(self, document: String) -> Result<(Vec<u8>, Option<String>), Problem> {
-        self.check_role(&AdminRequest::Answer { document: String::new() })?;
+        self.check_role(&AdminRequest::Answer { document: String::new() }.into())?;
         self.shared.answer_file(self.caller, document).await
     }
 
     /// Answers with one record and its tag.
-    pub async fn show(mut self, request: AdminRequest) -> Answer {
+    pub async fn show(self, request: impl Into<Request>) -> Answer {
+        self.show_as(request, |reply| body(&reply)).await
+    }
+
+    /// The same with another form of the body.
+    pub async fn show_as(mut self, request: impl Into<Request>, body: fn(Reply) -> Value) -> Answer {
         let known = std::mem::take(&mut self.known);
         let reply = self.reply(request).await?;
         let tag = entity_tag(&reply);
         // A proxy that compresses answers makes their tags weak.
         Ok(match known.iter().any(|known| known == "*" || known.trim_start_matches("W/") == tag) {
             true => (StatusCode::NOT_MODIFIED, [(ETAG, tag)]).into_response(),
-            false => ([(ETAG, tag)], Json(body(&reply))).into_response(),
+            false => ([(ETAG, tag)], Json(body(reply))).into_response(),
         })
     }
 }
 
-pub fn body(reply: &AdminReply) -> Value {
+pub fn body(reply: &Reply) -> Value {
     let mut body = match reply {
-        AdminReply::Shop(ShopReply::Code { id, code }) => json!({ "id": id, "code": code }),
-        AdminReply::Shop(reply) => json!(reply),
-        AdminReply::Sales(reply) => json!(reply),
-        reply => json!(reply),
+        Reply::Customer(CustomerReply::Added(customer)) => json!({ "customer": customer }),
+        Reply::Customer(reply) => json!(reply),
+        Reply::EventFeed(events) => json!({ "events": events }),
+        Reply::Admin(AdminReply::Shop(ShopReply::Code { id, code })) => json!({ "id": id, "code": code }),
+        Reply::Admin(AdminReply::Shop(reply)) => json!(reply),
+        Reply::Admin(AdminReply::Sales(reply)) => json!(reply),
+        Reply::Admin(reply) => json!(reply),
     };
     add_days(&mut body);
     body

@@ -2,7 +2,7 @@
 
 use super::call::{Answer, Call, add_days, body};
 use super::invalid;
-use crate::api::AdminRequest;
+use crate::api::Request;
 use crate::caller::Caller;
 use crate::refusal::CentralError;
 use crate::shared::Shared;
@@ -96,7 +96,7 @@ impl List {
     }
 
     /// Searches the reply to `request`, and cuts out the page.
-    pub async fn ask(self, request: AdminRequest) -> Answer {
+    pub async fn ask(self, request: impl Into<Request>) -> Answer {
         let mut body = body(&self.call.clone().reply(request).await?);
         let Some((name, Value::Array(rows))) = body.as_object_mut().and_then(|members| members.iter_mut().next())
         else {
@@ -112,14 +112,15 @@ impl List {
     pub async fn paged<T: Serialize + Send + 'static>(
         self,
         name: &str,
-        request: AdminRequest,
+        request: impl Into<Request>,
         list: impl FnOnce(&Snapshot, &Caller, Window) -> Result<Page<T>, CentralError> + Send + 'static,
     ) -> Answer {
         if self.page.search.is_some() {
             return self.ask(request).await;
         }
         let window = self.window();
-        let page = self.call.clone().read(request, move |snapshot, caller| list(snapshot, caller, window)).await?;
+        let page =
+            self.call.clone().read(request.into(), move |snapshot, caller| list(snapshot, caller, window)).await?;
         let mut page = page.map(|row| serde_json::json!(row));
         page.rows.iter_mut().for_each(add_days);
         Ok(self.respond(name, page))

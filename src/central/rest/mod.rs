@@ -6,12 +6,12 @@ mod call;
 mod list;
 mod openapi;
 mod schemas;
+mod subscriptions;
 
 use crate::access::find_token;
-use crate::api::{AdminRequest, ShopRequest};
+use crate::api::{AdminRequest, Reply, ShopRequest};
 use crate::caller::{BillingToken, Caller};
 use crate::customers::list_accounts;
-use crate::day::Day;
 use crate::metrics::{METRICS_PATH, metrics_page};
 use crate::orders::{Booking, BookingOptions, FindOrders, OldLicense, OrderAction, SetOldLicense};
 use crate::serve::DOCUMENT_TYPE;
@@ -47,6 +47,7 @@ fn at(path: &str) -> String {
 /// The routes. All but the description need a token.
 pub fn router(shared: Shared) -> Router {
     business::routes()
+        .merge(subscriptions::routes())
         .route(&at("/accounts"), get(accounts).merge(post(create_account)))
         .route(
             &at("/accounts/{smart_account}"),
@@ -231,7 +232,7 @@ async fn old_licenses(list: List) -> Answer {
 
 async fn set_old_license(call: Call, Sent(body): Sent) -> Answer {
     let mut members: serde_json::Map<String, Value> = read(&body)?;
-    let last_day: Option<Day> = read(members.remove("last_day").unwrap_or_default().to_string().as_bytes())?;
+    let last_day = crate::moment::last_day(members.remove("last_day").unwrap_or_default()).map_err(invalid)?;
     let mut asked: SetOldLicense = read(Value::from(members).to_string().as_bytes())?;
     if last_day.is_some_and(|day| asked.term_end.replace(day.end()).is_some()) {
         return Err(invalid("give last_day or term_end, not both"));
@@ -240,10 +241,14 @@ async fn set_old_license(call: Call, Sent(body): Sent) -> Answer {
 }
 
 async fn book(call: Call, options: Wanted<BookingOptions>, action: OrderAction) -> Answer {
+    Ok(Json(call::body(&booked(call, options, action).await?)).into_response())
+}
+
+async fn booked(call: Call, options: Wanted<BookingOptions>, action: OrderAction) -> Result<Reply, Problem> {
     let Query(options) = options.map_err(invalid)?;
     // A dry run leaves the key free for the order itself.
     let call = if options.dry_run { call.without_key() } else { call };
-    call.ask(Booking { action, options }.into()).await
+    call.reply(Booking { action, options }).await
 }
 
 async fn add_order(call: Call, options: Wanted<BookingOptions>, Sent(body): Sent) -> Answer {
@@ -296,7 +301,7 @@ struct NewRegistration {
 
 async fn create_registration(call: Call, Sent(body): Sent) -> Answer {
     let NewRegistration { smart_account, virtual_account, days } = read(&body)?;
-    call.ask(ShopRequest::AddCode { smart_account, virtual_account, days }.into()).await
+    call.ask(ShopRequest::AddCode { smart_account, virtual_account, days }).await
 }
 
 async fn approve_registration(call: Call, path: Named<String>) -> Answer {

@@ -27,6 +27,9 @@ type Call = (&'static str, &'static str, &'static str, &'static str, &'static st
 
 const JSON: &str = "application/json";
 const ORDER: &str = "order:Order";
+const SUBSCRIPTION: &str = "subscription:Subscription";
+const EVENT: &str = "SubscriptionEvent";
+const MOVE: &str = "/accounts/{smart_account}/virtual-accounts/{virtual_account}/move";
 const VIRTUAL_ACCOUNT: &str = "/accounts/{smart_account}/virtual-accounts/{virtual_account}";
 const EXCEPTIONS: &str = "/accounts/{smart_account}/virtual-accounts/{virtual_account}/exceptions/{tag}";
 const OFFLINE: &str = "/accounts/{smart_account}/virtual-accounts/{virtual_account}/offline";
@@ -34,12 +37,13 @@ const BOOKING_QUERY: &str = "dry_run?:boolean quote? ordered_on?:day";
 const CHANGES_QUERY: &str = "smart_account? virtual_account? license?";
 const BOOK_QUERY: &str = "smart_account? virtual_account? license? before?";
 const IMPORT_QUERY: &str = "dry_run?:boolean dates?:day-first|month-first|year-first decimal?:point|comma encoding? \
-     column?:[string] sheet? similar?:add|skip";
+     column?:[string] sheet? similar?:add|skip status?:[string] namesakes?:separate|merge";
 
 const CUSTOMERS: &[Call] = &[
-    ("get", "/customers", "List customers", "after?:count", "customers:[CustomerRow]", List),
+    ("get", "/customers", "List customers", "after?:count external_id?", "customers:[CustomerRow]", List),
     ("post", "/customers", "Add a customer", "NewCustomer", "customer:CustomerRow", Once),
     ("get", "/customers/{customer}", "Show a customer", "", "customer:Customer", Tagged),
+    ("patch", "/customers/{customer}", "Set the details of a customer", "CustomerDetails", "done", IfMatch),
     ("get", "/accounts", "List accounts", "", "accounts:[Account]", List),
     ("post", "/accounts", "Create accounts", "NewAccount", "done", Once),
     ("get", "/accounts/{smart_account}", "Show a customer by name", "", "customer:Customer", Tagged),
@@ -47,6 +51,7 @@ const CUSTOMERS: &[Call] = &[
     ("delete", "/accounts/{smart_account}", "Delete a smart account", "", "done", IfMatch),
     ("patch", VIRTUAL_ACCOUNT, "Rename a virtual account", "NewName", "done", IfMatch),
     ("delete", VIRTUAL_ACCOUNT, "Delete a virtual account", "", "done", IfMatch),
+    ("post", MOVE, "Move a virtual account", "Destination", "done", IfMatch),
     ("get", "/usage", "List sums of usage", "", "metered:[MeterSum]", List),
     ("post", "/import", "Import a spreadsheet", IMPORT_QUERY, "import:ImportReport", Once),
 ];
@@ -60,6 +65,30 @@ const ORDERS: &[Call] = &[
     ("get", "/order-book", "List orders", BOOK_QUERY, "order-book:[Order]", List),
     ("get", "/orders", "List changes of licenses", CHANGES_QUERY, "orders:[Change]", List),
     ("get", "/renewals", "Show renewals", "days?:count", "renewals:Renewals", Plain),
+];
+
+const SUBSCRIPTIONS: &[Call] = &[
+    ("get", "/subscriptions/{subscription}", "Show a subscription", "", SUBSCRIPTION, Tagged),
+    ("post", "/subscriptions/{subscription}/renew", "Renew a subscription", "RenewSubscription", SUBSCRIPTION, IfMatch),
+    (
+        "post",
+        "/subscriptions/{subscription}/change",
+        "Change a subscription",
+        "ChangeSubscription",
+        SUBSCRIPTION,
+        IfMatch,
+    ),
+    (
+        "post",
+        "/subscriptions/{subscription}/cancel",
+        "Cancel a subscription",
+        "CancelSubscription",
+        SUBSCRIPTION,
+        IfMatch,
+    ),
+    ("post", "/subscriptions/{subscription}/reactivate", "Withdraw a cancellation", EVENT, SUBSCRIPTION, IfMatch),
+    ("post", "/subscriptions/{subscription}/suspend", "Suspend a subscription", EVENT, SUBSCRIPTION, IfMatch),
+    ("post", "/subscriptions/{subscription}/resume", "Resume a subscription", EVENT, SUBSCRIPTION, IfMatch),
 ];
 
 const LICENSES: &[Call] = &[
@@ -95,9 +124,10 @@ const EVENTS: &[Call] = &[
     ("post", "/webhooks/{name}/test", "Test a webhook", "", "done", Plain),
 ];
 
-const GROUPS: [(&str, &str, &[Call]); 5] = [
+const GROUPS: [(&str, &str, &[Call]); 6] = [
     ("Customers", "A customer is a smart account with its virtual accounts.", CUSTOMERS),
     ("Orders", "What a customer has is computed from the orders.", ORDERS),
+    ("Subscriptions", "A subscription is an order together with all its renewals.", SUBSCRIPTIONS),
     ("Licenses", "The catalog, the exceptions of customers, and old licenses.", LICENSES),
     ("Servers", "The on-prem servers of customers.", SERVERS),
     ("Events", "What has happened, to ask for or to receive.", EVENTS),
@@ -107,6 +137,10 @@ const GROUPS: [(&str, &str, &[Call]); 5] = [
 const MEANINGS: &[(&str, &str)] = &[
     ("customer", "The id of a customer."),
     ("order", "The id or the reference of an order."),
+    ("subscription", "The reference or the id of its first order."),
+    ("external_id", "Only the customer with exactly this external id."),
+    ("status", "`VALUE=sell` or `VALUE=skip`, for the rows with this status."),
+    ("namesakes", "Whether rows with one name and different email addresses are different customers."),
     ("search", "Only rows with this text in one of their values, in upper or lower case."),
     ("limit", "The most rows in the answer, up to 10,000."),
     ("offset", "So many rows are left out at the start."),
@@ -120,7 +154,10 @@ const MEANINGS: &[(&str, &str)] = &[
     ("encoding", "Of a file that is not Unicode, such as `windows-1252`."),
     ("column", "`TITLE=COLUMN` or `TITLE=ignore`, for a column with another title."),
     ("Idempotency-Key", "A repeat with this key changes nothing and gets the first answer, for 30 days."),
-    ("If-Match", "The `ETag` of the order, the customer or the catalog. For a new order, that of the customer."),
+    (
+        "If-Match",
+        "The `ETag` of the order, the subscription, the customer or the catalog. For a new order, that of the customer.",
+    ),
     ("If-None-Match", "An `ETag` that the caller already has."),
     ("Link", "The next page, if there is one (RFC 8288)."),
     ("X-Total-Count", "The rows of all pages. Orders and events may have it only on the last page."),
@@ -191,7 +228,9 @@ fn call(group: &str, &(method, path, summary, input, answer, kind): &Call) -> Va
         "/answer" => ("", Some(content(DOCUMENT_TYPE, &schema("object")))),
         // Generators of clients know no `text/csv`. Central takes any type.
         "/import" => (input, Some(content("application/octet-stream", &schema("file")))),
-        _ if answer == ORDER && method == "post" => (BOOKING_QUERY, Some(content(JSON, &schema(input)))),
+        _ if [ORDER, SUBSCRIPTION].contains(&answer) && method == "post" => {
+            (BOOKING_QUERY, Some(content(JSON, &schema(input))))
+        }
         _ if input.starts_with(char::is_uppercase) => ("", Some(content(JSON, &schema(input)))),
         _ => (input, None),
     };
@@ -211,7 +250,8 @@ fn call(group: &str, &(method, path, summary, input, answer, kind): &Call) -> Va
         "responses": responses(method, answer, kind),
     });
     if let Some(body) = body {
-        call["requestBody"] = json!({ "required": input != "CancelOrder", "content": body });
+        call["requestBody"] =
+            json!({ "required": !["CancelOrder", "CancelSubscription", EVENT].contains(&input), "content": body });
     }
     call
 }

@@ -2,15 +2,16 @@
 
 use super::business::NewCustomer;
 use super::{NewAccount, NewName, NewRegistration};
-use crate::customers::{Customer, CustomerRow, Renewals};
+use crate::customers::{Customer, CustomerRow, Destination, Renewals};
 use crate::events::{AddWebhook, AuditRow, NewWebhook, WebhookRow};
 use crate::import::Report;
 use crate::orders::{
-    CancelOrder, CatalogRow, ChangeOrder, OldLicense, OrderReply, Reach, Renewal, Sale, SetCatalog, SetLicense,
-    SetOldLicense, SetPolicy,
+    CancelOrder, CancelSubscription, CatalogRow, ChangeOrder, ChangeSubscription, OldLicense, OrderReply, Reach,
+    RenewSubscription, Renewal, Sale, SetCatalog, SetLicense, SetOldLicense, SetPolicy, Subscription,
+    SubscriptionEvent,
 };
 use crate::servers::{MeterSum, OfflineTerms};
-use crate::store::{CentralEvent, Order};
+use crate::store::{CentralEvent, CustomerDetails, Order};
 use schemars::Schema;
 use schemars::generate::SchemaSettings;
 use schemars::transform::RecursiveTransform;
@@ -29,13 +30,14 @@ macro_rules! derived {
 
 pub fn all() -> Value {
     let mut responses = derived!(for_serialize: OrderReply, Order, MeterSum, OldLicense, CentralEvent, AuditRow,
-        CustomerRow, Customer, CatalogRow, Reach, Renewals, NewWebhook, WebhookRow, Report);
+        CustomerRow, Customer, CatalogRow, Reach, Renewals, NewWebhook, WebhookRow, Report, Subscription);
     // An order has one schema, in which the fields that lists omit are optional.
     let reply = responses.remove("OrderReply").unwrap_or_default();
     responses["Order"]["properties"] = reply["properties"].clone();
     responses.values_mut().for_each(allow_null_if_optional);
     let requests = derived!(for_deserialize: Sale, Renewal, ChangeOrder, CancelOrder, SetLicense, SetPolicy, SetCatalog,
-        SetOldLicense, NewAccount, NewName, NewRegistration, NewCustomer, AddWebhook, OfflineTerms);
+        SetOldLicense, NewAccount, NewName, NewRegistration, NewCustomer, AddWebhook, OfflineTerms, CustomerDetails, Destination,
+        RenewSubscription, ChangeSubscription, CancelSubscription, SubscriptionEvent);
     let mut all: Value = responses.into_iter().chain(requests).collect();
 
     // The handlers add these to the JSON of the types.
@@ -43,6 +45,11 @@ pub fn all() -> Value {
     all["Term"]["required"].as_array_mut().into_iter().for_each(|names| names.push("first_day".into()));
     for name in ["Term", "SetOldLicense"] {
         all[name]["properties"]["last_day"] = nullable(&schema("day"));
+    }
+    for name in ["Customer", "CustomerRow", "Event"] {
+        for field in ["external_id", "contact"] {
+            all[name]["properties"][field] = all["CustomerDetails"]["properties"][field].clone();
+        }
     }
     all["Problem"] = object("type code title status:count detail hint? retry_after_ms?:count import?:ImportReport");
     all

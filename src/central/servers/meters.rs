@@ -113,8 +113,8 @@ pub fn count_records(
         return Ok(Vec::new());
     }
     let (smart, va) = (&account.smart_account, &account.virtual_account);
-    let (customer, virtual_account_id) =
-        (snapshot.smart_account(smart)?.id.to_string(), snapshot.virtual_account(smart, va)?.id);
+    let VirtualAccount { id: virtual_account_id, first_customer, .. } = snapshot.virtual_account(smart, va)?;
+    let customer = first_customer.unwrap_or(snapshot.smart_account(smart)?.id).to_string();
     let meters: BTreeMap<_, _> = load_book(snapshot, smart, va)?
         .licenses(change.now)
         .into_iter()

@@ -1,6 +1,9 @@
 //! One change of central's records. All its writes are committed together, with its entry in the audit log.
 
-use super::{AccountRecord, Audit, Batch, CentralEvent, Meta, Reader, SmartAccount, Snapshot, VirtualAccount};
+use super::{
+    AccountRecord, Audit, Batch, CentralEvent, CustomerDetails, Meta, Reader, SmartAccount, Snapshot, VirtualAccount,
+    WithDetails,
+};
 use crate::refusal::{Result, check_account_name, check_distinct, refused};
 use documents::{Digest, RefusalReason};
 use license::{AuditEntry, Millis};
@@ -26,16 +29,19 @@ impl Change {
         self.batch.is_empty() && self.events.is_empty()
     }
 
-    /// All writes. Each event gets the ids of the accounts that it names.
+    /// All writes. Each event gets the ids of the accounts that it names, and the details of its customer.
     pub fn into_batch(mut self, before: &Reader) -> Result<Batch> {
         for mut event in std::mem::take(&mut self.events) {
+            let mut details = CustomerDetails::default();
             if let Some(smart) = event.smart_account.as_ref().filter(|_| event.smart_account_id.is_none()) {
-                event.smart_account_id =
-                    self.latest::<SmartAccount>(before, &SmartAccount::key(smart))?.map(|found| found.id);
+                if let Some(customer) = self.latest::<SmartAccount>(before, &SmartAccount::key(smart))? {
+                    event.smart_account_id = Some(customer.id);
+                    details = customer.details;
+                }
                 let key = VirtualAccount::key(smart, event.virtual_account.as_deref().unwrap_or_default());
                 event.virtual_account_id = self.latest::<VirtualAccount>(before, &key)?.map(|found| found.id);
             }
-            self.batch.put(&CentralEvent::key(event.seq), &event);
+            self.batch.put(&CentralEvent::key(event.seq), &WithDetails { record: event, details });
         }
         self.batch.put(Meta::KEY, &self.meta);
         Ok(self.batch)
@@ -46,10 +52,10 @@ impl Change {
         Ok(self.batch.get(key)?.or(before.get(key)?))
     }
 
-    /// Adds a customer. The caller has checked its name.
-    pub fn add_customer(&mut self, name: &str) -> SmartAccount {
+    /// Adds a customer. The caller has checked its name and details.
+    pub fn add_customer(&mut self, name: &str, details: CustomerDetails) -> SmartAccount {
         self.meta.last_id += 1;
-        let customer = SmartAccount { id: self.meta.last_id, name: name.to_owned(), created: self.now };
+        let customer = SmartAccount { id: self.meta.last_id, name: name.to_owned(), created: self.now, details };
         self.batch.put(&SmartAccount::key(name), &customer);
         self.batch.put(&SmartAccount::look_key(name), &());
         customer
@@ -72,6 +78,7 @@ impl Change {
             bound: None,
             offline_days: None,
             permanent_proof: false,
+            first_customer: None,
         })
     }
 

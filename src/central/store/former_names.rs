@@ -10,7 +10,15 @@ const TABLE: &str = "former-name";
 #[derive(Clone, Copy)]
 pub enum FormerName<'a> {
     Customer(&'a str),
-    VirtualAccount { customer: u64, name: &'a str },
+    VirtualAccount {
+        customer: u64,
+        name: &'a str,
+    },
+    /// Both names of a virtual account that has moved. Its former customer may be deleted.
+    Site {
+        customer: &'a str,
+        name: &'a str,
+    },
 }
 
 impl FormerName<'_> {
@@ -18,6 +26,7 @@ impl FormerName<'_> {
         match self {
             Self::Customer(name) => ("customer".to_owned(), look(name)),
             Self::VirtualAccount { customer, name } => (customer.to_string(), look(name)),
+            Self::Site { customer, name } => (format!("site of {}", look(customer)), look(name)),
         }
     }
 

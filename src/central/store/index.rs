@@ -25,6 +25,7 @@ macro_rules! indexes {
 indexes! {
     CustomersById "customers-by-id",
     CustomersByName "customers-by-name",
+    CustomersByExternalId "customers-by-external-id",
     VirtualAccountsById "virtual-accounts-by-id",
     /// Each virtual account, and each customer that has none.
     AccountRows "account-rows",
@@ -106,6 +107,9 @@ fn entries_of(record_key: &str, bytes: &[u8]) -> Vec<(Index, String)> {
         "smart-account" => {
             add(Index::CustomersById, &[&ascending(number("id")), name]);
             add(Index::CustomersByName, &[&natural(name), name]);
+            if let Some(id) = record["external_id"].as_str() {
+                add(Index::CustomersByExternalId, &[id, name]);
+            }
         }
         "virtual-account" => {
             add(Index::VirtualAccountsById, &[&ascending(number("id")), name]);

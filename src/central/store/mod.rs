@@ -2,6 +2,7 @@
 
 mod change;
 mod database;
+mod details;
 mod former_names;
 mod index;
 mod reader;
@@ -11,6 +12,7 @@ mod touched;
 
 pub use change::*;
 pub use database::*;
+pub use details::*;
 pub use former_names::*;
 pub use index::*;
 pub use reader::*;

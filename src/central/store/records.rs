@@ -1,6 +1,6 @@
 //! The records of central: smart accounts, their purchased licenses, and the on-prem servers with their accounts.
 
-use super::key;
+use super::{CustomerDetails, key};
 use documents::{Der, Digest, LicenseTerms, Life};
 use license::{Directory, DirectoryEntry, Millis, Totp};
 use pki::jws::Jwk;
@@ -39,8 +39,9 @@ pub struct Meta {
 
 impl Meta {
     /// Format 1 had terms in the licenses instead of orders. Format 2 had no indexes, rules on order lines or
-    /// billing tokens, and did not encrypt webhook secrets.
-    pub const FORMAT: u32 = 3;
+    /// billing tokens, and did not encrypt webhook secrets. Format 3 had no suspensions, scheduled renewals, external
+    /// ids or moved sites.
+    pub const FORMAT: u32 = 4;
     pub const KEY: &str = "meta";
 }
 
@@ -50,6 +51,8 @@ pub struct SmartAccount {
     pub id: u64,
     pub name: String,
     pub created: Millis,
+    #[serde(flatten)]
+    pub details: CustomerDetails,
 }
 
 impl SmartAccount {
@@ -84,6 +87,9 @@ pub struct VirtualAccount {
     /// The proofs of its perpetual licenses are permanent.
     #[serde(default)]
     pub permanent_proof: bool,
+    /// After a move: the id of its first customer, under which the usage records of its devices are still counted.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub first_customer: Option<u64>,
 }
 
 impl VirtualAccount {

@@ -1,6 +1,8 @@
 //! What an operation reads, and the lookups that all subjects need.
 
-use super::{AccountRecord, Index, Meta, Reader, ServerRecord, SmartAccount, VirtualAccount, ascending};
+use super::{
+    AccountRecord, FormerName, Index, Meta, Reader, ServerRecord, SmartAccount, VirtualAccount, WithDetails, ascending,
+};
 use crate::caller::Caller;
 use crate::keys::Keys;
 use crate::refusal::{Result, refused};
@@ -84,6 +86,25 @@ impl Snapshot {
 
     pub fn smart_account_by_id(&self, id: u64) -> Result<Option<SmartAccount>> {
         Ok(self.lookup(Index::CustomersById, &ascending(id))?.pop())
+    }
+
+    pub fn smart_account_by_external_id(&self, id: &str) -> Result<Option<SmartAccount>> {
+        Ok(self.lookup(Index::CustomersByExternalId, id)?.pop())
+    }
+
+    /// `record` with the details of the customer with this id. A deleted customer has none.
+    pub fn with_details<T>(&self, record: T, customer: Option<u64>) -> Result<WithDetails<T>> {
+        let customer = customer.map(|id| self.smart_account_by_id(id)).transpose()?.flatten();
+        Ok(WithDetails { record, details: customer.map(|customer| customer.details).unwrap_or_default() })
+    }
+
+    /// The virtual account that had these names before it moved to another customer, unless another one has them now.
+    pub fn moved_site(&self, smart: &str, name: &str) -> Result<Option<VirtualAccount>> {
+        if self.bytes(&VirtualAccount::key(smart, name))?.is_some() {
+            return Ok(None);
+        }
+        let last = FormerName::Site { customer: smart, name }.holders(self)?.pop();
+        Ok(last.map(|id| self.virtual_account_by_id(id)).transpose()?.flatten())
     }
 
     pub fn virtual_account_by_id(&self, id: u64) -> Result<Option<VirtualAccount>> {

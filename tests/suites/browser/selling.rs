@@ -44,7 +44,7 @@ fn wins_customer(vendor: &Browser, name: &str, quantity: &str) -> String {
     let code = content(vendor, "code");
     step(vendor, &[], "New order", &format!("New order for {name}"));
     vendor.click("#tag option[value=STUDIO]");
-    let has = format!("{name}/Default has {quantity} of STUDIO (Studio) today");
+    let has = format!("adds {quantity} of STUDIO");
     step(vendor, &[("quantity", quantity)], "Add a line", "License 3");
     step(vendor, &[("days", "30")], "Continue", &has);
     step(vendor, &[], "Place order", "Customer totals across all orders");
@@ -83,8 +83,14 @@ fn a_vendor_sells_renews_refunds_and_hosts() {
     assert_eq!(faults_here(vendor, "central-renewals"), [""; 0]);
     step(vendor, &[], "Renew North & Co", "The new order starts");
     assert_eq!(faults_here(vendor, "central-renew"), [""; 0]);
-    step(vendor, &[("years", "1"), ("quantity", "8")], "Continue", "today, and 8 from");
+    step(vendor, &[("years", "1"), ("quantity", "8")], "Continue", "with 8 of STUDIO");
+    let confirmation = vendor.text();
+    for fact in ["8 of STUDIO", "a=1", "8 from"] {
+        assert_eq!(confirmation.matches(fact).count(), 1, "{fact}: {confirmation}");
+    }
+    assert_eq!(faults_here(vendor, "central-renewal-confirmation"), [""; 0]);
     step(vendor, &[], "Renew order", "Customer totals across all orders");
+    suspends_and_resumes(vendor);
     step(vendor, &[], "Renewals", "No subscriptions expire soon.");
 
     step(vendor, &[], "Customers", "By License");
@@ -93,7 +99,7 @@ fn a_vendor_sells_renews_refunds_and_hosts() {
     vendor.with("//tr[contains(., 'Active')]/th/a", async |order| order.click().await);
     vendor.until_says("Customer totals across all orders");
     step(vendor, &[], "Cancel licenses", "First day without the licenses");
-    step(vendor, &[], "Continue", "has 0 of STUDIO (Studio) today, and 8 from");
+    step(vendor, &[], "Continue", "5 0");
     vendor.says("3 of STUDIO were in use at the last synchronization");
     assert_eq!(faults_here(vendor, "central-refund"), [""; 0]);
     step(vendor, &[], "Remove licenses", "Customer totals across all orders");
@@ -112,6 +118,18 @@ fn a_vendor_sells_renews_refunds_and_hosts() {
     step(vendor, &[("grace", "7")], "Continue", "STUDIO changes in: grace.");
     vendor.says("This reaches 2 customers.");
     step(vendor, &[], "Change license", "a=1; b=2 Customers 2");
+}
+
+/// Starts on the page of an order.
+fn suspends_and_resumes(vendor: &Browser) {
+    step(vendor, &[], "Suspend subscription", "until you resume the subscription");
+    assert_eq!(faults_here(vendor, "central-suspend"), [""; 0]);
+    step(vendor, &[], "Continue", "5 0");
+    step(vendor, &[], "Suspend subscription", "is suspended.");
+    assert_eq!(faults_here(vendor, "central-suspended"), [""; 0]);
+    step(vendor, &[], "Resume subscription", "available again");
+    step(vendor, &[], "Continue", "0 5");
+    step(vendor, &[], "Resume subscription", "is active, and ordered until");
 }
 
 fn hosts(lab: &Lab, vendor: &Browser) {

@@ -451,3 +451,40 @@ async fn the_orders_page_exports_what_the_import_reads() {
     let values = ["smart_account", "virtual_account", "quantity", "last_day"].map(|field| &row[field]);
     assert_eq!(json!(values), json!(["Nordlys A/S", "R/D", 1200, "2999-12-31"]));
 }
+
+#[test]
+fn only_rows_that_are_paid_for_are_sold() {
+    let shop = Shop::new();
+    let file = "Customer,License,Quantity,Status\nA,X,1,active\nB,X,2,Canceled\nC,X,3,past_due\nD,X,4,\n";
+    asks(&send(&shop, file, &[], false), ("status", "pastdue=skip"));
+    for (answer, expected) in [("past_due=skip", json!([1, 4])), ("past_due=sell", json!([1, 3, 4]))] {
+        let rows = preview(&shop, file, &[("status", answer)]);
+        assert_eq!(rows.as_array().unwrap().iter().map(|row| row["quantity"].clone()).collect::<Value>(), expected);
+    }
+    asks(&send(&shop, file.replace("Status", "Lage"), &[], false), ("column", "Lage=Status"));
+}
+
+#[test]
+fn buyers_with_different_ids_stay_apart() {
+    let shop = Shop::new();
+    let names = |report: &Report| report.preview.iter().map(|row| json!(row.smart_account)).collect::<Value>();
+    let file = "Customer ID,Customer,License,Quantity\ncus_1,Acme,X,1\ncus_2,Acme,X,2\ncus_1,Acme Inc,X,3\n";
+    assert_eq!(names(&send(&shop, file, &[], false)), json!(["Acme", "Acme (cus_2)", "Acme"]));
+    adds_nothing(&send(&shop, file, &[], false), 3);
+
+    let file = "Customer,Email,License,Quantity\nLee,a@one.example,X,1\nLee,b@two.example,X,2\n";
+    asks(&send(&shop, file, &[], false), ("namesakes", "separate"));
+    assert_eq!(names(&send(&shop, file, &[("namesakes", "merge")], true)), json!(["Lee", "Lee"]));
+    assert_eq!(names(&send(&shop, file, &[("namesakes", "separate")], false)), json!(["Lee", "Lee (b@two.example)"]));
+    adds_nothing(&send(&shop, file, &[], false), 2);
+}
+
+#[test]
+fn a_term_lasts_through_its_month_and_its_time_zone() {
+    let shop = Shop::new();
+    let rows = preview(&shop, include_bytes!("workbooks/months.xlsx"), &[]);
+    assert_eq!(rows.as_array().unwrap().iter().map(|row| &row["last_day"]).collect::<Vec<_>>(), ["2040-12-31"]);
+    let file = "Customer,License,Quantity,Last day\nA,X,1,2040-12-31T17:00:00-08:00\nB,X,1,2040-12-31T17:00:00Z\n";
+    let rows = preview(&shop, file, &[]);
+    assert_eq!([&rows[0]["last_day"], &rows[1]["last_day"]], ["2041-01-01", "2040-12-31"]);
+}

@@ -69,6 +69,12 @@ impl Shop {
         Ok(json!(reply).as_object().unwrap().values().next().unwrap().clone())
     }
 
+    /// The same for a [`central::admin::Request`].
+    pub fn request(&self, request: Value) -> Result<Value, String> {
+        let reply = self.service.request(&operator(), serde_json::from_value(request).unwrap());
+        reply.map(|reply| json!(reply)).map_err(|error| error.to_string())
+    }
+
     fn order(&self, request: Value) -> Result<OrderReply, String> {
         self.ask(json!({"order": request})).map(|reply| serde_json::from_value(reply).unwrap())
     }

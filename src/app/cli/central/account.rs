@@ -3,10 +3,12 @@
 use super::super::error::CliError;
 use super::super::output::Format;
 use super::super::terminal::Yes;
-use super::ask;
-use super::print::{done, list};
-use central::admin::{AdminRequest, OfflineTerms};
-use clap::Subcommand;
+use super::print::{accounts, done};
+use super::{ask, ask_any, details, send, unexpected};
+use central::admin::{
+    AdminReply, AdminRequest, CustomerDetails, CustomerKey, CustomerRequest, Destination, OfflineTerms,
+};
+use clap::{ArgGroup, Subcommand};
 use std::path::Path;
 
 /// Manage customers (smart accounts) and their virtual accounts.
@@ -30,6 +32,37 @@ enum Verb {
         /// Virtual account to create in it; may be repeated.
         #[arg(long = "virtual-account", value_name = "NAME")]
         virtual_accounts: Vec<String>,
+        #[command(flatten)]
+        details: DetailArgs,
+    },
+    /// Set the external id or the contact of a customer. An empty value removes it.
+    #[command(group(ArgGroup::new("new").args(["external_id", "contact"]).required(true).multiple(true)), after_help = "Examples:
+  licraft central account set Example --external-id cus_1042 --contact it@example.com")]
+    Set {
+        /// Name of the smart account.
+        smart_account: String,
+        #[command(flatten)]
+        details: DetailArgs,
+        #[command(flatten)]
+        _yes: Yes,
+    },
+    /// Move a virtual account to another customer, with its server and orders, as after a merger.
+    #[command(after_help = "Examples:
+  licraft central account move Example --virtual-account Default --to Sample --name Berlin --yes")]
+    Move {
+        /// Name of its present smart account.
+        smart_account: String,
+        /// Virtual account to move.
+        #[arg(long, value_name = "NAME")]
+        virtual_account: String,
+        /// Name of its new smart account.
+        #[arg(long, value_name = "NAME")]
+        to: String,
+        /// Name of the virtual account there. Default: its present name.
+        #[arg(long)]
+        name: Option<String>,
+        #[command(flatten)]
+        yes: Yes,
     },
     /// List smart accounts, virtual accounts and what they purchased.
     #[command(after_help = "Examples:
@@ -87,10 +120,56 @@ enum Verb {
     },
 }
 
+#[derive(clap::Args, Debug)]
+struct DetailArgs {
+    /// The customer's id in your billing system.
+    #[arg(long, value_name = "ID")]
+    external_id: Option<String>,
+    /// The customer's contact address, such as an email address.
+    #[arg(long, value_name = "ADDRESS")]
+    contact: Option<String>,
+}
+
+impl From<DetailArgs> for CustomerDetails {
+    fn from(args: DetailArgs) -> Self {
+        let mut details = Self::default();
+        details.external_id = args.external_id;
+        details.contact = args.contact;
+        details
+    }
+}
+
+async fn list(dir: &Path, format: Format) -> Result<(), CliError> {
+    let AdminReply::Accounts(rows) = ask(dir, AdminRequest::ListAccounts).await? else { return Err(unexpected()) };
+    let ids = rows.iter().filter(|_| format == Format::Json).map(|row| row.smart_account_id);
+    let mut details = details(dir, ids).await?;
+    details.resize(rows.len(), CustomerDetails::default());
+    accounts(format, rows, &details);
+    Ok(())
+}
+
 pub async fn run(dir: &Path, args: Args, format: Format) -> Result<(), CliError> {
     let request = match args.verb {
-        Verb::Create { smart_account, virtual_accounts } => {
+        Verb::Create { smart_account, virtual_accounts, details: DetailArgs { external_id: None, contact: None } } => {
             AdminRequest::CreateAccount { smart_account, virtual_accounts }
+        }
+        Verb::Create { smart_account: name, virtual_accounts, details } => {
+            let made: String = virtual_accounts.iter().map(|va| format!(", virtual account {name}/{va}")).collect();
+            let sentence = format!("Created smart account {name}{made}.");
+            send(dir, CustomerRequest::Add { name, virtual_accounts, details: details.into() }.into()).await?;
+            return done(format, AdminReply::Done(sentence));
+        }
+        Verb::Set { smart_account, details, .. } => {
+            let request = CustomerRequest::SetDetails(CustomerKey::Name(smart_account), details.into());
+            return done(format, ask_any(dir, request.into()).await?);
+        }
+        Verb::Move { smart_account, virtual_account, to, name, yes } => {
+            yes.confirm(&format!("Move {smart_account}/{virtual_account} to {to}, with its server and orders?"))?;
+            let mut destination = Destination::default();
+            destination.to = to;
+            destination.name = name;
+            let request = CustomerRequest::Move { smart_account, virtual_account, destination };
+            return done(format, ask_any(dir, request.into()).await?);
         }
         Verb::Offline { smart_account, virtual_account, days, permanent_proof } => {
             let mut terms = OfflineTerms::default();
@@ -98,7 +177,7 @@ pub async fn run(dir: &Path, args: Args, format: Format) -> Result<(), CliError>
             terms.permanent_proof = permanent_proof;
             AdminRequest::SetOfflineTerms { smart_account, virtual_account, terms }
         }
-        Verb::List => return list(format, ask(dir, AdminRequest::ListAccounts).await?),
+        Verb::List => return list(dir, format).await,
         Verb::Show { smart_account } => return super::overview::show(dir, smart_account, format).await,
         Verb::Rename { smart_account, virtual_account: None, name } => {
             AdminRequest::RenameAccount { smart_account, name }

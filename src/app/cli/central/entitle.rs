@@ -3,6 +3,7 @@
 use super::super::error::CliError;
 use super::super::output::Format;
 use super::ask;
+use super::booking::{first_day, last_day};
 use super::print::done;
 use central::admin::{AdminRequest, Day, Grace, PolicyChange, SetLicense, attribute};
 use clap::builder::{EnumValueParser, PossibleValue, TypedValueParser};
@@ -42,10 +43,10 @@ pub struct Args {
     #[arg(long, value_name = "N")]
     quantity: Option<u64>,
     /// First day with this quantity (YYYY-MM-DD, UTC). Default: now.
-    #[arg(long, value_name = "DATE")]
+    #[arg(long, value_name = "DATE", value_parser = first_day)]
     term_start: Option<Day>,
     /// Last day of the term (YYYY-MM-DD, UTC). Default: no end.
-    #[arg(long, value_name = "DATE")]
+    #[arg(long, value_name = "DATE", value_parser = last_day)]
     term_end: Option<Day>,
     /// Billing type of the term. If omitted, an existing term keeps its billing type.
     #[arg(long, value_parser = BillingParser, default_value = "prepaid")]

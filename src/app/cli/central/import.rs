@@ -16,8 +16,8 @@ use std::path::{Path, PathBuf};
 /// already imported.
 ///
 /// The columns are Customer, Virtual account, Reference, License, License name, Quantity, First day, Last day, Days,
-/// Months, Years, Billing, Serial number, SHA-256, Customer ID and Virtual account ID. A row with a license is a line
-/// of an order, or with a serial number a legacy license.
+/// Months, Years, Billing, Serial number, SHA-256, Status, External ID, Contact, Customer ID and Virtual account ID. A
+/// row with a license is a line of an order, or with a serial number a legacy license.
 #[derive(clap::Args, Debug)]
 #[command(after_help = "Examples:
   licraft central import orders.csv --dry-run
@@ -46,6 +46,12 @@ pub struct Args {
     /// Map a column title to a known column, or skip it with TITLE=ignore; may be repeated.
     #[arg(long, value_name = "TITLE=COLUMN")]
     column: Vec<String>,
+    /// Whether the rows with a status are sold (STATUS=sell) or left out (STATUS=skip); may be repeated.
+    #[arg(long, value_name = "STATUS=ACTION")]
+    status: Vec<String>,
+    /// Whether rows with one name and different email addresses are different customers (separate) or one (merge).
+    #[arg(long, value_name = "ACTION", value_parser = ["separate", "merge"])]
+    namesakes: Option<String>,
     #[command(flatten)]
     yes: Yes,
 }
@@ -59,6 +65,8 @@ pub async fn run(dir: &Path, args: Args, format: Format) -> Result<(), CliError>
         ("sheet", args.sheet.as_slice()),
         ("similar", args.similar.as_slice()),
         ("column", args.column.as_slice()),
+        ("status", args.status.as_slice()),
+        ("namesakes", args.namesakes.as_slice()),
     ];
     for (option, values) in given {
         values.iter().try_for_each(|value| reading.set(option, value)).map_err(CliError::usage)?;
@@ -83,7 +91,7 @@ pub async fn run(dir: &Path, args: Args, format: Format) -> Result<(), CliError>
         }
     }
     if report.has_news() && !report.imported && !args.dry_run {
-        args.yes.confirm(&format!("Import {}?", report.new))?;
+        args.yes.confirm(&format!("Import {}?", report.additions()))?;
         report = send(dir, &Import { dry_run: false, ..import }).await?;
     }
     match format {

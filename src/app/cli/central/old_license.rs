@@ -54,7 +54,7 @@ struct SetArgs {
     #[arg(long, value_name = "N")]
     quantity: u64,
     /// Last day of the term (YYYY-MM-DD, UTC). Default: no end.
-    #[arg(long, value_name = "DATE")]
+    #[arg(long, value_name = "DATE", value_parser = super::booking::last_day)]
     term_end: Option<Day>,
     /// The new license is export-controlled.
     #[arg(long)]

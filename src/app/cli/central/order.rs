@@ -2,16 +2,16 @@
 
 use super::super::error::CliError;
 use super::super::output::{Format, Row, cell, print_json, print_list, put, text_or_none, time};
-use super::super::terminal::Yes;
+use super::booking::{End, Sending, ask_order, first_day, last_day, next_midnight};
 use super::entitle::{BillingArg, LicenseArgs};
-use super::print::list;
-use super::{ask, unexpected};
+use super::print::{list, with_details};
+use super::{ask, details, unexpected};
 use central::admin::{
-    AddOrder, AdminReply, AdminRequest, Booking, CancelOrder, ChangeOrder, Day, FindOrders, LineRow, NewLine,
-    OrderAction, OrderEvent, OrderReply, OrderRow, RenewOrder, Renewal, Sale, tag_and_quantity,
+    AddOrder, AdminReply, AdminRequest, CancelOrder, ChangeOrder, Day, FindOrders, Holding, LineRow, NewLine,
+    OrderAction, OrderEvent, OrderReply, OrderRow, RenewOrder, Renewal, RenewalRules, Sale, tag_and_quantity,
 };
 use clap::{ArgGroup, Subcommand};
-use serde_json::json;
+use serde_json::{Value, json};
 use std::path::Path;
 
 /// Sell, renew, change and cancel subscriptions and perpetual licenses. A customer's quantities are computed from the
@@ -19,11 +19,12 @@ use std::path::Path;
 #[derive(clap::Args, Debug)]
 #[command(after_help = "Examples:
   licraft central order add --smart-account Example --virtual-account Default \\
-      --license LIC_BASE --name Base --quantity 100 --last-day 2028-12-31 --reference INV-1
+      --license LIC_BASE --quantity 100 --last-day 2028-12-31 --reference INV-1
   licraft central order renew INV-1 --last-day 2029-12-31 --reference INV-2
-  licraft central order book --smart-account Example
+  licraft central order list --smart-account Example
 
-Days are written YYYY-MM-DD, in UTC. The first and the last day belong to the term.")]
+Days are written YYYY-MM-DD, in UTC. The first and the last day belong to the term. To act on an order together with
+its renewals, use `licraft central subscription`.")]
 pub struct Args {
     #[command(subcommand)]
     verb: Verb,
@@ -36,14 +37,15 @@ enum Verb {
         alias = "create",
         after_help = "Examples:
   licraft central order add --smart-account Example --virtual-account Default \\
-      --license LIC_TRIAL --name Trial --quantity 5 --days 14 --overage refuse --grace 0
+      --license LIC_TRIAL --quantity 5 --days 14
   licraft central order add --smart-account Example --virtual-account Default \\
       --license LIC_BASE=100 --license LIC_SEAT=20 --last-day 2028-12-31 --reference INV-1
 
-A new tag needs --name. For an order with several lines, first add new tags with `licraft central catalog set`.
+Licenses and their policies come from the catalog; see `licraft central catalog set`. A tag that is not in it needs
+--name.
 
-The policy options start and end with this order, unless its tag is new to the catalog. Name, substitution and export
-control are for all of the customer's licenses with this tag."
+The policy options make an exception for this customer. They start and end with this order, unless its tag is new to
+the catalog. Name, substitution and export control are for all of the customer's licenses with this tag."
     )]
     Add(Box<AddArgs>),
     /// Renew an order. The renewal starts when the order, or its latest renewal, expires.
@@ -56,11 +58,14 @@ control are for all of the customer's licenses with this tag."
         #[command(flatten)]
         end: End,
         /// First day of a late renewal (YYYY-MM-DD, UTC). Default: the day after the last term.
-        #[arg(long, value_name = "DATE")]
+        #[arg(long, value_name = "DATE", value_parser = first_day)]
         first_day: Option<Day>,
         /// Quantity to renew. Default: the quantity on the last day of the previous term.
         #[arg(long, value_name = "N")]
         quantity: Option<u64>,
+        /// The rules of the renewal: keep, or catalog. Default: keep, unless a trial becomes a longer term.
+        #[arg(long, value_name = "WHICH")]
+        rules: Option<RenewalRules>,
     },
     /// Change the quantity or the last day of an order line. Its renewals are not affected.
     #[command(group(ArgGroup::new("new").required(true).multiple(true)), after_help = "Examples:
@@ -73,10 +78,10 @@ control are for all of the customer's licenses with this tag."
         #[arg(long, value_name = "N", group = "new")]
         quantity: Option<u64>,
         /// First day with the new quantity. Default: now.
-        #[arg(long, value_name = "DATE", requires = "quantity")]
+        #[arg(long, value_name = "DATE", requires = "quantity", value_parser = first_day)]
         from: Option<Day>,
         /// The new last day. It replaces a scheduled cancellation.
-        #[arg(long, value_name = "DATE", group = "new")]
+        #[arg(long, value_name = "DATE", group = "new", value_parser = last_day)]
         last_day: Option<Day>,
     },
     /// Cancel an order or one line, for example after a refund. Renewals and other orders are not affected.
@@ -87,7 +92,7 @@ control are for all of the customer's licenses with this tag."
         #[command(flatten)]
         of: Target,
         /// First day without the licenses. Default: now.
-        #[arg(long, value_name = "DATE")]
+        #[arg(long, value_name = "DATE", value_parser = next_midnight)]
         from: Option<Day>,
     },
     /// List the orders with their ids and lines, newest first.
@@ -107,13 +112,17 @@ control are for all of the customer's licenses with this tag."
         /// Id or reference of the order.
         order: String,
     },
+    /// List the orders, newest first.
+    #[command(after_help = "Examples:
+  licraft central order list --smart-account Example
+
+For the orders as JSON or plain text, use `licraft central order book`. With -o json or -o plain, this command prints
+the same as `licraft central order changes`, so that existing scripts keep working.")]
+    List(Filter),
     /// List all changes of purchased licenses, newest first: time, user, and the values before and after.
     #[command(after_help = "Examples:
-  licraft central order list
-  licraft central order list --smart-account Example --virtual-account Default --license LIC_BASE -o json
-
-`licraft central order book` lists the orders themselves.")]
-    List(Filter),
+  licraft central order changes --smart-account Example --virtual-account Default --license LIC_BASE")]
+    Changes(Filter),
 }
 
 #[derive(clap::Args, Debug)]
@@ -133,21 +142,6 @@ struct Filter {
 }
 
 #[derive(clap::Args, Debug)]
-struct Sending {
-    /// Your reference, such as an invoice number. It is an idempotency key: repeating the request changes nothing.
-    #[arg(long, value_name = "TEXT")]
-    reference: Option<String>,
-    #[command(flatten)]
-    yes: Yes,
-    /// Show the result, and change nothing.
-    #[arg(long)]
-    dry_run: bool,
-    /// Original date of the request, to re-enter a request that was lost in a restore of central.
-    #[arg(long, value_name = "DATE", requires = "reference")]
-    ordered_on: Option<Day>,
-}
-
-#[derive(clap::Args, Debug)]
 struct Target {
     /// Id or reference of the order.
     order: String,
@@ -156,22 +150,6 @@ struct Target {
     line: Option<u64>,
     #[command(flatten)]
     sending: Sending,
-}
-
-#[derive(clap::Args, Debug)]
-struct End {
-    /// Last day of the term (YYYY-MM-DD, UTC).
-    #[arg(long, alias = "term-end", value_name = "DATE")]
-    last_day: Option<Day>,
-    /// Length of the term in days, including the first day.
-    #[arg(long, value_name = "N", conflicts_with = "last_day")]
-    days: Option<u64>,
-    /// Length of the term in calendar months.
-    #[arg(long, value_name = "N", conflicts_with_all = ["last_day", "days"])]
-    months: Option<u64>,
-    /// Length of the term in calendar years.
-    #[arg(long, value_name = "N", conflicts_with_all = ["last_day", "days", "months"])]
-    years: Option<u64>,
 }
 
 #[derive(clap::Args, Debug)]
@@ -189,7 +167,7 @@ struct AddArgs {
     #[arg(long, value_name = "N")]
     quantity: Option<u64>,
     /// First day of the term (YYYY-MM-DD, UTC). Default: now. Without a last day or a length, it is perpetual.
-    #[arg(long, alias = "term-start", value_name = "DATE")]
+    #[arg(long, alias = "term-start", value_name = "DATE", value_parser = first_day)]
     first_day: Option<Day>,
     #[command(flatten)]
     end: End,
@@ -249,12 +227,14 @@ pub async fn run(dir: &Path, args: Args, format: Format) -> Result<(), CliError>
             end: End { last_day, days, months, years },
             first_day,
             quantity,
+            rules,
         } => {
             let mut renewal =
                 Renewal::from(RenewOrder { reference: sending.reference.clone(), line, last_day, days, quantity });
             renewal.first_day = first_day;
             renewal.months = months;
             renewal.years = years;
+            renewal.rules = rules;
             (OrderAction::Renew(order, renewal), sending)
         }
         Verb::Change { of: Target { order, line, sending }, quantity, from, last_day } => {
@@ -265,54 +245,18 @@ pub async fn run(dir: &Path, args: Args, format: Format) -> Result<(), CliError>
             (OrderAction::Cancel(order, CancelOrder { reference: sending.reference.clone(), line, from }), sending)
         }
         Verb::Show { order } => {
-            show(format, &ask_order(dir, AdminRequest::ShowOrder { order }).await?);
+            show(format, ask_order(dir, AdminRequest::ShowOrder { order }.into()).await?);
             return Ok(());
         }
         Verb::Book { filter, before } => return book(dir, filter, before, format).await,
-        Verb::List(Filter { smart_account, virtual_account, license: tag, limit }) => {
+        Verb::List(filter) if format == Format::Table => return book(dir, filter, None, format).await,
+        Verb::List(filter) | Verb::Changes(filter) => {
+            let Filter { smart_account, virtual_account, license: tag, limit } = filter;
             return list(format, ask(dir, AdminRequest::Orders { smart_account, virtual_account, tag, limit }).await?);
         }
     };
-    send(dir, action.into(), &sending, format).await
-}
-
-async fn send(dir: &Path, mut booking: Booking, sending: &Sending, format: Format) -> Result<(), CliError> {
-    booking.options.ordered_on = sending.ordered_on;
-    if matches!(booking.action, OrderAction::Cancel(..)) && !sending.dry_run {
-        booking.options.dry_run = true;
-        let preview = ask_order(dir, booking.clone().into()).await?;
-        sending.yes.confirm(&format!("{}\nCancel these licenses?", preview_text(&preview)))?;
-        booking.options.quote = preview.quote.map(|quote| quote.id);
-    }
-    booking.options.dry_run = sending.dry_run;
-    let reply = ask_order(dir, booking.into()).await?;
-    match format {
-        Format::Table if sending.dry_run => {
-            put(&format!("{}\n", preview_text(&reply)));
-            return Ok(());
-        }
-        Format::Table => put(&format!("{}\n", reply.done)),
-        Format::Json | Format::Plain => show(format, &reply),
-    }
-    warnings(&reply).for_each(|warning| eprintln!("{warning}"));
-    Ok(())
-}
-
-fn warnings(reply: &OrderReply) -> impl Iterator<Item = String> {
-    reply.quote.iter().flat_map(|quote| &quote.warnings).map(|warning| format!("Warning: {warning}"))
-}
-
-fn preview_text(reply: &OrderReply) -> String {
-    let effects = reply.quote.iter().flat_map(|quote| &quote.effects).map(|effect| format!("  {effect}"));
-    let head = format!("This would be the result:\n{}", reply.done);
-    [head].into_iter().chain(effects).chain(warnings(reply)).collect::<Vec<_>>().join("\n")
-}
-
-async fn ask_order(dir: &Path, request: AdminRequest) -> Result<OrderReply, CliError> {
-    match ask(dir, request).await? {
-        AdminReply::Order(reply) => Ok(*reply),
-        _ => Err(unexpected()),
-    }
+    let question = matches!(action, OrderAction::Cancel(..)).then_some("Cancel these licenses?");
+    sending.send(dir, action, question, format, show).await
 }
 
 async fn book(dir: &Path, filter: Filter, before: Option<String>, format: Format) -> Result<(), CliError> {
@@ -323,23 +267,23 @@ async fn book(dir: &Path, filter: Filter, before: Option<String>, format: Format
     };
     let more = orders.len() as u64 > limit && orders.pop().is_some();
     let rows: Vec<Row> = match format {
-        Format::Json => orders.iter().map(whole).collect(),
+        Format::Json => {
+            let details = details(dir, orders.iter().map(|order| order.smart_account_id)).await?;
+            orders.iter().zip(&details).map(|(order, details)| with_details(whole(order), details)).collect()
+        }
         Format::Table | Format::Plain => orders.iter().flat_map(line_rows).collect(),
     };
     print_list(format, "orders", &rows);
     if let Some(last) = orders.last().filter(|_| more) {
-        eprintln!("There are older orders; add --before {}.", last.id);
+        eprintln!("There are older orders; see `licraft central order book --before {}`.", last.id);
     }
     Ok(())
 }
 
-fn show(format: Format, reply: &OrderReply) {
+fn show(format: Format, reply: OrderReply) {
     let order = &reply.order;
     if format == Format::Json {
-        let holdings = reply.holdings.iter().map(
-            |has| json!({ "license": has.tag, "name": has.name, "today": has.today, "nextChange": has.next_change }),
-        );
-        let row = whole(order).with("holdings", holdings.collect()).with("repeated", cell(reply.repeated));
+        let row = whole(order).with("holdings", holdings(&reply.holdings)).with("repeated", cell(reply.repeated));
         let row = row.with("renewals", json!(reply.renewals.iter().map(whole).collect::<Vec<_>>()));
         let row = row.with("warnings", json!(reply.quote.iter().flat_map(|quote| &quote.warnings).collect::<Vec<_>>()));
         return print_json(&row.with("done", cell(reply.done.as_str())));
@@ -356,6 +300,11 @@ fn show(format: Format, reply: &OrderReply) {
     }
 }
 
+pub fn holdings(all: &[Holding]) -> Value {
+    let row = |has: &Holding| json!({ "license": has.tag, "name": has.name, "today": has.today, "nextChange": has.next_change, "rules": has.rules });
+    all.iter().map(row).collect()
+}
+
 pub fn line_rows(order: &OrderRow) -> Vec<Row> {
     lines(&head(order), order)
 }
@@ -370,7 +319,7 @@ fn head(order: &OrderRow) -> Row {
         .json_only("virtualAccountId", cell(order.virtual_account_id))
 }
 
-fn whole(order: &OrderRow) -> Row {
+pub fn whole(order: &OrderRow) -> Row {
     head(order).with("lines", json!(lines(&Row::new(), order))).with("history", json!(history(order)))
 }
 

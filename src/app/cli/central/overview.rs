@@ -3,8 +3,8 @@
 use super::super::error::CliError;
 use super::super::output::{Format, Row, cell, print_list, print_one, put, text_or_none, time};
 use super::catalog::exception_row;
-use super::print::{account_rows, registration_row, server_row};
-use super::{sales, unexpected};
+use super::print::{account_rows, registration_row, server_row, with_details};
+use super::{details, sales, unexpected};
 use central::admin::{Customer, Ending, Happening, OverUsed, RENEWAL_DAYS, SalesReply, SalesRequest, Unmet};
 use serde_json::json;
 use std::path::Path;
@@ -76,7 +76,11 @@ pub async fn show(dir: &Path, smart_account: String, format: Format) -> Result<(
         ("history", "History", history.into_iter().map(happening).collect()),
     ];
     let head = Row::new().with("id", cell(found.id)).with("smartAccount", cell(found.name));
-    print_lists(format, head.with("created", time(found.created.0)), lists);
+    let details = details(dir, [Some(found.id)].into_iter()).await?.pop().unwrap_or_default();
+    for (name, text) in [("External ID", &details.external_id), ("Contact", &details.contact)] {
+        text.iter().filter(|_| format == Format::Table).for_each(|text| put(&format!("{name}: {text}\n\n")));
+    }
+    print_lists(format, with_details(head.with("created", time(found.created.0)), &details), lists);
     Ok(())
 }
 

@@ -4,8 +4,8 @@ use super::super::error::CliError;
 use super::super::output::{Format, Row, cell, print_list, print_one, put, text_or_none, time};
 use super::unexpected;
 use central::admin::{
-    AccountRow, AdminReply, Day, MeterSum, OldLicense, Order, QuantityFrom, RegistrationRow, ServerRow, SettingRow,
-    TokenRow, UserRow,
+    AccountRow, AdminReply, CustomerDetails, Day, Event, MeterSum, OldLicense, Order, QuantityFrom, RegistrationRow,
+    ServerRow, SettingRow, TokenRow, UserRow,
 };
 use documents::LicenseTerms;
 use license::Millis;
@@ -22,16 +22,6 @@ pub fn done(format: Format, reply: AdminReply) -> Result<(), CliError> {
 
 pub fn list(format: Format, reply: AdminReply) -> Result<(), CliError> {
     match reply {
-        AdminReply::Accounts(rows) => {
-            // Scripts count the columns of the plain format.
-            let hidden: &[&str] = match format {
-                Format::Plain => &["nextChange", "freedEarly"],
-                Format::Table if rows.iter().all(|row| row.freed_early.is_empty()) => &["freedEarly"],
-                _ => &[],
-            };
-            let rows: Vec<Row> = rows.into_iter().flat_map(account_rows).map(|row| row.without(hidden)).collect();
-            print_list(format, "smart accounts", &rows);
-        }
         AdminReply::Registrations(rows) => {
             print_list(format, "registrations", &rows.into_iter().map(registration_row).collect::<Vec<_>>());
         }
@@ -39,28 +29,8 @@ pub fn list(format: Format, reply: AdminReply) -> Result<(), CliError> {
             let rows: Vec<Row> = rows.into_iter().map(server_row).collect();
             print_list(format, "servers", &rows);
         }
-        AdminReply::Events(events) => {
-            let rows: Vec<Row> = events
-                .into_iter()
-                .map(|e| {
-                    Row::new()
-                        .with("time", time(e.at.0))
-                        .with("event", cell(e.kind))
-                        .with("server", cell(e.server))
-                        .with("account", text_or_none(&e.account))
-                        .with("message", cell(e.message))
-                        .json_only("seq", cell(e.seq))
-                        .json_only("smartAccount", cell(e.smart_account))
-                        .json_only("virtualAccount", cell(e.virtual_account))
-                        .json_only("order", cell(e.order))
-                        .json_only("smartAccountId", cell(e.smart_account_id))
-                        .json_only("virtualAccountId", cell(e.virtual_account_id))
-                })
-                .collect();
-            print_list(format, "events", &rows);
-        }
         AdminReply::Orders(orders) => {
-            print_list(format, "orders", &orders.into_iter().map(order_row).collect::<Vec<_>>());
+            print_list(format, "changes", &orders.into_iter().map(order_row).collect::<Vec<_>>());
         }
         AdminReply::Metered(sums) => {
             let row = |sum: MeterSum| {
@@ -120,6 +90,8 @@ pub fn list(format: Format, reply: AdminReply) -> Result<(), CliError> {
             print_list(format, "tokens", &tokens.into_iter().map(row).collect::<Vec<_>>());
         }
         AdminReply::Done(_)
+        | AdminReply::Accounts(_)
+        | AdminReply::Events(_)
         | AdminReply::Sales(_)
         | AdminReply::Shop(_)
         | AdminReply::Order(_)
@@ -130,6 +102,40 @@ pub fn list(format: Format, reply: AdminReply) -> Result<(), CliError> {
         | AdminReply::Issuing(_) => return Err(unexpected()),
     }
     Ok(())
+}
+
+pub fn with_details(row: Row, details: &CustomerDetails) -> Row {
+    row.json_only("externalId", cell(details.external_id.clone())).json_only("contact", cell(details.contact.clone()))
+}
+
+pub fn accounts(format: Format, rows: Vec<AccountRow>, details: &[CustomerDetails]) {
+    // Scripts count the columns of the plain format.
+    let hidden: &[&str] = match format {
+        Format::Plain => &["nextChange", "freedEarly"],
+        Format::Table if rows.iter().all(|row| row.freed_early.is_empty()) => &["freedEarly"],
+        _ => &[],
+    };
+    let rows = rows.into_iter().zip(details).flat_map(|(account, details)| {
+        account_rows(account).into_iter().map(|row| with_details(row.without(hidden), details))
+    });
+    print_list(format, "smart accounts", &rows.collect::<Vec<_>>());
+}
+
+pub fn event_row(event: Event) -> Row {
+    let e = event.record;
+    let row = Row::new()
+        .with("time", time(e.at.0))
+        .with("event", cell(e.kind))
+        .with("server", cell(e.server))
+        .with("account", text_or_none(&e.account))
+        .with("message", cell(e.message))
+        .json_only("seq", cell(e.seq))
+        .json_only("smartAccount", cell(e.smart_account))
+        .json_only("virtualAccount", cell(e.virtual_account))
+        .json_only("order", cell(e.order))
+        .json_only("smartAccountId", cell(e.smart_account_id))
+        .json_only("virtualAccountId", cell(e.virtual_account_id));
+    with_details(row, &event.details)
 }
 
 /// One row for each license, or one row for an account without licenses.

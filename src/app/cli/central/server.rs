@@ -1,11 +1,11 @@
 //! `licraft central server`.
 
 use super::super::error::CliError;
-use super::super::output::Format;
+use super::super::output::{Format, print_list};
 use super::super::terminal::Yes;
-use super::ask;
-use super::print::{done, list};
-use central::admin::{AdminReply, AdminRequest, OperateRequest};
+use super::print::{done, event_row, list};
+use super::{ask, send, unexpected};
+use central::admin::{AdminReply, AdminRequest, OperateRequest, Reply, Request};
 use clap::Subcommand;
 use std::path::Path;
 
@@ -80,7 +80,13 @@ enum Verb {
 pub async fn run(dir: &Path, args: Args, format: Format) -> Result<(), CliError> {
     match args.verb {
         Verb::List { closed } => list(format, ask(dir, AdminRequest::ListServers { closed }).await?),
-        Verb::Events => list(format, ask(dir, AdminRequest::Events).await?),
+        Verb::Events => {
+            let Reply::EventFeed(events) = send(dir, Request::EventFeed { after: 0, limit: u64::MAX }).await? else {
+                return Err(unexpected());
+            };
+            print_list(format, "events", &events.into_iter().map(event_row).collect::<Vec<_>>());
+            Ok(())
+        }
         Verb::Readopt { server, copy, yes } => {
             let AdminReply::Servers(rows) = ask(dir, AdminRequest::ListServers { closed: true }).await? else {
                 return Err(CliError::failed("central did not list its servers"));

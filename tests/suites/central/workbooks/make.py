@@ -46,3 +46,11 @@ for row in [
     book.active.append(row)
 book.active.merge_cells("D4:D5")
 book.save("flaws.xlsx")
+
+with xlsxwriter.Workbook("months.xlsx") as book:
+    sheet = table(book, "Orders", [["A", "X", 1]])
+    sheet.write("D2", date(2040, 12, 1), book.add_format({"num_format": "mmm-yy"}))
+    sheet.write("E1", "Price")
+    # A formula that is filled down below the orders.
+    for row in range(2, 9):
+        sheet.write_formula(f"E{row}", f"=C{row}*10", None, 10 if row == 2 else 0)

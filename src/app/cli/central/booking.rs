@@ -1,0 +1,102 @@
+//! What the commands that change orders and subscriptions share.
+
+use super::super::error::CliError;
+use super::super::output::{Format, put};
+use super::super::terminal::Yes;
+use super::{ask_any, unexpected};
+use central::admin::{AdminReply, Booking, Day, Moment, OrderAction, OrderReply, Request};
+use std::path::Path;
+
+#[derive(clap::Args, Debug)]
+pub struct Sending {
+    /// Your reference, such as an invoice number. It is an idempotency key: repeating the request changes nothing.
+    #[arg(long, value_name = "TEXT")]
+    pub reference: Option<String>,
+    #[command(flatten)]
+    pub yes: Yes,
+    /// Show the result, and change nothing.
+    #[arg(long)]
+    pub dry_run: bool,
+    /// Original date of the request, to re-enter a request that was lost in a restore of central.
+    #[arg(long, value_name = "DATE", requires = "reference")]
+    pub ordered_on: Option<Day>,
+}
+
+#[derive(clap::Args, Debug)]
+pub struct End {
+    /// Last day of the term (YYYY-MM-DD, UTC), or the time at which it ends, such as 2028-12-31T17:00-08:00.
+    #[arg(long, alias = "term-end", value_name = "DATE", value_parser = last_day)]
+    pub last_day: Option<Day>,
+    /// Length of the term in days, including the first day.
+    #[arg(long, value_name = "N", conflicts_with = "last_day")]
+    pub days: Option<u64>,
+    /// Length of the term in calendar months.
+    #[arg(long, value_name = "N", conflicts_with_all = ["last_day", "days"])]
+    pub months: Option<u64>,
+    /// Length of the term in calendar years.
+    #[arg(long, value_name = "N", conflicts_with_all = ["last_day", "days", "months"])]
+    pub years: Option<u64>,
+}
+
+pub fn first_day(text: &str) -> Result<Day, &'static str> {
+    text.parse().map(Moment::first_day)
+}
+
+pub fn last_day(text: &str) -> Result<Day, &'static str> {
+    text.parse().map(Moment::last_day)
+}
+
+pub fn next_midnight(text: &str) -> Result<Day, &'static str> {
+    text.parse().map(Moment::next_midnight)
+}
+
+impl Sending {
+    /// Books `action`. With a `question`, the user first confirms its result. `show` prints a reply for programs.
+    pub async fn send(
+        &self,
+        dir: &Path,
+        action: OrderAction,
+        question: Option<&str>,
+        format: Format,
+        show: fn(Format, OrderReply),
+    ) -> Result<(), CliError> {
+        let mut booking = Booking::from(action);
+        booking.options.ordered_on = self.ordered_on;
+        if let Some(question) = question.filter(|_| !self.dry_run) {
+            booking.options.dry_run = true;
+            let preview = ask_order(dir, booking.clone().into()).await?;
+            self.yes.confirm(&format!("{}\n{question}", preview_text(&preview)))?;
+            booking.options.quote = preview.quote.map(|quote| quote.id);
+        }
+        booking.options.dry_run = self.dry_run;
+        let reply = ask_order(dir, booking.into()).await?;
+        let warnings: Vec<_> = warnings(&reply).collect();
+        match format {
+            Format::Table if self.dry_run => {
+                put(&format!("{}\n", preview_text(&reply)));
+                return Ok(());
+            }
+            Format::Table => put(&format!("{}\n", reply.done)),
+            Format::Json | Format::Plain => show(format, reply),
+        }
+        warnings.iter().for_each(|warning| eprintln!("{warning}"));
+        Ok(())
+    }
+}
+
+fn warnings(reply: &OrderReply) -> impl Iterator<Item = String> {
+    reply.quote.iter().flat_map(|quote| &quote.warnings).map(|warning| format!("Warning: {warning}"))
+}
+
+fn preview_text(reply: &OrderReply) -> String {
+    let effects = reply.quote.iter().flat_map(|quote| &quote.effects).map(|effect| format!("  {effect}"));
+    let head = format!("This would be the result:\n{}", reply.done);
+    [head].into_iter().chain(effects).chain(warnings(reply)).collect::<Vec<_>>().join("\n")
+}
+
+pub async fn ask_order(dir: &Path, request: Request) -> Result<OrderReply, CliError> {
+    match ask_any(dir, request).await? {
+        AdminReply::Order(reply) => Ok(*reply),
+        _ => Err(unexpected()),
+    }
+}

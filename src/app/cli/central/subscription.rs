@@ -1,0 +1,192 @@
+//! `licraft central subscription`.
+
+use super::super::error::CliError;
+use super::super::output::{Format, Row, cell, print_json, print_list, put};
+use super::booking::{End, Sending, ask_order, first_day};
+use super::order::{holdings, line_rows, whole};
+use central::admin::{
+    CancelSubscription, ChangeSubscription, Day, Moment, OrderAction, OrderReply, RenewSubscription, RenewalRules,
+    Request, Subscription, SubscriptionAction, SubscriptionEvent,
+};
+use clap::{ArgGroup, Subcommand};
+use serde_json::json;
+use std::path::Path;
+
+/// Act on an order together with all its renewals, by the reference of the first order.
+#[derive(clap::Args, Debug)]
+#[command(after_help = "Examples:
+  licraft central subscription renew SUB-1 --months 1 --reference INV-2
+  licraft central subscription change SUB-1 --quantity 5 --at-term-end
+  licraft central subscription show SUB-1
+
+A subscription starts with `licraft central order add --reference SUB-1`.")]
+pub struct Args {
+    #[command(subcommand)]
+    verb: Verb,
+}
+
+#[derive(Subcommand, Debug)]
+enum Verb {
+    /// Sell the next term. This also continues a cancelled subscription.
+    #[command(group(ArgGroup::new("length").args(["last_day", "days", "months", "years"]).required(true)), after_help = "Examples:
+  licraft central subscription renew SUB-1 --months 1 --reference INV-2
+  licraft central subscription renew SUB-1 --last-day 2028-12-31T17:00-08:00 --reference INV-3")]
+    Renew {
+        #[command(flatten)]
+        of: Target,
+        #[command(flatten)]
+        end: End,
+        /// First day of the term. Default: the day after the last term, or today after a cancellation.
+        #[arg(long, value_name = "DATE", value_parser = first_day)]
+        first_day: Option<Day>,
+        /// Quantity to renew. Default: the last one, or the one that is scheduled.
+        #[arg(long, value_name = "N")]
+        quantity: Option<u64>,
+        /// The rules of the renewal: keep, or catalog. Default: keep, unless a trial becomes a longer term.
+        #[arg(long, value_name = "WHICH")]
+        rules: Option<RenewalRules>,
+    },
+    /// Change the quantity or the license, for the present term and all later ones.
+    #[command(group(ArgGroup::new("new").required(true).multiple(true)), after_help = "Examples:
+  licraft central subscription change SUB-1 --quantity 20
+  licraft central subscription change SUB-1 --license LIC_BASE --at-term-end")]
+    Change {
+        #[command(flatten)]
+        of: Target,
+        /// The new quantity.
+        #[arg(long, value_name = "N", group = "new")]
+        quantity: Option<u64>,
+        /// Entitlement tag of the new license.
+        #[arg(long, value_name = "TAG", group = "new")]
+        license: Option<String>,
+        #[command(flatten)]
+        when: When,
+    },
+    /// End the subscription with all its renewals.
+    #[command(after_help = "Examples:
+  licraft central subscription cancel SUB-1 --at-term-end --yes")]
+    Cancel {
+        #[command(flatten)]
+        of: Target,
+        #[command(flatten)]
+        when: When,
+    },
+    /// Withdraw the cancellation, so that the ordered terms run to their end.
+    #[command(after_help = "Examples:
+  licraft central subscription reactivate SUB-1")]
+    Reactivate(Target),
+    /// Withhold the licenses until `resume`, for example during a chargeback. The grace period applies.
+    #[command(after_help = "Examples:
+  licraft central subscription suspend SUB-1 --yes")]
+    Suspend(Target),
+    /// End a suspension.
+    #[command(after_help = "Examples:
+  licraft central subscription resume SUB-1")]
+    Resume(Target),
+    /// Show the status of a subscription, and its terms.
+    #[command(after_help = "Examples:
+  licraft central subscription show SUB-1")]
+    Show {
+        /// Reference or id of the first order.
+        subscription: String,
+    },
+}
+
+#[derive(clap::Args, Debug)]
+struct Target {
+    /// Reference or id of the first order.
+    subscription: String,
+    /// Only the line with this number in the first order, and its renewals.
+    #[arg(long, value_name = "N")]
+    line: Option<u64>,
+    /// When it happened in your billing system, such as 2028-12-31T17:00:00Z. An older event never overwrites a newer
+    /// one. Default: now.
+    #[arg(long, value_name = "TIME")]
+    event_time: Option<Moment>,
+    #[command(flatten)]
+    sending: Sending,
+}
+
+#[derive(clap::Args, Debug)]
+struct When {
+    /// The day or time at which it takes effect. Default: now.
+    #[arg(long, value_name = "DATE")]
+    from: Option<Moment>,
+    /// Take effect at the end of the term.
+    #[arg(long, conflicts_with = "from")]
+    at_term_end: bool,
+}
+
+impl Target {
+    fn event(&self) -> SubscriptionEvent {
+        let mut event = SubscriptionEvent::default();
+        event.reference.clone_from(&self.sending.reference);
+        event.event_time = self.event_time.map(Moment::start);
+        event.line = self.line;
+        event
+    }
+}
+
+pub async fn run(dir: &Path, args: Args, format: Format) -> Result<(), CliError> {
+    let (action, question, of) = match args.verb {
+        Verb::Renew { of, end, first_day, quantity, rules } => {
+            let mut request = RenewSubscription::default();
+            request.event = of.event();
+            request.first_day = first_day;
+            request.last_day = end.last_day;
+            request.days = end.days;
+            request.months = end.months;
+            request.years = end.years;
+            request.quantity = quantity;
+            request.rules = rules;
+            (SubscriptionAction::Renew(request), None, of)
+        }
+        Verb::Change { of, quantity, license, when } => {
+            let mut request = ChangeSubscription::default();
+            request.event = of.event();
+            request.quantity = quantity;
+            request.tag = license;
+            request.from = when.from.map(Moment::start);
+            request.at_term_end = when.at_term_end;
+            (SubscriptionAction::Change(request), None, of)
+        }
+        Verb::Cancel { of, when } => {
+            let mut request = CancelSubscription::default();
+            request.event = of.event();
+            request.from = when.from.map(Moment::start);
+            request.at_term_end = when.at_term_end;
+            (SubscriptionAction::Cancel(request), Some("Cancel this subscription?"), of)
+        }
+        Verb::Reactivate(of) => (SubscriptionAction::Reactivate(of.event()), None, of),
+        Verb::Suspend(of) => (SubscriptionAction::Suspend(of.event()), Some("Suspend this subscription?"), of),
+        Verb::Resume(of) => (SubscriptionAction::Resume(of.event()), None, of),
+        Verb::Show { subscription: order } => {
+            show(format, ask_order(dir, Request::ShowSubscription { order }).await?);
+            return Ok(());
+        }
+    };
+    of.sending.send(dir, OrderAction::Subscription(of.subscription, action), question, format, show).await
+}
+
+fn show(format: Format, first: OrderReply) {
+    let shown = Subscription::from(first);
+    if format == Format::Json {
+        let warnings: Vec<_> = shown.quote.iter().flat_map(|quote| &quote.warnings).collect();
+        let row = Row::new()
+            .with("id", cell(shown.id.as_str()))
+            .with("reference", cell(shown.reference.clone()))
+            .with("status", cell(shown.status.as_str()))
+            .with("lastDay", json!(shown.last_day))
+            .with("cancelled", cell(shown.cancelled))
+            .with("orders", json!(shown.orders.iter().map(whole).collect::<Vec<_>>()))
+            .with("holdings", holdings(&shown.holdings))
+            .with("repeated", cell(shown.repeated))
+            .with("warnings", json!(warnings))
+            .with("done", cell(shown.done.as_str()));
+        return print_json(&row);
+    }
+    if format == Format::Table {
+        put(&format!("{shown}\n{}\n\n", shown.done));
+    }
+    print_list(format, "terms", &shown.orders.iter().flat_map(line_rows).collect::<Vec<_>>());
+}

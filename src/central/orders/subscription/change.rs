@@ -1,0 +1,124 @@
+//! Changes the quantity or the license of a subscription, for all its terms from some moment on.
+
+use super::{ChangeSubscription, QuantityEvent, Update, perpetual};
+use crate::catalog::{Catalog, Description, PolicyChange};
+use crate::orders::{Place, check_line};
+use crate::refusal::{Result, invalid};
+use license::Millis;
+
+impl Update<'_> {
+    pub(super) fn change(
+        &mut self,
+        items: &[Place],
+        request: &ChangeSubscription,
+        catalog: &mut Catalog,
+    ) -> Result<()> {
+        let &[item] = items else { return Err(self.book.which_line(items[0].0)) };
+        if request.quantity.is_none() && request.tag.is_none() {
+            return Err(invalid("quantity", "give a new quantity, another license, or both"));
+        }
+        let from = self.moment(request.from, request.at_term_end)?.map_or_else(|| self.next_term_start(item), Ok)?;
+        if let Some(tag) = &request.tag {
+            self.change_license(item, from, tag, catalog)?;
+        }
+        if let Some(quantity) = request.quantity {
+            check_line(quantity, from, None)?;
+            self.change_quantity(item, from, quantity);
+        }
+        Ok(())
+    }
+
+    /// The end of the term in which the event happened. If the event is late, the next term may have begun.
+    fn next_term_start(&mut self, item: Place) -> Result<Millis> {
+        let now = self.change.now;
+        let terms = self.remaining_terms(item, self.event.event_time.unwrap_or(now).min(now));
+        let line = self.book.line(terms.first().copied().unwrap_or(item));
+        let end = line.end.ok_or_else(|| perpetual(&line.tag))?;
+        // A term that is not ordered yet has no past to keep.
+        Ok(if terms.len() > 1 { end.max(now) } else { end })
+    }
+
+    fn change_quantity(&mut self, item: Place, from: Millis, quantity: u64) {
+        let newer = self.record_quantity(item, from, quantity);
+        let since = from.max(self.change.now);
+        if let Some(event) = newer.iter().find(|event| event.from <= since) {
+            self.warn_outdated(event.time);
+            return;
+        }
+        let steps = [(from, quantity)].into_iter().chain(newer.iter().map(|event| (event.from, event.quantity)));
+        for (from, quantity) in steps {
+            let terms = self.remaining_terms(item, from);
+            for &place in &terms {
+                let has_passed = self.book.line(place).end.is_some_and(|end| end <= from);
+                if !has_passed || Some(&place) == terms.last() {
+                    self.book.edit(place, self.change, |line| line.set_quantity(from, quantity));
+                }
+            }
+        }
+    }
+
+    /// Remembers that this event sets a quantity. Returns the newer events that do, oldest first.
+    pub(super) fn record_quantity(&mut self, item: Place, from: Millis, quantity: u64) -> Vec<QuantityEvent> {
+        let now = self.change.now;
+        let known = std::mem::take(&mut self.state(item).quantities);
+        let (newer, mut all): (Vec<_>, Vec<_>) = known.into_iter().partition(|event| self.is_older_than(event.time));
+        let time = all.iter().map(|event| event.time).fold(self.event.event_time.unwrap_or(now), Millis::max);
+        all.push(QuantityEvent { time, from, quantity });
+        all.extend(&newer);
+        let is_replaced = |n: usize| all[n + 1..].iter().any(|later| later.from <= all[n].from.max(now));
+        self.state(item).quantities = (0..all.len()).filter(|n| !is_replaced(*n)).map(|n| all[n]).collect();
+        newer
+    }
+
+    fn change_license(&mut self, item: Place, from: Millis, tag: &str, catalog: &mut Catalog) -> Result<()> {
+        if catalog.get(tag).is_none() {
+            let message = format!("the catalog has no license {tag:?}; add it with `licraft central catalog set`");
+            return Err(invalid("license tag", message));
+        }
+        let terms = self.remaining_terms(item, from);
+        let paid_until = terms.last().and_then(|place| self.book.line(*place).end);
+        if let Some(end) = paid_until.filter(|end| from > (*end).max(self.change.now)) {
+            let message =
+                format!("nothing is ordered after {}; change the license at the end of the term", end.last_day());
+            return Err(invalid("from", message));
+        }
+        if !self.is_newest(item, |state| &mut state.license_time) {
+            return Ok(());
+        }
+        let as_listed =
+            Description { name: None, export_controlled: None, covered_by: None, policy: PolicyChange::default() };
+        self.book.describe(catalog, tag, as_listed)?;
+        for place in terms {
+            let line = self.book.line(place);
+            if from <= line.start || line.tag == tag {
+                self.book.edit(place, self.change, |line| {
+                    line.set_license(tag);
+                    format!("changes to {tag}")
+                });
+            } else if line.is_over(from) {
+                self.book.edit(place, self.change, |line| {
+                    line.next_tag = Some(tag.to_owned());
+                    format!("changes to {tag} if it is renewed")
+                });
+            } else {
+                self.split(item, place, from, tag);
+            }
+        }
+        Ok(())
+    }
+
+    /// Ends a running line at `from`. The rest of its term becomes a new order of another license.
+    fn split(&mut self, item: Place, place: Place, from: Millis, tag: &str) {
+        let mut rest = self.book.line(place).continued_from(from);
+        rest.set_license(tag);
+        self.book.edit(place, self.change, |line| {
+            line.end = Some(from);
+            line.cancelled = None;
+            line.anniversary = None;
+            line.hand_over();
+            format!("replaced from {}", from.day())
+        });
+        let how = format!("continues {} with", self.book.orders[item.0].id());
+        self.book.add(vec![rest], &how, self.change);
+    }
+}

@@ -1,0 +1,163 @@
+//! Renews a subscription. A renewal is a payment, so even a late one sells the days that are not yet ordered.
+
+use super::{RenewSubscription, Update};
+use crate::day::Day;
+use crate::orders::{Length, OrderLine, Place, RenewOrder, Renewal};
+use crate::refusal::{Result, refused};
+use documents::RefusalReason;
+use license::Millis;
+
+impl RenewSubscription {
+    /// The end of its term, if that does not depend on the terms before it.
+    fn fixed_end(&self) -> Result<Option<Millis>> {
+        let length = Length::of(self.last_day, self.days, self.months, self.years)?;
+        self.first_day.map_or(Ok(self.last_day.map(Day::end)), |day| length.end(day.start()))
+    }
+
+    fn as_renewal(&self) -> Renewal {
+        let Self { first_day, last_day, days, months, years, quantity, rules, .. } = *self;
+        Renewal {
+            order: RenewOrder { last_day, days, quantity, ..RenewOrder::default() },
+            first_day,
+            months,
+            years,
+            rules,
+        }
+    }
+
+    /// The part of its term that lies between these moments.
+    fn between(&self, start: Millis, end: Millis) -> Renewal {
+        let order = RenewOrder { last_day: Some(Day::before(end)), quantity: self.quantity, ..RenewOrder::default() };
+        Renewal { order, first_day: self.first_day.max(Some(Day::of(start))), rules: self.rules, ..Renewal::default() }
+    }
+
+    /// The part of its term after `paid_until`.
+    fn after(&self, paid_until: Millis) -> Result<Renewal> {
+        let overlaps = self.first_day.is_none_or(|day| day < Day::of(paid_until));
+        Ok(self
+            .fixed_end()?
+            .filter(|_| overlaps)
+            .map_or_else(|| self.as_renewal(), |end| self.between(paid_until, end)))
+    }
+}
+
+impl Update<'_> {
+    pub(super) fn renew(&mut self, items: &[Place], request: &RenewSubscription) -> Result<()> {
+        let first = items[0].0;
+        let id = self.book.orders[first].id();
+        let items = self.renewable(items);
+        if items.is_empty() {
+            let message = format!("order {id} is perpetual, so it cannot be renewed; add a new order");
+            return Err(refused(RefusalReason::InUse, message));
+        }
+        if request.quantity.is_some() && items.len() > 1 {
+            return Err(self.book.which_line(first));
+        }
+        let mut lines = Vec::new();
+        for item in items {
+            let Some(mut line) = self.renew_item(item, request)? else { continue };
+            if let Some(quantity) = request.quantity {
+                for newer in self.record_quantity(item, line.start, quantity) {
+                    line.set_quantity(newer.from, newer.quantity);
+                }
+                // A term that fills a gap is followed by one that has these changes already.
+                if line.start < self.book.line(self.book.newest(item)).start {
+                    line.hand_over();
+                }
+            }
+            lines.push(line);
+        }
+        if !lines.is_empty() {
+            self.book.add(lines, &format!("renews {id} with"), self.change);
+        }
+        Ok(())
+    }
+
+    /// The items with a term that go on. If all are cancelled, those that were cancelled last come back.
+    fn renewable(&mut self, items: &[Place]) -> Vec<Place> {
+        let mut items = items.to_vec();
+        items.retain(|item| self.book.line(self.book.newest(*item)).end.is_some());
+        if items.iter().any(|item| !self.is_cancelled(*item)) {
+            items.retain(|item| !self.is_cancelled(*item));
+        } else if self.event.line.is_none() {
+            items.retain(|item| !self.state(*item).is_dropped);
+        }
+        items
+    }
+
+    /// `None` if the days are already ordered.
+    fn renew_item(&mut self, item: Place, request: &RenewSubscription) -> Result<Option<OrderLine>> {
+        let now = self.change.now;
+        let newest = self.book.newest(item);
+        let cancelled = self.book.line(newest).cancelled;
+        let cancellation_time = self.state(item).cancellation_time;
+        let is_late = self.is_older_than(cancellation_time);
+        // After a cancellation has taken effect, the subscription starts anew.
+        let ended = cancelled.filter(|at| *at <= now && !is_late);
+        let last = self.last_terms(item).pop().filter(|_| ended.is_none()).unwrap_or(newest);
+        let paid_until = ended.or(self.book.line(last).end).unwrap_or_default();
+        let fixed_end = request.fixed_end()?;
+        if let Some(end) = fixed_end.filter(|end| *end <= paid_until) {
+            return self.fill_gap(item, request, end);
+        }
+        if fixed_end.is_none()
+            && cancelled.is_none()
+            && let Some(line) = self.book.fill_gap(item, &request.as_renewal(), now)?
+        {
+            return Ok(Some(line));
+        }
+        let mut renewal = request.after(paid_until)?;
+        if ended.is_some() && request.first_day.is_none() && fixed_end.is_none_or(|end| end > now) {
+            renewal.first_day = Some(Day::of(now));
+        }
+        let mut line = self.book.take_next_term(last, paid_until, &renewal, now)?;
+        match cancelled.filter(|_| is_late) {
+            Some(at) => self.keep_cancellation(item, at, &mut line),
+            None if is_late => {}
+            None => self.go_on(item, ended.is_some()),
+        }
+        Ok(Some(line))
+    }
+
+    /// A term that a later one has overtaken.
+    fn fill_gap(&mut self, item: Place, request: &RenewSubscription, end: Millis) -> Result<Option<OrderLine>> {
+        let now = self.change.now;
+        let start = request.first_day.map_or(Millis(end.0.saturating_sub(1)), Day::start);
+        let gaps = self.book.gaps(self.book.line(item), now);
+        let gap = gaps.iter().find(|gap| gap.start < end && start < gap.end);
+        let renewal = gap.map(|gap| request.between(gap.start, gap.end.min(end)));
+        let line = renewal.map_or(Ok(None), |renewal| self.book.fill_gap(item, &renewal, now))?;
+        if line.is_none() {
+            let tag = &self.book.line(self.book.newest(item)).tag;
+            self.warnings.push(format!("{tag} is already ordered until {} or later.", end.last_day()));
+        }
+        Ok(line)
+    }
+
+    /// A payment overrides an earlier cancellation. What that has already ended stays ended.
+    fn go_on(&mut self, item: Place, has_ended: bool) {
+        self.is_newest(item, |state| &mut state.cancellation_time);
+        if !has_ended {
+            self.withdraw_cancellation(item, true);
+        }
+        let state = self.state(item);
+        state.voided.clear();
+        state.is_dropped = false;
+    }
+
+    /// The cancellation at `at` was made after the payment for `line`, so it applies to that term too.
+    fn keep_cancellation(&mut self, item: Place, at: Millis, line: &mut OrderLine) {
+        let cancellation_time = self.state(item).cancellation_time;
+        self.warnings.push(format!("The newer cancellation, of {}, stays.", machine::seconds(cancellation_time)));
+        let newest = self.book.newest(item);
+        let lets_all_terms_run = self.book.line(newest).end == Some(at) && self.state(item).voided.is_empty();
+        if lets_all_terms_run {
+            self.book.line_mut(newest).cancelled = None;
+            line.cancelled = line.end;
+        } else {
+            line.cancelled = Some(at);
+            let number = self.change.meta.last_order_number + 1;
+            self.state(item).voided.push(number);
+        }
+    }
+}

@@ -1,0 +1,79 @@
+//! A subscription as a billing system and the web UI see it.
+
+use crate::day::Day;
+use crate::orders::{Holding, LineRow, OrderReply, OrderRow, Quote};
+use schemars::JsonSchema;
+use serde::Serialize;
+use std::fmt;
+
+/// An order together with its renewals.
+#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[non_exhaustive]
+pub struct Subscription {
+    /// The id and the reference of its first order.
+    pub id: String,
+    pub reference: Option<String>,
+    #[schemars(extend("enum" = ["future", "active", "ended", "cancelled", "suspended"]))]
+    pub status: String,
+    /// The last day that is ordered. `None`: perpetual, or cancelled before its start.
+    pub last_day: Option<Day>,
+    /// Whether it is cancelled, even if only from a later day.
+    pub cancelled: bool,
+    /// Oldest first.
+    pub orders: Vec<OrderRow>,
+    pub holdings: Vec<Holding>,
+    /// The request had been carried out before.
+    pub repeated: bool,
+    /// Lines for people.
+    pub done: String,
+    /// What the request has changed, or would change.
+    pub quote: Option<Quote>,
+}
+
+/// Whether a line was cancelled before its first day was over.
+fn is_void(line: &LineRow) -> bool {
+    line.cancelled_from.is_some_and(|day| day <= line.first_day)
+}
+
+impl From<OrderReply> for Subscription {
+    fn from(OrderReply { order, holdings, repeated, done, renewals, quote }: OrderReply) -> Self {
+        let (id, reference) = (order.id.clone(), order.reference.clone());
+        let orders: Vec<_> = [order].into_iter().chain(renewals).collect();
+        let lines: Vec<_> = orders.iter().flat_map(|order| &order.lines).filter(|line| !is_void(line)).collect();
+        let last_day = lines.iter().map(|line| line.last_day).max_by_key(|day| (day.is_none(), *day)).flatten();
+        let cancelled = lines.iter().filter(|line| line.last_day == last_day).all(|line| line.cancelled_from.is_some());
+        let has = |status: &&str| lines.iter().any(|line| line.status == *status);
+        let open = ["active", "future"].into_iter().find(has);
+        let is_suspended = lines.iter().any(|line| line.status == "suspended" && line.last_day == last_day);
+        let status = match open {
+            Some(status) => status,
+            None if is_suspended => "suspended",
+            None if cancelled => "cancelled",
+            None => "ended",
+        };
+        Self { id, reference, status: status.into(), last_day, cancelled, orders, holdings, repeated, done, quote }
+    }
+}
+
+impl Subscription {
+    /// Whether any of its lines is suspended.
+    #[must_use]
+    pub fn has_suspension(&self) -> bool {
+        self.orders.iter().flat_map(|order| &order.lines).any(|line| line.status == "suspended")
+    }
+}
+
+impl fmt::Display for Subscription {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "Subscription {} ", self.reference.as_ref().unwrap_or(&self.id))?;
+        match (self.status.as_str(), self.last_day) {
+            ("ended", Some(day)) => write!(f, "expired on {day}."),
+            ("cancelled", _) => f.write_str("is cancelled."),
+            ("future", _) if !self.cancelled => f.write_str("has a term that has not started yet."),
+            ("suspended", _) => f.write_str("is suspended."),
+            (_, Some(day)) if self.cancelled => write!(f, "is cancelled, and runs until {day}."),
+            (_, Some(day)) => write!(f, "is active, and ordered until {day}."),
+            (_, None) => f.write_str("is active, and perpetual."),
+        }
+    }
+}

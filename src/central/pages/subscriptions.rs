@@ -1,0 +1,163 @@
+//! The forms that act on a subscription as a whole, and its section on the page of an order.
+
+use super::order_forms::{MAX_CHOICES, last_day, length, quantity, reference, renewal_rules};
+use super::values::{number, text, value};
+use super::{App, Viewer};
+use crate::catalog::Catalog;
+use crate::day::Day;
+use crate::orders::{
+    CancelSubscription, ChangeSubscription, RenewSubscription, Subscription, SubscriptionAction, SubscriptionEvent,
+    show_subscription,
+};
+use axum::http::Uri;
+use axum::response::Response;
+use net::Problem;
+use web::cell::{Cell, link};
+use web::fields::{Field, Fields, field};
+use web::form::{Form, query};
+use web::list::href;
+use web::shell::Shell;
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Action {
+    Renew,
+    Change,
+    Cancel,
+    Reactivate,
+    Suspend,
+    Resume,
+}
+
+impl Action {
+    pub const ALL: [Self; 6] = [Self::Renew, Self::Change, Self::Cancel, Self::Reactivate, Self::Suspend, Self::Resume];
+
+    pub const fn path(self) -> &'static str {
+        match self {
+            Self::Renew => "/subscriptions/renew",
+            Self::Change => "/subscriptions/change",
+            Self::Cancel => "/subscriptions/cancel",
+            Self::Reactivate => "/subscriptions/reactivate",
+            Self::Suspend => "/subscriptions/suspend",
+            Self::Resume => "/subscriptions/resume",
+        }
+    }
+
+    pub fn at(path: &str) -> Option<Self> {
+        Self::ALL.into_iter().find(|action| action.path() == path)
+    }
+
+    pub const fn button(self) -> &'static str {
+        match self {
+            Self::Renew => "Renew subscription",
+            Self::Change => "Change subscription",
+            Self::Cancel => "Cancel subscription",
+            Self::Reactivate => "Withdraw cancellation",
+            Self::Suspend => "Suspend subscription",
+            Self::Resume => "Resume subscription",
+        }
+    }
+
+    /// Otherwise it would have no effect, or the order's own verb does the same.
+    fn is_offered(self, of: &Subscription) -> bool {
+        match self {
+            Self::Renew | Self::Reactivate => of.cancelled,
+            Self::Change | Self::Cancel => of.status != "cancelled",
+            Self::Suspend => matches!(of.status.as_str(), "active" | "future"),
+            Self::Resume => of.has_suspension(),
+        }
+    }
+
+    /// The title of its page, and its form.
+    pub fn form(self, of: &Subscription, catalog: &Catalog) -> (String, Fields) {
+        let (says, own) = match self {
+            Self::Renew => {
+                let more =
+                    [last_day("Or the last day"), quantity().hint("Defaults to the last quantity."), renewal_rules()];
+                let says = "The new term starts today, or after the last term if that still runs.";
+                (says, length().into_iter().chain(more).collect())
+            }
+            Self::Change => {
+                let says = "The change applies to the present term and to all renewals.";
+                (says, [quantity(), license(catalog)].into_iter().chain(when("First day with the change")).collect())
+            }
+            Self::Cancel => {
+                let says = "This ends the order and all its renewals. Products keep running during the grace period.";
+                (says, when("First day without the licenses").into())
+            }
+            Self::Reactivate => ("The ordered terms then run to their end.", Vec::new()),
+            Self::Suspend => (
+                "The licenses end until you resume the subscription. Products keep running during the grace period.",
+                Vec::new(),
+            ),
+            Self::Resume => ("The licenses are available again for the rest of the ordered terms.", Vec::new()),
+        };
+        let lines = &of.orders[0].lines;
+        let all = (self != Self::Change).then(|| (String::new(), "All lines".to_owned()));
+        let choices = lines.iter().map(|line| (line.line.to_string(), format!("{}: {}", line.line, line.tag)));
+        let line = (lines.len() > 1).then(|| field("line", "Line").select(all.into_iter().chain(choices)));
+        let fields = Fields::new("", "", "Continue", line.into_iter().chain(own).chain([reference()]));
+        (self.button().to_owned(), fields.says(&of.to_string()).says(says))
+    }
+
+    pub fn request(self, form: &Form) -> Result<SubscriptionAction, Problem> {
+        let event =
+            SubscriptionEvent { reference: text(form, "reference"), line: number(form, "line")?, event_time: None };
+        let from = value::<Day>(form, "from")?.map(Day::start);
+        let at_term_end = text(form, "at-term-end").is_some();
+        let quantity = number(form, "quantity")?;
+        Ok(match self {
+            Self::Renew => SubscriptionAction::Renew(RenewSubscription {
+                event,
+                first_day: None,
+                last_day: value(form, "last")?,
+                days: number(form, "days")?,
+                months: number(form, "months")?,
+                years: number(form, "years")?,
+                quantity,
+                rules: value(form, "rules")?,
+            }),
+            Self::Change => SubscriptionAction::Change(ChangeSubscription {
+                event,
+                quantity,
+                tag: text(form, "tag"),
+                from,
+                at_term_end,
+            }),
+            Self::Cancel => SubscriptionAction::Cancel(CancelSubscription { event, from, at_term_end }),
+            Self::Reactivate => SubscriptionAction::Reactivate(event),
+            Self::Suspend => SubscriptionAction::Suspend(event),
+            Self::Resume => SubscriptionAction::Resume(event),
+        })
+    }
+}
+
+fn when(label: &str) -> [Field; 2] {
+    [
+        field("from", label).kind("date").hint("Leave empty to apply it now."),
+        field("at-term-end", "Or at the end of the term").kind("checkbox"),
+    ]
+}
+
+fn license(catalog: &Catalog) -> Field {
+    let field = field("tag", "License").about("license tag");
+    let licenses: Vec<_> =
+        catalog.licenses().map(|one| (one.tag.clone(), format!("{} ({})", one.name, one.tag))).collect();
+    if licenses.len() > MAX_CHOICES {
+        return field.hint("Enter its tag, or leave empty to keep the license.");
+    }
+    field.select([(String::new(), "No change".to_owned())].into_iter().chain(licenses))
+}
+
+/// The subscription of the order that the URL names.
+pub async fn named(app: &App, viewer: &Viewer, uri: &Uri) -> Result<Subscription, Response> {
+    let name = query(uri, "order");
+    Ok((*app.read(viewer, move |snapshot, caller| show_subscription(snapshot, caller, &name)).await?).into())
+}
+
+/// Adds the status of a subscription, with what an operator can do.
+pub fn section(shell: Shell, of: &Subscription, offers_actions: bool) -> Shell {
+    let actions = Action::ALL.into_iter().filter(|action| offers_actions && action.is_offered(of));
+    let links = actions.map(|action| link(action.button(), href(action.path(), [("order", of.id.as_str())])));
+    let actions = offers_actions.then(|| ("All terms", Cell::joined(links, " · ")));
+    shell.heading("Subscription").facts([("Status", Cell::from(of.to_string()))].into_iter().chain(actions))
+}
