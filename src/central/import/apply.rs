@@ -7,7 +7,7 @@ use super::report::{MAX_PREVIEW, PreviewRow, Report, quoted};
 use super::rows::{Row, Table};
 use crate::catalog::{Catalog, Description, PolicyChange, load_catalog};
 use crate::day::Day;
-use crate::orders::{Book, NewLine, OldLicense, book_of, check_purchase};
+use crate::orders::{Book, NewLine, OldLicense, Reference, book_of, check_purchase, similar_reference};
 use crate::refusal::{CentralError, Result, check_account_name, check_distinct, check_text, invalid};
 use crate::store::{Change, CustomerDetails, SmartAccount, Snapshot, VirtualAccount};
 use documents::{BillingKind, Digest, LicenseTerms, TermTerms};
@@ -96,6 +96,7 @@ pub fn run(
         let placed = run.place(row);
         run.at(row, placed)?;
     }
+    run.note_similar_references()?;
     let places: Vec<_> = std::mem::take(&mut run.places).into_values().collect();
     run.orders(&places)?;
     run.old_licenses()?;
@@ -236,6 +237,20 @@ impl<'a> Run<'a> {
         let placed = self.place_with(row, smart, &mut customer);
         self.customers.insert(smart, customer);
         placed
+    }
+
+    /// Names each new reference that differs from another one only in case.
+    fn note_similar_references(&mut self) -> Result<()> {
+        let stored: HashSet<_> = self.snapshot.names(&[Reference::TABLE])?.into_iter().collect();
+        let mut known: HashMap<_, _> = stored.iter().map(|reference| (look(reference), reference)).collect();
+        let given = self.table.rows.iter().filter_map(|row| row.reference.as_ref());
+        for reference in given.filter(|reference| !stored.contains(*reference)) {
+            let other = *known.entry(look(reference)).or_insert(reference);
+            if other != reference {
+                self.report.note(similar_reference(reference, other));
+            }
+        }
+        Ok(())
     }
 
     /// Adds the details that the customer lacks. An import changes none.

@@ -26,6 +26,7 @@ pub fn apply_order(snapshot: &Snapshot, mut booking: Booking, change: &mut Chang
     change.now = now;
     catalog.save(change);
     warnings.extend(book.rule_warnings(&before, &catalog));
+    warnings.extend(identity.reference().and_then(|reference| before.reference_warning(reference)));
     let quote = book.quote(&before, &snapshot.usage(&book.account)?, warnings, now);
     if booking.options.quote.is_some_and(|confirmed| confirmed != quote.id) {
         let message = "the result is no longer the one that you confirmed. Nothing was booked; check it again";

@@ -159,10 +159,19 @@ impl OrderLine {
         self.pauses.iter().any(|pause| pause.until.is_none())
     }
 
+    /// The start of the pause that contains `at`.
+    pub fn paused_since(&self, at: Millis) -> Option<Millis> {
+        let contains = |pause: &&Pause| pause.from <= at && pause.until.is_none_or(|until| at < until);
+        self.pauses.iter().find(contains).map(|pause| pause.from)
+    }
+
+    pub fn is_in_force(&self, at: Millis) -> bool {
+        self.runs(at) && self.paused_since(at).is_none()
+    }
+
     /// The quantity that the customer may use at `at`.
     pub fn granted(&self, at: Millis) -> u64 {
-        let is_paused = self.pauses.iter().any(|pause| pause.from <= at && pause.until.is_none_or(|until| at < until));
-        if self.runs(at) && !is_paused { self.level(at) } else { 0 }
+        if self.is_in_force(at) { self.level(at) } else { 0 }
     }
 
     /// The quantity at `at` if the line had no end.

@@ -46,20 +46,22 @@ impl LineRules {
 pub fn policy_at<'a>(base: &Policy, lines: impl Iterator<Item = &'a OrderLine>, at: Millis) -> Policy {
     let mut lines: Vec<_> = lines.filter(|line| !line.is_void()).collect();
     lines.sort_by_key(|line| (line.series, line.start));
-    let any_runs = lines.iter().any(|line| line.runs(at));
-    let last_end = lines.iter().filter_map(|line| line.ends()).filter(|end| *end <= at).max();
+    let any_runs = lines.iter().any(|line| line.is_in_force(at));
+    // A suspension withdraws rules as a cancellation does.
+    let ends = |line: &OrderLine| line.paused_since(at).into_iter().chain(line.ends()).min();
+    let last_end = lines.iter().filter_map(|line| ends(line)).filter(|end| *end <= at).max();
     let mut policy = base.clone();
     for (line, rules) in lines.iter().filter_map(|line| Some((line, line.rules.as_ref()?))) {
-        let expired = line.is_over(at) && line.ends() == line.end;
+        let expired = line.is_over(at) && ends(line) == line.end;
         // While no line runs, the last one still decides what products may do, or else the coming ones.
-        let is_nearest = !any_runs && (last_end.is_none() || line.ends() == last_end);
+        let is_nearest = !any_runs && (last_end.is_none() || ends(line) == last_end);
         let in_grace = is_nearest && expired && grace_end(base, line).is_some_and(|end| at < end);
         for &rule in &rules.named {
             let with = with_rule(policy.clone(), rule, &rules.policy);
             let grants = rule == Rule::Attributes || !with.is_stricter_than(&policy) && policy.is_stricter_than(&with);
             // The releases of a paid maintenance period stay paid for.
             let lasts = rule == Rule::Maintenance && expired && grants && with.maintenance_until.is_some();
-            if line.runs(at) || in_grace || lasts || is_nearest && !grants {
+            if line.is_in_force(at) || in_grace || lasts || is_nearest && !grants {
                 policy = with;
             }
         }

@@ -17,6 +17,11 @@ pub fn find_reference(snapshot: &Snapshot, reference: &str) -> Result<Option<(u6
     Ok(snapshot.get::<Reference>(&Reference::key(reference))?.map(|used| (used.order, used.request)))
 }
 
+/// The warning about a new reference that looks like an `existing` one.
+pub fn similar_reference(new: &str, existing: &str) -> String {
+    format!("The reference {new} is another order than {existing}, although they look the same. Check its spelling.")
+}
+
 /// Whether `action` is the sale that made `order`, with the buyer's current names or its id.
 fn is_same_sale(snapshot: &Snapshot, reference: &str, action: &OrderAction, order: &OrderRecord) -> Result<bool> {
     let OrderAction::Add(sale) = action else { return Ok(false) };
@@ -58,6 +63,12 @@ pub(super) fn repeat(
 }
 
 impl Book {
+    pub(super) fn reference_warning(&self, new: &str) -> Option<String> {
+        let looks = input::name::look(new);
+        let mut known = self.orders.iter().filter_map(|order| order.reference.as_deref());
+        known.find(|known| input::name::look(known) == looks).map(|known| similar_reference(new, known))
+    }
+
     /// Gives a new order the reference of its `request`.
     pub fn refer(&mut self, index: usize, reference: String, request: Digest, change: &mut Change) {
         let order = &mut self.orders[index];

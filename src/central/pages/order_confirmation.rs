@@ -10,8 +10,8 @@ use web::shell::Shell;
 use web::table::{Table, column, numbers, sentences};
 use web::view::{Badge, Tone};
 
-/// `previous` is the row above. Rules that it has already named are left out.
-fn row(effect: &Effect, previous: Option<&Effect>) -> Vec<Cell> {
+/// `previous` is the row above. Rules that it has already named are left out, and so is a row without other news.
+fn row(effect: &Effect, previous: Option<&Effect>) -> Option<Vec<Cell>> {
     let words = |rules: &[String]| {
         if rules.is_empty() { "Default: overage has no limit".to_owned() } else { rules.join("; ") }
     };
@@ -21,7 +21,8 @@ fn row(effect: &Effect, previous: Option<&Effect>) -> Vec<Cell> {
         Cell::from(words(&effect.rules_after))
             .below(has_changed.then(|| format!("Before: {}", words(&effect.rules_before))))
     });
-    cells![&effect.tag, effect.from.to_string(), effect.before, effect.after, rules]
+    let has_news = !is_known || effect.before != effect.after;
+    has_news.then(|| cells![&effect.tag, effect.from.to_string(), effect.before, effect.after, rules])
 }
 
 pub fn page(mut shell: Shell, preview: &OrderReply, form: Fields) -> Response {
@@ -34,7 +35,7 @@ pub fn page(mut shell: Shell, preview: &OrderReply, form: Fields) -> Response {
         }
         let changes = quote.effects.iter().filter(|one| one.before != one.after || one.rules_before != one.rules_after);
         let previous = [None].into_iter().chain(changes.clone().map(Some));
-        let rows = changes.zip(previous).map(|(effect, previous)| row(effect, previous));
+        let rows = changes.zip(previous).filter_map(|(effect, previous)| row(effect, previous));
         let columns = [column("License"), column("From"), numbers("Before"), numbers("After"), sentences("Rules")];
         shell = shell.table(Table::small(&columns, rows).empty("No quantity changes."));
     }

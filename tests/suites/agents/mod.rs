@@ -1,5 +1,6 @@
 //! The agents for all languages, built and used as `src/sdk/README.md` says.
 
+mod defaults;
 mod folders;
 mod installs;
 mod orders;

@@ -85,7 +85,7 @@ fn a_vendor_sells_renews_refunds_and_hosts() {
     assert_eq!(faults_here(vendor, "central-renew"), [""; 0]);
     step(vendor, &[("years", "1"), ("quantity", "8")], "Continue", "with 8 of STUDIO");
     let confirmation = vendor.text();
-    for fact in ["8 of STUDIO", "a=1", "8 from"] {
+    for fact in ["8 of STUDIO", "a=1"] {
         assert_eq!(confirmation.matches(fact).count(), 1, "{fact}: {confirmation}");
     }
     assert_eq!(faults_here(vendor, "central-renewal-confirmation"), [""; 0]);

@@ -34,8 +34,7 @@ async fn the_external_id_and_the_contact_are_wherever_the_customer_is() {
 
 #[tokio::test]
 async fn a_site_moves_with_its_server_and_its_subscription() {
-    let shop = Shop::new();
-    shop.add("SUB", json!([{"tag": "X", "quantity": 10, "months": 1}])).unwrap();
+    let shop = super::subscriptions::subscribed();
     shop.register().await;
     shop.ask(json!({"create-account": {"smart_account": "Parent", "virtual_accounts": ["Default"]}})).unwrap();
     let move_as = |name: Value| {

@@ -367,8 +367,7 @@ fn ids_and_real_names_find_accounts() {
         let shown = &preview(&shop, file(row), &[])[0];
         assert!(shown["smart_account"] == "Example" && shown["virtual_account"] == "Default", "{shown}");
     }
-    for (row, column) in [("9,,,", 'A'), ("1,Other,,", 'A'), ("C-1,Example,,", 'A'), ("1,,9,", 'C'), ("1,,2,Lab", 'C')]
-    {
+    for (row, column) in [("9,,,", 'A'), ("1,Other,,", 'A'), ("1,,9,", 'C'), ("1,,2,Lab", 'C')] {
         has_errors(&send(&shop, file(row), &[], false), &[&format!("row 2, column {column}")]);
     }
     for name in ["Nordlys A/S".to_owned(), "Я".repeat(200)] {
@@ -392,7 +391,7 @@ fn a_workbook_is_read_as_excel_shows_it() {
     asks(&send(&shop, sheets, &[], false), ("sheet", "Digits"));
     assert_eq!(json!(sheet("Digits").preview[0].last_day), "2040-12-31");
     asks(&sheet("Untitled"), ("column", "Column E=Last day"));
-    has_errors(&sheet("Far"), &["row 1048576: \"stray\" looks like a footnote"]);
+    assert!(sheet("Far").notes.iter().any(|note| note.contains("not read (first in row 1048576)")));
     has_errors(&sheet("Wide"), &["the workbook is too large"]);
     has_errors(&sheet("Other"), &["the workbook has no sheet"]);
     has_errors(&send(&shop, &sheets[..sheets.len() / 2], &[], true), &["this is not a readable Excel workbook"]);
@@ -450,6 +449,14 @@ async fn the_orders_page_exports_what_the_import_reads() {
     let row = &preview(&Shop::new(), export.replace("BASE", "X"), &[])[0];
     let values = ["smart_account", "virtual_account", "quantity", "last_day"].map(|field| &row[field]);
     assert_eq!(json!(values), json!(["Nordlys A/S", "R/D", 1200, "2999-12-31"]));
+}
+
+#[test]
+fn a_reference_in_another_case_is_noted() {
+    let shop = Shop::new();
+    import(&shop, "Example,,H2,X,,1,,,");
+    let notes = import(&shop, "Example,,H2,X,,1,,,\nOther,,h2,X,,1,,,").notes.concat();
+    assert!(notes.contains("The reference h2 is another order than H2"), "{notes}");
 }
 
 #[test]

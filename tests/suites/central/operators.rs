@@ -109,10 +109,10 @@ fn a_trial_is_one_command_and_becomes_a_purchase() {
     assert!(listed["purchased"] == 0 && listed["exportControlled"] == true, "{listed}");
     assert_eq!(listed["rules"].as_str().unwrap().split("; ").count(), 3);
     let other = run("order add --smart-account Example --virtual-account Lab --license X --quantity 1");
-    assert!(other["done"].as_str().unwrap().ends_with("1 of X (Ex) today. Rules: export-controlled."), "{other}");
+    assert!(other["done"].as_str().unwrap().contains("1 of X (Ex) today. Rules: export-controlled;"), "{other}");
     run(&format!("entitle {of} Y --name Why --quantity 1 --export-controlled"));
     let other = run("entitle --smart-account Example --virtual-account Lab --license Y --name Why --quantity 1");
-    assert!(other["done"].as_str().unwrap().ends_with("1 of Y (Why) today."), "{other}");
+    assert!(other["done"].as_str().unwrap().contains("1 of Y (Why) today. Rules: over-use"), "{other}");
     let plain =
         run(&format!("entitle {of} X --grace default --versions any --maintenance-until none --no-export-control"));
     assert_eq!(plain["done"], "Example/Default has 0 of X (Ex) today, and 30 from 2999-01-15.");

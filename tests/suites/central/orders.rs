@@ -184,7 +184,10 @@ fn entitle_changes_one_term_and_keeps_what_it_is_not_told() {
     set(json!({"quantity": 0, "last_day": "2030-12-31"}));
     let policy = json!({"grace_days": "default", "versions": "any", "maintenance_until": "none"});
     let said = shop.entitle(json!({"export_controlled": false, "policy": policy})).unwrap();
-    assert_eq!(said, "Example/Default has 100 of X (Ex) today, and 107 from 2031-01-01.");
+    assert_eq!(
+        said,
+        "Example/Default has 100 of X (Ex) today, and 107 from 2031-01-01. Rules: over-use: allow (no limit); grace: 90 days."
+    );
     set(json!({"quantity": 0}));
     assert_eq!(shop.license().terms, []);
 }

@@ -386,11 +386,10 @@ async fn an_order_of_an_operator_adds_licenses_once() {
         purchased(&scene.ledger, scene.account, "BASE")
     };
     let mut ann = signed_in(&scene.central, &["ann"]).await;
-    let says = "Example/Default has 15 of BASE (BASE License) today.";
     let form =
         [("place", "Example/Default"), ("tag", "BASE"), ("quantity", "5"), ("perpetual", "yes"), ("confirmed", "once")];
     ann.post("/orders/new", &form[..3]).await.says("or choose perpetual");
-    ann.post("/orders/new", &form[..4]).await.says(says);
+    ann.post("/orders/new", &form[..4]).await.says("10 15 Default: overage has no limit");
     for (wrong, error) in [
         (("tag", "base"), "catalog has no tag"),
         (("tag-2", "OTHER"), "catalog has no tag"),
@@ -417,11 +416,11 @@ async fn an_order_is_renewed_changed_and_cancelled_on_the_pages() {
         (
             "/orders/new?smart=Example",
             "place=Example/Default tag=LAB quantity=5 tag-2=BASE quantity-2=2 last=2998-12-31 grace=120 reference=A",
-            "has 12 of BASE (BASE License) today, and 10 from 2999-01-01",
+            "10 12 grace: 120 days",
         ),
-        ("/orders/renew?order=A", "line=1 days=31", "has 5 of LAB (LAB License) today, and 0 from 2999-02-01"),
-        ("/orders/change?order=A", "line=1 quantity=6 from=2998-07-01", "today, and 6 from 2998-07-01"),
-        ("/orders/cancel?order=A", "line=2", "has 10 of BASE (BASE License) today."),
+        ("/orders/renew?order=A", "line=1 days=31", "LAB 2999-01-01 0 5"),
+        ("/orders/change?order=A", "line=1 quantity=6 from=2998-07-01", "LAB 2998-07-01 5 6"),
+        ("/orders/cancel?order=A", "line=2", "12 10"),
     ] {
         assert_eq!(ann.get(path).await.status, 200);
         let page = ann.post(path, &form.split(' ').filter_map(|pair| pair.split_once('=')).collect::<Vec<_>>()).await;

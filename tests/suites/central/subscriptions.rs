@@ -8,9 +8,10 @@ use rand::rngs::StdRng;
 use rand::seq::SliceRandom;
 
 /// Has SUB: 10 of X for a month, from 2030-01-10 until 2030-02-09.
-fn subscribed() -> Shop {
+pub fn subscribed() -> Shop {
     let shop = Shop::new();
-    shop.add("SUB", json!([{"tag": "X", "quantity": 10, "months": 1}])).unwrap();
+    let sale = json!({"reference": "SUB", "lines": [{"tag": "X", "quantity": 10, "months": 1}]});
+    shop.book(json!({"add": of_customer(sale)}), json!({})).unwrap();
     shop
 }
 
@@ -64,6 +65,17 @@ fn a_suspension_outlasts_a_renewal_and_moves_no_day() {
     send(&shop, "resume", json!({}));
     assert_eq!(shop.has(["2030-02-15", "2030-03-09", "2030-03-10"]), [10, 10, 0]);
     assert_eq!(["order-suspended", "order-resumed"].map(|kind| shop.events(kind).len()), [1, 1]);
+}
+
+#[test]
+fn a_suspended_upgrade_loses_its_rules() {
+    let shop = Shop::new();
+    shop.add("BASE", json!([{"tag": "X", "quantity": 1}])).unwrap();
+    shop.add("SUB", json!([{"tag": "X", "quantity": 1, "policy": {"attributes": {"edition": "pro"}}}])).unwrap();
+    for (verb, has_edition) in [("suspend", false), ("resume", true)] {
+        send(&shop, verb, json!({}));
+        assert_eq!(shop.license().policy.attributes.contains_key("edition"), has_edition);
+    }
 }
 
 #[test]
@@ -226,6 +238,10 @@ async fn the_end_of_a_term_can_be_a_date_but_not_seconds() {
     let rest = Rest::new(&central, &[]);
     let total = |end: Value| Some(of_customer(json!({"tag": "BASE", "quantity": 7, "term_end": end})));
     assert!(rest.refused("POST", "/entitlements", total(3_000_000_000_u64.into())).await.1.contains("seconds"));
-    rest.ok("POST", "/entitlements", total("2088-12-31".into())).await;
+    // The description keeps the type that generated clients have.
+    assert_eq!(
+        rest.request("POST", "/entitlements").json(&total("2088-12-31".into())).send().await.unwrap().status(),
+        200
+    );
     assert!(rest.ok("GET", "/order-book", None).await.to_string().contains(r#""last_day":"2088-12-31""#));
 }

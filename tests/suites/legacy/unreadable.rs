@@ -95,7 +95,7 @@ fn centrals_folder_and_its_backup_are_newer_or_damaged() {
     let renew = || site.shell("rm -rf copy; cp -a good copy");
     let terms = r#"{"license":{"terms":[{"billing":"barter"}]}}"#;
     for (key, value, what) in [
-        ("meta", r#"{"format":4,"counters":[]}"#, "newer"),
+        ("meta", r#"{"format":99,"counters":[]}"#, "newer"),
         ("entitlement\0Example\0Main\0X", terms, "newer"),
         ("meta", r#"{"format":1,"issuing":2,"copy":false}"#, "damaged"),
         ("smart-account\0Example", "{", "damaged"),

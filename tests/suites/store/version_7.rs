@@ -9,7 +9,7 @@ pub fn requests() -> Vec<Requests> {
     let mut server = Server::after(pinned(6).pop().unwrap());
     server.run(Command::UseDataVersion { version: 7 });
     let Account { id: account, default_va: va, .. } = *server.state.accounts().next().unwrap();
-    let instance = server.state.instances(Some(va)).find(|instance| !instance.ephemeral).unwrap().id;
+    let instance = server.state.instances(None).find(|instance| instance.va == va && !instance.ephemeral).unwrap().id;
     let start = server.state.now();
     let policies =
         [("HARD", OverUse::Refuse, Some(20)), ("GRACE", OverUse::Allow, Some(20)), ("PLAIN", OverUse::Allow, None)];

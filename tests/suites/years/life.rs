@@ -3,6 +3,7 @@
 use super::model::{BASE, Holder, Model, OPEN, PRO, SEAT, Shown, TAGS, Tag, used};
 use super::orders::{Line, MEMORY, Part, Plan};
 use super::rig::{Product, Rig, counts, time};
+use super::subscriptions::Stop;
 use super::{DAY, HOUR, NEVER, PLACES, SECOND, START, day};
 use agent::Call;
 use licraft::central::admin::Booking;
@@ -12,7 +13,9 @@ use rand::{RngExt, SeedableRng};
 use std::collections::BTreeMap;
 
 /// The license of each product. The first product requires no proof.
-const PRODUCTS: [Tag; 13] = [BASE, BASE, BASE, BASE, PRO, PRO, PRO, SEAT, SEAT, SEAT, SEAT, SEAT, OPEN];
+const PRODUCTS: [Tag; 14] = [BASE, BASE, BASE, BASE, PRO, PRO, PRO, SEAT, SEAT, SEAT, SEAT, OPEN, SEAT, OPEN];
+/// The products from this one on are checkouts.
+const FIRST_CHECKOUT: usize = 12;
 /// In days, for each of [`TAGS`]. The seeds take turns.
 const GRACES: [[u64; 4]; 4] = [[0, 0, 0, 90], [0, 10, 3, 90], [20, 20, 0, 90], [90, 0, 90, 90]];
 
@@ -21,6 +24,8 @@ pub struct Life {
     pub model: Model,
     pub random: StdRng,
     pub sent: Vec<Booking>,
+    /// The subscriptions that are suspended or cancelled, by series.
+    pub stopped: BTreeMap<u64, Stop>,
     /// Central has the rule of substitution.
     pub covers: bool,
     /// Each with the time until which it has no network.
@@ -31,6 +36,12 @@ pub struct Life {
     positions: Vec<Vec<BTreeMap<String, String>>>,
 }
 
+/// Only today's report knows whether an unused license denies every start.
+fn lasting(mut position: Vec<BTreeMap<String, String>>) -> Vec<BTreeMap<String, String>> {
+    position.iter_mut().filter(|row| row["In Use"] == "0").for_each(|row| _ = row.remove("Status"));
+    position
+}
+
 pub fn live(seed: u64, days: u64) -> Model {
     let rig = Rig::new();
     let grace = TAGS.into_iter().zip(GRACES[seed as usize % GRACES.len()].map(|days| days * DAY)).collect();
@@ -39,6 +50,7 @@ pub fn live(seed: u64, days: u64) -> Model {
         rig,
         random: StdRng::seed_from_u64(seed),
         sent: Vec::new(),
+        stopped: BTreeMap::new(),
         covers: false,
         products: Vec::new(),
         central_away_until: 0,
@@ -125,7 +137,10 @@ impl Life {
             self.synchronize();
         }
         let continues = |line: &Line| {
-            self.model.known.iter().any(|old| old.series == line.series && old.end == line.start && old.start < old.end)
+            self.model
+                .known
+                .iter()
+                .any(|old| old.series == line.series && old.end == line.start && old.at(old.end - 1) > 0)
         };
         let due =
             self.model.lines.iter().filter(|line| line.ordered < line.start && line.start <= now && continues(line));
@@ -179,6 +194,9 @@ impl Life {
                 self.rig.reconnect();
                 self.synchronize();
             }
+            36..38 => self.change_subscription(),
+            38..41 => self.stop_subscription(),
+            90..105 => self.continue_subscription(),
             45 if now < self.model.synchronized + 10 * DAY => self.central_away_until = now + 25 * DAY,
             step @ 46..62 => self.transfer(step < 52),
             62..68 => self.reserve(),
@@ -268,8 +286,14 @@ impl Life {
 
     fn install(&mut self, n: usize) -> Product {
         let (place, label) = (self.pick([0, 0, 0, 1, 1, 1, 2]).unwrap(), self.pick(["", "", "a", "b"]).unwrap());
-        let product = self.rig.install(place, &[&format!("label={label}"), &format!("require_proof={}", n > 0)]);
-        self.model.holders.insert(product.id.0, Holder { tag: PRODUCTS[n], place, label, ..Holder::default() });
+        let is_checkout = n >= FIRST_CHECKOUT;
+        // New licenses arrive in the first virtual account.
+        let place = if is_checkout { 0 } else { place };
+        let settings = [format!("label={label}"), format!("require_proof={}", n > 0), format!("enforce={is_checkout}")];
+        let product = self.rig.install(place, &settings.each_ref().map(String::as_str));
+        self.model
+            .holders
+            .insert(product.id.0, Holder { tag: PRODUCTS[n], place, label, is_checkout, ..Holder::default() });
         product
     }
 
@@ -290,8 +314,27 @@ impl Life {
         }
     }
 
+    /// A checkout starts, and releases its license when it exits.
+    fn check_out(&mut self, n: usize) {
+        self.rig.restart(&mut self.products[n].0);
+        for wants in [1, 0] {
+            self.model.now = self.rig.tick();
+            let product = &mut self.products[n].0;
+            let id = product.id.0;
+            self.rig.call(product, Call::Request(counts(PRODUCTS[n], wants))).unwrap();
+            self.model.holders.get_mut(&id).unwrap().wants = wants;
+            self.model.answered(id, self.shown(n), None);
+        }
+        self.rig.maintain(&mut self.products[n].0).unwrap();
+    }
+
     /// The day of one product.
     fn work(&mut self, n: usize) {
+        if n >= FIRST_CHECKOUT {
+            return if self.random.random_bool(0.3) {
+                self.check_out(n)
+            };
+        }
         let (now, tag) = (self.rig.tick(), PRODUCTS[n]);
         self.model.now = now;
         let (step, wish) = (self.random.random_range(0..200), self.wish(n));
@@ -357,10 +400,11 @@ impl Life {
                 self.model.require(found == expected, "the report has today's counts", tag);
             }
         }
-        self.positions.push(position);
+        self.positions.push(lasting(position));
         if self.positions.len().is_multiple_of(7) {
             let ago = self.random.random_range(1..self.positions.len().min(365));
-            let same = self.rig.position(now - ago as u64 * DAY) == self.positions[self.positions.len() - 1 - ago];
+            let same =
+                lasting(self.rig.position(now - ago as u64 * DAY)) == self.positions[self.positions.len() - 1 - ago];
             self.model.require(same, "the report of a past day stays as it was", "");
             self.model.count("old report", true);
             assert_eq!(self.rig.state().check(), Vec::<String>::new());

@@ -8,6 +8,7 @@ mod model;
 mod orders;
 mod rig;
 mod shop;
+mod subscriptions;
 
 use std::collections::BTreeMap;
 
@@ -28,7 +29,8 @@ const EXPECTED: &str = "order, future order, repeated order, renewal, late renew
     granted by substitution, refused, refused as reserved, refused as elsewhere, refused as held back, borrowed, \
     borrowed until the last day, borrowing refused, refused after a transfer, renewal stayed, used in the grace, \
     taken back, ended offline, learned of its removal, old report, scheduled synchronization, renewal arrived in time, \
-    renewal from today, rule of a line, rename, restore, reconnection";
+    renewal from today, rule of a line, rename, restore, reconnection, checkout, checkout in the grace, checkout denied, \
+    subscription renewal, subscription change, suspension, resumption, cancellation, reactivation, outdated event";
 
 #[test]
 fn three_years_agree_with_the_model() {

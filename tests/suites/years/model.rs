@@ -38,6 +38,7 @@ pub struct Holder {
     pub tag: Tag,
     pub place: usize,
     pub label: &'static str,
+    pub is_checkout: bool,
     pub wants: u64,
     pub uses: u64,
     /// The last answer, its time, its end, and when the server must have freed the license.
@@ -142,6 +143,41 @@ impl Model {
         self.balance(place, tag, self.now, |tag| self.sum(place, tag, count))
     }
 
+    /// How many licenses have ended in these virtual accounts within `grace`.
+    fn graced(&self, places: &[usize], tag: Tag, grace: u64) -> u64 {
+        self.plan.peak(places, tag, self.now - grace, self.now) - self.plan.peak(places, tag, self.now, self.now)
+    }
+
+    /// The most that the grace period adds to the room of a pool.
+    fn most_graced(&self, place: usize, tag: Tag) -> i64 {
+        let family = || TAGS.into_iter().filter(|other| self.related(other, tag));
+        let grace = family().map(|tag| self.grace[tag]).max().unwrap();
+        family().map(|tag| self.graced(&[place], tag, grace) as i64).sum()
+    }
+
+    /// Whether the grace period surely has room for `more`. Transfers and substitutes can take some of it.
+    fn grace_has_room(&self, &Holder { place, tag, .. }: &Holder, more: i64) -> bool {
+        let graced = |places: &[usize]| self.graced(places, tag, self.grace[tag]) as i64;
+        let is_undivided = (0..3).map(|place| graced(&[place])).sum::<i64>() == graced(&[0, 1, 2]);
+        let others_fit = (0..3).all(|other| other == place || self.room(other, tag, booked) >= 0);
+        let room = self.room(place, tag, booked) + graced(&[place]) - self.kept(place, tag, used, |_| true) as i64;
+        (tag == SEAT || !self.covers) && is_undivided && others_fit && room >= more
+    }
+
+    /// Judges a start of a checkout, which has had nothing before.
+    fn judge_start(&mut self, checkout: &Holder, shown: &Shown) {
+        let &Holder { place, tag, wants, .. } = checkout;
+        let works = shown.count == wants;
+        if tag == OPEN {
+            let is_covered = self.plan.peak(&[0, 1, 2], tag, self.now - self.grace[tag], self.now) > 0;
+            self.require(works == is_covered, "a checkout works exactly until the grace is over", tag);
+        } else if self.grace_has_room(checkout, wants as i64) {
+            self.require(works, "a checkout starts during the grace", tag);
+            self.count("checkout in the grace", self.room(place, tag, booked) <= 0);
+        }
+        self.count(if works { "checkout" } else { "checkout denied" }, true);
+    }
+
     pub fn lacks(&self, place: usize, tag: Tag) -> u64 {
         self.room(place, tag, used).min(0).unsigned_abs()
     }
@@ -207,7 +243,10 @@ impl Model {
         self.require(shown.count >= sure.min(wants), "a product keeps its license until the grace is over", tag);
         // It is judged as if it had only what it surely has.
         self.holders.entry(id).and_modify(|h| (h.told.count, h.uses) = (sure, sure));
-        if shown.count < wants && old.told.borrowed_until <= Some(now) {
+        if old.is_checkout && wants > 0 {
+            self.judge_start(&old, &shown);
+        }
+        if shown.count < wants && old.told.borrowed_until <= Some(now) && !(old.is_checkout && tag == OPEN) {
             let paid = tag == OPEN || self.due(&old) >= wants as i64 - sure as i64;
             self.require(!paid, "what is paid for is granted", tag);
             self.judge_cause(&old, &shown.refusal, wants as i64 - sure as i64);
@@ -233,9 +272,9 @@ impl Model {
 
     fn judge_growth(&mut self, &Holder { place, tag, label, .. }: &Holder, more: i64) {
         self.count("granted", true);
-        let left = self.room(place, tag, used) - more;
+        let left = self.room(place, tag, used) + self.most_graced(place, tag) - more;
         self.require(left >= 0, "nothing is granted beyond the limit", tag);
-        let spare: i64 = (0..3).map(|place| self.room(place, tag, used).max(0)).sum();
+        let spare: i64 = (0..3).map(|place| (self.room(place, tag, used) + self.most_graced(place, tag)).max(0)).sum();
         let owed: u64 = (0..3).filter_map(|place| self.owed.get(&(place, tag))).sum();
         if tag == SEAT || !self.covers {
             self.require(spare - more >= owed as i64, "a transfer does not double a license", tag);
@@ -254,7 +293,10 @@ impl Model {
             let held_back = |h: &Holder, now| if h.removed { booked(h, now) } else { 0 };
             ("refused as held back", any(&|tag| self.sum(place, tag, held_back) > 0))
         } else if refusal.contains("has free ones") {
-            ("refused as elsewhere", others().any(|other| self.room(other, tag, used) > 0))
+            (
+                "refused as elsewhere",
+                others().any(|other| self.room(other, tag, used) + self.most_graced(other, tag) > 0),
+            )
         } else if refusal.contains("after a transfer") {
             ("refused after a transfer", any(&|tag| others().any(|other| self.room(other, tag, booked) < 0)))
         } else {

@@ -20,6 +20,8 @@ pub struct Line {
     pub end: u64,
     /// Each holds from its time on. A later entry wins.
     pub quantities: Vec<(u64, u64)>,
+    /// The times in which its subscription is suspended or cancelled.
+    pub pauses: Vec<(u64, u64)>,
     pub cancelled: bool,
     pub renewed: bool,
     /// The attribute that it has sold.
@@ -29,11 +31,19 @@ pub struct Line {
 
 impl Line {
     pub fn at(&self, time: u64) -> u64 {
+        if self.pauses.iter().any(|(from, until)| (*from..*until).contains(&time)) { 0 } else { self.ordered_at(time) }
+    }
+
+    pub fn ordered_at(&self, time: u64) -> u64 {
         self.quantities.iter().rfind(|(from, _)| (*from..self.end).contains(&time)).map_or(0, |(_, count)| *count)
     }
 
     fn dates(&self) -> impl Iterator<Item = u64> {
-        self.quantities.iter().map(|(from, _)| *from).chain([self.end])
+        self.quantities
+            .iter()
+            .map(|(from, _)| *from)
+            .chain([self.end])
+            .chain(self.pauses.iter().flat_map(|(from, until)| [*from, *until]))
     }
 }
 
@@ -69,6 +79,12 @@ impl Plan {
 
     pub fn at(&self, place: usize, tag: Tag, time: u64) -> u64 {
         self.spread(time, |part| part.tag == tag)[place]
+    }
+
+    /// The most that these virtual accounts have had together in a span of time.
+    pub fn peak(&self, places: &[usize], tag: Tag, from: u64, to: u64) -> u64 {
+        let dates = self.dates(from, |part| part.tag == tag).filter(|time| *time <= to);
+        dates.map(|time| places.iter().map(|place| self.at(*place, tag, time)).sum()).max().unwrap()
     }
 
     /// `from`, and the later times at which a quantity can change.
@@ -161,6 +177,13 @@ impl Model {
         in_gap.map(|line| line.at(line.start)).sum()
     }
 
+    /// The same for the last pause of a subscription.
+    fn ordered_in_pause(&self, line: &Line) -> u64 {
+        let Some(&(from, until)) = line.pauses.last() else { return 0 };
+        let in_pause = self.known.iter().filter(|other| other.tag == line.tag && (from..=until).contains(&other.start));
+        in_pause.filter(|other| other.series != line.series).map(|other| other.ordered_at(other.start)).sum()
+    }
+
     /// Licenses that were paid without a break `since` then are where they were, also after a late renewal.
     fn follow_series(&mut self, since: u64) {
         let now = self.now;
@@ -169,6 +192,8 @@ impl Model {
             let directed = self.directed.extract_if(.., |(series, at)| *series == line.series && *at <= now).count();
             let Some(before) = self.homes.insert(line.series, after).filter(|_| directed == 0) else { continue };
             let taken = if line.start + DAY > since { self.ordered_in_gap(&line) } else { 0 };
+            let is_resumed = line.pauses.last().is_some_and(|(_, until)| *until >= since);
+            let taken = taken + if is_resumed { self.ordered_in_pause(&line) } else { 0 };
             let dates = self.known.iter().filter(|other| other.series == line.series).flat_map(Line::dates);
             let times = dates.filter(|at| (since..now).contains(at)).chain([now - DAY, now]);
             let lasting = times.map(|at| self.of_series(line.series, at)).fold(before.iter().sum(), u64::min);

@@ -5,9 +5,9 @@ use super::model::{BASE, LEASE, OPEN, PRO, SEAT, Tag};
 use super::orders::Line;
 
 use super::{DAY, NEVER, SECOND, START, day};
-use licraft::central::admin::{
+use central::admin::{
     AddOrder, Booking, CancelOrder, ChangeOrder, Day, Grace, NewLine, OperateRequest, OrderAction, OrderRequest,
-    PolicyChange, RenewOrder, Renewal,
+    PolicyChange, RenewOrder, RenewSubscription, Renewal, SubscriptionAction,
 };
 use licraft::license::{Millis, OverUse};
 use rand::RngExt;
@@ -18,7 +18,7 @@ fn last_day(end: u64) -> Option<Day> {
 
 impl Life {
     /// Now, or the start of one of the next days.
-    fn soon(&mut self) -> (u64, Option<Day>) {
+    pub fn soon(&mut self) -> (u64, Option<Day>) {
         let later = (self.model.now / DAY + self.random.random_range(1..30)) * DAY;
         if self.random.random_bool(0.6) { (self.model.now, None) } else { (later, Some(Day::of(Millis(later)))) }
     }
@@ -27,16 +27,18 @@ impl Life {
         (start / DAY + self.pick([14, 30, 30, 60, 90, 90, 365]).unwrap()) * DAY
     }
 
-    fn line(&mut self, fits: impl Fn(&Line) -> bool) -> Option<(usize, Line)> {
+    /// A line whose subscription is not stopped.
+    pub fn line(&mut self, fits: impl Fn(&Line) -> bool) -> Option<(usize, Line)> {
+        let fits = |line: &Line| fits(line) && !self.stopped.contains_key(&line.series);
         let lines = self.model.lines.iter().cloned().enumerate().filter(|(_, line)| fits(line));
         self.pick(lines.collect::<Vec<_>>())
     }
 
-    fn reference(&self) -> String {
+    pub fn reference(&self) -> String {
         format!("shop-{}", self.model.now)
     }
 
-    fn send(&mut self, request: impl Into<Booking>) {
+    pub fn send(&mut self, request: impl Into<Booking>) {
         let request = request.into();
         assert!(!self.rig.order(request.clone()));
         self.sent.push(request);
@@ -78,6 +80,7 @@ impl Life {
                 start,
                 end,
                 quantities,
+                pauses: Vec::new(),
                 cancelled: false,
                 renewed: false,
                 edition,
@@ -129,13 +132,22 @@ impl Life {
         let start = first_day.map_or(old.end, |day| day.start().0);
         let (order, end) = (self.reference(), self.end_after(old.end.max(now)));
         let quantity = self.random.random_bool(0.3).then(|| self.random.random_range(1..=5));
-        let count = quantity.unwrap_or(old.at(old.end - 1));
+        let count = quantity.unwrap_or(old.ordered_at(old.end - 1));
         let what = format!("{count} {} #{} {}..{}", old.tag, old.series, day(start), day(end));
         self.did(if start < now { "late renewal" } else { "renewal" }, what);
-        let (reference, line) = (Some(order.clone()), Some(old.number));
-        let mut renewal = Renewal::from(RenewOrder { reference, line, last_day: last_day(end), quantity, days: None });
-        renewal.first_day = first_day;
-        self.send(OrderAction::Renew(old.order.clone(), renewal));
+        if self.random.random_bool(0.5) {
+            self.model.count("subscription renewal", true);
+            let mut renewal = RenewSubscription::default();
+            renewal.event = self.event(old.series);
+            (renewal.first_day, renewal.last_day, renewal.quantity) = (first_day, last_day(end), quantity);
+            self.send_event(old.series, SubscriptionAction::Renew(renewal));
+        } else {
+            let (reference, line) = (Some(order.clone()), Some(old.number));
+            let mut renewal =
+                Renewal::from(RenewOrder { reference, line, last_day: last_day(end), quantity, days: None });
+            renewal.first_day = first_day;
+            self.send(OrderAction::Renew(old.order.clone(), renewal));
+        }
         self.model.lines[index].renewed = true;
         self.model.lines.push(Line {
             order,
@@ -143,6 +155,7 @@ impl Life {
             start,
             end,
             quantities: vec![(start, count)],
+            pauses: Vec::new(),
             ordered: now,
             ..old
         });

@@ -4,7 +4,7 @@ use super::rule;
 use crate::server::{JOB_TOKEN, TOKEN};
 use crate::{Rule, Run};
 use agent::ConnectionString;
-use anyhow::{Result, ensure};
+use anyhow::{Result, anyhow, ensure};
 use license::Millis;
 use serde_json::{Value, json};
 use std::time::{Duration, Instant};
@@ -146,7 +146,14 @@ fn denied(run: &mut Run) -> Result<()> {
 /// Starts a checkout of BASE, whose term ends on day `end` under the default policy. The server sets no date.
 fn check_out_sold(run: &mut Run, end: i64) -> Result<Value> {
     connect_by_environment(run, TOKEN);
-    let sent = run.sends(&format!("{} 0 BASE=1", with_directory(run)), "authorize")?;
+    run.start(&format!("{} 0 BASE=1", with_directory(run)))?;
+    let sent = loop {
+        let sent = run.next()?.map_err(|line| anyhow!("expected a request for the license, not {line:?}"))?;
+        if sent.payload["type"] == "authorize" {
+            break sent;
+        }
+        run.serve(sent)?;
+    };
     let (request, answer) = (sent.payload.clone(), run.execute(&sent)?.json());
     let proof = run.proof(&run.sold(Some(end), &json!({"over_use": "allow"})))?;
     let reply = run.claim(answer, &json!({}), proof)?;

@@ -165,6 +165,10 @@ fn pools_with_usage(view: View<'_>, asked: UsageRequest) -> Result<Vec<(VirtualA
     Ok(vas.map(|va| (va, license)).collect())
 }
 
+fn is_short(state: &State, license: &license::License, pool: &license::Pool) -> bool {
+    pool.balance() < 0 || state.denies_every_start(pool.va, license)
+}
+
 fn usage_day(total: &UsageTotal) -> UsageDay {
     UsageDay {
         date: date(Millis(total.day * Millis::DAY)),
@@ -196,7 +200,6 @@ impl Row for LicenseRow<'_> {
 
     fn value(&self, field: usize) -> Value<'_> {
         let Self { license, pool, account, va, now, .. } = *self;
-        let short = pool.balance() < 0;
         match Self::FIELDS[field] {
             "id" => Value::Number(license.id.0.into()),
             "license" => Value::Text(&license.name),
@@ -212,7 +215,10 @@ impl Row for LicenseRow<'_> {
             "inUse" => Value::Number(pool.in_use.into()),
             "substitution" => Value::Number(pool.substitution.into()),
             "balance" => Value::Number(pool.balance().into()),
-            "status" => Value::Word(status(short).into(), status(short).as_str_name()),
+            "status" => {
+                let status = status(is_short(self.state, license, pool));
+                Value::Word(status.into(), status.as_str_name())
+            }
             "labels" => (&license.labels).into(),
             "alerts" => Value::List(alerts(self.state, pool).map(Value::Text).collect()),
             "outOfComplianceSince" => time_value(pool.out_of_compliance_since),
@@ -233,7 +239,7 @@ fn alerts<'a>(state: &'a State, pool: &'a license::Pool) -> impl Iterator<Item =
 }
 
 fn message(state: &State, license: &license::License, va: &license::VirtualAccount, pool: &license::Pool) -> License {
-    let short = pool.balance() < 0 || state.denies_every_start(va.id, license);
+    let short = is_short(state, license, pool);
     License {
         id: license.id.0,
         license: license.name.clone(),

@@ -1,0 +1,91 @@
+//! The random steps of a billing system, which knows each subscription by its first order.
+
+use super::life::Life;
+use super::orders::Line;
+use super::{DAY, NEVER, SECOND, day};
+use central::admin::{CancelSubscription, ChangeSubscription, Day, OrderAction, SubscriptionAction, SubscriptionEvent};
+use license::Millis;
+use rand::RngExt;
+
+#[derive(Clone, Copy)]
+pub enum Stop {
+    Suspension,
+    Cancellation,
+}
+
+impl Stop {
+    fn action(self, event: SubscriptionEvent) -> SubscriptionAction {
+        let mut cancellation = CancelSubscription::default();
+        cancellation.event = event;
+        match self {
+            Self::Suspension => SubscriptionAction::Suspend(cancellation.event),
+            Self::Cancellation => SubscriptionAction::Cancel(cancellation),
+        }
+    }
+}
+
+impl Life {
+    fn first_line(&self, series: u64) -> &Line {
+        self.model.lines.iter().find(|line| line.series == series).unwrap()
+    }
+
+    fn terms(&mut self, series: u64) -> impl Iterator<Item = &mut Line> {
+        self.model.lines.iter_mut().filter(move |line| line.series == series)
+    }
+
+    pub fn event(&self, series: u64) -> SubscriptionEvent {
+        let mut event = SubscriptionEvent::default();
+        (event.reference, event.line) = (Some(self.reference()), Some(self.first_line(series).number));
+        event
+    }
+
+    pub fn send_event(&mut self, series: u64, action: SubscriptionAction) {
+        self.send(OrderAction::Subscription(self.first_line(series).order.clone(), action));
+    }
+
+    /// A line that runs at `time`, in a subscription without a refund.
+    fn subscription(&mut self, time: u64) -> Option<Line> {
+        let refunded: Vec<_> = self.model.lines.iter().filter(|line| line.cancelled).map(|line| line.series).collect();
+        Some(self.line(|line| line.at(time) > 0 && !refunded.contains(&line.series))?.1)
+    }
+
+    pub fn change_subscription(&mut self) {
+        let ((time, from), quantity) = (self.soon(), self.random.random_range(1..=5));
+        let Some(Line { series, tag, .. }) = self.subscription(time) else { return };
+        self.did("subscription change", format!("{quantity} {tag} #{series} from {}", day(time)));
+        let mut change = ChangeSubscription::default();
+        (change.event, change.quantity, change.from) = (self.event(series), Some(quantity), from.map(Day::start));
+        self.send_event(series, SubscriptionAction::Change(change));
+        self.terms(series).for_each(|line| line.quantities.push((time.max(line.start), quantity)));
+    }
+
+    pub fn stop_subscription(&mut self) {
+        let now = self.model.now;
+        let Some(Line { series, tag, .. }) = self.subscription(now) else { return };
+        let (stop, kind) = self.pick([(Stop::Suspension, "suspension"), (Stop::Cancellation, "cancellation")]).unwrap();
+        self.did(kind, format!("{tag} #{series}"));
+        self.send_event(series, stop.action(self.event(series)));
+        self.terms(series).for_each(|line| line.pauses.push((now, NEVER)));
+        self.stopped.insert(series, stop);
+    }
+
+    /// Afterwards, an older event that stops it may arrive.
+    pub fn continue_subscription(&mut self) {
+        let now = self.model.now;
+        let Some((series, stop)) = self.stopped.pop_first() else { return };
+        let (action, kind) = match stop {
+            Stop::Suspension => (SubscriptionAction::Resume(self.event(series)), "resumption"),
+            Stop::Cancellation => (SubscriptionAction::Reactivate(self.event(series)), "reactivation"),
+        };
+        self.did(kind, format!("#{series}"));
+        self.send_event(series, action);
+        self.terms(series).flat_map(|line| &mut line.pauses).for_each(|(_, until)| *until = now.min(*until));
+        if self.random.random_bool(0.5) {
+            self.did("outdated event", format!("#{series}"));
+            let mut event = self.event(series);
+            event.reference = Some(format!("late-{now}"));
+            event.event_time = Some(Millis(now - self.random.random_range(SECOND..DAY)));
+            self.send_event(series, stop.action(event));
+        }
+    }
+}
