@@ -3,9 +3,11 @@
 //! Terms have whole days, so a time is always rounded in the customer's favour.
 
 use crate::day::Day;
+use crate::orders::Length;
 use license::Millis;
 use serde::de::Error;
 use serde::{Deserialize, Deserializer};
+use serde_json::Value;
 use std::ops::Range;
 
 /// Counted in seconds, these are the years 1973 to 5138. In milliseconds, they are before 1974.
@@ -40,6 +42,14 @@ impl Moment {
     #[must_use]
     pub fn last_day(self) -> Day {
         self.date.max(Day::before(self.start()))
+    }
+
+    /// The last day of a term of this length, if the term starts after the beginning of its first day. Counted from that
+    /// day, the length would end too early. An invalid length is reported with the order.
+    #[must_use]
+    pub fn last_day_after(self, days: Option<u64>, months: Option<u64>, years: Option<u64>) -> Option<Day> {
+        let from = Some(self.next_midnight()).filter(|day| *day != self.first_day())?;
+        Length::of(None, days, months, years).and_then(|length| length.end(from.start())).ok()?.map(Day::before)
     }
 
     /// The first day without a term that is cancelled at this moment.
@@ -115,6 +125,20 @@ fn refuse_seconds<E: Error>(time: Option<Millis>) -> Result<Option<Millis>, E> {
         ))),
         time => Ok(time),
     }
+}
+
+/// Gives a term in a request, and in its `lines`, the [`Moment::last_day_after`] its start instead of its length.
+pub fn fix_end(term: &mut Value) {
+    const LENGTHS: [&str; 3] = ["days", "months", "years"];
+    let start = term["first_day"].as_str().filter(|_| term["last_day"].is_null());
+    let start = start.and_then(|text| text.parse::<Moment>().ok());
+    let [days, months, years] = LENGTHS.map(|name| term[name].as_u64());
+    let Some(members) = term.as_object_mut() else { return };
+    if let Some(day) = start.and_then(|start| start.last_day_after(days, months, years)) {
+        members.retain(|name, _| !LENGTHS.contains(&name.as_str()));
+        members.insert("last_day".into(), day.to_string().into());
+    }
+    members.get_mut("lines").and_then(Value::as_array_mut).into_iter().flatten().for_each(fix_end);
 }
 
 // The readers for `deserialize_with`.

@@ -21,12 +21,14 @@ struct Buyers<'a> {
     holders: HashMap<String, CustomerDetails>,
     /// The looks of the names that several external ids have in the file.
     shared: HashSet<String>,
+    /// The rows whose email address has told their buyer.
+    addressed: HashSet<u64>,
 }
 
 /// Gives each row with an external id or an email address the name of its own customer.
 pub fn settle(snapshot: &Snapshot, table: &mut Table, separates: Option<bool>, report: &mut Report) -> Result<()> {
-    let mut buyers =
-        Buyers { snapshot, report, separates, names: HashMap::new(), holders: HashMap::new(), shared: HashSet::new() };
+    let (names, holders, shared, addressed) = Default::default();
+    let mut buyers = Buyers { snapshot, report, separates, names, holders, shared, addressed };
     for row in &mut table.rows {
         match (row.details.external_id.clone(), email(&row.details)) {
             (Some(id), _) => buyers.by_id(row, id)?,
@@ -36,7 +38,7 @@ pub fn settle(snapshot: &Snapshot, table: &mut Table, separates: Option<bool>, r
     }
     let unidentified = table.rows.iter().filter(|row| row.details.external_id.is_none() && row.customer_id.is_none());
     for (row, name) in unidentified.filter_map(|row| Some((row, row.customer.as_ref()?))) {
-        if buyers.shared.contains(&look(name)) {
+        if buyers.shared.contains(&look(name)) && !buyers.addressed.contains(&row.number) {
             let message = format!("several buyers have the name {}; fill in the id of this one", quoted(name));
             buyers.report.fail(Some(row.number), Some(table.columns.name(Column::ExternalId)), message);
         }
@@ -59,8 +61,12 @@ impl Buyers<'_> {
             Some(name) => name,
             None => {
                 let name = self.written_name(row, &id)?;
-                let holder = self.holder(&name)?.external_id.get_or_insert_with(|| id.clone());
-                if *holder == id { name } else { self.free_name(&name, &id)? }
+                let is_other = self.holder(&name)?.external_id.is_some() || self.is_namesake(row, &name, false)?;
+                let name = if is_other { self.free_name(&name, &id)? } else { name };
+                let holder = self.holder(&name)?;
+                holder.external_id = Some(id.clone());
+                holder.contact = holder.contact.take().or_else(|| email(&row.details));
+                name
             }
         };
         if let Some(written) = row.customer.replace(name.clone()).filter(|written| *written != name) {
@@ -94,25 +100,30 @@ impl Buyers<'_> {
         let name = self.written_name(row, address)?;
         row.customer.get_or_insert_with(|| name.clone());
         let holder = self.holder(&name)?;
+        let tells_buyer = holder.external_id.is_none() || email(holder).is_some();
         holder.contact.get_or_insert_with(|| address.to_owned());
-        let Some(other) = email(holder).filter(|other| other != address) else { return Ok(()) };
+        self.addressed.extend(tells_buyer.then_some(row.number));
         let own_name = format!("{name} ({address})");
         let was_separated = self.snapshot.bytes(&SmartAccount::key(&own_name))?.is_some();
-        match self.separates.or(was_separated.then_some(true)) {
-            Some(true) => row.customer = Some(own_name),
-            None if self.report.questions.iter().all(|question| question.option != "namesakes") => {
-                let [name, address, other] = [&*name, address, &other].map(quoted);
-                let text = format!(
-                    "Row {} has {name} with the address {address}, not {other}. Is it another buyer?",
-                    row.number
-                );
-                let choices =
-                    [("separate", "Yes, each address is a customer"), ("merge", "No, each name is one customer")];
-                self.report.ask("namesakes", text, choices.map(|(value, text)| (value.to_owned(), text.to_owned())));
-            }
-            Some(false) | None => {}
+        if self.is_namesake(row, &name, was_separated)? {
+            row.customer = Some(own_name);
         }
         Ok(())
+    }
+
+    /// Whether the email address of the row is that of another buyer than the one who has `name`. The user must say.
+    fn is_namesake(&mut self, row: &Row, name: &str, was_separated: bool) -> Result<bool> {
+        let addresses = email(&row.details).zip(email(self.holder(name)?));
+        let Some((address, other)) = addresses.filter(|(address, other)| address != other) else { return Ok(false) };
+        let answer = self.separates.or(was_separated.then_some(true));
+        if answer.is_none() && self.report.questions.iter().all(|question| question.option != "namesakes") {
+            let [name, address, other] = [name, &address, &other].map(quoted);
+            let text =
+                format!("Row {} has {name} with the address {address}, not {other}. Is it another buyer?", row.number);
+            let choices = [("separate", "Yes, each address is a customer"), ("merge", "No, each name is one customer")];
+            self.report.ask("namesakes", text, choices.map(|(value, text)| (value.to_owned(), text.to_owned())));
+        }
+        Ok(answer == Some(true))
     }
 
     /// The current name of the customer that the row names. Billing systems do not require a name.

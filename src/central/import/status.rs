@@ -11,7 +11,7 @@ use web::view::counted;
 const SOLD: &str = "active paid live current future scheduled trial trialing intrial nonrenewing completed aktiv actif \
                     activo attivo actief";
 const STOPPED: &str = "canceled cancelled refunded void voided terminated deleted paused suspended unpaid incomplete \
-                       incompleteexpired inactive expired ended churned draft gekündigt storniert inaktiv abgelaufen \
+                       incompleteexpired inactive expired ended churned draft onhold gekündigt storniert inaktiv abgelaufen \
                        annulé résilié cancelado annullato geannuleerd";
 /// Each question is a field on the page.
 const MAX_QUESTIONS: usize = 25;
@@ -55,7 +55,7 @@ pub fn leave_out_stopped(columns: &Columns, records: &mut Vec<Record>, reading: 
     for (status, (cell, rows)) in unsold {
         let rows = format!("{} with the status {}", counted(rows, "row", "rows"), quoted(&cell));
         if is_sold(&cell, reading).is_some() {
-            report.note(format!("Not imported: {rows}."));
+            report.note(format!("Not imported: {rows}. If such a row was imported before, cancel its order."));
         } else if report.questions.len() < MAX_QUESTIONS {
             let choices = [("skip", "No, skip"), ("sell", "Yes, sell")];
             let choices = choices.map(|(action, text)| (format!("{status}={action}"), format!("{text} {rows}")));

@@ -144,7 +144,8 @@ impl Book {
                 line.series = series;
             }
         }
-        let what = format!("{how} {}", lines.iter().map(OrderLine::in_words).collect::<Vec<_>>().join(", "));
+        let what =
+            format!("{how} {}", lines.iter().map(|line| line.in_words(change.now)).collect::<Vec<_>>().join(", "));
         self.orders.push(OrderRecord {
             number,
             reference: None,

@@ -101,7 +101,7 @@ impl Book {
             None => open.iter().map(|(place, _)| *place).collect(),
         };
         if places.is_empty() && !open.is_empty() {
-            let lines: Vec<_> = open.iter().map(|(_, line)| line.in_words()).collect();
+            let lines: Vec<_> = open.iter().map(|(_, line)| line.in_words(change.now)).collect();
             let (customer, lines) = (self.customer(), lines.join(", "));
             let message = format!("{customer} has no term with this last day and billing; it has ordered {lines}");
             return Err(refused(RefusalReason::NotFound, message));

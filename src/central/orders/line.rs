@@ -298,8 +298,9 @@ impl OrderLine {
         layers
     }
 
-    pub fn in_words(&self) -> String {
-        let until = self.ends().map_or_else(|| "without an end".into(), |end| format!("until {}", end.last_day()));
-        format!("{} of {} from {} {until} ({})", self.quantity, self.tag, self.start.day(), self.billing.as_str())
+    pub fn in_words(&self, now: Millis) -> String {
+        let end = if self.is_void() { self.end } else { self.ends() };
+        let until = end.map_or_else(|| "without an end".into(), |end| format!("until {}", end.last_day()));
+        format!("{} of {} from {} {until} ({})", self.level(now), self.tag, self.start.day(), self.billing.as_str())
     }
 }

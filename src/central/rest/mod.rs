@@ -251,12 +251,21 @@ async fn booked(call: Call, options: Wanted<BookingOptions>, action: OrderAction
     call.reply(Booking { action, options }).await
 }
 
+/// Reads a request that can have a term.
+fn read_term<T: DeserializeOwned>(body: &[u8]) -> Result<T, Problem> {
+    // Errors are found in the original, because they name their position.
+    read::<T>(body)?;
+    let mut request = read(body)?;
+    crate::moment::fix_end(&mut request);
+    serde_json::from_value(request).map_err(invalid)
+}
+
 async fn add_order(call: Call, options: Wanted<BookingOptions>, Sent(body): Sent) -> Answer {
-    book(call, options, OrderAction::Add(read(&body)?)).await
+    book(call, options, OrderAction::Add(read_term(&body)?)).await
 }
 
 async fn renew_order(call: Call, options: Wanted<BookingOptions>, path: Named<String>, Sent(body): Sent) -> Answer {
-    book(call, options, OrderAction::Renew(path.map_err(invalid)?.0, read(&body)?)).await
+    book(call, options, OrderAction::Renew(path.map_err(invalid)?.0, read_term(&body)?)).await
 }
 
 async fn change_order(call: Call, options: Wanted<BookingOptions>, path: Named<String>, Sent(body): Sent) -> Answer {

@@ -1,7 +1,7 @@
 //! The calls that act on a subscription as a whole.
 
 use super::call::{Answer, Call, Sent, body};
-use super::{Named, Wanted, at, booked, invalid, read};
+use super::{Named, Wanted, at, booked, invalid, read_term};
 use crate::api::{AdminReply, Reply, Request};
 use crate::orders::{BookingOptions, OrderAction, Subscription, SubscriptionAction};
 use crate::shared::Shared;
@@ -38,7 +38,7 @@ async fn show(call: Call, path: Named<String>) -> Answer {
 
 fn action<T: DeserializeOwned + Default + Send + 'static>(wrap: fn(T) -> SubscriptionAction) -> MethodRouter<Shared> {
     post(async move |call: Call, options: Wanted<BookingOptions>, path: Named<String>, Sent(body): Sent| -> Answer {
-        let request = if body.is_empty() { T::default() } else { read(&body)? };
+        let request = if body.is_empty() { T::default() } else { read_term(&body)? };
         let reply = booked(call, options, OrderAction::Subscription(path.map_err(invalid)?.0, wrap(request))).await?;
         Ok(Json(as_subscription(reply)).into_response())
     })

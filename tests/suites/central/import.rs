@@ -484,6 +484,13 @@ fn buyers_with_different_ids_stay_apart() {
     assert_eq!(names(&send(&shop, file, &[("namesakes", "merge")], true)), json!(["Lee", "Lee"]));
     assert_eq!(names(&send(&shop, file, &[("namesakes", "separate")], false)), json!(["Lee", "Lee (b@two.example)"]));
     adds_nothing(&send(&shop, file, &[], false), 2);
+
+    for rows in ["Kim,,a@one.example\nKim,k,b@two.example", "Max,m,a@one.example\nMax,,b@two.example"] {
+        let file = format!("Customer,External ID,Email\n{rows}\n");
+        asks(&send(&shop, &file, &[], false), ("namesakes", "separate"));
+        assert_eq!(send(&shop, &file, &[("namesakes", "separate")], false).new.customers, 2);
+        adds_nothing(&send(&shop, &file, &[], false), 2);
+    }
 }
 
 #[test]

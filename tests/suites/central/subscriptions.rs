@@ -122,6 +122,29 @@ fn events_give_the_same_licenses_in_any_order_and_twice() {
 }
 
 #[test]
+fn renewals_keep_their_quantities_in_any_order() {
+    let days = ["2030-02-10", "2030-03-09", "2030-03-10", "2030-04-09", "2030-04-10", "2030-05-09"];
+    for (quantities, [a, b, c]) in [
+        ([Some(20), Some(5), Some(8)], [20, 5, 8]),
+        ([None, Some(5), None], [10, 5, 5]),
+        ([Some(20), None, Some(8)], [20, 20, 8]),
+    ] {
+        for order in [[0, 2, 1], [1, 0, 2], [1, 2, 0], [2, 0, 1], [2, 1, 0]] {
+            let shop = subscribed();
+            for n in order {
+                let time = format!("2030-01-10T0{n}:00:00Z");
+                send(
+                    &shop,
+                    "renew",
+                    json!({"last_day": days[2 * n + 1], "quantity": quantities[n], "event_time": time}),
+                );
+            }
+            assert_eq!(shop.has(days), [a, a, b, b, c, c], "{quantities:?} in the order {order:?}");
+        }
+    }
+}
+
+#[test]
 fn a_late_payment_does_not_undo_a_newer_cancellation() {
     let shop = subscribed();
     shop.go_to("2030-01-20");
@@ -208,6 +231,9 @@ fn every_kind_of_lost_request_can_be_replayed_after_the_term() {
 async fn a_billing_token_follows_a_subscription_over_rest() {
     let central = Central::start().await;
     let rest = Rest::new(&central, &["--billing"]);
+    let line = json!({"tag": "BASE", "quantity": 1, "first_day": "2080-01-15T10:00:00Z", "months": 1});
+    let reply = rest.ok("POST", "/orders", Some(of_customer(json!({"lines": [line]})))).await;
+    assert_eq!(reply["order"]["order"]["lines"][0]["last_day"], "2080-02-15", "the length counts from the time");
     let sale = of_customer(json!({"reference": "sub/1", "lines": [{"tag": "BASE", "quantity": 3, "months": 1}]}));
     rest.ok("POST", "/orders", Some(sale)).await;
     for (verb, body, status) in [

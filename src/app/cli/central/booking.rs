@@ -38,6 +38,14 @@ pub struct End {
     pub years: Option<u64>,
 }
 
+impl End {
+    /// The end of a term that begins at `start`, which can be a time of day.
+    pub fn after(self, start: Option<Moment>) -> Self {
+        let last_day = start.and_then(|start| start.last_day_after(self.days, self.months, self.years));
+        if last_day.is_some() { Self { last_day, days: None, months: None, years: None } } else { self }
+    }
+}
+
 pub fn first_day(text: &str) -> Result<Day, &'static str> {
     text.parse().map(Moment::first_day)
 }

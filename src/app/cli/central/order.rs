@@ -7,7 +7,7 @@ use super::entitle::{BillingArg, LicenseArgs};
 use super::print::{list, with_details};
 use super::{ask, details, unexpected};
 use central::admin::{
-    AddOrder, AdminReply, AdminRequest, CancelOrder, ChangeOrder, Day, FindOrders, Holding, LineRow, NewLine,
+    AddOrder, AdminReply, AdminRequest, CancelOrder, ChangeOrder, Day, FindOrders, Holding, LineRow, Moment, NewLine,
     OrderAction, OrderEvent, OrderReply, OrderRow, RenewOrder, Renewal, RenewalRules, Sale, tag_and_quantity,
 };
 use clap::{ArgGroup, Subcommand};
@@ -58,8 +58,8 @@ the catalog. Name, substitution and export control are for all of the customer's
         #[command(flatten)]
         end: End,
         /// First day of a late renewal (YYYY-MM-DD, UTC). Default: the day after the last term.
-        #[arg(long, value_name = "DATE", value_parser = first_day)]
-        first_day: Option<Day>,
+        #[arg(long, value_name = "DATE")]
+        first_day: Option<Moment>,
         /// Quantity to renew. Default: the quantity on the last day of the previous term.
         #[arg(long, value_name = "N")]
         quantity: Option<u64>,
@@ -167,8 +167,8 @@ struct AddArgs {
     #[arg(long, value_name = "N")]
     quantity: Option<u64>,
     /// First day of the term (YYYY-MM-DD, UTC). Default: now. Without a last day or a length, it is perpetual.
-    #[arg(long, alias = "term-start", value_name = "DATE", value_parser = first_day)]
-    first_day: Option<Day>,
+    #[arg(long, alias = "term-start", value_name = "DATE")]
+    first_day: Option<Moment>,
     #[command(flatten)]
     end: End,
     /// Billing type. Default: as in the customer's last order of the license, or prepaid.
@@ -189,10 +189,11 @@ impl AddArgs {
         if self.quantity.is_some() && self.license.iter().any(|text| tag_and_quantity(text).is_ok()) {
             return Err(CliError::usage("the quantity is given twice").hint("use either TAG=N or --quantity"));
         }
+        let end = self.end.after(self.first_day);
         let shared = NewLine {
-            first_day: self.first_day,
-            last_day: self.end.last_day,
-            days: self.end.days,
+            first_day: self.first_day.map(Moment::first_day),
+            last_day: end.last_day,
+            days: end.days,
             billing: self.billing.map(Into::into),
             export_controlled: self.rules.export_controlled(),
             covered_by: self.rules.covered_by(),
@@ -212,8 +213,8 @@ impl AddArgs {
         let mut sale =
             Sale::from(AddOrder { smart_account, virtual_account, reference: self.sending.reference.clone(), lines });
         for line in &mut sale.lines {
-            line.months = self.end.months;
-            line.years = self.end.years;
+            line.months = end.months;
+            line.years = end.years;
         }
         Ok((OrderAction::Add(sale), self.sending))
     }
@@ -222,16 +223,11 @@ impl AddArgs {
 pub async fn run(dir: &Path, args: Args, format: Format) -> Result<(), CliError> {
     let (action, sending) = match args.verb {
         Verb::Add(args) => args.order()?,
-        Verb::Renew {
-            of: Target { order, line, sending },
-            end: End { last_day, days, months, years },
-            first_day,
-            quantity,
-            rules,
-        } => {
+        Verb::Renew { of: Target { order, line, sending }, end, first_day, quantity, rules } => {
+            let End { last_day, days, months, years } = end.after(first_day);
             let mut renewal =
                 Renewal::from(RenewOrder { reference: sending.reference.clone(), line, last_day, days, quantity });
-            renewal.first_day = first_day;
+            renewal.first_day = first_day.map(Moment::first_day);
             renewal.months = months;
             renewal.years = years;
             renewal.rules = rules;

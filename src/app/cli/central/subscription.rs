@@ -2,11 +2,11 @@
 
 use super::super::error::CliError;
 use super::super::output::{Format, Row, cell, print_json, print_list, put};
-use super::booking::{End, Sending, ask_order, first_day};
+use super::booking::{End, Sending, ask_order};
 use super::order::{holdings, line_rows, whole};
 use central::admin::{
-    CancelSubscription, ChangeSubscription, Day, Moment, OrderAction, OrderReply, RenewSubscription, RenewalRules,
-    Request, Subscription, SubscriptionAction, SubscriptionEvent,
+    CancelSubscription, ChangeSubscription, Moment, OrderAction, OrderReply, RenewSubscription, RenewalRules, Request,
+    Subscription, SubscriptionAction, SubscriptionEvent,
 };
 use clap::{ArgGroup, Subcommand};
 use serde_json::json;
@@ -37,8 +37,8 @@ enum Verb {
         #[command(flatten)]
         end: End,
         /// First day of the term. Default: the day after the last term, or today after a cancellation.
-        #[arg(long, value_name = "DATE", value_parser = first_day)]
-        first_day: Option<Day>,
+        #[arg(long, value_name = "DATE")]
+        first_day: Option<Moment>,
         /// Quantity to renew. Default: the last one, or the one that is scheduled.
         #[arg(long, value_name = "N")]
         quantity: Option<u64>,
@@ -130,9 +130,10 @@ impl Target {
 pub async fn run(dir: &Path, args: Args, format: Format) -> Result<(), CliError> {
     let (action, question, of) = match args.verb {
         Verb::Renew { of, end, first_day, quantity, rules } => {
+            let end = end.after(first_day);
             let mut request = RenewSubscription::default();
             request.event = of.event();
-            request.first_day = first_day;
+            request.first_day = first_day.map(Moment::first_day);
             request.last_day = end.last_day;
             request.days = end.days;
             request.months = end.months;

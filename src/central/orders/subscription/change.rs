@@ -23,7 +23,8 @@ impl Update<'_> {
         }
         if let Some(quantity) = request.quantity {
             check_line(quantity, from, None)?;
-            self.change_quantity(item, from, quantity);
+            let newer = self.record_quantity(item, from, quantity, None);
+            self.change_quantity(item, from, quantity, &newer);
         }
         Ok(())
     }
@@ -38,8 +39,8 @@ impl Update<'_> {
         Ok(if terms.len() > 1 { end.max(now) } else { end })
     }
 
-    fn change_quantity(&mut self, item: Place, from: Millis, quantity: u64) {
-        let newer = self.record_quantity(item, from, quantity);
+    /// Sets the quantity until the `newer` events take over.
+    pub(super) fn change_quantity(&mut self, item: Place, from: Millis, quantity: u64, newer: &[QuantityEvent]) {
         let since = from.max(self.change.now);
         if let Some(event) = newer.iter().find(|event| event.from <= since) {
             self.warn_outdated(event.time);
@@ -58,12 +59,18 @@ impl Update<'_> {
     }
 
     /// Remembers that this event sets a quantity. Returns the newer events that do, oldest first.
-    pub(super) fn record_quantity(&mut self, item: Place, from: Millis, quantity: u64) -> Vec<QuantityEvent> {
+    pub(super) fn record_quantity(
+        &mut self,
+        item: Place,
+        from: Millis,
+        quantity: u64,
+        renewal_end: Option<Millis>,
+    ) -> Vec<QuantityEvent> {
         let now = self.change.now;
         let known = std::mem::take(&mut self.state(item).quantities);
         let (newer, mut all): (Vec<_>, Vec<_>) = known.into_iter().partition(|event| self.is_older_than(event.time));
         let time = all.iter().map(|event| event.time).fold(self.event.event_time.unwrap_or(now), Millis::max);
-        all.push(QuantityEvent { time, from, quantity });
+        all.push(QuantityEvent { time, from, quantity, renewal_end });
         all.extend(&newer);
         let is_replaced = |n: usize| all[n + 1..].iter().any(|later| later.from <= all[n].from.max(now));
         self.state(item).quantities = (0..all.len()).filter(|n| !is_replaced(*n)).map(|n| all[n]).collect();

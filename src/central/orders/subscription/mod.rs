@@ -26,6 +26,8 @@ use serde::{Deserialize, Serialize};
 pub struct ItemState {
     /// Those that still decide some time, oldest event first.
     quantities: Vec<QuantityEvent>,
+    /// The coming ends of late renewals, whose days were already ordered.
+    absorbed_ends: Vec<Millis>,
     license_time: Millis,
     /// Of the last cancellation, or of the event that has withdrawn it.
     cancellation_time: Millis,
@@ -41,6 +43,8 @@ struct QuantityEvent {
     time: Millis,
     from: Millis,
     quantity: u64,
+    /// For a renewal without a first day: its end. It starts later if an older renewal arrives after it.
+    renewal_end: Option<Millis>,
 }
 
 /// One request while it is carried out. Its methods know an item by the place of its line in the first order.

@@ -2,7 +2,7 @@
 
 use super::{RenewSubscription, Update};
 use crate::day::Day;
-use crate::orders::{Length, OrderLine, Place, RenewOrder, Renewal};
+use crate::orders::{Length, OrderLine, Place, RenewOrder, Renewal, check_line};
 use crate::refusal::{Result, refused};
 use documents::RefusalReason;
 use license::Millis;
@@ -53,11 +53,13 @@ impl Update<'_> {
         if request.quantity.is_some() && items.len() > 1 {
             return Err(self.book.which_line(first));
         }
+        request.quantity.map_or(Ok(()), |quantity| check_line(quantity, self.change.now, None))?;
         let mut lines = Vec::new();
         for item in items {
             let Some(mut line) = self.renew_item(item, request)? else { continue };
             if let Some(quantity) = request.quantity {
-                for newer in self.record_quantity(item, line.start, quantity) {
+                let renewal_end = line.end.filter(|_| request.first_day.is_none());
+                for newer in self.record_quantity(item, line.start, quantity, renewal_end) {
                     line.set_quantity(newer.from, newer.quantity);
                 }
                 // A term that fills a gap is followed by one that has these changes already.
@@ -130,8 +132,42 @@ impl Update<'_> {
         if line.is_none() {
             let tag = &self.book.line(self.book.newest(item)).tag;
             self.warnings.push(format!("{tag} is already ordered until {} or later.", end.last_day()));
+            self.correct_quantity(item, request, end);
         }
         Ok(line)
+    }
+
+    /// A newer renewal has sold the days of this one, which ends at `end`. They get the quantity that was paid for.
+    fn correct_quantity(&mut self, item: Place, request: &RenewSubscription, end: Millis) {
+        let Some(time) = self.event.event_time else { return };
+        let contains_end = |place| self.book.line(place).start < end && Some(end) <= self.book.line(place).end;
+        let Some(&place) = self.terms(item, contains_end).last() else { return };
+        let term_start = self.book.line(place).start;
+        let previous = self.terms(item, |other| self.book.line(other).start < term_start).pop();
+        let mut quantity = previous.map(|previous| self.book.line(previous).level(term_start));
+        let now = self.change.now;
+        let state = self.state(item);
+        let earlier_ends = state.absorbed_ends.iter().copied().filter(|earlier| *earlier < end);
+        let start = earlier_ends.fold(request.first_day.map_or(term_start, Day::start).max(now), Millis::max);
+        state.absorbed_ends.push(end);
+        state.absorbed_ends.retain(|end| *end > now);
+        let (mut newer, mut was_overtaken) = (Vec::new(), false);
+        for event in &mut state.quantities {
+            if event.time <= time {
+                quantity = Some(event.quantity).filter(|_| event.from < end).or(quantity);
+                continue;
+            }
+            if event.from < end && event.renewal_end > Some(end) {
+                (event.from, was_overtaken) = (end, true);
+            }
+            newer.push(*event);
+        }
+        if let Some(quantity) = request.quantity {
+            self.record_quantity(item, start, quantity, request.first_day.is_none().then_some(end));
+        }
+        if let Some(quantity) = request.quantity.or(quantity.filter(|_| was_overtaken)) {
+            self.change_quantity(item, start, quantity, &newer);
+        }
     }
 
     /// A payment overrides an earlier cancellation. What that has already ended stays ended.

@@ -88,7 +88,7 @@ impl Year {
         });
         for (n, mut start) in starts.into_iter().enumerate() {
             if self.products[n].is_stopped && today <= self.products[n].subscription.last_day() {
-                self.let_purchase_arrive(&mut start);
+                start = self.let_purchase_arrive(n, start);
             }
             if poll(PATIENCE, || start.try_wait().unwrap()).is_none() {
                 start.kill().unwrap();
@@ -98,11 +98,16 @@ impl Year {
         }
     }
 
-    /// The server may not know yet that a stopped customer has paid. The waiting product must make it ask.
-    fn let_purchase_arrive(&mut self, start: &mut Child) {
-        let was_denied = || self.site.alerts().iter().any(|(kind, _)| kind == "licenses-denied");
+    /// The server may not know yet that a stopped customer has paid. The denial must make it ask. A product that has not
+    /// waited for that is started again.
+    fn let_purchase_arrive(&mut self, n: usize, mut start: Child) -> Child {
+        let tag = self.products[n].subscription.tag;
+        let was_denied =
+            || self.site.alerts().iter().any(|(kind, text)| kind == "licenses-denied" && text.contains(tag));
         until("the first request", || start.try_wait().unwrap().is_some() || was_denied());
         self.site.go_to(self.site.now() + PURCHASE_MINUTES * 60);
+        let status = poll(PATIENCE, || start.try_wait().unwrap());
+        if status.is_some_and(|status| !status.success()) { self.site.start_product(tag, false) } else { start }
     }
 
     fn judge_start(&mut self, n: usize, today: Date, has_worked: bool, said: &str) {
