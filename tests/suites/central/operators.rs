@@ -115,7 +115,8 @@ fn a_trial_is_one_command_and_becomes_a_purchase() {
     assert!(other["done"].as_str().unwrap().contains("1 of Y (Why) today. Rules: over-use"), "{other}");
     let plain =
         run(&format!("entitle {of} X --grace default --versions any --maintenance-until none --no-export-control"));
-    assert_eq!(plain["done"], "Example/Default has 0 of X (Ex) today, and 30 from 2999-01-15.");
+    let done = plain["done"].as_str().unwrap();
+    assert!(done.contains("30 from 2999-01-15. Rules: over-use: allow (no limit); grace: 90 days.\n"), "{done}");
 }
 
 #[test]

@@ -233,7 +233,7 @@ async fn a_billing_token_follows_a_subscription_over_rest() {
     let rest = Rest::new(&central, &["--billing"]);
     let line = json!({"tag": "BASE", "quantity": 1, "first_day": "2080-01-15T10:00:00Z", "months": 1});
     let reply = rest.ok("POST", "/orders", Some(of_customer(json!({"lines": [line]})))).await;
-    assert_eq!(reply["order"]["order"]["lines"][0]["last_day"], "2080-02-15", "the length counts from the time");
+    assert_eq!(reply["order"]["lines"][0]["last_day"], "2080-02-15", "the length counts from the time");
     let sale = of_customer(json!({"reference": "sub/1", "lines": [{"tag": "BASE", "quantity": 3, "months": 1}]}));
     rest.ok("POST", "/orders", Some(sale)).await;
     for (verb, body, status) in [
