@@ -119,6 +119,7 @@ impl Running {
         let hook = Arc::new(HookControl::new(Arc::new(served.clone())));
         let (removed, findings) = address::hold(&member, served.clone(), ports.clone(), wanted, hook.clone())?;
         if matches!(config.vip.driver, VipDriver::Hook { .. }) {
+            let hook = hook.clone();
             self.spawn(|m| async move { ha::failover::hook::steer(&m, &hook).await });
         }
         self.tasks.spawn(removed);
@@ -127,7 +128,10 @@ impl Running {
             let LocalMember { replica, identity, config, clock, .. } = &*m;
             FollowSettings { identity, config, clock, ports, vip }.run(replica).await;
         });
-        self.spawn(|m| async move { probe::watch_own_port(&m.replica, &m.identity, &m.health, &m.config, own).await });
+        self.spawn(|m| async move {
+            let report = |is_missing| hook.set_missing(is_missing);
+            probe::watch_own_port_with(&m.replica, &m.identity, &m.health, &m.config, own, report).await;
+        });
 
         self.spawn(|m| async move { ingress::watch(&m.ingress, &m.config.data_dir, &m.identity, &m.replica).await });
         self.spawn(|m| async move { twins::watch(&m.twin_side()).await });

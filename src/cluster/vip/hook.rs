@@ -27,6 +27,7 @@ pub struct HookControl {
     guard: Arc<dyn Guard>,
     timeout: Mutex<Duration>,
     repeat: AtomicBool,
+    missing: AtomicBool,
 }
 
 impl std::fmt::Debug for HookControl {
@@ -38,11 +39,21 @@ impl std::fmt::Debug for HookControl {
 impl HookControl {
     #[must_use]
     pub fn new(guard: Arc<dyn Guard>) -> Self {
-        Self { guard, timeout: Mutex::new(TIMEOUT), repeat: AtomicBool::new(false) }
+        Self { guard, timeout: Mutex::new(TIMEOUT), repeat: AtomicBool::new(false), missing: AtomicBool::new(false) }
     }
 
     pub fn set_timeout(&self, timeout: Duration) {
         *self.timeout.lock() = timeout;
+    }
+
+    /// Records whether this node's last probe of the held address has failed.
+    pub fn set_missing(&self, is_missing: bool) {
+        self.missing.store(is_missing, Ordering::Release);
+    }
+
+    #[must_use]
+    pub fn is_missing(&self) -> bool {
+        self.missing.load(Ordering::Acquire)
     }
 
     /// Runs `add` again, because the late `remove` of another node may have undone it.

@@ -36,7 +36,9 @@ pub async fn steer(local: &LocalMember, hook: &HookControl) {
             }
         }
         repeated.take_if(|at| active_since.is_none() || at.elapsed() >= REPEAT_EVERY);
-        if active_since.is_some() && repeated.is_none() && is_silent(local) {
+        // The first failed probe is enough: after a few more, the node would hand over.
+        let is_missing = hook.is_missing() || is_silent(local);
+        if active_since.is_some() && repeated.is_none() && is_missing {
             repeated = Some(Instant::now());
             hook.repeat_add();
         }

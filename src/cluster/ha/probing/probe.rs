@@ -51,6 +51,18 @@ pub async fn watch_own_port(
     config: &Config,
     own: SocketAddr,
 ) {
+    watch_own_port_with(replica, identity, health, config, own, |_| {}).await;
+}
+
+/// The same. After each probe, `report` learns whether the held virtual address has failed to answer.
+pub async fn watch_own_port_with(
+    replica: &Replica,
+    identity: &NodeIdentity,
+    health: &Health,
+    config: &Config,
+    own: SocketAddr,
+    report: impl Fn(bool),
+) {
     let held = || health.holding.borrow().held.first().copied();
     let mut holding = health.holding.subscribe();
     let mut failures = 0;
@@ -86,7 +98,8 @@ pub async fn watch_own_port(
         // Without a quorum, the port answers that it is not ready.
         failures = if answers || held() != vip || look(replica).stands_still() { 0 } else { failures + 1 };
         let trouble = (failures >= PROBES).then(|| format!("its own port {} does not answer", own.port()));
-        if std::mem::replace(&mut *health.silent.lock(), trouble.clone()) != trouble {
+        report(failures > 0 && vip.is_some());
+        if std::mem::replace(&mut *health.silent.lock(), trouble.clone()) != trouble || failures == 1 {
             replica.announce_change();
         }
         if began.elapsed() > SLOW || (load.began.elapsed() >= PROBE_EVERY && load.is_high()) {
