@@ -7,6 +7,7 @@ const closeMenus = (except) => all(".menu[open]").forEach((menu) => (menu.open =
 // Whether the user has typed into a form, and whether the last input came from a pointer.
 let edited = false;
 let pointing = false;
+let signingOut = false;
 
 const countSelected = () => {
   if (!byId("selected")) return;
@@ -26,6 +27,7 @@ const retargeted = () => {
 
 addEventListener("pageshow", countSelected);
 addEventListener("pageshow", retargeted);
+addEventListener("submit", ({ target }) => (signingOut = target.matches(".person form")));
 addEventListener("pointerdown", () => (pointing = true));
 
 addEventListener("click", async ({ target }) => {
@@ -143,7 +145,8 @@ addEventListener("resize", fitTables);
     if (answer.status === 503 && !waiting) throw new Error("not serving");
     if (answer.type === "opaqueredirect" || (waiting && answer.status !== 503)) {
       if (edited || region().dataset.from) pause("Your session has ended. A form is kept when you send it.");
-      else location.reload();
+      // A reload would cancel the way to the sign-in page.
+      else if (!signingOut) location.reload();
       return;
     }
     const page = new DOMParser().parseFromString(await answer.text(), "text/html");
