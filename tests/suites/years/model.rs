@@ -263,6 +263,9 @@ impl Model {
         };
         let (uses, told) = (shown.count, shown.clone());
         self.holders.insert(id, Holder { uses, told, heard: now, ends, free_by, overdue: false, ..old });
+        if grew && self.room(place, tag, booked) < 0 {
+            self.date_back_shortage(place, tag);
+        }
         self.count("granted by substitution", grew && self.sum(place, tag, used) > self.plan.at(place, tag, now));
         if shown.count > 0 && tag != OPEN {
             self.judge_dates(&old, &shown, borrow);
@@ -270,12 +273,23 @@ impl Model {
         self.note_shortages(now);
     }
 
+    /// A grant during the grace period does not start a new one.
+    fn date_back_shortage(&mut self, place: usize, tag: Tag) {
+        let parts = self.plan.0.iter().filter(|part| part.place == place && self.related(part.tag, tag));
+        let ends = parts.map(|part| part.end).filter(|end| *end <= self.now && self.now < end + self.grace[tag]);
+        if let Some(end) = ends.min() {
+            self.short_since.entry((place, tag)).and_modify(|since| *since = end.min(*since)).or_insert(end);
+        }
+    }
+
     fn judge_growth(&mut self, &Holder { place, tag, label, .. }: &Holder, more: i64) {
         self.count("granted", true);
         let left = self.room(place, tag, used) + self.most_graced(place, tag) - more;
         self.require(left >= 0, "nothing is granted beyond the limit", tag);
         let spare: i64 = (0..3).map(|place| (self.room(place, tag, used) + self.most_graced(place, tag)).max(0)).sum();
-        let owed: u64 = (0..3).filter_map(|place| self.owed.get(&(place, tag))).sum();
+        // What the grace period of a virtual account covers is not owed to the others.
+        let uncovered = |place| self.lacks(place, tag).saturating_sub(self.most_graced(place, tag) as u64);
+        let owed: u64 = (0..3).filter_map(|place| Some(uncovered(place).min(*self.owed.get(&(place, tag))?))).sum();
         if tag == SEAT || !self.covers {
             self.require(spare - more >= owed as i64, "a transfer does not double a license", tag);
             let own = self.kept(place, tag, used, |other| other == label) as i64;
