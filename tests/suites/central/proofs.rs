@@ -58,7 +58,6 @@ async fn many_terms_are_merged_in_the_favour_of_the_customer() {
 }
 
 #[tokio::test]
-#[ignore = "long: it sells twenty orders of a thousand lines"]
 async fn the_largest_catalog_fits_into_a_response_with_its_proofs() {
     let shop = Shop::new();
     let policy = json!({"attributes": {"a": "a".repeat(1_000)}});
