@@ -68,6 +68,7 @@ impl Core {
             return Err(untrusted("it has expired"));
         }
         let mut record = self.record.clone();
+        record.trust = trust;
         record.authorization = Some(authorization);
         record.lease_start = Some(Now { wall: 0, uptime: file.lease_start, boot: file.boot });
         record.time.learn(time, now);
@@ -75,10 +76,18 @@ impl Core {
         Ok((instance, record))
     }
 
+    /// Vendors can use the same tags. A file is verified against any root until the product has pinned its own, so until
+    /// then the mark of its token tells the vendor.
+    fn is_same_vendor(&self, job: &Record) -> bool {
+        let of_token = || crate::token_mark(self.default_token.as_deref()?).map(str::to_owned);
+        self.record.trust.mark().or_else(of_token).is_none_or(|own| Some(own) == job.trust.mark())
+    }
+
     /// Each inherited license, with the highest count that its proof allows.
     fn inherited_licenses(&self, now: Now) -> impl Iterator<Item = (LicenseLine, u64)> {
         let own = self.record.registration.as_ref().map(|registration| &registration.instance);
-        self.inherited.iter().filter(move |(instance, _)| Some(*instance) != own).flat_map(move |(_, record)| {
+        let others = self.inherited.iter().filter(move |(instance, _)| Some(*instance) != own);
+        others.filter(move |(_, record)| self.is_same_vendor(record)).flat_map(move |(_, record)| {
             let time = record.time.at(now);
             record.grants(now).map(move |grant| {
                 let most = record.proof(&grant.license.tag).map_or(u64::MAX, |proof| proof.most(time, record.enforces));

@@ -16,6 +16,7 @@ mod exchange;
 mod files;
 mod grants;
 mod inheritance;
+mod mark;
 pub mod message;
 mod outcomes;
 #[doc(hidden)]
@@ -43,6 +44,9 @@ pub use claims::Claim;
 pub use connection::ConnectionString;
 pub use error::AgentError;
 pub use events::{Action, Call, Event, Failure, Request};
+pub use mark::marked_token;
+#[doc(hidden)]
+pub use mark::{root_mark, token_mark};
 pub use message::{DeviceMember, LicenseCount, SHA256};
 pub use schedule::Retry;
 pub use settings::{Product, Settings, Setup};

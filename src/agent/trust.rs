@@ -97,6 +97,11 @@ impl Trust {
         Self { account: None, ..self.clone() }
     }
 
+    /// The vendor mark of the pinned root.
+    pub(super) fn mark(&self) -> Option<String> {
+        input::typed::fingerprint(self.fingerprint.as_deref()?).map(|fingerprint| crate::mark::mark(&fingerprint))
+    }
+
     /// The fingerprint of the root in use.
     pub(super) fn root_fingerprint(&self) -> Option<String> {
         Some(fingerprint(&decode(self.root.as_deref()?).ok()?))
