@@ -1,7 +1,7 @@
 //! One call, from the wait for its turn to its result. The blocking and the asynchronous client add network and sleep.
 
 use crate::{Client, Inner};
-use agent::{Action, AgentError, Call, Event};
+use agent::{Action, AgentError, Call, Core, Event};
 use std::time::{Duration, Instant};
 
 /// How often a call tries to get the turn, in milliseconds.
@@ -58,6 +58,11 @@ impl<'a> RunningCall<'a> {
         if is_complete {
             return Action::Done(Ok(()));
         }
+        if self.needs_connection_string(core)
+            && let Some(error) = self.client.connections.all_skipped()
+        {
+            return Action::Done(Err(error));
+        }
         if let Some(sharing) = sharing {
             if sharing.reads_only() {
                 return Action::Done(sharing.read_only_result(core, &self.first, self.wait.is_some(), now));
@@ -73,6 +78,17 @@ impl<'a> RunningCall<'a> {
         }
         self.has_started = true;
         self.advance(inner, self.first.clone())
+    }
+
+    /// Whether the call has no other source for its token or its server.
+    fn needs_connection_string(&self, core: &Core) -> bool {
+        let (urls, ..) = core.transport();
+        match &self.first {
+            Event::Call(Call::Register { token, .. }) => token.is_empty() || urls.is_empty(),
+            Event::Export(Call::Register { token, .. }) => token.is_empty(),
+            Event::Call(Call::Report { .. }) => urls.is_empty(),
+            _ => false,
+        }
     }
 
     fn advance(&self, inner: &mut Inner, event: Event) -> Action {

@@ -1,6 +1,6 @@
 //! A guard that holds licenses: it registers, waits, renews and releases.
 
-use crate::{Client, LONGEST_SLEEP, has_all};
+use crate::{Client, Connections, LONGEST_SLEEP, has_all};
 use agent::{AgentError, Call, LicenseCount, Retry, Setup, Status};
 use parking_lot::Mutex;
 use std::io::Write;
@@ -44,7 +44,8 @@ struct Holder {
 
 impl Checkout {
     /// Gets all of `licenses`, and waits up to `wait` for seats and for the server. It runs as a job if `folder` is
-    /// `None` or the token is for jobs. Without a URL or a connection string in `setup`, it reads `LICRAFT_CONNECTION`.
+    /// `None` or the token is for jobs. Without a URL or a connection string in `setup`, it reads `LICRAFT_CONNECTION`,
+    /// or the `LICRAFT_CONNECTION_<NAME>` of its vendor.
     ///
     /// # Errors
     /// When a license is denied, with the code of the denial, and as [`Client::open`] and [`Client::call`].
@@ -69,7 +70,7 @@ impl Checkout {
         licenses: Vec<LicenseCount>,
         wait: Duration,
     ) -> Result<Self, AgentError> {
-        setup.connection = crate::connection_from_environment(&setup)?.or(setup.connection);
+        setup.connection = Connections::for_product(&setup, folder)?.own()?.or(setup.connection);
         let is_job_token = setup.connection.as_ref().map(|connection| connection.ephemeral);
         if folder.is_none() && is_job_token == Some(false) {
             let advice = "give the product a state directory, or use a token of `licraft token create --ephemeral`";
@@ -243,7 +244,8 @@ impl Holder {
         }
         if !self.has_token {
             let advice = "set LICRAFT_CONNECTION to the connection string that `licraft token create` prints";
-            return Err(AgentError::invalid("the product is not registered", advice));
+            let skipped = self.client.connections.all_skipped();
+            return Err(skipped.unwrap_or_else(|| AgentError::invalid("the product is not registered", advice)));
         }
         self.client.call(Call::Register { token: String::new(), new_key: false })
     }

@@ -90,6 +90,12 @@ impl Folder {
         Ok(serde_json::from_value(state["urls"].clone()).ok().filter(|_| is_registered))
     }
 
+    /// The vendor root of the last setting, or of the first response. The core reports a state that is damaged.
+    pub(super) fn pinned_root(&self) -> Result<Option<agent::RootPin>, String> {
+        let state: Value = serde_json::from_slice(&self.state()?.unwrap_or_default()).unwrap_or_default();
+        Ok(state["trust"]["fingerprint"].as_str().and_then(input::typed::fingerprint).map(agent::RootPin::Fingerprint))
+    }
+
     fn converted(&self, bytes: Vec<u8>) -> Result<Vec<u8>, String> {
         // A reader comes here for each count, so the usual case must be cheap.
         if bytes.starts_with(br#"{"format":2,"#) {

@@ -8,12 +8,15 @@ mod asynchronous;
 mod authority;
 mod call;
 mod checkout;
+#[doc(hidden)]
+pub mod environment;
 mod folder;
 #[doc(hidden)]
 pub mod http;
 mod interrupt;
 mod pool_query;
 mod processes;
+mod proxy;
 mod seat_files;
 mod sharing;
 mod system;
@@ -27,6 +30,7 @@ use call::RunningCall;
 pub use checkout::Checkout;
 #[doc(hidden)]
 pub use checkout::TEMPORARY_DENIALS;
+use environment::Connections;
 use folder::Folder;
 use interrupt::Interrupt;
 use parking_lot::Mutex;
@@ -64,6 +68,7 @@ pub struct Client {
     interrupt: Interrupt,
     /// A job has none.
     folder: Option<Folder>,
+    connections: Connections,
 }
 
 /// The core, and its view of the files that other processes write.
@@ -76,14 +81,6 @@ struct Inner {
 
 fn has_all(status: &Status, licenses: &[LicenseCount]) -> bool {
     licenses.iter().all(|wanted| status.count(&wanted.tag) >= wanted.count)
-}
-
-/// Reads `LICRAFT_CONNECTION`, unless `setup` names a server.
-fn connection_from_environment(setup: &Setup) -> Result<Option<ConnectionString>, AgentError> {
-    let names_server = setup.connection.is_some() || !setup.settings.urls.is_empty();
-    let text = std::env::var_os(ConnectionString::VARIABLE).filter(|text| !text.is_empty() && !names_server);
-    let connection = text.map(|text| text.to_string_lossy().parse()).transpose();
-    connection.map_err(|error| AgentError::invalid(ConnectionString::VARIABLE, error))
 }
 
 impl Client {
@@ -120,8 +117,9 @@ impl Client {
     /// # Errors
     /// As [`Client::open`].
     pub fn open_at(folder: &Path, mut setup: Setup, clock: Clock) -> Result<Self, AgentError> {
+        let connections = Connections::for_product(&setup, Some(folder))?;
         let folder = (!setup.ephemeral).then(|| Folder::open(folder)).transpose().map_err(AgentError::State)?;
-        if let Some(connection) = connection_from_environment(&setup)? {
+        if let Some(connection) = connections.own()? {
             // The variable may be meant for another product, so it does not move a registered one.
             let stored = folder.as_ref().map_or(Ok(None), Folder::registered_urls).map_err(AgentError::State)?;
             setup.connection = stored.is_none_or(|urls| urls == connection.urls).then_some(connection);
@@ -148,6 +146,7 @@ impl Client {
             calling: Mutex::default(),
             interrupt: Interrupt::default(),
             folder,
+            connections,
         })
     }
 

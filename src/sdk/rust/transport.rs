@@ -2,6 +2,7 @@
 
 use crate::authority::{Verifier, provider};
 use crate::http::Head;
+use crate::proxy::Proxy;
 use agent::message::{JOSE_JSON, PATHS};
 use agent::{AgentError, Core, Event, Failure, Request};
 use base64::Engine;
@@ -16,6 +17,8 @@ use std::time::{Duration, Instant};
 /// The timeout to connect, and for each read. It is short: after a failover, the agent gives up a dead connection soon,
 /// because the virtual address already answers from the other node.
 const SILENCE: Duration = Duration::from_secs(2);
+/// The timeout for the response to CONNECT, before which the proxy looks up the server and connects to it.
+const TUNNEL_SILENCE: Duration = Duration::from_secs(4);
 
 type Connection = BufReader<StreamOwned<ClientConnection, Socket>>;
 
@@ -23,12 +26,12 @@ pub(super) struct Transport {
     /// The CA and the proxy as they were given.
     settings: (String, Option<String>),
     verifier: Option<Verifier>,
-    proxy: Option<Address>,
+    proxy: Option<Proxy>,
     /// With its URL.
     kept: Option<(String, Connection)>,
 }
 
-struct Address {
+pub(super) struct Address {
     host: String,
     host_and_port: String,
     path: String,
@@ -36,7 +39,7 @@ struct Address {
 }
 
 impl Address {
-    fn parse(text: &str, scheme: &str, port: u16) -> Option<Self> {
+    pub(super) fn parse(text: &str, scheme: &str, port: u16) -> Option<Self> {
         let uri = text.parse::<http::Uri>().ok().filter(|uri| uri.scheme_str() == Some(scheme))?;
         let (host, authority) = (uri.host().filter(|host| !host.is_empty())?, uri.authority()?.as_str());
         let port = if authority.ends_with(host) { port } else { uri.port_u16()? };
@@ -59,8 +62,7 @@ impl Transport {
         let (urls, ca, proxy) = core.transport();
         urls.iter().try_for_each(|url| Address::of_server(url).map(drop))?;
         let settings = (ca.into(), proxy.map(Into::into));
-        let wrong = || AgentError::invalid("the proxy", "expected http://HOST:PORT or http://NAME:PASSWORD@HOST:PORT");
-        let proxy = proxy.map(|proxy| Address::parse(proxy, "http", 80).ok_or_else(wrong)).transpose()?;
+        let proxy = Proxy::choose(proxy)?;
         Ok(Self { settings, verifier: Verifier::new(ca)?, proxy, kept: None })
     }
 
@@ -86,9 +88,14 @@ impl Transport {
                 (_, ErrorKind::UnexpectedEof) => (Failure::Network, "the connection was closed".into()),
                 _ => (Failure::Network, error.to_string()),
             };
-            let through = self.proxy.as_ref().map(|proxy| format!("through the proxy {}: ", proxy.host_and_port));
+            let proxy = Address::of_server(&request.url).ok().and_then(|server| self.proxy_for(&server));
+            let through = proxy.map(|proxy| format!("through the proxy {}: ", proxy.host_and_port));
             Event::Failed(failure, through.unwrap_or_default() + &why)
         })
+    }
+
+    fn proxy_for(&self, server: &Address) -> Option<&Address> {
+        self.proxy.as_ref()?.for_host(&server.host)
     }
 
     fn post(&mut self, request: &Request) -> io::Result<Event> {
@@ -130,10 +137,13 @@ impl Transport {
                 ..verifier
             }))
             .with_no_client_auth();
-        let tls = ClientConnection::new(config.into(), server.host.clone().try_into().map_err(mismatch)?)
+        let mut tls = ClientConnection::new(config.into(), server.host.clone().try_into().map_err(mismatch)?)
             .map_err(mismatch)?;
-        let mut socket = Socket::connect(&self.proxy.as_ref().unwrap_or(server).host_and_port, deadline)?;
-        if let Some(proxy) = &self.proxy {
+        let proxy = self.proxy_for(server);
+        let begun = Instant::now();
+        let mut socket = Socket::connect(&proxy.unwrap_or(server).host_and_port, deadline)?;
+        if let Some(proxy) = proxy {
+            socket.silence = TUNNEL_SILENCE;
             let login =
                 proxy.login.as_ref().map(|login| format!("Proxy-Authorization: Basic {}\r\n", STANDARD.encode(login)));
             let (host, login) = (&server.host_and_port, login.unwrap_or_default());
@@ -148,6 +158,13 @@ impl Transport {
                 }
             }
         }
+        let connected = Instant::now();
+        socket.silence = SILENCE;
+        tls.complete_io(&mut socket)?;
+        // The server holds a waiter's renewal for a second, and the round trip comes on top. Each of the two steps takes at
+        // least one round trip. The faster one counts, so that a lost packet does not delay the next failover.
+        let round_trip = connected.duration_since(begun).min(connected.elapsed());
+        socket.silence = SILENCE + round_trip.min(SILENCE);
         Ok(BufReader::new(StreamOwned::new(tls, socket)))
     }
 }
@@ -161,22 +178,24 @@ fn mismatch(why: impl ToString) -> io::Error {
 struct Socket {
     stream: TcpStream,
     deadline: Instant,
+    /// The timeout for each read and write.
+    silence: Duration,
 }
 
-fn timeout(deadline: Instant) -> io::Result<Duration> {
+fn timeout(deadline: Instant, silence: Duration) -> io::Result<Duration> {
     let left = deadline.saturating_duration_since(Instant::now());
-    if left.is_zero() { Err(ErrorKind::TimedOut.into()) } else { Ok(left.min(SILENCE)) }
+    if left.is_zero() { Err(ErrorKind::TimedOut.into()) } else { Ok(left.min(silence)) }
 }
 
 impl Socket {
     fn connect(host_and_port: &str, deadline: Instant) -> io::Result<Self> {
         let mut stream = Err(io::Error::other("the name has no address"));
         for address in host_and_port.to_socket_addrs()? {
-            stream = stream.or_else(|_| TcpStream::connect_timeout(&address, timeout(deadline)?));
+            stream = stream.or_else(|_| TcpStream::connect_timeout(&address, timeout(deadline, SILENCE)?));
         }
         let stream = stream?;
         stream.set_nodelay(true)?;
-        Ok(Self { stream, deadline })
+        Ok(Self { stream, deadline, silence: SILENCE })
     }
 
     /// False if the server has closed the connection in the meantime.
@@ -189,14 +208,14 @@ impl Socket {
 
 impl Read for Socket {
     fn read(&mut self, bytes: &mut [u8]) -> io::Result<usize> {
-        self.stream.set_read_timeout(Some(timeout(self.deadline)?))?;
+        self.stream.set_read_timeout(Some(timeout(self.deadline, self.silence)?))?;
         self.stream.read(bytes)
     }
 }
 
 impl Write for Socket {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        self.stream.set_write_timeout(Some(timeout(self.deadline)?))?;
+        self.stream.set_write_timeout(Some(timeout(self.deadline, self.silence)?))?;
         self.stream.write(bytes)
     }
 

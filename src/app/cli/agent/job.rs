@@ -5,7 +5,8 @@ mod seats;
 mod watch;
 
 use super::program::{self, Caller, Exit, Links, NO_SEAT, Program, Role, say};
-use super::{CliError, Connection, FOLDER, open, runtime, secret, setup, this_host};
+use super::{CliError, Connection, FOLDER, open, runtime, setup, this_host};
+use agent::{ConnectionString, token_mark};
 use anyhow::Context;
 use client::{Agent, AgentError, Client, DeviceMember, LicenseCount, Product};
 use inheritance::SeatFile;
@@ -70,13 +71,14 @@ pub(super) fn run(mut args: Args) -> Result<ExitCode, CliError> {
     if let Some(LicenseCount { tag, .. }) = args.licenses.iter().find(|wanted| wanted.count == 0) {
         return Err(CliError::usage(format!("the count of {tag} is 0; ask for at least 1")));
     }
-    args.token = args.job_token()?;
+    // `None` for a registered product.
+    args.token = args.connection.stateless_token(args.token.take(), |connection| connection.ephemeral)?;
     args.connection.enforces = !args.no_enforce;
     if args.inherits_all()? {
         let error = std::process::Command::new(&args.command[0])
             .args(&args.command[1..])
             .env_remove("LICRAFT_TOKEN")
-            .envs(args.connection_variable())
+            .envs(args.connection_variables())
             .exec();
         return Ok(args.did_not_start(&error).into());
     }
@@ -92,15 +94,6 @@ pub(super) fn run(mut args: Args) -> Result<ExitCode, CliError> {
 }
 
 impl Args {
-    /// `None` for a registered product.
-    fn job_token(&mut self) -> Result<Option<String>, CliError> {
-        let connection = self.connection.connection_string()?.filter(|connection| connection.ephemeral);
-        if self.connection.dir.as_os_str() != FOLDER {
-            return Ok(None);
-        }
-        Ok(self.token.take().map(secret).transpose()?.or(connection.map(|connection| connection.token)))
-    }
-
     fn agent(&self) -> Result<Agent, CliError> {
         const JOB: &str = "for a job, set LICRAFT_CONNECTION or LICRAFT_TOKEN from `licraft token create --ephemeral`, and leave out --dir";
         if self.token.is_none() {
@@ -131,12 +124,28 @@ impl Args {
             devices: Vec::from_iter(self.name.is_some().then_some(machine)),
             ..Product::default()
         };
-        Ok(Client::open_job(setup(&self.connection, Some(product))?)?)
+        let mut setup = setup(&self.connection, Some(product))?;
+        // A registered product inherits only the seats of its own vendor.
+        if self.connection.dir.as_os_str() != FOLDER && setup.settings.root.is_none() {
+            setup.settings.root = client::environment::pinned_root(&self.connection.dir)?;
+        }
+        Ok(Client::open_job(setup)?)
     }
 
-    /// A product needs it for licenses that the job does not hold.
-    fn connection_variable(&self) -> Option<(&'static str, OsString)> {
-        Some((client::ConnectionString::VARIABLE, self.connection.connection_string.clone()?.into()))
+    /// A product needs the value of `--connection` for licenses that the job does not hold.
+    fn connection_variables(&self) -> Vec<(String, OsString)> {
+        const VARIABLE: &str = ConnectionString::VARIABLE;
+        let Some(given) = &self.connection.connection_string else { return Vec::new() };
+        let mut variables = vec![(VARIABLE.to_owned(), given.into())];
+        let mark = |text: &str| token_mark(&text.parse::<ConnectionString>().ok()?.token).map(str::to_uppercase);
+        // The products of another vendor in this job must still find the string that is replaced.
+        if let Ok(replaced) = std::env::var(VARIABLE)
+            && let Some((vendor, own)) = mark(&replaced).zip(mark(given))
+            && vendor != own
+        {
+            variables.push((format!("{VARIABLE}_{vendor}"), replaced.into()));
+        }
+        variables
     }
 
     fn wait_limit(&self) -> Option<Duration> {
@@ -192,8 +201,8 @@ impl Args {
         let warn = |error| say(format!("a product with its own agent cannot use the seats of this job: {error}"));
         agent.grace_notices(&self.licenses).into_iter().for_each(say);
         let seat_file = SeatFile::create(agent).map_err(warn).ok();
-        let seats = seat_file.as_ref().map(|file| (client::SEATS_VARIABLE, file.variable.clone()));
-        let variables: Vec<_> = seats.into_iter().chain(self.connection_variable()).collect();
+        let seats = seat_file.as_ref().map(|file| (client::SEATS_VARIABLE.to_owned(), file.variable.clone()));
+        let variables: Vec<_> = seats.into_iter().chain(self.connection_variables()).collect();
         match Program::start(caller, &self.command, &variables) {
             Ok(mut program) => self.watch(&mut program, agent).await,
             Err(error) => Ok(Exit::Code(self.did_not_start(&error))),

@@ -5,6 +5,7 @@ mod job;
 mod load;
 mod pools;
 mod program;
+mod server;
 mod status;
 
 use super::error::CliError;
@@ -16,6 +17,7 @@ use agent::message::{LicenseCount, UdiMember};
 use anyhow::Context;
 use client::{Agent, AgentError, Client, DeviceMember, Product, RootPin, SHA256, Settings, Setup, Status};
 use serde_json::json;
+use server::Choice;
 use status::{all_granted, print_status, warn_of_denials};
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -113,9 +115,12 @@ struct Connection {
     #[arg(long, value_name = "DIR", default_value = FOLDER)]
     dir: PathBuf,
     /// Connection string of `licraft token create`, instead of --url, --ca and --token; `-` reads it from standard input.
-    /// Default without --url: the environment variable LICRAFT_CONNECTION.
+    /// Default without --url: the environment variable LICRAFT_CONNECTION, or the vendor's LICRAFT_CONNECTION_NAME.
     #[arg(long = "connection", value_name = "STRING")]
     connection_string: Option<String>,
+    /// The connection string that the command has chosen. Without one, the agent searches the environment itself.
+    #[arg(skip)]
+    chosen: Option<ConnectionString>,
     /// URL of the license server; may be repeated. Saved for later calls.
     #[arg(long, value_name = "URL")]
     url: Vec<Url>,
@@ -137,7 +142,8 @@ struct Connection {
     /// Day on which this version was released, for licenses with a maintenance date. Saved for later calls.
     #[arg(long, value_name = "YYYY-MM-DD")]
     release_date: Option<String>,
-    /// HTTP proxy, e.g. http://proxy.example:3128. Saved for later calls.
+    /// HTTP proxy, e.g. http://proxy.example:3128. Saved for later calls. Default: the environment variable
+    /// LICRAFT_PROXY, except for the hosts and domains in LICRAFT_NO_PROXY.
     #[arg(long, value_name = "URL")]
     proxy: Option<Url>,
     /// Do not send the host name, nor the login name of a job. Saved for later calls; `--private=false` reverts it.
@@ -342,11 +348,7 @@ async fn dispatch(command: Command, format: Format) -> Result<ExitCode, CliError
             agent.measure(&used.tag, used.count, during).await?;
             agent
         }
-        Command::Report { connection, token } => {
-            let mut agent = open(&connection, None)?;
-            agent.report(token.map(secret).transpose()?.as_deref()).await?;
-            agent
-        }
+        Command::Report { connection, token } => report(connection, token).await?,
         Command::Import { connection, file } => {
             let mut agent = open(&connection, None)?;
             agent.import(&files::bytes(&file, documents::MAX_DOCUMENT_BYTES)?).await?;
@@ -407,8 +409,10 @@ fn setup(connection: &Connection, product: Option<Product>) -> Result<Setup, Cli
         device: connection.as_device.clone().map(|DeviceMember { pid, sn, .. }| UdiMember { pid, sn }),
     };
     let mut setup = Setup::new(settings, product);
-    setup.connection =
-        connection.connection_string.clone().map(|text| Ok::<_, CliError>(secret(text)?.parse()?)).transpose()?;
+    setup.connection = match &connection.connection_string {
+        Some(text) => Some(secret(text.clone())?.parse()?),
+        None => connection.chosen.clone(),
+    };
     setup.require_proof = connection.require_proof;
     setup.enforce = Some(connection.enforces);
     setup.software_version.clone_from(&connection.software_version);
@@ -416,24 +420,16 @@ fn setup(connection: &Connection, product: Option<Product>) -> Result<Setup, Cli
     Ok(setup)
 }
 
-impl Connection {
-    /// That of the option or of the environment. Standard input is read only once.
-    fn connection_string(&mut self) -> Result<Option<ConnectionString>, CliError> {
-        let variable =
-            std::env::var(ConnectionString::VARIABLE).ok().filter(|text| !text.is_empty() && self.url.is_empty());
-        self.connection_string = self.connection_string.take().map(secret).transpose()?;
-        Ok(self.connection_string.clone().or(variable).map(|text| text.parse()).transpose()?)
-    }
-}
-
 async fn register(mut args: RegisterArgs) -> Result<Agent, CliError> {
-    let connection = args.connection.connection_string()?;
+    let token = args.token.map(secret).transpose()?;
+    let dir = directory::resolve(&args.connection.dir);
+    let Choice { connection, missing, .. } = args.connection.choose(token.as_deref(), Some(&dir))?;
     // Unlike other commands, this one moves a registered product to the server in the environment.
-    args.connection.connection_string = connection.as_ref().map(ToString::to_string);
-    let token = args.token.map(secret).transpose()?.or(connection.map(|connection| connection.token));
-    let token = token.ok_or_else(|| {
-        CliError::usage("a token is required: set LICRAFT_CONNECTION, or give --connection or --token")
-    })?;
+    args.connection.chosen.clone_from(&connection);
+    let Some(token) = token.or(connection.map(|connection| connection.token)) else {
+        let required = "a token is required: set LICRAFT_CONNECTION, or give --connection or --token";
+        return Err(missing.unwrap_or_else(|| CliError::usage(required)));
+    };
     let product = args.identity.product(&args.connection, args.devices);
     let mut agent = open(&args.connection, Some(product))?;
     if args.force {
@@ -441,6 +437,18 @@ async fn register(mut args: RegisterArgs) -> Result<Agent, CliError> {
     } else {
         agent.register(&token).await?;
     }
+    Ok(agent)
+}
+
+async fn report(mut connection: Connection, token: Option<String>) -> Result<Agent, CliError> {
+    let token = token.map(secret).transpose()?;
+    let dir = directory::resolve(&connection.dir);
+    // A product that a server has accepted keeps that server.
+    if !client::environment::is_registered(&dir)? {
+        connection.chosen = connection.choose(token.as_deref(), Some(&dir))?.connection;
+    }
+    let mut agent = open(&connection, None)?;
+    agent.report(token.as_deref()).await?;
     Ok(agent)
 }
 

@@ -1,7 +1,7 @@
 //! `licraft agent seats`.
 
 use super::super::output::{Format, Row, cell, print_list, print_one, put, time};
-use super::{CliError, Connection, FOLDER, open, secret, setup};
+use super::{CliError, Connection, open, setup};
 use agent::pools::{PoolEntry, PoolStatus, Pools};
 use client::{AgentError, Client, Product};
 use serde_json::json;
@@ -27,8 +27,7 @@ pub(super) fn run(Args { mut connection, license, token }: Args, format: Format)
     if connection.to_file.is_some() {
         return Err(CliError::usage("this command writes no request; leave out --to-file"));
     }
-    let token = token.map(secret).transpose()?.or(connection.connection_string()?.map(|string| string.token));
-    let result = match token.filter(|_| connection.dir.as_os_str() == FOLDER) {
+    let result = match connection.stateless_token(token, |_| true)? {
         Some(token) => Client::open_job(setup(&connection, Some(Product::new("licraft-agent", "1.0")))?)?
             .pools(Some(&token), license.as_deref()),
         None => {

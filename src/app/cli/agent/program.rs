@@ -144,7 +144,7 @@ pub(super) struct Program<'a> {
 
 impl<'a> Program<'a> {
     /// `variables` are added to the environment of the command.
-    pub fn start(caller: &'a mut Caller, words: &[OsString], variables: &[(&str, OsString)]) -> io::Result<Self> {
+    pub fn start(caller: &'a mut Caller, words: &[OsString], variables: &[(String, OsString)]) -> io::Result<Self> {
         let (name, args) = words.split_first().ok_or(io::ErrorKind::NotFound)?;
         let mut command = Command::new(name);
         command.args(args).env_remove("LICRAFT_TOKEN").envs(variables.iter().cloned());
