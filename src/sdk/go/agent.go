@@ -23,7 +23,7 @@ type Config struct {
 	URLs   []string // The addresses of the server. Empty with a Connection, or if the product only uses files.
 	CA     string   // The TLS authorities: PEM, or "sha256:HEX" with commas between. Required with URLs.
 	Root   string   // The vendor root: PEM or a fingerprint. If empty, the first answer is believed.
-	Proxy  string   // http://HOST:PORT or http://NAME:PASSWORD@HOST:PORT.
+	Proxy  string   // http://HOST:PORT or http://NAME:PASSWORD@HOST:PORT. Default: LICRAFT_PROXY.
 
 	PID, SN                                string   // The product id and the serial number. Default SN: a stored random one.
 	ProductType, SoftwareVersion, HostName string   // Shown to administrators. Default type: PID. The vendor can limit the versions.
@@ -40,7 +40,8 @@ type Config struct {
 	Ephemeral    bool   // The product is a job: it needs a token for jobs, and no Folder and no SN.
 
 	// Connection is licraft://TOKEN@HOST:PORT/sha256:HEX, as `licraft token create` prints it. It gives the defaults
-	// of URLs, CA and the token. If it and URLs are empty, the agent reads LICRAFT_CONNECTION.
+	// of URLs, CA and the token. If it and URLs are empty, the agent reads LICRAFT_CONNECTION, or the
+	// LICRAFT_CONNECTION_<NAME> of its vendor.
 	Connection string
 	Boot       uint64 // Identifies the boot from which Clock counts. Default: SystemBoot().
 
@@ -93,6 +94,7 @@ type Agent struct {
 	config     Config
 	ca, root   anchors
 	connection *connection   // Nil without a connection string.
+	allSkipped error         // Why the environment has none for this product, or nil.
 	calling    chan struct{} // Held for a whole call that makes a request.
 	enforces   bool          // Every license ends after its term and its grace period, whatever its policy.
 
@@ -172,8 +174,8 @@ func newAgent(config Config, isCheckout bool) (*Agent, error) {
 	if a.ca, err = parseAnchors(a.config.CA); err != nil {
 		return nil, fail(CodeInvalid, "cannot read Config.CA: %w; use the value that came with the token", err)
 	}
-	if a.root, err = parseAnchors(config.Root); err != nil {
-		return nil, fail(CodeInvalid, "cannot read Config.Root: %w; use the root certificate of the vendor", err)
+	if a.root, err = config.roots(); err != nil {
+		return nil, err
 	}
 	if err := a.addServers(); err != nil {
 		return nil, err

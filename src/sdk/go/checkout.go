@@ -64,10 +64,11 @@ func Checkout(ctx context.Context, config Config, licenses map[string]int64, lim
 }
 
 func openForCheckout(config Config) (*Agent, error) {
-	given, err := config.givenConnection()
+	found, err := config.givenConnection()
 	if err != nil {
 		return nil, err
 	}
+	given := found.own
 	if given != nil && !given.isForJobs && config.Folder == "" {
 		return nil, fail(CodeInvalid, "the token is not for jobs; set Config.Folder, or use a token of `licraft token create --ephemeral`")
 	}
@@ -176,6 +177,9 @@ func (s *Seat) register(ctx context.Context) error {
 		return nil
 	}
 	token := a.tokenOrDefault("")
+	if token == "" && a.allSkipped != nil {
+		return a.allSkipped
+	}
 	if token == "" {
 		return fail(CodeInvalid, "the product is not registered; set %s to the connection string that `licraft token create` prints", ConnectionVariable)
 	}

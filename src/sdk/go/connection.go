@@ -3,7 +3,7 @@ package licraft
 import (
 	"encoding/json"
 	"errors"
-	"os"
+	"path/filepath"
 	"reflect"
 	"regexp"
 	"strings"
@@ -51,47 +51,71 @@ func parseConnection(text string) (*connection, error) {
 
 func (c *Config) namesServer() bool { return c.Connection != "" || len(c.URLs) > 0 }
 
-// givenConnection is that of the setting or of the environment, or nil.
-func (c *Config) givenConnection() (*connection, error) {
-	source := "Config.Connection"
-	text := c.Connection
-	if !c.namesServer() {
-		source = ConnectionVariable
-		text = os.Getenv(ConnectionVariable)
+// givenConnection is that of the setting or of the environment.
+func (c *Config) givenConnection() (lookup, error) {
+	if c.namesServer() {
+		return readConnection("Config.Connection", c.Connection)
 	}
+	marks, err := c.vendorMarks()
+	if err != nil {
+		return lookup{}, err
+	}
+	return searchEnvironment(marks)
+}
+
+func readConnection(source, text string) (lookup, error) {
 	if text == "" {
-		return nil, nil
+		return lookup{}, nil
 	}
 	parsed, err := parseConnection(text)
 	if err != nil {
 		const advice = "copy all of licraft://TOKEN@HOST/sha256:HEX from `licraft token create` or the web UI"
-		return nil, fail(CodeInvalid, "cannot read %s: %w; %s", source, err, advice)
+		return lookup{}, fail(CodeInvalid, "cannot read %s: %w; %s", source, err, advice)
 	}
-	return parsed, nil
+	return lookup{own: parsed}, nil
+}
+
+func (c *Config) roots() (anchors, error) {
+	roots, err := parseAnchors(c.Root)
+	if err != nil {
+		return nil, fail(CodeInvalid, "cannot read Config.Root: %w; use the root certificate of the vendor", err)
+	}
+	return roots, nil
+}
+
+// storedState is empty without a directory and for a new product. load reports a state that cannot be read.
+func (c *Config) storedState() (stored state) {
+	if c.Folder == "" {
+		return state{}
+	}
+	if data, err := readFile(filepath.Join(c.Folder, stateFile)); err != nil || json.Unmarshal(data, &stored) != nil {
+		return state{}
+	}
+	return stored
 }
 
 // chooseConnection returns the connection to use, or nil. The variable may be meant for another product, so it does not
 // move a registered one, or take one online that uses only files. For a checkout, it is the only setting, and always counts.
 func (a *Agent) chooseConnection(needsServer bool) (*connection, error) {
-	if a.config.namesServer() || a.config.Ephemeral {
-		return a.config.givenConnection()
-	}
-	// load reports a state that cannot be read.
 	var stored state
-	data, err := readFile(a.statePath())
-	isRegistered := err == nil && json.Unmarshal(data, &stored) == nil && (stored.Instance != "" || stored.Usage.NextReport != 0)
+	if !a.config.namesServer() && !a.config.Ephemeral {
+		stored = a.config.storedState()
+	}
+	isRegistered := stored.Instance != "" || stored.Usage.NextReport != 0
 	if isRegistered && stored.Connection == nil && !needsServer {
 		return nil, nil
 	}
-	given, err := a.config.givenConnection()
+	found, err := a.config.givenConnection()
+	given := found.own
+	a.allSkipped = found.allSkipped
 	switch {
 	case err != nil || !isRegistered || stored.Connection == nil:
 		return given, err
 	case given == nil:
 		return stored.Connection, nil
 	case !needsServer && !reflect.DeepEqual(given.URLs, stored.Connection.URLs):
-		a.config.Log.Printf("licraft: %s is ignored, because the product is registered at %v; set Config.Connection to move it",
-			ConnectionVariable, stored.Connection.URLs)
+		a.config.Log.Printf("licraft: the connection string in the environment is ignored, because the product is registered at %v; "+
+			"set Config.Connection to move it", stored.Connection.URLs)
 		return stored.Connection, nil
 	}
 	return given, nil

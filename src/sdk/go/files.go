@@ -18,6 +18,9 @@ type exported struct {
 
 // ExportRegister is Register by file. An administrator answers the bytes, and Import takes the answer.
 func (a *Agent) ExportRegister(ctx context.Context, token string) ([]byte, error) {
+	if a.allSkipped != nil && pasted(token) == "" {
+		return nil, a.allSkipped
+	}
 	return a.export(ctx, &request{Type: "register", Token: a.tokenOrDefault(token)})
 }
 

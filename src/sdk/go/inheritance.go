@@ -4,6 +4,7 @@ package licraft
 
 import (
 	"bytes"
+	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -117,7 +118,7 @@ func (a *Agent) inheritedLicenses() (all []inheritedLicense) {
 	counted := map[string]bool{a.state.Instance: true}
 	for _, file := range a.seatFiles {
 		job := file.seats
-		if job == nil || counted[job.response.Instance] {
+		if job == nil || counted[job.response.Instance] || !a.isSameVendor(job) {
 			continue
 		}
 		counted[job.response.Instance] = true
@@ -128,6 +129,16 @@ func (a *Agent) inheritedLicenses() (all []inheritedLicense) {
 		}
 	}
 	return all
+}
+
+// isSameVendor matters because vendors can use the same tags. A file is verified against any root until the product has
+// pinned its own, so until then the mark of its token tells the vendor.
+func (a *Agent) isSameVendor(job *jobSeats) bool {
+	if len(a.root) > 0 || a.state.Root != nil || a.connection == nil {
+		return true
+	}
+	mark := a.connection.mark()
+	return mark == "" || mark == rootMark(sha256.Sum256(job.response.from.Root))
 }
 
 func (a *Agent) judgeInherited(job *jobSeats, l granted) inheritedLicense {

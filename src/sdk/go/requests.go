@@ -21,6 +21,9 @@ var errUnregistered = fail(CodeUnregistered, "the product is not registered; reg
 // Give borrowed licenses back first.
 func (a *Agent) Register(ctx context.Context, token string) error {
 	r := &request{Type: "register", Token: a.tokenOrDefault(token)}
+	if a.allSkipped != nil && (r.Token == "" || len(a.config.URLs) == 0) {
+		return a.allSkipped
+	}
 	return a.submit(ctx, r, func() bool {
 		open := a.state.pending()
 		isSettled := open == nil || answerTypes[open.Type] == "authorized"

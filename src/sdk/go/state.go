@@ -88,7 +88,9 @@ func (s *state) keyAfter(r *request) ed25519.PrivateKey {
 	return s.Key
 }
 
-func (a *Agent) statePath() string { return a.path("state.json") }
+const stateFile = "state.json"
+
+func (a *Agent) statePath() string { return a.path(stateFile) }
 
 // openState makes a new state. A stored one replaces it.
 func (a *Agent) openState() (err error) {

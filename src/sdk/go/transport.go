@@ -10,8 +10,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
-	"net/http/httptrace"
 	"net/url"
 	"strings"
 	"time"
@@ -26,13 +26,10 @@ type server struct {
 	forTime *http.Transport // Does not depend on the clock, and keeps no connection.
 }
 
-func (a *Agent) addServers() (err error) {
-	var proxy *url.URL
-	if a.config.Proxy != "" {
-		// The error of Parse would show the password.
-		if proxy, err = url.Parse(a.config.Proxy); err != nil || proxy.Scheme != "http" || proxy.Host == "" {
-			return fail(CodeInvalid, "Config.Proxy has a wrong form; write http://HOST:PORT or http://NAME:PASSWORD@HOST:PORT")
-		}
+func (a *Agent) addServers() error {
+	choice, err := chooseProxy(a.config.Proxy)
+	if err != nil {
+		return err
 	}
 	for _, text := range a.config.URLs {
 		address, err := url.Parse(strings.TrimSpace(text))
@@ -46,6 +43,7 @@ func (a *Agent) addServers() (err error) {
 			address.Path = "/SmartTransport"
 		}
 		host := address.Hostname()
+		proxy := choice.forHost(host)
 		a.servers = append(a.servers, &server{address.String(), a.transport(host, proxy, false), a.transport(host, proxy, true)})
 	}
 	return nil
@@ -71,7 +69,10 @@ func (a *Agent) transport(host string, proxy *url.URL, forTime bool) *http.Trans
 	}
 	return &http.Transport{
 		Proxy: http.ProxyURL(proxy), DisableKeepAlives: forTime, DisableCompression: true,
-		TLSHandshakeTimeout: 2 * time.Second, ResponseHeaderTimeout: 2 * time.Second,
+		TLSHandshakeTimeout: attemptTimeout,
+		DialContext: func(ctx context.Context, _, address string) (net.Conn, error) {
+			return dial(ctx, address, proxy != nil)
+		},
 		// The usual check knows no fingerprints, so verify takes its place.
 		TLSClientConfig: &tls.Config{MinVersion: tls.VersionTLS12, InsecureSkipVerify: true, VerifyConnection: verify},
 	}
@@ -79,19 +80,20 @@ func (a *Agent) transport(host string, proxy *url.URL, forTime bool) *http.Trans
 
 // fetch is one HTTP exchange. It follows no redirect.
 func fetch(ctx context.Context, via *http.Transport, address string, body []byte) (*http.Response, []byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
 	defer cancel()
-	connecting := time.AfterFunc(2*time.Second, cancel)
-	defer connecting.Stop()
-	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connecting.Stop() }})
+	waiting := time.AfterFunc(attemptTimeout, cancel)
+	defer waiting.Stop()
+	ctx = limitResponse(ctx, waiting)
 	post, err := http.NewRequestWithContext(ctx, http.MethodPost, address, bytes.NewReader(body))
 	if err != nil {
 		return nil, nil, err
 	}
 	post.Header.Set("Content-Type", "application/jose+json")
 	response, err := via.RoundTrip(post)
+	waiting.Stop()
 	if err != nil && ctx.Err() != nil {
-		return nil, nil, errors.New("it did not answer in time")
+		return nil, nil, errSilent
 	} else if err != nil && strings.EqualFold(err.Error(), http.StatusText(http.StatusProxyAuthRequired)) {
 		// Of a refused CONNECT, Go 1.19 tells only the text of the status.
 		return nil, nil, fail(CodeUntrusted, "the proxy needs a valid name and password; write http://NAME:PASSWORD@HOST:PORT")
@@ -196,6 +198,9 @@ func isSkew(err error) bool { return details(err).Signed && details(err).Code ==
 
 // round repeats try until it has an outcome. An error without a code counts as no answer.
 func (a *Agent) round(caller context.Context, try func(context.Context) error) error {
+	if len(a.servers) == 0 && a.allSkipped != nil {
+		return a.allSkipped
+	}
 	if len(a.servers) == 0 {
 		return fail(CodeInvalid, "cannot send the request: no server is known; set Config.Connection or Config.URLs, or use files")
 	}

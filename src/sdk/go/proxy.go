@@ -1,0 +1,83 @@
+package licraft
+
+import (
+	"net"
+	"net/url"
+	"os"
+	"regexp"
+	"strings"
+)
+
+const (
+	proxyVariable   = "LICRAFT_PROXY"
+	noProxyVariable = "LICRAFT_NO_PROXY"
+)
+
+var hostOrDomain = regexp.MustCompile(`^([-\w.]+|\*)$`)
+
+// proxyChoice is an optional HTTP proxy, and the hosts and domains that are reached without it.
+type proxyChoice struct {
+	address    *url.URL
+	exceptions []string
+}
+
+// chooseProxy ignores HTTPS_PROXY: it usually leads to the internet, and the license server is in the local network.
+func chooseProxy(setting string) (proxyChoice, error) {
+	if setting != "" {
+		address, err := parseProxy("Config.Proxy", setting)
+		return proxyChoice{address: address}, err
+	}
+	text := strings.TrimSpace(os.Getenv(proxyVariable))
+	if text == "" {
+		return proxyChoice{}, nil
+	}
+	// After an unescaped "/" in a password, the start of the login would be taken for the host.
+	if _, rest, _ := strings.Cut(strings.TrimRight(text, "/"), "://"); strings.ContainsAny(rest, "/?#") {
+		return proxyChoice{}, wrongProxy(proxyVariable)
+	}
+	address, err := parseProxy(proxyVariable, text)
+	if err != nil {
+		return proxyChoice{}, err
+	}
+	exceptions, err := proxyExceptions()
+	return proxyChoice{address, exceptions}, err
+}
+
+func parseProxy(source, text string) (*url.URL, error) {
+	address, err := url.Parse(text)
+	if err != nil || address.Scheme != "http" || address.Host == "" {
+		// The error of Parse would show the password.
+		return nil, wrongProxy(source)
+	}
+	return address, nil
+}
+
+func wrongProxy(source string) error {
+	return fail(CodeInvalid, "%s has a wrong form; write http://HOST:PORT or http://NAME:PASSWORD@HOST:PORT", source)
+}
+
+func proxyExceptions() (names []string, err error) {
+	for _, entry := range strings.Split(os.Getenv(noProxyVariable), ",") {
+		if entry = strings.TrimSpace(entry); entry == "" {
+			continue
+		}
+		name := strings.Trim(strings.TrimPrefix(entry, "*."), ".[]")
+		if !hostOrDomain.MatchString(name) && net.ParseIP(name) == nil {
+			const advice = "write hosts and domains with commas between them, without ports or address ranges"
+			return nil, fail(CodeInvalid, "%s has a wrong form; %s", noProxyVariable, advice)
+		}
+		names = append(names, strings.ToLower(name))
+	}
+	return names, nil
+}
+
+// forHost is nil for a direct connection.
+func (p proxyChoice) forHost(host string) *url.URL {
+	dotted := "." + strings.ToLower(strings.TrimRight(host, "."))
+	for _, name := range p.exceptions {
+		if name == "*" || strings.HasSuffix(dotted, "."+name) {
+			return nil
+		}
+	}
+	return p.address
+}
