@@ -70,6 +70,7 @@ public final class Agent implements AutoCloseable {
     /** Registers with the token of the connection string. */
     public Status register() throws LicenseException, InterruptedException {
         if (settings.token() != null) return register(settings.token());
+        if (settings.allSkipped() != null) throw settings.allSkipped().again();
         throw new LicenseException("invalid", "The product has no token to register with. Set "
                 + ConnectionString.VARIABLE + " to the connection string that `licraft token create` prints.");
     }

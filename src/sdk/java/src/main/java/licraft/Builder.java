@@ -41,13 +41,15 @@ public final class Builder {
     /** A copy that cannot change. Optional values are null. */
     record Settings(String pid, String serial, String hostName, String productType, String version, List<URI> urls,
             String token, String root, String user, String label, List<Device> devices, Device sender, long timeout,
-            String releaseDate, boolean requireProof, boolean ephemeral, boolean enforces) {
+            String releaseDate, boolean requireProof, boolean ephemeral, boolean enforces, Json server,
+            LicenseException allSkipped) {
         Device identity(State s) {
             return new Device(pid, serial == null ? s.serial : serial, hostName);
         }
 
         void needServer() throws LicenseException {
             if (!urls.isEmpty()) return;
+            if (allSkipped != null) throw allSkipped.again();
             throw new LicenseException("invalid", "The address of the server is not set. Set it or "
                     + ConnectionString.VARIABLE + ", or export a file.");
         }
@@ -71,7 +73,8 @@ public final class Builder {
 
     /**
      * The connection string from the operator: the addresses, the CA and the token. {@link #url} and {@link #ca}
-     * override their parts. Without it and without a URL, the agent reads {@code LICRAFT_CONNECTION}.
+     * override their parts. Without it and without a URL, the agent reads {@code LICRAFT_CONNECTION}, or the
+     * {@code LICRAFT_CONNECTION_NAME} of its vendor.
      */
     public Builder connection(String text) {
         connection = new ConnectionString(text, "The connection string");
@@ -139,7 +142,10 @@ public final class Builder {
         return this;
     }
 
-    /** A proxy: {@code http://HOST:PORT} or {@code http://NAME:PASSWORD@HOST:PORT}, with percent-encoding. */
+    /**
+     * A proxy: {@code http://HOST:PORT} or {@code http://NAME:PASSWORD@HOST:PORT}, with percent-encoding. The default
+     * is {@code LICRAFT_PROXY}.
+     */
     public Builder proxy(String url) {
         proxy = address(url, "http");
         return this;
@@ -184,7 +190,7 @@ public final class Builder {
 
     /** Reads the state, or creates it. It sends nothing. Several agents can share it, each with its own requests. */
     public Agent open() throws LicenseException {
-        return open(folder, connectionOrDefault(), false);
+        return open(folder, findServer(), false);
     }
 
     /**
@@ -197,16 +203,26 @@ public final class Builder {
             throws LicenseException, InterruptedException {
         Objects.requireNonNull(limit, "limit");
         Counts counts = Counts.checked(licenses);
-        ConnectionString server = connectionOrDefault();
+        Lookup found = findServer();
+        ConnectionString server = found.server;
         if (folder == null && server != null && !server.isForJobs) {
             throw new LicenseException("invalid", "The token is not for jobs. Give the product a state directory,"
                     + " or use a token of `licraft token create --ephemeral`.");
         }
-        return Checkout.open(open(server != null && server.isForJobs ? null : folder, server, enforce), limit, counts);
+        return Checkout.open(open(server != null && server.isForJobs ? null : folder, found, enforce), limit, counts);
     }
 
-    private ConnectionString connectionOrDefault() {
-        return connection == null && urls.isEmpty() ? ConnectionString.fromEnvironment() : connection;
+    /** The server to use, and why the environment has no connection string for this product. Both can be null. */
+    private record Lookup(ConnectionString server, LicenseException allSkipped) {}
+
+    private Lookup findServer() throws LicenseException {
+        if (connection != null || !urls.isEmpty()) return new Lookup(connection, null);
+        var environment = new Connections(root == null ? StateFile.peek(folder).root : root);
+        ConnectionString own = environment.own();
+        if (own != null) return new Lookup(own, null);
+        State stored = StateFile.peek(folder);
+        boolean hasServer = (stored.instance() != null || !stored.reported.isEmpty()) && !stored.server.isEmpty();
+        return new Lookup(hasServer ? new ConnectionString(stored.server) : null, environment.skippedError());
     }
 
     /** The JVM reports an account without a name as "?". */
@@ -215,7 +231,8 @@ public final class Builder {
         return name.equals("?") ? System.getenv().getOrDefault("LOGNAME", System.getenv("USER")) : name;
     }
 
-    private Agent open(Path directory, ConnectionString server, boolean enforces) throws LicenseException {
+    private Agent open(Path directory, Lookup found, boolean enforces) throws LicenseException {
+        ConnectionString server = found.server;
         boolean hasCa = !caFingerprints.isEmpty() || !caCertificates.isEmpty();
         if (!urls.isEmpty() && !hasCa && server == null) {
             throw new IllegalArgumentException("The TLS authority is missing. Call ca() with the --ca of the token.");
@@ -228,9 +245,11 @@ public final class Builder {
         List<String> fingerprints = server == null || hasCa ? caFingerprints : server.caFingerprints;
         String token = server == null ? null : server.token;
         String holder = isJob && (user == null || user.isEmpty()) ? loginName() : user;
+        Json toStore = server == null || !urls.isEmpty() ? Json.EMPTY : server.withoutToken();
         var settings = new Settings(pid, isJob ? "job" : serial, hostName, productType, version, addresses, token, root,
-                holder, label, devices, sender, timeout, releaseDate, requireProof, isJob, enforces);
-        var http = new Http(new Tls(fingerprints, caCertificates), proxy);
+                holder, label, devices, sender, timeout, releaseDate, requireProof, isJob, enforces, toStore,
+                found.allSkipped);
+        var http = new Http(new Tls(fingerprints, caCertificates), ProxyChoice.of(proxy));
         var clock = new Timekeeper(clocks);
         var inheritance = new Inheritance(settings, clock);
         return new Agent(settings, new Store(directory, clock, settings), http, inheritance);

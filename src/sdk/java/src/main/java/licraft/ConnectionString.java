@@ -2,6 +2,7 @@ package licraft;
 
 import java.net.URI;
 import java.util.Arrays;
+import java.util.HexFormat;
 import java.util.List;
 
 /** {@code licraft://TOKEN@HOST:PORT/sha256:HEX}. Hosts and fingerprints can be lists with commas. */
@@ -30,10 +31,32 @@ final class ConnectionString {
         caFingerprints = Arrays.stream(fingerprints.split(",", -1)).map(this::fingerprint).toList();
     }
 
-    /** Null if the variable is unset or empty. */
-    static ConnectionString fromEnvironment() {
-        String text = System.getenv(VARIABLE);
-        return text == null || text.isEmpty() ? null : new ConnectionString(text, VARIABLE);
+    /** The server of {@link #withoutToken}, with a null token. */
+    ConnectionString(Json stored) {
+        source = "The stored server";
+        urls = stored.list("hosts", String.class).stream().map(this::url).toList();
+        caFingerprints = stored.list("ca", String.class);
+        token = null;
+        isForJobs = false;
+    }
+
+    /** What the state directory keeps. */
+    Json withoutToken() {
+        return Json.of("hosts", urls.stream().map(URI::getRawAuthority).toList(), "ca", caFingerprints);
+    }
+
+    boolean isSameAs(ConnectionString other) {
+        return token.equals(other.token) && isForJobs == other.isForJobs && withoutToken().equals(other.withoutToken());
+    }
+
+    /** The vendor mark of the tokens for the root with this fingerprint. */
+    static String markOf(String root) {
+        return "v" + HexFormat.of().formatHex(Arrays.copyOf(Crypto.decode(root), 4));
+    }
+
+    /** The vendor mark of a token. Null if the token is null or unmarked. */
+    static String markIn(String token) {
+        return token != null && token.matches("v[0-9a-f]{8}_.{43}") ? token.substring(0, token.indexOf('_')) : null;
     }
 
     private URI url(String host) {

@@ -31,10 +31,12 @@ import javax.net.ssl.SSLSocketFactory;
 final class Http {
     static final int MAX_BODY = 4 << 20;
     private static final int WAIT = 2_000;
+    /** Before its response to CONNECT, a proxy looks up the server and connects to it. */
+    private static final int TUNNEL_WAIT = 4_000;
     private static final int TOTAL = 10_000;
 
     private final Tls tls;
-    private final URI proxy;
+    private final ProxyChoice proxies;
     private volatile Connection kept;
     private volatile FutureTask<Response> running;
     private volatile boolean closed;
@@ -49,9 +51,9 @@ final class Http {
         }
     }
 
-    Http(Tls tls, URI proxy) {
+    Http(Tls tls, ProxyChoice proxies) {
         this.tls = tls;
-        this.proxy = proxy;
+        this.proxies = proxies;
     }
 
     /** One attempt. It has its own thread, because name lookups and sockets know no interrupt and no deadline. */
@@ -110,6 +112,7 @@ final class Http {
         private volatile boolean ended;
         private SSLSocket socket;
         private InputStream in;
+        private int roundTrip;
 
         Connection(URI url, SSLSocketFactory factory) {
             this.url = url;
@@ -120,15 +123,22 @@ final class Http {
             int port = url.getPort() < 0 ? 443 : url.getPort();
             String host = url.getHost() + ":" + port;
             if (socket == null) {
+                URI proxy = proxies.forHost(url.getHost());
+                long begun = SystemClocks.awake();
                 if (proxy == null) connect(url.getHost(), port);
-                else tunnel(host);
+                else tunnel(proxy, host);
+                long connected = SystemClocks.awake();
                 handshake(port);
+                // Each of the two steps takes at least one round trip. The faster one counts, so that a lost packet
+                // does not delay the next failover.
+                roundTrip = (int) Math.min(WAIT, Math.min(connected - begun, SystemClocks.awake() - connected));
             }
             String path = url.getRawPath().length() > 1 ? url.getRawPath() : "/SmartTransport";
             socket.getOutputStream().write(("POST " + path + " HTTP/1.1\r\nHost: " + host
                     + "\r\nContent-Type: application/jose+json\r\nContent-Length: " + body.length + "\r\n\r\n"
                     + new String(body, UTF_8)).getBytes(UTF_8));
-            socket.setSoTimeout(WAIT);
+            // The server holds a waiter's renewal for a second, and the round trip comes on top.
+            socket.setSoTimeout(WAIT + roundTrip);
             in.mark(1);
             if (in.read() < 0) throw new EOFException("the connection was closed without an answer");
             in.reset();
@@ -156,13 +166,15 @@ final class Http {
             throw new IOException("cannot connect to " + host + ":" + port + ": " + last.getMessage(), last);
         }
 
-        private void tunnel(String host) throws IOException, LicenseException {
+        private void tunnel(URI proxy, String host) throws IOException, LicenseException {
             connect(proxy.getHost(), proxy.getPort() < 0 ? 80 : proxy.getPort());
             String login = proxy.getUserInfo() == null ? ""
                     : "Proxy-Authorization: Basic " + Crypto.base64(proxy.getUserInfo().getBytes(UTF_8)) + "\r\n";
             plain.getOutputStream().write(
                     ("CONNECT " + host + " HTTP/1.1\r\nHost: " + host + "\r\n" + login + "\r\n").getBytes(UTF_8));
+            plain.setSoTimeout(TUNNEL_WAIT);
             int status = head(plain.getInputStream()).status;
+            plain.setSoTimeout(WAIT);
             if (status == 407) {
                 throw new LicenseException("untrusted", "The proxy " + proxy.getHost()
                         + " needs a valid name and password. Give them as http://NAME:PASSWORD@HOST:PORT.");

@@ -96,12 +96,23 @@ final class Inheritance {
         for (String path : paths) {
             try {
                 SeatFile file = read(path, settings.root() == null ? s.root : settings.root());
-                if (file != null && !file.instance.equals(s.instance())) files.put(file.instance, file);
+                boolean isOfOtherInstance = file != null && !file.instance.equals(s.instance());
+                if (isOfOtherInstance && isSameVendor(file, s)) files.put(file.instance, file);
             } catch (LicenseException | Failure | GeneralSecurityException | IllegalArgumentException e) {
                 failure = "The seats in " + path + " (" + VARIABLE + ") cannot be used: " + e.getMessage();
             }
         }
         return files;
+    }
+
+    /**
+     * Vendors can use the same tags. A file is verified against any root until the product has pinned its own, so until
+     * then the mark of its token tells the vendor.
+     */
+    private boolean isSameVendor(SeatFile file, State s) {
+        if (settings.root() != null || s.root != null) return true;
+        String mark = ConnectionString.markIn(settings.token());
+        return mark == null || mark.equals(file.vendorMark());
     }
 
     private SeatFile read(String path, String root) throws LicenseException, Failure, GeneralSecurityException {

@@ -41,6 +41,10 @@ final class SeatFile {
         require(time(boot) < expires, "it has expired");
     }
 
+    String vendorMark() {
+        return ConnectionString.markOf(Answer.rootOf(response.chain()));
+    }
+
     private long time(long boot) {
         return startTime + Math.max(0, boot - leaseStart);
     }

@@ -26,6 +26,7 @@ final class State {
     String root; // null until it is pinned
     String account; // the same
     List<String> chain;
+    Json server; // of the connection string at the last response: {hosts, ca}
 
     Json registration; // the "registered" answer, with the newest certificate
     String registeredWith; // a hash of its token and devices; null if the server has refused the product since
@@ -86,6 +87,7 @@ final class State {
         root = j.text("root", null);
         account = j.text("account", null);
         chain = j.list("chain", String.class);
+        server = j.object("server");
         registration = j.object("registration");
         registeredWith = j.text("registered_with", null);
         renewIdAt = j.number("renew_id_at", NEVER);
@@ -116,7 +118,7 @@ final class State {
                 "files", files, "wanted", wanted, "authorization", authorization, "contact_at", contactAt,
                 "ask_again", askAgain, "limit", limit, "records", records, "records_udi", recordsUdi,
                 "sequence", sequence, "reported", reported, "report_at", reportAt, "signed", signed, "told", told,
-                "returned", returned, "serial", serial, "registered_with", registeredWith);
+                "returned", returned, "serial", serial, "registered_with", registeredWith, "server", server);
     }
 
     State copy() {

@@ -1,7 +1,9 @@
 package licraft;
 
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.Arrays;
+import java.util.Objects;
 import java.util.function.BooleanSupplier;
 
 /** The file state.json, and its content as this process has last read or written it. */
@@ -11,6 +13,12 @@ final class StateFile {
 
     StateFile(Folder folder) {
         this.folder = folder;
+    }
+
+    /** The unverified state, before the agent is open. It is empty for a job and for a new product. */
+    static State peek(Path directory) throws LicenseException {
+        if (directory == null || !Files.isDirectory(directory)) return new State(Json.EMPTY);
+        return Objects.requireNonNullElse(new StateFile(new Folder(directory)).changed(), new State(Json.EMPTY));
     }
 
     boolean isKnown() {

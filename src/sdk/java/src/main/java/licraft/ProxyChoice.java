@@ -1,0 +1,56 @@
+package licraft;
+
+import java.net.URI;
+import java.util.Arrays;
+import java.util.List;
+import java.util.Locale;
+
+/** An HTTP proxy or null, and the hosts and domains that are reached without it. */
+record ProxyChoice(URI address, List<String> exceptions) {
+    private static final String VARIABLE = "LICRAFT_PROXY";
+    private static final String EXCEPTIONS_VARIABLE = "LICRAFT_NO_PROXY";
+
+    /** HTTPS_PROXY is ignored: it usually leads to the internet, and the license server is in the local network. */
+    static ProxyChoice of(URI setting) {
+        String text = variable(VARIABLE);
+        if (setting != null || text.isEmpty()) return new ProxyChoice(setting, List.of());
+        return new ProxyChoice(parse(text), Arrays.stream(variable(EXCEPTIONS_VARIABLE).split(","))
+                .map(String::strip).filter(entry -> !entry.isEmpty()).map(ProxyChoice::exception).toList());
+    }
+
+    /** Null for a direct connection. */
+    URI forHost(String host) {
+        for (String name : exceptions) {
+            if (name.equals("*") || ("." + bare(host)).endsWith("." + name)) return null;
+        }
+        return address;
+    }
+
+    private static String variable(String name) {
+        String value = System.getenv(name);
+        return value == null ? "" : value.strip();
+    }
+
+    /** No error quotes the text, because it can have a password. */
+    private static URI parse(String text) {
+        String message = VARIABLE + " is not valid. Write it as http://HOST:PORT or http://NAME:PASSWORD@HOST:PORT.";
+        // After an unescaped "/" in a password, the start of the login would be taken for the host.
+        if (!text.matches("\\w+://[^/?#]+/*")) throw new IllegalArgumentException(message);
+        try {
+            return Builder.address(text, "http");
+        } catch (IllegalArgumentException e) {
+            throw new IllegalArgumentException(message, e);
+        }
+    }
+
+    private static String exception(String entry) {
+        String name = bare(entry.startsWith("*.") ? entry.substring(2) : entry);
+        if (name.matches("[-\\w.]+|\\*|([0-9a-f]*:){2,7}[0-9a-f.]*")) return name;
+        throw new IllegalArgumentException(EXCEPTIONS_VARIABLE + " is not valid. Write hosts and domains with commas"
+                + " between them, without ports or address ranges.");
+    }
+
+    private static String bare(String host) {
+        return host.replaceAll("^[.\\[]+|[.\\]]+$", "").toLowerCase(Locale.ROOT);
+    }
+}
