@@ -11,9 +11,13 @@ use std::io::{BufReader, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::sync::Arc;
 use std::sync::mpsc::{Sender, channel};
+use std::time::Duration;
 
 /// The proxy refuses this name and password.
 pub(crate) const WRONG_LOGIN: &str = "ann:wrong";
+/// With this name and password, the connection behaves as if a round trip took [`SLOW_ROUND_TRIP`].
+pub(crate) const SLOW_LOGIN: &str = "ann:slow";
+const SLOW_ROUND_TRIP: Duration = Duration::from_millis(1_100);
 
 /// What the agent does.
 pub(crate) enum Heard {
@@ -74,18 +78,27 @@ impl Drop for Port {
 fn serve(mut stream: TcpStream, tls: &ServerTls, inbox: &Sender<Heard>) -> Result<()> {
     let (from, to, mut first) = (stream.peer_addr()?, stream.local_addr()?, [0]);
     stream.set_nodelay(true)?;
+    let mut round_trip = Duration::ZERO;
     if stream.peek(&mut first)? == 1 && first == *b"C" {
         let head = Head::read(&mut BufReader::new(&stream))?;
         if head.header("proxy-authorization").ends_with(&STANDARD.encode(WRONG_LOGIN)) {
             return Ok(stream.write_all(b"HTTP/1.1 407 Proxy Authentication Required\r\nContent-Length: 0\r\n\r\n")?);
         }
+        if head.header("proxy-authorization").ends_with(&STANDARD.encode(SLOW_LOGIN)) {
+            round_trip = SLOW_ROUND_TRIP;
+        }
         inbox.send(Heard::Connect(head))?;
+        // The name lookup and TCP come before the response, and TLS after it.
+        std::thread::sleep(2 * round_trip);
         stream.write_all(b"HTTP/1.1 200 Connection established\r\n\r\n")?;
+        std::thread::sleep(round_trip);
     }
     let mut stream = BufReader::new(rustls::StreamOwned::new(rustls::ServerConnection::new(tls.current())?, stream));
     loop {
         let (head, (reply, replied)) = (Head::read(&mut stream)?, channel());
         inbox.send(Heard::Post(Post { body: head.body(&mut stream)?, head, from, to, reply }))?;
+        // One round trip, and as long again for a server that holds the renewal of a waiter.
+        std::thread::sleep(2 * round_trip);
         // An empty part ends the answer. Without it, the connection breaks.
         while let part = replied.recv()?
             && !part.is_empty()

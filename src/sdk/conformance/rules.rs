@@ -3,6 +3,7 @@
 mod calls;
 mod checkout;
 mod claims;
+mod environment;
 mod folder;
 mod inherit;
 mod jobs;
@@ -43,6 +44,7 @@ pub fn rules() -> Vec<Rule> {
         claims::RULES,
         inherit::RULES,
         checkout::RULES,
+        environment::RULES,
     ]
     .concat()
 }

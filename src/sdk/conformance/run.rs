@@ -143,6 +143,17 @@ impl Run {
         self.log.iter().any(|line| line.starts_with("  stderr: ") && line.contains(text))
     }
 
+    /// Waits until a driver that has ended has written all `texts` to standard error, whose pipe can be late.
+    pub fn await_printed(&mut self, texts: &[&str]) -> Result<()> {
+        while let Some(missing) = texts.iter().find(|text| !self.has_printed(text)) {
+            let heard = self.heard.recv_timeout(self.deadline.saturating_duration_since(Instant::now()));
+            if let Heard::ErrorLine(line) = heard.with_context(|| format!("the driver has not printed {missing}"))? {
+                self.note(format!("  stderr: {line}"));
+            }
+        }
+        Ok(())
+    }
+
     pub fn note(&mut self, line: impl ToString) {
         self.log.push(line.to_string().chars().take(300).collect());
     }
@@ -253,11 +264,17 @@ impl Run {
         let settings =
             self.settings.iter().filter(|(_, value)| !value.is_empty()).map(|(name, value)| format!("{name}={value}"));
         let mut command = Command::new(program);
+        for (name, _) in std::env::vars_os() {
+            if client::environment::is_connection_variable(&name.to_string_lossy()) {
+                command.env_remove(name);
+            }
+        }
         command
             .args(args)
             .args(settings)
             .env_remove(client::SEATS_VARIABLE)
-            .env_remove(agent::ConnectionString::VARIABLE)
+            .env_remove("LICRAFT_PROXY")
+            .env_remove("LICRAFT_NO_PROXY")
             .envs(&self.variables)
             .process_group(0)
             .stdin(Stdio::piped())

@@ -123,6 +123,8 @@ pub struct Server {
     pub(crate) root: Authority,
     pub(crate) signer: Signer,
     pub(crate) account: AccountId,
+    /// A token with the mark of `root`.
+    pub(crate) marked_token: String,
     context: ProductContext,
     router: axum::Router,
     runtime: tokio::runtime::Runtime,
@@ -177,6 +179,8 @@ impl Server {
         };
         must(&memory, token(TOKEN))?;
         must(&memory, Command::ForJobs { command: token(JOB_TOKEN).into() })?;
+        let marked_token = agent::marked_token(root.cert_der(), &"m".repeat(43));
+        must(&memory, token(&marked_token))?;
 
         let clock = memory.clone();
         let context = ProductContext {
@@ -187,7 +191,16 @@ impl Server {
             clock: Arc::new(move || clock.now()),
         };
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build()?;
-        Ok(Self { memory, root, signer, account, router: product::router(context.clone()), context, runtime })
+        Ok(Self {
+            memory,
+            root,
+            signer,
+            account,
+            marked_token,
+            router: product::router(context.clone()),
+            context,
+            runtime,
+        })
     }
 
     /// Another node takes over, with this state.

@@ -1,6 +1,7 @@
 //! The agents for all languages, built and used as `src/sdk/README.md` says.
 
 mod defaults;
+mod environment;
 mod folders;
 mod installs;
 mod orders;
@@ -83,7 +84,7 @@ fn conforms(driver: &str) {
 /// The rules that use each setting and each function of a binding.
 const BINDING_RULES: &str = "basics,calls,checkout,errors,files,jobs,proxy,queue,borrow.date,clock.hours,copies.link,\
     disk.read-only,inherit.use,processes,proofs.required,reports.keep,seats.key,seats.reboot,terms.valid-until,\
-    terms.version";
+    terms.version,environment.foreign,environment.proxy";
 
 /// For C, which wraps the core in Rust, and for Python, which wraps C. In CI, `rust_conforms` has the other rules.
 fn binding_conforms(driver: &str) {

@@ -33,7 +33,7 @@ pub(super) const RULES: &[Rule] = &[
 ];
 
 /// Removes the settings that have a default or are in the returned connection string.
-fn connection(run: &mut Run, token: &str) -> String {
+pub(super) fn connection(run: &mut Run, token: &str) -> String {
     for name in ["url", "ca", "sn", "product_type"] {
         run.set(name, "");
     }
@@ -47,7 +47,7 @@ fn connect_by_environment(run: &mut Run, token: &str) {
 }
 
 /// The start of a command for a checkout with its own directory.
-fn with_directory(run: &Run) -> String {
+pub(super) fn with_directory(run: &Run) -> String {
     format!("checkout {}", run.path("checkout").display())
 }
 
