@@ -111,11 +111,6 @@ impl Fault {
         matches!(self, Stopped | Terminated | Moved | OtherSubnet)
     }
 
-    /// Whether no process is left that could remove the address. Then the kernel removes it within a second.
-    pub const fn leaves_address(self) -> bool {
-        matches!(self, Killed | PowerCut | Frozen)
-    }
-
     /// Whether no process of the node runs any more.
     pub const fn is_dead(self) -> bool {
         matches!(self, Killed | Crashed | PowerCut | Terminated)
@@ -138,6 +133,8 @@ pub struct Site {
     disks: BTreeMap<Node, TestDisk>,
     pub nodes: &'static [Node],
     pub faults: BTreeMap<Node, Fault>,
+    /// How often a node was killed or frozen. It cannot remove its address then, so the kernel does within a second.
+    pub abandoned_addresses: u64,
 }
 
 impl Drop for Site {
@@ -158,7 +155,12 @@ impl Site {
         // The test itself reads files of the primary, so it needs a normal disk.
         let with_disk = nodes.iter().filter(|node| [SECONDARY, THIRD].contains(*node));
         let disks = with_disk.map(|node| (*node, TestDisk::of(&mut cluster, node))).collect();
-        Self { cluster, disks, nodes, faults: BTreeMap::new() }
+        Self { cluster, disks, nodes, faults: BTreeMap::new(), abandoned_addresses: 0 }
+    }
+
+    pub fn kill(&mut self, node: &str) {
+        self.abandoned_addresses += 1;
+        self.cluster.kill(node);
     }
 
     /// The data nodes without a fault.
@@ -189,13 +191,16 @@ impl Site {
     pub fn inflict(&mut self, node: Node, fault: Fault, random: &mut StdRng) -> Result<(), String> {
         let host = self.cluster.host(node);
         match fault {
-            Killed => self.cluster.kill(node),
+            Killed => self.kill(node),
             Crashed => drop(self.cluster.crash(node)),
             PowerCut => {
-                self.cluster.kill(node);
+                self.kill(node);
                 self.disks[node].cut_power(random);
             }
-            Frozen => self.cluster.freeze(node, true),
+            Frozen => {
+                self.abandoned_addresses += 1;
+                self.cluster.freeze(node, true);
+            }
             Unplugged | CutOff => self.plug(node, fault, false),
             Mute => host.mute(),
             MuteToOne => {
@@ -252,7 +257,7 @@ impl Site {
             DiskFull | WritesFail | ReadsFail => {
                 self.disks.get_mut(node).unwrap().fix();
                 // One failed write ends the node, now or soon, so the machine is started again.
-                self.cluster.kill(node);
+                self.kill(node);
                 self.cluster.start(node);
             }
             Stopped => drop(self.cluster.run_any(node, &["ha", "start"])),

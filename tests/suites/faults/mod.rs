@@ -116,9 +116,6 @@ impl Campaign {
         self.report.fault(format!("{fault:?}"), node, promise, covered);
         let administrator = self.site.sound().into_iter().find(|other| *other != node);
         self.traffic.go_on(&self.site.cluster, administrator);
-        if let Some(watch) = &mut self.watch {
-            watch.leftover |= fault.leaves_address();
-        }
         if let Err(refused) = self.site.inflict(node, fault, &mut self.random) {
             assert!(!covered, "{node} is not needed, but does not stop: {refused}");
             return;
@@ -142,10 +139,7 @@ impl Campaign {
         self.traffic.served(&self.site.cluster);
         let Some(active) = promise.active.as_ref().filter(|_| promise.tolerated > 0) else { return };
         self.report.kill(active);
-        if let Some(watch) = &mut self.watch {
-            watch.leftover = true;
-        }
-        self.site.cluster.kill(active);
+        self.site.kill(active);
         self.traffic.served(&self.site.cluster);
         self.site.cluster.start(active);
     }

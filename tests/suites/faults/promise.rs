@@ -145,8 +145,8 @@ pub struct Watch {
     observer: Observer,
     /// The term of the newest change of the active node before this.
     term: u64,
-    /// Whether an address may stay for a second on a host without processes.
-    pub leftover: bool,
+    /// [`Site::abandoned_addresses`] at the start.
+    abandoned_addresses: u64,
 }
 
 impl Watch {
@@ -154,7 +154,7 @@ impl Watch {
         Self {
             observer: Observer::start(&site.cluster),
             term: changes(site).into_iter().max().unwrap(),
-            leftover: false,
+            abandoned_addresses: site.abandoned_addresses,
         }
     }
 
@@ -165,7 +165,8 @@ impl Watch {
         let seen = self.observer.end();
         // A node that was active only for a moment may not have recorded it.
         assert!(seen.served.len() <= 2 * changes + 3, "two nodes served at a time: {changes} changes, {seen:?}");
-        assert!(self.leftover || seen.longest_double.is_zero(), "two live holders of the address: {seen:?}");
+        let has_leftover = site.abandoned_addresses > self.abandoned_addresses;
+        assert!(has_leftover || seen.longest_double.is_zero(), "two live holders of the address: {seen:?}");
     }
 }
 
