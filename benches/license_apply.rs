@@ -4,7 +4,7 @@
 //! A batch has 64 commands. After each one, a reader clones the state, as in a node, so every batch
 //! includes the cost of its copies.
 
-use licraft::license::*;
+use license::*;
 use std::time::Instant;
 
 const START: u64 = 1_750_000_000_000;
@@ -30,13 +30,19 @@ fn prepared() -> (State, Digest32) {
     let mut state = State::default();
     let administrator = User::new("admin".to_owned(), Role::SystemAdministrator, Sealed(vec![1]), false);
     run(&mut state, Command::Initialize { server_uid: "bench".into(), administrator });
-    let (name, smart_account, virtual_account) = ("Bench".into(), "Smart".into(), "Virtual".into());
+    let token = add_account(&mut state, VendorId::FIRST);
+    (state, token)
+}
+
+/// Adds an account with 100 licenses, and returns the hash of its token.
+fn add_account(state: &mut State, vendor: VendorId) -> Digest32 {
+    let (name, smart_account, virtual_account) = (format!("Bench {vendor}"), "Smart".into(), "Virtual".into());
     let request = AccountRequest { name, smart_account, virtual_account, ..AccountRequest::default() };
-    run(&mut state, Command::RequestAccount(request));
-    let (account, va) = state.accounts().map(|a| (a.id, a.default_va)).next().expect("just made");
+    run(state, Command::RequestVendorAccount { vendor, request });
+    let (account, va) = state.accounts().map(|a| (a.id, a.default_va)).last().expect("just made");
     let (ca_key, signer_key) = (Sealed(vec![1; 64]), Sealed(vec![1; 64]));
     let keys = AccountKeys { ca_csr: vec![1; 512], ca_key, signer_key, ca_chain: vec![], signer_cert: vec![] };
-    run(&mut state, Command::ApproveAccount { account, keys });
+    run(state, Command::ApproveAccount { account, keys });
     let entitlements = (0..100).map(|n| Entitlement {
         tag: format!("regid.2026-01.com.example.LICENSE_{n},1.0"),
         name: format!("Example License {n}"),
@@ -47,11 +53,11 @@ fn prepared() -> (State, Digest32) {
     });
     let entitlements = entitlements.collect();
     let (ca_chain, signer_cert, response) = (vec![vec![1; 600]; 3], vec![1; 600], [0; 32]);
-    run(&mut state, Command::ActivateAccount { account, ca_chain, signer_cert, entitlements, response, signed: None });
-    let (hash, sealed, description) = ([7; 32], Sealed(vec![1; 64]), String::new());
+    run(state, Command::ActivateAccount { account, ca_chain, signer_cert, entitlements, response, signed: None });
+    let (hash, sealed, description) = (digest(vendor.0), Sealed(vec![1; 64]), String::new());
     let (expires_days, max_uses, export_controlled) = (30, 0, false);
     run(
-        &mut state,
+        state,
         Command::CreateToken {
             va,
             hash,
@@ -63,7 +69,7 @@ fn prepared() -> (State, Digest32) {
             replaces: None,
         },
     );
-    (state, hash)
+    hash
 }
 
 fn register(token_hash: Digest32, n: u64) -> Command {
@@ -125,6 +131,28 @@ fn measure(what: &str, state: &mut State, count: u64, command: impl Fn(u64) -> C
     drop(shown);
 }
 
+/// The same 10,240 instances belong to one vendor, or to 20 with the same tags. Five rounds take turns.
+fn compare_vendors() {
+    const INSTANCES: u64 = 160 * BATCH;
+    for vendors in [1_u64, 20].repeat(5) {
+        let (mut state, token) = prepared();
+        run(&mut state, Command::UseDataVersion { version: DATA_VERSION });
+        let mut tokens = vec![token];
+        for name in (0..vendors).map(|n| n.to_string()) {
+            let add =
+                Command::SetVendor { vendor: None, root: name.clone(), name, url: String::new(), adopted: vec![] };
+            if let Outcome::Created(id @ 1..) = run(&mut state, add) {
+                tokens.push(add_account(&mut state, VendorId(id)));
+            }
+        }
+        (0..INSTANCES).for_each(|n| _ = run(&mut state, register(tokens[(n % vendors) as usize], n)));
+        let ids: Vec<InstanceId> = state.instances(None).map(|instance| instance.id).collect();
+        // Both use 20 pools.
+        let command = |n: u64| authorize(ids[(n % INSTANCES) as usize], 1 + n, n % 20, 1 + n / INSTANCES);
+        measure(&format!("authorize, vendors: {vendors}"), &mut state, 20 * INSTANCES, command);
+    }
+}
+
 fn main() {
     let (mut state, token) = prepared();
     let before = resident();
@@ -153,4 +181,5 @@ fn main() {
     let began = Instant::now();
     assert_eq!(state.check(), Vec::<String>::new());
     println!("recount: {:?}", began.elapsed());
+    compare_vendors();
 }

@@ -201,6 +201,28 @@ impl State {
                 let (action, detail) = self.audit_line(actor, command)?;
                 (action, format!("{} (for jobs)", detail.trim_end()))
             }
+            Command::WithoutExpiry { command } => {
+                let (action, detail) = self.audit_line(actor, command)?;
+                (action, format!("{} (no expiry)", detail.trim_end()))
+            }
+            Command::ExtendToken { token, days, max_uses } => {
+                let limit = |value: &Option<u64>| match value {
+                    None => "unchanged".to_owned(),
+                    Some(0) => "unlimited".to_owned(),
+                    Some(value) => value.to_string(),
+                };
+                ("token-extend", format!("token {token}: days {}, uses {}", limit(days), limit(max_uses)))
+            }
+            Command::SetVendor { vendor: None, name, url, .. } => ("vendor-add", format!("{name} {url}")),
+            Command::SetVendor { vendor: Some(id), name, root, url, .. } => {
+                let is_new_root = self.vendor(*id)?.root != root;
+                ("vendor-change", format!("{name} {url}{}", if is_new_root { " (new root)" } else { "" }))
+            }
+            Command::RemoveVendor { vendor } => ("vendor-remove", self.vendor(*vendor)?.name.to_owned()),
+            Command::RequestVendorAccount { vendor, request } => {
+                let (action, detail) = self.audit_line(actor, &Command::RequestAccount(request.clone()))?;
+                (action, format!("{detail} at {}", self.vendor(*vendor)?.name))
+            }
             Command::RevokeToken { token } => ("token-revoke", format!("token {token}")),
             Command::CompleteSync { account: id, seq, .. } => {
                 ("sync-complete", format!("{} number {seq}", account(*id)))
@@ -303,6 +325,7 @@ impl State {
             | Command::NoteEvent { .. }
             | Command::BeginSync { .. }
             | Command::FailSync { .. }
+            | Command::NoteRejection { .. }
             | Command::SetOfflinePeriod { .. }
             | Command::FailRegistration { .. }
             | Command::Register { .. }

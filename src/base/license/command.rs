@@ -555,6 +555,41 @@ pub enum Command {
     Enforcing {
         command: Box<Command>,
     },
+    /// Changes a vendor, or adds one if `vendor` is `None`.
+    SetVendor {
+        vendor: Option<VendorId>,
+        name: String,
+        /// PEM.
+        root: String,
+        url: String,
+        /// Accounts of the first vendor that this root has certified, before the setting `vendor-root` was replaced.
+        adopted: Vec<AccountId>,
+    },
+    /// The vendor must have no account.
+    RemoveVendor {
+        vendor: VendorId,
+    },
+    /// As [`Self::RequestAccount`], which is for the first vendor.
+    RequestVendorAccount {
+        vendor: VendorId,
+        request: AccountRequest,
+    },
+    /// Carries out a command that creates a token, for a token that never expires.
+    WithoutExpiry {
+        command: Box<Command>,
+    },
+    /// Raises the limits of a token, even if it has reached them. `None` keeps a limit, and 0 removes it.
+    ExtendToken {
+        token: TokenId,
+        /// Counted from now.
+        days: Option<u64>,
+        max_uses: Option<u64>,
+    },
+    /// Records a [`TokenRejection`].
+    NoteRejection {
+        token: TokenId,
+        requester: String,
+    },
     #[cfg(feature = "next")]
     NoteUser {
         name: String,

@@ -45,7 +45,7 @@ impl State {
     pub fn before_deletion(&self, id: AccountId) -> Vec<Finding> {
         let Some(account) = self.account(id) else { return Vec::new() };
         let (name, sync) = (&input::shell::word(&account.name), &account.sync);
-        let by_network = !self.settings().central_url.is_empty();
+        let by_network = !self.central_url(id).is_empty();
         let mut found = Vec::new();
         let mut add = |kind, in_the_way, what, next| found.push(Finding { kind, in_the_way, what, next });
         if account.status == AccountStatus::Approved {

@@ -31,6 +31,10 @@ id!(
     LicenseId
 );
 id!(
+    /// A vendor whose central this server trusts.
+    VendorId
+);
+id!(
     /// A registration token.
     TokenId
 );

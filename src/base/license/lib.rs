@@ -39,8 +39,11 @@ mod state;
 mod substitution;
 mod tables;
 mod terms;
+mod token;
 mod usage;
+mod vendor;
 mod version;
+pub mod warning;
 pub mod workload;
 
 pub use access::{Action, Place, Rights, Role};
@@ -70,4 +73,5 @@ use tables::Ring;
 pub use tables::{Record, RecordKey, State};
 pub use terms::{next_change, quantity_at};
 pub use usage::UsageTotal;
+pub use vendor::{StoredVendor, Vendor};
 pub use version::DATA_VERSION;

@@ -140,10 +140,15 @@ pub const MAX_LABELS: usize = 16;
 pub const MAX_LABEL: usize = 64;
 /// Local accounts. Each page and each round of synchronizations reads all of them.
 pub const MAX_ACCOUNTS: usize = 1_000;
+/// Vendors. Each one needs an account to be of any use.
+pub const MAX_VENDORS: usize = MAX_ACCOUNTS;
 /// Virtual accounts of one account. A synchronization reads each of them for each license.
 pub const MAX_VIRTUAL_ACCOUNTS: usize = 1_000;
 /// Tokens of one virtual account. A new one can replace one that is no longer valid.
 pub const MAX_TOKENS_PER_VIRTUAL_ACCOUNT: usize = 1_000;
+/// The rejected products that a token remembers. No more are recorded within [`DENIAL_MEMORY`], so a leaked token
+/// cannot flood the event log.
+pub(crate) const MAX_TOKEN_REJECTIONS: usize = 10;
 /// Uses of a token. This is more than the registrations of a hundred busy years.
 pub const MAX_TOKEN_USES: u64 = 1 << 40;
 /// Users.

@@ -124,6 +124,9 @@ names!(AlertKind {
     Self::ProofExpiring => "proof-expiring",
     Self::ProofExpired => "proof-expired",
     Self::SynchronizationNeeded => "synchronization-needed",
+    Self::TokenExpiring => "token-expiring",
+    Self::TokenRejected => "token-rejected",
+    Self::CredentialExpiring => "credential-expiring",
 });
 
 names!(Role {
@@ -200,8 +203,10 @@ impl AlertKind {
     pub(crate) const OF_VERSION_6: [Self; 4] =
         [Self::LicensesDenied, Self::ProofExpiring, Self::ProofExpired, Self::SynchronizationNeeded];
 
+    pub(crate) const OF_VERSION_7: [Self; 3] = [Self::TokenExpiring, Self::TokenRejected, Self::CredentialExpiring];
+
     pub fn all() -> impl Iterator<Item = Self> {
-        Self::ALL.into_iter().chain(Self::OF_VERSION_6)
+        Self::ALL.into_iter().chain(Self::OF_VERSION_6).chain(Self::OF_VERSION_7)
     }
 
     /// The title on pages. Operators and their scripts know it.
@@ -234,6 +239,9 @@ impl AlertKind {
             Self::ProofExpiring => "Proof Expiring",
             Self::ProofExpired => "Proof Expired",
             Self::SynchronizationNeeded => "Synchronization Needed",
+            Self::TokenExpiring => "Token Expiring",
+            Self::TokenRejected => "Token Rejected",
+            Self::CredentialExpiring => "Credential Expiring",
         }
     }
 }

@@ -71,6 +71,8 @@ pub struct ServerCertificate {
     pub own_key: Option<ServerKey>,
     /// `None`: the first one, which only the nodes store.
     pub cluster_ca: Option<ClusterCa>,
+    /// The vendor whose central has issued `current`. Only this one is asked for the next.
+    pub vendor: VendorId,
 }
 
 impl ServerCertificate {
@@ -84,6 +86,18 @@ impl ServerCertificate {
         self.current.as_ref()?.chain.last().map(Vec::as_slice)
     }
 
+    /// Whether this vendor's central is asked for the next certificate. The first one can come from any vendor.
+    #[must_use]
+    pub fn is_issued_by(&self, vendor: VendorId) -> bool {
+        self.current.is_none() || self.vendor == vendor
+    }
+
+    /// Whether the current one is the last from a central, because its vendor was removed.
+    #[must_use]
+    pub fn is_last(&self) -> bool {
+        self.current.is_some() && self.vendor == VendorId::REMOVED
+    }
+
     /// The current common name, if it must be replaced by the wanted one. `None` if nothing is pending.
     #[must_use]
     pub fn pending(&self) -> Option<&str> {
@@ -94,6 +108,9 @@ impl ServerCertificate {
     /// Whether a new certificate must be requested at `now`, for a server with these names.
     #[must_use]
     pub fn lacks(&self, names: &ServerNames, now: Millis) -> bool {
+        if self.is_last() {
+            return false;
+        }
         // The first request does not change with the names, because products then identify the server by its issuer.
         if let Some(wanted) = &self.wanted {
             return self.current.is_some() && wanted.names != *names;
@@ -105,7 +122,8 @@ impl ServerCertificate {
     /// Whether the current one expires so soon that an alert is needed.
     #[must_use]
     pub fn expiring(&self, now: Millis) -> bool {
-        self.current.as_ref().is_some_and(|current| now.plus(SERVER_CERTIFICATE_EXPIRING) >= current.not_after)
+        !self.is_last()
+            && self.current.as_ref().is_some_and(|current| now.plus(SERVER_CERTIFICATE_EXPIRING) >= current.not_after)
     }
 }
 

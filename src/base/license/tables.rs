@@ -181,6 +181,7 @@ records! {
     46 UnmetDemand(va: VirtualAccountId, key: (String, String)) = map UnmetDemand, unmet_demands;
     47 DemandTotals(va: VirtualAccountId, license: LicenseId) = map DemandTotals, demand_totals;
     48 DemandBlock(number: u64) = map DemandBlock, demand_blocks;
+    49 Vendor(id: VendorId) = map StoredVendor, vendors;
 }
 
 impl State {
@@ -227,6 +228,7 @@ key_parts! {
     InstanceId: |part| part.0.to_be_bytes();
     EventSeq: |part| part.0.to_be_bytes();
     GroupId: |part| part.0.to_be_bytes();
+    VendorId: |part| part.0.to_be_bytes();
     Topic: |part| [*part as u8];
     RuleKind: |part| [*part as u8];
     MemberKind: |part| [*part as u8];

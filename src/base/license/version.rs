@@ -22,7 +22,12 @@ impl Command {
         match self {
             #[cfg(feature = "next")]
             Self::NoteUser { .. } => 8,
-            Self::Enforcing { command } => command.data_version().max(7),
+            Self::Enforcing { command } | Self::WithoutExpiry { command } => command.data_version().max(7),
+            Self::SetVendor { .. }
+            | Self::RemoveVendor { .. }
+            | Self::RequestVendorAccount { .. }
+            | Self::ExtendToken { .. }
+            | Self::NoteRejection { .. } => 7,
             Self::WithHolder { command, .. } | Self::WithSource { command, .. } => command.data_version().max(6),
             Self::SetAllocationRule { .. }
             | Self::ChangeGroup { .. }
@@ -33,16 +38,8 @@ impl Command {
             | Self::LimitOverage { .. } => 6,
             Self::RaiseAlert { alert: Alert { key, .. } }
             | Self::ClearAlert { key }
-            | Self::AcknowledgeAlert { key }
-                if AlertKind::OF_VERSION_6.contains(&key.kind) =>
-            {
-                6
-            }
-            Self::SetReceiver { receiver }
-                if receiver.kinds.iter().any(|kind| AlertKind::OF_VERSION_6.contains(kind)) =>
-            {
-                6
-            }
+            | Self::AcknowledgeAlert { key } => key.kind.data_version(),
+            Self::SetReceiver { receiver } => receiver.kinds.iter().map(|kind| kind.data_version()).fold(2, u64::max),
             Self::CancelWait { .. } | Self::Numbered { action: InstanceAction::AuthorizeSeparately { .. }, .. } => 5,
             Self::WithProofs { command, .. } | Self::ForJobs { command } => command.data_version().max(4),
             Self::TransferTerms { .. } | Self::CorrectAccount { .. } | Self::FailRegistration { .. } => 4,
@@ -71,7 +68,6 @@ impl Command {
             | Self::CreateApiClient { role: Role::AccountReadOnly, .. }
             | Self::CreateAdminIdentity { role: Role::AccountReadOnly, .. }
             | Self::Resume { gap_ms: 1.., .. }
-            | Self::SetReceiver { .. }
             | Self::DeleteReceiver { .. }
             | Self::NoteDelivery { .. }
             | Self::AdmitUser { .. }
@@ -90,9 +86,6 @@ impl Command {
             | Self::RaiseIncarnation
             | Self::PutMember { .. }
             | Self::RetireMember { .. }
-            | Self::RaiseAlert { .. }
-            | Self::ClearAlert { .. }
-            | Self::AcknowledgeAlert { .. }
             | Self::NoteEvent { .. }
             | Self::CreateUser { .. }
             | Self::RequestAccount(_)
@@ -155,6 +148,20 @@ impl Command {
     }
 }
 
+impl AlertKind {
+    /// The first version of the data in which commands can name this kind.
+    #[must_use]
+    pub fn data_version(self) -> u64 {
+        if Self::OF_VERSION_7.contains(&self) {
+            7
+        } else if Self::OF_VERSION_6.contains(&self) {
+            6
+        } else {
+            1
+        }
+    }
+}
+
 impl State {
     /// The version of the data that all nodes support.
     #[must_use]
@@ -196,6 +203,12 @@ impl State {
     /// after its product has given up.
     #[must_use]
     pub fn has_pool_grace(&self) -> bool {
+        self.data_version() >= 7
+    }
+
+    /// Whether all nodes record the last use of a token, and its rejections.
+    #[must_use]
+    pub fn has_token_history(&self) -> bool {
         self.data_version() >= 7
     }
 

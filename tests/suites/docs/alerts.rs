@@ -52,6 +52,15 @@ fn cause(kind: AlertKind) -> String {
             days(upstream::Deadlines::EARLY),
             days(upstream::Deadlines::URGENT)
         ),
+        TokenExpiring => "a [token](../licenses.md#tokens) that products have used expires soon, or has \
+            at most a fifth of its uses left"
+            .into(),
+        TokenRejected => {
+            "a product could not register, because its token has expired, is used up or was revoked".into()
+        }
+        CredentialExpiring => "an admin identity, the cluster CA, a vendor root or a trusted CA \
+            [expires soon](../certificates.md#expiry-and-renewal)"
+            .into(),
         ProofExpired => "the vendor's proofs have expired, so products that require them have no licenses".into(),
         SynchronizationNeeded => "a term, new rules or the account's certificates need a \
             [manual synchronization](../synchronization.md#when-to-synchronize-manually)"

@@ -21,7 +21,9 @@ mod queue;
 mod substitution;
 mod terms;
 mod time;
+mod tokens;
 mod usage;
+mod vendors;
 
 use fixtures::rig::*;
 use fixtures::steps::steps;

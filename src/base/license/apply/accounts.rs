@@ -19,7 +19,11 @@ fn central_name(what: &str, name: &str) -> Result<(), Refusal> {
 
 impl Apply<'_> {
     /// Requests an account for a virtual account of a smart account.
-    pub fn request_account(&mut self, request: &AccountRequest) -> Done {
+    pub fn request_account(&mut self, vendor: VendorId, request: &AccountRequest) -> Done {
+        // The first account can be requested before its vendor is known.
+        if vendor != VendorId::FIRST {
+            self.vendor(vendor)?;
+        }
         let AccountRequest { name, requested_by, smart_account, virtual_account, code, contact } = request;
         inputs::name("account name", name).map_err(at("name"))?;
         inputs::text("requester", requested_by, MAX_NAME)?;
@@ -31,7 +35,7 @@ impl Apply<'_> {
         if self.state.account_by_name(name).is_some() {
             return Err(refuse(Reason::Exists, format!("There already is an account \"{name}\".")).at("name"));
         }
-        self.check_unbound(None, smart_account, virtual_account)?;
+        self.check_unbound(vendor, None, smart_account, virtual_account)?;
         if self.state.accounts.len() >= MAX_ACCOUNTS {
             return Err(refuse(Reason::Limit, format!("There are already {MAX_ACCOUNTS} accounts, the maximum.")));
         }
@@ -55,6 +59,7 @@ impl Apply<'_> {
             sync: SyncState::default(),
             instances: 0,
             contact: contact.clone(),
+            vendor,
         };
         self.state.index.add_account(&account);
         self.state.accounts.insert(id, Arc::new(account));
@@ -74,9 +79,16 @@ impl Apply<'_> {
     }
 
     /// No account but `own` may use this virtual account of central.
-    fn check_unbound(&self, own: Option<AccountId>, smart_account: &str, virtual_account: &str) -> Result<(), Refusal> {
+    fn check_unbound(
+        &self,
+        vendor: VendorId,
+        own: Option<AccountId>,
+        smart_account: &str,
+        virtual_account: &str,
+    ) -> Result<(), Refusal> {
         let bound = |a: &&Account| {
             Some(a.id) != own
+                && a.vendor == vendor
                 && a.status != AccountStatus::Rejected
                 && a.smart_account == smart_account
                 && a.virtual_account == virtual_account
@@ -103,7 +115,7 @@ impl Apply<'_> {
         if let Some(code) = code {
             self.check_sealed("registration code", code)?;
         }
-        self.check_unbound(Some(id), smart, virtual_account)?;
+        self.check_unbound(self.account(id)?.vendor, Some(id), smart, virtual_account)?;
         let status = self.account(id)?.status;
         let name = self.set_status(id, status, "", |account| {
             (account.smart_account, account.virtual_account) = (smart.to_owned(), virtual_account.to_owned());
@@ -122,7 +134,7 @@ impl Apply<'_> {
         if account.sync.closed {
             return Err(refuse(Reason::State, format!("Central has closed account \"{}\"; delete it.", account.name)));
         }
-        self.check_unbound(Some(id), smart, virtual_account)?;
+        self.check_unbound(self.account(id)?.vendor, Some(id), smart, virtual_account)?;
         let reason = account.status_reason.clone();
         let name = self.set_status(id, account.status, &reason, |account| {
             smart.clone_into(&mut account.smart_account);
@@ -157,7 +169,7 @@ impl Apply<'_> {
     pub fn approve_account(&mut self, id: AccountId, keys: &AccountKeys) -> Done {
         self.require_status(id, &[AccountStatus::Requested], "approved")?;
         self.check_fresh_keys(keys)?;
-        let server = self.server_request();
+        let server = self.server_request(id);
         let name =
             self.set_status(id, AccountStatus::Approved, "", |a| (a.keys, a.server) = (Some(keys.clone()), server));
         let message = format!("Account \"{name}\" waits for its registration with central.");
@@ -214,7 +226,7 @@ impl Apply<'_> {
         });
         self.set_entitlements(id, entitlements, now);
         if let (Some(request), Some(signed)) = (&request, signed) {
-            self.take_server_certificate(request, signed);
+            self.take_server_certificate(id, request, signed);
         }
         self.drop_account_alert(AlertKind::AccountPending, id);
         self.inform(id, "account-activated", format!("Account \"{name}\" is active."));

@@ -27,6 +27,9 @@ fn kept(key: &AlertKey) -> bool {
         | AlertKind::ProofExpiring
         | AlertKind::ProofExpired
         | AlertKind::SynchronizationNeeded
+        | AlertKind::TokenExpiring
+        | AlertKind::TokenRejected
+        | AlertKind::CredentialExpiring
         | AlertKind::BackupFailed
         | AlertKind::NoticesDelayed
         | AlertKind::NodeMoved => false,
@@ -56,7 +59,8 @@ impl Apply<'_> {
     pub fn raise_alert(&mut self, alert: &Alert) -> Done {
         refuse_kept(&alert.key)?;
         let of_pool = matches!(alert.key.kind, AlertKind::LicensesRunningOut | AlertKind::LicensesDenied);
-        let longest = if of_pool { 2 * (MAX_NAME + 1) + MAX_TAG } else { MAX_TEXT };
+        let of_token = matches!(alert.key.kind, AlertKind::TokenExpiring | AlertKind::TokenRejected);
+        let longest = if of_pool || of_token { 2 * (MAX_NAME + 1) + MAX_TAG } else { MAX_TEXT };
         inputs::text("source of the alert", &alert.key.source, longest)?;
         inputs::text("message of the alert", &alert.message, MAX_MESSAGE)?;
         inputs::text("action of the alert", &alert.action, MAX_MESSAGE)?;

@@ -25,6 +25,7 @@ impl Apply<'_> {
 
     pub fn set_settings(&mut self, settings: &Settings) -> Done {
         inputs::settings(settings)?;
+        self.check_own_central(Some(VendorId::FIRST), &settings.vendor_root, &settings.central_url)?;
         settings.secrets.values().try_for_each(|secret| self.check_sealed("secret", secret))?;
         let named = || settings.named.values();
         if named().map(String::len).sum::<usize>() > MAX_NAMED_SETTINGS

@@ -39,6 +39,7 @@ mod tokens;
 mod totp;
 mod usage;
 mod users;
+mod vendors;
 mod virtual_accounts;
 mod waiting;
 mod waiting_version_4;
@@ -82,6 +83,8 @@ struct Apply<'a> {
     source: Option<String>,
     /// See [`Command::Enforcing`].
     enforces: bool,
+    /// See [`Command::WithoutExpiry`].
+    without_expiry: bool,
 }
 
 impl State {
@@ -98,7 +101,10 @@ impl State {
         apply.take_time(stamp);
         apply.actor = &request.actor;
         let outcome = apply.once(request);
-        let changes_nothing = matches!(request.command, Command::NoteAccess { .. } | Command::NoteGap { .. });
+        let changes_nothing = matches!(
+            request.command,
+            Command::NoteAccess { .. } | Command::NoteGap { .. } | Command::NoteRejection { .. }
+        );
         if request.actor != UPKEEP && !changes_nothing && !matches!(outcome, Outcome::Refused(_)) {
             apply.state.meta.changed = now;
         }
@@ -140,6 +146,7 @@ impl<'a> Apply<'a> {
             ended: Vec::new(),
             source: None,
             enforces: false,
+            without_expiry: false,
         }
     }
 
@@ -203,7 +210,12 @@ impl<'a> Apply<'a> {
             Command::NoteEvent { event } => self.note_event(event),
             Command::NoteAccess { access } => inputs::access(access).map(|()| Outcome::Done),
             Command::CreateUser { user } => self.create_user(user),
-            Command::RequestAccount(request) => self.request_account(request),
+            Command::RequestAccount(request) => self.request_account(VendorId::FIRST, request),
+            Command::RequestVendorAccount { vendor, request } => self.request_account(*vendor, request),
+            Command::SetVendor { vendor, name, root, url, adopted } => {
+                self.set_vendor(*vendor, name, root, url, adopted)
+            }
+            Command::RemoveVendor { vendor } => self.remove_vendor(*vendor),
             Command::CorrectAccount { account, smart_account, virtual_account, code } => {
                 self.correct_account(*account, smart_account, virtual_account, code.as_ref())
             }
@@ -237,6 +249,12 @@ impl<'a> Apply<'a> {
             }
             Command::CreateToken { .. } => self.create_token(command, false),
             Command::ForJobs { command } => self.create_token(command, true),
+            Command::WithoutExpiry { command } => {
+                self.without_expiry = true;
+                self.carry_out(command)
+            }
+            Command::ExtendToken { token, days, max_uses } => self.extend_token(*token, *days, *max_uses),
+            Command::NoteRejection { token, requester } => self.note_rejection(*token, requester),
             Command::RevokeToken { token } => self.revoke_token(*token),
             Command::BeginSync { account } => self.begin_sync(*account),
             Command::WantServerCertificate { names, csr, key } => self.want_server_certificate(names, csr, key),

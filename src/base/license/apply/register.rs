@@ -74,7 +74,7 @@ impl Apply<'_> {
         self.set_job_host(registered.instance, job_host);
         let message = format!("{} was registered as instance {}.", newcomer.name(), registered.instance);
         let spends_use = token.ephemeral || !(used_up || comes_back && self.state.has_policies());
-        self.change_token(token_id, |t| t.uses += u64::from(spends_use));
+        self.use_token(token_id, spends_use);
         self.inform_unless_job(token.ephemeral, account, "instance-registered", message, registered.subjects());
         Ok(Outcome::Registered(registered))
     }
@@ -313,7 +313,13 @@ impl Apply<'_> {
             }
             _ => "was used the maximum number of times",
         };
-        Err(refuse(reason, format!("Registration token {} {what}; create a new one.", token.id)))
+        let is_extensible = self.state.has_token_history() && !token.revoked;
+        let next = if is_extensible {
+            "ask an administrator to extend it, or to create a new one"
+        } else {
+            "create a new one"
+        };
+        Err(refuse(reason, format!("Registration token {} {what}; {next}.", token.id)))
     }
 }
 

@@ -145,7 +145,7 @@ impl Apply<'_> {
             return Err(refuse(Reason::Limit, format!("{MAX_INSTANCES} products already report, the maximum.")));
         }
         if let Some(token) = token.filter(|_| known.is_none()) {
-            self.change_token(token, |token| token.uses += 1);
+            self.use_token(token, true);
         }
         if known.as_ref().is_none_or(|known| known.key_hash != report.key_hash) {
             let message = format!(

@@ -7,7 +7,7 @@ const SOURCE: &str = "server certificate";
 
 impl Apply<'_> {
     /// The leader has made a key and a request. Central signs the request in its response to the next synchronization
-    /// of any account.
+    /// of any account of [`ServerCertificate::vendor`].
     pub fn want_server_certificate(&mut self, names: &ServerNames, csr: &[u8], key: &Sealed) -> Done {
         inputs::server_names(names)?;
         inputs::blob("certificate request", csr)?;
@@ -17,8 +17,11 @@ impl Apply<'_> {
         Ok(Outcome::Done)
     }
 
-    /// The request that central must sign now.
-    pub fn server_request(&self) -> Option<ServerRequest> {
+    /// The request that the central of an account must sign now.
+    pub fn server_request(&self, account: AccountId) -> Option<ServerRequest> {
+        if !self.state.server_certificate.is_issued_by(self.state.account(account)?.vendor) {
+            return None;
+        }
         let wanted = self.state.server_certificate.wanted.as_ref()?;
         Some(ServerRequest { names: wanted.names.clone(), csr: wanted.csr.clone() })
     }
@@ -33,15 +36,24 @@ impl Apply<'_> {
     }
 
     /// Uses the certificate that central has signed for `request`, unless another one is wanted now.
-    pub fn take_server_certificate(&mut self, request: &ServerRequest, signed: &SignedCertificate) {
+    pub fn take_server_certificate(&mut self, account: AccountId, request: &ServerRequest, signed: &SignedCertificate) {
         let certificate = &self.state.server_certificate;
         let Some(wanted) = certificate.wanted.clone().filter(|wanted| wanted.csr == request.csr) else { return };
+        let Some(vendor) = self.state.account(account).map(|account| account.vendor) else { return };
+        let is_new_issuer = certificate.issuer().is_some_and(|old| signed.chain.last().is_none_or(|new| new != old));
+        if is_new_issuer && self.state.serves_others_than(vendor) {
+            let message = "Central's new certificate for products is not used: the products of other vendors do not \
+                           trust its issuer.";
+            self.event(Severity::Minor, Some(account), "server-certificate", message.to_owned());
+            return;
+        }
         let before = certificate.current.as_ref().map(|current| current.names.common_name.clone());
         let name = wanted.names.common_name.clone();
         let (chain, not_after) = (signed.chain.clone(), signed.not_after);
         let current = CurrentCertificate { names: wanted.names, chain, key: wanted.key, not_after };
         self.change_server_certificate(|certificate| {
             (certificate.wanted, certificate.current) = (None, Some(current));
+            certificate.vendor = vendor;
         });
         let message = match before {
             Some(before) if before != name => {
@@ -51,6 +63,20 @@ impl Apply<'_> {
             None => format!("Central signed the certificate for products, for {name}."),
         };
         self.event(Severity::Informational, None, "server-certificate", message);
+    }
+
+    /// A vendor is removed. While products may rely on its issuer, no other vendor takes its place: they would not
+    /// trust that vendor's issuer, but they do trust the cluster CA.
+    pub fn release_server_certificate(&mut self, vendor: VendorId) {
+        let is_in_use = self.state.serves_others_than(vendor);
+        self.change_server_certificate(|certificate| {
+            if !is_in_use {
+                certificate.current = None;
+            } else if certificate.vendor == vendor {
+                certificate.vendor = VendorId::REMOVED;
+                certificate.wanted = None;
+            }
+        });
     }
 
     pub fn change_server_certificate(&mut self, change: impl FnOnce(&mut ServerCertificate)) {
@@ -84,6 +110,10 @@ impl Apply<'_> {
     }
 
     fn alert_server(&mut self, kind: AlertKind, due: Option<Millis>, message: String, action: &str) {
+        let action = match self.state.vendor(self.state.server_certificate.vendor) {
+            Some(vendor) if self.state.has_several_vendors() => format!("{action} Use an account of {}.", vendor.name),
+            _ => action.to_owned(),
+        };
         self.put_alert(Alert {
             key: about_server(kind),
             severity: Severity::Major,
@@ -91,7 +121,7 @@ impl Apply<'_> {
             raised: self.now,
             due,
             message,
-            action: action.to_owned(),
+            action,
             acknowledged: None,
         });
     }

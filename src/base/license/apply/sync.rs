@@ -59,7 +59,7 @@ impl Apply<'_> {
         let Meta { incarnation, incarnation_since, .. } = self.state.meta;
         let begun = self.now;
         let previous = account.sync.last_response;
-        let server = self.server_request().filter(|_| !closing);
+        let server = self.server_request(id).filter(|_| !closing);
         let renews_keys = self.account(id)?.next_keys.is_some();
         let questions =
             self.state.conversions(id).filter_map(|known| Some((known.old, known.verdict.status.question()?)));
@@ -134,7 +134,7 @@ impl Apply<'_> {
         self.drop_account_alert(AlertKind::SynchronizationOverdue, id);
         self.set_entitlements(id, entitlements, since);
         if let (Some(request), Some(signed)) = (&request, signed) {
-            self.take_server_certificate(request, signed);
+            self.take_server_certificate(id, request, signed);
         }
         self.inform(id, "synchronized", format!("Synchronization {seq} was successful."));
         if certified.is_some() {

@@ -46,7 +46,7 @@ impl Apply<'_> {
             sealed: sealed.clone(),
             description: description.clone(),
             created: self.now,
-            expires: self.now.plus(expires_days * Millis::DAY),
+            expires: if self.without_expiry { Token::NEVER } else { self.now.plus(expires_days * Millis::DAY) },
             max_uses: *max_uses,
             uses: 0,
             export_controlled: *export_controlled,
@@ -56,11 +56,16 @@ impl Apply<'_> {
             ephemeral,
             user: String::new(),
             group: None,
+            last_used: None,
+            rejections: Vec::new(),
         };
         self.state.index.add_token(&token);
         self.state.tokens.insert(id, Arc::new(token));
         self.changes.insert(RecordKey::Token(id));
-        let message = format!("Token {id} was created, valid for {expires_days} days.");
+        let message = match self.without_expiry {
+            true => format!("Token {id} was created without an expiry."),
+            false => format!("Token {id} was created, valid for {expires_days} days."),
+        };
         let concerns = smallvec![Subject::VirtualAccount(*va), Subject::Token(id)];
         self.inform_about(account, "token-created", message, concerns);
         Ok(Outcome::Created(id.0))
@@ -88,16 +93,98 @@ impl Apply<'_> {
 
     /// Revoking a token again succeeds. Products that registered with the token stay registered.
     pub fn revoke_token(&mut self, id: TokenId) -> Done {
-        let missing = || refuse(Reason::NotFound, format!("There is no token {id}."));
-        let token = self.state.token(id).ok_or_else(missing)?;
+        let token = self.token(id)?;
         if token.revoked {
             return Ok(Outcome::Done);
         }
         let va = self.va(token.va)?;
         let (account, concerns) = (va.account, smallvec![Subject::VirtualAccount(va.id), Subject::Token(id)]);
-        self.change_token(id, |t| t.revoked = true);
+        self.change_token(id, |token| {
+            token.revoked = true;
+            token.rejections.clear();
+        });
         self.inform_about(account, "token-revoked", format!("Token {id} was revoked."), concerns);
         Ok(Outcome::Done)
+    }
+
+    /// A limit that is already higher is refused, because lowering it by mistake would stop products.
+    pub fn extend_token(&mut self, id: TokenId, days: Option<u64>, max_uses: Option<u64>) -> Done {
+        let token = self.token(id)?;
+        if token.revoked {
+            return Err(refuse(Reason::State, format!("Token {id} was revoked; create a new one.")));
+        }
+        let invalid = |field: &'static str, message: String| Err(refuse(Reason::Invalid, message).at(field));
+        let expires = match days {
+            None => token.expires,
+            Some(0) => Token::NEVER,
+            Some(days @ ..=MAX_TOKEN_DAYS) => self.now.plus(days * Millis::DAY),
+            Some(_) => {
+                return invalid("expires_days", format!("Choose at most {MAX_TOKEN_DAYS} days, or no expiry."));
+            }
+        };
+        if expires < token.expires {
+            return invalid("expires_days", format!("This would shorten token {id}, which {}.", token.limits()));
+        }
+        let max_uses = max_uses.unwrap_or(token.max_uses);
+        if max_uses != 0 && (token.max_uses == 0 || max_uses < token.max_uses) {
+            return invalid("max_uses", format!("This would lower the limit of token {id}, which {}.", token.limits()));
+        }
+        if max_uses > MAX_TOKEN_USES {
+            return invalid("max_uses", format!("Choose at most {MAX_TOKEN_USES} uses, or 0 for no limit."));
+        }
+        if token.replaces.is_some() && max_uses != token.max_uses {
+            return invalid("max_uses", format!("Token {id} replaces one device, so it has only one use."));
+        }
+        let extended = Token { expires, max_uses, rejections: Vec::new(), ..token.clone() };
+        match extended.end(self.now) {
+            Some(Reason::TokenExpired) => {
+                return invalid("expires_days", format!("Token {id} has expired; extend its validity, too."));
+            }
+            Some(_) => return invalid("max_uses", format!("Token {id} is used up; raise its maximum uses, too.")),
+            None => {}
+        }
+        let account = self.va(token.va)?.account;
+        let concerns = smallvec![Subject::VirtualAccount(token.va), Subject::Token(id)];
+        let message = format!("Token {id} was extended. It {}.", extended.limits());
+        self.change_token(id, |token| *token = extended);
+        self.inform_about(account, "token-extended", message, concerns);
+        Ok(Outcome::Done)
+    }
+
+    /// Does nothing if the token was extended in the meantime.
+    pub fn note_rejection(&mut self, id: TokenId, requester: &str) -> Done {
+        inputs::text("requester", requester, MAX_TEXT)?;
+        let token = self.token(id)?;
+        let Some(reason) = token.refusal(self.now) else { return Ok(Outcome::Done) };
+        if !token.is_new_rejection(requester, self.now) {
+            return Ok(Outcome::Done);
+        }
+        let account = self.va(token.va)?.account;
+        let concerns = smallvec![Subject::VirtualAccount(token.va), Subject::Token(id)];
+        let message = format!("{requester} could not register. {}", token.rejection_text(reason));
+        let rejection = TokenRejection { at: self.now, requester: requester.to_owned(), reason };
+        self.change_token(id, |token| {
+            token.rejections.retain(|earlier| earlier.requester != requester);
+            if token.rejections.len() >= MAX_TOKEN_REJECTIONS {
+                token.rejections.remove(0);
+            }
+            token.rejections.push(rejection);
+        });
+        self.event_about(Severity::Minor, Some(account), "token-rejected", message, concerns);
+        Ok(Outcome::Done)
+    }
+
+    /// A product has registered with the token.
+    pub fn use_token(&mut self, id: TokenId, spends_use: bool) {
+        let last_used = self.state.has_token_history().then_some(self.now);
+        self.change_token(id, |token| {
+            token.uses += u64::from(spends_use);
+            token.last_used = last_used;
+        });
+    }
+
+    fn token(&self, id: TokenId) -> Result<&Token, Refusal> {
+        self.state.token(id).ok_or_else(|| refuse(Reason::NotFound, format!("There is no token {id}.")))
     }
 
     pub fn change_token(&mut self, id: TokenId, change: impl FnOnce(&mut Token)) {

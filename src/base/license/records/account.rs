@@ -80,11 +80,18 @@ pub struct Account {
     pub instances: u64,
     /// Who to ask about the account. Can be empty.
     pub contact: String,
+    pub vendor: VendorId,
 }
 
 impl Account {
     /// The purpose for which the registration code is encrypted.
     pub const CODE_CONTEXT: &str = "registration code";
+
+    /// The vendor root that has certified the account, as DER. `None` before its registration.
+    #[must_use]
+    pub fn root(&self) -> Option<&[u8]> {
+        self.keys.as_ref()?.ca_chain.last().map(Vec::as_slice)
+    }
 }
 
 /// A local virtual account.

@@ -106,6 +106,11 @@ pub enum AlertKind {
     ProofExpired,
     /// A term, the vendor's rules or the account's certificates need a synchronization by a certain day.
     SynchronizationNeeded,
+    /// A registration token that is in use expires soon, or has few uses left.
+    TokenExpiring,
+    TokenRejected,
+    /// An admin identity or a CA certificate expires soon.
+    CredentialExpiring,
 }
 
 /// The identity of an alert. There is one for each kind and source.

@@ -34,7 +34,7 @@ impl Event {
             | "instance-forked"
             | "instance-lapsed"
             | "first-report" => Topic::Traffic,
-            "license-refused" => Topic::Refusals,
+            "license-refused" | "token-rejected" => Topic::Refusals,
             "license-freed-early" => Topic::Changes,
             _ if is_person(&self.actor) => Topic::Changes,
             "seat-freed" => Topic::Traffic,

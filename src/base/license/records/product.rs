@@ -25,9 +25,25 @@ pub struct Token {
     /// The user and the group of its products, whatever they claim. The user can be empty.
     pub user: String,
     pub group: Option<GroupId>,
+    /// The last registration with it. `None` before data version 7.
+    pub last_used: Option<Millis>,
+    /// The products that it has rejected last, oldest first.
+    pub rejections: Vec<TokenRejection>,
+}
+
+/// A product that could not register, because its token had expired, was used up or was revoked.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct TokenRejection {
+    pub at: Millis,
+    /// The product and its address.
+    pub requester: String,
+    pub reason: crate::Reason,
 }
 
 impl Token {
+    /// The value of [`Self::expires`] for a token without an expiry.
+    pub const NEVER: Millis = Millis(u64::MAX);
     /// The purpose for which a token is encrypted (the context of `pki::seal`).
     pub const CONTEXT: &str = "registration token";
 }
