@@ -9,6 +9,7 @@ mod catalog;
 mod customers;
 mod day;
 mod events;
+mod expiry;
 mod fingerprint;
 mod founding;
 pub mod import;

@@ -3,7 +3,6 @@
 use crate::backups::last_backup;
 use crate::caller::{BillingToken, Caller};
 use crate::events::list_webhooks;
-use crate::issuing::show_issuing;
 use crate::refusal::Result;
 use crate::shared::Shared;
 use crate::store::{Index, Registration, ServerRecord, Snapshot};
@@ -56,6 +55,8 @@ fn readings(snapshot: &Snapshot) -> Result<Readings> {
     let saved = seconds(backup.saved.unwrap_or_default());
     all.gauge("licraft_central_last_backup_timestamp_seconds", "The last daily backup, or 0", saved);
     all.gauge("licraft_central_backup_failing", "Whether the daily backup fails", flag(backup.failure.is_some()));
-    all.certificates([("issuing-ca", Some(show_issuing(snapshot)?.not_after))]);
+    let keys = snapshot.signing_keys();
+    let ends = crate::expiry::certificates(keys).map(|(der, label, ..)| Ok((label, Some(pki::ca::not_after(der)?))));
+    all.certificates(ends.into_iter().collect::<Result<Vec<_>>>()?);
     Ok(all)
 }

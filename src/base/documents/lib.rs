@@ -6,12 +6,14 @@ mod owner;
 mod recovery;
 mod refusal;
 mod terms;
+mod vendor_string;
 
 pub use body::*;
 pub use owner::{Owner, WithOwner};
 pub use recovery::{AccountClaim, Reconnection, Recovery};
 pub use refusal::RefusalReason;
 pub use terms::{BillingKind, LicenseTerms, TermTerms};
+pub use vendor_string::VendorString;
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD as B64;

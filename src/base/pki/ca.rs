@@ -245,6 +245,14 @@ pub fn not_after(cert_der: &[u8]) -> Result<Millis, PkiError> {
     validity(cert_der).map(|[_, end]| Millis(end))
 }
 
+/// The common name of a certificate, or its whole subject if it has none.
+///
+/// # Errors
+/// When the certificate cannot be parsed.
+pub fn subject(cert_der: &[u8]) -> Result<String, PkiError> {
+    Ok(crate::import::name(&crypto::certificate::parse(cert_der)?))
+}
+
 /// [`csr`] in PEM (RFC 7468, section 7).
 ///
 /// # Errors

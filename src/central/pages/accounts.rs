@@ -173,6 +173,13 @@ pub async fn overview(State(app): State<Arc<App>>, Extension(viewer): Extension<
     let short = rows_at(&app, &viewer, short).await?;
     let mut shell = viewer.shell("/", "Overview").verbs(verbs(&viewer));
     shell.heading = heading;
+    if viewer.is_operator() {
+        let warnings =
+            app.read(&viewer, |snapshot, _| Ok(crate::expiry::warnings(snapshot.signing_keys(), snapshot.now)?));
+        for warning in warnings.await? {
+            shell = shell.part(Some(web::cell::prose(&warning).class("warning line")));
+        }
+    }
     let more =
         [(short.total, "/accounts?show=short"), (silent.total, "/servers?show=silent"), (ending.total, "/renewals")];
     let [more_short, more_silent, more_ending] =

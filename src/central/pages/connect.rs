@@ -19,7 +19,9 @@ pub fn root_link() -> Cell {
 }
 
 pub fn values(app: &App) -> Vec<(&'static str, &'static str, String)> {
+    let string = documents::VendorString::new(&app.shared.url, app.shared.service.keys().root());
     vec![
+        ("vendor-string", "Vendor string, for licraft vendor add", string.to_string()),
         ("url", "Central URL", app.shared.url.to_string()),
         ("fingerprint", "Fingerprint of the root certificate", app.shared.service.keys().fingerprint()),
     ]

@@ -192,7 +192,7 @@ pub async fn show(State(app): State<Arc<App>>, Extension(viewer): Extension<View
     }
     let code =
         if viewer.is_operator() { "Create one with \"New code\" under Servers." } else { "Ask the vendor for one." };
-    let says = format!("A server needs this URL, the root certificate and a registration code. {code}");
+    let says = format!("A server needs the vendor string and a registration code. {code}");
     shell = shell
         .part(Some(Copies { title: "Connect a server", says, values: connect::values(&app) }))
         .part(Some(connect::root_link()));

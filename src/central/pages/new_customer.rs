@@ -84,9 +84,7 @@ pub async fn customer(
         Verb::link("New order", href("/orders/new", [("smart", &*smart), ("va", &va)])),
         Verb::link("Show customer", page_of(&smart)),
     ]);
-    let says = format!(
-        "Send them with your root certificate. The code is valid for {CODE_DAYS} days, and is not shown again."
-    );
+    let says = format!("Send them to the customer. The code is valid for {CODE_DAYS} days, and is not shown again.");
     let mut values = vec![
         ("smart", "Smart account", smart),
         ("va", "Virtual account", va),
