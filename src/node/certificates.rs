@@ -34,7 +34,11 @@ pub(super) fn for_products(
     now: Millis,
 ) -> Result<TlsIdentity, PkiError> {
     let settings = state.settings();
-    let reached = if is_deployed(settings) { settings.shared_hosts() } else { vec![config.public_address()] };
+    let mut reached = if is_deployed(settings) { settings.shared_hosts() } else { vec![config.public_address()] };
+    // No synchronization will bring a new common name.
+    if state.server_certificate().is_last() && !settings.host_common_name.is_empty() {
+        reached.push(settings.host_common_name.clone());
+    }
     if let (Some(current), Some(sealer)) = (&state.server_certificate().current, &identity.sealer)
         && now < current.not_after
     {

@@ -1,14 +1,15 @@
-//! The connection to central. It is created again when the vendor root or the way there changes.
+//! The connections to the centrals. Each is created again when its vendor root or the way there changes.
 
 use calls::Imported;
 use connectors::Outgoing;
 use ledger::Ledger;
-use license::{AccountId, Sealed, Settings};
+use license::{AccountId, Sealed, Settings, VendorId};
 use machine::Clock;
 use net::{AdminError, Kind};
 use parking_lot::Mutex;
 use pki::seal::Sealer;
 use raft::{Pace, Replica, Role};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use tokio::sync::watch;
 use tokio_util::task::AbortOnDropHandle;
@@ -17,63 +18,74 @@ use upstream::{Asked, SyncService, Upstream, UpstreamError, VendorRoot};
 /// The vendor root (PEM), the proxy, its encrypted login, and [`Outgoing::SETTINGS`].
 type Way = (String, String, Option<Sealed>, [Option<String>; 2]);
 
-/// Keeps one [`Upstream`] for the present vendor root and proxy.
+/// Keeps one [`Upstream`] for each vendor, with its present root and proxy.
 pub struct UpstreamKeeper {
     ledger: Arc<dyn Ledger>,
     sealer: Sealer,
     clock: Clock,
-    current: Mutex<Option<(Way, Arc<Upstream>)>>,
+    current: Mutex<BTreeMap<VendorId, (Way, Arc<Upstream>)>>,
+    certificate_lock: Arc<tokio::sync::Mutex<()>>,
 }
 
 impl UpstreamKeeper {
     #[must_use]
     pub fn new(ledger: Arc<dyn Ledger>, sealer: Sealer, clock: Clock) -> Self {
-        Self { ledger, sealer, clock, current: Mutex::new(None) }
+        Self { ledger, sealer, clock, current: Mutex::default(), certificate_lock: Arc::default() }
     }
 
-    /// # Errors
-    /// When no vendor root was imported, or it cannot be used.
-    pub fn get(&self) -> Result<Arc<Upstream>, AdminError> {
+    fn of_account(&self, id: AccountId) -> Result<Arc<Upstream>, AdminError> {
+        let vendor = self.ledger.state().account(id).map(|account| account.vendor);
+        self.of_vendor(vendor.ok_or_else(|| failed("found", UpstreamError::AccountUnknown(id)))?)
+    }
+
+    fn of_vendor(&self, id: VendorId) -> Result<Arc<Upstream>, AdminError> {
         let state = self.ledger.state();
-        let Settings { vendor_root: pem, proxy, proxy_login, mut named, .. } = state.settings().clone();
-        if pem.is_empty() {
+        let Settings { proxy, proxy_login, named, .. } = state.settings();
+        let Some(pem) = state.vendor(id).map(|vendor| vendor.root) else {
             return Err(AdminError::new(Kind::State, "no vendor root was imported, so central cannot be trusted")
-                .run("settings set vendor-root @FILE")
-                .then(" with the file the vendor gave you"));
-        }
-        let way = (pem.clone(), proxy, proxy_login, Outgoing::SETTINGS.map(|key| named.remove(key)));
+                .run("vendor add STRING")
+                .then(" with the vendor string from your vendor"));
+        };
+        let outgoing = Outgoing::SETTINGS.map(|key| named.get(key).cloned());
+        let way = (pem.to_owned(), proxy.clone(), proxy_login.clone(), outgoing);
         let mut current = self.current.lock();
-        if let Some((known, upstream)) = &*current
+        if let Some((known, upstream)) = current.get(&id)
             && *known == way
         {
             return Ok(upstream.clone());
         }
-        let made = VendorRoot::from_pem(pem.as_bytes()).map_err(UpstreamError::from).and_then(|root| {
-            Upstream::new(self.ledger.clone(), self.sealer.clone(), root, self.clock.clone()).map(Arc::new)
-        });
+        let made = VendorRoot::from_pem(pem.as_bytes())
+            .map_err(UpstreamError::from)
+            .and_then(|root| Upstream::new(self.ledger.clone(), self.sealer.clone(), root, self.clock.clone()));
         let upstream =
             made.map_err(|e| AdminError::new(Kind::Internal, "central cannot be reached").because(e.to_string()))?;
-        *current = Some((way, upstream.clone()));
+        let upstream = Arc::new(upstream.for_vendor(id, self.certificate_lock.clone()));
+        current.insert(id, (way, upstream.clone()));
         Ok(upstream)
     }
 
-    /// Runs the synchronization service with the present vendor root. While this node is active, it also requests a new
-    /// certificate for products when their names have changed.
+    /// Runs a synchronization service for each vendor, so that none waits for another. While this node is active, it
+    /// also requests a new certificate for products when their names have changed.
     pub async fn run(&self, replica: &Replica) {
         let active = watch::Sender::new(false);
-        let mut running: Option<(Arc<Upstream>, AbortOnDropHandle<()>)> = None;
+        let mut running: BTreeMap<VendorId, (Arc<Upstream>, AbortOnDropHandle<()>)> = BTreeMap::new();
         let mut changes = replica.changes(Pace::Slow);
         let mut roles = replica.roles();
         loop {
             let serves = roles.borrow_and_update().role == Role::Active;
             active.send_if_modified(|active| std::mem::replace(active, serves) != serves);
-            if let Ok(upstream) = self.get()
-                && running.as_ref().is_none_or(|(known, _)| !Arc::ptr_eq(known, &upstream))
-            {
-                let service = SyncService::new(upstream.clone(), active.subscribe());
-                running = Some((upstream, AbortOnDropHandle::new(tokio::spawn(service.run()))));
+            let vendors: Vec<_> = self.ledger.state().vendors().map(|vendor| vendor.id).collect();
+            self.current.lock().retain(|id, _| vendors.contains(id));
+            running.retain(|id, _| vendors.contains(id));
+            for id in vendors {
+                if let Ok(upstream) = self.of_vendor(id)
+                    && running.get(&id).is_none_or(|(known, _)| !Arc::ptr_eq(known, &upstream))
+                {
+                    let service = SyncService::new(upstream.clone(), active.subscribe());
+                    running.insert(id, (upstream, AbortOnDropHandle::new(tokio::spawn(service.run()))));
+                }
             }
-            if let Some((upstream, _)) = running.as_ref().filter(|_| serves)
+            if let Some((upstream, _)) = running.values().next().filter(|_| serves)
                 && let Err(error) = upstream.want_certificate().await
             {
                 tracing::warn!(%error, "a new certificate could not be requested; trying again");
@@ -89,16 +101,16 @@ impl UpstreamKeeper {
     /// See [`UpstreamError`].
     pub async fn synchronize(&self, account: AccountId, actor: &str) -> Result<(), AdminError> {
         if self.ledger.state().account(account).is_some_and(|a| a.status == license::AccountStatus::Approved) {
-            return self.get()?.register(account, actor).await.map_err(not_registered);
+            return self.of_account(account)?.register(account, actor).await.map_err(not_registered);
         }
-        self.get()?.synchronize(account, actor).await.map(drop).map_err(|e| failed("synchronized", e))
+        self.of_account(account)?.synchronize(account, actor).await.map(drop).map_err(|e| failed("synchronized", e))
     }
 
     /// # Errors
     /// See [`UpstreamError`]. The closing request then stays outstanding, and can be sent as a file.
     pub async fn close(&self, account: AccountId, actor: &str) -> Result<(), AdminError> {
         let name = self.ledger.state().account(account).map(|a| a.name.clone()).unwrap_or_default();
-        self.get()?.close(account, actor).await.map_err(|e| {
+        self.of_account(account)?.close(account, actor).await.map_err(|e| {
             let what = format!("account {name:?} is not deleted yet: central has not confirmed that it is closed");
             let word = input::shell::word(&name);
             not_exchanged(&what, e).hint(format!(
@@ -112,7 +124,7 @@ impl UpstreamKeeper {
     /// # Errors
     /// See [`UpstreamError`].
     pub async fn export(&self, account: AccountId, actor: &str) -> Result<Asked, AdminError> {
-        self.get()?.request(account, actor).await.map_err(|e| not_exchanged("nothing was exported", e))
+        self.of_account(account)?.request(account, actor).await.map_err(|e| not_exchanged("nothing was exported", e))
     }
 
     /// Applies a response from central. With `dry_run`, only returns the changes.
@@ -121,7 +133,8 @@ impl UpstreamKeeper {
     /// See [`UpstreamError`]. Then nothing has changed.
     pub async fn import(&self, response: &[u8], dry_run: bool, actor: &str) -> Result<Imported, AdminError> {
         let refused = |e| not_exchanged("the response was not imported, and nothing has changed", e);
-        let (account, changes) = self.get()?.import(response, dry_run, actor).await.map_err(refused)?;
+        let account = Upstream::addressee(&self.ledger.state(), response).map_err(refused)?;
+        let (account, changes) = self.of_account(account)?.import(response, dry_run, actor).await.map_err(refused)?;
         Ok(Imported { account, changes })
     }
 
@@ -129,7 +142,7 @@ impl UpstreamKeeper {
     /// See [`UpstreamError`]. It is no error if central is not set or cannot be reached. Then the account stays
     /// approved, and is registered later, over the network or with files.
     pub async fn approve(&self, account: AccountId, actor: &str) -> Result<(), AdminError> {
-        match self.get()?.approve_account(account, actor).await {
+        match self.of_account(account)?.approve_account(account, actor).await {
             Err(UpstreamError::NoCentral) => Ok(()),
             Err(error) if error.may_pass() => {
                 tracing::warn!(%error, account = account.0, "central did not answer; the registration is tried again");

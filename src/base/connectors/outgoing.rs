@@ -141,6 +141,14 @@ impl Outgoing {
         within(TIMEOUT, tokio_rustls::TlsConnector::from(Arc::new(tls)).connect(name, tcp)).await
     }
 
+    /// Checks that the HTTPS server at `url` has a certificate from `root`. No other authority counts.
+    ///
+    /// # Errors
+    /// When it has not, or cannot be reached.
+    pub async fn check_issuer(&self, url: &str, root: &[u8]) -> Result<()> {
+        self.connect_tls(&Url::parse(url)?, 443, pki::tls::client_config([root])?).await.map(drop)
+    }
+
     /// RFC 9110, 9.3.6.
     async fn tunnel(&self, proxy: &Url, place: &str) -> Result<TcpStream> {
         let mut stream = direct(host(proxy), proxy.port().unwrap_or(80)).await?;

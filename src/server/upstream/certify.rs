@@ -29,7 +29,7 @@ impl Upstream {
     /// When a certificate cannot be read, or a change cannot be committed.
     pub async fn renew_certificates(&self, actor: &str) -> Result<()> {
         let (state, now) = (self.ledger().state(), self.now());
-        for account in state.accounts() {
+        for account in state.accounts_of(self.vendor) {
             let Some(keys) = account.keys.as_ref().filter(|keys| !keys.ca_chain.is_empty()) else { continue };
             let expires = ca::not_after(&keys.ca_chain[0])?;
             let outlasts = |license| Deadlines::of_license(license).proof_expires > Some(expires);

@@ -11,7 +11,7 @@ use documents::{
 use ledger::{Ledger, ProposeError};
 use license::{
     Account, AccountId, AccountKeys, AccountStatus, Command, Entitlement, EntitlementChange, MAX_MESSAGE, MAX_TEXT,
-    Millis, Outcome, Proofs, ServerCertificate, ServerRequest, SignedCertificate, SyncOutstanding, UPKEEP,
+    Millis, Outcome, Proofs, ServerCertificate, ServerRequest, SignedCertificate, SyncOutstanding, UPKEEP, VendorId,
 };
 use machine::Clock;
 use pki::jws::{Algorithm, Header, SigningKey};
@@ -38,7 +38,7 @@ pub enum UpstreamError {
     AccountUnknown(AccountId),
     #[error("account {name:?} is {status}; {hint}")]
     Status { name: String, status: AccountStatus, hint: &'static str },
-    #[error("the address of central is not set; set it with `licraft settings set central-url URL`, or exchange files")]
+    #[error("the address of central is not set; set it with `licraft vendor set VENDOR --url URL`, or exchange files")]
     NoCentral,
     /// Central was not reached, had an error, or refused.
     #[error(transparent)]
@@ -90,17 +90,18 @@ struct Checked {
     owner: Option<Owner>,
 }
 
-/// The connection of this server's accounts to central.
+/// The connection of one vendor's accounts to its central. The accounts of other vendors do not exist for it.
 pub struct Upstream {
     ledger: Arc<dyn Ledger>,
     pub(super) sealer: Sealer,
+    pub(super) vendor: VendorId,
     root: VendorRoot,
     link: Link,
     clock: Clock,
     /// One exchange at a time for each account.
     busy: parking_lot::Mutex<HashMap<AccountId, Arc<tokio::sync::Mutex<()>>>>,
     /// One request for a certificate at a time, because a second one would replace the first.
-    wanting: tokio::sync::Mutex<()>,
+    wanting: Arc<tokio::sync::Mutex<()>>,
 }
 
 impl std::fmt::Debug for Upstream {
@@ -110,13 +111,28 @@ impl std::fmt::Debug for Upstream {
 }
 
 impl Upstream {
-    /// Uses the proxy and the trusted authorities from the current settings.
+    /// For the first vendor. Uses the proxy and the trusted authorities from the current settings.
     ///
     /// # Errors
     /// When the vendor root cannot be trusted for TLS, or the proxy or its login cannot be used.
     pub fn new(ledger: Arc<dyn Ledger>, sealer: Sealer, root: VendorRoot, clock: Clock) -> Result<Self> {
         let link = Link::new(&root, ledger.state().settings(), &sealer)?;
-        Ok(Self { ledger, sealer, root, link, clock, busy: parking_lot::Mutex::default(), wanting: Default::default() })
+        Ok(Self {
+            ledger,
+            sealer,
+            vendor: VendorId::FIRST,
+            root,
+            link,
+            clock,
+            busy: parking_lot::Mutex::default(),
+            wanting: Default::default(),
+        })
+    }
+
+    /// For any vendor. All connections of a server must have the same `certificate_lock`.
+    #[must_use]
+    pub fn for_vendor(self, vendor: VendorId, certificate_lock: Arc<tokio::sync::Mutex<()>>) -> Self {
+        Self { vendor, wanting: certificate_lock, ..self }
     }
 
     #[must_use]
@@ -158,7 +174,7 @@ impl Upstream {
         if self.account(id)?.status == AccountStatus::Active {
             return Ok(());
         }
-        let url = self.central_url()?;
+        let url = self.central_url(id)?;
         let request = self.registration_request(id)?;
         let result = async { self.take(id, &self.link.post(&url, request).await?, actor).await }.await;
         if let Err(error @ (UpstreamError::Link(_) | UpstreamError::Response(_))) = &result {
@@ -212,7 +228,7 @@ impl Upstream {
         let request = self.begin_sync(id, actor).await?;
         let seq = self.outstanding(id)?.1.seq;
         let exchange = async {
-            let response = self.link.post(&self.central_url()?, request).await?;
+            let response = self.link.post(&self.central_url(id)?, request).await?;
             self.take(id, &response, actor).await?;
             let at = self.account(id)?.sync.last_success.unwrap_or_default();
             Ok(Synchronized { seq, at })
@@ -239,7 +255,7 @@ impl Upstream {
             return Ok(());
         }
         self.commit(actor, Command::CloseAccount { account: id }).await?;
-        self.central_url()?;
+        self.central_url(id)?;
         self.synchronize(id, actor).await.map(drop)
     }
 
@@ -308,10 +324,13 @@ impl Upstream {
         Ok(Asked { seq: Some(self.outstanding(id)?.1.seq), document })
     }
 
-    /// The account that the response names. The full check of the response comes later.
-    fn addressee(&self, response: &[u8]) -> Result<AccountId> {
+    /// The account that a response names. The full check of the response comes later.
+    ///
+    /// # Errors
+    /// When it is no response, or there is no such account.
+    pub fn addressee(state: &license::State, response: &[u8]) -> Result<AccountId> {
         let name = documents::addressee(response)?;
-        let account = self.ledger.state().account_by_name(&name).map(|account| account.id);
+        let account = state.account_by_name(&name).map(|account| account.id);
         account.ok_or_else(|| {
             UpstreamError::Refused(format!("the response is for account {name:?}, which does not exist here"))
         })
@@ -328,7 +347,7 @@ impl Upstream {
         dry_run: bool,
         actor: &str,
     ) -> Result<(AccountId, Vec<EntitlementChange>)> {
-        let id = self.addressee(response)?;
+        let id = Self::addressee(&self.ledger.state(), response)?;
         let turn = self.turn(id);
         let _turn = turn.lock().await;
         let checked = self.check_response(id, response)?;
@@ -480,6 +499,14 @@ impl Upstream {
         }
         chain::verify(leaf, &[], std::slice::from_ref(issuer), (self.clock)(), chain::Use::Server)
             .map_err(DocumentError::from)?;
+        if self.ledger.state().serves_others_than(self.vendor) {
+            let has_names = asked.names.hosts.iter().all(|host| pki::import::covers(leaf, host));
+            let mut all = chain.iter().chain(delegate.iter().map(|der| &der.0));
+            if !has_names || all.any(|der| ca::certificate_key(der).is_err()) {
+                tracing::warn!("central's certificate for products is not used: it would not work for all products");
+                return Ok(None);
+            }
+        }
         let not_after = ca::not_after(leaf)?;
         let delegate = delegate.filter(|_| self.ledger.state().has_policies()).map(|der| der.0);
         // The CA above the issuer has the place after the delegate.
@@ -503,7 +530,12 @@ impl Upstream {
     }
 
     pub(super) fn account(&self, id: AccountId) -> Result<Account> {
-        self.ledger.state().account(id).cloned().ok_or(UpstreamError::AccountUnknown(id))
+        self.ledger
+            .state()
+            .account(id)
+            .filter(|account| account.vendor == self.vendor)
+            .cloned()
+            .ok_or(UpstreamError::AccountUnknown(id))
     }
 
     fn outstanding(&self, id: AccountId) -> Result<(Account, SyncOutstanding)> {
@@ -514,8 +546,8 @@ impl Upstream {
         }
     }
 
-    fn central_url(&self) -> Result<String> {
-        let url = self.ledger.state().settings().central_url.clone();
+    fn central_url(&self, id: AccountId) -> Result<String> {
+        let url = self.ledger.state().central_url(id).to_owned();
         if url.is_empty() { Err(UpstreamError::NoCentral) } else { Ok(url) }
     }
 

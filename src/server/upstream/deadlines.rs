@@ -1,7 +1,9 @@
 //! What stops working when an account does not synchronize, and the alerts that announce it.
 
 use super::schedule;
-use license::{Account, AccountStatus, Alert, AlertKey, AlertKind, License, Millis, Schedule, Severity, State};
+use license::{
+    Account, AccountStatus, Alert, AlertKey, AlertKind, License, Millis, Schedule, Severity, State, warning,
+};
 use pki::ca;
 use pki::jws::Jws;
 use serde_json::Value;
@@ -27,10 +29,9 @@ impl Deadlines {
     /// The kinds of [`Self::alerts`].
     pub const ALERT_KINDS: [AlertKind; 3] =
         [AlertKind::ProofExpiring, AlertKind::ProofExpired, AlertKind::SynchronizationNeeded];
-    /// The lead of the first warning. It leaves time to have the vendor re-adopt an overdue server.
-    pub const EARLY: u64 = 60 * Millis::DAY;
-    /// The lead of a major alert. It leaves time to carry files to the vendor and back.
-    pub const URGENT: u64 = 14 * Millis::DAY;
+    /// The leads of the first warning, and of a major one.
+    pub const EARLY: u64 = warning::EARLY;
+    pub const URGENT: u64 = warning::URGENT;
 
     /// The earliest dates of an account. This decodes all of its proofs.
     #[must_use]
@@ -79,7 +80,7 @@ impl Deadlines {
         if account.status != AccountStatus::Active {
             return Vec::new();
         }
-        let is_manual = account.sync.schedule == Schedule::Off || state.settings().central_url.is_empty();
+        let is_manual = account.sync.schedule == Schedule::Off || state.central_url(account.id).is_empty();
         let warnings = [
             ("proofs", self.proof_expires.and_then(|due| about_proofs(due, now))),
             ("certificates", self.chain_expires.and_then(|due| about_chain(due, now))),
@@ -113,8 +114,7 @@ struct Warning {
 
 /// `None` while `due` is far away.
 fn urgency(due: Millis, now: Millis) -> Option<Severity> {
-    let severity = if due <= now.plus(Deadlines::URGENT) { Severity::Major } else { Severity::Minor };
-    (due <= now.plus(Deadlines::EARLY)).then_some(severity)
+    warning::severity(Millis(0)..due, now)
 }
 
 fn about_proofs(due: Millis, now: Millis) -> Option<Warning> {

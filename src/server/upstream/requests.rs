@@ -106,7 +106,8 @@ impl Upstream {
         let certificate = account.sync.outstanding.as_ref().map_or(&account.server, |outstanding| &outstanding.server);
         let needs_issuer = certificate.is_some() || reconnection.is_some();
         let state = self.ledger().state();
-        let issuer = state.server_certificate().issuer().filter(|_| needs_issuer);
+        let is_own_issuer = state.server_certificate().is_issued_by(self.vendor);
+        let issuer = state.server_certificate().issuer().filter(|_| needs_issuer && is_own_issuer);
         Ok(Recovery::new(issuer.map(|der| Der(der.to_vec())), reconnection).payload(request))
     }
 

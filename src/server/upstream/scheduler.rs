@@ -26,7 +26,7 @@ const PACE: Duration = Duration::from_millis(100);
 /// The name of this service in events.
 const ACTOR: &str = "synchronization service";
 
-/// Runs registrations and synchronizations while its node is active.
+/// Runs the registrations and synchronizations of one vendor while its node is active.
 #[derive(Debug)]
 pub struct SyncService {
     upstream: Arc<Upstream>,
@@ -102,12 +102,10 @@ impl SyncService {
 
     fn due(&self) -> Vec<(AccountId, Work)> {
         let state = self.upstream.ledger().state();
-        if state.settings().central_url.is_empty() {
-            return Vec::new();
-        }
         let (now, wall) = (Instant::now(), self.upstream.now());
-        let unfinished = state.accounts().filter_map(|account| {
+        let unfinished = state.accounts_of(self.upstream.vendor).filter_map(|account| {
             let work = match account.status {
+                _ if state.central_url(account.id).is_empty() => return None,
                 AccountStatus::Approved => Work::Register,
                 _ if schedule::is_due(&state, account, wall) => Work::Synchronize,
                 _ => return None,

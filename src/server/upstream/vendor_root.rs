@@ -40,6 +40,15 @@ impl VendorRoot {
         ca::certificates_pem([self.der.as_slice()])
     }
 
+    /// The vendor's name in the certificate, as far as a name on this server can have it.
+    #[must_use]
+    pub fn vendor_name(&self) -> String {
+        let subject = ca::subject(&self.der).unwrap_or_default();
+        let name = subject.strip_suffix(" Vendor Root").unwrap_or(&subject);
+        let name = name.replace(|c: char| c.is_control() || c == '/', " ");
+        name[..name.floor_char_boundary(license::MAX_NAME)].trim().to_owned()
+    }
+
     /// An operator compares this with the fingerprint that the vendor has published.
     #[must_use]
     pub fn fingerprint(&self) -> String {

@@ -4,6 +4,7 @@ use super::model::{BASE, Holder, Model, OPEN, PRO, SEAT, Shown, TAGS, Tag, used}
 use super::orders::{Line, MEMORY, Part, Plan};
 use super::rig::{Product, Rig, counts, time};
 use super::subscriptions::Stop;
+use super::vendors::Rival;
 use super::{DAY, HOUR, NEVER, PLACES, SECOND, START, day};
 use agent::Call;
 use licraft::central::admin::Booking;
@@ -58,6 +59,7 @@ pub fn live(seed: u64, days: u64) -> Model {
         freed_early: BTreeMap::new(),
         positions: Vec::new(),
     };
+    let mut rival = Rival::join(&mut life.rig, seed);
     life.sell(&TAGS);
     life.synchronize();
     life.products = (0..PRODUCTS.len()).map(|n| (life.install(n), 0)).collect();
@@ -68,6 +70,7 @@ pub fn live(seed: u64, days: u64) -> Model {
         (0..2).for_each(|_| life.administer());
         let first = life.random.random_range(0..PRODUCTS.len());
         (first..PRODUCTS.len()).chain(0..first).for_each(|n| life.work(n));
+        rival.live_a_day(&mut life);
         life.compare();
     }
     life.model
@@ -394,7 +397,9 @@ impl Life {
             for (place, name) in PLACES.into_iter().enumerate() {
                 let in_use = self.rig.in_use(place, tag);
                 self.model.judge_pool(place, tag, in_use);
-                let row = position.iter().find(|row| row["License"] == tag && row["Virtual Account"].ends_with(name));
+                let row = position
+                    .iter()
+                    .find(|row| row["License"] == tag && row["Virtual Account"] == format!("TEST / {name} (Test)"));
                 let found = ["Purchased", "In Use"].map(|column| row.map_or(0, |row| row[column].parse().unwrap()));
                 let expected = [self.model.plan.at(place, tag, now), in_use];
                 self.model.require(found == expected, "the report has today's counts", tag);

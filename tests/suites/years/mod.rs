@@ -9,6 +9,7 @@ mod orders;
 mod rig;
 mod shop;
 mod subscriptions;
+mod vendors;
 
 use std::collections::BTreeMap;
 
@@ -30,7 +31,8 @@ const EXPECTED: &str = "order, future order, repeated order, renewal, late renew
     borrowed until the last day, borrowing refused, refused after a transfer, renewal stayed, used in the grace, \
     taken back, ended offline, learned of its removal, old report, scheduled synchronization, renewal arrived in time, \
     renewal from today, rule of a line, rename, restore, reconnection, checkout, checkout in the grace, checkout denied, \
-    subscription renewal, subscription change, suspension, resumption, cancellation, reactivation, outdated event";
+    subscription renewal, subscription change, suspension, resumption, cancellation, reactivation, outdated event, \
+    forged response";
 
 #[test]
 fn three_years_agree_with_the_model() {

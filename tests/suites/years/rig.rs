@@ -24,20 +24,20 @@ use std::sync::atomic::Ordering;
 use tower::ServiceExt;
 
 pub struct Rig {
-    central: Service,
+    pub central: Service,
     pub customer: String,
     pub ledger: Arc<MemoryLedger>,
     pub account: AccountId,
     pub places: Vec<VirtualAccountId>,
     root: VendorRoot,
-    context: ProductContext,
-    upstream: Upstream,
+    pub context: ProductContext,
+    pub upstream: Upstream,
     router: axum::Router,
     /// When the active node has last heard each instance.
     heard: BTreeMap<InstanceId, u64>,
     serial: u32,
-    runtime: tokio::runtime::Runtime,
-    dir: tempfile::TempDir,
+    pub runtime: tokio::runtime::Runtime,
+    pub dir: tempfile::TempDir,
 }
 
 pub struct Product {
@@ -228,7 +228,7 @@ impl Rig {
     /// The rows of the report "License position" for a day, by the names of the columns.
     pub fn position(&self, at: u64) -> Vec<BTreeMap<String, String>> {
         let state = self.state();
-        let scope = reports::Scope::new(&state, Rights::on_server(Role::SystemAdministrator), None);
+        let scope = reports::Scope::new(&state, Rights::on_server(Role::SystemAdministrator), Some(self.account.0));
         let asked = web::list::Asked::read(&format!("/?format=csv&until={}", Millis(at).day()).parse().unwrap());
         let lists = listing::Lists::new(self.ledger.clone());
         let csv = (reports::Report::named("position").unwrap().table)(&scope, &asked, &lists).csv;
@@ -269,7 +269,9 @@ impl Rig {
         let url = "url=https://server.invalid/SmartTransport";
         let usual = [url, "pid=CAD", &sn, "product_type=CAD", "software_version=2.0", "require_proof=true"];
         let mut setup = Setup::parse(usual.iter().chain(settings).copied()).unwrap();
-        setup.settings.root = Some(RootPin::read(&pki::ca::certificates_pem([self.root.der()])).unwrap());
+        let state = self.state();
+        let account = state.account(state.virtual_account(self.places[place]).unwrap().account).unwrap();
+        setup.settings.root = Some(RootPin::Certificate(account.root().unwrap().to_vec()));
         let core = Core::open_with(None, setup.clone(), self.clocks()).unwrap();
         let product = Product { core, saved: Vec::new(), setup, id: InstanceId(0), heard: 0, authorized: 0 };
         (product, Call::Register { token, new_key: false })

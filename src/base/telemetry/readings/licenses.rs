@@ -77,7 +77,7 @@ pub fn of_licenses(readings: &mut Readings, state: &State) {
 
     let accounts = |value: fn(&Account) -> Option<Millis>| {
         state.accounts().filter_map(move |account| {
-            let labels = vec![("account", account.name.clone())];
+            let labels = with_vendor(vec![("account", account.name.clone())], state, account);
             Some((labels, seconds(value(account)?)))
         })
     };
@@ -109,7 +109,10 @@ fn pools(state: &State, most: usize) -> Vec<(Labels, Counts)> {
             for pool in state.pools(va.id) {
                 let license = state.license(pool.license).map_or("", |license| &license.tag);
                 match pools.len().cmp(&most) {
-                    Ordering::Less => pools.push((labels([&account.name, &va.name, license]), Counts::default())),
+                    Ordering::Less => pools.push((
+                        with_vendor(labels([&account.name, &va.name, license]), state, account),
+                        Counts::default(),
+                    )),
                     Ordering::Equal => pools.push((labels([OTHERS; 3]), Counts::default())),
                     Ordering::Greater => {}
                 }
@@ -120,6 +123,11 @@ fn pools(state: &State, most: usize) -> Vec<(Labels, Counts)> {
         }
     }
     pools
+}
+
+fn with_vendor(mut labels: Labels, state: &State, account: &Account) -> Labels {
+    labels.extend(state.shown_vendor(account.id).map(|name| ("vendor", name.to_owned())));
+    labels
 }
 
 fn labels([account, virtual_account, license]: [&str; 3]) -> Labels {

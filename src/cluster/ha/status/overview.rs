@@ -96,7 +96,7 @@ fn in_mode(mode: Mode, config: &Config, state: &State) -> Facts {
         vip: state.settings().vip.clone(),
         vip_held: false,
         names: state.settings().names(),
-        sync_enabled: !state.settings().central_url.is_empty(),
+        sync_enabled: !state.settings().central_url.is_empty() || state.vendors().any(|vendor| !vendor.url.is_empty()),
         failed_actions: Vec::new(),
         differing: Vec::new(),
         conflict: None,
