@@ -124,6 +124,9 @@ struct Reasoned {
 struct RequestArgs {
     /// Name of the new account.
     name: String,
+    /// The account's vendor. Required if the server has several.
+    #[arg(long, value_name = "NAME")]
+    vendor: Option<String>,
     /// Smart account at central to use.
     #[arg(long, value_name = "NAME")]
     smart_account: String,
@@ -169,6 +172,7 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
                 requested_by: args.requested_by.unwrap_or_default(),
                 code: secret(args.code)?,
                 contact: args.contact,
+                vendor: args.vendor.unwrap_or_default(),
             };
             context.change(&done, request, |c, r| async move { AccountsClient::new(c).request(r).await }).await?;
         }

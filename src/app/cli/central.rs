@@ -18,6 +18,7 @@ mod server;
 mod subscription;
 mod token;
 mod user;
+mod vendor_string;
 mod webhook;
 
 use super::Context;
@@ -85,6 +86,7 @@ enum Command {
     OldLicense(old_license::Args),
     Import(import::Args),
     Webhook(webhook::Args),
+    VendorString(vendor_string::Args),
     Registration(registration::Args),
     Server(server::Args),
     Answer(AnswerArgs),
@@ -178,6 +180,7 @@ async fn dispatch(args: Args, context: &Context) -> Result<(), CliError> {
         Command::Import(args) => import::run(dir, args, format).await,
         Command::Webhook(args) => webhook::run(dir, args, format).await,
         Command::Registration(args) => registration::run(dir, args, format).await,
+        Command::VendorString(args) => vendor_string::run(dir, &args, format),
         Command::Server(args) => server::run(dir, args, format).await,
         Command::User(args) => user::run(dir, args, format).await,
         Command::Token(args) => token::run(dir, args, format).await,

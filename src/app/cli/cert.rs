@@ -192,11 +192,9 @@ async fn set_common_name(name: String, yes: &Yes, context: &Context) -> Result<E
         eprintln!("WARNING: {warning}");
         yes.confirm("Reset the certificate for browsers?")?;
     }
-    let asked = SetSettingRequest { key, value: name.clone() };
+    let asked = SetSettingRequest { key, value: name.clone(), force: false };
     let when = match reply.signed_by() {
-        CertificateSigner::Central => {
-            "It takes effect with the next synchronization of any account: `licraft sync now`."
-        }
+        CertificateSigner::Central => "It takes effect with the next synchronization: `licraft sync now`.",
         _ => {
             "The certificate from the cluster CA already contains it. Central's certificate will contain it after the \
              first synchronization."

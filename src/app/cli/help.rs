@@ -7,7 +7,7 @@ const GROUPS: [(&str, &str); 9] = [
     ("Get started", "demo, init, status"),
     ("Manage licenses", "license, seat, group, report, conversion"),
     ("Connect products", "token, instance, agent"),
-    ("Manage accounts", "account, virtual-account, sync"),
+    ("Manage accounts", "vendor, account, virtual-account, sync"),
     ("Operate a cluster", "ha, node, backup, settings, cert, clock"),
     ("Monitor", "alert, notification, event, check, health, doctor"),
     ("Control access", "user, api-client, admin-identity, audit"),

@@ -48,6 +48,7 @@ mod terminal;
 mod token;
 mod totp;
 mod user;
+mod vendor;
 mod version;
 mod virtual_account;
 
@@ -91,6 +92,7 @@ enum Command {
     /// Show the status of the cluster. Short for `licraft ha status`.
     #[command(after_help = "Examples:\n  licraft status\n  licraft status -o json")]
     Status,
+    Vendor(vendor::Args),
     Account(account::Args),
     #[command(visible_alias = "va")]
     VirtualAccount(virtual_account::Args),
@@ -266,6 +268,7 @@ fn dispatch(cli: Cli) -> Result<ExitCode, CliError> {
         Command::Init(args) => Box::pin(init::run(args, &context)),
         Command::Ha(args) => Box::pin(ha::run(args, &context)),
         Command::Status => Box::pin(ha::status::run(&context)),
+        Command::Vendor(args) => Box::pin(vendor::run(args, &context)),
         Command::Account(args) => Box::pin(account::run(args, &context)),
         Command::VirtualAccount(args) => Box::pin(virtual_account::run(args, &context)),
         Command::Token(args) => Box::pin(token::run(args, &context)),

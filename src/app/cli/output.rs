@@ -7,8 +7,12 @@ use prost::{Message, Name};
 use proto::to_json;
 use serde::ser::{Serialize, SerializeMap, Serializer};
 use serde_json::Value;
+use std::borrow::Cow;
 use std::io::{IsTerminal, Write};
 use std::sync::LazyLock;
+
+/// The key of the vendor in the messages about an account.
+const VENDOR: &str = "vendor";
 
 /// How data is printed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
@@ -128,8 +132,18 @@ pub fn print_list(format: Format, things: &str, rows: &[Row]) {
         Format::Json => print_json(&rows),
         Format::Plain => put(&rows.iter().map(|r| r.plain() + "\n").collect::<String>()),
         Format::Table if rows.is_empty() => put(&format!("No {things}.\n")),
-        Format::Table => put(&format!("{}\n", layout(rows, fit::terminal_width()))),
+        Format::Table => put(&format!("{}\n", layout(&with_vendor(rows), fit::terminal_width()))),
     }
+}
+
+/// Adds the vendor's column if the server has several vendors. Only then do its messages name them.
+fn with_vendor(rows: &[Row]) -> Cow<'_, [Row]> {
+    let mut rows = Cow::Borrowed(rows);
+    if rows.iter().flat_map(|row| &row.cells).any(|(key, value, _)| key == VENDOR && !value.is_null()) {
+        let cells = rows.to_mut().iter_mut().flat_map(|row| &mut row.cells);
+        cells.for_each(|(key, _, is_shown)| *is_shown |= key == VENDOR);
+    }
+    rows
 }
 
 /// Prints one object. The table format has one line for each value.
@@ -152,6 +166,7 @@ fn lines(key: &str, value: &Value) -> Vec<(String, String)> {
         Value::Object(inside) => {
             inside.iter().flat_map(|(name, value)| lines(&format!("{key} {name}"), value)).collect()
         }
+        Value::Null if key == VENDOR => Vec::new(),
         value => vec![(heading(key) + ":", cell_text(key, value))],
     }
 }

@@ -2,6 +2,7 @@
 
 use super::Context;
 use super::error::CliError;
+use super::terminal::Yes;
 use calls::settings::Input;
 use clap::Subcommand;
 use proto::admin::settings_client::SettingsClient;
@@ -36,6 +37,8 @@ enum Verb {
         key: String,
         /// New value. '' clears the setting; @FILE reads the value from a file.
         value: String,
+        #[command(flatten)]
+        yes: Yes,
     },
 }
 
@@ -73,10 +76,13 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
             let reply = context.call(asked, |c, r| async move { SettingsClient::new(c).list(r).await }).await?;
             context.list("settings", &reply.settings, COLUMNS);
         }
-        Verb::Set { key, value } => {
+        Verb::Set { key, value, yes } => {
             let value = given(&key, value)?;
-            let asked = SetSettingRequest { key, value };
-            let setting = context.call(asked, |c, r| async move { SettingsClient::new(c).set(r).await }).await?;
+            let change = async |force: bool| {
+                let asked = SetSettingRequest { key: key.clone(), value: value.clone(), force };
+                context.call(asked, |c, r| async move { SettingsClient::new(c).set(r).await }).await
+            };
+            let setting = super::vendor::confirmed(&yes, change).await?;
             // Print the value as the server shows it. For the vendor root, this is its fingerprint,
             // which the user should compare.
             let shown = match setting.value.as_str() {

@@ -11,6 +11,7 @@ use proto::admin::{
     AccountRef, AccountStatus, ExportRequestReply, ImportResponseRequest, ListAccountsRequest,
     ListSynchronizationsRequest, ScheduleRequest, SyncEvery, Synchronization,
 };
+use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::Write;
 use std::path::{Path, PathBuf};
@@ -170,7 +171,7 @@ fn print(accounts: &[Synchronization], columns: &[&str], changed: bool, context:
     }
 }
 
-/// An account that fails does not keep the others from their turn.
+/// An account that fails does not keep the others from their turn, and a slow central delays only its own accounts.
 async fn now(of: Of, context: &Context) -> Result<ExitCode, CliError> {
     let mut accounts = Vec::new();
     if of.account.is_none() {
@@ -179,17 +180,25 @@ async fn now(of: Of, context: &Context) -> Result<ExitCode, CliError> {
         accounts.extend(all.into_iter().filter(|account| account.status() == AccountStatus::Active));
     }
     let client = context.client().await?;
-    let synchronize = async |of: Of| {
-        let _spinner = Spinner::new("synchronizing");
-        client.call(AccountRef::from(of), |c, r| async move { SyncClient::new(c).now(r).await }).await
-    };
+    let spinner = Spinner::new("synchronizing");
+    let synchronize =
+        async |of: Of| client.call(AccountRef::from(of), |c, r| async move { SyncClient::new(c).now(r).await }).await;
     if accounts.is_empty() {
-        print(&[synchronize(of).await?], COLUMNS, true, context);
+        let row = synchronize(of).await?;
+        drop(spinner);
+        print(&[row], COLUMNS, true, context);
         return Ok(ExitCode::SUCCESS);
     }
     let (several, mut done, mut failed) = (accounts.len() > 1, Vec::new(), None);
-    for account in accounts {
-        match synchronize(Of { account: Some(format!("id:{}", account.id)) }).await {
+    let turns: BTreeMap<_, _> = accounts.iter().map(|account| (&account.vendor, tokio::sync::Mutex::new(()))).collect();
+    let results = futures::future::join_all(accounts.iter().map(async |account| {
+        let _turn = turns[&account.vendor].lock().await;
+        synchronize(Of { account: Some(format!("id:{}", account.id)) }).await
+    }));
+    let results = results.await;
+    drop(spinner);
+    for (account, result) in accounts.iter().zip(results) {
+        match result {
             Ok(row) => done.push(row),
             Err(error) if several => {
                 eprintln!("{}: {error}", account.name);

@@ -5,11 +5,14 @@ use super::error::CliError;
 use super::output::{Format, Row, print_one, put};
 use super::place::Place;
 use super::terminal::Yes;
-use clap::Subcommand;
 use clap::builder::NonEmptyStringValueParser;
+use clap::{ArgGroup, Subcommand};
 use license::TOKEN_USES;
+use proto::admin::token_limits_client::TokenLimitsClient;
 use proto::admin::tokens_client::TokensClient;
-use proto::admin::{CreateTokenRequest, ListTokensRequest, TokenRef, VirtualAccountRef};
+use proto::admin::{
+    CreateTokenReply, CreateTokenRequest, ExtendTokenRequest, ListTokensRequest, TokenRef, VirtualAccountRef,
+};
 use std::process::ExitCode;
 
 /// Manage the tokens that products register with.
@@ -17,6 +20,7 @@ use std::process::ExitCode;
 #[command(after_help = "Examples:
   licraft token create --account TEST --description 'branch routers' --max-uses 20
   licraft token list
+  licraft token extend 42 --no-expiry
   licraft token revoke 42")]
 pub struct Args {
     #[command(subcommand)]
@@ -29,8 +33,8 @@ enum Verb {
     #[command(after_help = "Examples:
   licraft token create --account TEST --virtual-account Lab --expires-days 7
   TOKEN=$(licraft token create --account TEST -o plain | cut -f2)
-  export LICRAFT_CONNECTION=$(licraft token create --account TEST -o json | jq -r .connection)
-  licraft token create --account TEST --ephemeral --max-uses 500
+  export LICRAFT_CONNECTION=$(licraft token create --no-expiry -o json | jq -r .connection)
+  licraft token create --account TEST --ephemeral --no-expiry --max-uses 500
   licraft token create --account TEST --replace FOC2133X0AB")]
     Create(CreateArgs),
     /// List tokens.
@@ -42,6 +46,11 @@ enum Verb {
         #[arg(long)]
         reveal: bool,
     },
+    /// Extend a token, even if it has expired or is used up. Its connection string stays the same.
+    #[command(after_help = "Examples:
+  licraft token extend 42 --expires-days 365
+  licraft token extend 42 --no-expiry --max-uses 0")]
+    Extend(ExtendArgs),
     /// Revoke a token. Products that have registered with it stay registered.
     #[command(after_help = "Examples:\n  licraft token revoke 42 --yes")]
     Revoke {
@@ -62,6 +71,9 @@ struct CreateArgs {
     /// Number of days the token is valid.
     #[arg(long, value_name = "DAYS", default_value_t = 30, value_parser = clap::value_parser!(u64).range(1..=365))]
     expires_days: u64,
+    /// Keep the token valid until it is revoked, for a connection string that you deploy.
+    #[arg(long, conflicts_with = "expires_days")]
+    no_expiry: bool,
     /// Maximum number of uses; 0: no limit.
     #[arg(long, value_name = "N", default_value_t = TOKEN_USES)]
     max_uses: u64,
@@ -81,6 +93,24 @@ struct CreateArgs {
     /// Assign the token's products to this group. The user and host name that they send match no other group.
     #[arg(long, value_name = "NAME", value_parser = NonEmptyStringValueParser::new())]
     group: Option<String>,
+}
+
+#[derive(clap::Args, Debug)]
+#[command(group(ArgGroup::new("limits").required(true).multiple(true)))]
+struct ExtendArgs {
+    /// ID of the token.
+    id: u64,
+    /// Number of days from now that the token is valid.
+    #[arg(long, value_name = "DAYS", group = "limits", value_parser = clap::value_parser!(u64).range(1..=365))]
+    expires_days: Option<u64>,
+    /// Keep the token valid until it is revoked.
+    #[arg(long, group = "limits", conflicts_with = "expires_days")]
+    no_expiry: bool,
+    /// Maximum number of uses, including those so far; 0: no limit.
+    #[arg(long, value_name = "N", group = "limits")]
+    max_uses: Option<u64>,
+    #[command(flatten)]
+    _yes: Yes,
 }
 
 /// The last column is shown only on request.
@@ -109,6 +139,13 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
             let columns = if reveal { COLUMNS } else { &COLUMNS[..COLUMNS.len() - 1] };
             context.list("tokens", &reply.await?.tokens, &[columns, &["ephemeral", "user", "group"]].concat());
         }
+        Verb::Extend(ExtendArgs { id, expires_days, no_expiry, max_uses, .. }) => {
+            let request = ExtendTokenRequest { id, expires_days, no_expiry, max_uses, ..Default::default() };
+            let token = context.call(request, |c, r| async move { TokenLimitsClient::new(c).extend(r).await }).await?;
+            let expires = token.expires.as_ref().and_then(proto::millis).map_or("never".into(), license::Millis::day);
+            let uses = if token.max_uses == 0 { "no limit".into() } else { token.max_uses.to_string() };
+            context.done(&format!("Token {id} was extended. Expires: {expires}. Maximum uses: {uses}."), &token);
+        }
         Verb::Revoke { id, yes } => {
             yes.confirm(&format!("Revoke token {id}?"))?;
             let (done, asked) = (format!("Token {id} was revoked."), TokenRef { id, ..Default::default() });
@@ -124,7 +161,8 @@ async fn create(args: CreateArgs, context: &Context) -> Result<(), CliError> {
         account,
         virtual_account,
         description: args.description,
-        expires_days: Some(args.expires_days),
+        expires_days: (!args.no_expiry).then_some(args.expires_days),
+        no_expiry: args.no_expiry,
         max_uses: Some(args.max_uses),
         export_controlled: args.export_controlled,
         replaces: args.replace.unwrap_or_default(),
@@ -138,11 +176,16 @@ async fn create(args: CreateArgs, context: &Context) -> Result<(), CliError> {
 /// Creates the token, and prints the line that registers a product.
 pub async fn issue(asked: CreateTokenRequest, context: &Context) -> Result<(), CliError> {
     let ephemeral = asked.ephemeral;
+    let no_expiry = asked.no_expiry;
     let fixes_holder = !asked.user.is_empty() || !asked.group.is_empty();
     let mut made = context.call(asked, |c, r| async move { TokensClient::new(c).create(r).await }).await?;
     // An older server ignores these fields.
-    if ephemeral && !made.ephemeral || fixes_holder && !made.fixes_holder {
-        let what = if fixes_holder { "a fixed user or group" } else { "jobs" };
+    let ignored = [
+        (fixes_holder && !made.fixes_holder, "a fixed user or group"),
+        (ephemeral && !made.ephemeral, "jobs"),
+        (no_expiry && made.expires.is_some(), "a token without an expiry"),
+    ];
+    if let Some((_, what)) = ignored.into_iter().find(|(is_ignored, _)| *is_ignored) {
         let asked = TokenRef { id: made.id, ..Default::default() };
         context.call(asked, |c, r| async move { TokensClient::new(c).revoke(r).await }).await?;
         return Err(
@@ -154,15 +197,32 @@ pub async fn issue(asked: CreateTokenRequest, context: &Context) -> Result<(), C
     }
     match context.format {
         Format::Table => {
-            // Scripts run standard output as a command, and their standard error may be a log that must not get the token.
-            if has_one_output() {
-                eprintln!("Connection string for products and SDKs:\nLICRAFT_CONNECTION={}\n", made.connection);
-            }
+            describe(&made);
             put(&format!("{}\n", made.register));
         }
         format => print_one(format, &Row::of(&made, &["id", "token", "expires", "url", "ca", "register"])),
     }
     Ok(())
+}
+
+/// Writes to standard error, because scripts run standard output as a command.
+fn describe(made: &CreateTokenReply) {
+    // An older server does not send these fields.
+    let plain = agent::ConnectionString::VARIABLE;
+    let variable = if made.variable.is_empty() { plain } else { &made.variable };
+    if !made.limits.is_empty() {
+        eprintln!("Token {} {}.", made.id, made.limits);
+        if made.expires.is_some() {
+            eprintln!("To deploy it for longer, run `licraft token extend {} --no-expiry`.", made.id);
+        }
+    }
+    // The standard error of a script may be a log that must not get the token.
+    if has_one_output() {
+        eprintln!("Connection string for products and SDKs:\n{variable}={}\n", made.connection);
+        if variable != plain {
+            eprintln!("If the product does not find this variable, set {plain} instead.\n");
+        }
+    }
 }
 
 /// Whether standard output and standard error are the same terminal, pipe or file.

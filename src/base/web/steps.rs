@@ -37,6 +37,7 @@ const STEPS: &[(&[&str], Step)] = &[
     (&["settings"], Page("Settings", "/settings")),
     (&["sync"], Page("Synchronization", "/synchronization")),
     (&["token", "virtual-account"], Page("Inventory", "/inventory")),
+    (&["vendor"], Page("Vendors", "/vendors")),
     (&["user totp"], Page("Two-factor authentication", "/two-factor")),
     (&["user"], Page("Users", "/users")),
     (&["init", "node", "ha", "backup", "audit", "agent", "central", "--"], Terminal),

@@ -5,6 +5,7 @@ mod build_info;
 mod caller;
 mod condition;
 mod directory;
+pub mod expiry;
 mod jobs;
 mod roles;
 mod route;
@@ -26,8 +27,8 @@ pub use route::{Forwarder, Route};
 pub use service::{Parts, Service};
 pub use services::licenses::policy;
 pub use services::{
-    api_client_message, backup_data, backup_name, event_message, manifest_message, user_message,
-    virtual_account_message,
+    VENDOR_IN_USE, api_client_message, backup_data, backup_name, event_message, manifest_message, read_vendor_string,
+    user_message, virtual_account_message,
 };
 pub use sync_control::{Imported, SyncControl};
 pub use view::View;

@@ -40,8 +40,10 @@ use proto::admin::seat_rules_server::SeatRulesServer;
 use proto::admin::seats_server::SeatsServer;
 use proto::admin::settings_server::SettingsServer;
 use proto::admin::sync_server::SyncServer;
+use proto::admin::token_limits_server::TokenLimitsServer;
 use proto::admin::tokens_server::TokensServer;
 use proto::admin::users_server::UsersServer;
+use proto::admin::vendors_server::VendorsServer;
 use proto::admin::virtual_accounts_server::VirtualAccountsServer;
 use proto::admin::waiters_server::WaitersServer;
 use std::sync::{Arc, LazyLock};
@@ -133,6 +135,8 @@ impl Service {
             .add_service(AccountsServer::new(self.clone()))
             .add_service(VirtualAccountsServer::new(self.clone()))
             .add_service(TokensServer::new(self.clone()))
+            .add_service(TokenLimitsServer::new(self.clone()))
+            .add_service(VendorsServer::new(self.clone()))
             .add_service(LicensesServer::new(self.clone()))
             .add_service(SeatsServer::new(self.clone()))
             .add_service(WaitersServer::new(self.clone()))

@@ -9,15 +9,23 @@ use operations::{FailoverTiming, PairMode, Seconds, Upgrade};
 use std::net::IpAddr;
 use upstream::VendorRoot;
 
+pub const CENTRAL_URL: Setting = setting(
+    "central-url",
+    "Central URL",
+    Input::Text,
+    "",
+    "URL of the first vendor's central; empty if you only exchange files",
+);
+
 /// The settings by group.
 #[rustfmt::skip]
 pub const GROUPS: [(&str, &[Setting]); 11] = {
     use Input::{Certificates, Elsewhere, Lines, Number, OneOf, Text};
     [
         ("Central", &[
-            setting("central-url", "Central URL", Text, "", "URL of central; empty if you only exchange files"),
+            CENTRAL_URL,
             setting("vendor-root", "Vendor root certificate", Certificates, "",
-                "a PEM file from your vendor, shown as its SHA-256 fingerprint"),
+                "a PEM file from the first vendor, shown as its SHA-256 fingerprint"),
         ]),
         OUTGOING,
         ("Addresses", &[

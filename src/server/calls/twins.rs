@@ -7,7 +7,9 @@ use net::{AdminError, Kind};
 
 pub(crate) fn check(state: &State, command: &Command) -> Result<(), AdminError> {
     let checked = match command {
-        Command::RequestAccount(request) => distinct("account", &request.name, state.accounts().map(|one| &one.name)),
+        Command::RequestAccount(request) | Command::RequestVendorAccount { request, .. } => {
+            distinct("account", &request.name, state.accounts().map(|one| &one.name))
+        }
         Command::CreateVirtualAccount { account, name } => {
             distinct("virtual account", name, state.virtual_accounts(*account).map(|one| &one.name))
         }
@@ -26,6 +28,9 @@ pub(crate) fn check(state: &State, command: &Command) -> Result<(), AdminError> 
         Command::CreateAdminIdentity { name, .. } => {
             let live = state.admin_identities().filter(|one| one.live(state.now()));
             distinct("admin identity", name, live.map(|one| &one.name))
+        }
+        Command::SetVendor { vendor, name, .. } => {
+            distinct("vendor", name, state.vendors().filter(|one| Some(one.id) != *vendor).map(|one| one.name))
         }
         Command::SetReceiver { receiver } => {
             distinct("receiver", &receiver.name, state.receivers().map(|one| &one.name))

@@ -213,8 +213,13 @@ pub fn account_name(state: &State, id: Option<AccountId>) -> String {
     id.and_then(|id| state.account(id)).map(|a| a.name.clone()).unwrap_or_default()
 }
 
+/// See [`State::shown_vendor`].
+pub fn vendor_name(state: &State, account: impl Into<Option<AccountId>>) -> Option<String> {
+    state.shown_vendor(account.into()?).map(str::to_owned)
+}
+
 /// A text like an id is always an id. Otherwise, a record could have the id of another one as its name.
-fn id(name: &str) -> Option<u64> {
+pub(crate) fn id(name: &str) -> Option<u64> {
     name.strip_prefix("id:")?.parse().ok()
 }
 

@@ -48,6 +48,7 @@ const ENTRIES: &[Entry] = &[
     administration("/high-availability", "High Availability", "cluster", Action::Look),
     Entry { server: false, ..administration("/accounts", "Accounts", "building", Action::Look) },
     Entry { server: false, ..administration("/synchronization", "Synchronization", "cycle", Action::Look) },
+    administration("/vendors", "Vendors", "", Action::Look),
     administration("/users", "Users", "person", Action::ManageUsers),
     administration("/security", "Security", "shield", Action::Look),
     administration("/notices", "Notifications", "", Action::ManageSettings),
@@ -69,8 +70,13 @@ const TABS: &[&[(&str, &str)]] = &[
         ("/event-log", "Event Log"),
     ],
     &[("/seats", "Seats and Queue"), ("/groups", "Groups")],
-    &[("/alerts", "Open"), ("/alerts/history", "History")],
-    &[("/accounts", "Accounts"), ("/accounts/requests", "Account Requests"), ("/accounts/log", "Event Log")],
+    &[("/alerts", "Open"), ("/alerts/history", "History"), ("/alerts/expiry", "Expiry Dates")],
+    &[
+        ("/accounts", "Accounts"),
+        ("/accounts/requests", "Account Requests"),
+        ("/vendors", "Vendors"),
+        ("/accounts/log", "Event Log"),
+    ],
     &[("/high-availability", "Host"), ("/high-availability/log", "Event Logs")],
     &[("/administration", "Status"), ("/network", "Network"), ("/support", "Support Center")],
     &[

@@ -16,6 +16,7 @@ mod keyring;
 mod leases;
 mod pools;
 mod queue;
+mod rejections;
 mod reports;
 mod request;
 mod service;

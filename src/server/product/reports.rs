@@ -34,7 +34,11 @@ impl Service {
         if let Err(problem) = self.check_clock(payload) {
             return ask.refuse_problem(&problem);
         }
+        let token_hash = report.token_hash;
         let outcome = self.propose("product", Command::Report(Box::new(report))).await?;
+        if let Some(token_hash) = &token_hash {
+            self.note_rejection(&outcome, token_hash, &udi.pid, source).await;
+        }
         if outcome != Outcome::Done {
             return ask.refuse_or_fail(outcome);
         }

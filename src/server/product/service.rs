@@ -40,7 +40,7 @@ const REGISTRATION_RETRY_MS: u64 = 2_000;
 pub(super) struct Service {
     pub(super) context: ProductContext,
     pub(super) keyring: Keyring,
-    limiter: Limiter,
+    pub(super) limiter: Limiter,
     /// Apart from `limiter`, so that polling does not keep the products of a host from registering.
     pub(super) pool_queries: Limiter,
     registrations: Semaphore,
@@ -207,6 +207,7 @@ impl Service {
             Ok(registration) => respell_registration(&self.context.ledger.state(), account, registration),
             Err(problem) => return ask.refuse_problem(&problem),
         };
+        let product = registration.host_name.clone().unwrap_or_else(|| registration.udi.pid.to_string());
         let command = Command::Register {
             token_hash,
             udi: registration.udi,
@@ -218,6 +219,7 @@ impl Service {
             former_key: registration.former_key,
         };
         let outcome = self.propose("product", command).await?;
+        self.note_rejection(&outcome, &token_hash, &product, source).await;
         self.registered(&ask, outcome, &envelope.key)
     }
 

@@ -22,7 +22,7 @@ pub const BY_PEOPLE: &str = "people";
 /// The kinds of entries: a stable name, a title, and how the names of their events and actions begin. The first match
 /// counts.
 const KINDS: [(&str, &str, &[&str]); 13] = [
-    ("refusal", "Refusals", &["license-refused"]),
+    ("refusal", "Refusals", &["license-refused", "token-rejected"]),
     ("license", "Licenses", &["license-", "terms-", "seat", "conversion-"]),
     ("usage", "Usage", &["usage-", "report-", "first-report"]),
     ("instance", "Product instances", &["instance-"]),
@@ -32,7 +32,7 @@ const KINDS: [(&str, &str, &[&str]); 13] = [
     ("account", "Accounts", &["account-"]),
     ("user", "Users", &["user-", "api-client-", "admin-identity-"]),
     ("sign-in", "Sign-ins", &["session-", "sign-in-", "access-token-"]),
-    ("settings", "Settings", &["settings-", "receiver-"]),
+    ("settings", "Settings", &["settings-", "receiver-", "vendor-"]),
     ("alert", "Alerts", &["alert-"]),
     ("cluster", "Cluster", &[""]),
 ];

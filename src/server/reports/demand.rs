@@ -1,7 +1,9 @@
 //! Who needs a license and does not have it: denied products, and waiters.
 
 use super::{Scope, links};
-use license::{Denial, InstanceId, License, Millis, SeatRule, State, Subject, UnmetDemand, VirtualAccount};
+use license::{
+    Denial, InstanceId, License, Millis, SeatRule, State, Subject, Token, TokenRejection, UnmetDemand, VirtualAccount,
+};
 use web::cell::{Cell, link, prose};
 use web::cells;
 use web::list::Asked;
@@ -92,6 +94,15 @@ impl<'a> Demand<'a> {
     }
 }
 
+/// A rejection with its token, and the token's virtual account.
+pub type Rejected<'a> = (&'a VirtualAccount, &'a Token, &'a TokenRejection);
+
+/// The products that tokens of these virtual accounts have lately rejected.
+pub fn rejections<'a>(state: &'a State, vas: impl IntoIterator<Item = &'a VirtualAccount>) -> Vec<Rejected<'a>> {
+    let tokens = vas.into_iter().flat_map(|va| state.tokens(va.id).map(move |token| (va, token)));
+    tokens.flat_map(|(va, token)| token.standing_rejections(state.now()).map(move |one| (va, token, one))).collect()
+}
+
 /// How many licenses the denied products of a scope need, with those of unknown tags.
 #[must_use]
 pub fn denied(scope: &Scope<'_>) -> u64 {
@@ -102,7 +113,10 @@ pub fn denied(scope: &Scope<'_>) -> u64 {
 
 pub(crate) fn report(scope: &Scope<'_>, asked: &Asked) -> Table {
     let all = Demand::all(scope.state, scope.vas.iter().map(|(_, va)| *va));
-    Table::of(asked, COLUMNS, all.iter().map(|demand| demand.cells(scope)))
+    let rejected = rejections(scope.state, scope.vas.iter().map(|(_, va)| *va)).into_iter().map(|(va, token, one)| {
+        cells![&one.requester, "", "", scope.va_link(va), "", Time(one.at), token.rejection_text(one.reason)]
+    });
+    Table::of(asked, COLUMNS, all.iter().map(|demand| demand.cells(scope)).chain(rejected))
         .search("License, product or user")
         .empty("No products have unmet demand.")
 }

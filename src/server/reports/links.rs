@@ -23,7 +23,13 @@ impl Scope<'_> {
     #[must_use]
     pub fn va_link(&self, va: &VirtualAccount) -> Cell {
         let account = self.state.account(va.account).map_or("", |account| &account.name);
-        link(format!("{account} / {}", va.name), format!("/inventory/{}", va.id))
+        link(format!("{account} / {}", va.name), format!("/inventory/{}", va.id)).and(self.vendor(va.account))
+    }
+
+    /// What follows the name of an account if there are several vendors.
+    #[must_use]
+    pub fn vendor(&self, account: AccountId) -> Cell {
+        Cell::from(self.state.shown_vendor(account).map(|name| format!("({name})"))).class("mute")
     }
 
     /// The same by the names in a message.
@@ -41,7 +47,7 @@ impl Scope<'_> {
         if let Some(deleted) = id.and_then(|id| self.state.deleted(id.0)) {
             return format!("{} (deleted)", deleted.name).into();
         }
-        id.and_then(|id| self.account(id)).map(|(name, href)| link(name, href)).into()
+        id.and_then(|id| self.account(id).map(|(name, href)| link(name, href).and(self.vendor(id)))).into()
     }
 
     pub(crate) fn account(&self, id: AccountId) -> Option<Named> {

@@ -10,9 +10,10 @@ use input::shell::word;
 use pki::registration::RegistrationCode;
 use proto::admin::accounts_client::AccountsClient;
 use proto::admin::sync_client::SyncClient;
+use proto::admin::vendors_client::VendorsClient;
 use proto::admin::{
-    Account, AccountRef, AccountStatus, CreateTokenRequest, ListAccountsRequest, RequestAccountRequest,
-    ScheduleRequest, SyncEvery,
+    Account, AccountRef, AccountStatus, CreateTokenRequest, ListAccountsRequest, ListVendorsRequest,
+    RequestAccountRequest, ScheduleRequest, SyncEvery,
 };
 use std::path::Path;
 
@@ -58,8 +59,12 @@ pub async fn run(dir: &Path, args: Args, context: &Context) -> Result<(), CliErr
     let (smart, va) = (&customer.name, place.virtual_account.clone().unwrap_or_default());
     let asked = ListAccountsRequest { search: smart.clone(), ..Default::default() };
     let known = context.call(asked, |c, r| async move { AccountsClient::new(c).list(r).await }).await?.accounts;
+    let vendor = own_vendor(dir, context).await?;
     let own = |account: &Account| {
-        account.smart_account == *smart && account.virtual_account == va && account.status() != AccountStatus::Rejected
+        account.vendor == vendor
+            && account.smart_account == *smart
+            && account.virtual_account == va
+            && account.status() != AccountStatus::Rejected
     };
     let account = match (known.into_iter().find(own), &place.server) {
         (Some(account), _) => account,
@@ -70,7 +75,7 @@ pub async fn run(dir: &Path, args: Args, context: &Context) -> Result<(), CliErr
         }
         (None, None) => {
             let name = if customer.accounts.len() > 1 { format!("{smart} - {va}") } else { smart.clone() };
-            request(dir, args.account.unwrap_or(name), (smart, &va), context).await?
+            request(dir, args.account.unwrap_or(name), (smart, &va), vendor.unwrap_or_default(), context).await?
         }
     };
     connect(&account, context).await?;
@@ -84,6 +89,25 @@ pub async fn run(dir: &Path, args: Args, context: &Context) -> Result<(), CliErr
         ..Default::default()
     };
     token::issue(asked, context).await
+}
+
+/// The name that the cluster has for this central's vendor. `None` unless it has several vendors.
+async fn own_vendor(dir: &Path, context: &Context) -> Result<Option<String>, CliError> {
+    let list = |c, r| async move {
+        match VendorsClient::new(c).list(r).await {
+            // An older cluster has only one vendor.
+            Err(status) if status.code() == tonic::Code::Unimplemented => Ok(tonic::Response::new(Default::default())),
+            listed => listed,
+        }
+    };
+    let vendors = context.call(ListVendorsRequest::default(), list).await?.vendors;
+    if vendors.len() <= 1 {
+        return Ok(None);
+    }
+    let fingerprint = pki::ca::fingerprint(&super::vendor_string::root(dir)?);
+    let own = vendors.into_iter().find(|vendor| vendor.fingerprint == fingerprint);
+    let unknown = || CliError::failed("the cluster does not know this central").hint("run `licraft vendor add STRING`");
+    Ok(Some(own.ok_or_else(unknown)?.name))
 }
 
 fn choose<'a>(customer: &'a Customer, wanted: Option<&str>) -> Result<&'a AccountRow, CliError> {
@@ -103,7 +127,13 @@ fn choose<'a>(customer: &'a Customer, wanted: Option<&str>) -> Result<&'a Accoun
 }
 
 /// Creates a code at central, and with it the account on the cluster.
-async fn request(dir: &Path, name: String, (smart, va): (&str, &str), context: &Context) -> Result<Account, CliError> {
+async fn request(
+    dir: &Path,
+    name: String,
+    (smart, va): (&str, &str),
+    vendor: String,
+    context: &Context,
+) -> Result<Account, CliError> {
     let code = RegistrationCode::generate();
     let (smart_account, virtual_account, key) = (smart.to_owned(), va.to_owned(), Digest(code.key().0));
     ask(
@@ -112,8 +142,14 @@ async fn request(dir: &Path, name: String, (smart, va): (&str, &str), context: &
     )
     .await?;
     let (smart_account, virtual_account) = (smart.to_owned(), va.to_owned());
-    let asked =
-        RequestAccountRequest { name, smart_account, virtual_account, code: code.to_string(), ..Default::default() };
+    let asked = RequestAccountRequest {
+        name,
+        smart_account,
+        virtual_account,
+        vendor,
+        code: code.to_string(),
+        ..Default::default()
+    };
     // After an error the code stays: the cluster may have taken the request, and nobody else knows the code.
     let made = context.call(asked, |c, r| async move { AccountsClient::new(c).request(r).await }).await;
     made.map_err(|error| match error.hint.is_empty() {

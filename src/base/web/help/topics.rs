@@ -9,6 +9,7 @@ pub const NODE: Topics = &[
     ("/activity", "pages.md#common-tasks"),
     ("/administration", "monitoring.md"),
     ("/alerts", "reference/alerts.md"),
+    ("/alerts/expiry", "certificates.md#expiry-and-renewal"),
     ("/api-toolkit", "api.md"),
     ("/backups", "backup.md"),
     ("/conversions", "offline.md#convert-to-smart-licensing"),
@@ -41,6 +42,7 @@ pub const NODE: Topics = &[
     ("/two-factor", "users.md#two-factor-authentication"),
     ("/usage-reports", "offline.md#usage-reports-sl-using-policy"),
     ("/users", "users.md"),
+    ("/vendors", "vendors.md"),
 ];
 
 pub const CENTRAL: Topics = &[

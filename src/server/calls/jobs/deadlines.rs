@@ -1,7 +1,9 @@
-//! The alerts for accounts that need a synchronization before a date.
+//! The alerts for what expires, for rejected tokens, and for accounts that need a synchronization before a date.
 
+use crate::expiry::{Expiry, tokens};
 use crate::service::Service;
-use license::{AccountId, Alert, Digest32, MAX_RAISED_ALERTS, Millis, State};
+use license::{AccountId, Alert, AlertKind, Digest32, MAX_RAISED_ALERTS, Millis, State};
+use std::cmp::Reverse;
 use std::collections::HashMap;
 use upstream::Deadlines;
 
@@ -13,29 +15,39 @@ impl Service {
         let mut decoded = Decoded::new();
         loop {
             self.next_turn().await;
-            if !self.state().has_deadline_alerts() {
-                continue;
-            }
-            let mut alerts = wanted(&self.state(), self.now(), &mut decoded);
-            for kind in Deadlines::ALERT_KINDS {
+            let mut alerts = self.deadline_alerts(&mut decoded);
+            for kind in Deadlines::ALERT_KINDS.into_iter().chain(Expiry::ALERT_KINDS).chain([AlertKind::TokenRejected])
+            {
                 let of_kind = alerts.extract_if(.., |alert| alert.key.kind == kind).collect();
                 self.keep_alerts(kind, of_kind).await;
             }
         }
     }
+
+    fn deadline_alerts(&self, decoded: &mut Decoded) -> Vec<Alert> {
+        let state = self.state();
+        let now = state.time(self.now());
+        let mut alerts = of_accounts(&state, now, decoded);
+        alerts.extend(self.expiry_alerts(&state, now));
+        alerts.extend(state.all_tokens().filter_map(|token| tokens::rejection_alert(&state, token, now)));
+        alerts.retain(|alert| alert.key.kind.data_version() <= state.data_version());
+        // A script may create many tokens. They must not crowd out the rest.
+        let is_of_token = |alert: &Alert| matches!(alert.key.kind, AlertKind::TokenExpiring | AlertKind::TokenRejected);
+        alerts.sort_by_key(|alert| (is_of_token(alert), Reverse(alert.severity), alert.due));
+        // Thresholds and denials take three quarters, and the cluster needs the rest.
+        alerts.truncate(MAX_RAISED_ALERTS / 8);
+        alerts
+    }
 }
 
-fn wanted(state: &State, wall: Millis, decoded: &mut Decoded) -> Vec<Alert> {
+fn of_accounts(state: &State, now: Millis, decoded: &mut Decoded) -> Vec<Alert> {
     decoded
         .retain(|(id, response), _| state.account(*id).is_some_and(|account| account.sync.last_response == *response));
     let mut alerts = Vec::new();
     for account in state.accounts() {
         let entry = decoded.entry((account.id, account.sync.last_response));
         let deadlines = entry.or_insert_with(|| Deadlines::of_account(state, account));
-        alerts.extend(deadlines.alerts(state, account, state.time(wall)));
+        alerts.extend(deadlines.alerts(state, account, now));
     }
-    alerts.sort_by_key(|alert| alert.due);
-    // Thresholds and denials take three quarters, and the cluster needs the rest.
-    alerts.truncate(MAX_RAISED_ALERTS / 8);
     alerts
 }

@@ -71,7 +71,8 @@ pub(crate) fn message(state: &State, r#type: &'static str, id: &str, at: Millis)
 }
 
 fn of_alert(state: &State, Notice { seq, at, alert, cleared }: &Notice) -> Message {
-    let about = format!("{}: {}", alert.key.kind.title(), alert.key.source);
+    let mut about = format!("{}: {}", alert.key.kind.title(), alert.key.source);
+    about.extend(alert.account.and_then(|id| state.shown_vendor(id)).map(|vendor| format!(" ({vendor})")));
     let (r#type, subject, text) = match cleared {
         true => ("alert.cleared", format!("Cleared: {about}"), format!("This alert has cleared: {about}.")),
         false => ("alert.raised", about, format!("{}. {}", alert.message.trim_end_matches('.'), alert.action)),

@@ -3,8 +3,8 @@
 use super::{gone, page, usually_by};
 use crate::Permit;
 use crate::service::{Call, Service};
-use crate::view::{View, account_name};
-use license::{AccountId, AccountRequest, Action, Command, Finding, Place, State, VirtualAccountId};
+use crate::view::{View, account_name, vendor_name};
+use license::{AccountId, AccountRequest, Action, Command, Finding, Place, State, VendorId, VirtualAccountId};
 use net::{AdminError, Kind};
 use pki::registration::RegistrationCode;
 use proto::admin::*;
@@ -29,13 +29,21 @@ impl proto::calls::Accounts for Service {
 
     async fn request(&self, request: Request<RequestAccountRequest>) -> Result<Account, AdminError> {
         let (call, asked) = Call::split(request)?;
-        let RequestAccountRequest { name, smart_account, virtual_account, requested_by, code, contact } = asked;
+        let RequestAccountRequest { name, smart_account, virtual_account, requested_by, code, contact, vendor } = asked;
         let requested_by = if requested_by.is_empty() { call.caller.actor.clone() } else { requested_by };
         let command = |view: View<'_>| {
             let permit = view.permit(Action::ManageAccounts, Place::Server)?;
             let code = if code.trim().is_empty() { None } else { Some(self.sealed_code(&code)?) };
             let request = AccountRequest { name, requested_by, smart_account, virtual_account, code, contact };
-            Ok((permit, Command::RequestAccount(request)))
+            // The first account can be requested before its vendor is known.
+            let has_vendor = !vendor.is_empty() || view.state.vendors().next().is_some();
+            let command = match has_vendor.then(|| super::vendors::find(view.state, &vendor)).transpose()? {
+                Some(vendor) if vendor.id != VendorId::FIRST => {
+                    Command::RequestVendorAccount { vendor: vendor.id, request }
+                }
+                _ => Command::RequestAccount(request),
+            };
+            Ok((permit, command))
         };
         let id = self.change(&call, command).await?;
         self.account(Some(AccountId(id)))
@@ -72,7 +80,7 @@ impl proto::calls::Accounts for Service {
         };
         self.change(&call, command).await?;
         let (id, permit) = managed(call.view(&self.state()), &account)?;
-        let is_online = !self.state().settings().central_url.is_empty();
+        let is_online = !self.state().central_url(id).is_empty();
         match self.account(Some(id))?.status() {
             AccountStatus::Approved => self.sync(&permit).approve(id, &call.caller.actor).await?,
             AccountStatus::Active | AccountStatus::Inactive if is_online => {
@@ -194,6 +202,7 @@ fn message(state: &State, account: &license::Account) -> Account {
         synchronization_status: synchronization_status(account).map(Into::into),
         synchronization_failure: sync.last_failure.as_ref().map(|(_, why)| why.clone()).unwrap_or_default(),
         contact: account.contact.clone(),
+        vendor: vendor_name(state, account.id),
     }
 }
 
@@ -260,6 +269,7 @@ pub fn virtual_account_message(state: &State, va: &license::VirtualAccount) -> V
     VirtualAccount {
         id: va.id.0,
         account: account_name(state, Some(va.account)),
+        vendor: vendor_name(state, va.account),
         name: va.name.clone(),
         default: state.account(va.account).is_some_and(|account| account.default_va == va.id),
         created: time(va.created),

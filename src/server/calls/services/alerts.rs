@@ -2,7 +2,7 @@
 
 use super::{gone, page};
 use crate::service::{Call, Service};
-use crate::view::View;
+use crate::view::{View, vendor_name};
 use license::{Action, Command, Place, State};
 use net::{AdminError, Kind};
 use proto::admin::*;
@@ -90,6 +90,7 @@ fn message(state: &State, alert: &license::Alert) -> Alert {
         action: alert.action.clone(),
         message_type: alert.key.kind.title().to_owned(),
         action_due: time(alert.due),
+        vendor: vendor_name(state, alert.account),
         acknowledged_at: time(seen.map(|seen| seen.at)),
         acknowledged_by: seen.map(|seen| seen.by.clone()),
         account: alert.account.and_then(|id| state.account(id)).map(|account| account.name.clone()),

@@ -3,7 +3,7 @@
 use super::page;
 use crate::caller::Permit;
 use crate::service::{Call, Service};
-use crate::view::{View, account_name};
+use crate::view::{View, account_name, vendor_name};
 use license::{Action, AllocationRule, Command, Inquiry, OverUse, Place, RuleKind, RuleTarget as Target, State};
 use net::{AdminError, Kind};
 use proto::admin::*;
@@ -172,6 +172,7 @@ fn message(state: &State, rule: &AllocationRule) -> Option<SeatRule> {
     };
     Some(SeatRule {
         account: account_name(state, Some(va.account)),
+        vendor: vendor_name(state, va.account),
         virtual_account: va.name.clone(),
         license: state.license(rule.license)?.name.clone(),
         license_id: rule.license.0,

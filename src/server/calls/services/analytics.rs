@@ -3,7 +3,7 @@
 use super::page_of;
 use super::seats::chosen;
 use crate::service::{Call, Service};
-use crate::view::{View, account_name};
+use crate::view::{View, account_name, vendor_name};
 use listing::Lists;
 use net::{AdminError, Kind};
 use proto::admin::*;
@@ -31,15 +31,17 @@ impl proto::calls::Analytics for Service {
 fn demands(view: View<'_>, mut request: ListSeatsRequest) -> Result<ListDemandsReply, AdminError> {
     let state = view.state;
     let (place, only) = chosen(view, &mut request)?;
-    let mut all = demand::Demand::all(state, view.virtual_accounts(Some(&place))?.into_iter().map(|(_, va)| va));
+    let vas: Vec<_> = view.virtual_accounts(Some(&place))?.into_iter().map(|(_, va)| va).collect();
+    let mut all = demand::Demand::all(state, vas.iter().copied());
     all.retain(|one| only.is_none() || only == one.license.map(|license| license.id));
-    let message = |one: demand::Demand<'_>| Demand {
+    let message = |one: &demand::Demand<'_>| Demand {
         detail: one.detail(state),
         tag: one.tag.to_owned(),
         license: one.license.map(|license| license.name.clone()).unwrap_or_default(),
         account: account_name(state, Some(one.va.account)),
+        vendor: vendor_name(state, one.va.account),
         virtual_account: one.va.name.clone(),
-        instance: one.name,
+        instance: one.name.clone(),
         instance_id: one.instance.0,
         user: one.user.to_owned(),
         count: one.count,
@@ -47,7 +49,21 @@ fn demands(view: View<'_>, mut request: ListSeatsRequest) -> Result<ListDemandsR
         reason: one.reason.to_string(),
         rule: one.denial.and_then(|denial| denial.rule.clone()).unwrap_or_default(),
     };
-    let (demands, total) = page_of(all, message, &request)?;
+    // A product names its licenses only after it has registered.
+    let rejected = if only.is_none() { demand::rejections(state, vas) } else { Vec::new() };
+    let of_token = |(va, token, rejection): demand::Rejected<'_>| Demand {
+        account: account_name(state, Some(va.account)),
+        vendor: vendor_name(state, va.account),
+        virtual_account: va.name.clone(),
+        instance: rejection.requester.clone(),
+        since: proto::time(rejection.at),
+        reason: rejection.reason.to_string(),
+        rule: token.name(),
+        detail: token.rejection_text(rejection.reason),
+        ..Demand::default()
+    };
+    let row = |n: usize| all.get(n).map_or_else(|| of_token(rejected[n - all.len()]), message);
+    let (demands, total) = page_of(0..all.len() + rejected.len(), row, &request)?;
     Ok(ListDemandsReply { demands, total })
 }
 

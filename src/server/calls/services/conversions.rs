@@ -2,7 +2,7 @@
 
 use super::{page, usually_by};
 use crate::service::{Call, Service};
-use crate::view::account_name;
+use crate::view::{account_name, vendor_name};
 use documents::Digest;
 use license::{Action, CONVERSIONS_AT_ONCE, Command, ConversionStatus as Step, Digest32, State};
 use net::{AdminError, Kind};
@@ -68,7 +68,7 @@ impl Service {
             .map(|(account, permit)| (account.id, permit))?;
         let central = self.sync(&permit);
         self.change(call, |_| Ok((permit, command(account)))).await?;
-        let waiting = if self.state().settings().central_url.is_empty() {
+        let waiting = if self.state().central_url(account).is_empty() {
             "Central answers with the next synchronization. Export a request file, and import the response.".to_owned()
         } else {
             let failed = central.sync_now(account, &call.caller.actor).await.err();
@@ -151,6 +151,7 @@ fn message(state: &State, conversion: &license::Conversion) -> Conversion {
     Conversion {
         name: file_of(conversion).map_or(conversion.name.as_str(), |(name, _)| name).to_owned(),
         account: account_name(state, Some(conversion.account)),
+        vendor: vendor_name(state, conversion.account),
         status: status.into(),
         detail: conversion.verdict.detail.clone(),
         changed: proto::time(conversion.changed),

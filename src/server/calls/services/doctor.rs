@@ -2,6 +2,7 @@
 
 use crate::build_info::Build;
 use crate::caller::Permit;
+use crate::expiry::Expiry;
 use crate::service::{Call, Service};
 use license::{AccountStatus, Action, Millis, State};
 use net::{AdminError, Kind};
@@ -12,6 +13,9 @@ use upstream::Deadlines;
 
 /// How many findings a check names. It only counts the others.
 const SHOWN: usize = 10;
+
+/// How many of the next expiry dates are named, at least.
+const NEXT_DATES: usize = 5;
 
 /// One or two lost leases in a day may be real failures. More suggest that the timing is too fast.
 const LOST_LEASES: usize = 3;
@@ -41,8 +45,11 @@ impl Service {
         let state = self.state();
         // With a hundred thousand instances, this takes some time, so it does not run on a thread that serves requests.
         let counted = state.clone();
-        let findings = tokio::task::spawn_blocking(move || (counted.check(), first_proof_expiry(&counted)));
-        let (findings, proof_expiry) =
+        let service = self.clone();
+        let findings = tokio::task::spawn_blocking(move || {
+            (counted.check(), first_proof_expiry(&counted), service.expiries(&counted))
+        });
+        let (findings, proof_expiry, expiries) =
             findings.await.map_err(|_| AdminError::new(Kind::Internal, "the recount ended unexpectedly"))?;
         let AdvisedStatus { status, pair, .. } = self.advised_status().await;
         let pair = pair.map(|pair| ("pair", survival(&pair)));
@@ -56,6 +63,7 @@ impl Service {
             ("clock", clock(state.meta().clock_ahead)),
             ("alerts", alerts(state.alerts().filter(|a| a.acknowledged.is_none()).count())),
             ("proofs", proofs(proof_expiry, state.time(self.now()))),
+            ("expiry dates", next_dates(&expiries, state.time(self.now()))),
         ];
         let check =
             |(name, (result, detail)): (&str, Found)| Check { name: name.into(), result: result.into(), detail };
@@ -182,6 +190,20 @@ fn proofs(first_expiry: Option<(Millis, String)>, now: Millis) -> Found {
          synchronize the account"
     );
     (result, detail)
+}
+
+fn next_dates(expiries: &[Expiry], now: Millis) -> Found {
+    let urgent = expiries.iter().filter(|expiry| expiry.severity.is_some()).count();
+    let shown = urgent.clamp(NEXT_DATES, SHOWN);
+    let mut sentences: Vec<_> = expiries.iter().take(shown).map(|expiry| expiry.summary(now)).collect();
+    if expiries.len() > shown {
+        sentences.push(format!("The Expiry Dates page has {} more", expiries.len() - shown));
+    }
+    match urgent {
+        _ if expiries.is_empty() => (CheckResult::Passed, "nothing expires".to_owned()),
+        0 => (CheckResult::Passed, sentences.join(". ")),
+        _ => (CheckResult::Warning, sentences.join(". ")),
+    }
 }
 
 fn alerts(open: usize) -> Found {

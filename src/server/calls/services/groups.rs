@@ -2,7 +2,7 @@
 
 use super::{gone, page_of};
 use crate::service::{Call, Service};
-use crate::view::{View, account_name};
+use crate::view::{View, account_name, vendor_name};
 use license::{Action, AllocationGroup, Command, GroupId, MemberKind, Place, State};
 use net::AdminError;
 use proto::admin::*;
@@ -88,6 +88,7 @@ fn message(state: &State, group: &AllocationGroup) -> Group {
         id: group.id.0,
         name: group.name.clone(),
         account: account_name(state, va.map(|va| va.account)),
+        vendor: vendor_name(state, va.map(|va| va.account)),
         virtual_account: va.map(|va| va.name.clone()).unwrap_or_default(),
         users: members(MemberKind::User),
         hosts: members(MemberKind::Host),

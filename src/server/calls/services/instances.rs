@@ -3,7 +3,7 @@
 use super::gone;
 use crate::Permit;
 use crate::service::{Call, Service};
-use crate::view::{View, account_name, account_of, instance_id};
+use crate::view::{View, account_name, account_of, instance_id, vendor_name};
 use license::{Action, AlertKind, Command, InstanceId, Place, State, VirtualAccountId};
 use listing::{Having, InstanceSearch, Lists, Order, Window, Within};
 use net::{AdminError, Kind};
@@ -150,6 +150,7 @@ fn message(state: &State, instance: &license::Instance) -> Instance {
         name: instance.name(),
         product_type: instance.product_type.to_string(),
         account: account_name(state, va.map(|va| va.account)),
+        vendor: vendor_name(state, va.map(|va| va.account)),
         virtual_account: va.map(|va| va.name.clone()).unwrap_or_default(),
         last_contact: time(instance.last_contact),
         in_compliance: authorization.as_ref().is_none_or(|a| a.in_compliance()),

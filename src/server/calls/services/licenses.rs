@@ -2,7 +2,7 @@
 
 use super::{gone, page_as, time_value};
 use crate::service::{Call, Service};
-use crate::view::{View, account_name};
+use crate::view::{View, account_name, vendor_name};
 use license::{Action, Command, LicenseId, MAX_USAGE_DAYS, Millis, State, UsageTotal, VirtualAccountId};
 use machine::date;
 use net::{AdminError, Kind};
@@ -228,6 +228,7 @@ impl Row for LicenseRow<'_> {
             "policy" => (&**self.policy.get_or_init(|| Box::new(policy(&license.policy)))).into(),
             "unmet" => Value::Number(pool.unmet.into()),
             "waiting" => Value::Number(waiting(self.state, pool).into()),
+            "vendor" => self.state.shown_vendor(account.id).map_or(Value::None, Value::Text),
             "overageLimit" => Value::Text(&self.overage_limit),
             _ => Value::None,
         }
@@ -245,6 +246,7 @@ fn message(state: &State, license: &license::License, va: &license::VirtualAccou
         license: license.name.clone(),
         tag: license.tag.clone(),
         account: account_name(state, Some(va.account)),
+        vendor: vendor_name(state, va.account),
         virtual_account: va.name.clone(),
         virtual_account_id: va.id.0,
         billing: current_billing(pool, state.now()).into(),

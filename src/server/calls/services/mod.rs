@@ -28,12 +28,14 @@ mod settings;
 mod sync;
 mod tokens;
 mod users;
+mod vendors;
 
 pub use accounts::virtual_account_message;
 pub use api_clients::api_client_message;
 pub use backup::{backup_data, backup_name, manifest_message};
 pub use events::event_message;
 pub use users::{check_name, user_message};
+pub use vendors::{VENDOR_IN_USE, read_vendor_string};
 
 use net::{AdminError, Kind};
 use operations::{Progress, Told};

@@ -2,7 +2,7 @@
 
 use super::{files, page, usually_by};
 use crate::service::{Call, Service};
-use crate::view::View;
+use crate::view::{View, vendor_name};
 use crate::view::{instance_id, missing};
 use license::{Action, Command, Place, State};
 use net::{AdminError, Kind};
@@ -107,6 +107,7 @@ fn message(state: &State, reporter: &license::Reporter) -> Option<Reporter> {
         id: reporter.id,
         name: reporter.name(),
         account: state.account(reporter.account)?.name.clone(),
+        vendor: vendor_name(state, reporter.account),
         virtual_account: state.virtual_account(reporter.va)?.name.clone(),
         device: device(reporter),
         product_type: reporter.product_type.clone(),

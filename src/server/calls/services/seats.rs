@@ -2,7 +2,7 @@
 
 use super::page;
 use crate::service::{Call, Service};
-use crate::view::{View, account_name};
+use crate::view::{View, account_name, vendor_name};
 use license::{Action, Command, LicenseId, Place, SeatRule};
 use net::{AdminError, Kind};
 use proto::admin::*;
@@ -88,6 +88,7 @@ fn waiters(view: View<'_>, mut asked: ListSeatsRequest) -> Result<ListWaitersRep
             instance: instance.name(),
             instance_id: instance.id.0,
             account: account.name.clone(),
+            vendor: vendor_name(state, account.id),
             virtual_account: va.name.clone(),
             count,
             since: time(waiter.since),
@@ -116,6 +117,7 @@ fn find(view: View<'_>, mut asked: ListSeatsRequest) -> Result<ListSeatsReply, A
                 license_id: seat.license.0,
                 instance_id: instance.id.0,
                 account: account.name.clone(),
+                vendor: vendor_name(state, account.id),
                 virtual_account: va.name.clone(),
                 instance: instance.name(),
                 count: instance.count(seat.license),

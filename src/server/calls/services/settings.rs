@@ -4,7 +4,7 @@ use super::page;
 use crate::service::{Call, Service};
 use crate::settings::{self, Input};
 use connectors::settings::{BACKUP_PASSPHRASE, check_together, unseal};
-use license::{Action, Command, Sealed, Settings, State};
+use license::{Action, Command, Sealed, Settings, State, VendorId};
 use net::{AdminError, Kind};
 use operations::PairMode;
 use proto::admin::*;
@@ -60,12 +60,23 @@ impl Service {
         {
             self.cluster(&call.permit(Action::ManageSettings, &state)?).check_tiebreaker(address).await?;
         }
-        self.change_server(call, Action::ManageSettings, |state| self.changed(state, asked)).await
+        let may_cut_off =
+            |setting: &SetSettingRequest| !setting.force && ["vendor-root", "central-url"].contains(&&*setting.key);
+        if asked.iter().any(may_cut_off)
+            && call.answered(&state).is_none()
+            && let Some(vendor) = state.vendor(VendorId::FIRST)
+        {
+            call.permit(Action::ManageSettings, &state)?;
+            let Settings { vendor_root, central_url, .. } = self.changed(&state, asked)?;
+            self.check_dependents(&state, vendor, &vendor_root, &central_url).await?;
+        }
+        let command = |state: &State| Ok(Command::SetSettings { settings: self.changed(state, asked)? });
+        self.change_server(call, Action::ManageSettings, command).await
     }
 
-    fn changed(&self, state: &State, asked: &[SetSettingRequest]) -> Result<Command, AdminError> {
+    fn changed(&self, state: &State, asked: &[SetSettingRequest]) -> Result<Settings, AdminError> {
         let mut settings = state.settings().clone();
-        for SetSettingRequest { key, value } in asked {
+        for SetSettingRequest { key, value, .. } in asked {
             let value = Zeroizing::new(input::text::clean(value));
             let (setting, value) = (find(key)?, input::typed::trim(&value));
             if !matches!(setting.input, Input::Secret(_)) {
@@ -80,7 +91,7 @@ impl Service {
         }
         check_together(&settings)?;
         settings::align_pair(&mut settings, state.settings())?;
-        Ok(Command::SetSettings { settings })
+        Ok(settings)
     }
 
     /// `None` for an empty text.

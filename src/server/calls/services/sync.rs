@@ -3,7 +3,7 @@
 use super::accounts::synchronization_status;
 use super::{gone, page, usually_by};
 use crate::service::{Call, Service};
-use crate::view::{View, account_name};
+use crate::view::{View, account_name, vendor_name};
 use crate::{Imported, Permit};
 use license::{Account, AccountId, AccountStatus, Action, Command, Schedule, State};
 use net::{AdminError, Kind};
@@ -144,6 +144,7 @@ fn message(state: &State, account: &Account) -> Synchronization {
     let (next, trigger) = upstream::schedule::plan(state, account).unzip();
     Synchronization {
         account_id: account.id.0,
+        vendor: vendor_name(state, account.id),
         account: account.name.clone(),
         smart_account: account.smart_account.clone(),
         virtual_account: account.virtual_account.clone(),
@@ -164,7 +165,7 @@ fn message(state: &State, account: &Account) -> Synchronization {
 fn next_reason(state: &State, account: &Account, trigger: Option<Trigger>) -> &'static str {
     match trigger {
         None => "",
-        Some(_) if state.settings().central_url.is_empty() => "will not run: central-url is not set",
+        Some(_) if state.central_url(account.id).is_empty() => "will not run: central-url is not set",
         Some(_) if account.sync.outstanding.is_some() => "the open request is retried within 15 minutes",
         Some(trigger) => trigger.in_words(),
     }

@@ -2,7 +2,7 @@
 
 use super::{gone, page};
 use crate::service::{Call, Service};
-use crate::view::{View, account_name};
+use crate::view::{View, account_name, vendor_name};
 use agent::message::{PATHS, pins};
 use config::PRODUCT_PORT;
 use license::{
@@ -23,9 +23,14 @@ impl proto::calls::Tokens for Service {
         let sealer = self.needed_sealer()?;
         let command = |view: View<'_>| {
             let place = VirtualAccountRef { account: asked.account, virtual_account: asked.virtual_account };
-            let (text, va) = (random::token(), view.virtual_account(&place)?.id);
+            let VirtualAccount { id: va, account, .. } = *view.virtual_account(&place)?;
+            let text = match view.state.account(account).and_then(Account::root) {
+                Some(root) => agent::marked_token(root, &random::token()),
+                None => random::token(),
+            };
             let permit = view.permit(Action::ManageTokens, Place::VirtualAccount(va))?;
             may_replace(view, va, &asked.replaces)?;
+            check_one_expiry(asked.expires_days, asked.no_expiry)?;
             let command = Command::CreateToken {
                 va,
                 hash: sha256(text.as_bytes()),
@@ -36,19 +41,19 @@ impl proto::calls::Tokens for Service {
                 export_controlled: asked.export_controlled,
                 replaces: Some(asked.replaces).filter(|sn| !sn.is_empty()),
             };
-            let command = if asked.ephemeral { Command::ForJobs { command: command.into() } } else { command };
-            if asked.user.is_empty() && asked.group.is_empty() {
-                return Ok((permit, command));
+            let mut command = if asked.ephemeral { Command::ForJobs { command: command.into() } } else { command };
+            if !asked.user.is_empty() || !asked.group.is_empty() {
+                let group = (!asked.group.is_empty()).then(|| view.group(va, &asked.group)).transpose()?;
+                let group = group.map(|group| group.id);
+                command = Command::WithHolder { user: asked.user, group, command: command.into() };
             }
-            let group =
-                (!asked.group.is_empty()).then(|| view.group(va, &asked.group)).transpose()?.map(|group| group.id);
-            Ok((permit, Command::WithHolder { user: asked.user, group, command: command.into() }))
+            Ok((permit, if asked.no_expiry { Command::WithoutExpiry { command: command.into() } } else { command }))
         };
         let id = self.change(&call, command).await?;
         // From the record, so that a repeated call has the first token.
         let state = self.state();
         let made = state.token(TokenId(id)).ok_or_else(|| gone("token"))?;
-        let (token, expires) = (reveal(&sealer, made)?, time(made.expires));
+        let (token, expires) = (reveal(&sealer, made)?, time(made.expiry()));
         let ca = pins(&self.authorities(&state));
         let url = self.product_url(&state);
         let (verb, rest) =
@@ -67,6 +72,8 @@ impl proto::calls::Tokens for Service {
             register,
             ephemeral: made.ephemeral,
             fixes_holder,
+            variable: variable(&state, made),
+            limits: made.limits(),
         })
     }
 
@@ -115,6 +122,50 @@ impl proto::calls::Tokens for Service {
         let revoked = state.token(TokenId(asked.id)).ok_or_else(|| gone("token"))?;
         Ok(message(&state, revoked))
     }
+}
+
+impl proto::calls::TokenLimits for Service {
+    async fn extend(&self, request: Request<ExtendTokenRequest>) -> Result<Token, AdminError> {
+        let (call, ExtendTokenRequest { id, account, expires_days, no_expiry, max_uses }) = Call::split(request)?;
+        let command = |view: View<'_>| {
+            let token = view.token(&TokenRef { id, account })?;
+            let permit = view.permit(Action::ManageTokens, Place::VirtualAccount(token.va))?;
+            may_replace(view, token.va, token.replaces.as_deref().unwrap_or_default())?;
+            check_one_expiry(expires_days, no_expiry)?;
+            let days = if no_expiry { Some(0) } else { expires_days };
+            if expires_days == Some(0) || (days, max_uses) == (None, None) {
+                let what = format!("give 1 to {} days, no expiry, or the maximum uses", license::MAX_TOKEN_DAYS);
+                return Err(AdminError::new(Kind::Invalid, what).at("expires_days"));
+            }
+            Ok((permit, Command::ExtendToken { token: token.id, days, max_uses }))
+        };
+        self.change(&call, command).await?;
+        let state = self.state();
+        Ok(message(&state, state.token(TokenId(id)).ok_or_else(|| gone("token"))?))
+    }
+}
+
+fn check_one_expiry(days: Option<u64>, no_expiry: bool) -> Result<(), AdminError> {
+    if no_expiry && days.is_some() {
+        return Err(AdminError::new(Kind::Invalid, "choose a number of days or no expiry, not both").at("expires_days"));
+    }
+    Ok(())
+}
+
+/// The environment variable for a token's connection string. Products accept any suffix.
+fn variable(state: &State, token: &license::Token) -> String {
+    let plain = agent::ConnectionString::VARIABLE;
+    let account = state.virtual_account(token.va).and_then(|va| state.account(va.account));
+    let Some((id, name)) = account.and_then(|account| Some((account.vendor, state.shown_vendor(account.id)?))) else {
+        return plain.to_owned();
+    };
+    let suffix = |name: &str| -> String {
+        let words = name.split(|c: char| !c.is_ascii_alphanumeric()).filter(|word| !word.is_empty());
+        words.map(|word| format!("_{}", word.to_ascii_uppercase())).collect()
+    };
+    let own = suffix(name);
+    let is_distinct = !own.is_empty() && state.vendors().all(|other| other.id == id || suffix(other.name) != own);
+    if is_distinct { format!("{plain}{own}") } else { format!("{plain}{own}_{id}") }
 }
 
 /// The instance to replace may be in another virtual account, now or when the token is used.
@@ -190,9 +241,11 @@ fn message(state: &State, token: &license::Token) -> Token {
     Token {
         id: token.id.0,
         account: account_name(state, va.map(|va| va.account)),
+        vendor: vendor_name(state, va.map(|va| va.account)),
         virtual_account: va.map(|va| va.name.clone()).unwrap_or_default(),
         status: status.into(),
-        expires: time(token.expires),
+        expires: time(token.expiry()),
+        last_used: time(token.last_used),
         uses: token.uses,
         max_uses: token.max_uses,
         export_controlled: token.export_controlled,

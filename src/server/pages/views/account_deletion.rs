@@ -15,11 +15,11 @@ use web::fields::{Fields, field, hidden};
 use web::sign_in::sentence;
 
 /// The next steps of findings are commands, so the page has its own.
-fn says(finding: &Finding, state: &State) -> String {
+fn says(finding: &Finding, central_url: &str) -> String {
     let next = match finding.kind {
         Hindrance::Instances => String::new(),
         Hindrance::Outstanding if finding.in_the_way => "First synchronize it with `licraft sync`.".to_owned(),
-        Hindrance::NotClosed if state.settings().central_url.is_empty() => {
+        Hindrance::NotClosed if central_url.is_empty() => {
             "After this step, exchange a last file with `licraft sync`, and delete it again.".to_owned()
         }
         _ => format!("Then {}.", finding.next),
@@ -50,7 +50,7 @@ fn page_of(state: &State, viewer: &Viewer, id: u64, entered: Entered) -> Answer 
     let form = Fields::new("", "", "Delete", fields.into_iter().flatten())
         .cancel(&format!("{HREF}/{id}"))
         .says(&format!("Account {name} is deleted with its virtual accounts and tokens. This cannot be undone."));
-    let form = findings.iter().fold(form, |form, finding| form.says(&says(finding, state)));
+    let form = findings.iter().fold(form, |form, finding| form.says(&says(finding, state.central_url(account.id))));
     Ok(frame(state, viewer, HREF, &format!("Delete {name}")).entered(entered).form(form).page())
 }
 

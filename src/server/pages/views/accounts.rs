@@ -147,7 +147,7 @@ impl Change {
 /// The accounts that wait for approval or registration.
 const PENDING: [AccountStatus; 2] = [AccountStatus::Requested, AccountStatus::Approved];
 
-pub fn request_form(title: &'static str, action: &str) -> Fields {
+pub fn request_form(state: &State, title: &'static str, action: &str) -> Fields {
     let fields = [
         field("name", "Account").required().hint("The name of the account on this server."),
         field("smart-account", "Smart account at central").required().about("smart_account"),
@@ -158,7 +158,11 @@ pub fn request_form(title: &'static str, action: &str) -> Fields {
         field("code", "Registration code from the vendor").hint("Without a code, the vendor must approve the account."),
         field("contact", "Contact").hint("Who to ask about the account, for example a name with a telephone number."),
     ];
-    Fields::new(title, action, "Request account", fields)
+    // No vendor is preselected, so that none gets another vendor's names and code by mistake.
+    let vendors = state.vendors().map(|vendor| (format!("id:{}", vendor.id), vendor.name));
+    let vendors = std::iter::once((String::new(), "Choose a vendor")).chain(vendors);
+    let vendor = state.has_several_vendors().then(|| field("vendor", "Vendor").select(vendors).required());
+    Fields::new(title, action, "Request account", vendor.into_iter().chain(fields))
 }
 
 async fn list(app: &App, viewer: &Viewer, entered: Entered) -> Answer {
@@ -174,6 +178,7 @@ async fn list(app: &App, viewer: &Viewer, entered: Entered) -> Answer {
         });
         async move { Accounts::list(&app.context.service, wanted).await.map(|r| (r.accounts, r.total)) }
     };
+    let scope = viewer.everything(&state);
     let row = |a: proto::admin::Account| {
         let last = if requests {
             when(&a.requested).into()
@@ -181,7 +186,7 @@ async fn list(app: &App, viewer: &Viewer, entered: Entered) -> Answer {
             Cell::from(sync_badge(a.synchronization_status())).below(prose(&a.synchronization_failure))
         };
         let cells = cells![
-            link(&a.name, format!("{HREF}/{}", a.id)),
+            link(&a.name, format!("{HREF}/{}", a.id)).and(scope.vendor(AccountId(a.id))),
             &a.requested_by,
             &a.smart_account,
             &a.virtual_account,
@@ -214,7 +219,10 @@ async fn list(app: &App, viewer: &Viewer, entered: Entered) -> Answer {
     let shell = frame(&state, viewer, HREF, "Accounts")
         .entered(entered)
         .verbs((may && !requests).then(|| Verb::link("New account", "/accounts/requests")));
-    Ok(shell.table(table).form((may && requests).then(|| request_form("New account", "/accounts/requests"))).page())
+    Ok(shell
+        .table(table)
+        .form((may && requests).then(|| request_form(&state, "New account", "/accounts/requests")))
+        .page())
 }
 
 async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Answer {
@@ -231,6 +239,7 @@ pub async fn create(app: &App, viewer: &Viewer, form: &Form) -> Result<u64, Admi
         requested_by: viewer.user.name.clone(),
         code: field("code"),
         contact: field("contact"),
+        vendor: field("vendor"),
     };
     Ok(Accounts::request(&app.context.service, viewer.request(form, asked)).await?.id)
 }
@@ -265,7 +274,8 @@ pub async fn page_of(app: &App, viewer: &Viewer, id: u64, entered: Entered) -> A
         Some(form) => shell.heading("Correct the request").form(form).heading("Account"),
         None => shell,
     };
-    let shell = shell.facts(facts![
+    let vendor = row.vendor.as_ref().map(|name| ("Vendor", Cell::from(name)));
+    let shell = shell.facts(vendor.into_iter().chain(facts![
         ("Requested By", Cell::from(&row.requested_by).below(when(&row.requested))),
         ("Contact", &row.contact),
         ("Smart Account", &row.smart_account),
@@ -274,7 +284,7 @@ pub async fn page_of(app: &App, viewer: &Viewer, id: u64, entered: Entered) -> A
         ("Last Synchronization", when(&row.last_synchronization)),
         ("Synchronization Due", when(&row.synchronization_due)),
         ("Schedule", account.sync.schedule.to_string())
-    ]);
+    ]));
     let scope = Scope::new(&state, viewer.user.rights(), Some(id));
     let vas = Table::small(inventory::COLUMNS, scope.vas.iter().map(|(_, va)| inventory::row(&scope, va)));
     Ok(shell

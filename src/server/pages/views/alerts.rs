@@ -59,7 +59,8 @@ async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> An
             .below((!cleared).then(|| prose(&alert.action)))
             .below(seen);
         let cells = cells![
-            Cell::from(&alert.message_type).below(linked(&alert.source, &names)),
+            Cell::from(&alert.message_type)
+                .below(linked(&alert.source, &names).and(account(&alert).map(|id| scope.vendor(id)))),
             severity(alert.severity()),
             &alert.source,
             message,

@@ -7,7 +7,7 @@ use crate::view::{counted, when};
 use axum::extract::{Path, State as Of};
 use axum::response::Response;
 use axum::{Extension, Router};
-use license::{Account, Action, AlertKey, AlertKind, Place, State, TokenId, VirtualAccount, VirtualAccountId};
+use license::{Account, Action, AlertKey, AlertKind, Place, State, Token, TokenId, VirtualAccount, VirtualAccountId};
 use net::{AdminError, Kind};
 use proto::admin::{
     CreateTokenReply, CreateTokenRequest, CreateVirtualAccountRequest, ListTokensRequest, RenameVirtualAccountRequest,
@@ -136,17 +136,18 @@ async fn page_of(app: &App, viewer: &Viewer, id: u64, shown: Option<String>, ent
         let cells = cells![
             Cell::from(name).below(fixed),
             badge(token.status()),
-            when(&token.expires),
+            token.expires.map_or("Never".into(), |_| Cell::from(when(&token.expires))),
             uses.below(token.ephemeral.then_some("jobs at once")),
             if token.export_controlled { "Allowed" } else { "Not allowed" },
             Cell::from(when(&token.created)).below(&token.created_by)
         ];
-        Row::new(
-            cells,
-            [Verb::post("Show", format!("{path}/show")), Verb::link("Revoke", format!("{path}/revoke"))]
-                .into_iter()
-                .filter(|_| active),
-        )
+        let is_extensible = may_tokens && token.status() != TokenStatus::Revoked;
+        let verbs = [
+            active.then(|| Verb::post("Show", format!("{path}/show"))),
+            is_extensible.then(|| Verb::link("Extend", format!("{path}/extend"))),
+            is_extensible.then(|| Verb::link("Revoke", format!("{path}/revoke"))),
+        ];
+        Row::new(cells, verbs.into_iter().flatten())
     });
     let table = Table::small(
         &[
@@ -165,6 +166,7 @@ async fn page_of(app: &App, viewer: &Viewer, id: u64, shown: Option<String>, ent
             .number(1, license::MAX_TOKEN_DAYS, "days")
             .with("placeholder", license::TOKEN_DAYS)
             .about("expires_days"),
+        no_expiry_field(),
         field("uses", "Maximum uses")
             .number(0, license::MAX_TOKEN_USES, "")
             .with("placeholder", license::TOKEN_USES)
@@ -251,6 +253,7 @@ pub async fn make_token(app: &App, viewer: &Viewer, id: u64, form: &Form) -> Res
         export_controlled: form.get("export").as_str() == "yes",
         ephemeral: form.get("ephemeral").as_str() == "yes",
         replaces: form.get("replaces").trim().to_owned(),
+        no_expiry: form.text("no-expiry") == "yes",
         user: form.text("user"),
         group: form.text("group"),
     };
@@ -277,8 +280,7 @@ async fn confirm_revoke(
 ) -> Answer {
     let state = app.state();
     let back = format!("/inventory/{id}");
-    or_back(check_token(&state, &viewer, id, token), &back)?;
-    let uses = state.token(TokenId(token)).map_or(0, |token| token.uses);
+    let uses = or_back(check_token(&state, &viewer, id, token), &back)?.uses;
     let says = [
         "Products can no longer register with this token.",
         &format!("Products that have registered with it stay registered: {uses}."),
@@ -286,13 +288,17 @@ async fn confirm_revoke(
     Confirm::new(frame(&state, &viewer, HREF, "Revoke token"), "Revoke", &says, &back).page()
 }
 
-/// Checks that the token belongs to the virtual account, and that this user may revoke it.
-fn check_token(state: &State, viewer: &Viewer, id: u64, token: u64) -> Result<(), AdminError> {
+/// The token, if it belongs to the virtual account and this user may change it.
+pub fn check_token<'a>(state: &'a State, viewer: &Viewer, id: u64, token: u64) -> Result<&'a Token, AdminError> {
     find(state, viewer, id, Action::ManageTokens)?;
-    match state.token(TokenId(token)).is_some_and(|token| token.va.0 == id) {
-        true => Ok(()),
-        false => Err(AdminError::new(Kind::NotFound, "this token does not exist")),
-    }
+    let found = state.token(TokenId(token)).filter(|token| token.va.0 == id);
+    found.ok_or_else(|| AdminError::new(Kind::NotFound, "this token does not exist"))
+}
+
+pub fn no_expiry_field() -> Field {
+    field("no-expiry", "Never expires")
+        .kind("checkbox")
+        .hint("For a connection string that you deploy to desktops or jobs.")
 }
 
 async fn revoke(Of(app): Of<Arc<App>>, Path((id, token)): Path<(u64, u64)>, Posted { viewer, form }: Posted) -> Answer {

@@ -14,6 +14,7 @@ mod browser_certificate;
 mod charts;
 mod conversions;
 mod drawing;
+mod expiry;
 mod files;
 mod groups;
 mod identities;
@@ -40,8 +41,10 @@ mod setup;
 mod standby;
 mod support;
 mod synchronization;
+mod token_extension;
 mod usage;
 mod users;
+mod vendors;
 
 pub use availability::Headline;
 pub use keys::Rotation;
@@ -60,6 +63,7 @@ pub fn routes() -> Router<Arc<App>> {
     Router::new()
         .route("/", get(overview::show))
         .route("/administration", get(administration::show))
+        .route("/alerts/expiry", get(expiry::show))
         .route("/search", get(search::show))
         .route("/network", get(network::show))
         .route("/support", get(support::show).merge(post(support::check)))
@@ -94,6 +98,8 @@ pub fn routes() -> Router<Arc<App>> {
         .merge(settings::routes())
         .merge(synchronization::routes())
         .merge(users::routes())
+        .merge(token_extension::routes())
+        .merge(vendors::routes())
 }
 
 pub async fn not_found() -> Response {

@@ -253,10 +253,13 @@ fn dates(scope: &Scope<'_>, enforce: Option<Millis>, charts: &[Chart]) -> Vec<(S
     };
     let ending = Ending::all(scope, |end| end > state.now()).into_iter().find(|one| one.renewed < one.quantity);
     let runs_out = charts.iter().filter_map(|chart| chart.runs_out).min_by_key(|(at, _)| *at);
-    let is_online = !state.settings().central_url.is_empty();
+    let is_online = |account: license::AccountId| !state.central_url(account).is_empty();
     let all = [
         of_account(
-            accounts().filter(|_| is_online).filter_map(|a| Some((upstream::schedule::next(state, a)?, a.id))).min(),
+            accounts()
+                .filter(|a| is_online(a.id))
+                .filter_map(|a| Some((upstream::schedule::next(state, a)?, a.id)))
+                .min(),
             "Automatic synchronization",
         ),
         of_account(accounts().filter_map(|a| Some((a.sync.due?, a.id))).min(), "Synchronization due"),

@@ -30,10 +30,13 @@ pub fn form(state: &State, viewer: &Viewer) -> Fields {
         "",
         HREF,
         "Create token",
-        [field("place", "Virtual account")
-            .select(files::places(state, viewer))
-            .value(query(&viewer.uri, "va"))
-            .required()],
+        [
+            field("place", "Virtual account")
+                .select(files::places(state, viewer))
+                .value(query(&viewer.uri, "va"))
+                .required(),
+            inventory::no_expiry_field(),
+        ],
     )
 }
 
@@ -57,6 +60,12 @@ async fn create(Of(app): Of<Arc<App>>, Posted { viewer, form }: Posted) -> Answe
 
 /// Shows the token at once, without another URL, so that it is in no log and no browser history.
 pub fn created(state: &State, viewer: &Viewer, made: CreateTokenReply) -> Response {
+    let says = format!(
+        "{} It {}. The variable for its connection string is {}.",
+        inventory::KEEP_SECRET,
+        made.limits,
+        made.variable
+    );
     let values = vec![
         ("connection", "Connection string", made.connection),
         ("url", "Address for products", made.url),
@@ -64,12 +73,7 @@ pub fn created(state: &State, viewer: &Viewer, made: CreateTokenReply) -> Respon
         ("ca", "CA to trust", made.ca),
         ("line", "Command line", made.register),
     ];
-    waiting(
-        state,
-        viewer,
-        TokenId(made.id),
-        Some(Copies { title: "Registration token", says: inventory::KEEP_SECRET.to_owned(), values }),
-    )
+    waiting(state, viewer, TokenId(made.id), Some(Copies { title: "Registration token", says, values }))
 }
 
 fn waiting(state: &State, viewer: &Viewer, token: TokenId, values: Option<Copies>) -> Response {

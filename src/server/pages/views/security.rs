@@ -109,7 +109,7 @@ async fn set_common_name(State(app): State<Arc<App>>, Posted { viewer, form }: P
         if !breaks.lost_names.is_empty() && breaks.product_instances > 0 && form.get("confirmed").as_str() != name {
             return Ok(Some(breaks));
         }
-        let asked = SetSettingRequest { key: "host-common-name".into(), value: name.clone() };
+        let asked = SetSettingRequest { key: "host-common-name".into(), value: name.clone(), force: false };
         Settings::set(service, viewer.request(&form, asked)).await.map(|_| None)
     };
     match result.await {

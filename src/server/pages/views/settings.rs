@@ -92,7 +92,8 @@ async fn set(State(app): State<Arc<App>>, Posted { viewer, mut form }: Posted) -
         }
         let lock = app.edits.lock("settings", "").await;
         let changes = web::settings::changes(&GROUPS, app.state().settings(), &mut form)?;
-        let settings = changes.into_iter().map(|(key, value)| SetSettingRequest { key, value }).collect();
+        let force = super::vendors::is_forced(&form);
+        let settings = changes.into_iter().map(|(key, value)| SetSettingRequest { key, value, force }).collect();
         Settings::set_several(service, viewer.request(&form, SetSettingsRequest { settings })).await?;
         drop(lock);
         if viewer.uri.path() == HREF {
@@ -105,7 +106,10 @@ async fn set(State(app): State<Arc<App>>, Posted { viewer, mut form }: Posted) -
         };
         tested.map_err(|why| AdminError::new(Kind::State, "saved, but the test failed").because(why))
     };
-    saved.await.unwrap_or_else(|error| page_of(&app, &viewer, Entered::refused(form, with_titles(&GROUPS, error))))
+    saved.await.unwrap_or_else(|error| {
+        let question = super::vendors::confirmation(&app, &viewer, &form, &error);
+        question.unwrap_or_else(|| page_of(&app, &viewer, Entered::refused(form, with_titles(&GROUPS, error))))
+    })
 }
 
 async fn confirm_clock(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Answer {

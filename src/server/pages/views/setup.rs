@@ -1,7 +1,7 @@
 //! The first steps on a new server, and adding a standby.
 
 use super::availability::nodes;
-use super::{account_correction, accounts, register};
+use super::{account_correction, accounts, register, vendors};
 use crate::App;
 use crate::act::{Answer, Done, Entered, Posted};
 use crate::view::{Shell, Viewer, clustered, frame, see_other};
@@ -58,17 +58,19 @@ struct StepsPage {
     backup_failure: Option<Cell>,
 }
 
-fn vendor_fields(state: &State) -> [Field; 2] {
+fn vendor_fields(state: &State) -> [Field; 4] {
     [
-        field("vendor-root", "Vendor root certificate").kind("file").required(),
+        vendors::string_field(),
+        vendors::offline_field(),
+        field("vendor-root", "Vendor root certificate").kind("file").hint("Only if you have no vendor string."),
         field("central-url", "Central URL")
             .value(&state.settings().central_url)
-            .hint("For example, https://central.example.com:9444. Leave empty for an air-gapped server."),
+            .hint("Only with a root certificate. For example, https://central.example.com:9444."),
     ]
 }
 
 pub fn steps(state: &State, viewer: &Viewer, entered: Entered) -> Response {
-    let root = VendorRoot::from_pem(state.settings().vendor_root.as_bytes()).ok();
+    let root = state.vendors().next().and_then(|vendor| VendorRoot::from_pem(vendor.root.as_bytes()).ok());
     let with = |wanted: &[AccountStatus]| state.accounts().find(|account| wanted.contains(&account.status));
     let (active, waiting) =
         (with(&[AccountStatus::Active]), with(&[AccountStatus::Requested, AccountStatus::Approved]));
@@ -77,7 +79,7 @@ pub fn steps(state: &State, viewer: &Viewer, entered: Entered) -> Response {
             (0, Some(Fields::new("", "/setup/vendor", "Continue", vendor_fields(state)).editing()))
         }
         None => match waiting {
-            None => (1, Some(accounts::request_form("", "/setup/account"))),
+            None => (1, Some(accounts::request_form(state, "", "/setup/account"))),
             // A form stops the updates of the page, so it is there only after an error.
             Some(_) if entered.error.is_none() => (1, None),
             Some(one) => (1, account_correction::form(state, viewer, one, format!("/setup/account/{}", one.id))),
@@ -100,8 +102,8 @@ pub fn steps(state: &State, viewer: &Viewer, entered: Entered) -> Response {
             .and(link("Try again, or exchange files", format!("/synchronization/{}", account.id)))
             .below(form.is_none().then(|| prose(&account.status_reason))),
     };
-    let trusted = root.map_or("Choose the root certificate that your vendor gave you.".into(), |root| {
-        Cell::from(root.fingerprint()).class("mono").and(link("Change", "/settings"))
+    let trusted = root.map_or("Enter the vendor string that your vendor gave you.".into(), |root| {
+        Cell::from(root.fingerprint()).class("mono").and(link("Change", "/vendors"))
     });
     let steps = [
         ("Trust your vendor", trusted),
@@ -130,11 +132,19 @@ async fn trust(Of(app): Of<Arc<App>>, Posted { viewer, mut form }: Posted) -> Re
                 .at("vendor-root")
                 .because(error.to_string())
         };
-        let root = VendorRoot::from_pem(form.get("vendor-root").as_bytes()).map_err(invalid)?;
+        let (root, mut url) = match form.get("vendor-root").as_str() {
+            "" => calls::read_vendor_string(&form.text("vendor-string"))?,
+            file => (VendorRoot::from_pem(file.as_bytes()).map_err(invalid)?, String::new()),
+        };
+        if form.text("offline") == "yes" {
+            url.clear();
+        } else if url.is_empty() {
+            url = form.text("central-url");
+        }
         if form.text("confirmed") != root.fingerprint() {
             let fields = [
                 hidden("vendor-root", root.pem()),
-                hidden("central-url", form.text("central-url")),
+                hidden("central-url", url),
                 hidden(SHOWN, form.text(SHOWN)),
                 hidden("confirmed", root.fingerprint()),
             ];
@@ -144,7 +154,7 @@ async fn trust(Of(app): Of<Arc<App>>, Posted { viewer, mut form }: Posted) -> Re
             return Ok(frame(&app.state(), &viewer, HREF, "Compare the fingerprint").form(confirm.cancel(HREF)).page());
         }
         let settings = ["vendor-root", "central-url"]
-            .map(|key| SetSettingRequest { key: key.to_owned(), value: form.text(key) })
+            .map(|key| SetSettingRequest { key: key.to_owned(), value: form.text(key), force: false })
             .into();
         Settings::set_several(&app.context.service, viewer.request(&form, SetSettingsRequest { settings }))
             .await

@@ -60,7 +60,7 @@ fn values(row: &Synchronization) -> Vec<Cell> {
     let schedule = Cell::from(&row.schedule)
         .below(row.next.map(|_| Cell::from("next").and(when(&row.next)).and(format!("({})", row.next_reason))));
     cells![
-        link(&row.account, format!("{HREF}/{}", row.account_id)),
+        link(&row.account, format!("{HREF}/{}", row.account_id)).below(row.vendor.as_ref()),
         format!("{} / {}", row.smart_account, row.virtual_account),
         last,
         when(&row.due),
@@ -73,9 +73,10 @@ async fn page_of(app: &App, viewer: &Viewer, error: Option<AdminError>) -> Answe
     let state = app.state();
     let asked = viewer.look(ListSynchronizationsRequest::default());
     let accounts = Sync::list(&app.context.service, asked).await?.accounts.into_iter();
-    let central = &state.settings().central_url;
+    let central = state.vendors().next().map_or(&*state.settings().central_url, |vendor| vendor.url);
     let rows = accounts.map(|row| {
-        let may = may_synchronize(row.account_id, viewer, &state) && !central.is_empty();
+        let may =
+            may_synchronize(row.account_id, viewer, &state) && !state.central_url(AccountId(row.account_id)).is_empty();
         Row::new(values(&row), may.then(|| Verb::post("Synchronize", format!("{HREF}/{}/now", row.account_id))))
     });
     let mut asked = viewer.asked();
@@ -84,7 +85,9 @@ async fn page_of(app: &App, viewer: &Viewer, error: Option<AdminError>) -> Answe
         .search("Account")
         .empty("No accounts to synchronize yet.")
         .counting_all();
-    let lead = if central.is_empty() {
+    let lead = if state.has_several_vendors() {
+        "Each account synchronizes with the central of its vendor.".into()
+    } else if central.is_empty() {
         prose("The central URL is not set. Set it with `licraft settings`, or exchange files.")
     } else {
         format!("Central: {central}").into()

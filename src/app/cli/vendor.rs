@@ -1,0 +1,140 @@
+//! `licraft vendor`.
+
+use super::error::CliError;
+use super::terminal::Yes;
+use super::{Context, files};
+use clap::{ArgGroup, Subcommand};
+use input::shell::word;
+use proto::admin::vendors_client::VendorsClient;
+use proto::admin::{AddVendorRequest, ChangeVendorRequest, ListVendorsRequest, VendorRef};
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+
+/// Manage the vendors whose licenses this server distributes.
+#[derive(clap::Args, Debug)]
+#[command(after_help = "Examples:
+  licraft vendor add licraft+vendor://central.example.com:9444/ROOT
+  licraft vendor list")]
+pub struct Args {
+    #[command(subcommand)]
+    verb: Verb,
+}
+
+#[derive(Subcommand, Debug)]
+enum Verb {
+    /// Add a vendor. Existing vendors and their accounts are not affected.
+    #[command(after_help = "Examples:
+  licraft vendor add licraft+vendor://central.example.com:9444/ROOT
+  licraft vendor add @vendor-root.pem --url https://central.example.com:9444")]
+    Add(AddArgs),
+    /// List vendors.
+    #[command(after_help = "Examples:\n  licraft vendor list -o json")]
+    List,
+    /// Change the name, the central URL or the root certificate of a vendor.
+    #[command(after_help = "Examples:\n  licraft vendor set Acme --url https://central.acme.example:9444")]
+    Set(SetArgs),
+    /// Remove a vendor that has no accounts.
+    #[command(after_help = "Examples:\n  licraft vendor remove Acme --yes")]
+    Remove {
+        /// Name, or id:ID.
+        vendor: String,
+        #[command(flatten)]
+        yes: Yes,
+    },
+}
+
+#[derive(clap::Args, Debug)]
+struct AddArgs {
+    /// The vendor string from your vendor. @FILE reads it, or a root certificate, from a file.
+    string: String,
+    /// Name of the vendor on this server. Default: the name in its root certificate.
+    #[arg(long)]
+    name: Option<String>,
+    /// URL of its central. Default: the URL in the vendor string.
+    #[arg(long)]
+    url: Option<String>,
+    /// Never connect to its central, and exchange files instead.
+    #[arg(long, conflicts_with = "url")]
+    offline: bool,
+    #[command(flatten)]
+    _yes: Yes,
+}
+
+#[derive(clap::Args, Debug)]
+#[command(group(ArgGroup::new("changes").required(true).multiple(true)))]
+struct SetArgs {
+    /// Name, or id:ID.
+    vendor: String,
+    /// New name.
+    #[arg(long, group = "changes")]
+    name: Option<String>,
+    /// New URL of its central. '' stops connecting to it.
+    #[arg(long, group = "changes")]
+    url: Option<String>,
+    /// File with its new root certificate.
+    #[arg(long, value_name = "FILE", group = "changes")]
+    root: Option<PathBuf>,
+    #[command(flatten)]
+    yes: Yes,
+}
+
+pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
+    match args.verb {
+        Verb::Add(args) => add(args, context).await?,
+        Verb::List => {
+            let request = ListVendorsRequest::default();
+            let reply = context.call(request, |c, r| async move { VendorsClient::new(c).list(r).await }).await?;
+            context.list("vendors", &reply.vendors, &["id", "name", "url", "accounts", "fingerprint"]);
+        }
+        Verb::Set(SetArgs { vendor, name, url, root, yes }) => {
+            let root = root.as_deref().map(read).transpose()?;
+            let request = ChangeVendorRequest { vendor, name, url, root, force: false };
+            let change = async |force: bool| {
+                let request = ChangeVendorRequest { force, ..request.clone() };
+                context.call(request, |c, r| async move { VendorsClient::new(c).change(r).await }).await
+            };
+            let vendor = confirmed(&yes, change).await?;
+            context.done(&format!("Vendor {} was changed.", vendor.name), &vendor);
+        }
+        Verb::Remove { vendor, yes } => {
+            yes.confirm(&format!("Remove vendor {vendor}?"))?;
+            let done = format!("Vendor {vendor} was removed.");
+            let request = VendorRef { vendor };
+            context.change(&done, request, |c, r| async move { VendorsClient::new(c).remove(r).await }).await?;
+        }
+    }
+    Ok(ExitCode::SUCCESS)
+}
+
+fn read(file: &Path) -> Result<String, CliError> {
+    files::read(file, input::pem::MAX_FILE, input::pem::or_text)
+}
+
+async fn add(args: AddArgs, context: &Context) -> Result<(), CliError> {
+    let file = args.string.strip_prefix('@').or_else(|| Path::new(&args.string).is_file().then_some(&args.string));
+    let vendor_string = file.map_or_else(|| Ok(args.string.clone()), |file| read(file.as_ref()))?;
+    let url = if args.offline { Some(String::new()) } else { args.url };
+    let request = AddVendorRequest { vendor_string, name: args.name.unwrap_or_default(), url };
+    let vendor = context.call(request, |c, r| async move { VendorsClient::new(c).add(r).await }).await?;
+    let central = if vendor.url.is_empty() { "none; synchronize by exchanging files" } else { &vendor.url };
+    let done = format!(
+        "This server trusts vendor {}.\nCentral: {central}\nRoot fingerprint: {}\nNext, run `licraft account request \
+         NAME --vendor {}` with the names and the code from the vendor.",
+        vendor.name,
+        vendor.fingerprint,
+        word(&vendor.name)
+    );
+    context.done(&done, &vendor);
+    Ok(())
+}
+
+/// Makes a change of a vendor's root or URL. If accounts depend on it, asks first, and then repeats it with force.
+pub async fn confirmed<T>(yes: &Yes, change: impl AsyncFn(bool) -> Result<T, CliError>) -> Result<T, CliError> {
+    match change(yes.yes).await {
+        Err(error) if error.what == calls::VENDOR_IN_USE => {
+            yes.confirm(&format!("{} Continue?", error.why))?;
+            change(true).await
+        }
+        result => result,
+    }
+}

@@ -1,0 +1,229 @@
+//! The vendors whose centrals this server trusts.
+
+use super::{gone, page};
+use crate::service::{Call, Service};
+use crate::view::{id, missing};
+use documents::VendorString;
+use input::name::look;
+use input::shell::word;
+use license::{Account, AccountId, Action, Command, State, VendorId};
+use net::{AdminError, Kind};
+use proto::admin::{AddVendorRequest, ChangeVendorRequest, ListVendorsReply, ListVendorsRequest, Vendor, VendorRef};
+use std::collections::BTreeSet;
+use tonic::Request;
+use upstream::VendorRoot;
+
+/// The error after which the CLI and the web UI ask for confirmation.
+pub const VENDOR_IN_USE: &str = "accounts depend on this vendor's root and URL";
+/// How many accounts that error names.
+const NAMED: usize = 5;
+
+impl proto::calls::Vendors for Service {
+    async fn list(&self, request: Request<ListVendorsRequest>) -> Result<ListVendorsReply, AdminError> {
+        let (call, request) = Call::split(request)?;
+        let state = self.state();
+        call.permit(Action::Look, &state)?;
+        let (vendors, total) = page(state.vendors().map(|vendor| message(&state, vendor)), &request)?;
+        Ok(ListVendorsReply { vendors, total })
+    }
+
+    async fn add(&self, request: Request<AddVendorRequest>) -> Result<Vendor, AdminError> {
+        let (call, request) = Call::split(request)?;
+        let permit = call.permit(Action::ManageSettings, &self.state())?;
+        let (root, url) = read_vendor_string(&request.vendor_string)?;
+        let url = checked_url(request.url.as_ref().unwrap_or(&url))?;
+        let name = input::typed::trim(&request.name);
+        let _lock = self.changing_settings.lock().await;
+        let state = self.state();
+        if let Some(known) = state.vendors().find(|vendor| root_of(*vendor).as_ref() == Some(&root)) {
+            return repeated(message(&state, known), name, &url);
+        }
+        // From now on lists show the first vendor's name, and the state cannot read it from the certificate.
+        if let Some(first) = state.vendors().find(|vendor| vendor.name != name_of(*vendor)) {
+            let naming = Command::SetVendor {
+                vendor: Some(first.id),
+                name: name_of(first),
+                root: first.root.to_owned(),
+                url: first.url.to_owned(),
+                adopted: Vec::new(),
+            };
+            self.step(&call, &permit, naming).await?;
+        }
+        let name = if name.is_empty() { free_name(&state, &root) } else { name.to_owned() };
+        let command = Command::SetVendor { vendor: None, name, root: root.pem(), url, adopted: adopted(&state, &root) };
+        self.vendor(Service::change(self, &call, |_| Ok((permit, command))).await?)
+    }
+
+    async fn change(&self, request: Request<ChangeVendorRequest>) -> Result<Vendor, AdminError> {
+        let (call, request) = Call::split(request)?;
+        let permit = call.permit(Action::ManageSettings, &self.state())?;
+        let _lock = self.changing_settings.lock().await;
+        let state = self.state();
+        // After a rename, the name of a repeated call is gone.
+        if let Some(id) = call.answered(&state) {
+            return self.vendor(id?);
+        }
+        let vendor = find(&state, &request.vendor)?;
+        let name = request.name.map_or_else(|| name_of(vendor), |name| input::typed::trim(&name).to_owned());
+        let url = request.url.map_or_else(|| Ok(vendor.url.to_owned()), |url| checked_url(&url))?;
+        let root = match request.root {
+            Some(pem) => read_root(pem.as_bytes())?.pem(),
+            None => vendor.root.to_owned(),
+        };
+        if !request.force {
+            self.check_dependents(&state, vendor, &root, &url).await?;
+        }
+        let command = Command::SetVendor { vendor: Some(vendor.id), name, root, url, adopted: Vec::new() };
+        self.vendor(Service::change(self, &call, |_| Ok((permit, command))).await?)
+    }
+
+    async fn remove(&self, request: Request<VendorRef>) -> Result<(), AdminError> {
+        let (call, request) = Call::split(request)?;
+        let _lock = self.changing_settings.lock().await;
+        let command = |state: &State| Ok(Command::RemoveVendor { vendor: find(state, &request.vendor)?.id });
+        self.change_server(&call, Action::ManageSettings, command).await
+    }
+}
+
+impl Service {
+    /// Refuses a new root or URL for a vendor if that could cut its accounts off from their central.
+    pub(super) async fn check_dependents(
+        &self,
+        state: &State,
+        vendor: license::Vendor<'_>,
+        root: &str,
+        url: &str,
+    ) -> Result<(), AdminError> {
+        let is_new_root = root != vendor.root;
+        let is_new_url = !url.is_empty() && !vendor.url.is_empty() && url != vendor.url;
+        if !is_new_root && !is_new_url {
+            return Ok(());
+        }
+        let root = read_root(root.as_bytes())?;
+        let is_affected = |account: &&Account| account.root().is_some_and(|own| is_new_url || own != root.der());
+        let Some(accounts) = in_words(state.accounts_of(vendor.id).filter(is_affected)) else { return Ok(()) };
+        let name = name_of(vendor);
+        let effect = if is_new_root {
+            format!("would get no more purchases or renewals, unless {name} has changed its root")
+        } else {
+            // A central that has moved proves who it is, so nothing breaks.
+            let proven = async { self.outgoing()?.check_issuer(url, root.der()).await };
+            let Err(error) = proven.await else { return Ok(()) };
+            format!(
+                "would send usage to {url}, which has not proved to be the central of {name} ({error}), and \
+                 may get no more purchases or renewals"
+            )
+        };
+        let why = format!("{accounts} {effect}. For another vendor, run `licraft vendor add` instead.");
+        Err(AdminError::new(Kind::State, VENDOR_IN_USE).because(why).hint("to confirm the change, set `force`"))
+    }
+
+    /// The response to a change: the current vendor.
+    fn vendor(&self, id: u64) -> Result<Vendor, AdminError> {
+        let state = self.state();
+        Ok(message(&state, state.vendor(VendorId(id)).ok_or_else(|| gone("vendor"))?))
+    }
+}
+
+/// The root and the URL in a vendor string. A root certificate alone, as older centrals give it, has an empty URL.
+///
+/// # Errors
+/// When the text is neither.
+pub fn read_vendor_string(text: &str) -> Result<(VendorRoot, String), AdminError> {
+    if text.contains("-----BEGIN") {
+        return Ok((read_root(text.as_bytes()).map_err(|error| error.at("vendor_string"))?, String::new()));
+    }
+    let string: VendorString = text.parse().map_err(|why: &str| {
+        let error = AdminError::new(Kind::Invalid, "this is not a vendor string").because(why).at("vendor_string");
+        error.hint("copy all of it from the vendor's message, or from your page at its central")
+    })?;
+    Ok((read_root(&string.root)?, string.url))
+}
+
+fn read_root(file: &[u8]) -> Result<VendorRoot, AdminError> {
+    VendorRoot::from_pem(file).map_err(|error| {
+        AdminError::new(Kind::Invalid, "this is not a vendor root certificate").because(error.to_string()).at("root")
+    })
+}
+
+fn checked_url(text: &str) -> Result<String, AdminError> {
+    let checked = crate::settings::CENTRAL_URL.checked(input::typed::trim(text));
+    checked.map_err(|why| AdminError::new(Kind::Invalid, "this is not a central URL").because(why).at("url"))
+}
+
+/// The outcome of adding a vendor that is already there.
+fn repeated(known: Vendor, name: &str, url: &str) -> Result<Vendor, AdminError> {
+    let change = if known.url.trim_end_matches('/') != url.trim_end_matches('/') {
+        format!("--url {}", word(url))
+    } else if !name.is_empty() && name != known.name {
+        format!("--name {}", word(name))
+    } else {
+        return Ok(known);
+    };
+    let error =
+        AdminError::new(Kind::Exists, format!("this vendor is already known as {}, with other values", known.name));
+    Err(error.hint("to change it, ").run(format!("vendor set {} {change}", word(&known.name))))
+}
+
+/// The name in the root, with a number if it is taken. Two centrals may both have kept the default name.
+fn free_name(state: &State, root: &VendorRoot) -> String {
+    let own = root.vendor_name();
+    let taken: BTreeSet<_> = state.vendors().map(|vendor| look(&name_of(vendor))).collect();
+    let mut candidates = std::iter::once(own.clone()).chain((2..).map(|number: u32| format!("{own} {number}")));
+    candidates.find(|name| !taken.contains(&look(name))).unwrap_or_default()
+}
+
+/// See [`Command::SetVendor`].
+fn adopted(state: &State, root: &VendorRoot) -> Vec<AccountId> {
+    let accounts = state.accounts_of(VendorId::FIRST);
+    accounts.filter(|account| account.root() == Some(root.der())).map(|account| account.id).collect()
+}
+
+/// `None` if there is no account.
+fn in_words<'a>(accounts: impl Iterator<Item = &'a Account>) -> Option<String> {
+    let names: Vec<_> = accounts.map(|account| account.name.as_str()).collect();
+    match names.len() {
+        0 => None,
+        1 => Some(format!("Account {}", names[0])),
+        2..=NAMED => Some(format!("Accounts {}", names.join(", "))),
+        all => Some(format!("Accounts {} and {} more", names[..NAMED].join(", "), all - NAMED)),
+    }
+}
+
+/// A vendor by name, `id:ID`, or the fingerprint of its root. With an empty name, the only vendor.
+pub(super) fn find<'a>(state: &'a State, name: &str) -> Result<license::Vendor<'a>, AdminError> {
+    if name.is_empty() && state.has_several_vendors() {
+        let error = AdminError::new(Kind::Invalid, "there are several vendors").at("vendor");
+        return Err(error.hint("choose one with --vendor; ").command("vendor list").then(" shows them"));
+    }
+    let is_meant = |vendor: &license::Vendor<'_>| match (id(name), input::typed::fingerprint(name)) {
+        (Some(id), _) => vendor.id.0 == id,
+        (_, Some(hash)) => root_of(*vendor).is_some_and(|root| pki::sha256(root.der()) == hash),
+        _ => name.is_empty() || input::name::same(&name_of(*vendor), name),
+    };
+    state.vendors().find(is_meant).ok_or_else(|| missing("vendor", name, "vendor list").at("vendor"))
+}
+
+/// Each root was checked before it was stored.
+fn root_of(vendor: license::Vendor<'_>) -> Option<VendorRoot> {
+    VendorRoot::from_pem(vendor.root.as_bytes()).ok()
+}
+
+fn name_of(vendor: license::Vendor<'_>) -> String {
+    if vendor.name == license::Vendor::UNNAMED
+        && let Some(root) = root_of(vendor)
+    {
+        return root.vendor_name();
+    }
+    vendor.name.to_owned()
+}
+
+fn message(state: &State, vendor: license::Vendor<'_>) -> Vendor {
+    Vendor {
+        id: vendor.id.0,
+        name: name_of(vendor),
+        url: vendor.url.to_owned(),
+        accounts: state.accounts_of(vendor.id).count() as u64,
+        fingerprint: root_of(vendor).map(|root| root.fingerprint()).unwrap_or_default(),
+    }
+}

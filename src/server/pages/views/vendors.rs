@@ -1,0 +1,150 @@
+//! The vendors whose licenses this server distributes.
+
+use crate::App;
+use crate::act::{Answer, Confirm, Done, Entered, Posted, finish};
+use crate::view::{Viewer, frame};
+use axum::extract::{Path, State as Of};
+use axum::response::Response;
+use axum::{Extension, Router};
+use license::{Action, Place};
+use net::{AdminError, Kind};
+use proto::admin::{AddVendorRequest, ChangeVendorRequest, ListVendorsRequest, Vendor, VendorRef};
+use proto::calls::Vendors;
+use std::sync::Arc;
+use web::cell::Cell;
+use web::cells;
+use web::fields::{Field, Fields, SHOWN, field, hidden, merge};
+use web::form::Form;
+use web::routing::{get, post};
+use web::table::{Column, Row, Table, Verb, column, numbers};
+
+const HREF: &str = "/vendors";
+/// The field of a form whose consequences the user has confirmed.
+const FORCE: &str = "force";
+const COLUMNS: &[Column] =
+    &[column("Vendor"), column("Central URL"), numbers("Accounts"), column("Root Fingerprint").minor()];
+
+pub fn routes() -> Router<Arc<App>> {
+    Router::new()
+        .route(HREF, get(show).merge(post(add)))
+        .route("/vendors/{id}", get(edit).merge(post(change)))
+        .route("/vendors/{id}/remove", get(confirm_remove).merge(post(remove)))
+}
+
+pub fn string_field() -> Field {
+    field("vendor-string", "Vendor string")
+        .kind("textarea")
+        .about("vendor_string")
+        .hint("From your vendor. It starts with licraft+vendor://.")
+}
+
+pub fn offline_field() -> Field {
+    field("offline", "Air-gapped: exchange files instead of connecting to central").kind("checkbox")
+}
+
+pub fn is_forced(form: &Form) -> bool {
+    !form.text(FORCE).is_empty()
+}
+
+/// If accounts depend on what `form` replaces, the page that says so and sends it again.
+pub fn confirmation(app: &App, viewer: &Viewer, form: &Form, error: &AdminError) -> Option<Response> {
+    if error.message != calls::VENDOR_IN_USE {
+        return None;
+    }
+    let names = ["name", "central-url", "vendor-root", SHOWN];
+    let sent = names.into_iter().filter_map(|name| Some(hidden(name, form.all(name).pop()?)));
+    let form = Fields::new("", "", "Replace", sent.chain([hidden(FORCE, "yes")])).says(&error.why).cancel(HREF);
+    Some(frame(&app.state(), viewer, HREF, "Replace the vendor's root or URL").form(form).page())
+}
+
+async fn all(app: &App, viewer: &Viewer) -> Result<Vec<Vendor>, AdminError> {
+    Ok(Vendors::list(&app.context.service, viewer.look(ListVendorsRequest::default())).await?.vendors)
+}
+
+/// The vendor, if this user may change it.
+async fn find(app: &App, viewer: &Viewer, id: u64) -> Result<Vendor, AdminError> {
+    viewer.require(Action::ManageSettings, Place::Server, &app.state())?;
+    let found = all(app, viewer).await?.into_iter().find(|vendor| vendor.id == id);
+    found.ok_or_else(|| AdminError::new(Kind::NotFound, "this vendor does not exist"))
+}
+
+async fn list(app: &App, viewer: &Viewer, entered: Entered) -> Answer {
+    let state = app.state();
+    let may_change = viewer.may(Action::ManageSettings, Place::Server, &state);
+    let row = |Vendor { id, name, url, accounts, fingerprint }: Vendor| {
+        let verbs = [
+            may_change.then(|| Verb::link("Edit", format!("{HREF}/{id}"))),
+            (may_change && accounts == 0).then(|| Verb::link("Remove", format!("{HREF}/{id}/remove"))),
+        ];
+        Row::new(cells![name, url, accounts, Cell::from(fingerprint).class("mono")], verbs.into_iter().flatten())
+    };
+    let table = Table::small(COLUMNS, all(app, viewer).await?.into_iter().map(row)).empty("No vendors yet.");
+    let name = field("name", "Name").hint("Leave empty to use the name in the vendor string.");
+    let form = Fields::new("New vendor", HREF, "Add vendor", [string_field().required(), name, offline_field()]);
+    Ok(frame(&state, viewer, HREF, "Accounts").entered(entered).table(table).form(may_change.then_some(form)).page())
+}
+
+async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Answer {
+    list(&app, &viewer, Entered::default()).await
+}
+
+async fn add(Of(app): Of<Arc<App>>, Posted { viewer, form }: Posted) -> Answer {
+    let url = (form.text("offline") == "yes").then(String::new);
+    let request = AddVendorRequest { vendor_string: form.text("vendor-string"), name: form.text("name"), url };
+    match Vendors::add(&app.context.service, viewer.request(&form, request)).await {
+        Ok(_) => Ok(Done::VendorAdded.at(HREF)),
+        Err(error) => list(&app, &viewer, Entered::refused(form, error)).await,
+    }
+}
+
+fn fields(vendor: &Vendor) -> [Field; 3] {
+    [
+        field("name", "Name").value(&vendor.name).required(),
+        field("central-url", "Central URL").value(&vendor.url).about("url").hint("Leave empty to exchange files."),
+        field("vendor-root", "New root certificate")
+            .kind("file")
+            .about("root")
+            .hint("Only if the vendor has replaced its root."),
+    ]
+}
+
+fn edit_page(app: &App, viewer: &Viewer, vendor: &Vendor, entered: Entered) -> Response {
+    let form = Fields::new("", "", "Save", fields(vendor)).editing().cancel(HREF);
+    frame(&app.state(), viewer, HREF, &vendor.name).entered(entered).form(form).page()
+}
+
+async fn edit(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>, Path(id): Path<u64>) -> Answer {
+    Ok(edit_page(&app, &viewer, &find(&app, &viewer, id).await?, Entered::default()))
+}
+
+async fn change(Of(app): Of<Arc<App>>, Path(id): Path<u64>, Posted { viewer, mut form }: Posted) -> Answer {
+    // The values of the first vendor are settings.
+    let _lock = app.edits.lock("settings", "").await;
+    let vendor = find(&app, &viewer, id).await?;
+    let changed = async {
+        merge(&fields(&vendor), &mut form)?;
+        let root = form.text("vendor-root");
+        let request = ChangeVendorRequest {
+            vendor: format!("id:{id}"),
+            name: Some(form.text("name")),
+            url: Some(form.text("central-url")),
+            root: (!root.is_empty()).then_some(root),
+            force: is_forced(&form),
+        };
+        Vendors::change(&app.context.service, viewer.request(&form, request)).await
+    };
+    let Err(error) = changed.await else { return Ok(Done::Saved.at(HREF)) };
+    let question = confirmation(&app, &viewer, &form, &error);
+    Ok(question.unwrap_or_else(|| edit_page(&app, &viewer, &vendor, Entered::refused(form, error))))
+}
+
+async fn confirm_remove(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>, Path(id): Path<u64>) -> Answer {
+    let title = format!("Remove {}", find(&app, &viewer, id).await?.name);
+    let says = ["This server will no longer trust the vendor's central. Other vendors are not affected."];
+    Confirm::new(frame(&app.state(), &viewer, HREF, &title), "Remove", &says, HREF).page()
+}
+
+async fn remove(Of(app): Of<Arc<App>>, Path(id): Path<u64>, Posted { viewer, form }: Posted) -> Answer {
+    let request = viewer.request(&form, VendorRef { vendor: format!("id:{id}") });
+    finish(Vendors::remove(&app.context.service, request).await, Done::VendorRemoved, HREF)
+}

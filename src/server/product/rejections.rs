@@ -1,0 +1,28 @@
+//! Shows administrators the products that a token of this server has rejected.
+
+use super::service::Service;
+use license::{Command, Digest32, MAX_NAME, Outcome, Reason};
+use std::net::IpAddr;
+use std::time::Instant;
+
+impl Service {
+    /// Records `outcome` if it rejects a known token. The sender may be a stranger with a leaked token, so this counts
+    /// as a failed attempt of its source. The product gets the same response, even if nothing is recorded.
+    pub(super) async fn note_rejection(&self, outcome: &Outcome, token_hash: &Digest32, product: &str, source: IpAddr) {
+        let Outcome::Refused(refusal) = outcome else { return };
+        if !matches!(refusal.reason, Reason::TokenExpired | Reason::TokenExhausted | Reason::TokenRevoked) {
+            return;
+        }
+        let product = &product[..product.floor_char_boundary(MAX_NAME)];
+        let requester = if self.upload.is_some() { product.to_owned() } else { format!("{product} at {source}") };
+        let state = self.context.ledger.state();
+        let Some(token) = state.token_by_hash(token_hash) else { return };
+        let is_new = state.has_token_history() && token.is_new_rejection(&requester, self.now());
+        if is_new
+            && self.limiter.take(source, Instant::now()).is_ok()
+            && let Err(problem) = self.propose("product", Command::NoteRejection { token: token.id, requester }).await
+        {
+            tracing::info!(error = problem.detail, "a rejected token could not be recorded");
+        }
+    }
+}
