@@ -34,7 +34,7 @@ fn calls(spec: &Value) -> Vec<Call> {
         for (method, operation) in operations.as_object().unwrap().iter().filter(|_| path.starts_with("/api/")) {
             let path = path.replace("{account}", ACCOUNT).replace("{name}", "ann");
             let path = path.replace("{va}", "Default").replace("{virtualAccount}", "Default");
-            let path = path.replace("{key}", "central-url").replace("{id}", "1");
+            let path = path.replace("{key}", "central-url").replace("{id}", "1").replace("{vendor}", "id:0");
             let path = path.replace("{license}", "ENHANCED").replace("{instance}", "infra-1");
             let body = example(spec, &operation["requestBody"]["content"]["application/json"]["schema"]);
             calls.push(Call { method: method.to_uppercase().parse().unwrap(), path, body });

@@ -87,7 +87,7 @@ fn chats_webhooks_syslog_and_central_are_reached_as_they_expect() {
 
     // Central behind a box that inspects TLS.
     let (sync, before) = ("sync now --account TEST", lab.tunnels(CLOUD));
-    lab.set("central-url", &format!("https://{at}"));
+    works(&lab, &format!("settings set central-url https://{at} --yes"));
     works(&lab, sync);
     assert!(lab.tunnels(CLOUD) > before && !lab.read("got-v1").is_empty());
     lab.write("cloud.json", r#"{"change": true}"#);

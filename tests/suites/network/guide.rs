@@ -9,7 +9,7 @@ use testkit::program;
 /// Addresses in the guide's examples.
 const EXAMPLES: &str = "10.0.0.";
 /// The guide has these words where the printed text is different each time.
-const PLACEHOLDERS: [&str; 3] = ["CODE", "TOKEN", "FINGERPRINT"];
+const PLACEHOLDERS: [&str; 4] = ["STRING", "CODE", "TOKEN", "FINGERPRINT"];
 /// The name of central in the guide.
 const NAME: &str = "central.example.com";
 
@@ -169,6 +169,8 @@ fn the_guide_leads_from_new_hosts_to_a_product_with_a_license() {
     ] {
         site.run(CENTRAL, line);
     }
+    let string = site.run(CENTRAL, &format!("licraft central vendor-string --dir D --url https://{NAME}:9444"));
+    site.printed += &format!("\nlicraft vendor add {string}");
     site.start(CENTRAL, &format!("licraft central serve --dir D --listen 0.0.0.0:9444 --host {NAME}"));
     std::fs::copy(site.home(CENTRAL).join("D/vendor-root.pem"), site.home(PRIMARY).join("vendor-root.pem")).unwrap();
     let probe = format!("curl --silent --output /dev/null --cacert vendor-root.pem https://{NAME}:9444/");

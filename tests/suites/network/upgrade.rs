@@ -2,6 +2,7 @@
 
 mod release;
 mod rig;
+mod vendors;
 
 use rig::{ALL, Products, Programs, cluster_of, install, node, runs};
 use testkit::cluster::{PRIMARY, SECONDARY, WITNESS};

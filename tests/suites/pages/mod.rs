@@ -14,6 +14,7 @@ mod navigation;
 mod security;
 mod support;
 mod two_factor;
+mod vendors;
 
 use argon2::{Algorithm, Argon2, Params, PasswordHasher, Version};
 use axum::Router;
@@ -49,7 +50,7 @@ const PASSWORD: &str = "four unrelated words";
 const NOW: Millis = Millis(1_795_400_000_000);
 /// A text that products and users can put into the fields on the pages.
 const HOSTILE: &str = "<script>alert(1)</script>\"'><img src=x onerror=alert(2)>";
-const PAGES: [&str; 48] = [
+const PAGES: [&str; 50] = [
     "/",
     "/high-availability",
     "/high-availability/log",
@@ -62,6 +63,8 @@ const PAGES: [&str; 48] = [
     "/product-instances",
     "/inventory",
     "/accounts",
+    "/vendors",
+    "/alerts/expiry",
     "/accounts/requests",
     "/accounts/log",
     "/alerts",

@@ -500,6 +500,11 @@ impl Cluster {
         std::fs::write(self.dir.path().join("authorities.pem"), text(&certificate, "authorities")).unwrap();
     }
 
+    /// Starts a process that ends with the cluster, or with [`Self::kill`].
+    pub fn spawn(&mut self, name: &str, command: &mut Command) {
+        self.processes.push((name.to_owned(), command.spawn().unwrap()));
+    }
+
     /// Runs a command of the vendor.
     pub fn central(&self, args: &[&str]) -> String {
         let dir = path(&self.folder(CENTRAL));

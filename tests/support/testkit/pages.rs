@@ -62,6 +62,8 @@ pub const PAGES: &[Page] = &[
     page("product-instances", "/product-instances"),
     page("alerts", "/alerts"),
     page("alert-history", "/alerts/history"),
+    page("expiry-dates", "/alerts/expiry"),
+    page("vendors", "/vendors"),
     page("event-log", "/event-log"),
     page("activity", "/activity"),
     page("activity-of-a-kind", "/activity?kind=license&by=admin"),

@@ -2,9 +2,11 @@
 //! administrator. `LICRAFT_DEFAULTS_SEED` chooses how the billing system pays.
 
 mod billing;
+mod credentials;
 mod site;
 
 use billing::Subscription;
+use credentials::Credential;
 use jiff::ToSpan;
 use jiff::civil::{Date, Weekday, date};
 use jiff::tz::TimeZone;
@@ -37,6 +39,7 @@ struct Product {
 struct Year {
     site: Site,
     products: [Product; 2],
+    credentials: Vec<Credential>,
     /// The first day on which each alert was seen, by its message.
     announced: BTreeMap<String, Date>,
 }
@@ -59,11 +62,13 @@ fn live(random: &mut StdRng) {
         Product { subscription, is_stopped: false, denials: 0 }
     });
     site.connect();
-    let mut year = Year { site, products, announced: BTreeMap::new() };
+    let credentials = credentials::create(&site);
+    let mut year = Year { site, products, credentials, announced: BTreeMap::new() };
     for today in FIRST_DAY.series(1.day()).take(DAYS) {
         if !matches!(today.weekday(), Weekday::Saturday | Weekday::Sunday) {
             year.site.go_to(at(today, 9));
             year.work(today);
+            year.let_credentials_expire(today);
             year.read_alerts(today);
         }
         let commands = year.products.iter_mut().flat_map(|product| product.subscription.bill(today, random));
@@ -75,6 +80,7 @@ fn live(random: &mut StdRng) {
             year.site.run(&command);
         }
     }
+    assert!(year.credentials.is_empty() && year.site.admits_a_newcomer());
     for Product { subscription, is_stopped, denials } in year.products {
         assert!(subscription.has_had_every_payment() && denials > 0 && !is_stopped, "{}", subscription.tag);
     }
@@ -141,9 +147,11 @@ impl Year {
         let mut alerts = Vec::new();
         let is_quiet = poll(Duration::from_secs(20), || {
             alerts = self.site.alerts();
-            alerts.iter().all(|(_, message)| is_excused(message)).then_some(())
+            let is_due = |message: &str| self.credentials.iter().any(|one| one.may_warn(message, today));
+            let has_warned = self.credentials.iter().all(|one| one.has_warned(&alerts, today));
+            (has_warned && alerts.iter().all(|(_, message)| is_excused(message) || is_due(message))).then_some(())
         });
-        assert!(is_quiet.is_some(), "{today}: a site that is paid up has no standing alert: {alerts:?}");
+        assert!(is_quiet.is_some(), "{today}: a site that is paid up has alerts exactly for what expires: {alerts:?}");
         for (_, message) in alerts {
             self.announced.entry(message).or_insert(today);
         }

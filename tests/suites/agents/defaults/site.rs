@@ -70,8 +70,8 @@ impl Site {
     pub fn connect(&mut self) {
         let names = "--smart-account Example --virtual-account Default";
         let code = text(&self.json(&format!("central registration create {names}")), "code");
-        self.run(&format!("settings set vendor-root @{}", self.path("central/vendor-root.pem").display()));
-        self.run(&format!("settings set central-url https://{}", self.address(0)));
+        let string = self.run(&format!("central vendor-string --url https://{}", self.address(0)));
+        self.run(&format!("vendor add {string}"));
         self.run(&format!("account request Default {names} --code {code}"));
         self.run("account approve Default");
         self.connection = text(&self.json("token create"), "connection");
@@ -86,7 +86,7 @@ impl Site {
         format!("{}:{}", self.host(), self.ports.port(port))
     }
 
-    fn path(&self, name: &str) -> PathBuf {
+    pub fn path(&self, name: &str) -> PathBuf {
         self.dir.path().join(name)
     }
 
@@ -113,7 +113,7 @@ impl Site {
         succeeded(words, self.try_run(words))
     }
 
-    fn json(&self, words: &str) -> Value {
+    pub fn json(&self, words: &str) -> Value {
         serde_json::from_str(&self.run(&format!("{words} -o json"))).unwrap()
     }
 
@@ -150,6 +150,14 @@ impl Site {
 
     pub fn status(&self, tag: &str) -> String {
         text(&self.json(&format!("license show {tag}"))["licenses"][0], "status")
+    }
+
+    /// Whether a product on a new desktop can register. It leaves no instance.
+    pub fn admits_a_newcomer(&self) -> bool {
+        let dir = tempfile::tempdir().unwrap();
+        let agent =
+            |words: &str| self.try_run(&format!("agent {words} --dir {}", dir.path().display())).status.success();
+        agent(&format!("register --connection {}", self.connection)) && agent("deregister")
     }
 
     /// Starts the README's product for `tag`, on a desktop of its own.

@@ -1,0 +1,86 @@
+//! Vendors, expiry dates and the extension of tokens.
+
+use super::*;
+use documents::VendorString;
+use fixtures::rig::{activate, catalog, keys};
+
+/// A vendor whose root expires after so many days.
+fn vendor(name: &str, days: u64) -> VendorString {
+    let root = pki::ca::Authority::self_signed(&format!("{name} Vendor Root"), days, NOW).unwrap();
+    VendorString::new(&format!("https://{name}.invalid"), root.cert_der())
+}
+
+fn pem(vendor: &VendorString) -> String {
+    pki::ca::certificates_pem([&*vendor.root])
+}
+
+impl Gui {
+    async fn saves(&self, path: &str, cookie: &str, form: &[(&str, &str)]) {
+        assert_eq!(self.submit(path, cookie, form).await.status(), StatusCode::SEE_OTHER, "{path}");
+    }
+
+    /// An account of the first vendor, certified by `vendor`.
+    fn certified_account(&self, vendor: &VendorString) -> license::Account {
+        let request = license::AccountRequest {
+            name: "Design".into(),
+            smart_account: "S".into(),
+            virtual_account: "V".into(),
+            ..Default::default()
+        };
+        let account = AccountId(self.done(Command::RequestAccount(request)));
+        self.done(Command::ApproveAccount { account, keys: keys() });
+        let mut command = activate(account, catalog(1));
+        let Command::ActivateAccount { ca_chain, .. } = &mut command else { panic!() };
+        ca_chain.push(vendor.root.clone());
+        self.done(command);
+        self.ledger.state().account(account).unwrap().clone()
+    }
+}
+
+#[tokio::test]
+async fn a_replaced_root_needs_a_confirmation_and_its_vendor_gets_the_accounts_back() {
+    let gui = Gui::new();
+    let cookie = gui.sign_in("admin", PASSWORD).await;
+    gui.done(Command::UseDataVersion { version: license::DATA_VERSION });
+    let [acme, bolt] = [vendor("Acme", 10), vendor("Bolt", 1_000)];
+    let string = acme.to_string();
+    gui.submit("/setup/vendor", &cookie, &[("vendor-string", &string)]).await.says(&pki::ca::fingerprint(&acme.root));
+    gui.saves("/settings", &cookie, &[("vendor-root", &pem(&acme))]).await;
+    gui.certified_account(&acme);
+    gui.get("/licenses", &cookie).await.lacks("Acme");
+
+    gui.submit("/settings", &cookie, &[("vendor-root", &pem(&bolt))]).await.says("Design would get no more purchases");
+    assert_eq!(gui.ledger.state().settings().vendor_root, pem(&acme));
+    gui.saves("/settings", &cookie, &[("vendor-root", &pem(&bolt)), ("force", "yes")]).await;
+    gui.submit("/vendors", &cookie, &[("vendor-string", &string[..200])]).await.says("incomplete");
+    gui.saves("/vendors", &cookie, &[("vendor-string", &string)]).await;
+    for page in ["/licenses", "/accounts", "/inventory", "/reports/position"] {
+        gui.get(page, &cookie).await.says("(Acme)");
+    }
+    let dates = gui.get("/alerts/expiry?q=root+of+Acme", &cookie).await;
+    dates.says("The vendor root of Acme");
+    dates.says("Minor");
+    gui.saves("/vendors/0", &cookie, &[("name", "Nuts")]).await;
+    gui.get("/accounts/requests", &cookie).await.says("Nuts");
+}
+
+#[tokio::test]
+async fn a_token_that_runs_out_is_listed_until_it_is_extended() {
+    let gui = Gui::new();
+    let cookie = gui.sign_in("admin", PASSWORD).await;
+    gui.done(Command::UseDataVersion { version: license::DATA_VERSION });
+    let tokens = format!("/inventory/{}/tokens", gui.certified_account(&vendor("Acme", 1_000)).default_va);
+    gui.submit(&tokens, &cookie, &[("description", "desktops"), ("uses", "5")]).await.says("expires on 2026-12-23");
+    let token = gui.ledger.state().all_tokens().last().unwrap().clone();
+    let mut issuer = fixtures::rig::Rig::new();
+    issuer.now = NOW.0;
+    for device in 1..=4 {
+        gui.get("/alerts/expiry", &cookie).await.lacks("uses left");
+        gui.ledger.must(fixtures::rig::register(token.hash, device, issuer.certificate(device)));
+    }
+    gui.get("/alerts/expiry", &cookie).await.says("has 1 of 5 uses left");
+    let extend = format!("{tokens}/{}/extend", token.id);
+    gui.submit(&extend, &cookie, &[("days", "2")]).await.says("would shorten");
+    gui.saves(&extend, &cookie, &[("no-expiry", "yes"), ("uses", "0")]).await;
+    gui.get("/alerts/expiry", &cookie).await.lacks("desktops");
+}
