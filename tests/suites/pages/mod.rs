@@ -730,6 +730,14 @@ async fn hostile_texts_are_shown_as_texts_on_every_page() {
             node.version = HOSTILE.into();
         }
     }
+    gui.done(Command::UseDataVersion { version: license::DATA_VERSION });
+    gui.done(Command::SetVendor {
+        vendor: None,
+        name: named.clone(),
+        root: "-".into(),
+        url: String::new(),
+        adopted: Vec::new(),
+    });
     let cookie = gui.sign_in("admin", PASSWORD).await;
     let search: String = url::form_urlencoded::byte_serialize(HOSTILE.as_bytes()).collect();
     let mut pages = PAGES.map(str::to_owned).to_vec();
@@ -874,7 +882,7 @@ async fn tokens_are_created_shown_and_revoked() {
     assert_eq!(made.status(), StatusCode::OK);
     let html = made.0.body();
     let token = html.split(r#"id="token">"#).nth(1).unwrap().split('<').next().unwrap().to_owned();
-    assert_eq!(token.len(), 43, "{token}");
+    assert_eq!(token.len(), 53, "{token}");
     let state = gui.ledger.state();
     let kept = state.tokens(va).last().unwrap().clone();
     assert_eq!((kept.description.as_str(), kept.max_uses, kept.created_by.as_str()), ("lab", 3, "admin"));

@@ -113,13 +113,19 @@ async fn registrations_that_are_refused() {
     let mut with_once = register(&device, "ONCE");
     with_once["token"] = "once".into();
     assert_eq!(client.request(&device, None, &with_once).await.status, 200);
-    let before = site.records();
 
     let with = |token: &str| {
         let mut payload = register(&device, "SN1");
         payload["token"] = token.into();
         payload
     };
+    // Only the first rejection of a product is recorded.
+    for token in ["once", "withdrawn"] {
+        let before = site.records();
+        assert_eq!(client.request(&device, None, &with(token)).await.status, 403);
+        assert!(site.records() != before);
+    }
+    let before = site.records();
     let answer = client.request(&device, None, &with("no-such-token")).await;
     expect(&answer, false, 403, "token-unknown", "licraft token create");
     expect(&client.request(&device, None, &with("once")).await, true, 403, "token-exhausted", "create a new one");

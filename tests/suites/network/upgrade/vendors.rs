@@ -163,11 +163,14 @@ impl Site {
         self.node = THIRD;
         self.run(&format!("backup restore {file} --passphrase-file {secret}"));
         self.cluster.status(THIRD, "a server alone", |status| status["cluster"] == "standalone");
+        self.cluster.start(SECONDARY);
+        self.cluster.join_by(THIRD, SECONDARY, &["--replace"]);
         self.run(&format!("ha deploy --vip {VIP}"));
         for (vendor, account) in VENDORS {
             let refusal = self.refused(&format!("sync now --account {account}"));
             let readopt = refusal.split('`').find_map(|part| part.strip_prefix("licraft central ")).unwrap();
             self.central(vendor, &format!("{readopt} --yes"));
+            self.run(&format!("sync now --account {account}"));
         }
     }
 }
