@@ -47,6 +47,9 @@ impl FromStr for ConnectionString {
         if !ephemeral && !scheme.eq_ignore_ascii_case(SCHEME) {
             return Err(invalid("it does not start with licraft:// or licraft+job://"));
         }
+        if rest.contains("://") {
+            return Err(invalid("it has several strings, but each needs its own LICRAFT_CONNECTION_<NAME>"));
+        }
         let (token, rest) =
             rest.split_once('@').filter(|(token, _)| !token.is_empty()).ok_or_else(|| invalid("it has no token"))?;
         let (hosts, ca) = rest.split_once('/').unwrap_or((rest, ""));

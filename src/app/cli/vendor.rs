@@ -118,7 +118,7 @@ async fn add(args: AddArgs, context: &Context) -> Result<(), CliError> {
     let vendor = context.call(request, |c, r| async move { VendorsClient::new(c).add(r).await }).await?;
     let central = if vendor.url.is_empty() { "none; synchronize by exchanging files" } else { &vendor.url };
     let done = format!(
-        "This server trusts vendor {}.\nCentral: {central}\nRoot fingerprint: {}\nNext, run `licraft account request \
+        "Vendor {} is trusted.\nCentral: {central}\nRoot fingerprint: {}\nNext, run `licraft account request \
          NAME --vendor {}` with the names and the code from the vendor.",
         vendor.name,
         vendor.fingerprint,

@@ -20,6 +20,12 @@ pub fn severity(valid: Range<Millis>, now: Millis) -> Option<Severity> {
     (left <= quarter.clamp(URGENT, EARLY)).then_some(Severity::Minor)
 }
 
+/// As in `expires on 2030-01-31`, or `expired on 2030-01-31`.
+#[must_use]
+pub fn in_words(due: Millis, now: Millis) -> String {
+    format!("{} on {}", if due <= now { "expired" } else { "expires" }, due.day())
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -7,7 +7,7 @@ use std::net::Ipv6Addr;
 const VARIABLE: &str = "LICRAFT_PROXY";
 const EXCEPTIONS_VARIABLE: &str = "LICRAFT_NO_PROXY";
 /// No error quotes a value, because it can have a password.
-const EXPECTED: &str = "expected http://HOST:PORT or http://NAME:PASSWORD@HOST:PORT";
+const EXPECTED: &str = "expected http://HOST:PORT or http://NAME:PASSWORD@HOST:PORT, with a percent-encoded password";
 
 /// An HTTP proxy, and the hosts and domains that are reached without it.
 pub(super) struct Proxy {

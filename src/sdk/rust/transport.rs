@@ -150,6 +150,7 @@ impl Transport {
             socket.write_all(format!("CONNECT {host} HTTP/1.1\r\nHost: {host}\r\n{login}\r\n").as_bytes())?;
             match Head::read(&mut BufReader::new(&mut socket))?.status()? {
                 200..300 => {}
+                407 if proxy.login.is_some() => return Err(mismatch("it rejects the name or the password")),
                 407 => return Err(mismatch("it needs a name and a password: http://NAME:PASSWORD@HOST:PORT")),
                 status => {
                     return Err(io::Error::other(format!(

@@ -65,6 +65,21 @@ async fn a_replaced_root_needs_a_confirmation_and_its_vendor_gets_the_accounts_b
 }
 
 #[tokio::test]
+async fn a_trusted_ca_keeps_its_warning_for_a_month_after_it_has_expired() {
+    let gui = Gui::new();
+    let cookie = gui.sign_in("admin", PASSWORD).await;
+    let expired = [("Recent", 5), ("Ancient", 50)].map(|(name, days_ago)| {
+        pki::ca::Authority::self_signed(name, 100, Millis(NOW.0 - (100 + days_ago) * Millis::DAY)).unwrap()
+    });
+    let bundle = pki::ca::certificates_pem(expired.iter().map(|ca| ca.cert_der()));
+    gui.saves("/settings", &cookie, &[("trusted-ca", &bundle)]).await;
+    let dates = gui.get("/alerts/expiry?q=trusted", &cookie).await;
+    dates.says("The trusted CA Recent");
+    dates.says("Major");
+    dates.lacks("Ancient");
+}
+
+#[tokio::test]
 async fn a_token_that_runs_out_is_listed_until_it_is_extended() {
     let gui = Gui::new();
     let cookie = gui.sign_in("admin", PASSWORD).await;

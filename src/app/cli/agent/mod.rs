@@ -542,7 +542,8 @@ impl From<AgentError> for CliError {
             }
             AgentError::Untrusted(_) => "check --root or --root-fingerprint",
             AgentError::Mismatch(_) => {
-                "check --url, --ca, --root and --proxy; `licraft token create` prints the first two"
+                "check --url, --ca, --root and --proxy or LICRAFT_PROXY; `licraft token create` prints the first two, \
+                 and a new connection string"
             }
             AgentError::Incomplete { .. } => "`licraft token create` prints the values for --url and --ca",
             AgentError::NotRegistered => "`licraft agent register`",

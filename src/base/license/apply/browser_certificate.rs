@@ -23,7 +23,8 @@ impl Apply<'_> {
         let Some(certificate) = certificate.filter(|certificate| certificate.expiring(self.state.meta.expiry)) else {
             return;
         };
-        let message = format!("The certificate for browsers, of {}, expires soon.", certificate.common_name);
+        let expires = self.expiry_in_words(certificate.not_after);
+        let message = format!("The certificate for browsers, of {}, {expires}.", certificate.common_name);
         let action = "Import a new one: `licraft cert import-browser FILE`. If it expires, browsers get a certificate \
                       from the cluster CA.";
         self.put_alert(Alert {

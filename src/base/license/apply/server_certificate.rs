@@ -104,9 +104,14 @@ impl Apply<'_> {
             return;
         }
         let Some(current) = self.state.server_certificate.current.clone() else { return };
-        let message = format!("The certificate for products, for {}, expires soon.", current.names.common_name);
+        let expires = self.expiry_in_words(current.not_after);
+        let message = format!("The certificate for products, for {}, {expires}.", current.names.common_name);
         let action = "Synchronize an account with central, over the network or by files. This renews the certificate.";
         self.alert_server(AlertKind::CertificateExpiring, Some(current.not_after), message, action);
+    }
+
+    pub fn expiry_in_words(&self, due: Millis) -> String {
+        if self.state.data_version() >= 7 { warning::in_words(due, self.now) } else { "expires soon".to_owned() }
     }
 
     fn alert_server(&mut self, kind: AlertKind, due: Option<Millis>, message: String, action: &str) {

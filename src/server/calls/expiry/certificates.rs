@@ -8,6 +8,9 @@ use pki::ca;
 use std::collections::BTreeMap;
 use std::ops::Range;
 
+/// How long the alert about a CA outlasts it, if the server cannot see whether anybody still relies on that CA.
+const EXPIRED_SHOWN: u64 = 30 * Millis::DAY;
+
 impl Service {
     pub(super) fn certificate_expiries(&self, state: &State, now: Millis) -> Vec<Expiry> {
         let mut all = of_ports(state);
@@ -22,7 +25,7 @@ impl Service {
             let effect = "After that, nodes and browsers no longer trust this server.";
             add("cluster CA".into(), valid, effect, "Replace it with `licraft cert rotate-keys`.");
         }
-        if let Some(valid) = previous_cluster_ca(state).filter(|valid| now < valid.end) {
+        if let Some(valid) = previous_cluster_ca(state).filter(|valid| now < valid.end.plus(EXPIRED_SHOWN)) {
             let effect = "After that, connection strings from before the last key rotation stop working.";
             add("previous cluster CA".into(), valid, effect, "Give those products a new connection string.");
         }
@@ -42,7 +45,7 @@ impl Service {
         }
         // A company's bundle often keeps CAs that expired long ago.
         let trusted = authorities(value(state.settings(), "trusted-ca"));
-        for (name, valid) in trusted.into_iter().filter(|(_, valid)| now < valid.end) {
+        for (name, valid) in trusted.into_iter().filter(|(_, valid)| now < valid.end.plus(EXPIRED_SHOWN)) {
             let effect = "After that, servers with its certificates may no longer be reached.";
             let action = "Replace or remove it with `licraft settings set trusted-ca @FILE`.";
             add(format!("trusted CA {name}"), valid, effect, action);

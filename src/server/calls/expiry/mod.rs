@@ -5,7 +5,7 @@ mod certificates;
 pub(crate) mod tokens;
 
 use crate::service::Service;
-use license::{AccountId, Alert, AlertKey, AlertKind, MAX_MESSAGE, Millis, Place, Severity, State};
+use license::{AccountId, Alert, AlertKey, AlertKind, MAX_MESSAGE, Millis, Place, Severity, State, warning};
 
 /// Something that expires or runs out.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -50,7 +50,7 @@ impl Expiry {
     /// As in `The cluster CA expires on 2046-01-31`.
     #[must_use]
     pub fn summary(&self, now: Millis) -> String {
-        let date = self.due.map(|due| format!("{} on {}", if due <= now { "expired" } else { "expires" }, due.day()));
+        let date = self.due.map(|due| warning::in_words(due, now));
         let limits: Vec<_> = self.shortage.iter().cloned().chain(date).collect();
         format!("{} {}", self.subject, limits.join(" and "))
     }

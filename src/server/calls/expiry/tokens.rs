@@ -43,9 +43,18 @@ fn source(state: &State, token: &Token) -> Option<(AccountId, String)> {
     Some((account.id, format!("{}/{}/token {}", account.name, va.name, token.id)))
 }
 
-fn action(token: &Token, lacks_uses: bool) -> String {
-    let option = if lacks_uses { "--max-uses 0" } else { "--no-expiry" };
-    format!("Extend it with `licraft token extend {} {option}`, or revoke it if no product needs it.", token.id)
+fn action(token: &Token, now: Millis) -> String {
+    let mut command = format!("licraft token extend {}", token.id);
+    let lacks_uses = few_uses_left(token, now).is_some()
+        || (1..=token.uses).contains(&token.max_uses)
+        || token.standing_rejections(now).any(|rejection| rejection.reason == Reason::TokenExhausted);
+    if !lacks_uses || warning::severity(token.created..token.expires, now).is_some() {
+        command += " --no-expiry";
+    }
+    if lacks_uses {
+        command += " --max-uses 0";
+    }
+    format!("Extend it with `{command}`, or revoke it if no product needs it.")
 }
 
 pub(super) fn expiry(state: &State, token: &Token, now: Millis) -> Option<Expiry> {
@@ -65,7 +74,7 @@ pub(super) fn expiry(state: &State, token: &Token, now: Millis) -> Option<Expiry
             true => "After that, no job can start with it.",
             false => "After that, new installations cannot register with it.",
         },
-        action: action(token, left.is_some()),
+        action: action(token, now),
         severity,
         alert: Some(AlertKey { kind: AlertKind::TokenExpiring, source }),
     })
@@ -83,13 +92,12 @@ pub(crate) fn rejection_alert(state: &State, token: &Token, now: Millis) -> Opti
         raised: now,
         due: None,
         message: format!(
-            "{} It has rejected products, most recently {}.",
-            token.rejection_text(last.reason),
-            last.requester
+            "{} It has rejected products; see `licraft license demand`.",
+            token.rejection_text(last.reason)
         ),
-        action: match token.revoked {
-            true => "If they should have licenses, give them a new token. `licraft license demand` lists them.".into(),
-            false => action(token, last.reason == Reason::TokenExhausted),
+        action: match token.revoked || token.replaces.is_some() {
+            true => "If they should have licenses, give them a new token.".into(),
+            false => action(token, now),
         },
         acknowledged: None,
     })

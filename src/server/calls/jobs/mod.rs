@@ -60,9 +60,9 @@ impl Service {
             let (state, keys) = (self.state(), wanted.iter().map(|alert| &alert.key).collect::<BTreeSet<_>>());
             let over = state.alerts().filter(|alert| alert.key.kind == kind && !keys.contains(&alert.key));
             let new = wanted.iter().filter(|alert| {
-                state
-                    .alert(&alert.key)
-                    .is_none_or(|open| (&open.message, open.severity) != (&alert.message, alert.severity))
+                state.alert(&alert.key).is_none_or(|open| {
+                    (&open.message, &open.action, open.severity) != (&alert.message, &alert.action, alert.severity)
+                })
             });
             over.map(|alert| Command::ClearAlert { key: alert.key.clone() })
                 .chain(new.map(|alert| Command::RaiseAlert { alert: alert.clone() }))

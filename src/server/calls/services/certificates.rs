@@ -76,7 +76,8 @@ impl Service {
             names: wanted.names.hosts.clone(),
             since: time(wanted.since),
         });
-        let current = certificate.current.as_ref();
+        // After its expiry, the product port has a certificate from the cluster CA.
+        let current = certificate.current.as_ref().filter(|current| state.time(self.now()) < current.not_after);
         let names = current.map(|current| current.names.clone()).or_else(|| state.server_names());
         let (common_name, names) = names.map(|names| (names.common_name, names.hosts)).unwrap_or_default();
         ServerCertificates {
