@@ -115,7 +115,7 @@ async fn install(past: &Past, customer: &str) -> Result<(Server, Core)> {
         Command::UseDataVersion { version: DATA_VERSION },
     ];
     let mut server = Server::found(past, sealer, first, customer, "Production").await?;
-    let token = server.token(server.default_va, "", 1).await?;
+    let token = server.token(server.default_va, "").await?;
     let product = Product { number: 1, host: "main", product_type: "Call Manager", licenses: &[] };
     let product = server.register(past, product.identity(), &token).await?;
     Ok((server, product))

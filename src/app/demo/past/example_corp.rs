@@ -42,9 +42,6 @@ const BRANCH_ORDERS: [(u64, &str, u64, i64); 5] = [
     (20, jobs::TAG, jobs::SEATS, 274),
 ];
 
-/// The tokens end when one that is created today would.
-const TOKEN_DAYS: u64 = DAYS + 30;
-
 pub struct ExampleCorp {
     server: Server,
     branch: VirtualAccountId,
@@ -75,11 +72,8 @@ impl ExampleCorp {
         let server = Server::found(past, sealer, first, SMART_ACCOUNT, ACCOUNT).await?;
         let branch = Command::CreateVirtualAccount { account: server.account, name: BRANCH.into() };
         let branch = VirtualAccountId(create(&*server.ledger, branch).await?);
-        let tokens = [
-            server.token(server.default_va, "demo", TOKEN_DAYS).await?,
-            server.token(branch, "branch", TOKEN_DAYS).await?,
-        ];
-        let job_token = server.job_token(branch, TOKEN_DAYS).await?;
+        let tokens = [server.token(server.default_va, "demo").await?, server.token(branch, "branch").await?];
+        let job_token = server.job_token(branch).await?;
         Ok(Self { server, branch, tokens, job_token, products: Vec::new(), password, config, identity })
     }
 

@@ -81,30 +81,34 @@ impl Server {
         exchange(past, &self.upstream, self.account).await
     }
 
-    pub async fn token(&self, va: VirtualAccountId, description: &str, expires_days: u64) -> Result<String> {
-        let text = pki::random::token();
-        create(&*self.ledger, self.token_command(&text, va, description, expires_days)).await?;
-        Ok(text)
+    pub async fn token(&self, va: VirtualAccountId, description: &str) -> Result<String> {
+        self.lasting_token(va, description, |command| command).await
     }
 
-    pub async fn job_token(&self, va: VirtualAccountId, expires_days: u64) -> Result<String> {
-        let text = pki::random::token();
-        create(&*self.ledger, Command::ForJobs { command: self.token_command(&text, va, "jobs", expires_days).into() })
-            .await?;
-        Ok(text)
+    pub async fn job_token(&self, va: VirtualAccountId) -> Result<String> {
+        self.lasting_token(va, "jobs", |command| Command::ForJobs { command: command.into() }).await
     }
 
-    fn token_command(&self, text: &str, va: VirtualAccountId, description: &str, expires_days: u64) -> Command {
-        Command::CreateToken {
+    /// Without an expiry, because a demo can be resumed at any time.
+    async fn lasting_token(
+        &self,
+        va: VirtualAccountId,
+        description: &str,
+        wrap: fn(Command) -> Command,
+    ) -> Result<String> {
+        let text = pki::random::token();
+        let command = wrap(Command::CreateToken {
             va,
-            hash: token_hash(text),
+            hash: token_hash(&text),
             sealed: self.sealer.seal(Token::CONTEXT, text.as_bytes()),
             description: description.into(),
-            expires_days,
+            expires_days: license::TOKEN_DAYS,
             max_uses: 0,
             export_controlled: false,
             replaces: None,
-        }
+        });
+        create(&*self.ledger, Command::WithoutExpiry { command: command.into() }).await?;
+        Ok(text)
     }
 
     pub async fn register(&mut self, past: &Past, product: agent::Product, token: &str) -> Result<Core> {
