@@ -36,7 +36,8 @@ fn prepared() -> (State, Digest32) {
 
 /// Adds an account with 100 licenses, and returns the hash of its token.
 fn add_account(state: &mut State, vendor: VendorId) -> Digest32 {
-    let (name, smart_account, virtual_account) = (format!("Bench {vendor}"), "Smart".into(), "Virtual".into());
+    let name = format!("Bench {}", state.accounts().count());
+    let (smart_account, virtual_account) = ("Smart".into(), name.clone());
     let request = AccountRequest { name, smart_account, virtual_account, ..AccountRequest::default() };
     run(state, Command::RequestVendorAccount { vendor, request });
     let (account, va) = state.accounts().map(|a| (a.id, a.default_va)).last().expect("just made");
@@ -54,7 +55,7 @@ fn add_account(state: &mut State, vendor: VendorId) -> Digest32 {
     let entitlements = entitlements.collect();
     let (ca_chain, signer_cert, response) = (vec![vec![1; 600]; 3], vec![1; 600], [0; 32]);
     run(state, Command::ActivateAccount { account, ca_chain, signer_cert, entitlements, response, signed: None });
-    let (hash, sealed, description) = (digest(vendor.0), Sealed(vec![1; 64]), String::new());
+    let (hash, sealed, description) = (digest(account.0), Sealed(vec![1; 64]), String::new());
     let (expires_days, max_uses, export_controlled) = (30, 0, false);
     run(
         state,
@@ -131,25 +132,26 @@ fn measure(what: &str, state: &mut State, count: u64, command: impl Fn(u64) -> C
     drop(shown);
 }
 
-/// The same 10,240 instances belong to one vendor, or to 20 with the same tags. Five rounds take turns.
+/// The same 10,240 instances belong to one vendor, or to 20 with the same tags. One vendor with 20 accounts
+/// shows what the larger state alone costs. Five rounds take turns.
 fn compare_vendors() {
     const INSTANCES: u64 = 160 * BATCH;
-    for vendors in [1_u64, 20].repeat(5) {
+    for (vendors, accounts) in [(1_u64, 1_u64), (1, 20), (20, 20)].repeat(5) {
         let (mut state, token) = prepared();
         run(&mut state, Command::UseDataVersion { version: DATA_VERSION });
         let mut tokens = vec![token];
         for name in (0..vendors).map(|n| n.to_string()) {
             let add =
                 Command::SetVendor { vendor: None, root: name.clone(), name, url: String::new(), adopted: vec![] };
-            if let Outcome::Created(id @ 1..) = run(&mut state, add) {
-                tokens.push(add_account(&mut state, VendorId(id)));
-            }
+            run(&mut state, add);
         }
-        (0..INSTANCES).for_each(|n| _ = run(&mut state, register(tokens[(n % vendors) as usize], n)));
+        let owners: Vec<VendorId> = state.vendors().map(|vendor| vendor.id).collect();
+        tokens.extend((1..accounts).map(|n| add_account(&mut state, owners[(n % vendors) as usize])));
+        (0..INSTANCES).for_each(|n| _ = run(&mut state, register(tokens[(n % accounts) as usize], n)));
         let ids: Vec<InstanceId> = state.instances(None).map(|instance| instance.id).collect();
-        // Both use 20 pools.
+        // All use 20 pools.
         let command = |n: u64| authorize(ids[(n % INSTANCES) as usize], 1 + n, n % 20, 1 + n / INSTANCES);
-        measure(&format!("authorize, vendors: {vendors}"), &mut state, 20 * INSTANCES, command);
+        measure(&format!("authorize, vendors: {vendors}, accounts: {accounts}"), &mut state, 20 * INSTANCES, command);
     }
 }
 
