@@ -145,7 +145,7 @@ fn hosts(lab: &Lab, vendor: &Browser) {
     for (product, status) in [("south-1", "Authorized"), ("south-2", "Out of Compliance")] {
         let said = paste(&command);
         assert!(said.starts_with("Account South Ltd serves"), "{said}");
-        register(lab, product, said.lines().last().unwrap());
+        register(lab, product, said.lines().find(|line| line.starts_with("LICRAFT_TOKEN=")).unwrap());
         asks(lab, product, 2, status);
     }
     assert!(lab.run(PRIMARY, &["sync", "schedule", "--account", "South Ltd"]).contains("daily"));

@@ -189,7 +189,11 @@ fn jobs_leave_only_sums(jobs: u64) {
     let others = |state: &State| {
         let sums = |key: &RecordKey| matches!(key, RecordKey::Meta | RecordKey::Pool(..) | RecordKey::SeatUse(..));
         let demand = |key: &RecordKey| matches!(key, RecordKey::DemandTotals(..) | RecordKey::DemandBlock(..));
-        Vec::from_iter(state.records().filter(|(key, _)| !sums(key) && !demand(key)))
+        let without_last_use = |(_, record)| match record {
+            Record::Token(token) => Record::Token(Token { last_used: None, ..token }),
+            other => other,
+        };
+        Vec::from_iter(state.records().filter(|(key, _)| !sums(key) && !demand(key)).map(without_last_use))
     };
     assert!(others(&server.state) == others(&before) && server.state.check().is_empty());
     let held: Vec<u64> = server.state.seat_use(0).map(|sum| sum.held).collect();

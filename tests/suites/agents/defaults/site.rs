@@ -96,7 +96,7 @@ impl Site {
         if !words.starts_with("central") && !words.starts_with("node") {
             command.arg("--socket").arg(self.path("admin.sock"));
         }
-        command.args(words.split_whitespace());
+        command.args(words.split_whitespace()).current_dir(&self.dir);
         command
     }
 
