@@ -38,6 +38,7 @@ async fn every_link_of_the_served_manual_works_without_a_session() {
 
     let topics = topics::NODE.iter().chain(topics::CENTRAL);
     let mut pending: Vec<_> = topics.map(|(page, topic)| (page.to_string(), docs.join(topic).unwrap())).collect();
+    pending.push(("the search form".into(), docs.join("../search?q=restore+backup").unwrap()));
     let mut files = BTreeMap::new();
     while let Some((source, url)) = pending.pop() {
         let path = url.path().to_owned();
@@ -45,7 +46,9 @@ async fn every_link_of_the_served_manual_works_without_a_session() {
             let response = client.get(url.clone()).send().await.unwrap();
             assert_eq!(response.status(), 200, "{source} links to {url}");
             let text = response.text().await.unwrap();
-            if path.ends_with(".md") {
+            if path.ends_with(".md") || path == "/help/search" {
+                assert!(!text.contains("language-mermaid"), "{path} shows a diagram as source text");
+                assert!(!text.contains("<p>Contributing</p>"), "{path} lists the section for contributors");
                 let targets = links(&text).filter(|link| *link != "/").map(|link| url.join(link).unwrap());
                 let local = targets.filter(|target| target.origin() == docs.origin());
                 pending.extend(local.map(|target| (path.clone(), target)));
@@ -56,8 +59,11 @@ async fn every_link_of_the_served_manual_works_without_a_session() {
             assert!(files[&path].contains(&format!(r#" id="{anchor}""#)), "{source} links to {url}");
         }
     }
-    for path in ["README.md", "docs/release.md", "docs/images/overview.png", "src/sdk/c/licraft.h"] {
+    for path in ["README.md", "docs/backup.md", "docs/images/overview.png", "src/sdk/c/licraft.h"] {
         assert!(files.contains_key(&format!("/help/{path}")), "no link leads to {path}");
     }
-    assert_eq!(client.get(docs.join("missing.md").unwrap()).send().await.unwrap().status(), 404);
+    assert!(files["/help/search"].contains("/help/docs/backup.md#"), "{}", files["/help/search"]);
+    for page in ["missing.md", "architecture.md", "testing.md"] {
+        assert_eq!(client.get(docs.join(page).unwrap()).send().await.unwrap().status(), 404, "{page}");
+    }
 }

@@ -24,4 +24,7 @@ async fn a_standby_offers_help_without_a_session() {
     gui.serving.store(false, Ordering::Relaxed);
     assert_eq!(help_topic("/", gui.get("/", "").await.0.body()), "troubleshooting.md");
     assert_eq!(gui.get("/help", "").await.header(LOCATION), "/help/README.md");
+    let search = gui.get("/help/search?q=%22%3E%3Cmarquee%3E", "").await;
+    search.says("No section of the manual contains all of these words.");
+    search.lacks("<marquee>");
 }
