@@ -127,7 +127,7 @@ impl Visit {
     }
 }
 
-/// A page instead of a redirect, because a browser that comes from another site does not send the session cookie.
+/// A page instead of a redirect, because a browser that comes from another site does not send the kept form.
 #[derive(Template)]
 #[template(path = "signed_in.html")]
 struct SignedIn<'a> {

@@ -3,7 +3,7 @@
 use crate::directory::{Visit, signed_in};
 use crate::form::{Form, local_path, query};
 use crate::one_time_tokens::OneTimeTokens;
-use crate::shield::{no_session_cookie, session_cookie, session_token};
+use crate::shield::{Site, no_session_cookie, session_cookie, session_token};
 use crate::sign_in::{Failure, SignInPage, Source, WRONG, check_new};
 use crate::view::{page, see_other};
 use axum::extract::State;
@@ -40,8 +40,7 @@ pub struct Login<'a> {
 pub trait Realm: Send + Sync + 'static {
     type User: Send + Sync;
 
-    /// Whether the sign-in page is that of central.
-    const CENTRAL: bool;
+    const SITE: Site;
 
     fn credentials(user: &Self::User) -> Credentials<'_>;
 
@@ -124,7 +123,7 @@ pub async fn sign_in<R: Realm>(
             check_code(realm, source, &token, &form.get("code")).await?
         };
         let redirect = admit(realm, &user, source, destination(realm, &user, &next)).await?;
-        if let Some(replaced) = session_token(&headers) {
+        if let Some(replaced) = session_token(R::SITE, &headers) {
             realm.end_replaced_session(replaced).await;
         }
         Ok(redirect)
@@ -222,12 +221,12 @@ pub async fn with_session<R: Realm>(
     path: &str,
 ) -> Result<Response, Failure> {
     let token = realm.begin_session(user, source).await?;
-    Ok(([(SET_COOKIE, session_cookie(&token))], see_other(path)).into_response())
+    Ok(([(SET_COOKIE, session_cookie(R::SITE, &token))], see_other(path)).into_response())
 }
 
 /// Removes the session cookie and redirects to the sign-in page.
-pub fn without_session() -> Response {
-    ([(SET_COOKIE, no_session_cookie())], see_other("/sign-in")).into_response()
+pub fn without_session(site: Site) -> Response {
+    ([(SET_COOKIE, no_session_cookie(site))], see_other("/sign-in")).into_response()
 }
 
 /// The page of the second step, if the user has two-factor authentication.
@@ -271,13 +270,13 @@ async fn refuse<R: Realm>(realm: &R, next: &str, name: &str, failure: Failure) -
 
 async fn password_step<R: Realm>(realm: &R, next: &str, name: &str, error: Option<&Failure>) -> SignInPage {
     let mut page = SignInPage::new(next, name, error).saying(&realm.message_of_the_day());
-    page.central = R::CENTRAL;
+    page.central = R::SITE == Site::Central;
     page.provider = realm.uses(Directory::OpenId).await;
     page
 }
 
 fn code_step<R: Realm>(next: &str, token: String, error: Option<&Failure>) -> SignInPage {
     let mut page = SignInPage::second(next, token, error);
-    page.central = R::CENTRAL;
+    page.central = R::SITE == Site::Central;
     page
 }

@@ -16,16 +16,35 @@ use http::{HeaderMap, HeaderValue, Method, StatusCode, Uri};
 use tower_http::compression::predicate::NotForContentType;
 use tower_http::compression::{CompressionLayer, CompressionLevel, DefaultPredicate, Predicate};
 
-/// The prefix limits the cookie to this host, to TLS and to the path `/`. The browser enforces this.
-const COOKIE_NAME: &str = "__Host-licraft";
 /// Allows only our own files, nothing inline, and no frames.
 const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; \
                       font-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'";
 
-/// Keeps a form that was sent without a session, until its page is opened again.
-const FORM_COOKIE: &str = "__Host-licraft-form";
 /// Browsers store 4,096 bytes in a cookie.
 const MAX_KEPT: usize = 3_900;
+
+/// The kind of web UI. Each has its own cookies, because a browser shares cookies between all ports of a host.
+#[derive(Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Site {
+    Node,
+    Central,
+}
+
+impl Site {
+    /// The prefix limits the cookie to this host, to TLS and to the path `/`. The browser enforces this.
+    const fn session_cookie_name(self) -> &'static str {
+        match self {
+            Self::Node => "__Host-licraft",
+            Self::Central => "__Host-licraft-central",
+        }
+    }
+
+    /// This cookie keeps a form that was sent without a session, until its page is opened again.
+    fn form_cookie_name(self) -> String {
+        format!("{}-form", self.session_cookie_name())
+    }
+}
 
 /// Adds compression and the security headers.
 pub fn protected<S: Clone + Send + Sync + 'static>(router: Router<S>) -> Router<S> {
@@ -71,7 +90,9 @@ async fn headers(mut request: Request, next: Next) -> Response {
     set(X_FRAME_OPTIONS, "DENY");
     // With `no-referrer`, browsers would send `Origin: null` with our own forms.
     set(REFERRER_POLICY, "same-origin");
-    set(STRICT_TRANSPORT_SECURITY, "max-age=31536000");
+    // Under HSTS, a browser offers no way past a certificate warning, on any port of the host. That would lock out the
+    // administrator who must replace an expired or removed certificate. Zero also clears a stored policy.
+    set(STRICT_TRANSPORT_SECURITY, "max-age=0");
     headers.entry(CACHE_CONTROL).or_insert(HeaderValue::from_static("no-store"));
     response
 }
@@ -103,7 +124,7 @@ pub fn host<'a>(headers: &'a HeaderMap, uri: &'a Uri) -> Option<&'a str> {
 }
 
 /// Redirects to the sign-in page, which then returns to the requested page, or to the page of the form that was sent.
-pub async fn sign_in_first(request: Request) -> Response {
+pub async fn sign_in_first(site: Site, request: Request) -> Response {
     let to = |uri: &Uri| {
         see_other(&href(
             "/sign-in",
@@ -118,43 +139,47 @@ pub async fn sign_in_first(request: Request) -> Response {
     let (mut response, form) = (to(&page), Form::read(request, super::form::MAX_FORM).await.unwrap_or_default());
     let kept = format!("kept={}&{}", hex::encode(page.path()), form.public());
     if !form.get("once").is_empty() && kept.len() <= MAX_KEPT {
-        keep_form(&mut response, &kept, 3_600);
+        keep_form(site, &mut response, &kept, 3_600);
     }
     response
 }
 
-fn keep_form(response: &mut Response, fields: &str, seconds: u64) {
-    let cookie = format!("{FORM_COOKIE}={fields}; Path=/; Secure; HttpOnly; SameSite=Strict; Max-Age={seconds}");
+fn keep_form(site: Site, response: &mut Response, fields: &str, seconds: u64) {
+    let name = site.form_cookie_name();
+    let cookie = format!("{name}={fields}; Path=/; Secure; HttpOnly; SameSite=Strict; Max-Age={seconds}");
     response.headers_mut().extend(HeaderValue::try_from(cookie).map(|cookie| (SET_COOKIE, cookie)));
 }
 
 /// The form that [`sign_in_first`] has kept. It is only for the page from which it was sent.
-pub fn kept_form(request: &Request) -> Option<Form> {
-    let form = Form::parse(cookie(request.headers(), FORM_COOKIE)?.as_bytes());
+pub fn kept_form(site: Site, request: &Request) -> Option<Form> {
+    let form = Form::parse(cookie(request.headers(), &site.form_cookie_name())?.as_bytes());
     let (from, here) = (String::from_utf8(hex::decode(form.text("kept")).ok()?).ok()?, request.uri().path());
     (request.method() == Method::GET && (here == from || here != "/" && here == page_of_form(&from))).then_some(form)
 }
 
 /// Deletes the kept form when a page has shown it.
-pub fn forget_form(response: &mut Response) {
+pub fn forget_form(site: Site, response: &mut Response) {
     if response.status() == StatusCode::OK {
-        keep_form(response, "", 0);
+        keep_form(site, response, "", 0);
     }
 }
 
 /// The cookie with `token`. Scripts and other sites cannot read it.
-pub fn session_cookie(token: &str) -> String {
-    format!("{COOKIE_NAME}={token}; Path=/; Secure; HttpOnly; SameSite=Strict")
+///
+/// With `Lax`, a link in a mail or chat opens its page. Only posts change anything: browsers send those of other sites
+/// without the cookie, and [`same_origin`] refuses them.
+pub fn session_cookie(site: Site, token: &str) -> String {
+    format!("{}={token}; Path=/; Secure; HttpOnly; SameSite=Lax", site.session_cookie_name())
 }
 
 /// Removes the cookie from the browser.
-pub fn no_session_cookie() -> String {
-    format!("{COOKIE_NAME}=; Path=/; Secure; HttpOnly; SameSite=Strict; Max-Age=0")
+pub fn no_session_cookie(site: Site) -> String {
+    format!("{}; Max-Age=0", session_cookie(site, ""))
 }
 
 /// The token from the browser's cookie.
-pub fn session_token(headers: &HeaderMap) -> Option<&str> {
-    cookie(headers, COOKIE_NAME)
+pub fn session_token(site: Site, headers: &HeaderMap) -> Option<&str> {
+    cookie(headers, site.session_cookie_name())
 }
 
 pub fn cookie<'a>(headers: &'a HeaderMap, wanted: &str) -> Option<&'a str> {
@@ -188,9 +213,10 @@ mod tests {
 
     #[test]
     fn a_kept_form_fills_no_other_page() {
-        let cookie = format!("{FORM_COOKIE}=kept={}&role=x", hex::encode("/users/ann"));
-        let kept =
-            |path| kept_form(&http::Request::get(path).header(COOKIE, &cookie).body(().into()).unwrap()).is_some();
+        let cookie = format!("__Host-licraft-form=kept={}&role=x", hex::encode("/users/ann"));
+        let kept = |path| {
+            kept_form(Site::Node, &http::Request::get(path).header(COOKIE, &cookie).body(().into()).unwrap()).is_some()
+        };
         assert_eq!(["/users/ann", "/users/bob", "/"].map(kept), [true, false, false]);
     }
 
@@ -198,8 +224,9 @@ mod tests {
     fn the_session_cookie_is_found_among_others() {
         let mut headers = HeaderMap::new();
         headers.append(COOKIE, HeaderValue::from_static("a=1; licraft=2"));
-        assert_eq!(session_token(&headers), None);
+        assert_eq!(session_token(Site::Node, &headers), None);
         headers.append(COOKIE, HeaderValue::from_static("b=3; __Host-licraft=tok"));
-        assert_eq!(session_token(&headers), Some("tok"));
+        assert_eq!(session_token(Site::Node, &headers), Some("tok"));
+        assert_eq!(session_token(Site::Central, &headers), None);
     }
 }

@@ -8,32 +8,33 @@ use axum::middleware::Next;
 use axum::response::Response;
 use net::recognise;
 use std::sync::Arc;
-use web::shield::{forget_form, host, kept_form, session_token, sign_in_first};
+use web::shield::{Site, forget_form, host, kept_form, session_token, sign_in_first};
 use web::view::see_other;
 
 /// Accepts only users with a session. Users who must change their password can open only that page.
 pub async fn require_session(State(app): State<Arc<App>>, mut request: Request, next: Next) -> Response {
     let viewer = match viewer(&app, request.headers()).await {
         Ok(Some(viewer)) => viewer,
-        Ok(None) => return sign_in_first(request).await,
+        Ok(None) => return sign_in_first(Site::Central, request).await,
         Err(page) => return page,
     };
     recognise(request.extensions());
     if viewer.user.must_change && !matches!(request.uri().path(), "/password" | "/sign-out") {
         return see_other("/password");
     }
-    let (kept, server) = (kept_form(&request), host(request.headers(), request.uri()).unwrap_or_default().to_owned());
+    let (kept, server) =
+        (kept_form(Site::Central, &request), host(request.headers(), request.uri()).unwrap_or_default().to_owned());
     request.extensions_mut().insert(Viewer { kept: kept.clone(), server, ..viewer });
     let mut response = next.run(request).await;
     if kept.is_some() {
-        forget_form(&mut response);
+        forget_form(Site::Central, &mut response);
     }
     response
 }
 
 /// The user of a request, by its session cookie. The user must still exist, and the password must not have changed.
 pub async fn viewer(app: &App, headers: &HeaderMap) -> Result<Option<Viewer>, Response> {
-    let Some(token) = session_token(headers).map(str::to_owned) else { return Ok(None) };
+    let Some(token) = session_token(Site::Central, headers).map(str::to_owned) else { return Ok(None) };
     let Some(session) = app.sessions.touch(&token) else { return Ok(None) };
     let name = session.user.clone();
     let found = app.shared.read(move |snapshot| find_user(snapshot, &name)).await;

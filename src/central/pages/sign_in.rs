@@ -23,6 +23,7 @@ use web::directory::unavailable;
 use web::form::Form;
 use web::one_time_tokens::OneTimeTokens;
 use web::realm::{self, Credentials, Login, Realm, async_trait};
+use web::shield::Site;
 use web::sign_in::{Failure, PasswordPage, Source, sentence};
 use web::two_factor::WRONG_CODE;
 use web::view::page;
@@ -34,7 +35,7 @@ pub use web::realm::{form, sign_in};
 impl Realm for App {
     type User = UserRecord;
 
-    const CENTRAL: bool = true;
+    const SITE: Site = Site::Central;
 
     fn credentials(user: &UserRecord) -> Credentials<'_> {
         Credentials {
@@ -156,7 +157,7 @@ fn failed(app: &App, name: &str, source: IpAddr) {
 /// Ends the session on the server and in the browser.
 pub async fn sign_out(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Response {
     app.sessions.end(&viewer.token);
-    realm::without_session()
+    realm::without_session(Site::Central)
 }
 
 fn password_page(viewer: &Viewer, error: Option<String>) -> PasswordPage {

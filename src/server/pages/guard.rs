@@ -13,7 +13,7 @@ use http::{HeaderMap, Method, StatusCode};
 use net::recognise;
 use std::sync::Arc;
 use web::preferences::PagePreferences;
-use web::shield::{forget_form, kept_form, session_token, sign_in_first};
+use web::shield::{Site, forget_form, kept_form, session_token, sign_in_first};
 
 /// This header marks the automatic refresh of an open page. It must not keep a session alive, and
 /// neither may the event stream.
@@ -35,7 +35,7 @@ pub async fn ready(State(app): State<Arc<App>>) -> Response {
 /// Accepts only users with a session. Users who must change their password can open only that page.
 pub async fn require_session(State(app): State<Arc<App>>, mut request: Request, next: Next) -> Response {
     let touch = !request.headers().contains_key(LIVE) && request.uri().path() != "/live";
-    let Some(viewer) = viewer(&app, request.headers(), touch) else { return sign_in_first(request).await };
+    let Some(viewer) = viewer(&app, request.headers(), touch) else { return sign_in_first(Site::Node, request).await };
     recognise(request.extensions());
     let viewer = Viewer { uri: request.uri().clone(), posted: request.method() == Method::POST, ..viewer };
     if viewer.must_change() && !matches!(request.uri().path(), "/password" | "/sign-out" | "/sign-out-everywhere") {
@@ -49,8 +49,10 @@ pub async fn require_session(State(app): State<Arc<App>>, mut request: Request, 
             return views::problem(StatusCode::FORBIDDEN, "You do not have permission to open this page", text);
         }
     }
-    let (kept, now) =
-        (kept_form(&request).filter(|_| touch && !viewer.must_change()), app.state().time((app.context.clock)()));
+    let (kept, now) = (
+        kept_form(Site::Node, &request).filter(|_| touch && !viewer.must_change()),
+        app.state().time((app.context.clock)()),
+    );
     let cluster = match viewer.whole_server() {
         true => Some(views::Headline::of(&app.context.service.cluster_status().await).badge),
         false => None,
@@ -60,7 +62,7 @@ pub async fn require_session(State(app): State<Arc<App>>, mut request: Request, 
     request.extensions_mut().insert(viewer.clone());
     let mut response = preferences.around(next.run(request)).await;
     if viewer.kept.is_some() {
-        forget_form(&mut response);
+        forget_form(Site::Node, &mut response);
     }
     match response.extensions_mut().remove::<Failed>() {
         Some(failed) => failed.page(&app, &viewer),
@@ -70,7 +72,7 @@ pub async fn require_session(State(app): State<Arc<App>>, mut request: Request, 
 
 /// The user of this request, by the session cookie.
 pub fn viewer(app: &App, headers: &HeaderMap, touch: bool) -> Option<Viewer> {
-    let token = session_token(headers)?;
+    let token = session_token(Site::Node, headers)?;
     let user = app.sessions.user(token, touch)?;
     Some(Viewer { token: token.to_owned(), ..Viewer::new(user, app.context.retired) })
 }

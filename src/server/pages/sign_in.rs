@@ -19,6 +19,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use web::one_time_tokens::OneTimeTokens;
 use web::realm::{self, Credentials, Login, Realm, async_trait};
+use web::shield::Site;
 use web::sign_in::{Failure, PasswordPage, Source};
 use web::two_factor::WRONG_CODE;
 use zeroize::Zeroizing;
@@ -27,7 +28,7 @@ use zeroize::Zeroizing;
 impl Realm for App {
     type User = User;
 
-    const CENTRAL: bool = false;
+    const SITE: Site = Site::Node;
 
     fn credentials(user: &User) -> Credentials<'_> {
         Credentials {
@@ -165,7 +166,7 @@ fn signed_out(viewer: &Viewer, ended: Result<(), ProposeError>) -> Response {
         let text = "The change could not be recorded. Go back and sign out again.";
         return views::problem(StatusCode::SERVICE_UNAVAILABLE, "You are still signed in", text);
     }
-    realm::without_session()
+    realm::without_session(Site::Node)
 }
 
 /// Ends all other sessions of this user.

@@ -42,8 +42,10 @@ fn another_site_can_post_nothing_for_a_user() {
         lab.vip("/sign-out")
     ));
     browser.until_says("The request came from another site");
-    browser.open(&lab.vip("/licenses"));
-    browser.says("Showing Page 1 of 1");
+    // A link from another site, as in a mail, opens its page.
+    browser.open(&format!("data:text/html,<a href='{}'>Licenses</a>", lab.vip("/licenses")));
+    browser.click("a");
+    browser.until_says("Showing Page 1 of 1");
     // It also cannot show a page in a frame, to make a user click on something invisible.
     browser.open(&lab.product_port("/"));
     browser.run(&format!(
@@ -78,7 +80,7 @@ fn each_sign_in_has_a_new_session_that_scripts_cannot_read() {
         let cookie = browser.cookie().unwrap();
         assert_ne!(cookie.value(), planted);
         assert_eq!((cookie.secure(), cookie.http_only()), (Some(true), Some(true)));
-        assert!(cookie.to_string().contains("SameSite=Strict"), "{cookie}");
+        assert!(cookie.to_string().contains("SameSite=Lax"), "{cookie}");
         assert_eq!(browser.run("return document.cookie"), "");
         let with_theirs = stranger.get("/", &format!("__Host-licraft={planted}"));
         assert_eq!(with_theirs.header(LOCATION), "/sign-in");

@@ -42,7 +42,9 @@ impl Browser {
         let headers = response.headers().clone();
         if let Some(set) = headers.get("set-cookie") {
             let set = set.to_str().unwrap();
-            assert!(set.contains("; Path=/; Secure; HttpOnly; SameSite=Strict"), "{set}");
+            assert!(set.starts_with("__Host-licraft-central"), "a node on this host has its own cookies: {set}");
+            let same_site = if set.starts_with("__Host-licraft-central=") { "Lax" } else { "Strict" };
+            assert!(set.contains(&format!("; Path=/; Secure; HttpOnly; SameSite={same_site}")), "{set}");
             self.cookie = set.split(';').next().map(str::to_owned);
         }
         let status = response.status().as_u16();

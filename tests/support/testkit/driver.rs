@@ -322,7 +322,7 @@ impl Browser {
     /// The session cookie, which scripts of a page cannot see.
     pub fn cookie(&self) -> Option<fantoccini::cookies::Cookie<'static>> {
         let cookies = self.runtime.block_on(self.client.get_all_cookies()).unwrap();
-        cookies.into_iter().find(|cookie| cookie.name() == "__Host-licraft")
+        cookies.into_iter().find(|cookie| matches!(cookie.name(), "__Host-licraft" | "__Host-licraft-central"))
     }
 
     /// All messages in the browser's log since the last call, except those about its own pages: errors of scripts, of
