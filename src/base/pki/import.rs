@@ -81,9 +81,7 @@ pub enum ImportError {
     Ended { name: String, date: String },
     #[error("{name} is only valid from {date}; import it then, or correct the clock")]
     Early { name: String, date: String },
-    #[error(
-        "the certificate does not cover {missing}, by which browsers reach this server; it covers {covered}. Request one with that name"
-    )]
+    #[error("the certificate does not cover {missing}, by which browsers reach this server; it covers {covered}")]
     Name { missing: String, covered: String },
     #[error("the chain is not valid ({0}); use the certificate of the server with those of its issuers")]
     Chain(String),

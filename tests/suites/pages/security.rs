@@ -53,6 +53,7 @@ async fn a_certificate_for_browsers_is_imported_and_removed() {
             vec![file(pem.as_bytes())],
             "does not cover 10.0.0.12, by which browsers reach this server; it covers lm.example",
         ),
+        (vec![file(pem.as_bytes())], "make it the host common name in Security"),
     ] {
         let refused = gui.upload(IMPORT, &cookie, &fields).await;
         assert_eq!(refused.status(), StatusCode::UNPROCESSABLE_ENTITY, "{why}");

@@ -98,7 +98,7 @@ fn each_error_says_what_to_do() {
     }
     let sound = pem(&[&leaf, &issuing], key);
     let said = take(&sound, &["10.0.0.12"]).unwrap_err().to_string();
-    assert!(said.contains("does not cover 10.0.0.12, by which") && said.contains("it covers lm.example."), "{said}");
+    assert!(said.contains("does not cover 10.0.0.12, by which") && said.ends_with("it covers lm.example"), "{said}");
     let at = |now| brought(&sound, None, "", &[], now).unwrap_err().to_string();
     assert!(
         at(NOW.plus(90 * Millis::DAY)).contains("lm.example expired on 2026-01-07"),

@@ -99,7 +99,13 @@ impl Service {
 }
 
 fn not_taken(error: import::ImportError) -> AdminError {
-    AdminError::new(Kind::Invalid, "the certificate cannot be used, and nothing was changed").because(error.to_string())
+    let refused = AdminError::new(Kind::Invalid, "the certificate cannot be used, and nothing was changed")
+        .because(error.to_string());
+    let import::ImportError::Name { missing, .. } = error else { return refused };
+    refused
+        .hint("if a name in the certificate leads to this server, make it the host common name")
+        .with("cert set-common-name NAME")
+        .then(format!(", and import the certificate again; otherwise request a certificate for {missing}"))
 }
 
 /// The names with which browsers reach this server: its common name, or its shared hosts without one.
