@@ -55,7 +55,7 @@ fn open_pages_continue_after_the_active_node_was_killed() {
 
     cluster.until_says("Active Server Active secondary-node");
     // A node counts as offline after a second and a half.
-    cluster.until_says("Degraded The cluster is degraded One of the cluster nodes is offline");
+    cluster.until_says("Degraded The cluster is degraded. One of the cluster nodes is offline.");
     cluster.until("going on", WENT_ON);
     search.until("going on", WENT_ON);
     assert_eq!(cluster.cookie().unwrap().value(), cookie, "the session is the same");
@@ -96,7 +96,7 @@ fn the_high_availability_page_follows_the_cluster() {
 
     // The standby stops and comes back.
     lab.run(SECONDARY, &["ha", "stop"]);
-    page.until_says("Degraded The cluster is degraded One of the cluster nodes is offline");
+    page.until_says("Degraded The cluster is degraded. One of the cluster nodes is offline.");
     page.until_says("Connection status: Disconnected");
     page.until_says("Standby Server Degraded secondary-node");
     own.open(&lab.own(SECONDARY, "/"));

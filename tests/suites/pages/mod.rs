@@ -1219,15 +1219,20 @@ async fn the_high_availability_page_has_the_texts_that_operators_search_for() {
     .await;
     upgrading.says("Current Version 0.1.0 (0123456) Installed Version 0.2.0, not started yet");
     upgrading.says("you can roll back, and new features that store data are off. It waits for secondary-node.");
-    gui.get("/administration", &cookie).await.says("The upgrade is not finished");
+    let health = gui.get("/administration", &cookie).await;
+    health.says("The upgrade is not finished");
+    health.says("Status Good Server primary-node");
+    health.lacks("Standby Server");
 
     let peer_off = page(&|s| {
         s.cluster = ClusterState::Degraded;
         s.heartbeat = Heartbeat::Disconnected;
         s.nodes[1].state = NodeState::Offline;
+        s.nodes[1].last_contact_ms = Some(185_000);
     })
     .await;
-    peer_off.says("Degraded The cluster is degraded One of the cluster nodes is offline");
+    peer_off.says("Last contact 3 minutes ago");
+    peer_off.says("Degraded The cluster is degraded. One of the cluster nodes is offline.");
     peer_off.says("Connection status: Disconnected");
     peer_off.says("No standby can take over now.");
     peer_off.says("Standby Server Degraded secondary-node");

@@ -55,7 +55,7 @@ fn accounts_and_synchronization_through_failover_and_fallback() {
     assert_eq!((clerk.cookie().unwrap().value(), clerk.path()), (session.as_str(), place));
     assert_eq!([clerk.holds("Account"), clerk.holds("Smart account at central")], ["TEST", "Corp"]);
     person.sees_cluster(&[
-        "Degraded The cluster is degraded One of the cluster nodes is offline",
+        "Degraded The cluster is degraded. One of the cluster nodes is offline.",
         "Connection status: Disconnected",
         "Active Server Active secondary-node",
         "Standby Server Degraded primary-node",

@@ -60,7 +60,7 @@ fn products_through_failover_and_fallback() {
     let during = products(&person, &["calls-1", "calls-2", "infra-1", "infra-2"]);
     person.station("07-failover-products");
     assert!(before.iter().all(|(name, row)| during[name] == *row), "{before:#?}\n{during:#?}");
-    person.sees_cluster(&["Degraded The cluster is degraded One of the cluster nodes is offline"]);
+    person.sees_cluster(&["Degraded The cluster is degraded. One of the cluster nodes is offline."]);
 
     // 5. The primary is back, then fallback: the same four, the same totals.
     cluster.run(PRIMARY, &["ha", "start"]);

@@ -172,6 +172,7 @@ fn node_status(facts: &Facts, m: &judge::Member) -> NodeStatus {
         _ => Replication::Slave,
     };
     let details = facts.details.get(&m.id).cloned().unwrap_or_default();
+    let had_contact = m.here || details.report.is_some();
     let report = details.report.unwrap_or_default();
     NodeStatus {
         name: m.name.clone(),
@@ -184,7 +185,7 @@ fn node_status(facts: &Facts, m: &judge::Member) -> NodeStatus {
         version: report.version,
         commit: None,
         installed: None,
-        last_contact_ms: m.here.then_some(report.contact_ms),
+        last_contact_ms: had_contact.then_some(report.contact_ms),
         log_term: report.term,
         log_index: report.index,
         write_lag_ms: report.write_lag_ms,

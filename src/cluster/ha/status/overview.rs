@@ -137,7 +137,11 @@ fn own_report(status: &ReplicaStatus, resources: Resources) -> LastReport {
 }
 
 fn peer_report(peer: &PeerStatus) -> Option<LastReport> {
-    let contact = peer.last_contact.filter(|age| *age < REPORT_FRESH)?;
+    let contact = peer.last_contact?;
+    // The rest of an old report may no longer be true.
+    if contact >= REPORT_FRESH {
+        return Some(LastReport { contact_ms: whole_ms(contact), ..LastReport::default() });
+    }
     Some(LastReport {
         version: peer.version.clone().unwrap_or_default(),
         term: peer.last_applied.map_or(0, |id| id.term),

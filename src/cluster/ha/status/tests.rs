@@ -87,6 +87,7 @@ fn a_lost_peer_a_lost_witness_and_no_quorum_have_different_texts() {
         says(&f, "secondary-node is offline; licenses are served. 0 failures tolerated. Start secondary-node again.");
     assert_eq!((status.cluster, status.heartbeat), (ClusterState::Degraded, Heartbeat::Disconnected));
     assert_eq!((status.nodes[1].state, status.failure_tolerance), (NodeState::Offline, 0));
+    assert_eq!(status.nodes[1].last_contact_ms, Some(1));
 
     let mut f = facts();
     f.judged.members[2].here = false;

@@ -1,7 +1,6 @@
-//! The first page of Administration: the verdict, the nodes, lost service, resources, and who is signed in.
+//! The first page of Administration: the health of this server, lost service, resources, and who is signed in.
 
-use super::availability::{Headline, NodeView, nodes};
-use super::drawing::Cluster;
+use super::availability::Headline;
 use crate::App;
 use crate::view::{Badge, Shell, Time, Tone, Viewer, clustered, counted, frame, in_words, portion, size};
 use askama::Template;
@@ -28,8 +27,6 @@ const LOST_WITHIN: u64 = 30 * Millis::DAY;
 struct AdministrationPage {
     shell: Shell,
     upgrade: Option<String>,
-    drawing: Option<Cluster>,
-    nodes: Vec<NodeView>,
     facts: [(&'static str, Facts); 3],
     /// Each with its title, and the sentence for an empty one.
     lists: [(&'static str, &'static str, Vec<Cell>); 3],
@@ -39,12 +36,12 @@ pub async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -
     let (status, state, load) = (app.context.service.cluster_status().await, app.state(), app.context.host.load());
     let (headline, cluster, scope) =
         (Headline::of(&status), clustered(&state) && !viewer.retired, viewer.everything(&state));
-    let mut shell = frame(&state, &viewer, "/administration", "Administration").lead(prose(&status.verdict));
-    shell.heading = if cluster {
-        format!("Cluster status: {}", headline.badge.1)
+    let lead = if cluster {
+        link("See the nodes and their status in High Availability", "/high-availability")
     } else {
-        headline.sentence.trim_end_matches('.').to_owned()
+        prose(&headline.sentence).below(prose(&status.verdict))
     };
+    let mut shell = frame(&state, &viewer, "/administration", "System Health").lead(lead);
     if viewer.may_somewhere(Action::ManageCluster) {
         let first = if cluster {
             Verb::link("Run a failover drill", "/high-availability/drill")
@@ -77,7 +74,7 @@ pub async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -
         portion(own.disk_used, own.disk_total)
     ];
     let facts = [
-        ("System Health", Facts(health.collect())),
+        ("This server", Facts(health.collect())),
         ("Downtime in the last 30 days", lost(&state, viewer.now)),
         ("Resource Monitor", Facts(["CPU", "RAM", "DISK"].into_iter().zip(resources).collect())),
     ];
@@ -104,10 +101,8 @@ pub async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -
         ("Connected Users", "No users are signed in.", people.take(4 * SHOWN).collect()),
         ("Interfaces", "No interface is up.", rates.take(SHOWN).collect()),
     ];
-    let nodes = if cluster { nodes(&status) } else { Vec::new() };
-    let drawing = cluster.then(|| Cluster::of(&nodes, &status));
     let upgrade = status.upgrade.as_ref().map(ToString::to_string);
-    shell.around(|shell| AdministrationPage { shell, upgrade, drawing, nodes, facts, lists })
+    shell.around(|shell| AdministrationPage { shell, upgrade, facts, lists })
 }
 
 /// With the installed program, because a stand-alone server has no other place for it.

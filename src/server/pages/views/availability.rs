@@ -3,7 +3,7 @@
 use super::drawing::Timeline;
 use crate::App;
 use crate::act::{Answer, Confirm, Posted};
-use crate::view::{Badge, Shell, Time, Tone, Viewer, counted, frame, page, portion, see_other};
+use crate::view::{Badge, Shell, Time, Tone, Viewer, counted, frame, in_words, page, portion, see_other};
 use crate::work::Stage;
 use askama::Template;
 use axum::extract::{Path, State as Of};
@@ -97,7 +97,7 @@ fn degraded(status: &ClusterStatus) -> String {
     let off = |n: &NodeStatus| matches!(n.state, NodeState::Offline | NodeState::Stopped);
     let mut said = Vec::new();
     if status.nodes.iter().any(|n| n.role != NodeRole::Witness && off(n)) {
-        said.push("The cluster is degraded One of the cluster nodes is offline".to_owned());
+        said.push("The cluster is degraded. One of the cluster nodes is offline.".to_owned());
     }
     let newest = newest(status);
     for node in &status.nodes {
@@ -136,12 +136,6 @@ pub struct NodeView {
     pub disk: String,
 }
 
-impl NodeView {
-    pub fn active(&self) -> bool {
-        self.heading == "Active Server"
-    }
-}
-
 /// The nodes in the order of the page: the active server, standby servers, witnesses.
 pub fn nodes(status: &ClusterStatus) -> Vec<NodeView> {
     let rank = |n: &&NodeStatus| match n.role {
@@ -176,7 +170,10 @@ fn node(status: &ClusterStatus, n: &NodeStatus) -> NodeView {
         replication: if known && n.role != NodeRole::Active { replication(status, n) } else { String::new() },
         contact: match n.last_contact_ms {
             _ if n.name == status.this_node => "this node".into(),
-            Some(ms) => format!("{ms} ms ago"),
+            Some(ms @ ..2_000) => format!("{ms} ms ago"),
+            Some(ms @ 2_000..120_000) => format!("{} seconds ago", ms / 1_000),
+            Some(ms) => format!("{} ago", in_words(ms / 1_000)),
+            None if n.state == NodeState::Offline => format!("none since {} started", status.this_node),
             None => "\u{2013}".into(),
         },
         memory: used(|r| (r.memory_used, r.memory_total)),

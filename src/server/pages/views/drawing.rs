@@ -1,75 +1,7 @@
-//! The data for SVG drawings:  the cluster, and the history of the active node.
+//! The data for the SVG timeline of the active node.
 
-use super::availability::NodeView;
-use calls::ClusterStatus;
 use license::{Millis, RoleChange};
 use web::view::minute;
-
-/// A node in the drawing of the cluster.
-pub struct Box {
-    pub x: u64,
-    pub name: String,
-    pub word: &'static str,
-    pub tone: &'static str,
-    pub holder: bool,
-    /// The state of its replication. `None` for the active node.
-    pub follows: Option<String>,
-}
-
-/// The distance between two boxes, and the width of a box.
-const STEP: u64 = 220;
-const WIDTH: u64 = 190;
-/// The width of a letter in a label, at most.
-const LETTER: u64 = 8;
-/// The drawing always has space for this many boxes, so that fewer boxes are not larger.
-const LEAST: usize = 3;
-
-/// The cluster: which node holds the address, and how the others replicate.
-pub struct Cluster {
-    pub boxes: Vec<Box>,
-    pub width: u64,
-    /// The virtual addresses, or else the first name.
-    pub vip: String,
-    /// The middle of the active node, where the lines start. `None` without an active node.
-    pub active_x: Option<u64>,
-}
-
-impl Cluster {
-    pub fn of(nodes: &[NodeView], status: &ClusterStatus) -> Self {
-        let name = status.names.first().filter(|_| status.vip.addresses.is_empty());
-        let vip = name.cloned().unwrap_or_else(|| status.vip.addresses.join(", "));
-        let holds = |node: &NodeView| {
-            if name.is_some() { node.active() } else { status.vip.holder.as_ref() == Some(&node.name) }
-        };
-        let boxes: Vec<Box> = nodes
-            .iter()
-            .zip(0..)
-            .map(|(node, n)| Box {
-                x: n * STEP + 5,
-                name: node.name.clone(),
-                word: node.badge.1,
-                tone: node.badge.0.class(),
-                holder: holds(node) && !vip.is_empty(),
-                follows: (!node.active()).then(|| node.replication.clone()),
-            })
-            .collect();
-        let active_x = nodes.iter().position(NodeView::active).map(|n| boxes[n].x + WIDTH / 2);
-        let width = boxes.len().max(LEAST) as u64 * STEP;
-        Self { boxes, width, vip, active_x }
-    }
-
-    /// The start and the width of the label above a box. A long name is wider than the box.
-    pub fn label(&self, middle: u64) -> (u64, u64) {
-        let width = (self.vip.len() as u64 * LETTER + 20).clamp(160, self.width);
-        (middle.saturating_sub(width / 2).min(self.width - width), width)
-    }
-}
-
-impl Box {
-    pub const fn middle(&self) -> u64 {
-        self.x + WIDTH / 2
-    }
-}
 
 /// A period in which one node was active.
 pub struct Span {
