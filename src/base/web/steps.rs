@@ -30,7 +30,7 @@ const STEPS: &[(&[&str], Step)] = &[
     (&["group"], Page("Groups", "/groups")),
     (&["license demand", "report show denials"], Page("Denials", "/reports/denials")),
     (&["license"], Page("Licenses", "/licenses")),
-    (&["notice"], Page("Notifications", "/notices")),
+    (&["notice", "notification"], Page("Notifications", "/notices")),
     (&["report show"], Page("Reports", "/reports")),
     (&["report"], Page("SL Using Policy", "/usage-reports")),
     (&["rules import-flexnet"], Terminal),

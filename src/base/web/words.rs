@@ -31,7 +31,10 @@ const CLAUSES: [(&str, &str); 7] = [
 /// From here on, a message is for the author of a program that signs.
 const SIGNED: [&str; 4] = ["the body is not a flattened JWS", "a compact JWS", "the JWS ", "the protected header"];
 
-const PHRASES: [(&str, &str); 12] = [
+const PHRASES: [(&str, &str); 15] = [
+    ("over-use is ", "overage is "),
+    ("name of the receiver", "name of the channel"),
+    (" receivers, the maximum", " channels, the maximum"),
     ("error sending request: ", ""),
     ("client error (Connect): ", ""),
     ("client error (SendRequest): ", ""),
@@ -70,6 +73,12 @@ pub fn plain(text: &str) -> String {
     PHRASES.iter().fold(text, |text, (old, new)| if text.contains(old) { text.replace(old, new) } else { text })
 }
 
+/// License rules in the terms of the web UI. The stored and released texts call overage `over-use`.
+#[must_use]
+pub fn rules(text: &str) -> String {
+    text.replace("over-use", "overage")
+}
+
 fn replace_clause(text: &mut String, start: &str, words: &str) {
     let Some(at) = text.find(start) else { return };
     let end = text[at..].find("; ").map_or(text.len(), |length| at + length);
@@ -87,6 +96,7 @@ mod tests {
             ),
             ("a: invalid peer certificate: Revoked; ask", "a: the certificate is revoked; ask"),
             ("the certificate is not trusted: BadDer", "the certificate is not valid for this use"),
+            ("Tolerated over-use is 1 to 9 percent.", "Tolerated overage is 1 to 9 percent."),
             ("Account UnknownIssuer is active.", "Account UnknownIssuer is active."),
         ] {
             assert_eq!(super::plain(text), expected);

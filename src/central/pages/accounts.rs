@@ -51,7 +51,8 @@ pub fn missing(accounts: &[AccountRow]) -> u64 {
 }
 
 pub fn rules(has: &Balance) -> Cell {
-    Cell::joined(has.license.into_iter().flat_map(rules_in_words), ", ").class("sub")
+    Cell::joined(has.license.into_iter().flat_map(rules_in_words).map(|rule| web::words::rules(&rule)), ", ")
+        .class("sub")
 }
 
 pub fn license_verbs(account: &AccountRow, has: &Balance, viewer: &Viewer) -> Vec<Verb> {

@@ -45,7 +45,7 @@ fn counts(lists: &Worklists, tag: &str) -> (usize, usize) {
 
 pub fn rules(license: &LicenseTerms) -> String {
     let rules = rules_in_words(license);
-    if rules.is_empty() { "default rules".into() } else { rules.join("; ") }
+    if rules.is_empty() { "default rules".into() } else { web::words::rules(&rules.join("; ")) }
 }
 
 fn verbs(row: &LicenseTerms) -> [Verb; 2] {
@@ -73,7 +73,7 @@ pub async fn show(State(app): State<Arc<App>>, Extension(viewer): Extension<View
 fn exception(Exception { smart_account: smart, virtual_account: va, tag, rules }: &Exception) -> Row {
     let verbs = [("Policy", "/policy"), ("Remove exceptions", "/policy/follow")];
     let verbs = verbs.map(|(text, path)| Verb::link(text, policy::about(path, [smart, va, tag])));
-    Row::new(cells![customer::place(smart, va), rules.join(", ")], verbs)
+    Row::new(cells![customer::place(smart, va), web::words::rules(&rules.join(", "))], verbs)
 }
 
 pub async fn one(
@@ -151,7 +151,8 @@ pub async fn save(
     };
     match saved.await {
         Ok(AdminReply::Sales(SalesReply::Reach(reach))) if dry_run => {
-            let fields = confirmed(&form, policy::NAMES, "Change license", &reach.done, None).cancel(&page_of(&tag));
+            let fields = confirmed(&form, policy::NAMES, "Change license", &web::words::rules(&reach.done), None)
+                .cancel(&page_of(&tag));
             let shell = viewer
                 .shell(HREF, "Confirm")
                 .lead("Review the result before you confirm. Nothing has been changed yet.");

@@ -59,7 +59,9 @@ fn licenses(of: &Customer, viewer: &Viewer) -> List {
     all.sort_by_key(|(_, has)| (has.spare().min(0), has.purchased == 0));
     let rows = all.into_iter().map(|(account, has)| {
         let next = has.license.and_then(|license| license.next_change(viewer.now));
-        let own = own.get(&(name_of(account), has.tag)).map(|rules| format!("Exceptions: {}", rules.join(", ")));
+        let own = own
+            .get(&(name_of(account), has.tag))
+            .map(|rules| format!("Exceptions: {}", web::words::rules(&rules.join(", "))));
         let lent = (has.substitution != 0).then(|| format!("{:+} by substitution", has.substitution));
         let cells = cells![
             Cell::from(has.name()).below(has.tag),

@@ -64,7 +64,7 @@ pub async fn changes(State(app): State<Arc<App>>, Extension(viewer): Extension<V
 
 fn order(order: Order) -> Row {
     let words = |license: Option<&documents::LicenseTerms>| {
-        license.map_or_else(|| "not known".to_owned(), |license| license.in_words_at(order.at))
+        license.map_or_else(|| "not known".to_owned(), |license| web::words::rules(&license.in_words_at(order.at)))
     };
     Row {
         time: Time(order.at),

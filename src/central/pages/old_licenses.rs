@@ -24,8 +24,13 @@ async fn catalog(app: &App, viewer: &Viewer, uri: &Uri, entered: Entered) -> Ans
     let list = |snapshot: &Snapshot, _: &Caller, window| Ok(snapshot.page(Index::OldLicensesByChange, &[], window)?);
     let row = |old: OldLicense| {
         let converted = old.converted.as_ref().map(|by| super::accounts::customer(old.status(), &by.smart_account));
-        cells![&old.description, old.in_words(), converted.unwrap_or_else(|| old.status().into()), Time(old.changed)]
-            .into()
+        cells![
+            &old.description,
+            web::words::rules(&old.in_words()),
+            converted.unwrap_or_else(|| old.status().into()),
+            Time(old.changed)
+        ]
+        .into()
     };
     let columns = ["Old License", "Becomes", "Status", "Changed"].map(column);
     let table = app.table(viewer.operator()?, &Asked::read(uri), (&columns, ""), list, row).await?;

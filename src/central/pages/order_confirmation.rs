@@ -13,7 +13,7 @@ use web::view::{Badge, Tone};
 /// `previous` is the row above. Rules that it has already named are left out, and so is a row without other news.
 fn row(effect: &Effect, previous: Option<&Effect>) -> Option<Vec<Cell>> {
     let words = |rules: &[String]| {
-        if rules.is_empty() { "Default: overage has no limit".to_owned() } else { rules.join("; ") }
+        if rules.is_empty() { "Default: overage has no limit".to_owned() } else { web::words::rules(&rules.join("; ")) }
     };
     let is_known = previous.is_some_and(|above| above.tag == effect.tag && above.rules_after == effect.rules_after);
     let has_changed = effect.rules_before != effect.rules_after;

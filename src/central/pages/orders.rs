@@ -49,7 +49,7 @@ pub fn line_cells(line: &LineRow) -> Vec<Cell> {
     };
     let quantity = Cell::from(line.quantity).below(line.plans_in_words());
     let last_day = line.last_day.map_or_else(|| "perpetual".into(), String::from);
-    let license = Cell::from(&line.tag).below(line.rules.join("; "));
+    let license = Cell::from(&line.tag).below(web::words::rules(&line.rules.join("; ")));
     cells![license, quantity, line.first_day.to_string(), last_day, line.billing.as_str(), status]
 }
 
@@ -137,7 +137,7 @@ pub async fn one(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewe
     });
     let has = holdings.iter().map(|has| {
         let next = has.next_change.map(|next| next.to_string());
-        cells![Cell::from(&has.name).below(&has.tag), has.today, next, has.rules.join("; ")]
+        cells![Cell::from(&has.name).below(&has.tag), has.today, next, web::words::rules(&has.rules.join("; "))]
     });
     let has = Table::small(&[column("License"), numbers("Today"), column("Next Change"), sentences("Policy")], has);
     let history = order.history.iter().rev();

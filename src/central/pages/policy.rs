@@ -133,9 +133,9 @@ async fn page(app: &App, viewer: &Viewer, uri: &Uri, entered: Entered) -> Answer
     let own = found.exceptions.iter().find(|own| own.virtual_account == va && own.tag == tag);
     let form = Fields::new("", "", "Save", fields(license))
         .editing()
-        .says(
-            &own.map_or("All rules follow the catalog.".into(), |own| format!("Exceptions: {}.", own.rules.join(", "))),
-        )
+        .says(&own.map_or("All rules follow the catalog.".into(), |own| {
+            format!("Exceptions: {}.", web::words::rules(&own.rules.join(", ")))
+        }))
         .says("Changes here are exceptions for this customer, and are kept when the catalog changes.");
     let mut shell = viewer.shell("/customers", &format!("Policy of {tag}")).entered(entered);
     shell.crumb = customer::place(&smart, &va);

@@ -33,7 +33,7 @@ pub(crate) fn check(state: &State, command: &Command) -> Result<(), AdminError> 
             distinct("vendor", name, state.vendors().filter(|one| Some(one.id) != *vendor).map(|one| one.name))
         }
         Command::SetReceiver { receiver } => {
-            distinct("receiver", &receiver.name, state.receivers().map(|one| &one.name))
+            distinct("channel", &receiver.name, state.receivers().map(|one| &one.name))
         }
         _ => Ok(()),
     };

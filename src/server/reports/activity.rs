@@ -22,7 +22,7 @@ pub const BY_PEOPLE: &str = "people";
 /// The kinds of entries: a stable name, a title, and how the names of their events and actions begin. The first match
 /// counts.
 const KINDS: [(&str, &str, &[&str]); 14] = [
-    ("refusal", "Refusals", &["license-refused", "token-rejected"]),
+    ("refusal", "Denials", &["license-refused", "token-rejected"]),
     (
         "rule",
         "Rules and groups",
@@ -78,8 +78,8 @@ const ACTIONS: [(&str, &str); 25] = [
     ("group-change", "Group in"),
     ("group-delete", "Group deleted in"),
     ("license-overage", "Overage limit in"),
-    ("receiver-set", "Receiver"),
-    ("receiver-delete", "Receiver deleted:"),
+    ("receiver-set", "Channel"),
+    ("receiver-delete", "Channel deleted:"),
 ];
 
 const COLUMNS: &[Column] = &[

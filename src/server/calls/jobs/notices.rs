@@ -114,8 +114,8 @@ fn delayed(state: &State, now: Millis) -> Vec<Alert> {
         account: None,
         raised: now,
         due: None,
-        message: format!("Notices cannot be delivered to \"{name}\". They wait, and are tried again."),
-        action: "See the reason with `licraft notice log`.".to_owned(),
+        message: format!("Notifications cannot be delivered to \"{name}\". They wait, and are tried again."),
+        action: "See the reason with `licraft notification log`.".to_owned(),
         acknowledged: None,
     };
     state.receivers().filter(behind).map(alert).collect()

@@ -34,7 +34,7 @@ impl proto::calls::Notices for Service {
     async fn test(&self, request: Request<ReceiverRef>) -> Result<Delivery, AdminError> {
         let ((call, ReceiverRef { name }), state) = (Call::split(request)?, self.state());
         call.permit(Action::ManageSettings, &state)?;
-        let receiver = state.receiver(&name).ok_or_else(|| missing("channel", &name, "notice list"))?;
+        let receiver = state.receiver(&name).ok_or_else(|| missing("channel", &name, "notification list"))?;
         let empty = message(&state, "test", &format!("test-{}", self.now().0), self.now());
         let test =
             Message { subject: "Test".to_owned(), text: format!("{} sent this test.", call.caller.actor), ..empty };

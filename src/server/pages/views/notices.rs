@@ -114,7 +114,7 @@ async fn log(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Ans
     });
     let table = Table::of(
         &viewer.asked(),
-        &[column("Time"), column("Receiver"), sentences("Notice"), column("ID"), sentences("Result")],
+        &[column("Time"), column("Channel"), sentences("Notification"), column("ID"), sentences("Result")],
         rows,
     );
     Ok(frame(&app.state(), &viewer, HREF, viewer.asked().title_or_file_name("Notifications", "notices"))
