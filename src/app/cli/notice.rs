@@ -2,6 +2,7 @@
 
 use super::error::CliError;
 use super::{Context, files};
+use calls::OmittedFields;
 use clap::Subcommand;
 use proto::admin::notices_client::NoticesClient as Notices;
 use proto::admin::{ListNoticesRequest, ReceiverRef, SetReceiverRequest, Severity};
@@ -23,7 +24,7 @@ enum Verb {
     /// List the notification channels.
     #[command(after_help = "Examples:\n  licraft notification list")]
     List,
-    /// Create a notification channel, or replace the channel with this name.
+    /// Create a notification channel, or change one. Filters that you omit keep their current values.
     #[command(aliases = ["add", "create"], after_help = "Examples:
   licraft notification set team smtp://mail.example.com --from licraft@example.com --to ops@example.com
   licraft notification set chat slack:// --secret-file slack-url.txt
@@ -75,18 +76,38 @@ struct Set {
     /// Only alerts with at least this severity.
     #[arg(long, value_parser = super::alert::severity())]
     severity: Option<Severity>,
-    /// Only alerts of this kind; may be repeated.
+    /// Only alerts of this kind; may be repeated. `all` removes the filter.
     #[arg(long)]
     kind: Vec<String>,
-    /// Also send this report on a schedule, for example order-list.
+    /// Also send this report on a schedule, for example order-list. `none` stops the report.
     #[arg(long)]
     report: Option<String>,
-    /// How often the report is sent.
+    #[command(flatten)]
+    schedule: Option<Schedule>,
+}
+
+// A group of its own is `None` unless the option is typed, so the default does not replace a channel's schedule.
+#[derive(clap::Args, Debug)]
+struct Schedule {
+    /// How often the report is sent. The default applies to a new channel.
     #[arg(long, default_value = "weekly", value_parser = calls::REPORT_PERIODS)]
     every: String,
 }
 
 impl Set {
+    fn omitted(&self) -> OmittedFields {
+        let fields = [
+            ("sender", self.from.is_none()),
+            ("recipients", self.to.is_empty()),
+            ("user", self.user.is_none()),
+            ("severity", self.severity.is_none()),
+            ("kinds", self.kind.is_empty()),
+            ("report", self.report.is_none()),
+            ("report_every", self.schedule.is_none()),
+        ];
+        fields.into_iter().filter_map(|(name, is_omitted)| is_omitted.then_some(name)).collect()
+    }
+
     fn secret(&self) -> Result<String, CliError> {
         let secret = self.secret_file.as_deref().map(files::secret).transpose()?.unwrap_or_default();
         let Some(file) = &self.certificate else { return Ok(secret.to_string()) };
@@ -120,7 +141,8 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
                 set.name,
                 input::shell::word(&set.name)
             );
-            let asked = SetReceiverRequest {
+            let omitted = set.omitted();
+            let mut asked = SetReceiverRequest {
                 name: set.name,
                 url: set.url,
                 sender: set.from.unwrap_or_default(),
@@ -128,10 +150,14 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
                 user: set.user.unwrap_or_default(),
                 secret,
                 severity: set.severity.unwrap_or_default().into(),
-                kinds: set.kind,
-                report: set.report.unwrap_or_default(),
-                report_every: set.every,
+                kinds: if set.kind == ["all"] { Vec::new() } else { set.kind },
+                report: set.report.filter(|report| report != "none").unwrap_or_default(),
+                report_every: set.schedule.map(|schedule| schedule.every).unwrap_or_default(),
             };
+            let channels = context.call(all, |c, r| async move { Notices::new(c).list(r).await }).await?.receivers;
+            if let Some(current) = channels.iter().find(|channel| channel.name == asked.name) {
+                omitted.keep(&mut asked, current);
+            }
             context.change(&done, asked, |c, r| async move { Notices::new(c).set(r).await }).await?;
         }
         Verb::Test { name } => {

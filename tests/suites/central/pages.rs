@@ -301,7 +301,7 @@ async fn a_policy_reaches_a_server_that_can_obey_it() {
     assert_eq!(customer.post(&link, &form("60")).await.status, 403);
     assert_eq!(ann.post(&link, &form("60")).await.status, 303);
     assert!(ann.get(&link).await.text.contains("tolerate 10 %"));
-    assert!(ann.get("/orders/changes").await.text.contains("lease: 60 s"));
+    assert!(ann.get("/orders/changes").await.text.contains("overage: tolerate 10 %; lease: 60 s"));
     scene.node.synchronize(scene.account, "admin").await.unwrap();
     let policy = scene.ledger.state().license_by_tag(scene.account, "BASE").unwrap().policy.in_words();
     assert_eq!(policy, ["over-use: tolerate 10 %", "lease: 60 s", "edition=pro"]);

@@ -62,6 +62,20 @@ fn suggested_commands_include_the_name() {
 }
 
 #[test]
+fn an_edit_of_a_channel_keeps_omitted_options() {
+    let node = Node::with_account();
+    let set = |options: &str| {
+        let line = format!("notification set team smtp://mail.example.com -o json {options}");
+        let saved = stdout(&node.run(&Vec::from_iter(line.split(' '))).success());
+        let saved: serde_json::Value = serde_json::from_str(&saved).unwrap();
+        ["recipients", "severity", "kinds", "report", "reportEvery"].map(|key| saved[key].to_string()).join(" ")
+    };
+    set("--from a@example.com --to b@example.com --severity major --kind disk-space --report denials --every daily");
+    assert_eq!(set("--to c@example.com"), r#""c@example.com" "major" ["disk-space"] "denials" "daily""#);
+    assert_eq!(set("--kind all --report none --every weekly"), r#""c@example.com" "major" [] "" "weekly""#);
+}
+
+#[test]
 fn a_setting_says_which_secret_it_deletes() {
     let node = Node::with_account();
     let set = |key, value| stderr(&node.run(&["settings", "set", key, value]).success());

@@ -58,3 +58,17 @@ async fn the_forms_of_records_show_conflicts() {
         gui.post(&action, &cookie, &format!("{shown}&{field}={second}")).await.says("Current value:");
     }
 }
+
+#[tokio::test]
+async fn the_form_of_a_channel_starts_with_its_filters() {
+    let gui = Gui::new();
+    gui.done(Command::UseDataVersion { version: 2 });
+    let cookie = gui.sign_in("admin", PASSWORD).await;
+    let channel = "name=ops&url=smtp://a.example&sender=a@example.com&recipients=b@example.com&severity=2\
+                   &kind=disk-space&report=order-list&every=daily";
+    assert_eq!(gui.post("/notices/new", &cookie, channel).await.status(), StatusCode::SEE_OTHER);
+    let form = gui.get("/notices/receivers/ops", &cookie).await;
+    for choice in [r#""2" selected"#, r#""disk-space" checked"#, r#""order-list" selected"#, r#""daily" selected"#] {
+        form.has(choice);
+    }
+}

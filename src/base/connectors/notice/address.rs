@@ -38,7 +38,11 @@ pub fn shown(address: &str) -> String {
 /// Whether somebody who enters `typed` means the `stored` address.
 #[must_use]
 pub fn means(typed: &str, stored: &str) -> bool {
-    typed == stored || typed == shown(stored) || stored.starts_with("smtp") && options(typed) == options(stored)
+    let is_same_chat = matches!(typed, "slack://" | "teams://") && stored.starts_with(typed);
+    is_same_chat
+        || typed == stored
+        || typed == shown(stored)
+        || stored.starts_with("smtp") && options(typed) == options(stored)
 }
 
 /// The address of a mail server, and the options after it.
@@ -108,6 +112,7 @@ mod tests {
         ] {
             assert_eq!(entered(typed, secret)?, (stored.0.to_owned(), stored.1.to_owned()));
         }
+        assert!(means("slack://", "slack://chat.example") && !means("teams://", "slack://chat.example"));
         assert_eq!(shown(flow), "https://p.logic.azure.com/…");
         assert!(entered("teams://", "").is_err() && entered("smtp://a.example?helo=b", "").is_err());
         Ok(())

@@ -2,6 +2,7 @@
 
 use super::{gone, page};
 use crate::jobs::notices::{REPORT_PERIODS, message};
+use crate::omitted::OmittedFields;
 use crate::service::{Call, Service};
 use crate::view::missing;
 use connectors::notice::{Message, Target, WrongValue, address};
@@ -19,9 +20,16 @@ impl proto::calls::Notices for Service {
     }
 
     async fn set(&self, request: Request<SetReceiverRequest>) -> Result<Receiver, AdminError> {
-        let (call, asked) = Call::split(request)?;
+        let omitted = request.extensions().get::<OmittedFields>().cloned().unwrap_or_default();
+        let (call, mut asked) = Call::split(request)?;
         let name = asked.name.clone();
-        self.change_server(&call, Action::ManageSettings, |state| self.set_receiver(state, asked)).await?;
+        let command = |state: &State| {
+            if let Some(current) = state.receiver(&name) {
+                omitted.keep(&mut asked, &receiver(state, current));
+            }
+            self.set_receiver(state, asked)
+        };
+        self.change_server(&call, Action::ManageSettings, command).await?;
         let state = self.state();
         Ok(receiver(&state, state.receiver(&name).ok_or_else(|| gone("channel"))?))
     }
