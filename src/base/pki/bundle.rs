@@ -1,13 +1,13 @@
 //! Reads certificates and keys as Windows, Java and OpenSSL write them: PEM, DER, PKCS#7 (RFC 2315) and PKCS#12
 //! (RFC 7292). The content decides, not the name of the file or the label of a block.
 
+mod fallback;
 mod key;
-mod no_password;
 
 use crate::import::{ImportError, Result, name, parse, public_key};
 use crate::tls::Identity;
+use fallback::Contents;
 use input::pem::Block;
-use no_password::Contents;
 use p12_keystore::Pkcs12Archive;
 use p12_keystore::error::Error as Pkcs12Error;
 use x509_parser::asn1_rs::{Any, FromBer};
@@ -95,7 +95,7 @@ impl Bundle {
                 }
             }
             [(INTEGER, [3], _), (SEQUENCE, ..), ..] => {
-                let contents = pkcs12(der, password).or_else(|error| no_password::open(der).ok_or(error))?;
+                let contents = pkcs12(der, password).or_else(|error| fallback::open(der, None).map_err(|_| error))?;
                 contents.keys.iter().for_each(|key| self.add_key(key));
                 contents.certificates.iter().try_for_each(|der| self.add_certificate(der))?;
             }
@@ -146,10 +146,12 @@ fn pkcs12(der: &[u8], password: &str) -> Result<Contents> {
                 let certificates = archive.certs.iter().map(|bag| bag.cert.as_der().to_vec()).collect();
                 return Ok(Contents { keys, certificates });
             }
-            Err(error) if has_checksum && !matches!(error, Pkcs12Error::MacError(_)) => {
-                return Err(ImportError::Pkcs12);
-            }
-            Err(_) => {}
+            Err(Pkcs12Error::MacError(_)) => {}
+            Err(_) => match fallback::open(der, Some(password)) {
+                Err(ImportError::Password) => {}
+                Err(_) if !has_checksum => {}
+                result => return result,
+            },
         }
     }
     Err(ImportError::Password)

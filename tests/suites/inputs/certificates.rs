@@ -160,3 +160,17 @@ fn pkcs12_without_any_password_is_read() {
         assert!(bundle::certificates(&damaged).is_err());
     }
 }
+
+#[test]
+fn pkcs12_with_indefinite_lengths_is_read() {
+    let files = Files::new();
+    for options in ["", "-legacy", "-nomac"] {
+        let der = files.sh(&format!("{PKCS12} -passout pass:grün {options}"));
+        let ber = [&[0x30, 0x80], &der[4..], &[0, 0]].concat();
+        assert_eq!(bundle::identity(&ber, None, "grün").unwrap().chain, files.chain(), "{options}");
+        let error = bundle::private_key(&ber, "blau").unwrap_err().to_string();
+        assert!(error.contains("with this password"), "{options}: {error}");
+    }
+    // NSS's `pk12util` exported this throwaway key. It also splits strings into pieces.
+    assert_eq!(bundle::identity(include_bytes!("nss.p12"), None, "grün").unwrap().chain.len(), 1);
+}
