@@ -11,6 +11,11 @@ pub const EXIT_KEY: &str = "licraft-exit";
 const WHY_KEY: &str = "licraft-why-bin";
 const HINT_KEY: &str = "licraft-hint-bin";
 
+/// gRPC sends an error as headers. Clients reset the stream if those exceed 16 KiB.
+const MAX_ENCODED_BYTES: usize = 15_000;
+/// The bytes that remain at each end of a text in a larger error.
+const KEPT_BYTES: usize = 500;
+
 /// A failed call.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{message}")]
@@ -187,8 +192,22 @@ impl std::fmt::Display for Next {
     }
 }
 
+/// Removes the middle of a long text. The cause usually comes before or after a quoted value.
+fn shorten(text: &mut String) {
+    if text.len() > 2 * KEPT_BYTES {
+        let middle = text.floor_char_boundary(KEPT_BYTES)..text.ceil_char_boundary(text.len() - KEPT_BYTES);
+        text.replace_range(middle, "[…]");
+    }
+}
+
 impl From<AdminError> for Status {
-    fn from(error: AdminError) -> Self {
+    fn from(mut error: AdminError) -> Self {
+        // The message is percent-encoded, and the other texts are in Base64.
+        let message_bytes: usize =
+            error.message.bytes().map(|byte| if byte.is_ascii_alphanumeric() { 1 } else { 3 }).sum();
+        if message_bytes + (error.why.len() + error.hint.len()) * 4 / 3 > MAX_ENCODED_BYTES {
+            [&mut error.message, &mut error.why, &mut error.hint].into_iter().for_each(shorten);
+        }
         let (_, kind, code, exit) = *error.kind.row();
         let mut metadata = MetadataMap::new();
         metadata.insert(KIND_KEY, MetadataValue::from_static(kind));

@@ -190,3 +190,12 @@ fn an_agent_without_root_uses_the_home_directory() {
     let error = stderr(&command.args(["./licraft", "agent", "status"]).assert().code(1));
     assert!(error.contains(&format!("{} contains no licensing data", personal.display())), "{error}");
 }
+
+#[test]
+fn an_error_about_a_huge_value_keeps_its_cause() {
+    let node = Node::with_account();
+    for value in ["x".repeat(17_000), "文".repeat(6_000)] {
+        let error = stderr(&node.run(&["license", "show", &value]).code(1));
+        assert!(error.contains("there is no license") && error.len() < 2_000, "{error}");
+    }
+}
