@@ -12,6 +12,11 @@ import (
 
 var errLocked = errors.New("another agent has the lock")
 
+// lockCallError is an error of the system's lock call on a file that could be opened.
+type lockCallError struct{ error }
+
+func (e lockCallError) Unwrap() error { return e.error }
+
 type lockMode int
 
 const (
@@ -25,9 +30,17 @@ func (a *Agent) path(name string) string { return filepath.Join(a.config.Folder,
 func (a *Agent) tryLock(name string, mode lockMode) (*os.File, error) {
 	lock, err := lockFile(a.path(name), mode)
 	if err != nil && !errors.Is(err, errLocked) {
-		return nil, cannotStore(err)
+		return nil, cannotLock(a.path(name), err)
 	}
 	return lock, nil
+}
+
+func cannotLock(path string, err error) error {
+	if !errors.As(err, new(lockCallError)) {
+		return cannotStore(err)
+	}
+	const advice = "use a state directory on a file system that supports file locks"
+	return fail(CodeStorage, "cannot lock %s: %w; %s", path, err, advice)
 }
 
 func (a *Agent) unlock(lock *os.File) {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 )
@@ -33,5 +34,14 @@ func TestAnotherProgramHasTheFileOpen(t *testing.T) {
 	must(t, writeFile(path, []byte("new"), always))
 	if data, err := readFile(path); string(data) != "new" {
 		t.Fatal(string(data), err)
+	}
+}
+
+func TestMissingLocksAreNotBlamedOnPermissions(t *testing.T) {
+	noLocks := lockCallError{errors.New("no locks available")}
+	for advice, cause := range map[string]error{"supports file locks": noLocks, "the permissions": os.ErrPermission} {
+		if err := cannotLock("lock", cause); !strings.HasSuffix(err.Error(), advice) {
+			t.Error(err)
+		}
 	}
 }

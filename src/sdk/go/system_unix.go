@@ -31,7 +31,7 @@ func lockFile(path string, mode lockMode) (*os.File, error) {
 		if err == syscall.EWOULDBLOCK {
 			err = errLocked
 		}
-		return nil, closeAfter(file, err)
+		return nil, closeAfter(file, lockCallError{err})
 	}
 	return file, nil
 }

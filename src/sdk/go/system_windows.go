@@ -114,7 +114,7 @@ func lockFile(path string, mode lockMode) (*os.File, error) {
 		if err == lockViolation {
 			err = errLocked
 		}
-		return nil, closeAfter(file, err)
+		return nil, closeAfter(file, lockCallError{err})
 	}
 	return file, nil
 }

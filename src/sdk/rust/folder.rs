@@ -69,7 +69,10 @@ impl Folder {
         match locked {
             Ok(()) => Ok(Some(Lock { file, process: std::process::id() })),
             Err(TryLockError::WouldBlock) => Ok(None),
-            Err(TryLockError::Error(error)) => Err(failed("locking", &path, &error)),
+            Err(TryLockError::Error(error)) => Err(format!(
+                "locking {}: {error}; use a state directory on a file system that supports file locks",
+                path.display()
+            )),
         }
     }
 

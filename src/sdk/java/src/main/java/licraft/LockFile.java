@@ -50,7 +50,7 @@ final class LockFile {
         }
     }
 
-    private boolean lock(Mode wanted) throws IOException {
+    private boolean lock(Mode wanted) throws IOException, LicenseException {
         try {
             if (channel.tryLock(0, Long.MAX_VALUE, wanted == Mode.SHARED) != null) return true;
         } catch (OverlappingFileLockException e) {
@@ -58,7 +58,8 @@ final class LockFile {
             return false;
         } catch (IOException e) {
             close();
-            throw e;
+            throw new LicenseException("storage", "Cannot lock " + path + ": " + e
+                    + ". Use a state directory on a file system that supports file locks.", e);
         }
         close();
         return false;
