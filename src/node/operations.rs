@@ -260,4 +260,8 @@ impl SyncControl for Node {
     async fn import_response(&self, document: &[u8], dry_run: bool, actor: &str) -> Result<Imported, AdminError> {
         self.upstream()?.import(document, dry_run, actor).await
     }
+
+    fn later_changes(&self, document: &[u8]) -> Result<Vec<upstream::LaterChange>, AdminError> {
+        self.upstream()?.later_changes(document)
+    }
 }

@@ -132,10 +132,15 @@ impl UpstreamKeeper {
     /// # Errors
     /// See [`UpstreamError`]. Then nothing has changed.
     pub async fn import(&self, response: &[u8], dry_run: bool, actor: &str) -> Result<Imported, AdminError> {
-        let refused = |e| not_exchanged("the response was not imported, and nothing has changed", e);
-        let account = Upstream::addressee(&self.ledger.state(), response).map_err(refused)?;
-        let (account, changes) = self.of_account(account)?.import(response, dry_run, actor).await.map_err(refused)?;
+        let account = Upstream::addressee(&self.ledger.state(), response).map_err(not_imported)?;
+        let (account, changes) =
+            self.of_account(account)?.import(response, dry_run, actor).await.map_err(not_imported)?;
         Ok(Imported { account, changes })
+    }
+
+    pub(crate) fn later_changes(&self, response: &[u8]) -> Result<Vec<upstream::LaterChange>, AdminError> {
+        let account = Upstream::addressee(&self.ledger.state(), response).map_err(not_imported)?;
+        self.of_account(account)?.later_changes(account, response).map_err(not_imported)
     }
 
     /// # Errors
@@ -173,4 +178,8 @@ fn not_exchanged(what: &str, error: UpstreamError) -> AdminError {
         _ => Kind::State,
     };
     AdminError::new(kind, what).because(error.to_string())
+}
+
+fn not_imported(error: UpstreamError) -> AdminError {
+    not_exchanged("the response was not imported, and nothing has changed", error)
 }

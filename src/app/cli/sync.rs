@@ -144,6 +144,7 @@ impl From<Of> for AccountRef {
 const COLUMNS: &[&str] = &["account", "lastSuccess", "due", "status", "lastFailureReason", "proofExpires"];
 const SCHEDULE: &[&str] = &["account", "schedule", "next", "nextReason"];
 const CHANGES: &[&str] = &["license", "purchased", "purchasedAfter", "inUse", "balanceAfter"];
+const LATER_CHANGES: &[&str] = &["license", "firstDay", "lastDay", "purchased", "purchasedAfter"];
 
 pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
     let (accounts, columns, changed) = match args.verb {
@@ -260,8 +261,12 @@ async fn import(file: &Path, dry_run: bool, context: &Context) -> Result<ExitCod
     if context.format != Format::Table || !reply.changes.is_empty() {
         context.list("changes", &reply.changes, CHANGES);
     }
+    if context.format == Format::Table && !reply.later_changes.is_empty() {
+        context.say("Changes that take effect later:");
+        context.list("changes", &reply.later_changes, LATER_CHANGES);
+    }
     let account = &reply.account;
-    context.say(&match (dry_run, reply.changes.len()) {
+    context.say(&match (dry_run, reply.changes.len() + reply.later_changes.len()) {
         (true, 0) => {
             format!(
                 "The response for account {account} is valid. Today's quantities would not change. Nothing has been \

@@ -3,7 +3,7 @@
 use async_trait::async_trait;
 use license::{AccountId, EntitlementChange};
 use net::AdminError;
-use upstream::Asked;
+use upstream::{Asked, LaterChange};
 
 /// Synchronization with central, on the active node.
 #[async_trait]
@@ -23,6 +23,11 @@ pub trait SyncControl: Send + Sync + 'static {
 
     /// Imports the answer to this request. `dry_run` only returns the changes.
     async fn import_response(&self, document: &[u8], dry_run: bool, actor: &str) -> Result<Imported, AdminError>;
+
+    /// What a response would change in the future. Call it before the import.
+    fn later_changes(&self, _document: &[u8]) -> Result<Vec<LaterChange>, AdminError> {
+        Ok(Vec::new())
+    }
 }
 
 /// The changes by a response of central, or the changes that it would make.

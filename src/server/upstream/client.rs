@@ -4,6 +4,7 @@
 use super::link::{Link, LinkError};
 use super::schedule;
 use super::vendor_root::VendorRoot;
+use crate::later_changes::{self, LaterChange};
 use documents::{
     Body, Der, Digest, DocumentError, LicenseTerms, Owner, RegistrationRequest, RegistrationResponse, Response,
     SyncRequest, SyncResponse, Unverified, Verified, WithOwner,
@@ -365,6 +366,19 @@ impl Upstream {
             self.confirm_clock(response).await;
         }
         Ok((id, changes))
+    }
+
+    /// What a response that is not imported yet would change in the future.
+    ///
+    /// # Errors
+    /// As [`Self::import`].
+    pub fn later_changes(&self, id: AccountId, response: &[u8]) -> Result<Vec<LaterChange>> {
+        Ok(match &self.check_response(id, response)?.command {
+            Command::ActivateAccount { entitlements, .. } | Command::CompleteSync { entitlements, .. } => {
+                later_changes::between(&self.ledger.state(), id, entitlements, self.now())
+            }
+            _ => Vec::new(),
+        })
     }
 
     async fn take(&self, id: AccountId, response: &[u8], actor: &str) -> Result<()> {

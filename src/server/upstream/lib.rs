@@ -5,6 +5,7 @@ mod advice;
 mod certify;
 mod client;
 mod deadlines;
+mod later_changes;
 mod link;
 mod requests;
 pub mod schedule;
@@ -13,6 +14,7 @@ mod vendor_root;
 
 pub use client::{Asked, Synchronized, Upstream, UpstreamError};
 pub use deadlines::Deadlines;
+pub use later_changes::LaterChange;
 pub use link::LinkError;
 pub use scheduler::SyncService;
 pub use vendor_root::VendorRoot;

@@ -5,10 +5,10 @@ use super::{gone, page, usually_by};
 use crate::service::{Call, Service};
 use crate::view::{View, account_name, vendor_name};
 use crate::{Imported, Permit};
-use license::{Account, AccountId, AccountStatus, Action, Command, Schedule, State};
+use license::{Account, AccountId, AccountStatus, Action, Command, Millis, Schedule, State};
 use net::{AdminError, Kind};
 use proto::admin::{
-    AccountRef, EntitlementChange, ExportRequestReply, ImportResponseReply, ImportResponseRequest,
+    AccountRef, EntitlementChange, ExportRequestReply, ImportResponseReply, ImportResponseRequest, LaterChange,
     ListSynchronizationsReply, ListSynchronizationsRequest, ScheduleRequest, SyncEvery, Synchronization,
 };
 use proto::time;
@@ -74,9 +74,10 @@ impl proto::calls::Sync for Service {
         let (call, ImportResponseRequest { account, document, dry_run }) = Call::split(request)?;
         let (document, actor) = (document.as_bytes(), &call.caller.actor);
         let permit = addressed(call.view(&self.state()), &account, document)?;
+        let later_changes = self.sync(&permit).later_changes(document)?.into_iter().map(later_change).collect();
         let Imported { account, changes } = self.sync(&permit).import_response(document, dry_run, actor).await?;
         let account = account_name(&self.state(), Some(account));
-        Ok(ImportResponseReply { account, changes: changes.into_iter().map(change).collect() })
+        Ok(ImportResponseReply { account, changes: changes.into_iter().map(change).collect(), later_changes })
     }
 }
 
@@ -86,6 +87,17 @@ impl Service {
         let state = self.state();
         let account = state.account(account).ok_or_else(|| gone("account"))?;
         Ok(message(&state, account))
+    }
+}
+
+fn later_change(change: upstream::LaterChange) -> LaterChange {
+    LaterChange {
+        license: change.name,
+        tag: change.tag,
+        first_day: change.start.day(),
+        last_day: change.end.map(Millis::last_day).unwrap_or_default(),
+        purchased: change.purchased,
+        purchased_after: change.purchased_after,
     }
 }
 
