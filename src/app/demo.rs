@@ -14,6 +14,7 @@ mod welcome;
 
 pub use processes::end_with_parent;
 
+use crate::cli::console::outln;
 use anyhow::{Context, Result, bail};
 use plan::{Plan, Ports};
 use scene::Scene;
@@ -60,7 +61,7 @@ fn run_from(start: Start, args: DemoArgs) -> Result<ExitCode> {
             result = play(start, args) => result,
             interrupted = tokio::signal::ctrl_c() => {
                 interrupted.context("waiting for Ctrl-C")?;
-                println!("\nEnding all processes of the demo.");
+                outln!("\nEnding all processes of the demo.");
                 Ok(ExitCode::SUCCESS)
             }
         }
@@ -77,7 +78,7 @@ async fn play(start: Start, args: DemoArgs) -> Result<ExitCode> {
     let mut plan = Plan { dir, ports };
     // A demo that is kept must find its ports again, so only a temporary one moves.
     if fresh && args.port_base.is_none() && plan.move_to_free_ports() {
-        println!("The usual ports are in use, so this demo uses those from {}.", plan.ports.gui);
+        outln!("The usual ports are in use, so this demo uses those from {}.", plan.ports.gui);
     }
     let busy = plan.busy();
     if !busy.is_empty() {
@@ -111,14 +112,14 @@ async fn watch(scene: &mut Scene) -> Result<ExitCode> {
     loop {
         tokio::time::sleep(Duration::from_millis(300)).await;
         for name in scene.dead()? {
-            println!("{name} is dead; it is started again in {} s.", RESTART_AFTER.as_secs());
+            outln!("{name} is dead; it is started again in {} s.", RESTART_AFTER.as_secs());
             waiting.push_back((name, Instant::now()));
         }
         if waiting.front().is_some_and(|(_, died)| died.elapsed() >= RESTART_AFTER)
             && let Some((name, _)) = waiting.pop_front()
         {
             scene.start(&name)?;
-            println!("{name} runs again. {}", scene.process_ids());
+            outln!("{name} runs again. {}", scene.process_ids());
         }
     }
 }

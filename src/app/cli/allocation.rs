@@ -1,6 +1,7 @@
 //! The commands of `licraft seat` for allocation rules.
 
 use super::Context;
+use super::console::errln;
 use super::error::CliError;
 use super::output::{Format, Row, print_list, print_one};
 use super::place::Place;
@@ -251,10 +252,10 @@ async fn set(request: SetAllocationRuleRequest, context: &Context) -> Result<(),
         context.change(done, request, |c, r| async move { AllocationClient::new(c).set_rule(r).await }).await?;
     }
     if let Some(warning) = rule.as_ref().and_then(warning) {
-        eprintln!("{warning}");
+        errln!("{warning}");
     }
     if let Some(exclusion) = rule.and_then(|rule| rule.exclusion) {
-        eprintln!("Warning: {exclusion}");
+        errln!("Warning: {exclusion}");
     }
     Ok(())
 }

@@ -33,12 +33,12 @@ impl Exported {
         let mut line = serde_json::to_vec(&to_json(entry)).map_err(|e| CliError::failed(e.to_string()))?;
         line.push(b'\n');
         self.count += 1;
-        self.out.write_all(&line).map_err(|e| not_written(&self.place(), &e))
+        self.out.write_all(&line).map_err(|e| self.write_failed(&e))
     }
 
     /// Flushes the output, and tells users the name of the file.
     pub fn finish(mut self, format: Format) -> Result<(), CliError> {
-        self.out.flush().map_err(|e| not_written(&self.place(), &e))?;
+        self.out.flush().map_err(|e| self.write_failed(&e))?;
         if let (Some(file), Format::Table) = (&self.file, format) {
             let entries = if self.count == 1 { "entry is" } else { "entries are" };
             put(&format!("{} {entries} in {}.\n", self.count, file.display()));
@@ -46,8 +46,11 @@ impl Exported {
         Ok(())
     }
 
-    fn place(&self) -> PathBuf {
-        self.file.clone().unwrap_or_else(|| "standard output".into())
+    fn write_failed(&self, error: &std::io::Error) -> CliError {
+        match &self.file {
+            Some(file) => not_written(file, error),
+            None => super::console::exit_after(error),
+        }
     }
 }
 

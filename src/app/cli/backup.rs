@@ -1,6 +1,7 @@
 //! `licraft backup`.
 
 use super::Context;
+use super::console::errln;
 use super::error::CliError;
 use super::files;
 use super::output::{Format, Row, cell, print_one, put, readable_times, time};
@@ -119,7 +120,7 @@ impl PassphraseFile {
 pub(super) fn warn_of_several_lines(passphrase: &str) {
     let lines = passphrase.trim().lines().count();
     if lines > 1 {
-        eprintln!(
+        errln!(
             "WARNING: the passphrase has {lines} lines, and a restore needs all of them. If a line is only a note, \
              remove it from the file and run this command again."
         );

@@ -234,7 +234,11 @@ async fn serve(dir: &Path, args: ServeArgs) -> Result<(), CliError> {
     let banner = format!("Serving https://{}\nVendor root fingerprint: {fingerprint}\n", running.address);
     // Standard output may be a full pipe. This thread is not joined, so it cannot prevent an orderly stop.
     std::thread::Builder::new()
-        .spawn(move || put(&banner))
+        .spawn(move || {
+            if let Err(error) = super::console::try_put(&banner) {
+                tracing::warn!(%error, "the address could not be written to standard output");
+            }
+        })
         .map_err(|e| CliError::failed("a thread could not be started").because(e.to_string()))?;
     let stop = running.stopper();
     let signals = tokio::spawn(async move {

@@ -1,6 +1,7 @@
 //! `licraft cert`.
 
 use super::Context;
+use super::console::errln;
 use super::error::CliError;
 use super::files;
 use super::output::{Format, Row, print_one, put};
@@ -111,14 +112,14 @@ async fn show(context: &Context) -> Result<ExitCode, CliError> {
         }
     }
     if reply.keys_pending {
-        eprintln!(
+        errln!(
             "WARNING: the server keys still have to be replaced. Start or remove all offline nodes, and acknowledge \
              the alerts about moved nodes."
         );
     }
     let not_covered = reply.browsers.unwrap_or_default().not_covered;
     if !not_covered.is_empty() {
-        eprintln!(
+        errln!(
             "WARNING: the certificate for browsers does not cover {not_covered}, the name of this server. Import one \
              that does."
         );
@@ -142,7 +143,7 @@ async fn import_browser(import: Import, context: &Context) -> Result<ExitCode, C
         ImportBrowserRequest { file: file.into(), key: key.unwrap_or_default().into(), password: password.to_string() };
     let taken = context.call(asked, |c, r| async move { CertificatesClient::new(c).import_browser(r).await }).await?;
     if !taken.left_out.is_empty() {
-        eprintln!("WARNING: these certificates are not its issuers, and were left out: {}", taken.left_out.join(", "));
+        errln!("WARNING: these certificates are not its issuers, and were left out: {}", taken.left_out.join(", "));
     }
     let names = taken.names.join(", ");
     context.done(&format!("Browsers now get the certificate of {}, for {names}.", taken.common_name), &taken);
@@ -150,7 +151,7 @@ async fn import_browser(import: Import, context: &Context) -> Result<ExitCode, C
 }
 
 async fn reset_browser(yes: &Yes, context: &Context) -> Result<ExitCode, CliError> {
-    eprintln!(
+    errln!(
         "WARNING: Browsers will get a certificate from the cluster CA. They show a warning if they do not trust this \
          CA."
     );
@@ -189,7 +190,7 @@ async fn set_common_name(name: String, yes: &Yes, context: &Context) -> Result<E
         return Ok(ExitCode::SUCCESS);
     }
     if let Some(warning) = warning(&reply, &name) {
-        eprintln!("WARNING: {warning}");
+        errln!("WARNING: {warning}");
         yes.confirm("Reset the certificate for browsers?")?;
     }
     let asked = SetSettingRequest { key, value: name.clone(), force: false };

@@ -1,8 +1,8 @@
 //! `licraft check`: a plug-in for Nagios, Icinga, Checkmk and others with the same format.
 
 use super::Context;
+use super::console::{report_lost_output, try_put};
 use super::error::{CLUSTER_FORBIDS, CliError};
-use super::output::put;
 use calls::{ClusterState, ClusterStatus, NodeRole, NodeState};
 use license::AlertKind;
 use proto::admin::alerts_client::AlertsClient;
@@ -72,7 +72,12 @@ pub async fn run(context: &Context) -> ExitCode {
         }
         Err(_) => (Level::Critical, format!("The node has not answered within {} s.", PATIENCE.as_secs())),
     };
-    put(&format!("LICRAFT {} - {text}\n", level.word()));
+    // Monitoring reads the exit code, so a closed pipe must not turn it into OK.
+    if let Err(error) = try_put(&format!("LICRAFT {} - {text}\n", level.word()))
+        && report_lost_output(&error)
+    {
+        return level.max(Level::Unknown).into();
+    }
     level.into()
 }
 

@@ -1,5 +1,6 @@
 //! Connects to a node and repeats calls.
 
+use super::console::errln;
 use super::error::CliError;
 use super::files;
 use calls::REQUEST_ID_KEY;
@@ -251,7 +252,7 @@ fn taken<T>(response: Response<T>) -> T {
     static WARNED: Once = Once::new();
     if response.metadata().contains_key(MAY_BE_OLD_KEY) {
         WARNED.call_once(|| {
-            eprintln!(
+            errln!(
                 "WARNING: no active node answers. This data comes from a node that is not active, and may be out of \
                  date."
             );

@@ -1,6 +1,7 @@
 //! `licraft clock`.
 
 use super::Context;
+use super::console::errln;
 use super::error::CliError;
 use super::output::{Row, print_one, readable_times};
 use super::terminal::Yes;
@@ -50,7 +51,7 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
             let [expected, now] =
                 [&shown.state_time, &shown.clock].map(|at| at.as_ref().and_then(millis).unwrap_or_default());
             let clock = readable_times(&rfc3339(now));
-            eprintln!("WARNING: {}", warning(now.0.saturating_sub(expected.0) / Millis::HOUR, &clock));
+            errln!("WARNING: {}", warning(now.0.saturating_sub(expected.0) / Millis::HOUR, &clock));
             yes.confirm(&format!("Is {clock} the correct time?"))?;
             let asked = AcceptClockRequest { time: shown.clock };
             let done = format!("The clock was accepted. The time is {clock}.");

@@ -18,7 +18,10 @@ pub struct Args {
 }
 
 pub fn run(args: &Args) -> ExitCode {
-    clap_complete::generate(args.shell, &mut super::Cli::command(), "licraft", &mut std::io::stdout());
+    // The generator panics if it cannot write.
+    let mut script = Vec::new();
+    clap_complete::generate(args.shell, &mut super::Cli::command(), "licraft", &mut script);
+    super::console::put(&String::from_utf8_lossy(&script));
     ExitCode::SUCCESS
 }
 

@@ -2,6 +2,7 @@
 
 use super::Context;
 use super::checks::Checks;
+use super::console::errln;
 use super::error::{CliError, FAILED};
 use super::terminal::Spinner;
 use proto::admin::doctor_client::DoctorClient;
@@ -42,7 +43,7 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
             drop(fs::remove_file(file));
             return Err(error);
         }
-        eprintln!("{} contains the diagnostics of the active node.", file.display());
+        errln!("{} contains the diagnostics of the active node.", file.display());
     }
     let spinner = Spinner::new("checking");
     let reply = client.call((), |c, r| async move { DoctorClient::new(c).check(r).await }).await?;

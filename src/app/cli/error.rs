@@ -1,13 +1,24 @@
 //! The errors of commands: what happened, why, what to do next, and the exit code.
 
+use super::console::errln;
 use net::{AdminError, Kind};
+use serde_json::json;
 use std::fmt;
 use std::process::ExitCode;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 /// Exit codes: 0 success, 1 failed, 2 wrong usage, 3 the state of the cluster forbids it.
 pub const FAILED: u8 = 1;
 pub const USAGE: u8 = 2;
 pub const CLUSTER_FORBIDS: u8 = 3;
+
+/// This is global, because a failed write can end a command anywhere.
+static WITH_JSON: AtomicBool = AtomicBool::new(false);
+
+/// Sets whether a line of JSON follows the text of an error.
+pub fn add_json(enabled: bool) {
+    WITH_JSON.store(enabled, Ordering::Relaxed);
+}
 
 /// A failed command. It is printed in up to three parts: what happened, why, and what to do next.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -16,22 +27,24 @@ pub struct CliError {
     pub why: String,
     pub hint: String,
     pub exit: u8,
+    /// The stable name of the kind of error, for scripts.
+    pub code: String,
 }
 
 impl CliError {
     /// An error with exit code 1.
     pub fn failed(what: impl Into<String>) -> Self {
-        Self { what: what.into(), why: String::new(), hint: String::new(), exit: FAILED }
+        Self { what: what.into(), why: String::new(), hint: String::new(), exit: FAILED, code: "failed".into() }
     }
 
     /// Wrong usage, with exit code 2.
     pub fn usage(what: impl Into<String>) -> Self {
-        Self { exit: USAGE, ..Self::failed(what) }
+        Self { exit: USAGE, code: "usage".into(), ..Self::failed(what) }
     }
 
     /// The state of the cluster forbids it. Exit code 3.
     pub fn cluster(what: impl Into<String>) -> Self {
-        Self { exit: CLUSTER_FORBIDS, ..Self::failed(what) }
+        Self { exit: CLUSTER_FORBIDS, code: Kind::ClusterState.as_str().into(), ..Self::failed(what) }
     }
 
     #[must_use]
@@ -47,8 +60,22 @@ impl CliError {
     /// Prints the error and returns the exit code.
     #[must_use]
     pub fn report(&self) -> ExitCode {
-        telemetry::write_stderr(&format!("{self}\n"));
+        self.print();
         ExitCode::from(self.exit)
+    }
+
+    pub fn print(&self) {
+        errln!("{self}");
+        if WITH_JSON.load(Ordering::Relaxed) {
+            self.print_json();
+        }
+    }
+
+    /// Prints one line to standard error, because scripts take any JSON on standard output for a result.
+    pub fn print_json(&self) {
+        let Self { what, why, hint, exit, code } = self;
+        let error = json!({ "code": code, "message": what, "why": why, "hint": hint, "exitCode": exit });
+        errln!("{}", json!({ "error": error }));
     }
 }
 
@@ -98,7 +125,13 @@ impl From<tonic::Status> for CliError {
 
 impl From<AdminError> for CliError {
     fn from(error: AdminError) -> Self {
-        Self { exit: error.kind.exit_code(), what: error.message, why: error.why, hint: error.hint }
+        Self {
+            exit: error.kind.exit_code(),
+            what: error.message,
+            why: error.why,
+            hint: error.hint,
+            code: error.kind.as_str().into(),
+        }
     }
 }
 

@@ -1,6 +1,7 @@
 //! `licraft license`.
 
 use super::Context;
+use super::console::errln;
 use super::error::CliError;
 use super::output::{Format, Row, cell, print_json, print_list};
 use super::place::{Place, Search};
@@ -287,11 +288,11 @@ async fn transfer(asked: TransferLicenseRequest, context: &Context) -> Result<()
         format!("Lowest balance of {virtual_account} in the next 90 days: {lowest_balance}, from {day}.")
     }));
     context.done(&lines.join("\n"), &after);
-    after.warnings.iter().for_each(|warning| eprintln!("WARNING: {warning}"));
+    after.warnings.iter().for_each(|warning| errln!("WARNING: {warning}"));
     let source = after.outlook.first().map(|source| &source.virtual_account);
     if let Some(short) = after.licenses.iter().find(|one| Some(&one.virtual_account) == source && one.balance < 0) {
         let (place, missing) = (&short.virtual_account, -short.balance);
-        eprintln!("WARNING: {place} {is} Out of Compliance: it needs {missing} more of {}.", short.license);
+        errln!("WARNING: {place} {is} Out of Compliance: it needs {missing} more of {}.", short.license);
     }
     Ok(())
 }

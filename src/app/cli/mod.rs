@@ -18,6 +18,7 @@ mod client;
 mod clock;
 mod completion;
 mod conformance;
+pub(crate) mod console;
 mod conversion;
 mod demo;
 mod doctor;
@@ -49,6 +50,7 @@ mod sync;
 mod terminal;
 mod token;
 mod totp;
+mod usage;
 mod user;
 mod vendor;
 mod version;
@@ -227,15 +229,9 @@ pub fn run(args: impl IntoIterator<Item = OsString>) -> ExitCode {
     };
     let cli = match parse(&args) {
         Ok(cli) => cli,
-        Err(error) => {
-            // Help and version go to standard output with exit code 0, errors to standard error with 2.
-            let _ = error.print();
-            if error.use_stderr() && is_check(&args) {
-                return ExitCode::from(check::WRONG_USE);
-            }
-            return ExitCode::from(u8::try_from(error.exit_code()).unwrap_or(error::USAGE));
-        }
+        Err(error) => return usage::report(error, &args),
     };
+    error::add_json(cli.output == Format::Json);
     dispatch(cli).unwrap_or_else(|error| error.report())
 }
 
@@ -249,12 +245,6 @@ fn parse(args: &[OsString]) -> Result<Cli, clap::Error> {
         _ => Err(error),
     })?;
     Cli::from_arg_matches(&matches)
-}
-
-/// Whether a command line with an error is for `licraft check`.
-fn is_check(args: &[OsString]) -> bool {
-    let read = Cli::command().ignore_errors(true).try_get_matches_from(args);
-    read.is_ok_and(|read| read.subcommand_name() == Some("check"))
 }
 
 fn dispatch(cli: Cli) -> Result<ExitCode, CliError> {

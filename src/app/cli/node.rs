@@ -1,5 +1,6 @@
 //! `licraft node`.
 
+use super::console::outln;
 use super::error::CliError;
 use config::{Config, DEFAULT_FILE, NodeRole};
 use node::leftover;
@@ -37,7 +38,7 @@ pub fn run(args: &Args) -> Result<ExitCode, CliError> {
 fn clear_addresses(path: &Path) -> Result<ExitCode, CliError> {
     let config = Config::load(path).map_err(anyhow::Error::from)?;
     for address in leftover::clear(&config)? {
-        println!("Removed {address} from this host.");
+        outln!("Removed {address} from this host.");
     }
     Ok(ExitCode::SUCCESS)
 }
@@ -47,9 +48,9 @@ fn check(path: &Path) -> Result<ExitCode, CliError> {
     match Config::load(path) {
         Ok(config) => {
             match config.said_name() {
-                Some(name) => println!("{} is a valid configuration file for {name}.", path.display()),
+                Some(name) => outln!("{} is a valid configuration file for {name}.", path.display()),
                 None => {
-                    println!(
+                    outln!(
                         "{} is a valid configuration file; this node's address is {}.",
                         path.display(),
                         config.address
@@ -61,9 +62,9 @@ fn check(path: &Path) -> Result<ExitCode, CliError> {
             if !problems.is_empty() && !::ha::identity::exists(&config.data_dir) {
                 return Err(CliError::failed("but the unattended setup would wait").because(why));
             }
-            problems.iter().for_each(|problem| println!("A node could not be replaced: {problem}."));
+            problems.iter().for_each(|problem| outln!("A node could not be replaced: {problem}."));
             if config.role == NodeRole::Data && config.https.crl.is_none() {
-                println!("It has no `https.crl`: revocation lists are only available on the product port.");
+                outln!("It has no `https.crl`: revocation lists are only available on the product port.");
             }
             Ok(ExitCode::SUCCESS)
         }

@@ -1,5 +1,6 @@
 //! Prints rows as a table, as JSON or as plain text. All three use the same definition of a row.
 
+pub use super::console::put;
 use super::fit;
 use clap::ValueEnum;
 use comfy_table::{CellAlignment, ColumnConstraint, Table};
@@ -8,7 +9,7 @@ use proto::to_json;
 use serde::ser::{Serialize, SerializeMap, Serializer};
 use serde_json::Value;
 use std::borrow::Cow;
-use std::io::{IsTerminal, Write};
+use std::io::IsTerminal;
 use std::sync::LazyLock;
 
 /// The key of the vendor in the messages about an account.
@@ -184,16 +185,6 @@ pub fn print_streamed(format: Format, row: &Row, line: &str) {
 pub fn print_json(value: &impl Serialize) {
     // Rows and statuses have only text keys and finite numbers, so this does not fail.
     put(&format!("{}\n", serde_json::to_string_pretty(value).unwrap_or_default()));
-}
-
-/// Writes to standard output. If the reader has closed it (`| head`), the program ends without an
-/// error, as other tools do.
-pub fn put(text: &str) {
-    let mut out = std::io::stdout().lock();
-    if out.write_all(text.as_bytes()).and_then(|()| out.flush()).is_err() {
-        telemetry::flush_logs();
-        std::process::exit(0);
-    }
 }
 
 /// The rows for people. Without a terminal width nothing is wrapped, because scripts read one line per row.

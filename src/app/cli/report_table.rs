@@ -1,6 +1,7 @@
 //! `licraft report show`.
 
 use super::Context;
+use super::console::errln;
 use super::error::CliError;
 use super::output::{Format, Row, cell, print_list, put, text_or_none};
 use super::place::{Place, Search};
@@ -57,7 +58,7 @@ pub async fn run(args: Args, context: &Context) -> Result<(), CliError> {
             AnalyticsClient::new(c).max_decoding_message_size(usize::MAX).show_report(r).await
         })
         .await?;
-    table.gaps.iter().for_each(|gap| eprintln!("WARNING: {gap}"));
+    table.gaps.iter().for_each(|gap| errln!("WARNING: {gap}"));
     match csv {
         true => put(&table.csv),
         false => print_list(

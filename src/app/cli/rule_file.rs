@@ -1,5 +1,6 @@
 //! `licraft rules`.
 
+use super::console::errln;
 use super::error::CliError;
 use super::output::{Format, Row, print_json, print_one, put};
 use super::place::Place;
@@ -8,7 +9,6 @@ use super::{Context, allocation, files};
 use proto::admin::rules_client::RulesClient;
 use proto::admin::{ExportRulesRequest, RuleDiff, RuleFileRequest, VirtualAccountRef};
 use serde_json::json;
-use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use tonic::transport::Channel;
@@ -83,7 +83,7 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
             let file = context.call(request, |c, r| async move { client(c).export(r).await }).await?;
             match context.format {
                 Format::Json => print_one(Format::Json, &Row::of(&file, &[])),
-                Format::Table | Format::Plain => write(&file.text)?,
+                Format::Table | Format::Plain => put(&file.text),
             }
         }
         Verb::Diff { source, exit_code } => {
@@ -129,21 +129,10 @@ fn import(file: &Path, place: VirtualAccountRef, format: Format) -> Result<(), C
             conversion.skipped.iter().map(|one| json!({ "line": one.line, "text": one.text, "reason": one.reason }));
         print_json(&json!({ "text": text, "skipped": Vec::from_iter(skipped) }));
     } else {
-        write(&text)?;
-        conversion.skipped.iter().for_each(|skipped| eprintln!("{skipped}"));
+        put(&text);
+        conversion.skipped.iter().for_each(|skipped| errln!("{skipped}"));
     }
     Ok(())
-}
-
-/// A file that is cut short would remove rules, so a full disk must fail the command.
-fn write(text: &str) -> Result<(), CliError> {
-    let mut output = std::io::stdout().lock();
-    match output.write_all(text.as_bytes()).and_then(|()| output.flush()) {
-        Err(error) if error.kind() != std::io::ErrorKind::BrokenPipe => {
-            Err(CliError::failed("the rule file cannot be written").because(error.to_string()))
-        }
-        _ => Ok(()),
-    }
 }
 
 fn show(diff: &RuleDiff, context: &Context) {

@@ -1,6 +1,7 @@
 //! `licraft settings`.
 
 use super::Context;
+use super::console::errln;
 use super::error::CliError;
 use super::terminal::Yes;
 use calls::settings::Input;
@@ -50,7 +51,7 @@ pub(super) fn given(key: &str, value: String) -> Result<String, CliError> {
         // The server cannot tell a file name from a password or a message.
         if std::path::Path::new(&value).is_file() {
             let argument = input::shell::word(format!("@{value}"));
-            eprintln!("WARNING: the value is the name of a file. To use the content of that file, write {argument}");
+            errln!("WARNING: the value is the name of a file. To use the content of that file, write {argument}");
         }
         return Ok(value);
     };
@@ -65,7 +66,7 @@ pub(super) fn given(key: &str, value: String) -> Result<String, CliError> {
 pub(super) fn note_dependent_secret(key: &str) {
     let belongs_to_key = |input: &Input| matches!(input, Input::Secret(owner) if *owner == key);
     if let Some(secret) = calls::settings::all().find(|setting| belongs_to_key(&setting.input)) {
-        eprintln!("Note: a change of {key} deletes the stored {}. If you use one, set it now.", secret.key);
+        errln!("Note: a change of {key} deletes the stored {}. If you use one, set it now.", secret.key);
     }
 }
 

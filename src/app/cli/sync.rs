@@ -1,6 +1,7 @@
 //! `licraft sync`.
 
 use super::Context;
+use super::console::errln;
 use super::error::CliError;
 use super::output::{Format, Row, cell, print_list, print_one};
 use super::terminal::Spinner;
@@ -202,7 +203,7 @@ async fn now(of: Of, context: &Context) -> Result<ExitCode, CliError> {
         match result {
             Ok(row) => done.push(row),
             Err(error) if several => {
-                eprintln!("{}: {error}", account.name);
+                errln!("{}: {error}", account.name);
                 failed = Some(CliError::failed("not all accounts were synchronized").hint("see the reasons above"));
             }
             Err(error) => return Err(error),

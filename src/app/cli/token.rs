@@ -1,6 +1,7 @@
 //! `licraft token`.
 
 use super::Context;
+use super::console::errln;
 use super::error::CliError;
 use super::output::{Format, Row, print_one, put};
 use super::place::Place;
@@ -211,16 +212,16 @@ fn describe(made: &CreateTokenReply) {
     let plain = agent::ConnectionString::VARIABLE;
     let variable = if made.variable.is_empty() { plain } else { &made.variable };
     if !made.limits.is_empty() {
-        eprintln!("Token {} {}.", made.id, made.limits);
+        errln!("Token {} {}.", made.id, made.limits);
         if made.expires.is_some() {
-            eprintln!("To deploy it for longer, run `licraft token extend {} --no-expiry`.", made.id);
+            errln!("To deploy it for longer, run `licraft token extend {} --no-expiry`.", made.id);
         }
     }
     // The standard error of a script may be a log that must not get the token.
     if has_one_output() {
-        eprintln!("Connection string for products and SDKs:\n{variable}={}\n", made.connection);
+        errln!("Connection string for products and SDKs:\n{variable}={}\n", made.connection);
         if variable != plain {
-            eprintln!("If the product does not find this variable, set {plain} instead.\n");
+            errln!("If the product does not find this variable, set {plain} instead.\n");
         }
     }
 }

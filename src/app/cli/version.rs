@@ -1,5 +1,6 @@
 //! `licraft version`.
 
+use super::console::outln;
 use super::error::CliError;
 use super::output::{Format, Row, cell, print_one};
 use calls::Build;
@@ -17,8 +18,8 @@ pub const VERSION: &str = env!("CARGO_PKG_VERSION");
 pub fn run(format: Format) -> Result<ExitCode, CliError> {
     let row = Row::new().with("version", cell(VERSION)).json_only("dataVersion", cell(license::DATA_VERSION));
     match (format, Build::this()) {
-        (Format::Table, None) => println!("licraft {VERSION}"),
-        (Format::Table, Some(build)) => println!("licraft {VERSION} ({build})"),
+        (Format::Table, None) => outln!("licraft {VERSION}"),
+        (Format::Table, Some(build)) => outln!("licraft {VERSION} ({build})"),
         (_, None) => print_one(format, &row),
         (_, Some(Build { commit, profile, optimized })) => {
             // Scripts take the whole plain output as the version.

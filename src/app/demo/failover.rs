@@ -5,6 +5,7 @@ use super::plan::{NODES, Node};
 use super::scene::{PATIENCE, PRODUCTS, Product, Scene, node, path};
 use super::setup::done;
 use super::totals::Totals;
+use crate::cli::console::outln;
 use anyhow::{Context, Result, bail};
 use serde_json::Value;
 use std::time::{Duration, Instant};
@@ -21,7 +22,7 @@ pub async fn prove(scene: &mut Scene) -> Result<()> {
     let first = scene.active().await?;
     let before = Totals::read(scene, node(&first)?).await?;
 
-    println!("\nKilling the active node:");
+    outln!("\nKilling the active node:");
     let other = NODES.iter().find(|n| !n.witness && n.name != first).context("there is no other data node")?;
     let killed = Instant::now();
     scene.kill(&first).await?;

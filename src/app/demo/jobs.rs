@@ -1,6 +1,7 @@
 //! Jobs that compete for a small pool while the demo runs, so that it has a queue and denials.
 
 use super::scene::Scene;
+use crate::cli::console::outln;
 use anyhow::{Context, Result};
 use client::{AgentError, Call, Client, LicenseCount, Product, Settings, Setup};
 use std::thread;
@@ -36,7 +37,7 @@ pub fn start(scene: &Scene) -> Result<()> {
         let token = token.clone();
         let work = move || loop {
             let has_run =
-                run(setup.clone(), &token).inspect_err(|error| println!("The job of {user} has failed: {error}"));
+                run(setup.clone(), &token).inspect_err(|error| outln!("The job of {user} has failed: {error}"));
             if !has_run.unwrap_or(false) {
                 thread::sleep(RUN_TIME);
             }

@@ -2,6 +2,7 @@
 
 use super::plan::{NODES, Node, Plan};
 use super::processes::Program;
+use crate::cli::console::errln;
 use anyhow::{Context, Result, bail};
 use node::supervisor::{has_ended, node_process};
 use rustix::process::{Pid, Signal, kill_process};
@@ -301,7 +302,7 @@ impl Scene {
 impl Drop for Scene {
     fn drop(&mut self) {
         if let Err(error) = self.end() {
-            eprintln!("Warning: {error:#}");
+            errln!("Warning: {error:#}");
         }
     }
 }

@@ -5,6 +5,7 @@ use super::plan::{NODES, Plan, VIP};
 use super::scene::{ACCOUNT, AT_BRANCH, CENTRAL, PRODUCTS, Scene, path};
 use super::totals::Totals;
 use super::vendor::{SMART_ACCOUNT, VIRTUAL_ACCOUNT, Vendor};
+use crate::cli::console::outln;
 use anyhow::{Context, Result};
 use central::admin::Caller;
 use serde_json::Value;
@@ -26,7 +27,7 @@ pub enum Start {
 /// # Errors
 /// When a step fails. The error has the output of the command.
 pub async fn build(plan: Plan, start: Start) -> Result<Scene> {
-    println!("Building a demo in {}", plan.dir.display());
+    outln!("Building a demo in {}", plan.dir.display());
     let mut scene = Scene::new(plan)?;
     write_node_files(&scene.plan)?;
     match start {
@@ -57,7 +58,7 @@ pub async fn build(plan: Plan, start: Start) -> Result<Scene> {
 /// # Errors
 /// When it does not start.
 pub async fn resume(plan: Plan) -> Result<Scene> {
-    println!("Resuming the demo in {}", plan.dir.display());
+    outln!("Resuming the demo in {}", plan.dir.display());
     let kept: Value = serde_json::from_slice(&std::fs::read(plan.dir.join(DONE))?).context("reading demo.json")?;
     let mut scene = Scene::new(plan)?;
     scene.password = text(&kept, "password")?;
@@ -187,7 +188,7 @@ async fn products(scene: &Scene, start: Start) -> Result<()> {
 
 /// Prints that a step is complete.
 pub fn done(what: &str) {
-    println!("  ✓ {what}");
+    outln!("  ✓ {what}");
 }
 
 /// A text member of an answer.

@@ -4,6 +4,7 @@ use super::RESTART_AFTER;
 use super::plan::NODES;
 use super::scene::Scene;
 use super::vendor::OPERATOR;
+use crate::cli::console::outln;
 use anyhow::{Context, Result};
 use input::shell::word;
 
@@ -12,32 +13,32 @@ pub async fn print(scene: &Scene) -> Result<()> {
     let active = scene.active().await?;
     let central_login =
         scene.central_password.as_ref().map(|password| format!("   user {OPERATOR}, password {password}"));
-    println!("\nThe demo is running.\n");
-    println!("  Web UI      {}   user admin, password {}", plan.gui_url(), scene.password);
-    println!("  Central     https://{}/{}", plan.central_listen(), central_login.unwrap_or_default());
-    println!("  Products    {}", plan.product_url());
-    println!("  CA file     {}", scene.ca_file().display());
-    println!("  Data        {}", plan.dir.display());
-    println!("  Processes   {}", scene.process_ids());
+    outln!("\nThe demo is running.\n");
+    outln!("  Web UI      {}   user admin, password {}", plan.gui_url(), scene.password);
+    outln!("  Central     https://{}/{}", plan.central_listen(), central_login.unwrap_or_default());
+    outln!("  Products    {}", plan.product_url());
+    outln!("  CA file     {}", scene.ca_file().display());
+    outln!("  Data        {}", plan.dir.display());
+    outln!("  Processes   {}", scene.process_ids());
 
     // Use the name with which the demo was called: a new build is not in the PATH.
     let licraft = word(std::env::args().next().unwrap_or_else(|| "licraft".to_owned()));
-    println!("\nIn a second terminal, paste the export line, then license a product of your own:");
-    println!("  {}", export_line(scene)?);
-    println!(r#"  {licraft} agent register --dir "$WORK/mine" --sn 1"#);
-    println!(r#"  {licraft} agent request --dir "$WORK/mine" --license ESSENTIAL=1"#);
-    println!("\nLook around:");
+    outln!("\nIn a second terminal, paste the export line, then license a product of your own:");
+    outln!("  {}", export_line(scene)?);
+    outln!(r#"  {licraft} agent register --dir "$WORK/mine" --sn 1"#);
+    outln!(r#"  {licraft} agent request --dir "$WORK/mine" --license ESSENTIAL=1"#);
+    outln!("\nLook around:");
     for command in ["status", "license list", "alert list", "seat list", "license demand", "central renewals"] {
-        println!("  {licraft} {command}");
+        outln!("  {licraft} {command}");
     }
     if scene.central_password.is_none() {
-        println!("  {licraft} central user create {OPERATOR}      # a login for central");
+        outln!("  {licraft} central user create {OPERATOR}      # a login for central");
     }
     if let Some(pid) = scene.pid(&active) {
-        println!("\nTest a failover:");
-        println!("  kill -9 {pid}      # {active} is active: the other node takes over in about a second");
+        outln!("\nTest a failover:");
+        outln!("  kill -9 {pid}      # {active} is active: the other node takes over in about a second");
     }
-    println!("\nThe demo restarts a dead node as standby after {} s. Ctrl-C ends everything.", RESTART_AFTER.as_secs());
+    outln!("\nThe demo restarts a dead node as standby after {} s. Ctrl-C ends everything.", RESTART_AFTER.as_secs());
     Ok(())
 }
 

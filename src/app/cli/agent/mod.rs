@@ -12,6 +12,7 @@ use super::error::CliError;
 use super::files;
 use super::output::{Format, put};
 use super::terminal::secret;
+use crate::cli::console::errln;
 use agent::ConnectionString;
 use agent::message::{LicenseCount, UdiMember};
 use anyhow::Context;
@@ -385,7 +386,7 @@ async fn dispatch(command: Command, format: Format) -> Result<ExitCode, CliError
     let status = agent.status();
     print_status(&status, format);
     if claims && agent.client().is_shared() {
-        eprintln!("Other processes use this directory. While they run, the product holds the licenses that they need.");
+        errln!("Other processes use this directory. While they run, the product holds the licenses that they need.");
     }
     if requests && to_file.is_none() {
         all_granted(&status)?;
@@ -569,7 +570,8 @@ impl From<AgentError> for CliError {
             }
             _ => "",
         };
-        Self::failed("the license request failed").because(error.to_string()).hint(hint)
+        let failure = Self::failed("the license request failed").because(error.to_string()).hint(hint);
+        Self { code: error.code().to_owned(), ..failure }
     }
 }
 

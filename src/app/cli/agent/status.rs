@@ -2,6 +2,7 @@
 
 use super::super::error::CliError;
 use super::super::output::{Format, Row, cell, print_json, print_list, print_one, put};
+use crate::cli::console::errln;
 use client::{LicenseLine, Status};
 use serde_json::json;
 
@@ -74,7 +75,7 @@ pub(super) fn warn_of_denials(before: &Status, after: &Status) {
         let tag = &denied.tag;
         let is_news = before.count(tag) > after.count(tag) || before.refused.iter().all(|known| known.tag != *tag);
         let what = if is_news { "was lost" } else { "is still denied" };
-        eprintln!(
+        errln!(
             "WARNING: the license {tag} {what}: this product has {} of {}. {}",
             after.count(tag),
             denied.count,

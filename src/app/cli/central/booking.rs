@@ -4,6 +4,7 @@ use super::super::error::CliError;
 use super::super::output::{Format, put};
 use super::super::terminal::Yes;
 use super::{ask_any, unexpected};
+use crate::cli::console::errln;
 use central::admin::{AdminReply, Booking, Day, Moment, OrderAction, OrderReply, Request};
 use std::path::Path;
 
@@ -87,7 +88,7 @@ impl Sending {
             Format::Table => put(&format!("{}\n", reply.done)),
             Format::Json | Format::Plain => show(format, reply),
         }
-        warnings.iter().for_each(|warning| eprintln!("{warning}"));
+        warnings.iter().for_each(|warning| errln!("{warning}"));
         Ok(())
     }
 }

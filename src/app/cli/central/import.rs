@@ -4,6 +4,7 @@ use super::super::error::CliError;
 use super::super::output::{Format, Row, cell, print_json, print_list, put};
 use super::super::terminal::{self, Yes};
 use super::{ask, unexpected};
+use crate::cli::console::errln;
 use central::admin::{AdminReply, ShopReply, ShopRequest};
 use central::import::{Import, MAX_FILE, PreviewRow, Question, Reading, Report};
 use documents::Der;
@@ -81,12 +82,12 @@ pub async fn run(dir: &Path, args: Args, format: Format) -> Result<(), CliError>
         report = send(dir, &import).await?;
     }
     if format != Format::Json {
-        report.notes.iter().for_each(|note| eprintln!("{note}"));
+        report.notes.iter().for_each(|note| errln!("{note}"));
         if import.dry_run && report.has_news() {
             print_list(format, "rows", &report.preview.iter().map(|new| row(new, format)).collect::<Vec<_>>());
             let more = report.rows - report.known_rows - report.preview.len() as u64;
             if more > 0 {
-                eprintln!("… and {more} more.");
+                errln!("… and {more} more.");
             }
         }
     }
@@ -96,7 +97,7 @@ pub async fn run(dir: &Path, args: Args, format: Format) -> Result<(), CliError>
     }
     match format {
         Format::Json => print_json(&camel_case(json!(report))),
-        _ if report.is_refused() => report.errors.iter().for_each(|fault| eprintln!("{fault}")),
+        _ if report.is_refused() => report.errors.iter().for_each(|fault| errln!("{fault}")),
         _ => put(&format!("{}\n", report.done)),
     }
     if report.is_refused() { Err(refusal(&report)) } else { Ok(()) }

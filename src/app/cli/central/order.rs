@@ -6,6 +6,7 @@ use super::booking::{End, Sending, ask_order, first_day, last_day, next_midnight
 use super::entitle::{BillingArg, LicenseArgs};
 use super::print::{list, with_details};
 use super::{ask, details, unexpected};
+use crate::cli::console::errln;
 use central::admin::{
     AddOrder, AdminReply, AdminRequest, CancelOrder, ChangeOrder, Day, FindOrders, Holding, LineRow, Moment, NewLine,
     OrderAction, OrderEvent, OrderReply, OrderRow, RenewOrder, Renewal, RenewalRules, Sale, tag_and_quantity,
@@ -271,7 +272,7 @@ async fn book(dir: &Path, filter: Filter, before: Option<String>, format: Format
     };
     print_list(format, "orders", &rows);
     if let Some(last) = orders.last().filter(|_| more) {
-        eprintln!("There are older orders; see `licraft central order book --before {}`.", last.id);
+        errln!("There are older orders; see `licraft central order book --before {}`.", last.id);
     }
     Ok(())
 }

@@ -3,6 +3,7 @@
 use super::super::Context;
 use super::super::error::CliError;
 use super::super::terminal::Yes;
+use crate::cli::console::errln;
 use proto::admin::cluster_client::ClusterClient;
 use proto::admin::{ClusterState, NodeRole, RemoveRequest, StatusRequest, TeardownRequest};
 use std::process::ExitCode;
@@ -80,7 +81,7 @@ pub async fn teardown(args: TeardownArgs, context: &Context) -> Result<ExitCode,
         ),
         None => "No node is active now, so the cluster cannot be changed.".to_owned(),
     };
-    eprintln!(
+    errln!(
         "WARNING: You are about to destroy the HA cluster configuration and convert this service node into stand-alone \
          mode without a cluster.\n{truth}"
     );

@@ -6,6 +6,7 @@ use super::super::client::Client;
 use super::super::error::CliError;
 use super::super::stream;
 use super::super::terminal::Yes;
+use crate::cli::console::errln;
 use calls::PairMode;
 use license::Settings;
 use net::{AdminError, Kind};
@@ -62,7 +63,7 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
         return Err(error.hint("upgrade both nodes first").into());
     }
     if let Some(warning) = warning(&client, &vip, &names).await? {
-        eprintln!("WARNING: {warning}");
+        errln!("WARNING: {warning}");
         if !args.dry_run {
             args.yes.confirm("Change the address for products?")?;
         }

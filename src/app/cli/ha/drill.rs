@@ -5,6 +5,7 @@ use super::super::error::CliError;
 use super::super::output::{Format, Row, cell, print_one, put};
 use super::super::stream;
 use super::super::terminal::Yes;
+use crate::cli::console::errln;
 use proto::admin::cluster_client::ClusterClient;
 use proto::admin::drill_reply::Reply;
 use proto::admin::{DrillReport, DrillRequest, FenceDrillReport};
@@ -38,7 +39,7 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
     let mut done = None;
     stream::each(replies, "running the drill", |reply, spinner| match reply.reply {
         Some(Reply::Step(step)) if step.text.starts_with(ha::failover::drill::WARNING) => {
-            spinner.aside(|| eprintln!("{}", step.text))
+            spinner.aside(|| errln!("{}", step.text))
         }
         Some(Reply::Step(step)) => context.step(spinner, &step.text),
         reply => done = reply,

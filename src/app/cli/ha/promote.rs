@@ -4,6 +4,7 @@ use super::super::Context;
 use super::super::error::CliError;
 use super::super::stream;
 use super::super::terminal::Yes;
+use crate::cli::console::errln;
 use proto::admin::cluster_client::ClusterClient;
 use proto::admin::promote_reply::Reply;
 use proto::admin::{PromoteRequest, PromotionStakes, ResolveRequest};
@@ -39,7 +40,7 @@ pub struct ResolveArgs {
 pub async fn promote(args: Args, context: &Context) -> Result<ExitCode, CliError> {
     let accept_data_loss = args.accept_data_loss;
     let stakes = ask_for(PromoteRequest { only_look: true, accept_data_loss }, context).await?;
-    eprintln!("WARNING: {}", warning(&stakes, accept_data_loss));
+    errln!("WARNING: {}", warning(&stakes, accept_data_loss));
     args.yes.insist("Promote this node? Enter 'yes' to continue: ")?;
     ask_for(PromoteRequest { only_look: false, accept_data_loss }, context).await?;
     let next = match stakes.next.as_str() {

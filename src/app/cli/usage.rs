@@ -1,0 +1,76 @@
+//! Responds to a command line that runs no command: prints the help, or the error with a suggestion.
+
+use super::error::{CliError, USAGE};
+use super::{Cli, check, console};
+use clap::CommandFactory;
+use clap::error::{ContextKind, ContextValue};
+use std::ffi::OsString;
+use std::process::ExitCode;
+
+/// Verbs that people know from other tools, and the subcommands that may be meant, best first. The parser only
+/// compares spellings, and would suggest `restore` for `create`.
+const SYNONYMS: [(&[&str], &[&str]); 4] = [
+    (&["ls", "list"], &["list", "get", "show", "status"]),
+    (&["get", "show", "describe"], &["show", "get", "status", "list"]),
+    (&["add", "create", "new"], &["create", "add", "save", "request", "set"]),
+    (&["rm", "remove", "delete"], &["delete", "remove", "revoke"]),
+];
+
+/// Prints what the parser has to say about `args`, and returns the exit code.
+pub fn report(mut error: clap::Error, args: &[OsString]) -> ExitCode {
+    let is_help_or_version = !error.use_stderr();
+    if is_help_or_version {
+        return error.print().map_or_else(|error| console::exit_after(&error), |()| ExitCode::SUCCESS);
+    }
+    // What follows `--` belongs to another program.
+    let words: Vec<&str> = args.iter().skip(1).filter_map(|arg| arg.to_str()).take_while(|arg| *arg != "--").collect();
+    suggest(&mut error, &words);
+    // Without standard error, only the exit code can report it.
+    let _ = error.print();
+    let exit = if is_check(args) { check::WRONG_USE } else { USAGE };
+    if wants_json(&words) {
+        let text = error.to_string();
+        let (what, hint) = text.split_once("\n\n").unwrap_or((&text, ""));
+        CliError { exit, ..CliError::usage(what.trim_start_matches("error: ")) }.hint(hint.trim()).print_json();
+    }
+    ExitCode::from(exit)
+}
+
+fn suggest(error: &mut clap::Error, words: &[&str]) {
+    if let Some(ContextValue::String(verb)) = error.get(ContextKind::InvalidSubcommand)
+        && let Some(subcommand) = synonym(verb, words)
+    {
+        error.insert(ContextKind::SuggestedSubcommand, ContextValue::String(subcommand.into()));
+    }
+    if let Some(ContextValue::String(option)) = error.get(ContextKind::InvalidArg)
+        && option == "--json"
+    {
+        error.insert(ContextKind::SuggestedArg, ContextValue::String("--output json".into()));
+        // This tip explains how to pass `--json` as a value.
+        error.remove(ContextKind::Suggested);
+    }
+}
+
+/// The subcommand that does what the unknown `verb` in `words` means.
+fn synonym(verb: &str, words: &[&str]) -> Option<&'static str> {
+    let root = Cli::command();
+    let before_verb = words.iter().take_while(|word| **word != verb);
+    let parent = before_verb.fold(&root, |command, word| command.find_subcommand(word).unwrap_or(command));
+    if parent.get_name() == root.get_name() && matches!(verb, "ls" | "list") {
+        return Some("license list");
+    }
+    let (_, candidates) = SYNONYMS.iter().find(|(verbs, _)| verbs.contains(&verb))?;
+    candidates.iter().copied().find(|name| parent.find_subcommand(name).is_some())
+}
+
+/// The parser stops at the first error, so it may not have seen the option.
+fn wants_json(words: &[&str]) -> bool {
+    words.windows(2).any(|pair| matches!(pair, ["-o" | "--output", "json"]))
+        || words.iter().any(|word| matches!(*word, "-ojson" | "-o=json" | "--output=json"))
+}
+
+/// Whether a command line with an error is for `licraft check`.
+fn is_check(args: &[OsString]) -> bool {
+    let read = Cli::command().ignore_errors(true).try_get_matches_from(args);
+    read.is_ok_and(|read| read.subcommand_name() == Some("check"))
+}

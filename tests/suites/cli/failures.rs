@@ -1,0 +1,89 @@
+//! Tests how commands fail: output that cannot be written, errors as JSON, and suggestions.
+
+use super::fake::Node;
+use super::{licraft, stderr, stdout};
+use serde_json::Value;
+use std::fs::File;
+use std::process::{Command, Stdio};
+
+/// One command for each way of writing to standard output.
+const WRITERS: [&str; 6] =
+    ["report show order-list --csv", "api-client create -o json", "audit export", "version", "completion bash", "-h"];
+
+/// Returns the exit code and standard error.
+fn run(node: &Node, line: &str, out: Stdio, err: Stdio) -> (Option<i32>, String) {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_licraft"));
+    command.arg("--socket").arg(node.socket()).args(line.split(' '));
+    let output = command.stdout(out).stderr(err).output().unwrap();
+    (output.status.code(), String::from_utf8(output.stderr).unwrap())
+}
+
+fn closed_pipe() -> Stdio {
+    std::io::pipe().unwrap().1.into()
+}
+
+fn full_disk() -> Stdio {
+    File::options().write(true).open("/dev/full").unwrap().into()
+}
+
+#[test]
+fn output_to_a_full_disk_fails_the_command() {
+    let node = Node::with_account();
+    for line in WRITERS {
+        let (code, error) = run(&node, line, full_disk(), Stdio::piped());
+        assert_eq!(code, Some(1), "{line}: {error}");
+        assert!(error.contains("the output cannot be written\nWhy: No space left"), "{line}: {error}");
+    }
+}
+
+#[test]
+fn a_closed_pipe_is_no_error() {
+    let node = Node::with_account();
+    for line in WRITERS {
+        let (code, error) = run(&node, line, closed_pipe(), Stdio::piped());
+        assert_eq!(code, Some(0), "{line}: {error}");
+    }
+    assert_eq!(run(&node, "ha teardown --yes", Stdio::null(), closed_pipe()).0, Some(0));
+    assert!(node.cluster.calls.lock().contains(&"teardown".to_owned()), "an unread warning stopped the command");
+}
+
+#[test]
+fn a_critical_check_stays_critical_without_output() {
+    let node = Node::active();
+    node.cluster.status.lock().cluster = licraft::calls::ClusterState::NoQuorum;
+    for out in [closed_pipe(), full_disk()] {
+        assert_eq!(run(&node, "check", out, Stdio::null()).0, Some(2));
+    }
+}
+
+#[test]
+fn a_json_error_follows_the_unchanged_text() {
+    let node = Node::with_account();
+    for (argument, code, exit) in [("NOTHING", "not-found", 1), ("--wrong", "usage", 2)] {
+        let text = stderr(&node.run(&["license", "show", argument]).code(exit));
+        let failed = node.run(&["license", "show", argument, "-o", "json"]).code(exit);
+        assert_eq!(stdout(&failed), "");
+        let line = stderr(&failed).strip_prefix(&text).unwrap().to_owned();
+        assert_eq!(line.lines().count(), 1, "{line}");
+        let json: Value = serde_json::from_str(&line).unwrap();
+        assert_eq!(json["error"]["code"], code);
+        assert_eq!(json["error"]["exitCode"], exit);
+        assert!(json["error"]["message"].as_str().unwrap().contains(argument), "{line}");
+    }
+}
+
+#[test]
+fn habits_from_other_tools_get_the_right_suggestion() {
+    for (line, suggestion) in [
+        ("license show BASE --json", "--output json"),
+        ("ls", "license list"),
+        ("central order ls", "list"),
+        ("settings list", "get"),
+        ("-o plain user add ann", "create"),
+        ("backup create", "save"),
+    ] {
+        let error = stderr(&licraft().args(line.split(' ')).assert().code(2));
+        assert!(error.contains(&format!("exists: '{suggestion}'")), "{error}");
+        assert_eq!(error.matches("tip:").count(), 1, "{error}");
+    }
+}
