@@ -4,7 +4,7 @@ use super::Context;
 use super::console::errln;
 use super::error::CliError;
 use super::files;
-use super::output::{Format, Row, print_one, put};
+use super::output::{Format, Row, cell, cell_text, print_one, put, time};
 use super::terminal::{Yes, ask_secret, is_interactive};
 use clap::Subcommand;
 use pki::import::ImportError;
@@ -100,16 +100,9 @@ const COLUMNS: &[&str] = &["commonName", "names", "signedBy", "expires", "keysRe
 
 async fn show(context: &Context) -> Result<ExitCode, CliError> {
     let reply = ask(context, "").await?;
-    let row = Row::of(&reply, COLUMNS);
-    // Only programs need the complete certificates.
-    print_one(context.format, &if context.format == Format::Table { row.without(&["authorities"]) } else { row });
-    if context.format == Format::Table {
-        if reply.browsers.is_none() {
-            put("Browsers get a certificate from the cluster CA.\n");
-        }
-        if reply.pending.is_some() {
-            put(pending(&reply));
-        }
+    match context.format {
+        Format::Table => describe(&reply),
+        format => print_one(format, &Row::of(&reply, COLUMNS)),
     }
     if reply.keys_pending {
         errln!(
@@ -125,6 +118,36 @@ async fn show(context: &Context) -> Result<ExitCode, CliError> {
         );
     }
     Ok(ExitCode::SUCCESS)
+}
+
+/// Prints each certificate under a title that says who gets it.
+fn describe(reply: &ServerCertificates) {
+    let signer = match reply.signed_by() {
+        CertificateSigner::Central => "the vendor's central",
+        _ => "the cluster CA",
+    };
+    let expires = reply.expires.as_ref().and_then(proto::millis);
+    let products = Row::new()
+        .with("commonName", cell(reply.common_name.as_str()))
+        .with("names", cell(reply.names.clone()))
+        .with("expires", expires.map_or_else(|| cell("renewed automatically"), |expires| time(expires.0)));
+    put(&format!("Products get this certificate, signed by {signer}:\n"));
+    print_one(Format::Table, &products);
+    if let Some(next) = &reply.pending {
+        put("\nThis certificate is pending:\n");
+        print_one(Format::Table, &Row::of(next, &[]));
+        put(pending(reply));
+    }
+    match &reply.browsers {
+        Some(imported) => {
+            put("\nBrowsers get this imported certificate:\n");
+            print_one(Format::Table, &Row::of(imported, &[]).without(&["notCovered", "leftOut"]));
+        }
+        None => put("\nBrowsers get a certificate from the cluster CA.\n"),
+    }
+    if let Some(rotated) = reply.keys_replaced.as_ref().and_then(proto::millis) {
+        put(&format!("\nThe server keys were last rotated at {}.\n", cell_text("time", &time(rotated.0))));
+    }
 }
 
 async fn import_browser(import: Import, context: &Context) -> Result<ExitCode, CliError> {
@@ -191,7 +214,7 @@ async fn set_common_name(name: String, yes: &Yes, context: &Context) -> Result<E
     }
     if let Some(warning) = warning(&reply, &name) {
         errln!("WARNING: {warning}");
-        yes.confirm("Reset the certificate for browsers?")?;
+        yes.confirm("Change the host common name?")?;
     }
     let asked = SetSettingRequest { key, value: name.clone(), force: false };
     let when = match reply.signed_by() {

@@ -14,6 +14,13 @@ pub fn terminal_width() -> Option<usize> {
     (size.ws_col > 0).then_some(size.ws_col.into())
 }
 
+/// The width of a table in which nothing is wrapped.
+pub fn full_width(rows: &[Vec<String>]) -> usize {
+    let widest = |column: usize| rows.iter().filter_map(|row| row.get(column)).map(|cell| length(cell)).max();
+    let columns = rows.first().map_or(0, Vec::len);
+    (0..columns).filter_map(widest).sum::<usize>() + usize::from(GAP) * columns.saturating_sub(1)
+}
+
 /// Wraps the widest columns until the rows fit into `width`. `None` if the columns cannot be made narrow enough.
 pub fn wrap_columns(rows: &[Vec<String>], width: usize) -> Option<Vec<Vec<String>>> {
     let columns = rows.iter().map(Vec::len).max()?;
@@ -75,7 +82,8 @@ fn minimum_width(cell: &str) -> usize {
     if length(cell) > LONGEST_NAME { longest_word.max(SENTENCE_WIDTH) } else { longest_word }
 }
 
-fn wrap(text: &str, width: usize) -> String {
+/// Breaks `text` into lines at spaces.
+pub fn wrap(text: &str, width: usize) -> String {
     if length(text) <= width {
         return text.to_owned();
     }

@@ -3,7 +3,7 @@
 use super::Context;
 use super::console::errln;
 use super::error::CliError;
-use super::output::{Format, Row, cell, print_json, print_list};
+use super::output::{Format, Row, cell, print_compact_list, print_json, print_list};
 use super::place::{Place, Search};
 use clap::Subcommand;
 use proto::admin::allocation_client::AllocationClient;
@@ -157,7 +157,8 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
                 LicensesClient::new(c).max_decoding_message_size(usize::MAX).list(r).await
             });
             let reply = reply.await?;
-            print_licenses(&reply.licenses, context.format);
+            let rows = rows(&reply.licenses, context.format);
+            print_compact_list(context.format, "licenses", &rows, &optional_columns(&reply.licenses));
         }
         Verb::Show { license, place } => {
             let place = VirtualAccountRef::from(place);
@@ -168,7 +169,7 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
                 print_json(&more.fold(Row::of(&shown, &[]), |all, (key, value)| all.with(&key, value)));
                 return Ok(ExitCode::SUCCESS);
             }
-            print_licenses(&shown.licenses, context.format);
+            print_list(context.format, "licenses", &rows(&shown.licenses, context.format));
             if let Some(limited) = shown.licenses.first().filter(|license| !license.overage_limit.is_empty()) {
                 context.say(&format!("Your overage limit: {}.", limited.overage_limit));
             }
@@ -269,13 +270,33 @@ async fn detail(license: String, scope: VirtualAccountRef, context: &Context) ->
     Ok(detail)
 }
 
-fn print_licenses(licenses: &[License], format: Format) {
+fn rows(licenses: &[License], format: Format) -> Vec<Row> {
     let row = |license: &License| match format {
         // Scripts count the columns, so new ones come last.
         Format::Plain => Row::of(license, COLUMNS).with("tag", cell(license.tag.as_str())),
         Format::Table | Format::Json => Row::of(license, &[COLUMNS, &["tag"]].concat()),
     };
-    print_list(format, "licenses", &Vec::from_iter(licenses.iter().map(row)));
+    licenses.iter().map(row).collect()
+}
+
+/// The columns that a narrow terminal may hide, the least useful first. What tells rows apart always stays, and so does
+/// unmet demand.
+fn optional_columns(licenses: &[License]) -> Vec<&'static str> {
+    let has_substitution = licenses.iter().any(|license| license.substitution != 0);
+    let columns = [
+        ("labels", true),
+        ("billing", true),
+        ("substitution", !has_substitution),
+        ("waiting", licenses.iter().all(|license| license.waiting == 0)),
+        ("unmet", licenses.iter().all(|license| license.unmet == 0)),
+        ("account", licenses.iter().all(|license| license.account == licenses[0].account)),
+        ("virtualAccount", licenses.iter().all(|license| license.virtual_account == licenses[0].virtual_account)),
+        ("tag", true),
+        // The balance shows a shortage too, and includes the substitution.
+        ("status", true),
+        ("substitution", has_substitution),
+    ];
+    columns.into_iter().filter_map(|(key, is_optional)| is_optional.then_some(key)).collect()
 }
 
 async fn transfer(asked: TransferLicenseRequest, context: &Context) -> Result<(), CliError> {

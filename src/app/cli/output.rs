@@ -137,6 +137,25 @@ pub fn print_list(format: Format, things: &str, rows: &[Row]) {
     }
 }
 
+/// As [`print_list`], but a narrow terminal hides `optional` columns, in this order, until the table fits.
+pub fn print_compact_list(format: Format, things: &str, rows: &[Row], optional: &[&str]) {
+    let (Format::Table, Some(width)) = (format, fit::terminal_width()) else { return print_list(format, things, rows) };
+    let mut rows = with_vendor(rows).into_owned();
+    let mut hidden = Vec::new();
+    for key in optional {
+        if fit::full_width(&cells(&rows)) <= width {
+            break;
+        }
+        rows = rows.into_iter().map(|row| row.without(&[key])).collect();
+        hidden.push(heading(key).to_lowercase());
+    }
+    print_list(format, things, &rows);
+    if !hidden.is_empty() {
+        let note = format!("Hidden columns: {}. To see them, add `| less -S`.", hidden.join(", "));
+        put(&format!("\n{}\n", fit::wrap(&note, width)));
+    }
+}
+
 /// Adds the vendor's column if the server has several vendors. Only then do its messages name them.
 fn with_vendor(rows: &[Row]) -> Cow<'_, [Row]> {
     let mut rows = Cow::Borrowed(rows);
@@ -187,11 +206,16 @@ pub fn print_json(value: &impl Serialize) {
     put(&format!("{}\n", serde_json::to_string_pretty(value).unwrap_or_default()));
 }
 
-/// The rows for people. Without a terminal width nothing is wrapped, because scripts read one line per row.
-fn layout(rows: &[Row], width: Option<usize>) -> String {
+/// The headings, then the text of each row.
+fn cells(rows: &[Row]) -> Vec<Vec<String>> {
     let headings = rows.first().map(|row| row.shown().map(|(key, _)| heading(key).to_uppercase()).collect());
     let values = rows.iter().map(|row| row.shown().map(|(key, value)| cell_text(key, value)).collect());
-    let cells: Vec<Vec<String>> = headings.into_iter().chain(values).collect();
+    headings.into_iter().chain(values).collect()
+}
+
+/// The rows for people. Without a terminal width nothing is wrapped, because scripts read one line per row.
+fn layout(rows: &[Row], width: Option<usize>) -> String {
+    let cells = cells(rows);
     let Some(width) = width else { return table(rows, cells).to_string() };
     if let Some(wrapped) = fit::wrap_columns(&cells, width) {
         return table(rows, wrapped).trim_fmt();

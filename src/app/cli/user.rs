@@ -2,7 +2,7 @@
 
 use super::Context;
 use super::error::CliError;
-use super::output::{Format, Row, print_one, put};
+use super::output::{Format, Row, cell, print_list, print_one, put};
 use super::password::{Password, PasswordFile};
 use super::place::Search;
 use super::terminal::Yes;
@@ -133,7 +133,8 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
         Verb::List(Search { search }) => {
             let asked = ListUsersRequest { search, ..Default::default() };
             let reply = context.call(asked, |c, r| async move { UsersClient::new(c).list(r).await }).await?;
-            context.list("users", &reply.users, COLUMNS);
+            let rows: Vec<_> = reply.users.iter().map(|user| row(user, context.format)).collect();
+            print_list(context.format, "users", &rows);
         }
         Verb::Create { name, role, places: Places { accounts, virtual_accounts }, password } => {
             let client = context.client().await?;
@@ -186,6 +187,14 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
     Ok(ExitCode::SUCCESS)
 }
 
+fn row(user: &User, format: Format) -> Row {
+    let row = Row::of(user, COLUMNS);
+    match format {
+        Format::Table => row.with("login", cell(if user.directory.is_empty() { "local" } else { "external" })),
+        Format::Json | Format::Plain => row,
+    }
+}
+
 fn say(context: &Context, sentence: &str, user: &User, password: &Password) {
     match context.format {
         Format::Table => put(&format!("{sentence}\n{}", password.line())),
@@ -197,4 +206,17 @@ async fn set_disabled(name: String, disabled: bool, context: &Context) -> Result
     let done = format!("User {name} is {}.", if disabled { "disabled" } else { "enabled" });
     let asked = SetDisabledRequest { name, disabled };
     context.change(&done, asked, |c, r| async move { UsersClient::new(c).set_disabled(r).await }).await
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_table_marks_external_users() {
+        for (directory, login) in [("", "local"), ("ldap", "external")] {
+            let user = User { directory: directory.into(), ..Default::default() };
+            assert_eq!(serde_json::to_value(row(&user, Format::Table)).unwrap()["login"], login);
+        }
+    }
 }

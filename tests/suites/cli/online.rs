@@ -816,6 +816,7 @@ fn the_commands_for_the_cluster() {
     assert!(stderr(&run).starts_with("WARNING: You are about to destroy the HA cluster configuration"));
     assert!(!node.cluster.calls.lock().contains(&"teardown".to_owned()), "torn down without a confirmation");
     let run = table(&node, &["ha", "teardown", "--yes"]);
+    assert!(run.contains("pass the same virtual IP") && run.contains("If the server stays stand-alone"), "{run}");
     let ends = "HA cluster has been destroyed.  SSMS is now in stand-alone mode.\n";
     assert!(
         run.starts_with("Retiring secondary-node...\nProducts now reach this server at its own") && run.ends_with(ends),
@@ -1007,7 +1008,7 @@ fn certificates_are_shown_imported_and_removed() {
         assert_eq!(said, "Browsers now get the certificate of lm.example, for lm.example.\n");
     }
     assert_eq!(show()["browsers"]["commonName"], "lm.example");
-    assert!(table(&node, &["cert", "show"]).contains("\nBrowsers Names:"));
+    assert!(table(&node, &["cert", "show"]).contains("imported certificate:\nCommon Name:  lm.example\n"));
     node.run(&["settings", "set", "host-common-name", "x.example"]).success();
     let shown = node.run(&["cert", "show"]).success();
     assert!(stderr(&shown).contains("does not cover x.example"), "{}", stderr(&shown));

@@ -138,8 +138,8 @@ fn the_status_of_a_running_server_opens_with_a_summary() {
     }
 }
 
-fn tokens_on_a_terminal(node: &Node, width: usize) -> String {
-    let line = format!(r#"stty cols {width}; "$BINARY" --socket "$SOCKET" token list"#);
+fn on_a_terminal(node: &Node, command: &str, width: usize) -> String {
+    let line = format!(r#"stty cols {width}; "$BINARY" --socket "$SOCKET" {command}"#);
     let terminal = snapbox::cmd::Command::new("script").args(["-qec", &line, "/dev/null"]).env("SHELL", "/bin/sh");
     let terminal = terminal.env("BINARY", env!("CARGO_BIN_EXE_licraft")).env("SOCKET", node.socket());
     let text = stdout(&terminal.assert().success());
@@ -151,7 +151,7 @@ fn tokens_on_a_terminal(node: &Node, width: usize) -> String {
 fn a_table_with_many_columns_continues_below() {
     let node = Node::with_account();
     node.run(&["token", "create"]).success();
-    let text = tokens_on_a_terminal(&node, 50);
+    let text = on_a_terminal(&node, "token list", 50);
     assert!(text.lines().filter(|line| line.starts_with("ID ")).count() > 1, "{text}");
     let piped = stdout(&node.run(&["token", "list"]));
     let (times, words): (Vec<_>, Vec<_>) =
@@ -166,7 +166,7 @@ fn tables_fit_a_terminal_and_keep_their_layout_in_a_pipe() {
     node.run(&["token", "create", "--description", &["word"; 40].join(" ")]).success();
     assert_eq!(stdout(&node.run(&["token", "list"])).lines().count(), 2);
     for (width, is_table) in [(180, true), (50, false)] {
-        let text = tokens_on_a_terminal(&node, width);
+        let text = on_a_terminal(&node, "token list", width);
         assert_eq!(text.matches("word").count(), 40, "{text}");
         assert_eq!(text.lines().next().unwrap().contains("DESCRIPTION"), is_table, "{text}");
     }
@@ -198,4 +198,24 @@ fn an_error_about_a_huge_value_keeps_its_cause() {
         let error = stderr(&node.run(&["license", "show", &value]).code(1));
         assert!(error.contains("there is no license") && error.len() < 2_000, "{error}");
     }
+}
+
+#[test]
+fn the_license_list_is_one_table_at_80_columns() {
+    let node = Node::with_account();
+    let text = on_a_terminal(&node, "license list", 80);
+    let headings: Vec<_> = text.lines().filter(|line| line.starts_with("LICENSE ")).collect();
+    assert_eq!(headings.len(), 1, "{text}");
+    assert!(["PURCHASED", "IN USE", "BALANCE"].iter().all(|heading| headings[0].contains(heading)), "{text}");
+    assert!(text.contains("Hidden columns: labels, billing"), "{text}");
+    for complete in [on_a_terminal(&node, "license list", 200), stdout(&node.run(&["license", "list"]))] {
+        assert!(complete.contains("LABELS") && !complete.contains("Hidden"), "{complete}");
+    }
+}
+
+#[test]
+fn an_empty_report_list_points_to_the_reports() {
+    let node = Node::with_account();
+    assert!(stdout(&node.run(&["report", "list"])).contains("`licraft report show`"));
+    assert_eq!(stdout(&node.run(&["report", "list", "-o", "json"])), "[]\n");
 }
