@@ -5,19 +5,27 @@ use net::{AdminError, Kind};
 use serde_json::json;
 use std::fmt;
 use std::process::ExitCode;
-use std::sync::atomic::{AtomicBool, Ordering};
 
 /// Exit codes: 0 success, 1 failed, 2 wrong usage, 3 the state of the cluster forbids it.
 pub const FAILED: u8 = 1;
 pub const USAGE: u8 = 2;
 pub const CLUSTER_FORBIDS: u8 = 3;
 
-/// This is global, because a failed write can end a command anywhere.
-static WITH_JSON: AtomicBool = AtomicBool::new(false);
+/// Selects the format of errors. `-o json` does not, because existing scripts read the text.
+const FORMAT_VARIABLE: &str = "LICRAFT_ERROR_FORMAT";
 
-/// Sets whether a line of JSON follows the text of an error.
-pub fn add_json(enabled: bool) {
-    WITH_JSON.store(enabled, Ordering::Relaxed);
+/// Whether errors are printed as JSON.
+pub fn is_json() -> bool {
+    std::env::var_os(FORMAT_VARIABLE).is_some_and(|format| format == "json")
+}
+
+/// Rejects a mistyped format, which would otherwise go unnoticed until a command fails.
+pub fn check_format() -> Result<(), CliError> {
+    let format = std::env::var_os(FORMAT_VARIABLE).unwrap_or_default();
+    match format.to_str() {
+        Some("" | "text" | "json") => Ok(()),
+        _ => Err(CliError::usage(format!("{FORMAT_VARIABLE} cannot be {format:?}")).hint("set it to text or json")),
+    }
 }
 
 /// A failed command. It is printed in up to three parts: what happened, why, and what to do next.
@@ -64,15 +72,11 @@ impl CliError {
         ExitCode::from(self.exit)
     }
 
+    /// Even JSON goes to standard error, because scripts take anything on standard output for a result.
     pub fn print(&self) {
-        errln!("{self}");
-        if WITH_JSON.load(Ordering::Relaxed) {
-            self.print_json();
+        if !is_json() {
+            return errln!("{self}");
         }
-    }
-
-    /// Prints one line to standard error, because scripts take any JSON on standard output for a result.
-    pub fn print_json(&self) {
         let Self { what, why, hint, exit, code } = self;
         let error = json!({ "code": code, "message": what, "why": why, "hint": hint, "exitCode": exit });
         errln!("{}", json!({ "error": error }));

@@ -231,7 +231,6 @@ pub fn run(args: impl IntoIterator<Item = OsString>) -> ExitCode {
         Ok(cli) => cli,
         Err(error) => return usage::report(error, &args),
     };
-    error::add_json(cli.output == Format::Json);
     dispatch(cli).unwrap_or_else(|error| error.report())
 }
 
@@ -248,6 +247,7 @@ fn parse(args: &[OsString]) -> Result<Cli, clap::Error> {
 }
 
 fn dispatch(cli: Cli) -> Result<ExitCode, CliError> {
+    error::check_format()?;
     let context = Context { format: cli.output, connect: cli.connect };
     // One type for all commands, so that the runtime is compiled once.
     let command: LocalBoxFuture<'_, Result<ExitCode, CliError>> = match cli.command {

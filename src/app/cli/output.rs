@@ -21,7 +21,7 @@ pub enum Format {
     /// Human-readable text.
     #[default]
     Table,
-    /// An array of objects, or one object.
+    /// An array of objects, or one object. For errors as JSON, also set `LICRAFT_ERROR_FORMAT=json`.
     Json,
     /// Tab-separated values without a heading.
     Plain,

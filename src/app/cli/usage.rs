@@ -1,6 +1,6 @@
 //! Responds to a command line that runs no command: prints the help, or the error with a suggestion.
 
-use super::error::{CliError, USAGE};
+use super::error::{CliError, USAGE, is_json};
 use super::{Cli, check, console};
 use clap::CommandFactory;
 use clap::error::{ContextKind, ContextValue};
@@ -22,16 +22,16 @@ pub fn report(mut error: clap::Error, args: &[OsString]) -> ExitCode {
     if is_help_or_version {
         return error.print().map_or_else(|error| console::exit_after(&error), |()| ExitCode::SUCCESS);
     }
-    // What follows `--` belongs to another program.
-    let words: Vec<&str> = args.iter().skip(1).filter_map(|arg| arg.to_str()).take_while(|arg| *arg != "--").collect();
+    let words: Vec<&str> = args.iter().skip(1).filter_map(|arg| arg.to_str()).collect();
     suggest(&mut error, &words);
-    // Without standard error, only the exit code can report it.
-    let _ = error.print();
     let exit = if is_check(args) { check::WRONG_USE } else { USAGE };
-    if wants_json(&words) {
+    if is_json() {
         let text = error.to_string();
         let (what, hint) = text.split_once("\n\n").unwrap_or((&text, ""));
-        CliError { exit, ..CliError::usage(what.trim_start_matches("error: ")) }.hint(hint.trim()).print_json();
+        CliError { exit, ..CliError::usage(what.trim_start_matches("error: ")) }.hint(hint.trim()).print();
+    } else {
+        // Without standard error, only the exit code can report it.
+        let _ = error.print();
     }
     ExitCode::from(exit)
 }
@@ -61,12 +61,6 @@ fn synonym(verb: &str, words: &[&str]) -> Option<&'static str> {
     }
     let (_, candidates) = SYNONYMS.iter().find(|(verbs, _)| verbs.contains(&verb))?;
     candidates.iter().copied().find(|name| parent.find_subcommand(name).is_some())
-}
-
-/// The parser stops at the first error, so it may not have seen the option.
-fn wants_json(words: &[&str]) -> bool {
-    words.windows(2).any(|pair| matches!(pair, ["-o" | "--output", "json"]))
-        || words.iter().any(|word| matches!(*word, "-ojson" | "-o=json" | "--output=json"))
 }
 
 /// Whether a command line with an error is for `licraft check`.

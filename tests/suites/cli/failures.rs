@@ -57,13 +57,14 @@ fn a_critical_check_stays_critical_without_output() {
 }
 
 #[test]
-fn a_json_error_follows_the_unchanged_text() {
+fn errors_are_json_on_request() {
+    licraft().env("LICRAFT_ERROR_FORMAT", "yaml").arg("version").assert().code(2);
     let node = Node::with_account();
     for (argument, code, exit) in [("NOTHING", "not-found", 1), ("--wrong", "usage", 2)] {
-        let text = stderr(&node.run(&["license", "show", argument]).code(exit));
-        let failed = node.run(&["license", "show", argument, "-o", "json"]).code(exit);
+        let command = licraft().env("LICRAFT_ERROR_FORMAT", "json").arg("--socket").arg(node.socket());
+        let failed = command.args(["license", "show", argument, "-o", "json"]).assert().code(exit);
         assert_eq!(stdout(&failed), "");
-        let line = stderr(&failed).strip_prefix(&text).unwrap().to_owned();
+        let line = stderr(&failed);
         assert_eq!(line.lines().count(), 1, "{line}");
         let json: Value = serde_json::from_str(&line).unwrap();
         assert_eq!(json["error"]["code"], code);
