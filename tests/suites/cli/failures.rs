@@ -88,3 +88,16 @@ fn habits_from_other_tools_get_the_right_suggestion() {
         assert_eq!(error.matches("tip:").count(), 1, "{error}");
     }
 }
+
+#[test]
+#[ignore = "long: needs strace"]
+fn a_file_system_without_locks_is_named() {
+    let dir = tempfile::tempdir().unwrap();
+    let command = snapbox::cmd::Command::new(testkit::need_program("strace", "strace"))
+        .current_dir(dir.path())
+        .args(["-fo", "/dev/null", "-e", "inject=flock:error=ENOLCK", env!("CARGO_BIN_EXE_licraft")])
+        .args("agent register --dir state --sn 1 --token abc --to-file request --root-fingerprint".split(' '))
+        .arg("ab".repeat(32));
+    let error = stderr(&command.assert().code(1));
+    assert!(error.contains("a file system that supports file locks"), "{error}");
+}

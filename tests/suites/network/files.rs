@@ -67,9 +67,15 @@ fn accounts_work_with_files_only_and_the_active_node_may_change_in_between() {
     export(SECONDARY, "same");
     assert_eq!(std::fs::read(file("first")).unwrap(), std::fs::read(file("same")).unwrap(), "another request");
     entitle("7");
+    let next_year = licraft::machine::now().plus(365 * licraft::license::Millis::DAY).day();
+    let order = ["central", "order", "add", "--license", "BASE=3", "--first-day", &next_year, "--days", "1", "--yes"];
+    vendor.run(&[&order[..], &bound].concat());
     vendor.answer(&file("first"), &file("answer"));
     let changes = preview(SECONDARY, "answer");
     assert_eq!((&changes[0]["purchased"], &changes[0]["purchasedAfter"]), (&json!(5), &json!(7)), "{changes}");
+    let table = cluster.run(SECONDARY, &["sync", "import-response", &path(&file("answer")), "--dry-run"]);
+    let later = ["Base", &next_year, &next_year, "5", "10"];
+    assert!(table.lines().any(|line| line.split_whitespace().eq(later)), "{table}");
     let said = import(SECONDARY, "answer");
     assert!(said.contains("Account TEST-1 is synchronized"), "{said}");
     assert_eq!(cluster.json(SECONDARY, &["license", "list"])[0]["purchased"], 7);
