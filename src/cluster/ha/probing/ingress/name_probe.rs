@@ -15,8 +15,10 @@ use std::time::{Duration, Instant};
 /// This file lists the names that have worked, so that a restart does not hide a failure.
 const VERIFIED: &str = "verified-names.json";
 const ROUND: Duration = Duration::from_secs(2);
-/// Longer than a load balancer with the recommended settings needs to follow a failover.
+/// It is short, because an active node that the load balancer has dropped keeps its role for this long.
 const FAILS_AFTER: Duration = Duration::from_secs(10);
+/// Added to [`FAILS_AFTER`] when the active node changes. The slowest recommended health checks need 12 s to follow.
+const FAILOVER_GRACE: Duration = Duration::from_secs(6);
 /// A name that also leads to another server fails only now and then, so each such failure counts for this long.
 const OTHER_SERVER_COUNTS: Duration = Duration::from_secs(20);
 
@@ -34,9 +36,23 @@ struct Series {
     verified: Option<Verified>,
     failing_since: Option<Instant>,
     other_server: Option<(Instant, NameError)>,
+    /// The last node that was known to be active.
+    active: Option<u64>,
+    /// A new failure counts from this time at the earliest.
+    grace_until: Option<Instant>,
 }
 
 impl Series {
+    /// Gives the load balancer time to follow a change of the active node.
+    fn follow(&mut self, active: Option<u64>, now: Instant) {
+        if self.active.is_some() && self.active != active {
+            self.grace_until = Some(now + FAILOVER_GRACE);
+            // The failover explains a recent failure, but not one that already counts.
+            self.failing_since.take_if(|since| now < *since + FAILS_AFTER);
+        }
+        self.active = active.or(self.active);
+    }
+
     fn note(
         &mut self,
         result: Result<(), NameError>,
@@ -55,7 +71,8 @@ impl Series {
         };
         // Many load balancers drop a connection that they would send back to its source.
         let needed = if matches!(error, NameError::TimedOut(_)) { role } else { Verified::AsStandby };
-        let lasts = now - *self.failing_since.get_or_insert(now) >= FAILS_AFTER;
+        let counts_from = self.grace_until.unwrap_or(now).max(now);
+        let lasts = now >= *self.failing_since.get_or_insert(counts_from) + FAILS_AFTER;
         let outcome = if lasts { Outcome::Fails(error.to_string()) } else { Outcome::Wavers };
         let counts = self.verified >= Some(needed) || lasts && matches!(error, NameError::NoActiveNode(_));
         (counts.then_some(outcome), Some(error.to_string()))
@@ -131,7 +148,9 @@ async fn round(
             }
             _ => error,
         });
-        let (outcome, error) = all.entry(name.clone()).or_default().note(result, role, Instant::now());
+        let series = all.entry(name.clone()).or_default();
+        series.follow(facts.active, Instant::now());
+        let (outcome, error) = series.note(result, role, Instant::now());
         NameResult { name, outcome, error }
     };
     evidence.names = names.into_iter().zip(results).map(note).collect();
@@ -149,6 +168,25 @@ mod tests {
             .iter()
             .zip(0..)
             .fold(None, |_, ((result, role), round)| series.note(result.clone(), *role, start + FAILS_AFTER * round).0)
+    }
+
+    #[test]
+    fn a_load_balancer_gets_more_time_only_after_a_failover() {
+        let start = Instant::now();
+        // The seconds in which a name that never works counts as failing.
+        let failing = |failover: u64| {
+            let mut series = Series::default();
+            let fails = |second: &u64| {
+                let now = start + Duration::from_secs(*second);
+                series.follow(Some(if *second < failover { 1 } else { 2 }), now);
+                let closed = Err(NameError::NoActiveNode("closed".into()));
+                matches!(series.note(closed, AsStandby, now).0, Some(Outcome::Fails(_)))
+            };
+            Vec::from_iter((0..30).filter(fails))
+        };
+        assert_eq!(failing(u64::MAX), Vec::from_iter(10..30));
+        assert_eq!(failing(2), Vec::from_iter(18..30));
+        assert_eq!(failing(12), Vec::from_iter(10..30));
     }
 
     #[test]
