@@ -1,6 +1,8 @@
 //! Backups while central runs: a copy of its folder on request, and an encrypted file each day.
 
+use crate::events::plain_events_after;
 use crate::founding::{Founding, make_private_folder};
+use crate::issuing::ISSUING_CA_CHANGED;
 use crate::keys::Keys;
 use crate::refusal::{Result, invalid};
 use crate::service::Service;
@@ -91,9 +93,12 @@ pub fn back_up_daily(service: &Service, settings: &Settings) -> Result<()> {
 fn save_if_due(service: &Service, settings: &Settings) -> anyhow::Result<Option<(Daily, bool)>> {
     let prefix = format!("licraft-central-{:.8}-", service.keys().fingerprint().replace(':', ""));
     let folder = BACKUP_FOLDER.value(settings);
-    let daily = Daily::new(folder, prefix, machine::date((service.clock)()));
-    if folder.is_empty() || daily.file.try_exists()? {
-        return Ok((!folder.is_empty()).then_some((daily, false)));
+    if folder.is_empty() {
+        return Ok(None);
+    }
+    let daily = Daily::new(folder, prefix, backup_label(&service.snapshot()?, (service.clock)())?);
+    if daily.file.try_exists()? {
+        return Ok(Some((daily, false)));
     }
     let sealed = settings.secrets.get(BACKUP_PASSPHRASE.key);
     let passphrase = unseal(&load_sealer(&service.snapshot()?)?, BACKUP_PASSPHRASE.context(), sealed)?;
@@ -103,6 +108,18 @@ fn save_if_due(service: &Service, settings: &Settings) -> anyhow::Result<Option<
     };
     daily.save(BACKUP_KEEP.value(settings).parse()?, |file| snapshot.write(&passphrase, file))?;
     Ok(Some((daily, true)))
+}
+
+/// The end of the name of today's backup. A rollover needs a further backup, because the TLS issuers of new servers are
+/// derived from its keys. The earlier backup of that day stays, because it may predate a mistake.
+fn backup_label(snapshot: &Snapshot, now: Millis) -> Result<String> {
+    let today = machine::date(now);
+    let issuing = snapshot.meta()?.issuing;
+    let has_new_keys = issuing > 1
+        && plain_events_after(snapshot, 0, u64::MAX)?
+            .iter()
+            .any(|event| event.kind == ISSUING_CA_CHANGED && machine::date(event.at) == today);
+    Ok(if has_new_keys { format!("{today}_issuing-ca-{issuing:02}") } else { today })
 }
 
 /// Until it has finished, central does not start from `dir`.

@@ -4,11 +4,14 @@
 use crate::keys::Keys;
 use crate::refusal::{Result, refused};
 use crate::service::Service;
+use crate::settings::{BACKUP_FOLDER, load_settings};
 use crate::store::{Change, Snapshot};
 use documents::RefusalReason;
 use license::Millis;
 use pki::ca;
 use serde::{Deserialize, Serialize};
+
+pub const ISSUING_CA_CHANGED: &str = "issuing-ca-changed";
 
 /// The current issuing CA.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -45,8 +48,12 @@ pub fn use_issuing(service: &Service, number: u32, mut change: Change) -> Result
         return Err(refused(RefusalReason::Invalid, "the new keys belong to another vendor root"));
     }
     let fingerprint = ca::fingerprint(keys.issuing());
+    let backup = match BACKUP_FOLDER.value(&load_settings(&service.snapshot()?)?) {
+        "" => "Older backups lack the new keys, so run `licraft central backup DIRECTORY` now.".to_owned(),
+        directory => format!("The running central saves a backup with the new keys in {directory}."),
+    };
     change.meta.issuing = number;
-    change.note("issuing-ca-changed", "", "", format!("issuing CA {number} signs from now on"));
+    change.note(ISSUING_CA_CHANGED, "", "", format!("issuing CA {number} signs from now on"));
     change.audit("issuing-ca-rollover", &format!("number {number}, {fingerprint}"));
     service.finish(change)?;
     service.set_keys(keys);
@@ -54,5 +61,5 @@ pub fn use_issuing(service: &Service, number: u32, mut change: Change) -> Result
     if let Err(error) = Keys::forget(&service.dir, old) {
         tracing::warn!(%error, "private keys of the old issuing CA could not be removed");
     }
-    Ok(format!("Issuing CA {number} signs from now on. Its fingerprint: {fingerprint}"))
+    Ok(format!("Issuing CA {number} signs from now on. Its fingerprint: {fingerprint}\n{backup}"))
 }

@@ -3,16 +3,18 @@
 use crate::backups::back_up_daily;
 use crate::shared::Shared;
 use backup::Daily;
-use license::Settings;
 use std::time::Instant;
 
 pub async fn run_daily_backups(shared: Shared) {
-    let mut last: Option<(Instant, Settings)> = None;
+    let mut last: Option<(Instant, _)> = None;
     while let Some(settings) = shared.next_turn().await {
-        if last.as_ref().is_some_and(|(at, then)| at.elapsed() < Daily::AGAIN && *then == settings) {
+        // The backup reads this too, and reports a failure.
+        let issuing = shared.read(|snapshot| Ok(snapshot.meta()?.issuing)).await.ok();
+        let inputs = (settings.clone(), issuing);
+        if last.as_ref().is_some_and(|(at, then)| at.elapsed() < Daily::AGAIN && *then == inputs) {
             continue;
         }
-        last = Some((Instant::now(), settings.clone()));
+        last = Some((Instant::now(), inputs));
         if let Err(problem) = shared.run(move |service| back_up_daily(service, &settings)).await {
             tracing::error!(error = problem.detail, "the result of the daily backup was not recorded");
         }

@@ -121,3 +121,22 @@ async fn after_a_restore_elsewhere_one_command_resumes_each_server_that_has_one_
     clone.synchronize(scene.account, "admin").await.unwrap_err();
     run(&new, &["audit", "verify"]);
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_rollover_is_followed_by_a_backup_with_the_new_keys() {
+    let central = Central::start().await;
+    let root_key = central.home().join("root-key.pem");
+    let rollover = || run(&central, &["issuing-ca", "rollover", "--root-key", root_key.to_str().unwrap(), "--yes"]);
+    assert!(rollover().contains("run `licraft central backup"));
+    let first = daily(&central);
+    assert!(rollover().contains("saves a backup with the new keys"));
+    until("the second backup", || run(&central, &["server", "events"]).matches("backup-saved").count() > 1);
+
+    let newest = first.parent().unwrap().read_dir().unwrap().map(|entry| entry.unwrap().path()).max().unwrap();
+    let passphrase = central.dir.path().join("passphrase");
+    std::fs::write(&passphrase, PASSPHRASE).unwrap();
+    let restored = Central { dir: tempfile::tempdir().unwrap(), running: None };
+    run(&restored, &["restore", newest.to_str().unwrap(), "--passphrase-file", passphrase.to_str().unwrap()]);
+    assert_eq!(run(&restored, &["issuing-ca", "show"]), run(&central, &["issuing-ca", "show"]));
+    assert!(first.exists());
+}
