@@ -176,9 +176,8 @@ pub async fn confirm(State(app): State<Arc<App>>, Extension(viewer): Extension<V
         question = [question, stakes.unwrap_or_default()].join(" ");
     }
     if matches!(action, Action::Revoke) {
-        let accounts = rows_of(&app, &viewer, &server).await?.len();
-        question
-            .extend((accounts > 1).then(|| format!(" This ends the synchronization of all its {accounts} accounts.")));
+        let warning = ServerRow::revocation_warning(&rows_of(&app, &viewer, &server).await?);
+        question.extend(warning.map(|warning| format!(" {warning}")));
     }
     let shell = viewer.operator()?.shell(action.page(), action.word());
     let copy = contested

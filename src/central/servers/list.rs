@@ -6,6 +6,7 @@ use crate::store::{AccountRecord, Index, Page, SEPARATOR, ServerRecord, Snapshot
 use license::{Millis, SYNC_DUE};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
 
 /// An account of an on-prem server, or a server without accounts.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
@@ -65,6 +66,25 @@ impl ServerRow {
             closed: account.closed,
             ..self
         }
+    }
+
+    /// A sentence that says who is affected if the server with these rows is revoked. `None` if it has no accounts.
+    #[must_use]
+    pub fn revocation_warning(rows: &[Self]) -> Option<String> {
+        /// A hosting cluster can have hundreds of customers.
+        const NAMED: usize = 10;
+        let customers: BTreeSet<_> = rows.iter().filter_map(|row| row.smart_account.as_deref()).collect();
+        let names = Vec::from_iter(customers.iter().copied().take(NAMED)).join(", ");
+        let affected = match customers.len() {
+            0 => return None,
+            1 => names,
+            count @ 2..=NAMED => format!("{count} customers: {names}"),
+            count => format!("{count} customers, including {names}"),
+        };
+        Some(match rows.len() {
+            1 => format!("This ends the synchronization of its account, which belongs to {affected}."),
+            count => format!("This ends the synchronization of all its {count} accounts, which belong to {affected}."),
+        })
     }
 
     /// The last sign of this account. Other accounts of its server may have been heard later.

@@ -82,3 +82,20 @@ fn commands_and_a_starting_central_wait_for_each_other() {
         assert!(code == 1 && errors.contains("in use by another process"), "{errors}");
     });
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn revoking_a_server_first_names_its_customers() {
+    let scene = Scene::new().await;
+    let (status, _, error) = central_cli(&scene.central.home(), &["server", "revoke", SERVER]);
+    assert!(status == 2 && error.contains("which belongs to Example."), "{error}");
+    let mut operator = signed_in(&scene.central, &["ann"]).await;
+    operator.get(&format!("/servers/confirm?action=Revoke&server={SERVER}")).await.says("which belongs to Example.");
+
+    let AdminReply::Servers(rows) = scene.central.ask(AdminRequest::ListServers { closed: false }).await else {
+        panic!("no servers")
+    };
+    let hosted =
+        Vec::from_iter(('A'..='L').map(|name| ServerRow { smart_account: Some(name.into()), ..rows[0].clone() }));
+    assert!(ServerRow::revocation_warning(&hosted[..2]).unwrap().ends_with("2 customers: A, B."));
+    assert!(ServerRow::revocation_warning(&hosted).unwrap().contains("12 customers, including A, B"));
+}

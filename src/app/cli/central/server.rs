@@ -5,7 +5,7 @@ use super::super::output::{Format, print_list};
 use super::super::terminal::Yes;
 use super::print::{done, event_row, list};
 use super::{ask, send, unexpected};
-use central::admin::{AdminReply, AdminRequest, OperateRequest, Reply, Request};
+use central::admin::{AdminReply, AdminRequest, OperateRequest, Reply, Request, ServerRow};
 use clap::Subcommand;
 use std::path::Path;
 
@@ -104,7 +104,12 @@ pub async fn run(dir: &Path, args: Args, format: Format) -> Result<(), CliError>
             done(format, ask(dir, OperateRequest::Resume.into()).await?)
         }
         Verb::Revoke { server, yes } => {
-            yes.confirm(&format!("Central will refuse all requests from this server. Revoke server {server}?"))?;
+            let AdminReply::Servers(mut rows) = ask(dir, AdminRequest::ListServers { closed: false }).await? else {
+                return Err(unexpected());
+            };
+            rows.retain(|row| row.server == server);
+            let warning = ServerRow::revocation_warning(&rows).map_or_else(String::new, |text| format!(" {text}"));
+            yes.confirm(&format!("Central will refuse server {server} permanently.{warning} Continue?"))?;
             done(format, ask(dir, AdminRequest::Revoke { server }).await?)
         }
         Verb::Release { server, account, yes } => {
