@@ -33,7 +33,7 @@ pub struct Converted {
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct SetOldLicense {
-    /// Of the file, or see [`Digest::of_text`].
+    /// The digest of the license file, or of a serial number or text without surrounding white space.
     #[schemars(with = "String")]
     pub sha256: Digest,
     pub description: String,

@@ -87,7 +87,7 @@ impl OrderRecord {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OrderLine {
     pub tag: String,
-    /// See [`TermTerms::series`].
+    /// The same number for a line, its changes and its renewals.
     pub series: u64,
     pub billing: BillingKind,
     /// The quantity at the start.

@@ -116,7 +116,7 @@ pub struct FindOrders {
     pub limit: Option<u64>,
 }
 
-/// An [`Entitle`] in which values can be left out. They stay as they are.
+/// Sets the quantity or the rules of a customer's license. Omitted fields keep their values.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct SetLicense {

@@ -203,3 +203,12 @@ async fn the_schema_fuzzer_finds_no_failure_and_no_undescribed_answer() {
     assert!(said.contains(&format!("Selected: {tested}/{}", tested + 1)), "only one is excluded: {said}");
     assert_eq!(rest.ok("GET", "/webhooks", None).await["webhooks"], json!([]));
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_description_has_no_links_to_rust_items() {
+    let central = Central::start().await;
+    let response = Rest::new(&central, &[]).request("GET", "/openapi.json").send().await.unwrap();
+    let description = response.error_for_status().unwrap().text().await.unwrap();
+    let leaks: Vec<_> = description.split('"').filter(|text| text.contains("[`")).collect();
+    assert!(leaks.is_empty(), "{leaks:#?}");
+}
