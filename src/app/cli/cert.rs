@@ -164,7 +164,11 @@ async fn import_browser(import: Import, context: &Context) -> Result<ExitCode, C
     };
     let asked =
         ImportBrowserRequest { file: file.into(), key: key.unwrap_or_default().into(), password: password.to_string() };
+    let problem = calls::browser_key_problem(&asked);
     let taken = context.call(asked, |c, r| async move { CertificatesClient::new(c).import_browser(r).await }).await?;
+    if let Some(problem) = problem {
+        errln!("WARNING: {problem}. `licraft cert reset-browser` removes this certificate.");
+    }
     if !taken.left_out.is_empty() {
         errln!("WARNING: these certificates are not its issuers, and were left out: {}", taken.left_out.join(", "));
     }

@@ -1,6 +1,7 @@
 //! The gRPC services for the command line, REST and the pages. They check the permissions of the caller, and turn each
 //! call into commands for the ledger or operations of the cluster.
 
+mod browser_key;
 mod build_info;
 mod caller;
 mod condition;
@@ -18,6 +19,7 @@ mod sync_control;
 mod twins;
 mod view;
 
+pub use browser_key::browser_key_problem;
 pub use build_info::Build;
 pub use caller::{Called, Caller, Peer, Permit, REQUEST_ID_KEY};
 pub use condition::Expected;

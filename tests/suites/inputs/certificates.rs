@@ -31,6 +31,11 @@ impl Files {
         output.stdout
     }
 
+    /// A self-signed certificate with its key.
+    pub fn on_curve(&self, curve: &str) -> Vec<u8> {
+        self.sh(&format!("{} -noenc -keyout - {SERVER}", NEW.replace("P-256", curve)))
+    }
+
     pub fn text(&self, name: &str) -> String {
         std::fs::read_to_string(self.0.path().join(name)).unwrap()
     }

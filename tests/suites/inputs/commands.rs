@@ -148,3 +148,15 @@ fn a_file_name_without_an_at_sign_gets_a_suggestion() {
     let set = node.run(&["settings", "set", "backup-passphrase", &path]);
     assert!(stderr(&set.success()).contains(&format!("@{path}")));
 }
+
+#[test]
+fn a_p521_key_is_imported_with_a_warning() {
+    let node = Node::with_account();
+    let files = Files::new();
+    node.run(&["settings", "set", "host-common-name", "lm.example"]).success();
+    for (curve, warns) in [("P-384", false), ("P-521", true)] {
+        let path = file(&node, "browser.pem", files.on_curve(curve));
+        let said = stderr(&node.run(&["cert", "import-browser", &path]).success());
+        assert_eq!(said.contains("Chrome and Edge cannot connect"), warns, "{curve}: {said}");
+    }
+}

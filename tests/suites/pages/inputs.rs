@@ -35,3 +35,13 @@ async fn the_button_gives_a_file_for_excel_and_scripts_keep_theirs() {
     assert!(time(csv).ends_with('Z'), "{csv}");
     assert_eq!(time(excel), time(csv)[..19].replace('T', " "));
 }
+
+#[tokio::test]
+async fn a_p521_key_cannot_lock_the_administrator_out() {
+    let gui = Gui::new();
+    let cookie = gui.sign_in("admin", PASSWORD).await;
+    let file = Files::new().on_curve("P-521");
+    let page = gui.upload("/security/browser-certificate", &cookie, &[("file", Some("a.pem"), file.as_slice())]).await;
+    page.says("Chrome and Edge cannot connect");
+    assert!(gui.ledger.state().browser_certificate().is_none());
+}
