@@ -94,6 +94,13 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
             };
             context.done(&format!("{} is now {shown}.", setting.key), &setting);
             note_dependent_secret(&setting.key);
+            // The server accepts any directory, because a script may create it later.
+            if setting.key == "backup-folder" && !setting.value.is_empty() {
+                errln!(
+                    "Note: licraft must be able to write to this directory on each data node. If the active node \
+                     cannot, `licraft alert list` shows it within seconds."
+                );
+            }
         }
     }
     Ok(ExitCode::SUCCESS)

@@ -160,3 +160,12 @@ fn a_p521_key_is_imported_with_a_warning() {
         assert_eq!(said.contains("Chrome and Edge cannot connect"), warns, "{curve}: {said}");
     }
 }
+
+#[test]
+fn setting_a_backup_directory_says_how_to_check_it() {
+    let node = Node::with_account();
+    let set = |key: &str, value: &str| stderr(&node.run(&["settings", "set", key, value]).success());
+    set("backup-passphrase", "correct horse battery");
+    assert!(set("backup-folder", node.dir.path().join("later").to_str().unwrap()).contains("licraft alert list"));
+    assert!(!set("backup-folder", "").contains("licraft alert list"));
+}
