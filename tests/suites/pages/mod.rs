@@ -1268,13 +1268,14 @@ async fn a_standalone_server_has_no_cluster_page_but_a_hint_how_to_add_a_standby
     let gui = Gui::new();
     gui.done(Command::SetSettings { settings: Settings::default() });
     gui.cluster.0.lock().unwrap().cluster = ClusterState::Standalone;
+    gui.cluster.0.lock().unwrap().verdict = "This is a stand-alone server.".into();
     let cookie = gui.sign_in("admin", PASSWORD).await;
     let overview = gui.get("/", &cookie).await;
     assert!(!overview.0.body().contains("/high-availability"));
     overview.says("Add a standby");
     let administration = gui.get("/administration", &cookie).await;
     administration.lacks("/high-availability");
-    administration.says("This is a stand-alone server without a standby");
+    administration.says("This is a stand-alone server.");
     administration.has(r#"href="/setup/standby""#);
 }
 

@@ -34,12 +34,12 @@ struct AdministrationPage {
 
 pub async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Response {
     let (status, state, load) = (app.context.service.cluster_status().await, app.state(), app.context.host.load());
-    let (headline, cluster, scope) =
-        (Headline::of(&status), clustered(&state) && !viewer.retired, viewer.everything(&state));
+    let cluster = clustered(&state) && !viewer.retired;
+    let scope = viewer.everything(&state);
     let lead = if cluster {
         link("See the nodes and their status in High Availability", "/high-availability")
     } else {
-        prose(&headline.sentence).below(prose(&status.verdict))
+        prose(&status.verdict)
     };
     let mut shell = frame(&state, &viewer, "/administration", "System Health").lead(lead);
     if viewer.may_somewhere(Action::ManageCluster) {
