@@ -1,12 +1,14 @@
 //! The client side of `proto/raft.proto`.
 
 use super::ballot::Ballot;
+use super::call_stream::{CallStream, Method, Requests, Responses};
 use super::config::{MAX_MESSAGE_BYTES, SNAPSHOT_PART_BYTES};
 use super::failure::Failure;
 use super::peer::{Append, Appended, BallotReply, Connect, Header, Lane, NodeReport, Peer, PeerError};
 use super::peer::{SnapshotReader, Transfer, TransferReply};
 use super::proto as pb;
 use super::proto::raft_client::RaftClient;
+use super::proto::raft_streams_client::RaftStreamsClient;
 use super::server::checked_data;
 use super::transport::{Certified, Dialer};
 use super::wire;
@@ -27,11 +29,11 @@ use tokio::io::AsyncReadExt;
 use tokio::runtime::Handle;
 use tokio_util::io::StreamReader;
 use tonic::transport::{Channel, Endpoint};
-use tonic::{IntoStreamingRequest, Request, Streaming};
+use tonic::{IntoStreamingRequest, Request, Status, Streaming};
 
 /// How often an idle or silent connection is checked. It is closed after [`PROBE_TIMEOUT`], because a peer that
-/// lost power does not close it.
-const PROBE_EVERY: Duration = Duration::from_millis(500);
+/// lost power does not close it. Reports come more often, so a healthy connection needs no check.
+const PROBE_EVERY: Duration = Duration::from_millis(600);
 const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
 /// The HTTP/2 windows. They are large enough for a full pipeline of appends without waiting.
 const WINDOW_BYTES: u32 = 8 << 20;
@@ -98,10 +100,16 @@ impl GrpcConnect {
 impl Connect for GrpcConnect {
     fn peer(&self, id: u64, node: &NodeInfo, lane: Lane) -> Arc<dyn Peer> {
         let channel = self.channel(id, self.redirected(id, node).as_ref().unwrap_or(&node.cluster_address), lane);
-        let client = RaftClient::new(channel)
+        let client = RaftClient::new(channel.clone())
             .max_decoding_message_size(MAX_MESSAGE_BYTES)
             .max_encoding_message_size(MAX_MESSAGE_BYTES);
-        Arc::new(GrpcPeer { client, header: Header { to: id, ..self.identity.clone() } })
+        Arc::new(GrpcPeer {
+            client,
+            streams: RaftStreamsClient::new(channel),
+            heartbeats: CallStream::new(),
+            reports: CallStream::new(),
+            header: Header { to: id, ..self.identity.clone() },
+        })
     }
 
     fn redirect(&self, id: u64, node: &NodeInfo, to: Option<&str>) {
@@ -124,6 +132,9 @@ impl Connect for GrpcConnect {
 
 struct GrpcPeer {
     client: RaftClient<Channel>,
+    streams: RaftStreamsClient<Channel>,
+    heartbeats: CallStream<pb::AppendRequest, pb::AppendReply>,
+    reports: CallStream<pb::StatusRequest, pb::StatusReply>,
     header: Header,
 }
 
@@ -132,6 +143,32 @@ impl GrpcPeer {
         let mut request = Request::new(message);
         wire::header_to_metadata(&self.header, request.metadata_mut())?;
         Ok(request)
+    }
+}
+
+#[async_trait::async_trait]
+impl Method<pb::AppendRequest, pb::AppendReply> for GrpcPeer {
+    async fn open(&self, requests: Requests<pb::AppendRequest>) -> Result<Responses<pb::AppendReply>, Status> {
+        let request = self.request(requests).map_err(wire::error_to_status)?;
+        Ok(self.streams.clone().heartbeats(request).await?.into_inner().boxed())
+    }
+
+    async fn unary(&self, request: pb::AppendRequest) -> Result<pb::AppendReply, Status> {
+        let request = self.request(request).map_err(wire::error_to_status)?;
+        Ok(self.client.clone().append(request).await?.into_inner())
+    }
+}
+
+#[async_trait::async_trait]
+impl Method<pb::StatusRequest, pb::StatusReply> for GrpcPeer {
+    async fn open(&self, requests: Requests<pb::StatusRequest>) -> Result<Responses<pb::StatusReply>, Status> {
+        let request = self.request(requests).map_err(wire::error_to_status)?;
+        Ok(self.streams.clone().reports(request).await?.into_inner().boxed())
+    }
+
+    async fn unary(&self, request: pb::StatusRequest) -> Result<pb::StatusReply, Status> {
+        let request = self.request(request).map_err(wire::error_to_status)?;
+        Ok(self.client.clone().status(request).await?.into_inner())
     }
 }
 
@@ -160,8 +197,7 @@ fn decode(reply: Result<pb::AppendReply, tonic::Status>) -> Result<Appended, Pee
 #[async_trait::async_trait]
 impl Peer for GrpcPeer {
     async fn append(&self, request: Append) -> Result<Appended, PeerError> {
-        let request = self.request(wire::append_to_pb(request)?)?;
-        wire::appended_from_pb(answer(self.client.clone().append(request).await)?)
+        decode(self.heartbeats.call(self, wire::append_to_pb(request)?).await)
     }
 
     async fn append_stream(
@@ -203,8 +239,8 @@ impl Peer for GrpcPeer {
     }
 
     async fn report(&self) -> Result<NodeReport, PeerError> {
-        let request = self.request(pb::StatusRequest {})?;
-        wire::report_from_pb(answer(self.client.clone().status(request).await)?)
+        let reply = self.reports.call(self, pb::StatusRequest {}).await;
+        wire::report_from_pb(reply.map_err(|status| wire::status_to_error(&status))?)
     }
 }
 

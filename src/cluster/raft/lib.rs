@@ -4,6 +4,7 @@ mod agreement;
 mod alone;
 mod ballot;
 mod branch;
+mod call_stream;
 mod changes;
 mod clock;
 mod config;

@@ -52,7 +52,7 @@ impl<S: Send + 'static> RaftNetworkFactory<C> for Network<S> {
         self.client(target, node, Lane::Main, true)
     }
 
-    /// Each heartbeat is one call, because a stream would cost more.
+    /// Not `streaming`, because openraft would open a stream for each heartbeat.
     async fn new_heartbeat_client(&mut self, target: u64, node: &NodeInfo) -> Client<S> {
         Client { stand_in: Some(self.stand_in.clone()), ..self.client(target, node, Lane::Main, false) }
     }

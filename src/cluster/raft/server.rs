@@ -1,11 +1,13 @@
 //! The server side of `proto/raft.proto`.
 
+use super::call_stream::Responses;
 use super::config::MAX_MESSAGE_BYTES;
 use super::grpc::snapshot_parts;
 use super::inbound::Inbound;
-use super::peer::{PeerError, Refusal, SnapshotReader};
+use super::peer::{Header, PeerError, Refusal, SnapshotReader};
 use super::proto as pb;
 use super::proto::raft_server::{Raft, RaftServer};
+use super::proto::raft_streams_server::{RaftStreams, RaftStreamsServer};
 use super::transport::{Certified, accept};
 use super::wire;
 use bytes::Bytes;
@@ -27,17 +29,19 @@ const MAX_STREAMS: u32 = 64;
 /// The HTTP/2 windows, as on the client side.
 const WINDOW_BYTES: u32 = 8 << 20;
 
+#[derive(Clone)]
 struct Service {
     inbound: Arc<Inbound>,
+    stop: CancellationToken,
 }
 
 impl Service {
     /// The node that calls. Checks all data that a call contains about itself.
     fn caller<T>(&self, request: &Request<T>) -> Result<u64, Status> {
-        self.check(request).map_err(wire::error_to_status)
+        self.check(request).map(|header| header.from).map_err(wire::error_to_status)
     }
 
-    fn check<T>(&self, request: &Request<T>) -> Result<u64, PeerError> {
+    fn check<T>(&self, request: &Request<T>) -> Result<Header, PeerError> {
         let header = wire::header_from_metadata(request.metadata())?;
         let certified = request.extensions().get::<Certified>();
         let certified = certified.ok_or_else(|| Refusal::Malformed("no certificate".to_owned()))?;
@@ -49,7 +53,48 @@ impl Service {
             return Err(Refusal::Cluster { theirs, ours }.into());
         }
         self.inbound.check(&header)?;
-        Ok(header.from)
+        Ok(header)
+    }
+
+    /// Responds to each request of a stream, until one fails or this node stops.
+    fn respond_to_each<Q: Send + 'static, R, F: Future<Output = Result<R, PeerError>> + Send + 'static>(
+        &self,
+        request: Request<Streaming<Q>>,
+        respond: fn(Arc<Inbound>, u64, Q) -> F,
+    ) -> Result<Response<Responses<R>>, Status> {
+        let header = self.check(&request).map_err(wire::error_to_status)?;
+        let inbound = self.inbound.clone();
+        let requests = request.into_inner().take_until(self.stop.clone().cancelled_owned());
+        Ok(Response::new(Box::pin(requests.then(move |message| {
+            // The caller may have been removed since it opened the stream.
+            let checked = inbound.check(&header).map_err(|refusal| wire::error_to_status(refusal.into()));
+            let response = checked.and(message).map(|message| respond(inbound.clone(), header.from, message));
+            async move { response?.await.map_err(wire::error_to_status) }
+        }))))
+    }
+}
+
+async fn append(inbound: Arc<Inbound>, from: u64, request: pb::AppendRequest) -> Result<pb::AppendReply, PeerError> {
+    inbound.append(from, wire::append_from_pb(request)?).await.map(wire::appended_to_pb)
+}
+
+#[tonic::async_trait]
+impl RaftStreams for Service {
+    type HeartbeatsStream = Responses<pb::AppendReply>;
+    type ReportsStream = Responses<pb::StatusReply>;
+
+    async fn heartbeats(
+        &self,
+        request: Request<Streaming<pb::AppendRequest>>,
+    ) -> Result<Response<Self::HeartbeatsStream>, Status> {
+        self.respond_to_each(request, append)
+    }
+
+    async fn reports(
+        &self,
+        request: Request<Streaming<pb::StatusRequest>>,
+    ) -> Result<Response<Self::ReportsStream>, Status> {
+        self.respond_to_each(request, |inbound, _, _| async move { Ok(wire::report_to_pb(inbound.report())) })
     }
 }
 
@@ -72,9 +117,7 @@ impl Raft for Service {
 
     async fn append(&self, request: Request<pb::AppendRequest>) -> Result<Response<pb::AppendReply>, Status> {
         let from = self.caller(&request)?;
-        let append = wire::append_from_pb(request.into_inner()).map_err(wire::error_to_status)?;
-        let appended = self.inbound.append(from, append).await.map_err(wire::error_to_status)?;
-        Ok(Response::new(wire::appended_to_pb(appended)))
+        append(self.inbound.clone(), from, request.into_inner()).await.map(Response::new).map_err(wire::error_to_status)
     }
 
     async fn vote(&self, request: Request<pb::VoteRequest>) -> Result<Response<pb::VoteReply>, Status> {
@@ -174,7 +217,9 @@ pub(super) async fn serve(
 ) -> Result<(), tonic::transport::Error> {
     let (accepted, connections) = mpsc::channel(16);
     let accepting = tokio::spawn(accept(listener, tls, accepted, stop.clone()));
-    let service = RaftServer::new(Service { inbound })
+    let service = Service { inbound, stop: stop.clone() };
+    let streams = RaftStreamsServer::new(service.clone()).max_decoding_message_size(MAX_MESSAGE_BYTES);
+    let service = RaftServer::new(service)
         .max_decoding_message_size(MAX_MESSAGE_BYTES)
         .max_encoding_message_size(MAX_MESSAGE_BYTES);
     let serving = tonic::transport::Server::builder()
@@ -182,6 +227,7 @@ pub(super) async fn serve(
         .initial_connection_window_size(WINDOW_BYTES)
         .max_concurrent_streams(MAX_STREAMS)
         .add_service(service)
+        .add_service(streams)
         .serve_with_incoming_shutdown(ReceiverStream::new(connections), stop.cancelled());
     let result = serving.await;
     accepting.abort();

@@ -11,6 +11,7 @@ use licraft::pki::seal::Sealer;
 use licraft::pki::tls::{Identity, NodeTls};
 use licraft::raft::proto as pb;
 use licraft::raft::proto::raft_client::RaftClient;
+use licraft::raft::proto::raft_streams_client::RaftStreamsClient;
 use licraft::raft::*;
 use licraft::store::{Epoch, LogStore, NodeInfo, Store, StoreHandle, StoreOptions, state_digest};
 use rustls::ClientConfig;
@@ -239,7 +240,9 @@ impl Cluster {
     /// Makes every possible call to node `to`, with the claim to be the member `claimed` and the
     /// leader of a much higher term.
     pub async fn call_all(&self, to: u64, tls: Arc<ClientConfig>, claimed: (u64, &str), term: u64) -> Vec<Answer> {
-        let mut client = RaftClient::new(channel(&self.addresses[&to], tls));
+        let channel = channel(&self.addresses[&to], tls);
+        let mut client = RaftClient::new(channel.clone());
+        let mut streams = RaftStreamsClient::new(channel);
         let elected = pb::Ballot { term: term + 100, node: claimed.0, committed: true };
         let last = Some(pb::LogId { term: term + 99, node: claimed.0, index: 1 << 40 });
         let ballot = pb::VoteRequest { vote: Some(pb::Ballot { committed: false, ..elected }), last, transfer: true };
@@ -253,6 +256,8 @@ impl Cluster {
             ("pre-vote", client.pre_vote(as_claimed.made(ballot)).await.map(drop)),
             ("vote", client.vote(as_claimed.made(ballot)).await.map(drop)),
             ("append", client.append(as_claimed.made(append.clone())).await.map(drop)),
+            ("heartbeats", streams.heartbeats(as_claimed.made(tokio_stream::once(append.clone()))).await.map(drop)),
+            ("reports", streams.reports(as_claimed.made(tokio_stream::once(pb::StatusRequest {}))).await.map(drop)),
             ("append stream", client.append_stream(as_claimed.made(tokio_stream::once(append))).await.map(drop)),
             ("snapshot", client.install_snapshot(as_claimed.made(tokio_stream::once(snapshot))).await.map(drop)),
             ("transfer", client.transfer_leader(as_claimed.made(transfer)).await.map(drop)),
