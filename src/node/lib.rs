@@ -7,6 +7,7 @@
 mod address;
 mod admin;
 mod boot;
+mod capacity;
 mod certificates;
 mod data_directory;
 mod findings;

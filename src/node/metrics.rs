@@ -42,7 +42,8 @@ async fn page(State(node): State<Arc<Node>>, headers: HeaderMap) -> Response {
     let read = tokio::task::spawn_blocking(move || {
         let mut readings = Readings::default();
         of_machine(&mut readings, &node.process.host);
-        let limit = *super::ports::PRODUCT_CONNECTIONS as f64;
+        let instances = node.member().map_or(0, |member| member.state().instance_count());
+        let limit = super::capacity::product_connections(instances) as f64;
         readings.gauge(
             "licraft_product_connections_limit",
             "Connections that the product port keeps open at most",

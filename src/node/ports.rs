@@ -1,6 +1,7 @@
 //! The HTTPS ports of a data node. They are open on its own address while it runs, and on the virtual
 //! address while it holds it. Without a virtual IP, a wildcard opens them on all addresses.
 
+use super::capacity::product_connections;
 use super::site::Site;
 use axum::Router;
 use config::{Config, Network};
@@ -11,8 +12,9 @@ use pki::tls::{Identity as TlsIdentity, ServerTls};
 use socket2::{Domain, Protocol, Socket, Type};
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
-use std::sync::{Arc, LazyLock};
+use std::sync::Arc;
 use std::time::Duration;
+use store::StoreHandle;
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 use vip::Stage;
@@ -30,10 +32,6 @@ const LISTS: Limits = Limits {
     drain: Duration::from_secs(1),
 };
 
-/// The connections of the product port, on each address. Each holder of a seat keeps one.
-pub(super) static PRODUCT_CONNECTIONS: LazyLock<usize> =
-    LazyLock::new(|| net::connection_limit(machine::memory_limit()));
-
 /// The services and their ports.
 pub struct Ports {
     pub product: u16,
@@ -47,6 +45,7 @@ pub struct Ports {
     pub gui_tls: ServerTls,
     pub(super) config: Arc<Config>,
     pub(super) ingress: Arc<Ingress>,
+    pub(super) store: StoreHandle,
 }
 
 impl Ports {
@@ -81,8 +80,9 @@ impl Ports {
             .on_unlisted_proxy(move |source| ingress.note_unlisted_proxy(source));
         if port == self.product {
             let router = self.product_router.clone();
-            let limits = Limits { connections: *PRODUCT_CONNECTIONS, ..Limits::default() };
-            tokio::spawn(serve_tls(listener, self.product_tls.clone(), router, limits, until));
+            let store = self.store.clone();
+            let listener = listener.with_connection_limit(move || product_connections(store.state().instance_count()));
+            tokio::spawn(serve_tls(listener, self.product_tls.clone(), router, Limits::default(), until));
         } else if port == self.gui {
             self.site.serve(listener, self.gui_tls.clone(), until);
         } else {

@@ -191,6 +191,7 @@ impl Running {
             crl_router: routers.crl,
             config: config.clone(),
             ingress: self.member.ingress.clone(),
+            store: self.member.store.clone(),
         })
     }
 

@@ -98,13 +98,13 @@ pub async fn serve_plain(listener: impl Into<Port>, router: Router, limits: Limi
 }
 
 async fn serve(
-    Port { socket, is_proxy, on_unlisted }: Port,
+    Port { socket, is_proxy, on_unlisted, limit }: Port,
     tls: Option<ServerTls>,
     router: Router,
     limits: Limits,
     shutdown: CancellationToken,
 ) {
-    let listener = Listener::new(socket, limits.connections);
+    let listener = Listener::with_limit(socket, limit.unwrap_or_else(|| Box::new(move || limits.connections)));
     let (tracker, cut) = (TaskTracker::new(), CancellationToken::new());
     loop {
         let (stream, peer, place) = tokio::select! {

@@ -4,6 +4,7 @@
 //! gives the stream back after each response, and gets it again with the first byte of the next request.
 
 use super::http::{MAX_HEADER, Routed};
+use super::repoll::repolled;
 use axum::body::Bytes;
 use hyper::server::conn::http1;
 use hyper_util::rt::TokioIo;
@@ -77,7 +78,7 @@ async fn serve_until_idle(
             }
         }
     });
-    if !is_idle.await.map_err(io::Error::other)? {
+    if !repolled(is_idle).await.map_err(io::Error::other)? {
         return Ok(None);
     }
     let parts = connection.into_parts();

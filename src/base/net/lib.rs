@@ -10,6 +10,7 @@ mod listener;
 mod places;
 mod problem;
 mod proxy;
+mod repoll;
 mod resolve;
 mod source;
 
@@ -18,7 +19,7 @@ pub use error::{AdminError, EXIT_KEY, KIND_KEY, Kind, Next, causes};
 pub use host_cache::HostCache;
 pub use http::{Closing, Limits, Peer, serve_plain, serve_tls};
 pub use limiter::{Limiter, Quota};
-pub use listener::{Aside, Listener, connection_limit, raise_file_limit};
+pub use listener::{Aside, Listener, raise_file_limit};
 pub use places::{Place, Working, recognise, waiting};
 pub use problem::{PROBLEM_JSON, Problem, ProblemType};
 pub use proxy::Port;

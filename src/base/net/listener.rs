@@ -1,6 +1,6 @@
 //! Accepts the connections of all ports.
 
-use super::places::{MAX_STRANGERS, Place, Places};
+use super::places::{Limit, Place, Places};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use socket2::{SockRef, TcpKeepalive};
 use std::io;
@@ -27,6 +27,10 @@ impl Listener {
     #[must_use]
     pub fn new(socket: TcpListener, places: usize) -> Self {
         Self { socket, places: Places::new(places) }
+    }
+
+    pub(super) fn with_limit(socket: TcpListener, limit: Limit) -> Self {
+        Self { socket, places: Places::with_limit(limit) }
     }
 
     /// Waits for the next connection that has a place.
@@ -68,15 +72,6 @@ pub fn raise_file_limit() {
     if let Err(error) = setrlimit(Resource::Nofile, Rlimit { current: limit.maximum, ..limit }) {
         tracing::warn!(%error, ?limit, "the limit of open files, and so of connections, could not be raised");
     }
-}
-
-/// How many connections a port can keep with half of `memory`, in bytes, and half of the open files.
-#[must_use]
-pub fn connection_limit(memory: u64) -> usize {
-    /// An idle connection, with its socket in the kernel.
-    const CONNECTION_BYTES: u64 = 16 * 1024;
-    let files = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX);
-    usize::try_from((memory / CONNECTION_BYTES).min(files) / 2).unwrap_or(usize::MAX).max(MAX_STRANGERS)
 }
 
 /// Takes over connections on the admin port that request another protocol with ALPN (RFC 7301), before the handshake.

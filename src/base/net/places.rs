@@ -17,9 +17,12 @@ pub(super) const MAX_STRANGERS: usize = 8_192;
 /// A known connection is idle after this time. Before that, its client may still send the next request.
 const PAUSE: Duration = Duration::from_secs(1);
 
+/// Returns the present number of places.
+pub(super) type Limit = Box<dyn Fn() -> usize + Send + Sync>;
+
 /// The places of one port.
 pub(super) struct Places {
-    most: usize,
+    limit: Limit,
     table: Mutex<Table>,
 }
 
@@ -61,19 +64,30 @@ pub struct Waiting(Arc<Place>);
 
 impl Places {
     pub(super) fn new(most: usize) -> Arc<Self> {
-        Arc::new(Self { most, table: Mutex::default() })
+        Self::with_limit(Box::new(move || most))
+    }
+
+    pub(super) fn with_limit(limit: Limit) -> Arc<Self> {
+        Arc::new(Self { limit, table: Mutex::default() })
     }
 
     /// Takes a place for a connection from `source`. `None` if all places are taken and none can be freed for it. This
     /// host always gets a place, because it checks that its own port answers.
     pub(super) fn take(self: &Arc<Self>, source: Source, this_host: bool) -> Option<Place> {
+        let most = (self.limit)();
         let mut table = self.table.lock();
-        if table.taken.len() >= self.most || table.is_full_of_strangers() {
+        if table.taken.len() >= most || table.is_full_of_strangers() {
             match table.least_needed(source) {
                 Some(id) => table.remove(id),
                 None if this_host => {}
                 None => return None,
             }
+        }
+        // After the limit has fallen, each new connection replaces two.
+        if table.taken.len() >= most
+            && let Some(id) = table.least_needed(source)
+        {
+            table.remove(id);
         }
         table.last += 1;
         let (id, end) = (table.last, CancellationToken::new());
@@ -326,6 +340,21 @@ mod tests {
         assert_eq!(flood.len(), MAX_STRANGERS);
         assert!(places.take(source(2), false).is_some());
         assert!(site.iter().all(|place| !place.end.is_cancelled()));
+    }
+
+    #[test]
+    fn a_port_shrinks_to_a_lower_limit() {
+        let limit = Arc::new(Mutex::new(10));
+        let shared = limit.clone();
+        let places = Places::with_limit(Box::new(move || *shared.lock()));
+        let mut site = fill(&places, source(1));
+        *limit.lock() = 6;
+        for expected in [9, 8, 7, 6, 6] {
+            site.iter().for_each(Place::known);
+            pause(&places);
+            site.push(places.take(source(2), false).unwrap());
+            assert_eq!(site.iter().filter(|place| !place.end.is_cancelled()).count(), expected);
+        }
     }
 
     #[tokio::test]

@@ -1,5 +1,6 @@
 //! The PROXY protocol of HAProxy, versions 1 and 2: a load balancer names its client before the client's first byte.
 
+use super::places::Limit;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
@@ -21,11 +22,18 @@ pub struct Port {
     pub(super) socket: TcpListener,
     pub(super) is_proxy: Arc<dyn Fn(IpAddr) -> bool + Send + Sync>,
     pub(super) on_unlisted: Arc<dyn Fn(IpAddr) + Send + Sync>,
+    pub(super) limit: Option<Limit>,
 }
 
 impl Port {
     pub fn behind(socket: TcpListener, is_proxy: impl Fn(IpAddr) -> bool + Send + Sync + 'static) -> Self {
-        Self { socket, is_proxy: Arc::new(is_proxy), on_unlisted: Arc::new(drop) }
+        Self { socket, is_proxy: Arc::new(is_proxy), on_unlisted: Arc::new(drop), limit: None }
+    }
+
+    /// Replaces [`crate::Limits::connections`] with a limit that is read for each new connection.
+    #[must_use]
+    pub fn with_connection_limit(self, limit: impl Fn() -> usize + Send + Sync + 'static) -> Self {
+        Self { limit: Some(Box::new(limit)), ..self }
     }
 
     /// Reports each other source that sends a PROXY header to a TLS port.
