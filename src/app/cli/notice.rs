@@ -2,7 +2,6 @@
 
 use super::error::CliError;
 use super::{Context, files};
-use calls::OmittedFields;
 use clap::Subcommand;
 use proto::admin::notices_client::NoticesClient as Notices;
 use proto::admin::{ListNoticesRequest, ReceiverRef, SetReceiverRequest, Severity};
@@ -95,17 +94,36 @@ struct Schedule {
 }
 
 impl Set {
-    fn omitted(&self) -> OmittedFields {
-        let fields = [
-            ("sender", self.from.is_none()),
-            ("recipients", self.to.is_empty()),
-            ("user", self.user.is_none()),
-            ("severity", self.severity.is_none()),
-            ("kinds", self.kind.is_empty()),
-            ("report", self.report.is_none()),
-            ("report_every", self.schedule.is_none()),
-        ];
-        fields.into_iter().filter_map(|(name, is_omitted)| is_omitted.then_some(name)).collect()
+    /// The request replaces the whole channel, so omitted options get their `current` values.
+    fn request(self, secret: String, mut current: proto::admin::Receiver) -> SetReceiverRequest {
+        if !self.url.starts_with("smtp") {
+            current.sender.clear();
+            current.recipients.clear();
+        }
+        // Like its password, a user name belongs to one server.
+        if !calls::is_same_channel_url(&self.url, &current.url) {
+            current.user.clear();
+        }
+        SetReceiverRequest {
+            name: self.name,
+            url: self.url,
+            sender: self.from.unwrap_or(current.sender),
+            recipients: if self.to.is_empty() { current.recipients } else { self.to.join(", ") },
+            user: self.user.unwrap_or(current.user),
+            secret,
+            severity: self.severity.map_or(current.severity, Into::into),
+            kinds: match &self.kind[..] {
+                [] => current.kinds,
+                [only] if only == "all" => Vec::new(),
+                _ => self.kind,
+            },
+            report: match self.report {
+                None => current.report,
+                Some(report) if report == "none" => String::new(),
+                Some(report) => report,
+            },
+            report_every: self.schedule.map_or(current.report_every, |schedule| schedule.every),
+        }
     }
 
     fn secret(&self) -> Result<String, CliError> {
@@ -141,23 +159,9 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
                 set.name,
                 input::shell::word(&set.name)
             );
-            let omitted = set.omitted();
-            let mut asked = SetReceiverRequest {
-                name: set.name,
-                url: set.url,
-                sender: set.from.unwrap_or_default(),
-                recipients: set.to.join(", "),
-                user: set.user.unwrap_or_default(),
-                secret,
-                severity: set.severity.unwrap_or_default().into(),
-                kinds: if set.kind == ["all"] { Vec::new() } else { set.kind },
-                report: set.report.filter(|report| report != "none").unwrap_or_default(),
-                report_every: set.schedule.map(|schedule| schedule.every).unwrap_or_default(),
-            };
             let channels = context.call(all, |c, r| async move { Notices::new(c).list(r).await }).await?.receivers;
-            if let Some(current) = channels.iter().find(|channel| channel.name == asked.name) {
-                omitted.keep(&mut asked, current);
-            }
+            let current = channels.into_iter().find(|channel| channel.name == set.name);
+            let asked = set.request(secret, current.unwrap_or_default());
             context.change(&done, asked, |c, r| async move { Notices::new(c).set(r).await }).await?;
         }
         Verb::Test { name } => {

@@ -8,7 +8,6 @@ use axum::body::Bytes;
 use axum::extract::{DefaultBodyLimit, FromRequest, FromRequestParts, RawPathParams, Request};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{MethodFilter, on};
-use calls::OmittedFields;
 use futures::TryStreamExt;
 use http::header::{CONTENT_TYPE, ETAG, HeaderName, LINK, LOCATION};
 use http::uri::PathAndQuery;
@@ -149,10 +148,9 @@ async fn call(app: Api, client: Repeatable, operation: Arc<Operation>, request: 
     let paths = RawPathParams::from_request_parts(&mut parts, &()).await;
     let paths = paths.map_err(|rejection| Problem::invalid(rejection.body_text()))?;
     let (uri, headers) = (parts.uri.clone(), parts.headers.clone());
-    let (asked, omitted) = read(&operation, &paths, Request::from_parts(parts, body)).await?;
+    let asked = read(&operation, &paths, Request::from_parts(parts, body)).await?;
     let window = Window::of(&asked);
     let mut asked = app.request(&client, asked);
-    asked.extensions_mut().insert(omitted);
     if let Some(expected) = condition::expected(&app, &client, &operation, &paths, &headers).await? {
         asked.extensions_mut().insert(expected);
     }
@@ -168,16 +166,11 @@ async fn call(app: Api, client: Repeatable, operation: Arc<Operation>, request: 
 }
 
 /// Makes the message of a request from its path and its query or body.
-async fn read(
-    operation: &Operation,
-    paths: &RawPathParams,
-    request: Request,
-) -> Result<(DynamicMessage, OmittedFields), Problem> {
+async fn read(operation: &Operation, paths: &RawPathParams, request: Request) -> Result<DynamicMessage, Problem> {
     let query = request.uri().query().unwrap_or_default().as_bytes();
     let mut named: Vec<(String, String)> = form_urlencoded::parse(query).into_owned().collect();
     legacy::rest::query(operation.method.full_name(), &mut named).map_err(Problem::invalid)?;
     let mut asked = DynamicMessage::new(operation.method.input());
-    let mut omitted = OmittedFields::default();
     if operation.body {
         let mut json: Json = match operation.method.full_name() {
             "licraft.admin.VirtualAccounts.Create" => super::incumbent::new_virtual_account(request).await?,
@@ -185,9 +178,6 @@ async fn read(
         };
         legacy::rest::body(operation.method.full_name(), &mut json).map_err(Problem::invalid)?;
         from_json(&mut asked, &json).map_err(Problem::invalid)?;
-        let is_omitted =
-            |field: &FieldDescriptor| json.get(field.json_name()).is_none() && json.get(field.name()).is_none();
-        omitted = operation.method.input().fields().filter(is_omitted).map(|field| field.name().to_owned()).collect();
         if !named.is_empty() {
             return Err(Problem::invalid("this call takes its values in the body, not in the address"));
         }
@@ -206,7 +196,7 @@ async fn read(
     let missing = |field: &FieldDescriptor| is_required(field) && !asked.has_field(field);
     match operation.method.input().fields().find(missing) {
         Some(field) => Err(Problem::invalid(format!("{} is needed", field.json_name()))),
-        None => Ok((asked, omitted)),
+        None => Ok(asked),
     }
 }
 

@@ -1,6 +1,5 @@
 //! Tests the REST API: tokens, the incumbent's formats, permissions, and the API description with a schema fuzzer.
 
-mod channels;
 mod passwords;
 mod registration_tokens;
 mod standards;

@@ -2,7 +2,6 @@
 
 use super::{gone, page};
 use crate::jobs::notices::{REPORT_PERIODS, message};
-use crate::omitted::OmittedFields;
 use crate::service::{Call, Service};
 use crate::view::missing;
 use connectors::notice::{Message, Target, WrongValue, address};
@@ -20,16 +19,9 @@ impl proto::calls::Notices for Service {
     }
 
     async fn set(&self, request: Request<SetReceiverRequest>) -> Result<Receiver, AdminError> {
-        let omitted = request.extensions().get::<OmittedFields>().cloned().unwrap_or_default();
-        let (call, mut asked) = Call::split(request)?;
+        let (call, asked) = Call::split(request)?;
         let name = asked.name.clone();
-        let command = |state: &State| {
-            if let Some(current) = state.receiver(&name) {
-                omitted.keep(&mut asked, &receiver(state, current));
-            }
-            self.set_receiver(state, asked)
-        };
-        self.change_server(&call, Action::ManageSettings, command).await?;
+        self.change_server(&call, Action::ManageSettings, |state| self.set_receiver(state, asked)).await?;
         let state = self.state();
         Ok(receiver(&state, state.receiver(&name).ok_or_else(|| gone("channel"))?))
     }
