@@ -8,7 +8,7 @@ use config::{Config, PRODUCT_PORT, VipDriver, split_port, with_port};
 use license::{Settings, State};
 use pki::{PkiError, tls};
 use raft::{Probing, Replica};
-use std::io::ErrorKind;
+use std::io::{ErrorKind, Write};
 use std::net::{IpAddr, SocketAddr};
 use std::pin::pin;
 use std::sync::Arc;
@@ -17,7 +17,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpSocket, TcpStream};
 use tokio::runtime::Handle;
 use tokio_rustls::TlsConnector;
-use tokio_rustls::client::TlsStream;
+use tokio_rustls::rustls::pki_types::ServerName;
 
 /// How often a node requests its own `/readyz`, the timeout, and how many failures mean trouble.
 const PROBE_EVERY: Duration = Duration::from_secs(1);
@@ -196,8 +196,8 @@ pub(crate) async fn readiness(
     if let Some(from) = from {
         socket.bind(SocketAddr::new(from, 0))?;
     }
-    let stream = connector.connect(address.ip().into(), socket.connect(address).await?).await?;
-    exchange(stream, READY, &address.to_string(), &[]).await
+    let stream = socket.connect(address).await?;
+    exchange(connector, address.ip().into(), stream, &request(READY, &address.to_string(), &[])).await
 }
 
 /// The same at one of [`Settings::names`].
@@ -214,8 +214,8 @@ pub(crate) async fn request_by_name(
 ) -> std::io::Result<Response> {
     let (host, port) = split_port(name).unwrap_or((Settings::host_of(name), PRODUCT_PORT));
     let stream = net::dial(&with_port(host, port), TcpStream::connect).await?;
-    let stream = connector.connect(host.to_owned().try_into().map_err(std::io::Error::other)?, stream).await?;
-    exchange(stream, method_and_path, name, body).await
+    let server = host.to_owned().try_into().map_err(std::io::Error::other)?;
+    exchange(connector, server, stream, &request(method_and_path, name, body)).await
 }
 
 /// The HTTP response to a probe.
@@ -234,19 +234,32 @@ impl Response {
     }
 }
 
-async fn exchange(
-    mut stream: TlsStream<TcpStream>,
-    method_and_path: &str,
-    host: &str,
-    body: &[u8],
-) -> std::io::Result<Response> {
-    const END_OF_HEAD: &[u8] = b"\r\n\r\n";
+const END_OF_HEAD: &[u8] = b"\r\n\r\n";
+
+fn request(method_and_path: &str, host: &str, body: &[u8]) -> Vec<u8> {
     let head = format!(
         "{method_and_path} HTTP/1.1\r\nHost: {host}\r\nUser-Agent: {PROBE_AGENT}\r\nContent-Length: {}\r\n\
          Connection: close",
         body.len()
     );
-    stream.write_all(&[head.as_bytes(), END_OF_HEAD, body].concat()).await?;
+    [head.as_bytes(), END_OF_HEAD, body].concat()
+}
+
+async fn exchange(
+    connector: &TlsConnector,
+    server: ServerName<'static>,
+    stream: TcpStream,
+    request: &[u8],
+) -> std::io::Result<Response> {
+    // rustls holds the request back until it has verified the server, and sends it with the end of the handshake.
+    let mut queued = Ok(());
+    let connecting = connector.connect_with(server, stream, |session| {
+        session.set_buffer_limit(None);
+        queued = session.writer().write_all(request);
+    });
+    queued?;
+    let mut stream = connecting.await?;
+    stream.flush().await?;
     let mut bytes = Vec::new();
     let read = stream.take(MAX_RESPONSE).read_to_end(&mut bytes).await;
     // A load balancer may reset the connection after the response.
