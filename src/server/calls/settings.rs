@@ -71,7 +71,7 @@ pub const GROUPS: [(&str, &[Setting]); 11] = {
                  slower one for overloaded machines or slow links"),
             setting(PairMode::SETTING, "Pair mode", OneOf(&PairMode::NAMES), PairMode::NAMES[0],
                 "which node of two serves alone when the other fails: strict, neither; continue, the active node; \
-                 tiebreaker, either one"),
+                 tiebreaker, either one; deploying a new pair sets continue"),
             setting(PairMode::TIEBREAKER_SETTING, "Tiebreaker", Text, "",
                 "a router in the subnet of a pair, with which the standby takes over; nodes that both reach it must \
                  also reach each other"),
