@@ -813,7 +813,7 @@ async fn licenses_and_instances_show_the_known_columns_and_totals() {
     gui.get("/product-instances?show=short&sort=-lastContact", &cookie).await.says("(2 Records)");
     let silent = gui.get("/product-instances?show=silent", &cookie).await;
     silent.says("Nothing matches.");
-    silent.has(r#"aria-current="true">Inactive for 30 days <b>0</b></a>"#);
+    silent.has(r#"aria-current="true">Inactive for 35 days <b>0</b></a>"#);
 
     let accounts = gui.get("/accounts", &cookie).await;
     accounts.says("Account Requested By Smart Account Virtual Account Account Status");

@@ -28,8 +28,10 @@ pub const HREF: &str = "/product-instances";
 
 /// Products name their types and versions themselves, and must not make the page huge. The search finds the rest.
 const MOST_CHOICES: usize = 2_000;
+/// The same limit as for the alert. A healthy product stays away for the whole renewal interval.
+const INACTIVE_AFTER: u64 = license::RENEW_IN_COMPLIANCE + license::CONTACT_GRACE;
 /// The quick filters.
-const QUICK: [(&str, &str); 3] = [("", "All"), ("short", "Out of Compliance"), ("silent", "Inactive for 30 days")];
+const QUICK: [(&str, &str); 3] = [("", "All"), ("short", "Out of Compliance"), ("silent", "Inactive for 35 days")];
 const COLUMNS: &[Column] = &[
     column("Name").by("name"),
     column("Serial number").minor(),
@@ -63,7 +65,7 @@ fn badges(instance: &proto::admin::Instance) -> Vec<Badge> {
 /// Asks for the instances of the chosen place and a quick filter.
 fn showing(state: &State, viewer: &Viewer, show: &str) -> ListInstancesRequest {
     let VirtualAccountRef { account, virtual_account } = viewer.place(state);
-    let contact_before_ms = if show == "silent" { viewer.now.0.saturating_sub(30 * Millis::DAY) } else { u64::MAX };
+    let contact_before_ms = if show == "silent" { viewer.now.0.saturating_sub(INACTIVE_AFTER) } else { u64::MAX };
     ListInstancesRequest {
         account,
         virtual_account,
