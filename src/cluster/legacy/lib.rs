@@ -3,7 +3,7 @@
 //! backups ([`backup`]), the start of central ([`central`]), REST ([`rest`]), and `audit verify --file` ([`audit`]).
 //!
 //! It writes records and commands as data version 1 has them. Every later program reads those, so a new field or
-//! command needs no change here. `docs/upgrade-from-prototype.md` describes the upgrade for operators.
+//! command needs no change here. `docs/upgrade-older.md` describes the upgrade for operators.
 
 pub mod audit;
 pub mod backup;

@@ -210,14 +210,14 @@ fn the_guide_leads_from_new_hosts_to_a_product_with_a_license() {
 
 #[test]
 fn each_procedure_for_a_disaster_restores_the_cluster_and_its_data() {
-    const PAGE: &str = include_str!("../../../docs/disaster-recovery.md");
+    const PAGE: &str = include_str!("../../../docs/backup.md");
     const NODES: [&str; 3] = [PRIMARY, SECONDARY, WITNESS];
     let mut site = Site::new();
     let mut processes = NODES.map(|node| site.start_node(node));
     site.follow(chapter(CLUSTER_PAGE, "Set up a cluster"), SET_UP);
     site.run(PRIMARY, "licraft settings set message-of-the-day precious");
     std::fs::write(site.home(PRIMARY).join("passphrase.txt"), "four quite unrelated words").unwrap();
-    site.follow(chapter(PAGE, "Prepare"), &[PRIMARY]);
+    site.follow(chapter(PAGE, "Create and verify a backup"), &[PRIMARY]);
     for (title, lost, shown, hosts) in [
         ("One node is lost", 1..2, "secondary-node is offline", &SET_UP[..2]),
         ("Two nodes are lost", 1..3, "No quorum: 1 of 3", &SET_UP[..3]),

@@ -198,7 +198,7 @@ pub(super) fn last_resort(facts: &Facts) -> Option<Step> {
     let missing: Vec<&Member> = judged.others().filter(|member| !member.is_able() && !is_harmless(member)).collect();
     let words = if has_other_cause(facts) {
         // The command is not ready to paste, because the cause suggests that a node still runs.
-        "If nodes are permanently lost, see docs/disaster-recovery.md.".to_owned()
+        "If nodes are permanently lost, see docs/backup.md.".to_owned()
     } else if missing.iter().any(|member| member.here) {
         format!("Only if {} cannot be brought back, run `licraft ha promote{flag}`.", names(&missing))
     } else {

@@ -62,7 +62,7 @@ fn the_list_of_exports_is_frozen() {
 /// These changes were released before signatures were pinned, so undoing them would break later programs.
 #[test]
 fn the_upgrade_guide_lists_each_change_since_release_0_1() {
-    let guide = source("docs/upgrade.md".as_ref());
+    let guide = source("docs/upgrade-older.md".as_ref());
     let section = guide.split_once("\n## Rust programs").unwrap().1;
     let listed: Vec<_> = section.split('`').skip(1).step_by(2).filter(|code| code.contains("::")).collect();
     let is_listed = |fact: &str| {

@@ -27,7 +27,7 @@ fn roles(cluster: &Cluster) -> [&'static str; 3] {
 
 /// Carries out the numbered steps under a heading, with `package` as what they install.
 pub fn follow(cluster: &mut Cluster, heading: &str, package: &Path, mut after_step: impl FnMut(&mut Cluster)) {
-    let guide = include_str!("../../../../docs/upgrade.md");
+    let guide = concat!(include_str!("../../../../docs/upgrade.md"), include_str!("../../../../docs/upgrade-older.md"));
     let section = guide.split("\n## ").find(|section| section.starts_with(heading)).unwrap();
     let steps: Vec<&str> = section.split(". On ").skip(1).collect();
     assert!(!steps.is_empty(), "{section}");
