@@ -16,11 +16,11 @@ new_key() {
         awk '$2 == "KEY_CREATED" { print $4 }'
 }
 
-# trust FINGERPRINT: installs ./signing-key.asc as docs/release.md says.
+# trust FINGERPRINT: installs ./signing-key.asc as docs/install.md says.
 trust() {
     mkdir -p "$work"/{policies,keyrings}/"$1"
     keyring=$work/keyrings/$1/vendor.gpg
     gpg --dearmor <signing-key.asc >"$keyring"
-    sed -n "/^<Policy/,/^<.Policy/{s/FINGERPRINT/$1/;p}" "$top/docs/release.md" >"$work/policies/$1/vendor.pol"
+    sed -n "/^<Policy/,/^<.Policy/{s/FINGERPRINT/$1/;p}" "$top/docs/install.md" >"$work/policies/$1/vendor.pol"
     "${rpmkeys[@]}" --import signing-key.asc
 }
