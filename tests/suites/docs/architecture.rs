@@ -30,10 +30,8 @@ fn crates() -> BTreeMap<String, Crate> {
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     let metadata: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
     let name = |of: &serde_json::Value| of["name"].as_str().unwrap().trim_start_matches("licraft-").to_owned();
-    let packages =
-        metadata["packages"].as_array().unwrap().iter().filter(|package| {
-            !["fixtures", "testkit", "simulation", "simulator", "preload"].contains(&&*name(package))
-        });
+    let tools = ["fixtures", "testkit", "simulation", "simulator", "preload", "signed-postgres"];
+    let packages = metadata["packages"].as_array().unwrap().iter().filter(|package| !tools.contains(&&*name(package)));
     let crates = packages.map(|package| {
         let manifest = Path::new(package["manifest_path"].as_str().unwrap());
         let folder = manifest.strip_prefix(metadata["workspace_root"].as_str().unwrap()).unwrap();
