@@ -5,7 +5,7 @@ use super::rest::Rest;
 use super::sites::Sites;
 use super::system::{BASE, System, number, report, version};
 use super::turns::{self, Figure};
-use super::{holders, usage};
+use super::usage;
 use anyhow::{Context, Result};
 use clap::{Parser, ValueEnum};
 use std::path::PathBuf;
@@ -36,7 +36,6 @@ enum Part {
     Memory,
     Restart,
     Lists,
-    Holders,
 }
 
 struct Size {
@@ -75,10 +74,11 @@ pub fn run(args: &[String], runtime: &Runtime) -> Result<()> {
     if [Part::Idle, Part::Https].into_iter().any(wanted) {
         let mut systems = both()?;
         if wanted(Part::Idle) {
-            turns::print(
-                "Without load",
-                &turns::measure(&mut systems, size.rounds, |s, _| usage::idle(&s.pids(), size.idle))?,
-            );
+            let idle = |system: &mut System, _| {
+                let cores = usage::watch(&system.pids(), size.idle)?.cores;
+                Ok(vec![Figure::new("CPU time", "% of a core", cores * 100.0)])
+            };
+            turns::print("Without load", &turns::measure(&mut systems, size.rounds, idle)?);
         }
         if wanted(Part::Https) {
             // A warm-up.
@@ -90,13 +90,6 @@ pub fn run(args: &[String], runtime: &Runtime) -> Result<()> {
     // New clusters, because each group of parts leaves products behind.
     if [Part::Registrations, Part::Memory, Part::Restart].into_iter().any(wanted) {
         scale(&mut both()?, &size, wanted)?;
-    }
-    if wanted(Part::Holders) {
-        let mut systems = both()?;
-        systems.iter_mut().try_for_each(holders::prepare)?;
-        let mut rows = turns::measure(&mut systems, size.rounds, |system, _| holders::renewals(system, size.idle))?;
-        rows.extend(turns::measure(&mut systems, 1, |system, _| holders::memory(system, if quick { 8 } else { 30 }))?);
-        turns::print("Holders of seats", &rows);
     }
     if wanted(Part::Lists) {
         lists(&mut both()?, &size, quick, runtime)?;

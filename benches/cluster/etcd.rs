@@ -1,4 +1,4 @@
-//! etcd with three members, and its clients: plain puts, checkouts by compare-and-swap, and puts during a failover.
+//! etcd with three members, and its clients: plain puts, and puts during a failover.
 
 use super::report::Runs;
 use super::sample::Sample;
@@ -27,23 +27,6 @@ mod api {
         pub leader: u64,
     }
     #[derive(Clone, PartialEq, prost::Message)]
-    pub struct KeyValue {
-        #[prost(int64, tag = "3")]
-        pub mod_revision: i64,
-        #[prost(bytes = "vec", tag = "5")]
-        pub value: Vec<u8>,
-    }
-    #[derive(Clone, PartialEq, prost::Message)]
-    pub struct RangeRequest {
-        #[prost(bytes = "vec", tag = "1")]
-        pub key: Vec<u8>,
-    }
-    #[derive(Clone, PartialEq, prost::Message)]
-    pub struct RangeResponse {
-        #[prost(message, repeated, tag = "2")]
-        pub kvs: Vec<KeyValue>,
-    }
-    #[derive(Clone, PartialEq, prost::Message)]
     pub struct PutRequest {
         #[prost(bytes = "vec", tag = "1")]
         pub key: Vec<u8>,
@@ -52,36 +35,6 @@ mod api {
     }
     #[derive(Clone, PartialEq, prost::Message)]
     pub struct PutResponse {}
-    #[derive(Clone, PartialEq, prost::Message)]
-    pub struct Compare {
-        /// 0: equal.
-        #[prost(int32, tag = "1")]
-        pub result: i32,
-        /// 2: mod revision.
-        #[prost(int32, tag = "2")]
-        pub target: i32,
-        #[prost(bytes = "vec", tag = "3")]
-        pub key: Vec<u8>,
-        #[prost(int64, tag = "6")]
-        pub mod_revision: i64,
-    }
-    #[derive(Clone, PartialEq, prost::Message)]
-    pub struct RequestOp {
-        #[prost(message, optional, tag = "2")]
-        pub put: Option<PutRequest>,
-    }
-    #[derive(Clone, PartialEq, prost::Message)]
-    pub struct TxnRequest {
-        #[prost(message, repeated, tag = "1")]
-        pub compare: Vec<Compare>,
-        #[prost(message, repeated, tag = "2")]
-        pub success: Vec<RequestOp>,
-    }
-    #[derive(Clone, PartialEq, prost::Message)]
-    pub struct TxnResponse {
-        #[prost(bool, tag = "2")]
-        pub succeeded: bool,
-    }
 }
 
 static NEXT_KEY: AtomicU64 = AtomicU64::new(0);
@@ -89,14 +42,6 @@ static NEXT_KEY: AtomicU64 = AtomicU64::new(0);
 /// The name and version of etcd, if it is installed.
 pub fn version() -> Option<String> {
     Some(first_line(Command::new("etcd").arg("--version")).ok()?.replace(" Version:", ""))
-}
-
-/// What each client repeats.
-#[derive(Clone, Copy)]
-pub enum Work {
-    Put,
-    /// Reads the pool, then writes it with an instance and an event, unless it has changed meanwhile.
-    Checkout,
 }
 
 /// Three members. They end when this value is dropped.
@@ -121,7 +66,7 @@ impl Cluster {
     }
 
     /// The heartbeat interval of licraft, and the shortest election timeout that etcd accepts with it.
-    pub fn timing_ms() -> (u128, u128) {
+    fn timing_ms() -> (u128, u128) {
         let heartbeat = licraft::raft::Timings::default().heartbeat_interval().as_millis();
         (heartbeat, 5 * heartbeat)
     }
@@ -170,7 +115,7 @@ impl Cluster {
         }
         let deadline = Instant::now() + Duration::from_secs(30);
         loop {
-            if let Ok(Ok(())) = tokio::time::timeout(Duration::from_secs(2), create_pool(&cluster.client_urls)).await {
+            if let Ok(Ok(())) = tokio::time::timeout(Duration::from_secs(2), write_to_all(&cluster.client_urls)).await {
                 return Ok(cluster);
             }
             if Instant::now() > deadline {
@@ -180,14 +125,14 @@ impl Cluster {
         }
     }
 
-    /// Loads the leader. The latency of a checkout includes its retries.
-    pub async fn load(&self, work: Work, clients: usize, time: Duration) -> Result<Sample> {
+    /// Loads the leader with puts.
+    pub async fn load(&self, clients: usize, time: Duration) -> Result<Sample> {
         // etcd is much faster when its clients share one HTTP/2 connection.
         let channel = connect(&self.client_urls[leader(&self.client_urls).await?]).await?;
         let began = Instant::now();
         let mut tasks = JoinSet::new();
         for _ in 0..clients {
-            tasks.spawn(repeat(channel.clone(), work, began + time));
+            tasks.spawn(repeat(channel.clone(), began + time));
         }
         let latencies = collect(tasks).await?;
         Sample::new(&Runs(latencies), began.elapsed().as_secs_f64())
@@ -219,9 +164,9 @@ async fn connect(url: &str) -> Result<Channel> {
 }
 
 /// Writes through every member, which shows that all of them are ready.
-async fn create_pool(urls: &[String]) -> Result<()> {
+async fn write_to_all(urls: &[String]) -> Result<()> {
     for url in urls {
-        put(connect(url).await?, b"hot", b"0").await?;
+        put(connect(url).await?, b"ready", b"0").await?;
     }
     Ok(())
 }
@@ -254,36 +199,13 @@ async fn put(channel: Channel, key: &[u8], value: &[u8]) -> Result<()> {
     Ok(())
 }
 
-/// One checkout. Returns false if another client was faster, so that it must be repeated.
-async fn checkout(channel: &Channel, n: u64) -> Result<bool> {
-    let range = api::RangeRequest { key: b"hot".to_vec() };
-    let pool: api::RangeResponse = call(channel.clone(), "/etcdserverpb.KV/Range", range).await?;
-    let pool = pool.kvs.first().context("the pool is missing")?;
-    let used: u64 = std::str::from_utf8(&pool.value)?.parse()?;
-    let op = |key: String, value: String| api::RequestOp {
-        put: Some(api::PutRequest { key: key.into_bytes(), value: value.into_bytes() }),
-    };
-    let compare = api::Compare { result: 0, target: 2, key: b"hot".to_vec(), mod_revision: pool.mod_revision };
-    let success = vec![
-        op("hot".into(), (used + 1).to_string()),
-        op(format!("instance/{}", n % 100_000), used.to_string()),
-        op(format!("event/{n}"), "checkout".into()),
-    ];
-    let txn = api::TxnRequest { compare: vec![compare], success };
-    let reply: api::TxnResponse = call(channel.clone(), "/etcdserverpb.KV/Txn", txn).await?;
-    Ok(reply.succeeded)
-}
-
 /// One client. Returns its latencies in ms.
-async fn repeat(channel: Channel, work: Work, end: Instant) -> Result<Vec<f64>> {
+async fn repeat(channel: Channel, end: Instant) -> Result<Vec<f64>> {
     let mut latencies = Vec::new();
     while Instant::now() < end {
         let n = NEXT_KEY.fetch_add(1, Ordering::Relaxed);
         let began = Instant::now();
-        match work {
-            Work::Put => put(channel.clone(), format!("plain/{n}").as_bytes(), b"checkout").await?,
-            Work::Checkout => while !checkout(&channel, n).await? {},
-        }
+        put(channel.clone(), format!("plain/{n}").as_bytes(), b"checkout").await?;
         latencies.push(began.elapsed().as_secs_f64() * 1e3);
     }
     Ok(latencies)

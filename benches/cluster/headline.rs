@@ -4,17 +4,20 @@ mod chart;
 mod cost;
 mod failover;
 mod growth;
+mod holders;
 mod host_failure;
 mod lists;
 mod peers;
 mod sides;
 
+use crate::generator::Generator;
 use crate::report::table;
 use crate::system::{BASE, System, version};
 use crate::{etcd, postgres, usage};
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result, anyhow, ensure};
 use clap::{Parser, ValueEnum};
 use std::fs;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 use tokio::runtime::Runtime;
@@ -23,6 +26,18 @@ const TABLES: &str = "headline.md";
 const CHART: &str = "latency.svg";
 /// The load generator shares the CPUs with the nodes, so it verifies only one response in twenty.
 const VERIFY_FEW: &str = "--verify 0.05";
+const LOADS: [Load; 3] = [
+    Load { name: "1 client", clients: 1, options: "" },
+    Load { name: "64 clients", clients: 64, options: "" },
+    Load { name: "64 clients, new connections", clients: 64, options: "--reconnect --full-handshake" },
+];
+
+/// A load of authorizations. Without options, each client keeps its connection.
+struct Load {
+    name: &'static str,
+    clients: usize,
+    options: &'static str,
+}
 
 /// Measures a licraft binary beside PostgreSQL and etcd, and writes headline.md and latency.svg.
 #[derive(Parser)]
@@ -32,9 +47,12 @@ struct Args {
     program: PathBuf,
     /// Default: all.
     parts: Vec<Part>,
-    /// An older binary, for the parts cost and failover.
+    /// An older binary, for the parts cost, holders and failover.
     #[arg(long, value_name = "OLDER")]
     baseline: Option<PathBuf>,
+    /// The binary of benches/signed_postgres, for the part peers.
+    #[arg(long, value_name = "SERVICE")]
+    signed_postgres: Option<PathBuf>,
     /// The directory for the results.
     #[arg(long, value_name = "DIR", default_value = "target/headline")]
     out: PathBuf,
@@ -47,6 +65,7 @@ struct Args {
 enum Part {
     Peers,
     Cost,
+    Holders,
     Failover,
     Growth,
     Lists,
@@ -96,16 +115,16 @@ impl Run {
     }
 }
 
-fn warm_up(system: &System) -> Result<()> {
-    system.authorize(64, &format!("{VERIFY_FEW} --duration 0.5")).map(drop)
+fn warm_up(generator: &Generator) -> Result<()> {
+    generator.authorize(64, &format!("{VERIFY_FEW} --duration 0.5")).map(drop)
 }
 
 /// `args` starts with the word `headline`.
 pub fn run(args: &[String]) -> Result<()> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let run = Run { args: Args::parse_from(args), runtime };
-    let Args { parts, out, quick, .. } = &run.args;
-    let mut facts = facts(&run.args)?;
+    let Args { parts, out, .. } = &run.args;
+    let facts = facts(&run.args)?;
     fs::create_dir_all(out).with_context(|| format!("creating {}", out.display()))?;
     licraft::net::raise_file_limit();
 
@@ -117,9 +136,10 @@ pub fn run(args: &[String]) -> Result<()> {
     let mut grown = None;
     for part in Part::value_variants().iter().filter(|part| parts.is_empty() || parts.contains(part)) {
         eprintln!("[{} s] {part:?}", began.elapsed().as_secs());
-        let result = match part {
+        let measure = || match part {
             Part::Peers => peers::measure(&run, &mut clusters.licraft),
             Part::Cost => cost::measure(&run, &mut clusters),
+            Part::Holders => holders::measure(&run),
             Part::Failover => failover::measure(&run, &mut clusters),
             Part::Growth => growth::measure(&run, &mut clusters.licraft).map(|(section, installation)| {
                 grown = Some(installation);
@@ -127,7 +147,8 @@ pub fn run(args: &[String]) -> Result<()> {
             }),
             Part::Lists => lists::measure(&run, grown.take()),
         };
-        // A failure does not discard the other parts of a long run.
+        // A failure does not discard the other parts of a long run. The network lab reports its failures by panicking.
+        let result = catch_unwind(AssertUnwindSafe(measure)).unwrap_or_else(|_| Err(anyhow!("the part panicked")));
         let section = result.unwrap_or_else(|error| {
             eprintln!("error: {error:#}");
             failed.push(part);
@@ -135,16 +156,22 @@ pub fn run(args: &[String]) -> Result<()> {
         });
         println!("{section}");
         sections.push(section);
+        write(&run.args, &facts, began.elapsed(), &sections)?;
     }
-
-    let caveat = if *quick { ", with `--quick`: too short for reliable figures" } else { "" };
-    facts.push(("duration", format!("{:.1} minutes{caveat}", began.elapsed().as_secs_f64() / 60.0)));
-    let facts = table(&["this run", ""], facts.into_iter().map(|(name, value)| vec![name.to_owned(), value]));
-    let path = out.join(TABLES);
-    fs::write(&path, format!("<!-- headline:begin -->\n\n{facts}\n{}\n<!-- headline:end -->\n", sections.join("\n")))?;
-    eprintln!("[{} s] Wrote {}", began.elapsed().as_secs(), path.display());
+    eprintln!("[{} s] Wrote {}", began.elapsed().as_secs(), out.join(TABLES).display());
     ensure!(failed.is_empty(), "these parts failed: {failed:?}");
     Ok(())
+}
+
+/// Writes the results so far.
+fn write(args: &Args, facts: &[(&str, String)], elapsed: Duration, sections: &[String]) -> Result<()> {
+    let caveat = if args.quick { ", with `--quick`: too short for reliable figures" } else { "" };
+    let duration = ("duration", format!("{:.1} minutes{caveat}", elapsed.as_secs_f64() / 60.0));
+    let rows = facts.iter().chain([&duration]).map(|(name, value)| vec![name.to_string(), value.clone()]);
+    let facts = table(&["this run", ""], rows);
+    let text = format!("<!-- headline:begin -->\n\n{facts}\n{}\n<!-- headline:end -->\n", sections.join("\n"));
+    let path = args.out.join(TABLES);
+    fs::write(&path, text).with_context(|| format!("writing {}", path.display()))
 }
 
 /// What is measured, and on which machine.

@@ -9,6 +9,7 @@ mod compare;
 mod disk;
 mod etcd;
 mod flood;
+mod generator;
 mod headline;
 mod holders;
 mod licensing;
@@ -23,6 +24,7 @@ mod sample;
 mod seats;
 mod sites;
 mod system;
+mod traffic;
 mod turns;
 mod usage;
 

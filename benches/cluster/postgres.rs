@@ -1,15 +1,19 @@
 //! PostgreSQL with one synchronous standby and the same checkout: bump a pool, upsert an instance, add an event.
 
+use super::generator::{Background, Generator};
 use super::report::Runs;
 use super::sample::Sample;
 use super::system::first_line;
 use anyhow::{Context, Result, bail};
+use std::io::{BufRead, BufReader};
 use std::path::{Path, PathBuf};
-use std::process::Command;
+use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
 const PORTS: [u16; 2] = [25432, 25433];
 pub const POOLS: u32 = 1000;
+/// The size of the signing service's connection pool.
+const SERVICE_CONNECTIONS: usize = 16;
 
 /// The folder of the server's programs on Debian, if they are installed.
 fn installed() -> Option<PathBuf> {
@@ -95,6 +99,20 @@ impl Pair {
         result
     }
 
+    /// Runs the signing `service` in front of the running servers during `work`. `load` is a licraft binary.
+    pub fn signed<T>(&self, service: &Path, load: &Path, work: impl FnOnce(&Generator) -> Result<T>) -> Result<T> {
+        let ca = self.dir.path().join("ca.pem");
+        let user = self.sql("select current_user")?;
+        let database = format!("postgresql://{}@127.0.0.1:{}/postgres", user.trim(), PORTS[0]);
+        let mut command = Command::new(service);
+        command.arg(&ca).args([database, SERVICE_CONNECTIONS.to_string(), statement("$1", "$2"), POOLS.to_string()]);
+        let process = command.stdout(Stdio::piped()).spawn();
+        let mut process = Background(process.with_context(|| format!("starting {}", service.display()))?);
+        let output = BufReader::new(process.0.stdout.take().context("the service has no output")?);
+        let url = output.lines().next().with_context(|| format!("{} exited at its start", service.display()))??;
+        work(&Generator { program: load.to_owned(), url, root: ca.clone(), ca, token: "any".to_owned() })
+    }
+
     fn start_primary(&self) -> Result<()> {
         self.start_server(&self.dir.path().join("primary"), PORTS[0], "-c synchronous_standby_names=*")
     }
@@ -157,7 +175,7 @@ impl Pair {
         let window_start = ends.min().max(ends.max() - time.as_secs_f64());
         let counted = transactions.iter().filter(|(end, _)| *end >= window_start);
         let latencies = Runs(counted.map(|(_, latency)| *latency).collect());
-        Ok(Sample { requests: transactions.len() as f64, ..Sample::new(&latencies, ends.max() - window_start)? })
+        Sample::new(&latencies, ends.max() - window_start)
     }
 
     /// Reads and deletes the logs of pgbench. Returns the end of each transaction in seconds, and its latency in ms.
@@ -179,23 +197,19 @@ impl Pair {
     }
 }
 
-const UPDATE_POOL: &str = "update pool set in_use = in_use + 1 where id = :p";
-const UPSERT_INSTANCE: &str = "insert into instance values (:i, 1, now()) \
-    on conflict (id) do update set used = instance.used + 1, contact = now()";
-const ADD_EVENT: &str = "insert into event (at, what) values (now(), 'checkout')";
+/// A checkout as one statement, which needs one round trip. The arguments are the names of its parameters.
+fn statement(pool: &str, instance: &str) -> String {
+    format!(
+        "with taken as (update pool set in_use = in_use + 1 where id = {pool}),
+           holder as (insert into instance values ({instance}, 1, now())
+             on conflict (id) do update set used = instance.used + 1, contact = now())
+         insert into event (at, what) values (now(), 'checkout')"
+    )
+}
 
-/// A checkout as one statement, which needs one round trip.
+/// A checkout as a pgbench script.
 pub fn checkout(pools: u32) -> String {
-    script(pools, &format!("with taken as ({UPDATE_POOL}), holder as ({UPSERT_INSTANCE}) {ADD_EVENT}"))
-}
-
-/// A checkout as an explicit transaction, which needs five round trips.
-pub fn checkout_in_steps(pools: u32) -> String {
-    script(pools, &["begin", UPDATE_POOL, UPSERT_INSTANCE, ADD_EVENT, "commit"].join(";\n"))
-}
-
-fn script(pools: u32, sql: &str) -> String {
-    format!("\\set p random(0, {})\n\\set i random(1, 100000)\n{sql};\n", pools - 1)
+    format!("\\set p random(0, {})\n\\set i random(1, 100000)\n{};\n", pools - 1, statement(":p", ":i"))
 }
 
 /// Clients take one of a few seats and give it back. Returns the seats taken, and the answers, per second.

@@ -29,7 +29,7 @@ impl Runs {
     }
 
     pub fn range(&self) -> String {
-        if self.0.len() < 2 { String::new() } else { format!(" ({} – {})", number(self.min()), number(self.max())) }
+        if self.0.len() < 2 { String::new() } else { format!(" ({}–{})", number(self.min()), number(self.max())) }
     }
 
     pub fn min(&self) -> f64 {
@@ -49,8 +49,8 @@ pub fn number(value: f64) -> String {
     if value.abs() < 10.0 {
         return format!("{value:.2}");
     }
-    let digits = format!("{value:.0}");
-    let mut out = String::new();
+    let digits = format!("{:.0}", value.abs());
+    let mut out = String::from(if value < 0.0 { "-" } else { "" });
     for (i, digit) in digits.chars().enumerate() {
         if i > 0 && (digits.len() - i) % 3 == 0 {
             out.push(',');

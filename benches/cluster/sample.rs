@@ -5,7 +5,6 @@ use super::system::number;
 use anyhow::{Result, ensure};
 
 pub struct Sample {
-    /// All completed requests, including those of a warm-up.
     pub requests: f64,
     pub per_second: f64,
     pub p50_ms: f64,

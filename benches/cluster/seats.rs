@@ -3,7 +3,7 @@
 use super::postgres;
 use super::report::{Row, Runs};
 use super::system::{System, number, report};
-use super::usage::processor_seconds;
+use super::usage;
 use anyhow::{Result, ensure};
 use serde_json::Value;
 use std::process::Child;
@@ -11,6 +11,8 @@ use std::time::{Duration, Instant};
 
 const CLIENTS: usize = 1_000;
 const HOT_SEATS: u64 = 100;
+/// Each holder has its own connection, and a node keeps this many on any machine.
+const HOLDERS: u64 = 8_000;
 
 pub fn measure(runs: usize, time: Duration, quick: bool) -> Result<Vec<Row>> {
     licraft::net::raise_file_limit();
@@ -29,7 +31,7 @@ pub fn measure(runs: usize, time: Duration, quick: bool) -> Result<Vec<Row>> {
             rows.push(row(&format!("{who}, {CLIENTS} clients for {HOT_SEATS} seats: {what}"), "/s", runs.0));
         }
     }
-    let (seats, every) = if quick { (5_000, 1) } else { (300_000, 60) };
+    let (seats, every) = if quick { (500, 1) } else { (HOLDERS, 60) };
     rows.extend(renewals(&system, ("NEW", 2_000, 4), runs, time)?);
     rows.extend(renewals(&system, ("KEPT", seats, every), runs, time)?);
     Ok(rows)
@@ -65,8 +67,8 @@ pub fn row(what: &str, unit: &'static str, runs: Vec<f64>) -> Row {
     Row { what: what.to_owned(), unit, runs: Runs(runs) }
 }
 
-fn simulate(system: &System, tag: &str, options: &str) -> Result<Child> {
-    let options = format!("--connections {CLIENTS} --serial-prefix {tag} {options}");
+fn simulate(system: &System, tag: &str, products: u64, options: &str) -> Result<Child> {
+    let options = format!("--instances {products} --connections {products} --serial-prefix {tag} {options}");
     system.simulate_with(&system.token, &[format!("{tag}=1")], &options.split_whitespace().collect::<Vec<_>>())
 }
 
@@ -79,8 +81,8 @@ fn in_use(system: &System, tag: &str) -> Result<f64> {
 fn contention(system: &System, runs: usize, time: Duration) -> Result<[Runs; 2]> {
     let [mut taken, mut answers] = [Runs::default(), Runs::default()];
     for _ in 0..runs {
-        let options = format!("--instances {CLIENTS} --take-turns --duration {}", time.as_secs());
-        let done = report(simulate(system, "HOT", &options)?)?;
+        let options = format!("--take-turns --duration {}", time.as_secs());
+        let done = report(simulate(system, "HOT", CLIENTS as u64, &options)?)?;
         ensure!(in_use(system, "HOT")? <= HOT_SEATS as f64, "more seats are held than there are");
         let (granted, seconds) = (number(&done, "requests")?, number(&done, "seconds")?);
         taken.0.push(granted / 2.0 / seconds);
@@ -92,12 +94,12 @@ fn contention(system: &System, runs: usize, time: Duration) -> Result<[Runs; 2]>
 /// Renews this many seats, each at this interval in seconds. The tag says which connections they use.
 fn renewals(system: &System, (tag, seats, every): (&str, u64, u64), runs: usize, time: Duration) -> Result<Vec<Row>> {
     let (connections, duration) = (if tag == "NEW" { "--reconnect" } else { "" }, time.as_secs() * (runs as u64 + 1));
-    let mut load = simulate(
-        system,
-        tag,
-        &format!("--instances {seats} --renew-every {every} --duration {duration} {connections}"),
-    )?;
-    let (node, mut none_yet) = (system.pid(&system.active()?)?, Instant::now());
+    let node = [system.pid(&system.active()?)?];
+    let idle = usage::watch(&node, time)?.cores;
+    // All holders connect at once, so the last handshakes take seconds.
+    let options = format!("--renew-every {every} --duration {duration} --request-timeout 30000 {connections}");
+    let mut load = simulate(system, tag, seats, &options)?;
+    let mut none_yet = Instant::now();
     while let held = in_use(system, tag)?
         && held < seats as f64
         && load.try_wait()?.is_none()
@@ -107,9 +109,7 @@ fn renewals(system: &System, (tag, seats, every): (&str, u64, u64), runs: usize,
     }
     let (taken, mut shares) = (seats as f64 / none_yet.elapsed().as_secs_f64(), Vec::new());
     for _ in 0..runs {
-        let before = processor_seconds(node)?;
-        std::thread::sleep(time);
-        shares.push((processor_seconds(node)? - before) / time.as_secs_f64() * 100.0);
+        shares.push((usage::watch(&node, time)?.cores - idle) * 100.0);
     }
     let done = report(load)?;
     let rate = number(&done, "requestsPerSecond")?;
@@ -118,7 +118,7 @@ fn renewals(system: &System, (tag, seats, every): (&str, u64, u64), runs: usize,
         row(&format!("  renewed, with the errors {}", done["errors"]), "/s", vec![rate]),
         row("  p99", "ms", vec![number(&done, "p99Ms")?]),
         row(
-            "  processor time of the active node for each",
+            "  CPU time of the active node for each, without its idle cost",
             "µs",
             shares.iter().map(|share| share * 1e4 / rate).collect(),
         ),

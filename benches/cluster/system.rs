@@ -1,6 +1,7 @@
 //! The whole system as processes. Measures what products see at the virtual address, in normal operation
 //! and while nodes are killed.
 
+use super::generator::Generator;
 use super::report::{Row, Runs};
 use super::usage;
 use anyhow::{Context, Result, bail, ensure};
@@ -133,7 +134,7 @@ impl System {
     }
 
     /// Kills a node and its supervisor, as if its host were lost. No process informs the others.
-    fn kill(&mut self, name: &str) -> Result<()> {
+    pub fn kill(&mut self, name: &str) -> Result<()> {
         let at = self.processes.iter().position(|(n, _)| n == name).context("it does not run")?;
         let (_, mut child) = self.processes.swap_remove(at);
         let node = node_process(child.id());
@@ -193,43 +194,44 @@ impl System {
         self.simulate_with(&self.token, &["BASE=1".to_owned()], args)
     }
 
-    /// The report of a load in which each client is one product with its own connection. Every load uses the same
-    /// products, so that the data does not grow.
-    pub fn authorize(&self, clients: usize, options: &str) -> Result<Value> {
-        let args = format!("--instances {clients} --connections {clients} --serial-prefix A- {options}");
-        let result = report(self.simulate(&Vec::from_iter(args.split_whitespace()))?)?;
-        // A node defers registrations beyond 64 at once, which happens before the measurement.
-        let is_expected = |error: &String| clients > 64 && error == "too-many-requests";
-        if result["errors"].as_object().is_some_and(|errors| !errors.keys().all(is_expected)) {
-            eprintln!("warning: failed attempts with {args}: {}", result["errors"]);
+    /// The load generator, set up for the virtual IP.
+    pub fn generator(&self) -> Generator {
+        Generator {
+            program: self.load.clone(),
+            url: self.product_url(),
+            ca: self.demo().join("ca.pem"),
+            root: self.demo().join("central/vendor-root.pem"),
+            token: self.token.clone(),
         }
-        Ok(result)
     }
 
     /// Load of products that register with `token` and use `licenses` (`TAG=COUNT`).
     pub fn simulate_with(&self, token: &str, licenses: &[String], args: &[&str]) -> Result<Child> {
-        let child = Command::new(&self.load)
-            .args(["agent", "simulate", "-o", "json", "--url", &self.product_url(), "--token", token])
-            .args(licenses.iter().flat_map(|license| ["--license", license]))
-            .arg("--ca")
-            .arg(self.demo().join("ca.pem"))
-            .arg("--root")
-            .arg(self.demo().join("central/vendor-root.pem"))
-            .args(args)
-            .stdout(Stdio::piped())
-            .stderr(Stdio::piped())
-            .spawn()?;
-        Ok(child)
+        Generator { token: token.to_owned(), ..self.generator() }.start(licenses, args)
+    }
+
+    pub fn product_port(&self) -> u16 {
+        self.base + 1
+    }
+
+    pub fn raft_port(&self) -> u16 {
+        self.base + 2
     }
 
     pub fn product_url(&self) -> String {
-        format!("https://{VIP}:{}/SmartTransport", self.base + 1)
+        format!("https://{VIP}:{}/SmartTransport", self.product_port())
+    }
+
+    /// The product port of a node, at its own address.
+    pub fn node_url(&self, name: &str) -> Result<String> {
+        let node = NODES.iter().find(|(known, _)| *known == name).context("no such node")?;
+        Ok(format!("https://{}:{}/SmartTransport", node.1, self.product_port()))
     }
 
     /// The product port of the data node that is not `active`, at its own address.
     pub fn standby_url(&self, active: &str) -> Result<String> {
         let other = NODES.iter().take(2).find(|(name, _)| *name != active).context("no standby")?;
-        Ok(format!("https://{}:{}/SmartTransport", other.1, self.base + 1))
+        self.node_url(other.0)
     }
 
     pub fn pages_url(&self) -> String {

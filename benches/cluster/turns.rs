@@ -67,7 +67,8 @@ pub fn ratio(dividend: &Runs, divisor: &Runs) -> String {
     let count = logs.len() as f64;
     let mean = logs.iter().sum::<f64>() / count;
     if !mean.is_finite() {
-        return "none, because a value is 0".to_owned();
+        // A value of zero or less has no logarithm.
+        return number(if divisor.median() > 0.0 { dividend.median() / divisor.median() } else { f64::NAN });
     }
     if logs.len() < 2 {
         return number(mean.exp());

@@ -5,7 +5,7 @@ use std::fmt::{self, Write};
 
 const PANELS: [&str; 2] = ["Median latency (p50)", "Tail latency (p99)"];
 /// The color and dash pattern of each series. They differ without color vision too.
-const STYLES: [(&str, &str); 3] = [("#0072b2", "none"), ("#c25400", "7 4"), ("#007a5a", "2 3")];
+const STYLES: [(&str, &str); 4] = [("#0072b2", "none"), ("#c25400", "7 4"), ("#007a5a", "2 3"), ("#6e7781", "9 3 2 3")];
 /// The size of a panel's plot area.
 const WIDTH: f64 = 350.0;
 const HEIGHT: f64 = 280.0;
@@ -76,7 +76,7 @@ impl Axes {
 }
 
 /// A series without points is omitted.
-pub fn draw(series: &[Series; 3]) -> Result<String, fmt::Error> {
+pub fn draw(series: &[Series; 4]) -> Result<String, fmt::Error> {
     let axes = Axes::around(series);
     let styled: Vec<_> = series.iter().zip(STYLES).filter(|(series, _)| !series.points.is_empty()).collect();
     let mut svg = String::from(
@@ -85,7 +85,7 @@ pub fn draw(series: &[Series; 3]) -> Result<String, fmt::Error> {
          <title>Latency against throughput</title>\n<rect width='900' height='440' fill='#fff'/>\n",
     );
     for (index, (series, style)) in styled.iter().enumerate() {
-        let x = 75.0 + 260.0 * index as f64;
+        let x = 75.0 + 200.0 * index as f64;
         line(&mut svg, &[(x, 24.0), (x + 34.0, 24.0)], *style)?;
         writeln!(svg, "<text x='{}' y='28' font-size='13'>{}</text>", x + 44.0, series.name)?;
     }

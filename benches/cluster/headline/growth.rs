@@ -1,11 +1,11 @@
-//! Memory, disk space, restart time and latency while one installation grows to its full size.
+//! Memory, disk space, restart time and throughput while one installation grows to its full size.
 
 use super::{Run, warm_up};
 use crate::report::{Runs, number, quantity, table};
 use crate::sample::Sample;
 use crate::sites::{self, Sites};
 use crate::system::{self, BASE, System};
-use crate::turns::{self, Figure, Paired};
+use crate::turns::{self, Figure};
 use crate::usage;
 use anyhow::Result;
 
@@ -32,7 +32,7 @@ pub fn measure(run: &Run, reference: &mut System) -> Result<(String, Installatio
     let rounds = run.rounds(3);
     let mut header = vec!["product instances".to_owned()];
     let mut columns = Vec::new();
-    for size in [10, 3, 1].map(|divisor| sites.capacity() / divisor) {
+    for size in [3, 1].map(|divisor| sites.capacity() / divisor) {
         eprintln!("Growing to {size} instances");
         let mut column = vec![("registrations".to_owned(), quantity(sites.grow(&system, size)?, "/s"))];
         column.extend(reference.running(|reference| authorizations(run, rounds, &system, reference))?);
@@ -45,56 +45,41 @@ pub fn measure(run: &Run, reference: &mut System) -> Result<(String, Installatio
         let values = columns.iter().map(|column| &column[row].1);
         [what].into_iter().chain(values).cloned().collect()
     });
-    let section = format!(
-        "### Growth\n\n\
-         One cluster with {} accounts grows through these sizes. Authorizations come from 64 clients in the largest \
-         account,\nin turns with a nearly empty cluster. Rounds: {rounds}.\n\n{}",
-        sites.tokens.len(),
-        table(&header, rows)
-    );
+    let section = format!("### Growth\n\nRounds: {rounds}.\n\n{}", table(&header, rows));
     Ok((section, Installation { system, sites }))
 }
 
 /// The sizes are measured minutes apart. The ratio to a nearly empty cluster removes the drift of the machine.
 fn authorizations(run: &Run, rounds: usize, system: &System, reference: &System) -> Result<Column> {
-    warm_up(reference)?;
+    let reference = reference.generator();
+    warm_up(&reference)?;
     let grown = || system::report(sites::load(system, run.time().as_secs(), "G-")?);
     let empty = || reference.authorize(64, &run.load_options());
     let mut loads: [&dyn Fn() -> Result<serde_json::Value>; 2] = [&grown, &empty];
     let rows = turns::measure(&mut loads, rounds, |load, _| {
-        let sample = Sample::from_report(&load()?)?;
-        Ok(vec![Figure::new("rate", "/s", sample.per_second), Figure::new("p99", "ms", sample.p99_ms)])
+        Ok(vec![Figure::new("authorization rate, relative to empty", "", Sample::from_report(&load()?)?.per_second)])
     })?;
-    let mut column = Column::new();
-    for Paired { what, unit, sides } in rows {
-        column.push((format!("{what} of authorizations"), sides[0].summary(unit)));
-        column.push((format!("{what} / {what} of a nearly empty cluster"), turns::ratio(&sides[0], &sides[1])));
-    }
-    Ok(column)
+    Ok(rows.into_iter().map(|row| (row.what, turns::ratio(&row.sides[0], &row.sides[1]))).collect())
 }
 
 fn footprint(system: &System) -> Result<Column> {
-    let roles = system.roles()?;
-    let mut column = Column::new();
-    for (role, name) in roles {
-        column.push((format!("memory (RSS) of the {role}"), quantity(system.rss(name)?, "MB")));
+    let mut memory = Runs::default();
+    let mut disk = Runs::default();
+    for (name, _) in system::NODES {
+        memory.0.push(system.rss(name)?);
+        disk.0.push(usage::disk(&system.demo().join(name))?);
     }
-    for (role, name) in roles {
-        column.push((format!("disk space of the {role}"), quantity(usage::disk(&system.demo().join(name))?, "MB")));
-    }
-    Ok(column)
+    Ok(vec![
+        ("largest node's memory".to_owned(), quantity(memory.max(), "MB")),
+        ("largest node's disk space".to_owned(), quantity(disk.max(), "MB")),
+    ])
 }
 
 fn restarts(system: &mut System, rounds: usize) -> Result<Column> {
     let mut seconds = Runs::default();
-    let mut memory = Runs::default();
     for _ in 0..rounds {
         seconds.0.push(system.restart()?.as_secs_f64());
         system.normal()?;
-        memory.0.push(system.rss(&system.active()?)?);
     }
-    Ok(vec![
-        ("restart of all nodes after `kill -9`".to_owned(), seconds.summary("s")),
-        ("memory of the active node after a restart".to_owned(), memory.summary("MB")),
-    ])
+    Ok(vec![("restart of all nodes".to_owned(), seconds.summary("s"))])
 }

@@ -27,7 +27,7 @@ pub fn measure(run: &Run, rounds: usize) -> Result<String> {
             Side::Licraft(cluster) => licraft_trial(cluster, &run.args.program, round)?,
             Side::Etcd => etcd_trial()?,
         };
-        Ok(vec![Figure::new("the leader's host loses its links", "ms", gap_ms)])
+        Ok(vec![Figure::new("host failure", "ms", gap_ms)])
     })?;
     Ok(sides::tabulate(all.iter().map(|(name, _)| *name), &rows))
 }

@@ -2,7 +2,7 @@
 
 use super::Run;
 use super::growth::Installation;
-use crate::report::{Runs, number, quantity, table};
+use crate::report::{Runs, number, quantity};
 use crate::rest::{LISTS, Rest};
 use crate::system::System;
 use crate::{sites, turns};
@@ -36,21 +36,16 @@ pub fn measure(run: &Run, grown: Option<Installation>) -> Result<String> {
         }
     }
 
-    let rows = LISTS.iter().zip(idle.iter().zip(&loaded)).map(|((what, _), (idle, loaded))| {
-        let latencies = [idle.median(), loaded.median(), idle.quantile(0.99), loaded.quantile(0.99)];
-        let mut cells = vec![what.to_string()];
-        cells.extend(latencies.map(|ms| quantity(ms, "ms")));
-        cells.push(number(loaded.quantile(0.99) / idle.quantile(0.99)));
-        cells
-    });
+    let worst = |lists: &[Runs]| quantity(Runs(lists.iter().map(|list| list.quantile(0.99)).collect()).max(), "ms");
     Ok(format!(
         "### Lists and reports\n\n\
-         The cluster has {} product instances. Each row has {} requests when idle, and as many while 64 clients \
-         send\nauthorizations at {}. Rounds: {rounds}.\n\n{}",
+         With {} product instances, the worst p99 among {} groups of lists is {} when idle, and {} during\n\
+         authorizations at {}.\n",
         number(sites.capacity() as f64),
-        rounds * requests,
-        rates.summary("/s"),
-        table(&["", "p50, idle", "p50, loaded", "p99, idle", "p99, loaded", "p99, loaded / idle"], rows)
+        LISTS.len(),
+        worst(&idle),
+        worst(&loaded),
+        quantity(rates.median(), "/s"),
     ))
 }
 

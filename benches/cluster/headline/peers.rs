@@ -1,145 +1,140 @@
-//! Rate and latency of the whole signed HTTPS request, beside PostgreSQL and etcd. Only one system runs at a time.
+//! Rate and latency of the whole signed HTTPS request, beside signed PostgreSQL. Bare PostgreSQL and etcd are
+//! references. Only one system runs at a time.
 
 use super::chart::{self, Point, Series};
-use super::{CHART, Run, warm_up};
-use crate::etcd::{self, Work};
+use super::{CHART, LOADS, Load, Run, sides, warm_up};
+use crate::etcd;
+use crate::generator::Generator;
 use crate::postgres::{self, POOLS, Pair};
 use crate::report::{Runs, quantity, table};
 use crate::sample::Sample;
 use crate::system::System;
-use crate::{turns, usage};
+use crate::turns::{self, Figure};
 use anyhow::Result;
+use std::collections::BTreeMap;
+use std::path::Path;
 use std::time::Duration;
 
-const CLIENTS: [usize; 5] = [1, 4, 16, 64, 256];
-const LICRAFT: &str = "licraft, signed HTTPS";
-const POSTGRES: &str = "PostgreSQL, 1,000 pools";
-const ETCD: &str = "etcd, plain puts";
+/// The points of the chart.
+const CLIENTS: [usize; 3] = [1, 8, 64];
+const ROUNDS: usize = 8;
+/// The references and the chart's middle point have no ratio, so they are measured only in every fourth round.
+const REFERENCES_EVERY: usize = 4;
+const LICRAFT: &str = "licraft";
+const SIGNED: &str = "signed PostgreSQL";
+const BARE: &str = "bare PostgreSQL";
+const ONE_POOL: &str = "bare PostgreSQL, one pool";
+const ETCD: &str = "bare etcd";
 
 enum Side<'a> {
     Licraft(&'a mut System),
-    Postgres(Pair),
-    Etcd,
+    Signed(&'a Pair, &'a Path),
 }
 
-/// All rounds of one workload with one number of clients.
+/// All samples with kept connections, by system and number of clients.
 #[derive(Default)]
-struct Case {
-    name: &'static str,
-    clients: usize,
-    rate: Runs,
-    p50: Runs,
-    p99: Runs,
-    /// The load generator's CPU time for one request, in µs.
-    client_cost: Runs,
-}
-
-#[derive(Default)]
-struct Cases(Vec<Case>);
+struct Samples(BTreeMap<(&'static str, usize), Vec<Sample>>);
 
 pub fn measure(run: &Run, system: &mut System) -> Result<String> {
-    let mut sides = vec![Side::Licraft(system)];
-    if postgres::version().is_some() {
-        let pair = Pair::start()?;
+    let pair = postgres::version().map(|_| Pair::start()).transpose()?;
+    let mut sides = vec![(LICRAFT, Side::Licraft(system))];
+    if let Some(pair) = &pair {
         pair.stop("fast");
-        sides.push(Side::Postgres(pair));
+        sides.extend(run.args.signed_postgres.as_deref().map(|service| (SIGNED, Side::Signed(pair, service))));
     }
-    if etcd::version().is_some() {
-        sides.push(Side::Etcd);
-    }
-    let rounds = run.rounds(3);
-    let mut cases = Cases::default();
-    for (_, side) in turns::order(sides.len(), rounds) {
-        match &mut sides[side] {
-            Side::Licraft(system) => system.running(|system| licraft_turn(run, system, &mut cases))?,
-            Side::Postgres(pair) => pair.running(|pair| postgres_turn(run, pair, &mut cases))?,
-            Side::Etcd => etcd_turn(run, &mut cases)?,
+    let rounds = run.rounds(ROUNDS);
+    let mut samples = Samples::default();
+    let rows = turns::measure(&mut sides, rounds, |(name, side), round| {
+        let has_references = round % REFERENCES_EVERY == 0;
+        if has_references && *name == LICRAFT {
+            references(run, pair.as_ref(), &mut samples)?;
         }
-    }
-    cases.0.sort_by_key(|case| case.clients);
-    let series = [LICRAFT, POSTGRES, ETCD].map(|name| cases.series(name));
+        let mut turn = |generator: &Generator| signed_turn(run, name, generator, has_references, &mut samples);
+        match side {
+            Side::Licraft(system) => system.running(|system| turn(&system.generator())),
+            Side::Signed(pair, service) => pair.running(|pair| pair.signed(service, &run.args.program, turn)),
+        }
+    })?;
+    let series = [LICRAFT, SIGNED, BARE, ETCD].map(|name| samples.series(name));
     std::fs::write(run.args.out.join(CHART), chart::draw(&series)?)?;
     Ok(format!(
-        "### Throughput and latency\n\n![Latency against throughput, as in the table below]({CHART})\n\n\
-         Each client sends its next request as soon as it has a response. Client CPU is the load generator's CPU \
-         time, with its\nsetup, per request. Rounds: {rounds}.\n\n{}",
-        cases.table()
+        "### Throughput and latency\n\n![Latency against throughput]({CHART})\n\nRounds: {rounds}.\n\n{}\n\
+         The references have no TLS or signatures. Rounds: {}.\n\n{}",
+        sides::tabulate(sides.iter().map(|(name, _)| *name), &rows),
+        rounds.div_ceil(REFERENCES_EVERY),
+        samples.reference_table()
     ))
 }
 
-fn licraft_turn(run: &Run, system: &System, cases: &mut Cases) -> Result<()> {
-    let load = |clients, options: &str| Sample::from_report(&system.authorize(clients, options)?);
-    warm_up(system)?;
-    cases.measure(LICRAFT, &CLIENTS, |clients| load(clients, &run.load_options()))?;
-    let verify_all = format!("--verify 1 --duration {}", run.time().as_secs());
-    cases.measure("licraft, every response verified", &[64], |clients| load(clients, &verify_all))
-}
-
-fn postgres_turn(run: &Run, pair: &Pair, cases: &mut Cases) -> Result<()> {
-    let load = |sql: String| move |clients| pair.load(&sql, clients, run.time());
-    // A warm-up.
-    pair.load(&postgres::checkout(POOLS), 4, Duration::from_secs(1))?;
-    cases.measure(POSTGRES, &CLIENTS, load(postgres::checkout(POOLS)))?;
-    cases.measure("PostgreSQL, 1,000 pools, five round trips", &[1, 64], load(postgres::checkout_in_steps(POOLS)))?;
-    cases.measure("PostgreSQL, one pool", &[64], load(postgres::checkout(1)))
-}
-
-fn etcd_turn(run: &Run, cases: &mut Cases) -> Result<()> {
-    let cluster = run.runtime.block_on(etcd::Cluster::start(&[]))?;
-    let load = |work, clients, time| run.runtime.block_on(cluster.load(work, clients, time));
-    // A warm-up.
-    load(Work::Put, 64, Duration::from_millis(500))?;
-    cases.measure(ETCD, &CLIENTS, |clients| load(Work::Put, clients, run.time()))?;
-    cases.measure("etcd, compare-and-swap on one pool", &[64], |clients| load(Work::Checkout, clients, run.time()))
-}
-
-impl Cases {
-    /// Adds one round of a workload, for each number of clients.
-    fn measure(&mut self, name: &'static str, levels: &[usize], load: impl Fn(usize) -> Result<Sample>) -> Result<()> {
-        for &clients in levels {
-            let before = usage::own_seconds()?;
-            let sample = load(clients)?;
-            let client_seconds = usage::own_seconds()? - before;
-            let index = self.position(name, clients).unwrap_or_else(|| {
-                self.0.push(Case { name, clients, ..Case::default() });
-                self.0.len() - 1
-            });
-            let case = &mut self.0[index];
-            case.rate.0.push(sample.per_second);
-            case.p50.0.push(sample.p50_ms);
-            case.p99.0.push(sample.p99_ms);
-            case.client_cost.0.push(client_seconds / sample.requests * 1e6);
+fn signed_turn(
+    run: &Run,
+    system: &'static str,
+    generator: &Generator,
+    has_middle_point: bool,
+    samples: &mut Samples,
+) -> Result<Vec<Figure>> {
+    let load = |clients, options: &str| {
+        Sample::from_report(&generator.authorize(clients, &format!("{} {options}", run.load_options()))?)
+    };
+    warm_up(generator)?;
+    let mut figures = Vec::new();
+    for Load { name, clients, options } in LOADS {
+        let sample = load(clients, options)?;
+        figures.push(Figure::new(name, "/s", sample.per_second));
+        if options.is_empty() {
+            figures.push(Figure::new(format!("{name}: p99"), "ms", sample.p99_ms));
+            samples.add(system, clients, sample);
         }
-        Ok(())
+    }
+    if has_middle_point {
+        samples.add(system, CLIENTS[1], load(CLIENTS[1], "")?);
+    }
+    Ok(figures)
+}
+
+fn references(run: &Run, pair: Option<&Pair>, samples: &mut Samples) -> Result<()> {
+    if let Some(pair) = pair {
+        pair.running(|pair| {
+            // The largest load comes first, because it includes a warm-up.
+            for clients in CLIENTS.into_iter().rev() {
+                samples.add(BARE, clients, pair.load(&postgres::checkout(POOLS), clients, run.time())?);
+            }
+            samples.add(ONE_POOL, 64, pair.load(&postgres::checkout(1), 64, run.time())?);
+            Ok(())
+        })?;
+    }
+    if etcd::version().is_some() {
+        let cluster = run.runtime.block_on(etcd::Cluster::start(&[]))?;
+        // A warm-up.
+        run.runtime.block_on(cluster.load(64, Duration::from_millis(500)))?;
+        for clients in CLIENTS {
+            samples.add(ETCD, clients, run.runtime.block_on(cluster.load(clients, run.time()))?);
+        }
+    }
+    Ok(())
+}
+
+impl Samples {
+    fn add(&mut self, system: &'static str, clients: usize, sample: Sample) {
+        self.0.entry((system, clients)).or_default().push(sample);
     }
 
-    fn position(&self, name: &str, clients: usize) -> Option<usize> {
-        self.0.iter().position(|case| case.name == name && case.clients == clients)
+    fn point(&self, system: &'static str, clients: usize) -> Option<Point> {
+        let samples = self.0.get(&(system, clients))?;
+        let median = |value: fn(&Sample) -> f64| Runs(samples.iter().map(value).collect()).median();
+        let latencies = [median(|sample| sample.p50_ms), median(|sample| sample.p99_ms)];
+        Some(Point { clients, rate: median(|sample| sample.per_second), latencies })
     }
 
     fn series(&self, name: &'static str) -> Series {
-        let point = |case: &Case| Point {
-            clients: case.clients,
-            rate: case.rate.median(),
-            latencies: [case.p50.median(), case.p99.median()],
-        };
-        Series { name, points: self.0.iter().filter(|case| case.name == name).map(point).collect() }
+        Series { name, points: CLIENTS.into_iter().filter_map(|clients| self.point(name, clients)).collect() }
     }
 
-    fn table(&self) -> String {
-        let cells = |case: &Case| {
-            let ours = self.position(LICRAFT, case.clients).filter(|_| case.name != LICRAFT);
-            vec![
-                case.clients.to_string(),
-                case.name.to_owned(),
-                case.rate.summary("/s"),
-                quantity(case.p50.median(), "ms"),
-                quantity(case.p99.median(), "ms"),
-                quantity(case.client_cost.median(), "µs"),
-                ours.map(|ours| turns::ratio(&self.0[ours].rate, &case.rate)).unwrap_or_default(),
-            ]
-        };
-        let header = ["clients", "system", "rate", "p50", "p99", "client CPU", "licraft's rate / this rate"];
-        table(&header, self.0.iter().map(cells))
+    fn reference_table(&self) -> String {
+        let rows = [BARE, ONE_POOL, ETCD].into_iter().filter_map(|system| {
+            let rate = |clients| self.point(system, clients).map(|point| quantity(point.rate, "/s"));
+            Some(vec![system.to_owned(), rate(1).unwrap_or_default(), rate(64)?])
+        });
+        table(&["reference", "1 client", "64 clients"], rows)
     }
 }

@@ -34,10 +34,10 @@ pub fn compare(
     Ok(tabulate(sides.iter().map(|(name, _)| *name), &rows))
 }
 
-/// The first of the `sides` is licraft.
+/// The first of the `sides` is licraft. A ratio is licraft's figure divided by that of the other side.
 pub fn tabulate<'a>(sides: impl Iterator<Item = &'a str>, rows: &[Paired]) -> String {
     let mut header = vec![String::new(), "licraft".to_owned()];
-    header.extend(sides.skip(1).flat_map(|name| [name.to_owned(), format!("licraft / {name}")]));
+    header.extend(sides.skip(1).flat_map(|name| [name.to_owned(), "ratio".to_owned()]));
     table(&header, rows.iter().map(cells))
 }
 
