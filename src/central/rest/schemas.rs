@@ -73,6 +73,10 @@ fn allow_null_if_optional(schema: &mut Value) {
 fn simplify(schema: &mut Schema) {
     let Some(fields) = schema.as_object_mut() else { return };
     fields.remove("default");
+    // A comment that links to a Rust item means nothing to a user of the API.
+    if fields.get("description").and_then(Value::as_str).is_some_and(|text| text.contains("[`")) {
+        fields.remove("description");
+    }
     if let Some(Value::String(text)) = fields.get_mut("description") {
         *text = text.replace("`None`", "Null");
     }
