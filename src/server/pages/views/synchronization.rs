@@ -14,8 +14,8 @@ use http::StatusCode;
 use license::{AccountId, Action, Place, Schedule, State};
 use net::{AdminError, Kind};
 use proto::admin::{
-    AccountRef, EntitlementChange, ImportResponseRequest, ListSynchronizationsRequest, ScheduleRequest, SyncEvery,
-    Synchronization,
+    AccountRef, EntitlementChange, ImportResponseRequest, LaterChange, ListSynchronizationsRequest, ScheduleRequest,
+    SyncEvery, Synchronization,
 };
 use proto::calls::Sync;
 use std::sync::Arc;
@@ -201,6 +201,7 @@ struct ImportPage {
     shell: Shell,
     account: String,
     changes: Vec<EntitlementChange>,
+    later_changes: Vec<LaterChange>,
     /// The response in base64. It is imported only after the confirmation.
     document: String,
 }
@@ -217,7 +218,16 @@ async fn import(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>, upl
         Ok((document, reply)) => {
             let shell = frame(&app.state(), &viewer, HREF, "Response from central");
             let document = STANDARD.encode(document);
-            Ok(page(StatusCode::OK, &ImportPage { shell, account: reply.account, changes: reply.changes, document }))
+            Ok(page(
+                StatusCode::OK,
+                &ImportPage {
+                    shell,
+                    account: reply.account,
+                    changes: reply.changes,
+                    later_changes: reply.later_changes,
+                    document,
+                },
+            ))
         }
         Err(error) => page_of(&app, &viewer, Some(error)).await,
     }
