@@ -12,8 +12,8 @@ use std::time::{Duration, Instant};
 
 const PORTS: [u16; 2] = [25432, 25433];
 pub const POOLS: u32 = 1000;
-/// The size of the signing service's connection pool.
-const SERVICE_CONNECTIONS: usize = 16;
+/// The size of the signing service's connection pool. A smaller pool is no faster, and below 16 it is clearly slower.
+const SERVICE_CONNECTIONS: usize = 64;
 
 /// The folder of the server's programs on Debian, if they are installed.
 fn installed() -> Option<PathBuf> {

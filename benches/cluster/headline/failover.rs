@@ -9,7 +9,7 @@ const CAUSES: [(&str, Cause); 2] = [("process crash", Cause::Crash), ("`ha switc
 
 pub fn measure(run: &Run, clusters: &mut Clusters) -> Result<String> {
     // The time of an election is random, so it needs more rounds.
-    let host_rounds = run.rounds(8);
+    let host_rounds = run.rounds(6);
     let host_failure = host_failure::measure(run, host_rounds)?;
     let rounds = run.rounds(3);
     let trials = |system: &mut System| {

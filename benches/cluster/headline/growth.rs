@@ -29,7 +29,7 @@ type Column = Vec<(String, String)>;
 /// Returns the section, and the installation at its full size.
 pub fn measure(run: &Run, reference: &mut System) -> Result<(String, Installation)> {
     let Installation { mut system, mut sites } = Installation::empty(run)?;
-    let rounds = run.rounds(3);
+    let rounds = run.rounds(2);
     let mut header = vec!["product instances".to_owned()];
     let mut columns = Vec::new();
     for size in [3, 1].map(|divisor| sites.capacity() / divisor) {
