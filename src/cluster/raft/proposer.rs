@@ -207,7 +207,11 @@ impl Proposer {
         if self.queue.lock().callers <= 1 {
             return;
         }
-        tokio::task::yield_now().await;
+        // A yield ends at its next poll, which a connection may make at once. In a task of its own, it lasts until the
+        // other tasks have run. That task fails only when the runtime ends.
+        if tokio::spawn(tokio::task::yield_now()).await.is_err() {
+            return;
+        }
         let enough = self.enough.notified();
         let previous = {
             let queue = self.queue.lock();
