@@ -5,7 +5,7 @@ use rustix::process::{Resource, getrlimit};
 use std::sync::LazyLock;
 
 /// The memory of a node without data, of a product instance, and of an idle connection with its socket in the kernel.
-/// `docs/performance.md` has the measurements.
+/// `docs/performance.md` and `benches/README.md` have the measurements.
 const NODE_BYTES: u64 = 160 << 20;
 const INSTANCE_BYTES: u64 = 1 << 10;
 const CONNECTION_BYTES: u64 = 15 << 10;
