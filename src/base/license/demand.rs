@@ -61,6 +61,18 @@ impl UnmetDemand {
         &self.key.1
     }
 
+    /// Whether an allocation rule has caused the denial. An overage limit has not: it only reveals a shortage.
+    const fn is_intended(&self) -> bool {
+        match self.reason {
+            // A transfer of the product clears `rule`.
+            Denial::ByRule | Denial::BorrowingByRule | Denial::UserCapped { .. } => true,
+            Denial::UserMissing | Denial::Unavailable { cause: Cause::Reserved | Cause::NeverEnough, .. } => {
+                self.rule.is_some()
+            }
+            _ => false,
+        }
+    }
+
     pub(super) fn full_key(&self) -> DemandKey {
         (self.va, self.key.clone())
     }
@@ -121,7 +133,14 @@ impl State {
         self.unmet_demands.values().map(|demand| &**demand)
     }
 
-    /// Those of one product instance, with the lockouts of all jobs that have its user and name.
+    /// Whether a pool has unmet demand that no allocation rule has caused.
+    #[must_use]
+    pub fn has_unintended_denials(&self, pool: &Pool) -> bool {
+        pool.unmet > 0
+            && self.unmet_demands(pool.va).any(|demand| demand.license == Some(pool.license) && !demand.is_intended())
+    }
+
+    /// The demands of one product instance, with the lockouts of all jobs that have its user and name.
     pub fn unmet_demands_of(&self, instance: &Instance) -> impl Iterator<Item = &UnmetDemand> {
         let first = (!self.unmet_demands.is_empty()).then(|| (instance.va, (instance.requester(), String::new())));
         let open = self.open_denials(instance.id);

@@ -156,7 +156,7 @@ impl State {
         if pool.is_some_and(|pool| pool.in_use > 0) {
             return false;
         }
-        if pool.is_some_and(|pool| pool.unmet > 0) {
+        if pool.is_some_and(|pool| self.has_unintended_denials(pool)) {
             return true;
         }
         let last_entry = self.demand_log(va, license.id).next_back();

@@ -51,7 +51,9 @@ type Quick = (&'static str, &'static str, fn(&Pool, &State) -> bool);
 
 const QUICK: [Quick; 4] = [
     ("", "All", |_, _| true),
-    ("short", "Insufficient", |pool, _| pool.balance() < 0 || pool.unmet > 0),
+    ("short", "Insufficient", |pool, state| {
+        pool.balance() < 0 || pool.unmet_by_shortage > 0 || state.has_unintended_denials(pool)
+    }),
     ("expiring", "Expiring", |pool, state| {
         pool.expiring(state.settings().licenses_expiring_days * license::Millis::DAY).is_some()
     }),

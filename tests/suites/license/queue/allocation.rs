@@ -31,6 +31,16 @@ fn id(target: &RuleTarget) -> GroupId {
 }
 
 #[test]
+fn a_denial_by_a_rule_does_not_block_the_license() {
+    for (kind, user, count) in [(Deny, "eve", 0), (Allow, "ann", 0), (Cap, "eve", 0), (Reserve, "ann", 4)] {
+        let mut farm = Farm::with([4, 1, 1], OverUse::Refuse);
+        farm.allocate(0, kind, &RuleTarget::User(user.into()), Some(count));
+        assert_eq!(farm.ask_as(0, 1, "eve").0, 0);
+        assert_eq!(farm.server.state.blocked_licenses(farm.server.vas[0]).count(), 0, "{kind}");
+    }
+}
+
+#[test]
 fn deny_wins_and_a_denial_names_its_rule() {
     let mut farm = Farm::with([4, 1, 1], OverUse::Allow);
     let design = farm.group("Design", &[(User, "Ann"), (User, "bob"), (User, "Mu\u{308}ller")]);
