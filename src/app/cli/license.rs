@@ -108,7 +108,7 @@ enum Verb {
 struct Named {
     /// Name, entitlement tag or id:ID.
     license: String,
-    /// Name or id:ID of the account; only needed if there are several.
+    /// Name or id:ID of the account; only needed if several have the license.
     #[arg(long, value_name = "ACCOUNT")]
     account: Option<String>,
 }
@@ -259,6 +259,7 @@ async fn detail(license: String, scope: VirtualAccountRef, context: &Context) ->
     if virtual_account.is_empty() {
         return Ok(detail);
     }
+    let account = detail.licenses.first().map_or(account, |pool| pool.account.clone());
     // The server resolves the name or ID, and reports an unknown one.
     let request = ListLicensesRequest { account, virtual_account, ..Default::default() };
     let response = context.call(request, |c, r| async move {

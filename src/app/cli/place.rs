@@ -5,7 +5,7 @@ use proto::admin::VirtualAccountRef;
 /// An account and a virtual account.
 #[derive(clap::Args, Debug)]
 pub struct Place {
-    /// Name or id:ID of the account; only needed if there are several.
+    /// Name or id:ID of the account; only needed if several could be meant.
     #[arg(long, value_name = "ACCOUNT")]
     account: Option<String>,
     /// Name or id:ID of the virtual account.

@@ -57,6 +57,38 @@ impl<'a> View<'a> {
         found.filter(seen).ok_or_else(|| missing("account", name, "account list").at("account"))
     }
 
+    /// The account `name`. With an empty name, the only account that has `license`.
+    pub(crate) fn account_with(&self, name: &str, license: &str) -> Result<&'a Account, AdminError> {
+        if !name.is_empty() || matches!(license, "" | "*") {
+            return self.account(name);
+        }
+        let mut accounts: Vec<_> = self.state.accounts().filter(|account| self.sees_account(account)).collect();
+        if accounts.len() < 2 {
+            return self.account(name);
+        }
+        // An account in which the name is ambiguous has the license too.
+        accounts.retain(|account| !self.license(account, license).is_err_and(|error| error.kind == Kind::NotFound));
+        match accounts[..] {
+            [only] => Ok(only),
+            [] => Err(missing("license", license, "license list").at("license")),
+            _ => Err(AdminError::new(Kind::Invalid, format!("several accounts have the license `{license}`"))
+                .hint("choose one with --account; ")
+                .command("license list")
+                .then(" shows them")),
+        }
+    }
+
+    /// The license `name`, if the caller may manage the licenses of its account.
+    pub(crate) fn managed_license(
+        &self,
+        account: &str,
+        name: &str,
+    ) -> Result<(&'a Account, &'a License, Permit), AdminError> {
+        let account = self.account_with(account, name)?;
+        let permit = self.permit(Action::ManageLicenses, Place::Account(account.id))?;
+        Ok((account, self.license(account, name)?, permit))
+    }
+
     /// The account `name`, if the caller may do `action` there.
     pub fn account_for(&self, action: Action, name: &str) -> Result<(&'a Account, Permit), AdminError> {
         let account = self.account(name)?;

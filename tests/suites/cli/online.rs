@@ -487,6 +487,21 @@ fn a_lost_reply_creates_no_second_token_and_fails_no_deletion() {
 }
 
 #[test]
+fn a_license_that_only_one_account_has_needs_no_account() {
+    let node = Node::with_account();
+    let run = |line: &str| node.run(&Vec::from_iter(line.split(' ')));
+    run("account request SECOND --smart-account S --virtual-account W").success();
+    for command in ["license show", "license usage", "seat explain", "seat list --license"] {
+        run(&format!("{command} ENH --virtual-account Default")).success();
+    }
+    run("license tag ENH --add voice").success();
+    run("seat cap ENH ann 1").success();
+    assert!(stderr(&run("license show NONE").code(1)).contains("there is no license `NONE`"));
+    run("account approve SECOND").success();
+    assert!(stderr(&run("license show ENH").code(1)).contains("several accounts have the license `ENH`"));
+}
+
+#[test]
 fn licenses_and_instances() {
     let node = Node::with_account();
     node.run(&["va", "create", "Lab"]).success();

@@ -5,7 +5,7 @@ use super::{gone, page};
 use crate::caller::Permit;
 use crate::service::{Call, Service};
 use crate::view::{View, account_name, vendor_name};
-use license::{Action, AllocationRule, Command, Inquiry, OverUse, RuleTarget as Target, State};
+use license::{AllocationRule, Command, Inquiry, OverUse, RuleTarget as Target, State};
 use net::{AdminError, Kind};
 use proto::admin::*;
 use std::mem::take;
@@ -58,8 +58,7 @@ impl proto::calls::Allocation for Service {
     async fn limit_overage(&self, request: Request<LimitOverageRequest>) -> Result<(), AdminError> {
         let (call, request) = Call::split(request)?;
         let command = |view: View<'_>| {
-            let (account, permit) = view.account_for(Action::ManageLicenses, &request.account)?;
-            let license = view.license(account, &request.license)?;
+            let (_, license, permit) = view.managed_license(&request.account, &request.license)?;
             let limit = match input::name::look(&request.limit).as_str() {
                 "vendor" => OverUse::Allow,
                 "0" => OverUse::Refuse,
@@ -81,7 +80,7 @@ impl proto::calls::Allocation for Service {
         let (call, request) = Call::split(request)?;
         let state = self.state();
         let view = call.view(&state);
-        let account = view.account(&request.account)?;
+        let account = view.account_with(&request.account, &request.license)?;
         let token = request
             .token_id
             .map(|id| view.token(&TokenRef { id, account: format!("id:{}", account.id) }))
@@ -150,8 +149,8 @@ pub(super) fn check(view: View<'_>, request: &SetAllocationRuleRequest) -> Resul
     }
     let state = if request.remove { view.state } else { &after };
     let mut checked = rule.stored(state).and_then(|rule| message(state, rule)).ok_or_else(|| gone("rule"))?;
-    let others =
-        view.places(view.account(&request.account)?, |va| va != rule.va && state.has_license(va, rule.license));
+    let account = view.account_with(&request.account, &request.license)?;
+    let others = view.places(account, |va| va != rule.va && state.has_license(va, rule.license));
     if request.remove {
         checked.warning = None;
     } else if request.virtual_account.is_empty() && !others.is_empty() {

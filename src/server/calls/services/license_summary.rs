@@ -24,7 +24,7 @@ impl proto::calls::LicenseSummaries for Service {
 
 fn summary(view: View<'_>, request: LicenseSummaryRequest) -> Result<LicenseSummary, AdminError> {
     let state = view.state;
-    let account = view.account(&request.account)?;
+    let account = view.account_with(&request.account, &request.license)?;
     let license = view.license(account, &request.license)?;
     let place = match request.virtual_account.as_str() {
         "" => account.id.0,

@@ -3,7 +3,7 @@
 use super::{gone, page_as, time_value};
 use crate::service::{Call, Service};
 use crate::view::{View, account_name, vendor_name};
-use license::{Action, Command, LicenseId, MAX_USAGE_DAYS, Millis, State, UsageTotal, VirtualAccountId};
+use license::{Command, LicenseId, MAX_USAGE_DAYS, Millis, State, UsageTotal, VirtualAccountId};
 use machine::date;
 use net::{AdminError, Kind};
 use proto::admin::*;
@@ -56,10 +56,9 @@ impl proto::calls::Licenses for Service {
             return Err(error.hint("write the start of the term like 2030-01-01"));
         }
         let find = |view: View<'_>| {
-            let (account, permit) = view.account_for(Action::ManageLicenses, &named.account)?;
-            let license = view.license(account, &named.license)?.id;
+            let (account, license, permit) = view.managed_license(&named.account, &named.license)?;
             let vas = [view.virtual_account_of(account, &from)?.id, view.virtual_account_of(account, &to)?.id];
-            Ok::<_, AdminError>((permit, license, vas))
+            Ok::<_, AdminError>((permit, license.id, vas))
         };
         let command = |view: View<'_>| {
             find(view).map(|(permit, license, vas)| (permit, Command::transfer(license, vas, quantity, start)))
@@ -92,9 +91,8 @@ impl proto::calls::Licenses for Service {
         let (call, LabelLicenseRequest { account, license, add, remove }) = Call::split(request)?;
         let named = LicenseRef { account, license };
         let command = |view: View<'_>| {
-            let (account, permit) = view.account_for(Action::ManageLicenses, &named.account)?;
-            let license = view.license(account, &named.license)?.id;
-            Ok((permit, Command::LabelLicense { license, add, remove }))
+            let (_, license, permit) = view.managed_license(&named.account, &named.license)?;
+            Ok((permit, Command::LabelLicense { license: license.id, add, remove }))
         };
         self.change(&call, command).await?;
         self.license(&call, &named)
@@ -128,8 +126,8 @@ impl Service {
 /// The license in the virtual accounts that the caller sees.
 fn detail(view: View<'_>, named: &LicenseRef) -> Result<LicenseDetail, AdminError> {
     let state = view.state;
-    let license = view.license(view.account(&named.account)?, &named.license)?;
-    let place = VirtualAccountRef { account: named.account.clone(), ..Default::default() };
+    let license = view.license(view.account_with(&named.account, &named.license)?, &named.license)?;
+    let place = VirtualAccountRef { account: format!("id:{}", license.account), ..Default::default() };
     let vas = view.virtual_accounts(Some(&place))?;
     let licenses =
         vas.iter().filter_map(|(_, va)| Some(message(state, license, va, state.pool(va.id, license.id)?))).collect();
@@ -155,7 +153,9 @@ fn detail(view: View<'_>, named: &LicenseRef) -> Result<LicenseDetail, AdminErro
 /// The requested licenses as current or former pools.
 fn pools_with_usage(view: View<'_>, asked: UsageRequest) -> Result<Vec<(VirtualAccountId, LicenseId)>, AdminError> {
     let UsageRequest { account, virtual_account, license, .. } = asked;
-    let (state, of) = (view.state, view.account(&account)?);
+    let state = view.state;
+    let of = view.account_with(&account, &license)?;
+    let account = format!("id:{}", of.id);
     let whole = virtual_account.is_empty() && view.sees(license::Place::Account(of.id));
     let deleted = state.deleted_virtual_accounts().filter(|(account, ..)| whole && *account == of.id);
     let vas = view.virtual_accounts(Some(&VirtualAccountRef { account, virtual_account }))?;

@@ -87,7 +87,7 @@ pub(super) struct RuleRequest {
 impl RuleRequest {
     pub fn read(view: View<'_>, request: &SetAllocationRuleRequest) -> Result<(Permit, Self), AdminError> {
         let state = view.state;
-        let account = view.account(&request.account)?;
+        let account = view.account_with(&request.account, &request.license)?;
         // Its error comes after that of a missing permission.
         let license = view.rule_license(account, &request.license);
         let kind = rule_kind(request.kind());

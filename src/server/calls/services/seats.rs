@@ -64,11 +64,15 @@ pub(super) fn chosen(
     view: View<'_>,
     asked: &mut ListSeatsRequest,
 ) -> Result<(VirtualAccountRef, Option<LicenseId>), AdminError> {
-    let place =
+    let mut place =
         VirtualAccountRef { account: take(&mut asked.account), virtual_account: take(&mut asked.virtual_account) };
     let only = match take(&mut asked.license).as_str() {
         "" => None,
-        name => Some(view.license(view.account(&place.account)?, name)?.id),
+        name => {
+            let account = view.account_with(&place.account, name)?;
+            place.account = format!("id:{}", account.id);
+            Some(view.license(account, name)?.id)
+        }
     };
     Ok((place, only))
 }
