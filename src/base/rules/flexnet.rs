@@ -68,6 +68,8 @@ impl Meaning {
                 Some("Without it, everyone is allowed, or only those whom other lines include.")
             }
             RuleKind::Deny | RuleKind::DenyBorrow => Some("Without it, those whom it names are not denied."),
+            RuleKind::Reserve => Some("Without it, others can take these licenses."),
+            RuleKind::Cap => Some("Without it, those whom it names can take more."),
             _ => None,
         }
     }
@@ -186,7 +188,9 @@ fn number(word: &str) -> Result<u64, String> {
 
 fn tag(feature: &str) -> Result<&str, String> {
     if feature.contains('=') {
-        return Err("a rule covers a whole license, not one version or order of it".to_owned());
+        return Err(
+            "the whole line is omitted, because a rule cannot cover just one version or order of a license".to_owned()
+        );
     }
     Ok(feature)
 }

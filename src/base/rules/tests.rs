@@ -102,6 +102,8 @@ max-borrow = "2d""#;
     let conversion = flexnet::convert(options, "Lab").unwrap();
     assert_eq!(conversion.file, expected.parse().unwrap());
     assert_eq!(Vec::from_iter(conversion.skipped.iter().map(|skipped| skipped.line)), Vec::from_iter(16..=22));
+    let qualified = &conversion.skipped[2].reason;
+    assert!(qualified.contains("whole line is omitted") && qualified.contains("are not denied"), "{qualified}");
     assert!(flexnet::convert("SERVER lic1 0011aabb 27000", "Lab").is_err());
 }
 

@@ -300,6 +300,14 @@ fn one_file_has_all_rules(site: &Site<'_>) {
     write("all.toml", &site.run("rules export").1);
     site.says("rules diff all.toml --exit-code", 0, "No changes.");
 
+    site.sell("--license OPEN --name Open --quantity 2");
+    site.json("sync now");
+    site.says("seat reserve OPEN --user ann 1", 1, "licraft license overage OPEN refuse");
+    for (table, next_step) in [("", "licraft license overage OPEN refuse"), ("[overage]", "under [overage]")] {
+        write("open.toml", &format!("{table}\n[licenses.OPEN]\nreserve.\"user ann\" = 1\n"));
+        site.says("rules apply open.toml --yes", 1, next_step);
+    }
+
     write("site.opt", "INCLUDEALL USER ann\nLINGER ENHANCED 60\nGROUP Interns eve\n");
     let converted = site.run("rules import-flexnet site.opt").1;
     write("site.toml", converted.split_once("\nLine 2").unwrap().0);

@@ -64,6 +64,17 @@ impl RuleChanges {
         Self { account, revision: state.rule_revision(account), ..Self::default() }
     }
 
+    /// The first license that gets a new or higher reservation, but would have no overage limit.
+    #[must_use]
+    pub fn reserved_without_limit<'a>(&self, state: &'a State) -> Option<&'a License> {
+        let raised = self.rules.iter().filter(|rule| rule.kind == RuleKind::Reserve && rule.after > rule.before);
+        raised.filter_map(|rule| state.license(rule.license)).find(|license| {
+            let changed = self.overage.iter().find(|(id, _)| *id == license.id);
+            let limit = changed.map_or(license.overage_limit, |(_, limit)| *limit);
+            limit == OverUse::Allow && license.policy.over_use == OverUse::Allow
+        })
+    }
+
     /// Sets the customer's overage limit. Returns whether that is a change.
     pub fn limit_overage(&mut self, license: &License, limit: OverUse) -> bool {
         let is_changed = license.overage_limit != limit;

@@ -4,6 +4,16 @@ use super::*;
 use crate::allocation::{Memberships, PoolKey, PoolRules};
 use crate::identity::Domains;
 
+const LIMIT_OVERAGE_FIRST: &str = " To reserve it, set an overage limit first.";
+
+impl Refusal {
+    /// Whether a reservation was refused because its license has no overage limit. The stored reason cannot tell.
+    #[must_use]
+    pub fn needs_overage_limit(&self) -> bool {
+        self.message.ends_with(LIMIT_OVERAGE_FIRST)
+    }
+}
+
 impl Apply<'_> {
     /// Sets a rule. `None` removes it.
     pub fn set_rule(&mut self, pool: PoolKey, (kind, target): (RuleKind, RuleTarget), count: Option<u64>) -> Done {
@@ -115,7 +125,7 @@ impl Apply<'_> {
         };
         if license.over_use() == OverUse::Allow {
             let mut message = format!("\"{}\" needs no reservation: every product receives it.", license.name);
-            message.extend(self.state.has_allocation().then_some(" To reserve it, set an overage limit first."));
+            message.extend(self.state.has_allocation().then_some(LIMIT_OVERAGE_FIRST));
             return Err(refuse(Reason::State, message).at("license"));
         }
         let purchased = self.state.pool(rule.va, license.id).map_or(0, |pool| pool.purchased);

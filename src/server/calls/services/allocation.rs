@@ -145,7 +145,12 @@ pub(super) fn check(view: View<'_>, request: &SetAllocationRuleRequest) -> Resul
     view.state.knows(&rule.command())?;
     let (after, refusals) = view.state.rehearse([rule.command()]);
     if let Some(refusal) = refusals.into_iter().flatten().next() {
-        return Err(refusal.into());
+        return Err(match view.state.license(rule.license) {
+            Some(license) if refusal.needs_overage_limit() => {
+                AdminError::from(refusal).run(overage_command(view, license))
+            }
+            _ => refusal.into(),
+        });
     }
     let state = if request.remove { view.state } else { &after };
     let mut checked = rule.stored(state).and_then(|rule| message(state, rule)).ok_or_else(|| gone("rule"))?;
@@ -160,6 +165,15 @@ pub(super) fn check(view: View<'_>, request: &SetAllocationRuleRequest) -> Resul
     let excluded = rule.stored(&after).and_then(|rule| view.state.excluded_by_first_allow(&after, rule));
     checked.exclusion = excluded.map(exclusion);
     Ok(checked)
+}
+
+/// The command that makes a reservation of this license possible.
+pub(super) fn overage_command(view: View<'_>, license: &license::License) -> String {
+    let command = format!("license overage {} refuse", input::shell::word(&license.tag));
+    if view.account_with("", &license.tag).is_ok() {
+        return command;
+    }
+    format!("{command} --account {}", input::shell::word(account_name(view.state, Some(license.account))))
 }
 
 fn exclusion(excluded: std::collections::BTreeSet<String>) -> String {

@@ -1,6 +1,6 @@
 //! All groups and rules of an account as one file: its export, its difference to the state, and its application.
 
-use super::allocation::{check, invalid, message};
+use super::allocation::{check, invalid, message, overage_command};
 use crate::caller::Permit;
 use crate::service::{Call, Service};
 use crate::view::View;
@@ -124,6 +124,7 @@ struct Plan<'a> {
     scope: Vec<VirtualAccountId>,
     changes: RuleChanges,
     changes_overage: bool,
+    has_overage_table: bool,
 }
 
 impl<'a> Plan<'a> {
@@ -141,8 +142,13 @@ impl<'a> Plan<'a> {
         if request.revision.is_some_and(|revision| revision != state.rule_revision(account.id)) {
             return Err(Refusal::changed().into());
         }
-        let mut plan =
-            Self { account, scope: Vec::new(), changes: RuleChanges::new(state, account.id), changes_overage: false };
+        let mut plan = Self {
+            account,
+            scope: Vec::new(),
+            changes: RuleChanges::new(state, account.id),
+            changes_overage: false,
+            has_overage_table: file.overage.is_some(),
+        };
         let empty = Section::default();
         for (va, section) in sections(view, account, &file, &empty)? {
             let rules = rules_of(view, account, va.id, section)?;
@@ -184,9 +190,24 @@ impl<'a> Plan<'a> {
         rules.chain(overage).try_for_each(|(action, place)| view.permit(action, place).map(drop))
     }
 
+    fn with_next_step(&self, view: View<'_>, refusal: Refusal) -> AdminError {
+        if !refusal.needs_overage_limit() {
+            return refusal.into();
+        }
+        let error = AdminError::from(refusal);
+        match self.changes.reserved_without_limit(view.state) {
+            // The table could remove a limit that the command has set.
+            Some(license) if self.has_overage_table => {
+                error.hint(format!("write `{:?} = \"refuse\"` under [overage] in the file", license.tag))
+            }
+            Some(license) => error.run(overage_command(view, license)),
+            None => error,
+        }
+    }
+
     fn diff(&self, view: View<'_>) -> Result<RuleDiff, AdminError> {
         let state = view.state;
-        let preview = state.preview_rules(&self.changes)?;
+        let preview = state.preview_rules(&self.changes).map_err(|refusal| self.with_next_step(view, refusal))?;
         let changes = self.changes.differences(state).map(|difference| RuleChange {
             virtual_account: difference
                 .va
