@@ -3,11 +3,13 @@
 use super::Context;
 use super::console::errln;
 use super::error::CliError;
+use super::output::{Format, Row, print_one};
 use super::terminal::Yes;
 use calls::settings::Input;
 use clap::Subcommand;
 use proto::admin::settings_client::SettingsClient;
-use proto::admin::{ListSettingsRequest, SetSettingRequest};
+use proto::admin::sso_client::SsoClient;
+use proto::admin::{ListSettingsRequest, SetSettingRequest, SsoTest, TestSsoRequest};
 use std::process::ExitCode;
 
 /// Show and change cluster-wide settings.
@@ -40,6 +42,13 @@ enum Verb {
         value: String,
         #[command(flatten)]
         yes: Yes,
+    },
+    /// Test the LDAP and OpenID Connect settings from the active node. Exit code 1: a test has failed.
+    #[command(after_help = "Examples:\n  licraft settings test-sso\n  licraft settings test-sso --user ann")]
+    TestSso {
+        /// Also look up this login name in LDAP, and show its groups and role.
+        #[arg(long, value_name = "NAME")]
+        user: Option<String>,
     },
 }
 
@@ -102,6 +111,33 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
                 );
             }
         }
+        Verb::TestSso { user } => return test_sso(user.unwrap_or_default(), context).await,
     }
     Ok(ExitCode::SUCCESS)
+}
+
+async fn test_sso(user: String, context: &Context) -> Result<ExitCode, CliError> {
+    let request = TestSsoRequest { user };
+    let tests = context.call(request, |c, r| async move { SsoClient::new(c).test(r).await }).await?.tests;
+    match context.format {
+        Format::Table => tests.iter().for_each(|test| print_test(test, context)),
+        Format::Json | Format::Plain => context.list("tests", &tests, &["directory", "error", "user", "role"]),
+    }
+    if tests.is_empty() {
+        return Err(CliError::failed("SSO is not configured").hint("set `ldap-url` or `oidc-issuer`"));
+    }
+    Ok(if tests.iter().all(|test| test.error.is_empty()) { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+}
+
+fn print_test(test: &SsoTest, context: &Context) {
+    context.say(&match test.error.as_str() {
+        "" => format!("The {} test passed.", test.directory),
+        error => format!("The {} test failed: {error}", test.directory),
+    });
+    if !test.user.is_empty() {
+        print_one(Format::Table, &Row::of(test, &[]).without(&["directory", "error", "unusableGroups"]));
+    }
+    for group in &test.unusable_groups {
+        errln!("Warning: the rule for `{group}` never matches. A rule needs the full DN of its group.");
+    }
 }

@@ -41,6 +41,7 @@ use proto::admin::rules_server::RulesServer;
 use proto::admin::seat_rules_server::SeatRulesServer;
 use proto::admin::seats_server::SeatsServer;
 use proto::admin::settings_server::SettingsServer;
+use proto::admin::sso_server::SsoServer;
 use proto::admin::sync_server::SyncServer;
 use proto::admin::token_limits_server::TokenLimitsServer;
 use proto::admin::tokens_server::TokensServer;
@@ -155,6 +156,7 @@ impl Service {
             .add_service(EventsServer::new(self.clone()))
             .add_service(AlertsServer::new(self.clone()))
             .add_service(SettingsServer::new(self.clone()))
+            .add_service(SsoServer::new(self.clone()))
             .add_service(CertificatesServer::new(self.clone()))
             .add_service(UsersServer::new(self.clone()))
             .add_service(ApiClientsServer::new(self.clone()))

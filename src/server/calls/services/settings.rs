@@ -3,8 +3,9 @@
 use super::page;
 use crate::service::{Call, Service};
 use crate::settings::{self, Input};
+use connectors::directory::{Tested, is_set_up};
 use connectors::settings::{BACKUP_PASSPHRASE, check_together, unseal};
-use license::{Action, Command, Sealed, Settings, State, VendorId};
+use license::{Action, Command, Directory, Sealed, Settings, State, VendorId};
 use net::{AdminError, Kind};
 use operations::PairMode;
 use proto::admin::*;
@@ -33,6 +34,45 @@ impl proto::calls::Settings for Service {
     async fn set_several(&self, request: Request<SetSettingsRequest>) -> Result<(), AdminError> {
         let (call, asked) = Call::split(request)?;
         self.change_settings(&call, &asked.settings).await
+    }
+}
+
+impl proto::calls::Sso for Service {
+    async fn test(&self, request: Request<TestSsoRequest>) -> Result<TestSsoReply, AdminError> {
+        let (call, request) = Call::split(request)?;
+        let state = self.state();
+        let permit = call.permit(Action::ManageSettings, &state)?;
+        let user = input::typed::trim(&request.user);
+        if !user.is_empty() && !is_set_up(Directory::Ldap, state.settings()) {
+            return Err(AdminError::new(Kind::State, "only LDAP can look up a user, and `ldap-url` is not set")
+                .hint("test without a user"));
+        }
+        let mut tests = Vec::new();
+        for (directory, name) in [(Directory::Ldap, "ldap"), (Directory::OpenId, "oidc")] {
+            if !is_set_up(directory, state.settings()) {
+                continue;
+            }
+            let result = if directory == Directory::Ldap && !user.is_empty() {
+                self.test_person(&permit, user).await.map(tested_user)
+            } else {
+                self.test_directory(&permit, directory).await.map(|()| SsoTest::default())
+            };
+            let test = result.unwrap_or_else(|error| SsoTest { error, ..SsoTest::default() });
+            tests.push(SsoTest { directory: name.to_owned(), ..test });
+        }
+        Ok(TestSsoReply { tests })
+    }
+}
+
+fn tested_user(tested: Tested) -> SsoTest {
+    SsoTest {
+        error: tested.role.err().unwrap_or_default().to_owned(),
+        user: tested.name,
+        role: tested.role.unwrap_or_default().to_owned(),
+        matching_rule: tested.rule.unwrap_or_default(),
+        groups: tested.groups,
+        unusable_groups: tested.unusable,
+        ..SsoTest::default()
     }
 }
 
