@@ -11,6 +11,8 @@ architecture: ""
 # true: let OpenShift assign the user and group ids, and grant `endpointslices/restricted`.
 # auto detects OpenShift, which `helm template` cannot do.
 openshift: auto
+# On OpenShift, run as 65532 anyway, for volumes whose files this id owns.
+keepUserId: false
 
 # The DNS names at which products reach the Service, the preferred one first. Its name inside Kubernetes is added.
 # They apply only at the first start.
@@ -49,7 +51,7 @@ env: {}
 
 podSecurityContext:
   runAsNonRoot: true
-  # On OpenShift, each id that is 65532 is omitted.
+  # On OpenShift, each id that is 65532 is omitted, unless keepUserId is set.
   runAsUser: 65532
   runAsGroup: 65532
   fsGroup: 65532

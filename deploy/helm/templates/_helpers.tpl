@@ -28,7 +28,7 @@
 {{/* OpenShift assigns ids from the namespace's range, and rejects the image's id. Other ids are the operator's choice. */}}
 {{- define "licraft.podSecurityContext" -}}
 {{- $context := .Values.podSecurityContext | default dict -}}
-{{- if include "licraft.openshift" . -}}
+{{- if and (include "licraft.openshift" .) (not .Values.keepUserId) -}}
 {{- /* An installation that was allowed to run with the image's id keeps it, because that id owns its files. */ -}}
 {{- $installed := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "licraft.name" .) -}}
 {{- $hasPods := gt (dig "status" "replicas" 0 $installed | int) 0 -}}

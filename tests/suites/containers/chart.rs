@@ -147,6 +147,8 @@ fn on_openshift_the_pods_have_no_fixed_ids_and_may_publish_their_address() {
         }
         assert!(manifests.contains(r#""runAsNonRoot":true"#), "{options}");
     }
+    let kept = render("--set openshift=true,keepUserId=true").unwrap();
+    assert!(kept.contains(r#""runAsUser":65532"#) && kept.contains("endpointslices/restricted"), "{kept}");
     let own_id = render("--set openshift=true,podSecurityContext.runAsUser=1000680001").unwrap();
     assert!(own_id.contains(r#""runAsUser":1000680001"#), "{own_id}");
 }
