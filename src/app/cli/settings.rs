@@ -119,12 +119,12 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
 async fn test_sso(user: String, context: &Context) -> Result<ExitCode, CliError> {
     let request = TestSsoRequest { user };
     let tests = context.call(request, |c, r| async move { SsoClient::new(c).test(r).await }).await?.tests;
+    if tests.is_empty() {
+        return Err(CliError::failed("SSO is not configured").hint("set `ldap-url` or `oidc-issuer`"));
+    }
     match context.format {
         Format::Table => tests.iter().for_each(|test| print_test(test, context)),
         Format::Json | Format::Plain => context.list("tests", &tests, &["directory", "error", "user", "role"]),
-    }
-    if tests.is_empty() {
-        return Err(CliError::failed("SSO is not configured").hint("set `ldap-url` or `oidc-issuer`"));
     }
     Ok(if tests.iter().all(|test| test.error.is_empty()) { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
