@@ -489,6 +489,7 @@ fn a_lost_reply_creates_no_second_token_and_fails_no_deletion() {
 #[test]
 fn a_license_that_only_one_account_has_needs_no_account() {
     let node = Node::with_account();
+    node.ledger.must(license::Command::UseDataVersion { version: license::DATA_VERSION });
     let run = |line: &str| node.run(&Vec::from_iter(line.split(' ')));
     run("account request SECOND --smart-account S --virtual-account W").success();
     for command in ["license show", "license usage", "seat explain", "seat list --license"] {

@@ -175,6 +175,8 @@ fn the_service_follows_the_active_pod_and_the_budget_keeps_the_quorum() {
     let kubernetes = Kubernetes::start();
     kubernetes.run("helm lint --strict ./helm --set image.repository=localhost/licraft");
     let secrets = kubernetes.get("secret licraft")["data"].clone();
+    let pinned = kubernetes.run("helm upgrade licraft ./helm --reuse-values --dry-run=server --set image.tag=old");
+    assert!(pinned.contains("image.tag keeps the pods at old"), "{pinned}");
     assert!(secrets["join"].is_string() && secrets["password"].is_string());
     kubernetes.run("helm upgrade licraft ./helm --reuse-values");
     assert_eq!(kubernetes.get("secret licraft")["data"], secrets);
