@@ -25,8 +25,8 @@ const BEFORE_BOUNDARY: u64 = HOUR;
 const CLOCK_MARGIN: u64 = MINUTE;
 /// Together with [`CLOCK_MARGIN`], it keeps the last attempt before the end of the term.
 const TERM_JITTER: u64 = 8 * MINUTE;
-/// While products work in a grace period, the payment can arrive at any time, and ends the alerts.
-const GRACE_PAUSE: u64 = 4 * HOUR;
+/// While products use a license that has expired or is suspended, the payment can arrive at any time.
+const UNPAID_PAUSE: u64 = 4 * HOUR;
 /// Denials cause a synchronization at most this often. Without a new denial, the pause grows with the time since the
 /// last one: up to one limit while a product waits for a seat, and up to another otherwise.
 const DENIAL_PAUSE: u64 = 5 * MINUTE;
@@ -119,17 +119,17 @@ fn around_terms(state: &State, pool: &Pool, last: Millis) -> Option<Millis> {
             first = Some(attempt);
         }
     }
-    first.into_iter().chain(in_grace(pool, grace, last)).min()
+    first.into_iter().chain(while_unpaid(pool, last)).min()
 }
 
-/// The time after `last` that unpaid use calls for, while a grace period runs.
-fn in_grace(pool: &Pool, grace: u64, last: Millis) -> Option<Millis> {
-    let due = last.plus(GRACE_PAUSE);
+/// The time after `last` that unpaid use calls for. This outlasts the grace period, because a policy that allows
+/// overage causes no denials.
+fn while_unpaid(pool: &Pool, last: Millis) -> Option<Millis> {
     let has_lapsed = |end: Millis| pool.purchased_at(Millis(end.0.saturating_sub(1))) > pool.purchased;
     let mut ends = pool.terms.iter().filter_map(|term| term.end);
-    let is_in_grace = ends.any(|end| end <= last && due < end.plus(grace) && has_lapsed(end));
+    let is_unpaid = ends.any(|end| end <= last && has_lapsed(end));
     let was_short = pool.last_day.is_some_and(|day| day.lowest < 0 && day.day >= last.0 / DAY);
-    (is_in_grace && (was_short || pool.balance() < 0)).then_some(due)
+    (is_unpaid && (was_short || pool.balance() < 0)).then_some(last.plus(UNPAID_PAUSE))
 }
 
 /// The time after `last` that denials call for.

@@ -92,6 +92,26 @@ async fn a_lapsed_customer_asks_less_and_less_often() {
 }
 
 #[tokio::test]
+async fn a_resumed_subscription_arrives_within_hours_during_and_after_the_grace_period() {
+    for day in ["2030-02-04", "2030-04-15"] {
+        let shop = Shop::new();
+        shop.add("A", json!([{"tag": "X", "quantity": 10, "days": 365}])).unwrap();
+        shop.register().await;
+        shop.advance_to(midnight("2030-01-11"));
+        shop.book(json!({"subscription": ["A", {"suspend": {}}]}), json!({})).unwrap();
+        shop.advance_to(midnight("2030-02-01"));
+        shop.sync().await;
+        shop.new_product_requests(1, "X", 1);
+        shop.advance_to(midnight(day));
+        shop.sync().await;
+        assert_eq!(shop.purchased_on_server(), 0);
+        shop.book(json!({"subscription": ["A", {"resume": {}}]}), json!({})).unwrap();
+        shop.run_until(midnight(day) + 5 * Millis::HOUR).await;
+        assert_eq!(shop.purchased_on_server(), 10, "{day}");
+    }
+}
+
+#[tokio::test]
 async fn a_server_that_was_down_catches_up_once() {
     let shop = subscriber().await;
     shop.run_until(midnight(END) - 12 * Millis::HOUR).await;
