@@ -58,7 +58,10 @@ fn a_cancelled_subscription_goes_on_with_its_next_payment() {
 fn a_suspension_outlasts_a_renewal_and_moves_no_day() {
     let shop = subscribed();
     shop.go_to("2030-01-20");
-    send(&shop, "suspend", json!({}));
+    let warning = send(&shop, "suspend", json!({}));
+    assert!(warning.contains("until 2030-04-20") && warning.contains("--license X --grace 0"), "{warning}");
+    shop.entitle(json!({"policy": {"grace_days": 0}})).unwrap();
+    assert_eq!(send(&shop, "suspend", json!({})), "");
     send(&shop, "renew", json!({"months": 1}));
     assert_eq!(shop.has(["2030-01-21", "2030-02-15"]), [0, 0]);
     shop.go_to("2030-02-15");

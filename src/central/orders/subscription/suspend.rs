@@ -2,10 +2,12 @@
 
 use super::Update;
 use crate::orders::{Pause, Place};
+use input::shell::word;
 
 impl Update<'_> {
     pub(super) fn suspend(&mut self, items: &[Place]) {
         let now = self.change.now;
+        let mut suspended = Vec::new();
         for &item in items {
             if !self.is_newest(item, |state| &mut state.suspension_time) {
                 continue;
@@ -17,8 +19,34 @@ impl Update<'_> {
                     }
                     "suspended".into()
                 });
+                suspended.push(place);
             }
         }
+        // A suspension withdraws the rules of its line, so the grace period is known only after all items.
+        for place in suspended {
+            let warning = self.grace_warning(place);
+            self.warnings.extend(warning);
+        }
+    }
+
+    /// Says how long products can still use a suspended line, and how to shorten that.
+    fn grace_warning(&self, place: Place) -> Option<String> {
+        let now = self.change.now;
+        let line = self.book.line(place);
+        let tag = &line.tag;
+        let grace_end = line.paused_since(now)?.plus(self.book.policy(tag, now).grace());
+        if !line.runs(now) || grace_end <= now {
+            return None;
+        }
+        Some(format!(
+            "Products keep {tag} for the grace period, until {}. To end it at the next synchronization, run `licraft \
+             central entitle --smart-account {} --virtual-account {} --license {} --grace 0`. That exception stays \
+             after you resume the subscription.",
+            grace_end.last_day(),
+            word(&self.book.account.smart_account),
+            word(&self.book.account.name),
+            word(tag)
+        ))
     }
 
     pub(super) fn resume(&mut self, items: &[Place]) {
