@@ -67,7 +67,7 @@ pub fn entitle(snapshot: &Snapshot, asked: SetLicense, change: &mut Change) -> R
     let mut holdings = book.holdings(&[&tag], change.now);
     book.spell_out_rules(&mut holdings, |_| change.now);
     let confirmation = book.confirmation(&book.news(&before).join("\n"), &holdings);
-    Ok([vec![confirmation], book.new_exceptions(&before)].concat().join("\n"))
+    Ok([vec![confirmation], book.new_exceptions(&before), book.reduced_conversions(&before)].concat().join("\n"))
 }
 
 pub fn set_policy(snapshot: &Snapshot, asked: SetPolicy, change: &mut Change) -> Result<String> {

@@ -204,4 +204,11 @@ async fn an_old_license_is_converted_once_for_one_customer() {
     let by: Vec<_> = orders.iter().map(|order| format!("{} {}", order.id, order.history[0].actor)).collect();
     assert_eq!(by, ["ord_3 conversion", "ord_2 conversion", "ord_1 tester"]);
     scene.central.refused(entry(0, "BASE", None)).await;
+
+    for (total, warns) in [(6, false), (2, true)] {
+        let line =
+            format!("entitle --smart-account Example --virtual-account Default --license NEW --quantity {total}");
+        let (status, said, error) = central_cli(&scene.central.home(), &line.split(' ').collect::<Vec<_>>());
+        assert_eq!((status, said.contains("this total reduces order ord_2")), (0, warns), "{said}{error}");
+    }
 }
