@@ -110,6 +110,7 @@ async fn after_a_restore_elsewhere_one_command_resumes_each_server_that_has_one_
     let mut operator = super::pages::signed_in(&new, &["ann"]).await;
     operator.get("/servers").await.says("Central was restored");
     run(&new, &order);
+    assert!(central_cli(&new.home(), &["server", "resume"]).2.contains("transfers"));
     let said = run(&new, &["server", "resume", "--yes"]);
     assert!(said.starts_with("1 server can") && said.contains(SERVER), "{said}");
     for _ in 0..2 {

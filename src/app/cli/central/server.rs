@@ -98,8 +98,8 @@ pub async fn run(dir: &Path, args: Args, format: Format) -> Result<(), CliError>
         }
         Verb::Resume { yes } => {
             yes.confirm(
-                "Servers lose the licenses of any order placed since the backup that you have not entered \
-                again. Continue?",
+                "Enter all orders and conversions since the backup first. Servers lose the licenses of any that are \
+                 missing, and the customer's transfers of those licenses are discarded permanently. Continue?",
             )?;
             done(format, ask(dir, OperateRequest::Resume.into()).await?)
         }
