@@ -52,6 +52,7 @@ pub fn use_issuing(service: &Service, number: u32, mut change: Change) -> Result
         "" => "Older backups lack the new keys, so run `licraft central backup DIRECTORY` now.".to_owned(),
         directory => format!("The running central saves a backup with the new keys in {directory}."),
     };
+    let old_expiry = ca::not_after(service.keys().issuing())?.day();
     change.meta.issuing = number;
     change.note(ISSUING_CA_CHANGED, "", "", format!("issuing CA {number} signs from now on"));
     change.audit("issuing-ca-rollover", &format!("number {number}, {fingerprint}"));
@@ -61,5 +62,9 @@ pub fn use_issuing(service: &Service, number: u32, mut change: Change) -> Result
     if let Err(error) = Keys::forget(&service.dir, old) {
         tracing::warn!(%error, "private keys of the old issuing CA could not be removed");
     }
-    Ok(format!("Issuing CA {number} signs from now on. Its fingerprint: {fingerprint}\n{backup}"))
+    Ok(format!(
+        "Issuing CA {number} signs from now on. Its fingerprint: {fingerprint}\n\
+         Servers and products trust issuing CA {old} until {old_expiry}. If its key was stolen, they need a new vendor \
+         root.\n{backup}"
+    ))
 }

@@ -135,6 +135,7 @@ async fn servers_and_products_continue_after_a_rollover() {
     let (status, said, error) = scene.rollover(&["--root-key", safe.to_str().unwrap(), "--yes"]);
     assert_eq!(status, 0, "{error}");
     assert!(said.starts_with("Issuing CA 2 signs from now on."), "{said}");
+    assert!(said.contains("trust issuing CA 1 until"), "{said}");
     assert!(!home.join("issuing-ca-1.key").exists() && !home.join("signer-1.key").exists());
     let mode = |name: &str| {
         use std::os::unix::fs::PermissionsExt;
