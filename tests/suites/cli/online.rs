@@ -64,6 +64,7 @@ fn accounts_from_request_to_deletion() {
     assert!(table(&node, &request).contains("Account TEST was requested"));
     let run = node.run(&request).code(1);
     assert!(stderr(&run).starts_with("Error: There already is an account"), "{}", stderr(&run));
+    assert!(stderr(&run).contains("another account name"), "{}", stderr(&run));
 
     let list = json(&node, &["account", "list"]);
     assert_eq!(list[0]["name"], "TEST");

@@ -4,7 +4,7 @@ use super::super::error::CliError;
 use super::super::output::{Format, Row, cell, print_one, put};
 use super::super::terminal::Yes;
 use super::print::{done, list};
-use super::{ask, unexpected};
+use super::{ask, unexpected, vendor_string};
 use central::admin::{AdminReply, AdminRequest};
 use clap::Subcommand;
 use documents::Digest;
@@ -72,8 +72,11 @@ pub async fn run(dir: &Path, args: Args, format: Format) -> Result<(), CliError>
             let code = RegistrationCode::generate();
             let (id, key) = (code.name(), Digest(code.key().0));
             let (smart, va) = (word(&smart_account), word(&virtual_account));
+            let vendor = Digest::of(&vendor_string::root(dir)?);
+            // Older releases ignore the variable, but would reject `--vendor`.
             let line = format!(
-                "LICRAFT_REGISTRATION_CODE={code} licraft account request {va} --smart-account {smart} --virtual-account {va}"
+                "LICRAFT_REGISTRATION_VENDOR=sha256:{vendor} LICRAFT_REGISTRATION_CODE={code} licraft account request \
+                 {va} --smart-account {smart} --virtual-account {va}"
             );
             let request = AdminRequest::CreateRegistration { smart_account, virtual_account, id, key, days };
             let AdminReply::Done(sentence) = ask(dir, request).await? else { return Err(unexpected()) };

@@ -35,8 +35,10 @@ impl proto::calls::Accounts for Service {
             let permit = view.permit(Action::ManageAccounts, Place::Server)?;
             let code = if code.trim().is_empty() { None } else { Some(self.sealed_code(&code)?) };
             let request = AccountRequest { name, requested_by, smart_account, virtual_account, code, contact };
-            // The first account can be requested before its vendor is known.
-            let has_vendor = !vendor.is_empty() || view.state.vendors().next().is_some();
+            // The first account can be requested before its vendor is known, even with the fingerprint in the command
+            // that central prints.
+            let is_vendor_name = !vendor.is_empty() && input::typed::fingerprint(&vendor).is_none();
+            let has_vendor = is_vendor_name || view.state.vendors().next().is_some();
             let command = match has_vendor.then(|| super::vendors::find(view.state, &vendor)).transpose()? {
                 Some(vendor) if vendor.id != VendorId::FIRST => {
                     Command::RequestVendorAccount { vendor: vendor.id, request }
@@ -45,7 +47,12 @@ impl proto::calls::Accounts for Service {
             };
             Ok((permit, command))
         };
-        let id = self.change(&call, command).await?;
+        let id = self.change(&call, command).await.map_err(|error| match (error.kind, error.field) {
+            (Kind::Exists, "name") => {
+                error.hint("choose another account name; it can differ from the names at central")
+            }
+            _ => error,
+        })?;
         self.account(Some(AccountId(id)))
     }
 

@@ -94,7 +94,8 @@ impl Site {
         self.central(ACME, "init --name Acme");
         self.central(ACME, "account create Corp --virtual-account TEST-1");
         self.central(ACME, &format!("entitle {CUSTOMER} --license BASE --name Base --quantity 50"));
-        let code = text(&self.central(ACME, &format!("registration create {CUSTOMER}")), "code");
+        let create = format!("registration create {CUSTOMER}");
+        let printed = succeeded(&create, self.central_command(ACME, &create).output().unwrap());
         let string = text(&self.central(ACME, &format!("vendor-string --url https://{listen}")), "vendorString");
         let mut serve = self.central_command(ACME, &format!("serve --listen {listen}"));
         self.cluster.spawn(ACME, serve.stderr(Stdio::null()));
@@ -112,9 +113,11 @@ impl Site {
         let authorities = self.json("cert show")["authorities"].clone();
         self.run(&format!("vendor add {string}"));
         self.run(&format!("vendor add {string}"));
-        let request = format!("account request Tools {CUSTOMER} --code {code}");
+        let request = format!("account request Tools {CUSTOMER}");
         says(&self.refused(&request), &["several vendors", "--vendor"]);
-        self.run(&format!("{request} --vendor acme"));
+        says(&self.refused(&format!("account request TEST-1 {CUSTOMER} --vendor acme")), &["another account name"]);
+        let variables = printed.split_whitespace().filter_map(|word| word.split_once('='));
+        succeeded(&request, self.cluster.command(self.node, &words(&request)).envs(variables).output().unwrap());
         self.run("account approve Tools");
         until("the registration", || self.json("account show Tools")["status"] == "active");
         assert_eq!(self.json("cert show")["authorities"], authorities);
