@@ -57,8 +57,9 @@ impl Book {
             let new: Vec<_> = new.map(|rule| rule.in_words()).collect();
             (!new.is_empty()).then(|| {
                 format!(
-                    "{} now has an exception for {tag} ({}). Other customers get the rules of the catalog; set those \
-                     with `licraft central catalog set`.",
+                    "{} now has an exception for {tag} ({}). It also applies to later orders, until you run `licraft \
+                     central catalog follow`. Other customers get the rules of the catalog; set those with \
+                     `licraft central catalog set`.",
                     self.customer(),
                     new.join(", ")
                 )
