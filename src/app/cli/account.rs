@@ -125,7 +125,7 @@ struct RequestArgs {
     /// Name of the new account.
     name: String,
     /// The account's vendor. Required if the server has several.
-    #[arg(long, value_name = "NAME")]
+    #[arg(long, value_name = "NAME", env = "LICRAFT_REGISTRATION_VENDOR")]
     vendor: Option<String>,
     /// Smart account at central to use.
     #[arg(long, value_name = "NAME")]

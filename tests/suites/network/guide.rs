@@ -170,7 +170,7 @@ fn the_guide_leads_from_new_hosts_to_a_product_with_a_license() {
         site.run(CENTRAL, line);
     }
     // The guide has one vendor, so it omits the variable that selects the vendor.
-    site.printed = site.printed.replace(" LICRAFT_REGISTRATION_CODE=", "\nLICRAFT_REGISTRATION_CODE=");
+    site.printed = Vec::from_iter(site.printed.split(' ').filter(|word| !word.contains("_VENDOR="))).join(" ");
     let string = site.run(CENTRAL, &format!("licraft central vendor-string --dir D --url https://{NAME}:9444"));
     site.printed += &format!("\nlicraft vendor add {string}");
     site.start(CENTRAL, &format!("licraft central serve --dir D --listen 0.0.0.0:9444 --host {NAME}"));

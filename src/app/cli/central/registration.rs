@@ -75,7 +75,7 @@ pub async fn run(dir: &Path, args: Args, format: Format) -> Result<(), CliError>
             let vendor = Digest::of(&vendor_string::root(dir)?);
             // Older releases ignore the variable, but would reject `--vendor`.
             let line = format!(
-                "LICRAFT_REGISTRATION_VENDOR=sha256:{vendor} LICRAFT_REGISTRATION_CODE={code} licraft account request \
+                "LICRAFT_REGISTRATION_CODE={code} LICRAFT_REGISTRATION_VENDOR=sha256:{vendor} licraft account request \
                  {va} --smart-account {smart} --virtual-account {va}"
             );
             let request = AdminRequest::CreateRegistration { smart_account, virtual_account, id, key, days };
