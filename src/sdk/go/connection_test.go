@@ -39,3 +39,15 @@ func TestTheVariableDoesNotMoveARegisteredProduct(t *testing.T) {
 		}
 	}
 }
+
+func TestASubnetIsReachedWithoutTheProxy(t *testing.T) {
+	t.Setenv(proxyVariable, "http://proxy.example:3128")
+	t.Setenv(noProxyVariable, "10.0.0.1/9, fd00::/8")
+	proxy, err := chooseProxy("")
+	must(t, err)
+	for host, isDirect := range map[string]bool{"10.127.0.1": true, "fd12::1": true, "10.128.0.1": false, "a.example": false} {
+		if (proxy.forHost(host) == nil) != isDirect {
+			t.Errorf("%s: got %v", host, proxy.forHost(host))
+		}
+	}
+}

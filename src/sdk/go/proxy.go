@@ -1,7 +1,7 @@
 package licraft
 
 import (
-	"net"
+	"net/netip"
 	"net/url"
 	"os"
 	"regexp"
@@ -15,7 +15,7 @@ const (
 
 var hostOrDomain = regexp.MustCompile(`^([-\w.]+|\*)$`)
 
-// proxyChoice is an optional HTTP proxy, and the hosts and domains that are reached without it.
+// proxyChoice is an optional HTTP proxy, and the hosts, domains and subnets that are reached without it.
 type proxyChoice struct {
 	address    *url.URL
 	exceptions []string
@@ -62,8 +62,8 @@ func proxyExceptions() (names []string, err error) {
 			continue
 		}
 		name := strings.Trim(strings.TrimPrefix(entry, "*."), ".[]")
-		if !hostOrDomain.MatchString(name) && net.ParseIP(name) == nil {
-			const advice = "write hosts and domains with commas between them, without ports or address ranges"
+		if !hostOrDomain.MatchString(name) && !subnet(name).IsValid() {
+			const advice = "write hosts, domains and subnets such as 10.0.0.0/8, with commas between them and without ports"
 			return nil, fail(CodeInvalid, "%s has a wrong form; %s", noProxyVariable, advice)
 		}
 		names = append(names, strings.ToLower(name))
@@ -71,11 +71,22 @@ func proxyExceptions() (names []string, err error) {
 	return names, nil
 }
 
-// forHost is nil for a direct connection.
+// subnet reads a subnet or a single address. For anything else, the result is not valid and contains nothing.
+func subnet(text string) netip.Prefix {
+	if address, err := netip.ParseAddr(text); err == nil {
+		return netip.PrefixFrom(address, address.BitLen())
+	}
+	if prefix, err := netip.ParsePrefix(text); err == nil {
+		return prefix
+	}
+	return netip.Prefix{}
+}
+
+// forHost is nil for a direct connection. It resolves no name: often only the proxy can do that.
 func (p proxyChoice) forHost(host string) *url.URL {
 	dotted := "." + strings.ToLower(strings.TrimRight(host, "."))
 	for _, name := range p.exceptions {
-		if name == "*" || strings.HasSuffix(dotted, "."+name) {
+		if name == "*" || strings.HasSuffix(dotted, "."+name) || subnet(name).Contains(subnet(host).Addr()) {
 			return nil
 		}
 	}

@@ -151,7 +151,7 @@ struct Connection {
     #[arg(long, value_name = "YYYY-MM-DD")]
     release_date: Option<String>,
     /// HTTP proxy, e.g. http://proxy.example:3128. Saved for later calls. Default: the environment variable
-    /// LICRAFT_PROXY, except for the hosts and domains in LICRAFT_NO_PROXY.
+    /// LICRAFT_PROXY, except for the hosts, domains and subnets in LICRAFT_NO_PROXY.
     #[arg(long, value_name = "URL")]
     proxy: Option<Url>,
     /// Send neither the host name nor the login name. Saved for later calls; `--private=false` reverts it.

@@ -107,7 +107,7 @@ fn proxy(run: &mut Run) -> Result<()> {
     let refusing = format!("http://{WRONG_LOGIN}@{}", run.ports[1].address);
     run.set_variable("HTTPS_PROXY", &refusing);
     run.set_variable(PROXY, &working);
-    run.set_variable(NO_PROXY, "27.0.0.1, .example, [::1]");
+    run.set_variable(NO_PROXY, "27.0.0.1, .example, [::1], 127.128.0.0/9, ::/0");
     run.register()?;
     ensure!(!run.connects.is_empty(), "the agent ignores {PROXY}");
     for (path, content) in run.files()? {
@@ -117,6 +117,8 @@ fn proxy(run: &mut Run) -> Result<()> {
     run.set_variable(PROXY, &refusing);
     run.set_variable(NO_PROXY, &format!("*.example, {}", HOSTS[0]));
     run.ok("request BASE=1").context("the server is an exception")?;
+    run.set_variable(NO_PROXY, "127.0.0.0/9");
+    run.ok("request BASE=3").context("the server's subnet is an exception")?;
 
     run.set_variable(PROXY, &working.replace("http", "socks5"));
     rejects(run, &[PROXY])?;

@@ -5,7 +5,7 @@ import java.util.Arrays;
 import java.util.List;
 import java.util.Locale;
 
-/** An HTTP proxy or null, and the hosts and domains that are reached without it. */
+/** An HTTP proxy or null, and the hosts, domains and subnets that are reached without it. */
 record ProxyChoice(URI address, List<String> exceptions) {
     private static final String VARIABLE = "LICRAFT_PROXY";
     private static final String EXCEPTIONS_VARIABLE = "LICRAFT_NO_PROXY";
@@ -22,6 +22,8 @@ record ProxyChoice(URI address, List<String> exceptions) {
     URI forHost(String host) {
         for (String name : exceptions) {
             if (name.equals("*") || ("." + bare(host)).endsWith("." + name)) return null;
+            Subnet subnet = Subnet.parse(name);
+            if (subnet != null && subnet.contains(bare(host))) return null;
         }
         return address;
     }
@@ -45,9 +47,9 @@ record ProxyChoice(URI address, List<String> exceptions) {
 
     private static String exception(String entry) {
         String name = bare(entry.startsWith("*.") ? entry.substring(2) : entry);
-        if (name.matches("[-\\w.]+|\\*|([0-9a-f]*:){2,7}[0-9a-f.]*")) return name;
-        throw new IllegalArgumentException(EXCEPTIONS_VARIABLE + " is not valid. Write hosts and domains with commas"
-                + " between them, without ports or address ranges.");
+        if (name.matches("[-\\w.]+|\\*") || Subnet.parse(name) != null) return name;
+        throw new IllegalArgumentException(EXCEPTIONS_VARIABLE + " is not valid. Write hosts, domains and subnets"
+                + " such as 10.0.0.0/8, with commas between them and without ports.");
     }
 
     private static String bare(String host) {

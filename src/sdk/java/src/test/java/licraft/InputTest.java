@@ -4,6 +4,7 @@ import static java.nio.charset.StandardCharsets.UTF_16BE;
 import static java.nio.charset.StandardCharsets.UTF_16LE;
 import static java.nio.charset.StandardCharsets.UTF_8;
 
+import java.net.URI;
 import java.util.List;
 
 /** Pasted values and mailed files give the clean result. */
@@ -18,6 +19,16 @@ final class InputTest {
         }
         same(Input.pem("\ufeff-----BEGIN X-----AA\\nAA-----END X-----"), "\n-----BEGIN X-----\nAAAA\n-----END X-----\n");
         connectionStrings();
+        subnets();
+    }
+
+    private static void subnets() {
+        var proxy = new ProxyChoice(URI.create("http://proxy.example"), List.of("10.0.0.1/9", "fd00::/8"));
+        var hosts = List.of("10.127.0.1", "[FD12::1]", "10.128.0.1", "[::a00:1]", "a.example");
+        same(hosts.stream().filter(host -> proxy.forHost(host) == null).toList().toString(), "[10.127.0.1, [FD12::1]]");
+        for (String wrong : List.of("10.0.0.0/33", "10.0.0.256/8", "10.0.0.0/", "abc:443")) {
+            if (Subnet.parse(wrong) != null) throw new AssertionError("it takes " + wrong);
+        }
     }
 
     private static void connectionStrings() {
