@@ -20,7 +20,7 @@ type Device struct {
 // Config describes the product and its server. Folder and PID are required, but see Ephemeral.
 type Config struct {
 	Folder string   // Holds the state. Several processes can share it, each with its own requests.
-	URLs   []string // The addresses of the server. Empty with a Connection, or if the product only uses files.
+	URLs   []string // The addresses of the server. Default: those of Connection, or the stored ones of a registered product.
 	CA     string   // The TLS authorities: PEM, or "sha256:HEX" with commas between. Required with URLs.
 	Root   string   // The vendor root: PEM or a fingerprint. If empty, the first answer is believed.
 	Proxy  string   // http://HOST:PORT or http://NAME:PASSWORD@HOST:PORT. Default: LICRAFT_PROXY.

@@ -51,3 +51,16 @@ func TestASubnetIsReachedWithoutTheProxy(t *testing.T) {
 		}
 	}
 }
+
+func TestARegisteredProductRemembersItsURLs(t *testing.T) {
+	t.Setenv(ConnectionVariable, "")
+	config := Config{Folder: t.TempDir(), PID: "P", URLs: []string{"https://a.example/path"}, CA: "sha256:" + strings.Repeat("ab", 32)}
+	first, err := Open(config)
+	must(t, err)
+	first.state.Instance = "1"
+	must(t, first.Close())
+	later := openForTest(t, Config{Folder: config.Folder, PID: "P"}).config
+	if strings.Join(later.URLs, ",") != config.URLs[0] || later.CA != config.CA {
+		t.Errorf("got %v and %q", later.URLs, later.CA)
+	}
+}

@@ -25,7 +25,7 @@ type state struct {
 	Files       []exported
 	Usage       usage
 	Release     release     // That of the process that has started first.
-	Connection  *connection `json:",omitempty"` // The server of the last connection string.
+	Connection  *connection `json:",omitempty"` // The server that was last used.
 	Login       string      `json:",omitempty"` // The user of the processes that have none configured.
 }
 
@@ -175,8 +175,8 @@ func (a *Agent) save() {
 	a.storedTime = a.tick()
 	a.storeAt = a.uptime + 25*minute
 	a.state.Release = a.sharedRelease()
-	if a.connection != nil {
-		a.state.Connection = a.connection
+	if len(a.config.URLs) > 0 {
+		a.state.Connection = &connection{URLs: a.config.URLs, CA: a.config.CA}
 	}
 	if a.failure = a.remember(); a.failure != nil || a.config.Ephemeral {
 		return

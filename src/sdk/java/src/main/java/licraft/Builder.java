@@ -256,14 +256,15 @@ public final class Builder {
         boolean isJob = directory == null;
         List<URI> addresses = server == null || !urls.isEmpty() ? urls : server.urls;
         List<String> fingerprints = server == null || hasCa ? caFingerprints : server.caFingerprints;
+        List<X509Certificate> certificates = server == null || hasCa ? caCertificates : server.caCertificates;
         String token = server == null ? null : server.token;
         Names names = Names.find(new Names.Choice(user, sendsLoginName), new Names.Choice(hostName, sendsHostName),
                 isCheckout, isJob);
-        Json toStore = server == null || !urls.isEmpty() ? Json.EMPTY : server.withoutToken();
+        Json toStore = ConnectionString.toStore(addresses, fingerprints, certificates);
         var settings = new Settings(pid, isJob ? "job" : serial, names, productType, version, addresses, token, root,
                 label, devices, sender, timeout, releaseDate, requireProof, isJob, isCheckout && enforce, toStore,
                 found.allSkipped);
-        var http = new Http(new Tls(fingerprints, caCertificates), ProxyChoice.of(proxy));
+        var http = new Http(new Tls(fingerprints, certificates), ProxyChoice.of(proxy));
         var clock = new Timekeeper(clocks);
         var inheritance = new Inheritance(settings, clock);
         return new Agent(settings, new Store(directory, clock, settings), http, inheritance);

@@ -1,6 +1,7 @@
 package licraft;
 
 import java.net.URI;
+import java.security.cert.X509Certificate;
 import java.util.Arrays;
 import java.util.HexFormat;
 import java.util.List;
@@ -11,6 +12,7 @@ final class ConnectionString {
 
     final List<URI> urls;
     final List<String> caFingerprints;
+    final List<X509Certificate> caCertificates; // only a stored server has any
     final String token;
     final boolean isForJobs;
     private final String source;
@@ -29,24 +31,31 @@ final class ConnectionString {
         urls = Arrays.stream(server[0].split(",", -1)).map(this::url).toList();
         String fingerprints = server.length == 2 ? server[1] : "";
         caFingerprints = Arrays.stream(fingerprints.split(",", -1)).map(this::fingerprint).toList();
+        caCertificates = List.of();
     }
 
-    /** The server of {@link #withoutToken}, with a null token. */
+    /** The server of {@link #toStore}, with a null token. */
     ConnectionString(Json stored) {
         source = "The stored server";
-        urls = stored.list("hosts", String.class).stream().map(this::url).toList();
+        urls = stored.has("urls")
+                ? stored.list("urls", String.class).stream().map(url -> Builder.address(url, "https")).toList()
+                : stored.list("hosts", String.class).stream().map(this::url).toList();
+        caCertificates = stored.list("certificates", String.class).stream().map(Crypto::certificate).toList();
         caFingerprints = stored.list("ca", String.class);
         token = null;
         isForJobs = false;
     }
 
-    /** What the state directory keeps. */
-    Json withoutToken() {
-        return Json.of("hosts", urls.stream().map(URI::getRawAuthority).toList(), "ca", caFingerprints);
+    /** What the state directory keeps of a server. Older agents read only "hosts" and "ca". */
+    static Json toStore(List<URI> urls, List<String> fingerprints, List<X509Certificate> certificates) {
+        return Json.of("hosts", urls.stream().map(URI::getRawAuthority).toList(), "ca", fingerprints,
+                "urls", urls.stream().map(URI::toString).toList(),
+                "certificates", certificates.stream().map(Crypto::base64).toList());
     }
 
     boolean isSameAs(ConnectionString other) {
-        return token.equals(other.token) && isForJobs == other.isForJobs && withoutToken().equals(other.withoutToken());
+        return token.equals(other.token) && isForJobs == other.isForJobs && urls.equals(other.urls)
+                && caFingerprints.equals(other.caFingerprints);
     }
 
     /** The vendor mark of the tokens for the root with this fingerprint. */

@@ -59,6 +59,10 @@ final class Crypto {
         return hash(use("X.509", certificate::getEncoded));
     }
 
+    static String base64(X509Certificate certificate) {
+        return base64(use("X.509", certificate::getEncoded));
+    }
+
     static X509Certificate certificate(String base64) {
         return certificates(Base64.getDecoder().decode(base64)).get(0);
     }

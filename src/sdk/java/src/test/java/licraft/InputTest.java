@@ -35,6 +35,9 @@ final class InputTest {
         String whole = "licraft+job://se-cret@a.example,[fd00::1]:9443/sha256:" + "ab".repeat(32);
         var mailed = new ConnectionString("\u201c" + whole.replace('-', '\u2013').replace("@", "@\r\n "), "It");
         same(mailed.token + " " + mailed.urls.get(1), "se-cret https://[fd00::1]:9443/SmartTransport");
+        var urls = List.of(URI.create("https://a.example/path"));
+        var stored = new ConnectionString(ConnectionString.toStore(urls, mailed.caFingerprints, List.of()));
+        same(stored.urls + " " + stored.caFingerprints, urls + " " + mailed.caFingerprints);
         for (int end = 0; end < whole.length(); end++) {
             try {
                 new ConnectionString(whole.substring(0, end), "It");
