@@ -3,11 +3,13 @@
 import asyncio
 import json
 import os
+import signal
 import subprocess
 import sys
 import threading
 import time
 from pathlib import Path
+from socket import create_server
 
 import licraft
 
@@ -78,3 +80,22 @@ async def main():
 
 lose_the_seat()
 asyncio.run(main())
+
+
+def interrupt_the_caller(server):
+    callers.append(server.accept())
+    os.kill(os.getpid(), signal.SIGINT)
+
+
+# Neither the call nor `close` waits for a server that does not respond.
+signal.signal(signal.SIGINT, signal.default_int_handler)
+callers = []
+hung = create_server(("127.0.0.1", 0))
+threading.Thread(target=interrupt_the_caller, args=[hung], daemon=True).start()
+url = f"https://127.0.0.1:{hung.getsockname()[1]}"
+started = time.monotonic()
+try:
+    with licraft.Agent(work / "hung", url=url, ca=os.environ["CA"], pid="P", software_version="1", timeout=60) as agent:
+        agent.register("token")
+except KeyboardInterrupt:
+    assert time.monotonic() - started < 30

@@ -1,10 +1,13 @@
 import json
 import logging
 import os
+import sys
 import threading
 import time
 import weakref
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from concurrent import futures
+from contextlib import suppress
 from ctypes import c_char_p, create_string_buffer, string_at
 from typing import Any, Self
 
@@ -12,6 +15,7 @@ from ._native import (
     BY_FILE,
     ERROR,
     NEW_KEY,
+    POLL_MS,
     WRITE,
     Clock,
     Error,
@@ -26,6 +30,29 @@ from ._native import (
 from ._status import Status, values
 
 log = logging.getLogger("licraft")
+
+
+def interruptibly(call: Callable[[], bytes]) -> bytes:
+    """Keeps the main thread free for signals. If a handler raises, `call` finishes in the background."""
+    if threading.current_thread() is not threading.main_thread() or sys.is_finalizing():
+        return call()
+    outcome: futures.Future[bytes] = futures.Future()
+
+    def work() -> None:
+        try:
+            outcome.set_result(call())
+        except BaseException as error:
+            outcome.set_exception(error)
+
+    worker = threading.Thread(target=work, name="licraft", daemon=True)
+    try:
+        worker.start()
+    except RuntimeError:
+        # Python may refuse new threads while it exits.
+        return call()
+    while worker.is_alive():
+        worker.join(POLL_MS / 1000)
+    return outcome.result()
 
 
 class Agent:
@@ -79,6 +106,8 @@ class Agent:
         self._clock = Clock(lambda _, now: clock(now.contents)) if clock else Clock(0)
         # A signal handler can call while its thread has a lock.
         self._calling, self._reading, self._process = threading.RLock(), threading.RLock(), os.getpid()
+        # An interrupted call keeps this lock until it has finished.
+        self._in_library = threading.Lock()
         self._handle = self._open(text(os.fspath(folder)), (c_char_p * (len(settings) + 1))(*settings))
         if not self._handle:
             raise last_error()
@@ -87,10 +116,21 @@ class Agent:
         self._free.atexit = False  # type: ignore[misc, unused-ignore]
 
     def close(self) -> None:
-        """Waits for a running call, and leaves the directory. The last process leaves its licenses in use."""
-        if os.getpid() == self._process:
-            with self._calling, self._reading:
-                self._free()
+        """Waits for a running call, and leaves the directory. The last process leaves its licenses in use.
+
+        It does not wait for an interrupted call. The agent then leaves the directory when that call has finished.
+        """
+        if os.getpid() != self._process:
+            return
+        with self._calling, self._reading:
+            if not self._free.detach():
+                return
+            if self._in_library.locked():
+                # A program that is too far into its exit to start a thread leaves the directory anyway.
+                with suppress(RuntimeError):
+                    threading.Thread(target=self._close_handle, name="licraft", daemon=True).start()
+            else:
+                self._close_handle()
 
     def __enter__(self) -> Self:
         return self
@@ -200,6 +240,10 @@ class Agent:
     def _open(self, folder: bytes, settings: object) -> object:
         return functions["open"](folder, settings, self._clock, None)
 
+    def _close_handle(self) -> None:
+        with self._in_library:
+            functions["close"](self._handle)
+
     def _part_held(self, licenses: Mapping[str, int]) -> dict[str, int]:
         return {tag: min(count, self.count(tag)) for tag, count in licenses.items()}
 
@@ -257,6 +301,10 @@ class Agent:
     def _call(self, name: str, *args: object) -> bytes:
         self._check()
         with self._calling:
+            return interruptibly(lambda: self._blocking_call(name, *args))
+
+    def _blocking_call(self, name: str, *args: object) -> bytes:
+        with self._in_library:
             result = self._native(name, *args)
             if result == ERROR:
                 raise last_error()

@@ -5,11 +5,8 @@ from collections.abc import Mapping, Sequence
 from typing import Self, TypedDict, Unpack
 
 from ._agent import Agent, log
-from ._native import ERROR, WAIT, Error, counts, functions, last_error, milliseconds
+from ._native import ERROR, POLL_MS, WAIT, Error, counts, functions, last_error, milliseconds
 from ._status import Status
-
-# Python handles Ctrl-C only between calls of the library.
-POLL_MS = 100
 
 
 class Options(TypedDict, total=False):

@@ -20,6 +20,8 @@ from typing import Any
 
 ERROR, WRITE, WAIT = -1, 1, 4
 BY_FILE, NEW_KEY = 1, 2
+# Python handles Ctrl-C only between calls of the library, and on Windows only between waits for a thread.
+POLL_MS = 100
 
 
 class Error(Exception):
