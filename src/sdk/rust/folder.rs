@@ -99,6 +99,17 @@ impl Folder {
         Ok(state["trust"]["fingerprint"].as_str().and_then(input::typed::fingerprint).map(agent::RootPin::Fingerprint))
     }
 
+    /// Whether a response has been verified against the pinned root.
+    pub(super) fn is_root_confirmed(&self) -> Result<bool, String> {
+        let state: Value = serde_json::from_slice(&self.state()?.unwrap_or_default()).unwrap_or_default();
+        Ok(state["trust"]["chain"][0].is_string())
+    }
+
+    pub(super) fn remove_state(&self) -> Result<(), String> {
+        let path = self.path.join(STATE);
+        fs::remove_file(&path).map_err(|error| failed("removing", &path, &error))
+    }
+
     fn converted(&self, bytes: Vec<u8>) -> Result<Vec<u8>, String> {
         // A reader comes here for each count, so the usual case must be cheap.
         if bytes.starts_with(br#"{"format":2,"#) {

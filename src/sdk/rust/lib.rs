@@ -21,6 +21,8 @@ mod interrupt;
 mod pool_query;
 mod processes;
 mod proxy;
+#[doc(hidden)]
+pub mod root_change;
 mod seat_files;
 mod sharing;
 mod system;

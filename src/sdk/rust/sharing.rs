@@ -17,7 +17,7 @@ const STALE_TURN: u64 = 12_000;
 /// How often [`Call::Maintain`] reports a directory that stays unusable.
 const REMIND_EVERY: u64 = 60_000;
 /// The mutex is held for a few small files. Only the first process holds it for a sync to disk.
-const MUTEX_PATIENCE: Duration = Duration::from_secs(1);
+pub(super) const MUTEX_PATIENCE: Duration = Duration::from_secs(1);
 const FIRST_STATE_PATIENCE: Duration = Duration::from_secs(30);
 
 pub(super) struct Sharing {

@@ -364,6 +364,35 @@ async fn the_command_registers_for_a_cluster_privately_and_by_force() {
 }
 
 #[tokio::test]
+async fn a_wrong_root_on_the_command_line_changes_nothing() {
+    let site = Site::new();
+    let node = site.serve().await;
+    let dir = tempfile::tempdir().unwrap();
+    let file = |name: &str| dir.path().join(name).to_str().unwrap().to_owned();
+    std::fs::write(file("ca.pem"), site.ca_pem()).unwrap();
+    let (state, ca, url) = (file("state"), file("ca.pem"), node.url().to_string());
+    let stored = || std::fs::read(file("state/agent.json")).ok();
+    let register = ["register", "--dir", &state, "--url", &url, "--ca", &ca, "--token", TOKEN];
+    let fingerprint = "ab".repeat(32);
+    let wrong = ["--root-fingerprint", fingerprint.as_str()];
+
+    assert!(!command(&[&register[..], &wrong[..]].concat()).await.status.success());
+    assert_eq!(stored(), None);
+    let run = command(&register).await;
+    assert!(run.status.success(), "{}", stderr(&run));
+
+    let before = stored();
+    let forced = [&register[..], &["--force"]].concat();
+    let status = ["status", "--dir", state.as_str()];
+    for line in [&register[..], &forced[..], &status[..]] {
+        let run = command(&[line, &wrong[..]].concat()).await;
+        assert!(!run.status.success() && stderr(&run).contains("vendor root"), "{}", stderr(&run));
+        assert_eq!(stored(), before, "{line:?}");
+    }
+    node.stop().await;
+}
+
+#[tokio::test]
 async fn an_agent_without_licenses_says_since_when_no_server_answers() {
     let site = Site::new();
     let node = site.serve().await;

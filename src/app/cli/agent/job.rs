@@ -112,7 +112,8 @@ impl Args {
             return Ok(heir);
         }
         if self.token.is_none() {
-            let agent = open(&self.connection, None).map_err(|error| error.hint(JOB))?;
+            let agent = open(&self.connection, None)
+                .map_err(|error| if error.code == "untrusted" { error } else { error.hint(JOB) })?;
             // It could not renew the seats.
             let status = agent.status();
             let cause = status.storage_failure.clone().unwrap_or_else(|| {

@@ -13,10 +13,11 @@ use super::files;
 use super::output::{Format, put};
 use super::terminal::secret;
 use crate::cli::console::errln;
-use agent::ConnectionString;
 use agent::message::{LicenseCount, UdiMember};
+use agent::{ConnectionString, root_mark, token_mark};
 use anyhow::Context;
 use client::identity::Privacy;
+use client::root_change::RootChange;
 use client::{Agent, AgentError, Client, DeviceMember, Product, RootPin, SHA256, Settings, Setup, Status};
 use serde_json::json;
 use server::Choice;
@@ -395,12 +396,30 @@ async fn dispatch(command: Command, format: Format) -> Result<ExitCode, CliError
 }
 
 fn open(connection: &Connection, product: Option<Product>) -> Result<Agent, CliError> {
+    let setup = setup(connection, product)?;
+    if root_change(connection, &setup)?.is_some_and(|change| change.ends_registration) {
+        return Err(registered_with_another_root());
+    }
+    open_with(connection, setup)
+}
+
+fn root_change(connection: &Connection, setup: &Setup) -> Result<Option<RootChange>, AgentError> {
+    let Some(root) = &setup.settings.root else { return Ok(None) };
+    RootChange::find(&directory::resolve(&connection.dir), root)
+}
+
+fn registered_with_another_root() -> CliError {
+    CliError::from(AgentError::Mismatch("the product is registered with another vendor root".into()))
+        .hint("check --root or --root-fingerprint; to change the vendor, run `licraft agent register --force`")
+}
+
+fn open_with(connection: &Connection, setup: Setup) -> Result<Agent, CliError> {
     let dir = directory::resolve(&connection.dir);
-    if product.is_none() && !Client::exists(&dir) {
+    if setup.product.is_none() && !Client::exists(&dir) {
         let what = format!("{} contains no licensing data", dir.display());
         return Err(CliError::failed(what).hint("register first: `licraft agent register --dir …`"));
     }
-    let mut agent = Agent::open_with(&dir, setup(connection, product)?)?;
+    let mut agent = Agent::open_with(&dir, setup)?;
     if let Some(file) = &connection.to_file {
         agent.by_file(file.clone())?;
     }
@@ -446,11 +465,38 @@ async fn register(mut args: RegisterArgs) -> Result<Agent, CliError> {
         return Err(missing.unwrap_or_else(|| CliError::usage(required)));
     };
     let product = args.identity.product(&mut args.connection, args.devices);
-    let mut agent = open(&args.connection, Some(product))?;
-    if args.force {
-        agent.register_anew(&token).await?;
+    let setup = setup(&args.connection, Some(product))?;
+    let root_vendor = setup.settings.root.as_ref().map(root_mark);
+    let token = input::typed::token(&token);
+    let token_fits_root = token_mark(&token).zip(root_vendor.as_deref()).map(|(token, root)| token == root);
+    if token_fits_root == Some(false) {
+        return Err(AgentError::Mismatch("the token and the vendor root belong to different vendors".into()).into());
+    }
+    let change = root_change(&args.connection, &setup)?;
+    let ends_registration = change.as_ref().is_some_and(|change| change.ends_registration);
+    let is_deliberate = args.force || token_fits_root == Some(true);
+    if ends_registration && !is_deliberate {
+        return Err(registered_with_another_root());
+    }
+
+    let result = open_and_register(&args.connection, setup, &token, args.force).await;
+    // After an outage, a new product keeps its registration pending, and the next command completes it.
+    let is_abandoned = result.as_ref().is_err_and(|error| ends_registration || error.code != "unreachable");
+    if is_abandoned
+        && let Some(change) = change
+        && let Err(why) = change.undo()
+    {
+        errln!("Warning: the state directory keeps the new vendor root: {why}");
+    }
+    result
+}
+
+async fn open_and_register(connection: &Connection, setup: Setup, token: &str, force: bool) -> Result<Agent, CliError> {
+    let mut agent = open_with(connection, setup)?;
+    if force {
+        agent.register_anew(token).await?;
     } else {
-        agent.register(&token).await?;
+        agent.register(token).await?;
     }
     Ok(agent)
 }
