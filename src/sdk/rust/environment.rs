@@ -75,6 +75,11 @@ impl Connections {
         self.variables.iter().filter_map(|(name, parsed)| Some((name.as_str(), parsed.as_ref().ok()?)))
     }
 
+    /// The names of the other variables, with their errors.
+    pub fn malformed(&self) -> impl Iterator<Item = (&String, &String)> {
+        self.variables.iter().filter_map(|(name, parsed)| Some((name, parsed.as_ref().err()?)))
+    }
+
     /// The product's own string. `src/sdk/README.md` has the order of precedence.
     pub fn own(&self) -> Result<Option<ConnectionString>, AgentError> {
         let marked: Vec<_> = self.valid().filter(|(_, one)| self.has_own_mark(one) == Some(true)).collect();

@@ -43,6 +43,7 @@ fn the_command_chooses_a_connection_string_by_root_or_token() {
         assert!(status.contains("globex.invalid"), "{options}: {status}");
     }
     fails(register, &both, "--root");
+    fails("status --dir state", &[("LICRAFT_CONNECTION_ACME", token("acme"))], "LICRAFT_CONNECTION_ACME is ignored");
     fails(&format!("{register} {} --connection {}", root("acme"), string("globex")), &[], "different vendors");
     fails(&format!("{register} {}", root("initech")), &both, "LICRAFT_CONNECTION_ACME is for another vendor");
 }

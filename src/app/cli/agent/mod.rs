@@ -284,6 +284,7 @@ struct ReleaseArgs {
 }
 
 pub fn run(mut args: Args, format: Format) -> Result<ExitCode, CliError> {
+    server::warn_of_malformed_variables();
     if let Command::Run(run) = &mut args.command {
         run.connection.privacy = Some(run.privacy()?);
     }

@@ -1,6 +1,7 @@
 //! Chooses the server and the token of a command, so that both belong to the same vendor.
 
 use super::{CliError, Connection, FOLDER, directory, root_pin, secret};
+use crate::cli::console::errln;
 use agent::{AgentError, ConnectionString, token_mark};
 use client::environment::{Connections, vendor_mark};
 use client::{Client, SEATS_VARIABLE};
@@ -95,6 +96,14 @@ impl Connection {
             (None, _) => connection.filter(fits),
         };
         Ok(token.or_else(|| self.chosen.as_ref().map(|chosen| chosen.token.clone())))
+    }
+}
+
+/// A malformed `LICRAFT_CONNECTION_NAME` is no error, because it may be meant for another vendor's product.
+pub(super) fn warn_of_malformed_variables() {
+    let environment = Connections::read(None);
+    for (name, why) in environment.malformed().filter(|(name, _)| name.as_str() != ConnectionString::VARIABLE) {
+        errln!("Warning: {name} is ignored: {why}");
     }
 }
 
