@@ -98,9 +98,9 @@ fn differences(command: &str, words: Words, old: &Value, new: &Value) -> Vec<Str
         let worded = words == Words::Today && ["message", "action", "detail", "hash"].contains(&name.as_str());
         // The end of a term can now come before the regular time.
         let is_earlier = name == "next_synchronization" && now.is_string() && now.as_str() < value.as_str();
-        // The purchase advice comes before an alert's old action.
+        // Today's advice surrounds an alert's old action.
         let is_advised = (command, name.as_str()) == ("alert list", "action")
-            && plain(now).ends_with(&format!(". {}", plain(value)));
+            && plain(now).contains(&plain(value));
         if !present.is_empty()
             && !is_advised
             && !is_earlier
