@@ -61,6 +61,26 @@ async fn a_switchover_dismisses_those_who_wait_for_a_heartbeat() {
     sim.end().await;
 }
 
+/// With one thread, no other task runs between the polls.
+#[tokio::test]
+async fn a_caller_that_is_polled_again_at_once_still_lets_others_join_its_batch() {
+    let sim = Sim::form(1, 3, &[3]).await;
+    let replica = sim.nodes[&sim.active().await].replica.clone();
+    let ledger = replica.ledger();
+    let propose = |name| ledger.propose(0, "tester", request_account(name));
+    // A lone caller would not wait at all.
+    futures::future::try_join_all(["a", "b", "c", "d"].map(propose)).await.unwrap();
+    let batches = || replica.proposer_stats().batches.load(std::sync::atomic::Ordering::Relaxed);
+    let before = batches();
+    let mut first = Box::pin(propose("first"));
+    for _ in 0..2 {
+        assert!(futures::poll!(&mut first).is_pending());
+    }
+    assert_eq!(batches(), before);
+    first.await.unwrap();
+    sim.end().await;
+}
+
 /// The witness has the longest log, and the node that has written it is gone. Only the witness can
 /// win, and it must hand over.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
