@@ -11,6 +11,7 @@ use proto::admin::Pair;
 const EITHER: &str = "The service continues when either node fails.";
 const STANDBY: &str = "The service continues when the standby fails. If the active node fails, promote the standby.";
 const NEITHER: &str = "If either node fails, the service stops until you promote the other one.";
+const NO_FURTHER: &str = "No further failure, until both nodes run and are in sync.";
 const FENCE_WORKS: &str = "The fence command can turn off a node that has failed.";
 const ADD_TIEBREAKER: &str = "For automatic failover, name a router in the nodes' subnet with `licraft settings set \
                               tiebreaker ADDRESS`, or add a witness.";
@@ -33,7 +34,10 @@ pub fn describe(local: &LocalMember) -> Option<Pair> {
     let (survives, assumption, recommendation) = match (mode, fencing.as_slice()) {
         (_, [_, _]) => (EITHER, FENCE_WORKS.to_owned(), String::new()),
         _ if is_peer_older => (NEITHER, String::new(), format!("Upgrade {}, which is always strict.", peer.name)),
-        (PairMode::Tiebreaker(address), _) => (EITHER, tiebreaker_assumption(address), String::new()),
+        (PairMode::Tiebreaker(address), _) => {
+            let survives = if facts.missing_tiebreaker().is_empty() { EITHER } else { STANDBY };
+            (survives, tiebreaker_assumption(address), String::new())
+        }
         // Whether the peer has a fence command is unknown until it has answered.
         (_, [_]) if !peer.seen => (by_mode, String::new(), String::new()),
         (_, [one]) => {
@@ -43,6 +47,7 @@ pub fn describe(local: &LocalMember) -> Option<Pair> {
         (PairMode::Strict, _) => (NEITHER, String::new(), format!("{CONTINUE} {more}")),
         _ => (STANDBY, String::new(), more.to_owned()),
     };
+    let is_whole = peer.here && facts.votes(this.id) && facts.votes(peer.id);
     // The audit log can be long, and keeps a drill for longer than the events do.
     let audit = (!fencing.is_empty()).then(|| state.audit(0)).into_iter().flatten();
     let drills = audit.filter(|entry| entry.action == DRILL_PASSED && entry.detail.starts_with(FENCE_DRILL_PASSED));
@@ -51,7 +56,7 @@ pub fn describe(local: &LocalMember) -> Option<Pair> {
         tiebreaker: mode.tiebreaker().map(|address| address.to_string()).unwrap_or_default(),
         fencing_nodes: fencing.iter().map(|node| node.name.clone()).collect(),
         last_fence_drill_ms: drills.last().map(|entry| entry.at.0),
-        survives: survives.to_owned(),
+        survives: if is_whole { survives } else { NO_FURTHER }.to_owned(),
         assumption,
         recommendation,
     })
