@@ -99,8 +99,7 @@ fn differences(command: &str, words: Words, old: &Value, new: &Value) -> Vec<Str
         // The end of a term can now come before the regular time.
         let is_earlier = name == "next_synchronization" && now.is_string() && now.as_str() < value.as_str();
         // Today's advice surrounds an alert's old action.
-        let is_advised = (command, name.as_str()) == ("alert list", "action")
-            && plain(now).contains(&plain(value));
+        let is_advised = (command, name.as_str()) == ("alert list", "action") && plain(now).contains(&plain(value));
         if !present.is_empty()
             && !is_advised
             && !is_earlier

@@ -18,6 +18,8 @@ fn by_default_the_active_node_continues_and_a_promotion_knows_whether_it_has() {
 
     cluster.lab.connect(&cluster.host(SECONDARY), Net::Private, false);
     cluster.status(PRIMARY, "that it is alone", says("Changes now exist on one disk only"));
+    let status = cluster.json(PRIMARY, &["ha", "status"]);
+    assert!(status["pair"]["survives"].as_str().unwrap().starts_with("No further failure"), "{status}");
     cluster.request("router-1", 2);
     cluster.kill(PRIMARY);
     cluster.lab.connect(&cluster.host(SECONDARY), Net::Private, true);
@@ -39,6 +41,8 @@ fn with_a_tiebreaker_the_standby_takes_over_unless_it_has_seen_a_claim() {
         let mut cluster = Cluster::with(&[PRIMARY, SECONDARY], "");
         let (client, primary, secondary) = (cluster.host(CLIENT), cluster.host(PRIMARY), cluster.host(SECONDARY));
         let tiebreaker = if vip == VIP { client.address().to_string() } else { format!("fd77::{}", client.number) };
+        // Once the primary is cut off, this second machine must not pass for the tiebreaker.
+        cluster.lab.answer_on_port(&primary, &format!("{tiebreaker}/{}", if vip == VIP { 24 } else { 64 }));
         let deployed = cluster.run(PRIMARY, &["ha", "deploy", "--vip", vip, "--tiebreaker", &tiebreaker]);
         assert!(deployed.contains(&format!("Assumption: Whenever both nodes reach {tiebreaker}")), "{deployed}");
         cluster.status(PRIMARY, "the tolerance", says("Cluster is normal. 1 failure tolerated."));

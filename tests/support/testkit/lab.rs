@@ -275,6 +275,14 @@ impl Lab {
         let place = if connected { vec!["master", net.bridge()] } else { vec!["nomaster"] };
         ip(&[&["-n", &switch, "link", "set", &port][..], &place].concat());
     }
+
+    /// Lets the switch answer for `address`, with its prefix length, while `host` is cut off from the public network.
+    pub fn answer_on_port(&self, host: &Host, address: &str) {
+        let (switch, port) = (self.switch(), port(host, Net::Public));
+        // Otherwise the bridge would answer for the address too.
+        ip(&["netns", "exec", &switch, "sh", "-c", "echo 1 > /proc/sys/net/ipv4/conf/all/arp_ignore"]);
+        ip(&["-n", &switch, "addr", "add", address, "dev", &port, "nodad"]);
+    }
 }
 
 /// The port of a host's cable on the switch.

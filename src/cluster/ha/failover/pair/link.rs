@@ -1,5 +1,6 @@
 //! One node's ear on the public link: for the virtual IP, and for hosts whose answers show that its network works.
 
+use super::responders::Responders;
 use super::view::{Heard, Orders};
 use config::{Config, VipDriver};
 use raft::MAX_NEIGHBOURS;
@@ -46,10 +47,13 @@ pub(super) struct Link<'a> {
     checked: Option<Instant>,
     refreshed: Option<Instant>,
     watches: bool,
+    /// When a watch has last sent its probes.
+    watched: Option<Instant>,
     neighbours: BTreeMap<IpAddr, Neighbour>,
     /// Counts the probes without an answer, to ask the neighbours in turn.
     misses: usize,
     peer_answered: Option<Instant>,
+    responders: Option<Responders>,
 }
 
 fn is_due(last: Option<Instant>, every: Duration) -> bool {
@@ -65,9 +69,11 @@ impl<'a> Link<'a> {
             checked: None,
             refreshed: None,
             watches: false,
+            watched: None,
             neighbours: BTreeMap::new(),
             misses: 0,
             peer_answered: None,
+            responders: None,
         }
     }
 
@@ -81,24 +87,39 @@ impl<'a> Link<'a> {
         let frames = self.frames(vip).unwrap_or_else(|error| self.close(&error));
         let now = Instant::now();
         let mut heard = Heard::default();
+        if let Some(tiebreaker) = addresses.tiebreaker
+            && self.responders.as_ref().is_none_or(|responders| responders.tiebreaker != tiebreaker)
+        {
+            self.responders = Some(Responders::new(tiebreaker));
+        }
+        let mut responders = addresses.tiebreaker.and(self.responders.as_mut());
         for frame in frames {
             match frame {
                 Frame::Claims(address) => heard.claim |= Some(address) == vip,
                 Frame::Owns { address, .. } if Some(address) == vip => heard.holder = true,
-                Frame::Owns { address, is_reply: true, .. } => {
+                Frame::Owns { address, hardware, is_reply: true } => {
                     if Some(address) == addresses.peer {
                         self.peer_answered = Some(now);
                     }
                     if let Some(neighbour) = self.neighbours.get_mut(&address) {
                         (neighbour.answered, neighbour.is_gone) = (Some(now), false);
                     }
-                    heard.answer |= match addresses.tiebreaker {
-                        Some(tiebreaker) => address == tiebreaker && vip.is_some(),
+                    heard.answer |= match &mut responders {
+                        Some(responders) => {
+                            address == responders.tiebreaker && vip.is_some() && responders.accept(hardware)
+                        }
                         None => self.neighbours.contains_key(&address),
                     };
                 }
                 _ => {}
             }
+        }
+        // A watch asks the tiebreaker without the peer, so the peer's last answer says nothing about those replies.
+        if let Some(responders) = responders
+            && self.peer_answered > self.checked
+            && self.checked > self.watched
+        {
+            heard.answer |= responders.confirm();
         }
         self.misses += usize::from(self.watches && !heard.answer);
         if addresses.tiebreaker.is_none() && (self.segment.is_none() || self.present().next().is_none()) {
@@ -136,7 +157,8 @@ impl<'a> Link<'a> {
         sent.unwrap_or_else(|error| self.close(&error));
     }
 
-    fn watch(&self, addresses: &Addresses, claims: bool) -> io::Result<()> {
+    fn watch(&mut self, addresses: &Addresses, claims: bool) -> io::Result<()> {
+        self.watched = Some(Instant::now());
         let Some((segment, vip)) = &self.segment else { return Ok(()) };
         vip.map(|vip| if claims { segment.claim(vip) } else { segment.probe(vip) }).transpose()?;
         // One host at a time, because switches limit the rate of ARP.
@@ -159,7 +181,8 @@ impl<'a> Link<'a> {
                 hosts.push(*address);
             }
         }
-        let control = addresses.peer.filter(|_| !hosts.is_empty());
+        let needs_control = self.responders.as_mut().is_some_and(Responders::start_round) || !hosts.is_empty();
+        let control = addresses.peer.filter(|_| needs_control);
         hosts.into_iter().chain(control).chain(addresses.tiebreaker).try_for_each(|host| segment.ask(host))
     }
 

@@ -1,6 +1,7 @@
 //! Two data nodes without a witness: when one is lost, the other one continues as far as `pair-mode` allows.
 
 mod link;
+mod responders;
 mod rules;
 mod view;
 
