@@ -22,7 +22,7 @@ const START: u64 = 21_915 * DAY;
 const PLACES: [&str; 3] = ["Default", "Lab", "Plant"];
 
 /// Its run has all that is [`EXPECTED`].
-const FIRST_SEED: u64 = 5;
+const FIRST_SEED: u64 = 7;
 
 /// A run in which one of these never happens shows too little.
 const EXPECTED: &str = "order, future order, repeated order, renewal, late renewal, raise, reduction, refund, \
