@@ -304,7 +304,7 @@ fn one_file_has_all_rules(site: &Site<'_>) {
     site.json("sync now");
     site.says("seat reserve OPEN --user ann 1", 1, "licraft license overage OPEN refuse");
     for (table, next_step) in [("", "licraft license overage OPEN refuse"), ("[overage]", "under [overage]")] {
-        write("open.toml", &format!("{table}\n[licenses.OPEN]\nreserve.\"user ann\" = 1\n"));
+        write("open.toml", &format!("{table}\n[groups.Interns]\n[licenses.OPEN]\nreserve.\"user ann\" = 1\n"));
         site.says("rules apply open.toml --yes", 1, next_step);
     }
 
