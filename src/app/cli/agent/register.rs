@@ -1,0 +1,56 @@
+//! `licraft agent register`, which restores the state directory if a new vendor root turns out to be wrong.
+
+use super::server::Choice;
+use super::{
+    CliError, Connection, RegisterArgs, directory, open_with, registered_with_another_root, root_change, secret, setup,
+};
+use crate::cli::console::errln;
+use agent::{root_mark, token_mark};
+use client::{Agent, AgentError, Setup};
+
+pub(super) async fn register(mut args: RegisterArgs) -> Result<Agent, CliError> {
+    let token = args.token.map(secret).transpose()?;
+    let dir = directory::resolve(&args.connection.dir);
+    let Choice { connection, missing, .. } = args.connection.choose(token.as_deref(), Some(&dir))?;
+    // Unlike other commands, this one moves a registered product to the server in the environment.
+    args.connection.chosen.clone_from(&connection);
+    let Some(token) = token.or(connection.map(|connection| connection.token)) else {
+        let required = "a token is required: set LICRAFT_CONNECTION, or give --connection or --token";
+        return Err(missing.unwrap_or_else(|| CliError::usage(required)));
+    };
+    let product = args.identity.product(&mut args.connection, args.devices);
+    let setup = setup(&args.connection, Some(product))?;
+    let root_vendor = setup.settings.root.as_ref().map(root_mark);
+    let token = input::typed::token(&token);
+    let token_fits_root = token_mark(&token).zip(root_vendor.as_deref()).map(|(token, root)| token == root);
+    if token_fits_root == Some(false) {
+        return Err(AgentError::Mismatch("the token and the vendor root belong to different vendors".into()).into());
+    }
+    let change = root_change(&args.connection, &setup)?;
+    let ends_registration = change.as_ref().is_some_and(|change| change.ends_registration);
+    let is_deliberate = args.force || token_fits_root == Some(true);
+    if ends_registration && !is_deliberate {
+        return Err(registered_with_another_root());
+    }
+
+    let result = open_and_register(&args.connection, setup, &token, args.force).await;
+    // After an outage, a new product keeps its registration pending, and the next command completes it.
+    let is_abandoned = result.as_ref().is_err_and(|error| ends_registration || error.code != "unreachable");
+    if is_abandoned
+        && let Some(change) = change
+        && let Err(why) = change.undo()
+    {
+        errln!("Warning: the state directory keeps the new vendor root: {why}");
+    }
+    result
+}
+
+async fn open_and_register(connection: &Connection, setup: Setup, token: &str, force: bool) -> Result<Agent, CliError> {
+    let mut agent = open_with(connection, setup)?;
+    if force {
+        agent.register_anew(token).await?;
+    } else {
+        agent.register(token).await?;
+    }
+    Ok(agent)
+}
