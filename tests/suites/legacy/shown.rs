@@ -98,8 +98,10 @@ fn differences(command: &str, words: Words, old: &Value, new: &Value) -> Vec<Str
         let worded = words == Words::Today && ["message", "action", "detail", "hash"].contains(&name.as_str());
         // The end of a term can now come before the regular time.
         let is_earlier = name == "next_synchronization" && now.is_string() && now.as_str() < value.as_str();
-        // Today's advice surrounds an alert's old action.
-        let is_advised = (command, name.as_str()) == ("alert list", "action") && plain(now).contains(&plain(value));
+        // The purchase advice comes before an alert's old action, and that for a suspension after it.
+        let is_advised = (command, name.as_str()) == ("alert list", "action")
+            && (plain(now).ends_with(&format!(". {}", plain(value)))
+                || plain(now).starts_with(&format!("{} If the subscription is suspended", plain(value))));
         if !present.is_empty()
             && !is_advised
             && !is_earlier
