@@ -25,8 +25,8 @@ const LONGEST_RAISE: Duration = Duration::from_mins(2);
 /// Follows the role of this node. `promotion` is the reason for the first take-over, if it is known.
 pub async fn watch(local: &LocalMember, metrics: &Metrics, promotion: Option<String>) {
     let holding = local.health.holding.subscribe();
-    // A promoted node may commit its first command before the file below is open.
-    let started = local.state().now();
+    // A promoted node may commit its first command before this task runs.
+    let started = local.last_change_at_start;
     let following = |last| follow_roles(&local.replica, metrics, promotion, last, started, holding);
     match LastService::open(&local.config.data_dir).await {
         Ok((last, saving)) => drop(tokio::join!(following(last), saving)),

@@ -21,7 +21,7 @@ use crate::twins::{Side, Twins};
 use anyhow::{Context, Result};
 use config::{Config, VipDriver};
 use ledger::Ledger;
-use license::{BatchAuth, State};
+use license::{BatchAuth, Millis, State};
 use machine::{Clock, Host};
 use net::{AdminError, HostCache, Kind};
 use operations::Seconds;
@@ -67,6 +67,8 @@ pub struct LocalMember {
     pub twins: Arc<Twins>,
     pub redirects: Redirects,
     pub(crate) own_report: Arc<OwnReport>,
+    /// The time of the last change before this member could propose one.
+    pub(crate) last_change_at_start: Millis,
     _host_cache: Arc<HostCache>,
     _held: TaskTrackerToken,
 }
@@ -111,6 +113,7 @@ impl LocalMember {
         }));
         let (store, replica) =
             start_replica(&config, &identity, node_tls.clone(), &health, ingress.clone(), &own_report, host).await?;
+        let last_change_at_start = store.state().now();
         let redirects = Redirects::load(&config.data_dir, &replica);
         started.get_or_init(|| Arc::downgrade(&replica));
         if conflict.as_ref().is_some_and(|conflict| conflict.yields) {
@@ -135,6 +138,7 @@ impl LocalMember {
             twins: Arc::default(),
             redirects,
             own_report,
+            last_change_at_start,
             _host_cache: host_cache,
             _held: holders.token(),
         })
