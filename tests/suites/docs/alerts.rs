@@ -77,10 +77,12 @@ fn cause(kind: AlertKind) -> String {
             "the certificate for products, or your own one for browsers, expires within {}",
             days(license::SERVER_CERTIFICATE_EXPIRING)
         ),
-        ClusterDegraded => "a data node does not answer, products cannot reach it, a name has stopped working, \
+        ClusterDegraded => {
+            "a data node or the tiebreaker does not answer, products cannot reach it, a name has stopped working, \
                             the virtual IP was lost several times within an hour, \
                             another machine uses this address, or two machines have the key of one node"
-            .into(),
+                .into()
+        }
         WitnessLost => "the witness does not answer".into(),
         Conflict => {
             "two nodes have each granted licenses that the other does not know, or a restored backup runs beside \

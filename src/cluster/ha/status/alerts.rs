@@ -28,6 +28,10 @@ const QUIET: Duration = Duration::from_mins(10);
 /// This many unplanned changes of the active node within this many milliseconds are an alert.
 const LOSSES: usize = 3;
 const LOSSES_WITHIN: u64 = Millis::HOUR;
+/// A member that has just started needs this long to find that the tiebreaker does not answer.
+const TIEBREAKER_CHECK: Duration = Duration::from_secs(5);
+/// The source of the alert about the tiebreaker.
+const TIEBREAKER: &str = "tiebreaker";
 /// A copy of a node sends a request about every second.
 const COPY_GONE: Duration = Duration::from_mins(2);
 /// Free space is reported in steps of this many MiB, so that not every change is a new message.
@@ -55,8 +59,9 @@ pub async fn watch(local: &LocalMember) {
 
 async fn observe(replica: &Replica, conflict: &Mutex<Option<Conflict>>, sightings: &Sightings, twins: &Twins) {
     let name = &replica.options().info.name;
-    let time = (Millis(0), Instant::now());
-    let mut observer = Observer { name, replica, conflict, sightings, twins, since: BTreeMap::new(), time };
+    let started = Instant::now();
+    let time = (Millis(0), started);
+    let mut observer = Observer { name, replica, conflict, sightings, twins, started, since: BTreeMap::new(), time };
     let mut changes = replica.changes(Pace::Slow);
     loop {
         match replica.serves() {
@@ -73,6 +78,7 @@ struct Observer<'a> {
     conflict: &'a Mutex<Option<Conflict>>,
     sightings: &'a Sightings,
     twins: &'a Twins,
+    started: Instant,
     /// Since when each alert is needed.
     since: BTreeMap<AlertKey, Instant>,
     /// The state time, and since when it has this value.
@@ -131,9 +137,22 @@ impl Observer<'_> {
         let names = state.settings().names();
         let failing = facts.failing_names().filter_map(|(index, why)| Some(name_alert(names.get(index)?, why)));
         let here = here.into_iter().chain(lost).chain(conflict).chain(stranger).chain(copy).chain(moved);
-        let tiebreaker = without_tiebreaker(&facts).map(|why| degraded_because("tiebreaker", &why, CHECK_TIEBREAKER));
-        let here = here.chain(tiebreaker).chain(role_loop(&facts));
+        let here = here.chain(self.tiebreaker_alert(state, &facts)).chain(role_loop(&facts));
         peers.chain(here).chain(twin).chain(failing).chain(members).map(|alert| (alert.key.clone(), alert)).collect()
+    }
+
+    fn tiebreaker_alert(&self, state: &State, facts: &Facts) -> Option<Alert> {
+        if let Some(why) = without_tiebreaker(facts) {
+            return Some(degraded_because(TIEBREAKER, &why, CHECK_TIEBREAKER));
+        }
+        if self.started.elapsed() >= TIEBREAKER_CHECK {
+            return None;
+        }
+        // A promotion starts the member anew, which must not clear the alert.
+        state
+            .alerts()
+            .find(|alert| alert.key.kind == AlertKind::ClusterDegraded && alert.key.source == TIEBREAKER)
+            .cloned()
     }
 }
 

@@ -94,9 +94,11 @@ impl Rules {
 
     pub fn decide(&mut self, view: &View) -> Orders {
         self.stalled_since = view.is_stalled.then(|| self.stalled_since.unwrap_or(view.now));
+        // A watch in `continue` mode hears any host, and this view may end it.
+        let heard_tiebreaker = view.heard.answer && self.tiebreaker(view.setting).is_some();
         self.read_report(view);
         self.watch(view);
-        self.choose_offer(view);
+        self.choose_offer(view, heard_tiebreaker);
         let mode = self.agreed_mode(view);
         let obstacle = self.obstacle(view, mode);
         let may_claim = obstacle.is_none() && mode.is_some_and(|mode| self.is_turn(view, mode));
@@ -118,7 +120,9 @@ impl Rules {
             misses_tiebreaker: self.misses_tiebreaker,
             lacks: if is_strict { None } else { self.doubt(view).map(|doubt| doubt.why.clone()) },
             is_unsettled: self.is_unsettled(view),
-            obstacle: obstacle.or_else(|| awaits_claim.then(|| "it has not claimed the virtual IP yet".to_owned())),
+            obstacle: obstacle
+                .or_else(|| awaits_claim.then(|| "it has not claimed the virtual IP yet".to_owned()))
+                .or_else(|| self.fallback_obstacle(view, mode)),
             peer_has_fence: peer(view).is_some_and(|peer| peer.has_fence),
             peer_may_fence: view.peer_port.fences.is_some_and(|at| view.now - at < LOOSE_GAP && at >= self.phase_began),
         };
@@ -193,9 +197,9 @@ impl Rules {
     }
 
     /// While the tiebreaker is down, both nodes fall back to [`PairMode::Continue`]. They change only while in contact.
-    fn choose_offer(&mut self, view: &View) {
+    fn choose_offer(&mut self, view: &View, heard_tiebreaker: bool) {
         let is_in_contact = view.peer_report.as_ref().is_some_and(|(asked, _)| view.now - *asked < LOOSE_GAP);
-        if view.setting.tiebreaker().is_none() || view.heard.answer && !self.is_watching {
+        if view.setting.tiebreaker().is_none() || heard_tiebreaker && !self.is_watching {
             self.misses_tiebreaker = false;
         } else if !self.is_watching && self.silence(view) > LOOSE_GAP {
             self.misses_tiebreaker = true;
@@ -259,6 +263,13 @@ impl Rules {
         }
         let is_cut_off = self.silence(view) > self.longest_gap();
         is_cut_off.then(|| self.no_answer("cannot be reached"))
+    }
+
+    /// Why a standby waits although the setting has a tiebreaker.
+    fn fallback_obstacle(&self, view: &View, mode: Option<PairMode>) -> Option<String> {
+        let address = view.setting.tiebreaker()?;
+        let waits = self.is_watching && mode == Some(PairMode::Continue) && !view.leads && !view.has_fence;
+        waits.then(|| format!("the tiebreaker {address} was not answering when it lost {}", view.peer_name))
     }
 
     fn is_turn(&self, view: &View, mode: PairMode) -> bool {
