@@ -42,7 +42,7 @@ pub struct Node {
     pub older: Mutex<Option<Waiting>>,
     /// What the unattended set-up waits for, as a sentence.
     pub set_up_waits: Mutex<Option<String>>,
-    /// Has a token while the node opens its data.
+    /// Has a token while the node opens its data, or changes to another epoch.
     pub starting: TaskTracker,
     /// Only one operation at a time may change the mode of the node.
     pub changing: tokio::sync::Mutex<()>,

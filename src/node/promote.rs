@@ -44,6 +44,7 @@ pub async fn promote(
 /// Continues without the other node of a pair, if its rules still allow that. The caller holds the lock.
 pub async fn take_over(node: &Node, peer: &str) -> Result<(), AdminError> {
     let Some(takeover) = promote::takeover(&*node.need_member()?, peer)? else { return Ok(()) };
+    let _starting = node.starting.token();
     let replica = stop(node).await?;
     if takeover.needs_last_election && !replica.was_elected_last() {
         drop(replica);
@@ -73,6 +74,7 @@ pub async fn resolve(node: &Node, keep: &str, progress: &Progress) -> Result<(),
 /// Gives way to the node `name` of a higher epoch. The caller holds the lock.
 pub async fn give_way(node: &Node, name: &str, other: &Branch) -> anyhow::Result<()> {
     let Some(change) = promote::giving_way(&*node.need_member()?, name, other)? else { return Ok(()) };
+    let _starting = node.starting.token();
     node.stop_running(&format!("{name} was promoted; this node sets its data aside and rejoins")).await;
     change.begin(node.data_dir())?;
     node.start_running().await
@@ -83,6 +85,7 @@ async fn go_to(node: &Node, change: &Change, progress: &Progress) -> Result<(), 
     if change.how == How::Alone {
         progress.step(format!("Setting a copy of the data aside as {}...", change.aside));
     }
+    let _starting = node.starting.token();
     start_in(node, stop(node).await?, change, progress).await
 }
 

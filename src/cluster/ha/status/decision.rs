@@ -40,6 +40,8 @@ pub(super) enum Situation<'a> {
     Standalone,
     /// The log contains the members, and this node has not received it yet.
     WaitsForLog,
+    /// The same for a member that has set its data aside.
+    Rejoins,
     NoQuorum,
     /// A majority answers, but needs one of these offline nodes for an election.
     RanLast(Vec<&'a Member>),
@@ -132,6 +134,7 @@ fn situation(facts: &Facts, state: ClusterState) -> Situation<'_> {
         (ClusterState::Stopped, ..) => Situation::Stopped,
         (ClusterState::Retired, ..) => Situation::Retired,
         (ClusterState::Standalone, ..) => Situation::Standalone,
+        (ClusterState::NoQuorum, ..) if judged.voters.is_empty() && judged.learning => Situation::Rejoins,
         (ClusterState::NoQuorum, ..) if judged.voters.is_empty() => Situation::WaitsForLog,
         (ClusterState::NoQuorum, ..) => Situation::NoQuorum,
         (ClusterState::Normal, ..) => Situation::Normal,
@@ -151,6 +154,10 @@ fn next_steps(facts: &Facts, situation: &Situation<'_>) -> Vec<Step> {
     let this = &facts.this_node;
     let here = |action| Advice::new(action, this);
     let only = |action, words: &str| vec![Step::new([here(action)], words)];
+    let if_removed = || {
+        let words = "If the active node no longer lists this node, provision it again with --replace.";
+        Step::new([here(Remedy::Provision)], words)
+    };
     match situation {
         Situation::SplitBrain { .. }
         | Situation::SplitBrainSeenByWitness { .. }
@@ -181,10 +188,11 @@ fn next_steps(facts: &Facts, situation: &Situation<'_>) -> Vec<Step> {
                 "It gets its data when you run `licraft ha deploy` on the active node. If you have done that, check \
                  that the nodes can reach each other at their cluster addresses (`raft.listen`).",
             ),
-            Step::new(
-                [here(Remedy::Provision)],
-                "If the active node no longer lists this node, provision it again with --replace.",
-            ),
+            if_removed(),
+        ],
+        Situation::Rejoins => vec![
+            Step::new([here(Remedy::Wait)], "If this does not end, check that the other nodes run and can reach it."),
+            if_removed(),
         ],
         Situation::NoQuorum | Situation::RanLast(_) => {
             steps::during_outage(facts).into_iter().chain(steps::last_resort(facts)).collect()

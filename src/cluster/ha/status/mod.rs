@@ -144,6 +144,7 @@ fn node_status(facts: &Facts, m: &judge::Member) -> NodeStatus {
     let problems = judged.problems(m);
     let catches_up = problems.iter().any(|problem| matches!(problem, Problem::Lags(_) | Problem::VoteChanges));
     let state = match problems.first() {
+        Some(Problem::Joined) if m.id == judged.me && judged.learning => NodeState::CatchingUp,
         Some(Problem::Joined) => NodeState::Joined,
         Some(Problem::Stopped) => NodeState::Stopped,
         Some(Problem::Offline) => NodeState::Offline,

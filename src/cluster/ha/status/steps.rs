@@ -202,7 +202,9 @@ pub(super) fn last_resort(facts: &Facts) -> Option<Step> {
     } else if missing.iter().any(|member| member.here) {
         format!("Only if {} cannot be brought back, run `licraft ha promote{flag}`.", names(&missing))
     } else {
-        format!("Only if they are off for good, run `licraft ha promote{flag}` to continue without them.")
+        format!(
+            "To continue alone, make sure that every other node is powered off, and run `licraft ha promote{flag}`."
+        )
     };
     let lost = missing.iter().map(|member| member.name.clone()).collect();
     Some(Step::new(

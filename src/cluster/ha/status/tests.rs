@@ -198,7 +198,7 @@ fn after_some_seconds_the_real_state_is_named_and_a_node_that_is_cut_off_claims_
     f.judged.members[2].here = false;
     let status = says(&f, "this node serves no licenses. secondary-node and witness may serve without it");
     assert!(
-        status.verdict.contains("Only if they are off for good, run `licraft ha promote --accept-data-loss`"),
+        status.verdict.contains("every other node is powered off, and run `licraft ha promote --accept-data-loss`"),
         "{}",
         status.verdict
     );
@@ -293,4 +293,26 @@ fn a_node_without_data_need_not_be_lost_for_a_promotion() {
     facts.judged.members[2] = Member { id: 3, name: "third-node".into(), ..Member::default() };
     let advice = with_advice(&facts).advice;
     assert_eq!(advice.last().unwrap().only_if_lost, ["secondary-node"]);
+}
+
+#[test]
+fn a_node_that_rejoins_is_not_told_to_deploy() {
+    let mut f = facts();
+    f.judged.members.truncate(1);
+    f.judged.members[0].replicates = false;
+    f.judged.voters.clear();
+    f.judged.active = None;
+    f.judged.learning = true;
+    let status = says(&f, "is copying that of the active node");
+    assert!(!status.verdict.contains("ha deploy"), "{}", status.verdict);
+    assert_eq!(status.nodes[0].state, NodeState::CatchingUp);
+}
+
+#[test]
+fn without_a_quorum_a_node_names_its_own_problem() {
+    let mut f = facts();
+    f.judged.active = None;
+    f.judged.members[0].trouble = Some("interface eth0 is down".into());
+    f.judged.members[1..].iter_mut().for_each(|member| member.here = false);
+    says(&f, "primary-node has a problem: interface eth0 is down.");
 }

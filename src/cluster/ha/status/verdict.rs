@@ -2,7 +2,7 @@
 
 use super::Facts;
 use super::decision::{Decision, Situation};
-use crate::judge::{self, Member, Reach, names};
+use crate::judge::{self, Member, Problem, Reach, names};
 use machine::rfc3339;
 use operations::RESTORE_CONFLICT;
 use proto::admin::NameState;
@@ -56,6 +56,7 @@ fn describe(facts: &Facts, situation: &Situation<'_>) -> String {
             )
         }
         Situation::WaitsForLog => "This node has joined.".into(),
+        Situation::Rejoins => "This node has set its data aside, and is copying that of the active node.".into(),
         Situation::NoQuorum => no_quorum(judged) + &causes(facts),
         Situation::RanLast(members) => format!(
             "No licenses are served: {} ran last and may have newer data, so the other nodes cannot elect an active \
@@ -91,14 +92,15 @@ fn describe(facts: &Facts, situation: &Situation<'_>) -> String {
 fn no_quorum(judged: &judge::Facts) -> String {
     let voters: Vec<&Member> = judged.members.iter().filter(|m| judged.votes(m.id)).collect();
     let silent: Vec<&Member> = voters.iter().copied().filter(|m| !m.here).collect();
-    let unable: Vec<_> = judged.unwell().filter(|(m, _)| judged.votes(m.id) && m.here && !m.is_able()).collect();
+    let answering: Vec<_> = judged.unwell().filter(|(m, _)| judged.votes(m.id) && m.here).collect();
     let able = voters.iter().filter(|m| m.is_able()).count();
-    let verb = if unable.is_empty() { "answer" } else { "can store changes" };
+    let verb = if answering.iter().all(|(m, _)| m.is_able()) { "answer" } else { "can store changes" };
     let elsewhere = judged.quorum(&silent.iter().map(|m| m.id).collect());
     let served = if elsewhere { "this node serves no licenses" } else { "no licenses are served" };
     let (all, needed) = (voters.len(), voters.len() / 2 + 1);
     let mut said = vec![format!("No quorum: {able} of {all} voters {verb} and {needed} are needed, so {served}.")];
-    said.extend(unable.iter().map(|(m, problem)| format!("{} {problem}.", m.name)));
+    let causes = answering.iter().filter(|(m, problem)| !m.is_able() || matches!(problem, Problem::Trouble(_)));
+    said.extend(causes.map(|(m, problem)| format!("{} {problem}.", m.name)));
     if elsewhere {
         said.push(format!("{} may serve without it: check the status there.", names(&silent)));
     }
