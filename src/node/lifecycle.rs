@@ -13,9 +13,10 @@ use ledger::Ledger;
 use license::{Millis, State};
 use net::{AdminError, Kind};
 use parking_lot::Mutex;
+use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::{Arc, Weak};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
@@ -42,6 +43,8 @@ pub struct Node {
     pub older: Mutex<Option<Waiting>>,
     /// What the unattended set-up waits for, as a sentence.
     pub set_up_waits: Mutex<Option<String>>,
+    /// The last contact with each other node before the last change of epoch, by name. The new replica knows none.
+    pub earlier_contacts: Mutex<BTreeMap<String, Instant>>,
     /// Has a token while the node opens its data, or changes to another epoch.
     pub starting: TaskTracker,
     /// Only one operation at a time may change the mode of the node.
@@ -58,6 +61,7 @@ impl Node {
             retired_ports: Mutex::default(),
             older: Mutex::default(),
             set_up_waits: Mutex::default(),
+            earlier_contacts: Mutex::default(),
             starting: TaskTracker::new(),
             changing: tokio::sync::Mutex::default(),
         })

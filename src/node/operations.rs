@@ -27,6 +27,7 @@ use proto::admin::{
     PromotionStakes, ProvisionRequest, RestartRequest, SetAside, SwitchoverReport, SwitchoverRequest,
 };
 use std::net::IpAddr;
+use std::time::Instant;
 use upstream::Asked;
 
 #[async_trait]
@@ -47,6 +48,10 @@ impl ClusterControl for Node {
         };
         let mut advised = status::with_advice(&facts);
         let status = &mut advised.status;
+        for node in status.nodes.iter_mut().filter(|node| node.last_contact_ms.is_none()) {
+            let age = self.earlier_contacts.lock().get(&node.name).map(Instant::elapsed);
+            node.last_contact_ms = age.and_then(|age| u64::try_from(age.as_millis()).ok());
+        }
         if let Some(member) = self.member() {
             upgrade::describe(&member.replica, status);
             advised.pair = status::pair::describe(&member);

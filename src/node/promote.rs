@@ -13,6 +13,7 @@ use net::AdminError;
 use proto::admin::{PromoteRequest, PromotionStakes};
 use raft::{Branch, Replica};
 use std::sync::Arc;
+use std::time::Instant;
 
 /// `ha promote`.
 pub async fn promote(
@@ -92,6 +93,9 @@ async fn go_to(node: &Node, change: &Change, progress: &Progress) -> Result<(), 
 /// Returns the stopped replica.
 async fn stop(node: &Node) -> Result<Arc<Replica>, AdminError> {
     let replica = node.need_member()?.replica.clone();
+    let peers = replica.status().peers.into_iter();
+    let contacts = peers.filter_map(|peer| Some((peer.info.name, Instant::now().checked_sub(peer.last_contact?)?)));
+    node.earlier_contacts.lock().extend(contacts);
     node.stop_running("this node goes to another epoch of the cluster").await;
     Ok(replica)
 }
