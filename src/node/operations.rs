@@ -240,6 +240,7 @@ impl ClusterControl for Node {
 
     async fn digests(&self) -> Result<Vec<NodeDigest>, AdminError> {
         let member = self.need_member()?;
+        member.need_active()?;
         member.unless_ended(digests::collect(&member.replica, &member.store)).await
     }
 }

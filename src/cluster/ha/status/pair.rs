@@ -11,7 +11,7 @@ use proto::admin::Pair;
 const EITHER: &str = "The service continues when either node fails.";
 const STANDBY: &str = "The service continues when the standby fails. If the active node fails, promote the standby.";
 const NEITHER: &str = "If either node fails, the service stops until you promote the other one.";
-const NO_FURTHER: &str = "No further failure, until both nodes run and are in sync.";
+const NO_FURTHER: &str = "No further failure is tolerated until both nodes run and are in sync.";
 const FENCE_WORKS: &str = "The fence command can turn off a node that has failed.";
 const ADD_TIEBREAKER: &str = "For automatic failover, name a router in the nodes' subnet with `licraft settings set \
                               tiebreaker ADDRESS`, or add a witness.";

@@ -105,6 +105,10 @@ fn compare(digests: &[NodeDigest]) -> Found {
     }
     match (known.len(), silent.is_empty()) {
         (n, true) => (CheckResult::Passed, format!("{n} of {n} nodes have equal data")),
+        (1, false) => {
+            let who = silent.join(", ");
+            (CheckResult::Warning, format!("the data of the nodes could not be compared: no answer from {who}"))
+        }
         (n, false) => {
             let who = silent.join(", ");
             (CheckResult::Warning, format!("{n} of {} nodes have equal data; no answer from {who}", digests.len()))
