@@ -20,8 +20,9 @@ pub struct Exported {
 }
 
 impl Exported {
-    /// Creates a new file. `None`: standard output.
+    /// Creates a new file. `None` or `-`: standard output.
     pub fn create(file: Option<PathBuf>) -> Result<Self, CliError> {
+        let file = file.filter(|file| file.as_os_str() != "-");
         let out: Box<dyn Write> = match &file {
             None => Box::new(std::io::stdout()),
             Some(file) => Box::new(BufWriter::new(File::create_new(file).map_err(|e| not_written(file, &e))?)),

@@ -72,7 +72,7 @@ pub async fn run(context: &Context) -> ExitCode {
         }
         Err(_) => (Level::Critical, format!("The node has not answered within {} s.", PATIENCE.as_secs())),
     };
-    // Monitoring reads the exit code, so a closed pipe must not turn it into OK.
+    // Monitoring reads the exit code, and would take that of lost output for a warning.
     if let Err(error) = try_put(&format!("LICRAFT {} - {text}\n", level.word()))
         && report_lost_output(&error)
     {

@@ -2,6 +2,9 @@
 
 use super::error::{CliError, FAILED};
 use std::io::{self, ErrorKind, Write};
+use std::sync::atomic::{AtomicBool, Ordering};
+
+static IS_CLOSED: AtomicBool = AtomicBool::new(false);
 
 /// Prints a line with [`put`].
 macro_rules! outln {
@@ -15,11 +18,19 @@ macro_rules! errln {
 
 pub(crate) use {errln, outln};
 
-/// Writes to standard output, and ends the process if that fails.
+/// Writes to standard output, and ends the process if that fails. After a closed pipe, the command instead finishes its
+/// work, so that its exit code is true.
 pub fn put(text: &str) {
-    if let Err(error) = try_put(text) {
-        exit_after(&error);
+    match try_put(text) {
+        Ok(()) => {}
+        Err(error) if error.kind() == ErrorKind::BrokenPipe => IS_CLOSED.store(true, Ordering::Relaxed),
+        Err(error) => exit_after(&error),
     }
+}
+
+/// Whether [`put`] has met a closed pipe. A command that prints until it is interrupted must then end.
+pub(super) fn is_closed() -> bool {
+    IS_CLOSED.load(Ordering::Relaxed)
 }
 
 /// Writes to standard output, for a caller that must continue after an error.

@@ -2,6 +2,7 @@
 
 use super::Context;
 use super::client::{Client, broken, passes};
+use super::console::is_closed;
 use super::error::CliError;
 use super::output::{Row, cell, cell_text, print_streamed};
 use super::place::Search;
@@ -63,7 +64,7 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
         .await?
         .events;
     events.iter().rev().for_each(|event| print(event, context));
-    if !follow {
+    if !follow || is_closed() {
         return Ok(ExitCode::SUCCESS);
     }
     let mut asked = FollowEventsRequest { account, after: events.first().map_or(0, |newest| newest.number) };
@@ -82,6 +83,9 @@ async fn print_new(client: &Client, asked: &mut FollowEventsRequest, context: &C
     while let Some(event) = events.message().await? {
         asked.after = event.number;
         print(&event, context);
+        if is_closed() {
+            break;
+        }
     }
     Ok(())
 }

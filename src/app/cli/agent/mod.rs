@@ -13,7 +13,7 @@ use super::error::CliError;
 use super::files;
 use super::output::{Format, put};
 use super::terminal::secret;
-use crate::cli::console::errln;
+use crate::cli::console::{errln, is_closed};
 use agent::ConnectionString;
 use agent::message::{LicenseCount, UdiMember};
 use anyhow::Context;
@@ -501,6 +501,9 @@ async fn keep_fresh(mut agent: Agent, format: Format) -> Result<Agent, CliError>
         // Programs need each renewal of a seat. People need only news.
         if format == Format::Json || line != last {
             put(&format!("{line}\n"));
+        }
+        if is_closed() {
+            shutdown.cancel();
         }
         last = line;
     };
