@@ -63,7 +63,17 @@ pub(super) fn for_products(
     from_cluster_ca(identity, &own_hosts(config), settings, now)
 }
 
-/// The certificate for browsers: the imported one until it expires, otherwise one from the cluster CA.
+/// The imported certificate for browsers, until it expires.
+pub(super) fn imported(identity: &NodeIdentity, state: &State, now: Millis) -> Option<TlsIdentity> {
+    let brought = state.browser_certificate().filter(|brought| now < brought.not_after)?;
+    let opened = identity.sealer.as_ref()?.open(BrowserCertificate::KEY_CONTEXT, &brought.key);
+    let opened = opened.inspect_err(|error| {
+        tracing::error!(%error, "the key of the certificate for browsers cannot be opened");
+    });
+    Some(TlsIdentity { chain: brought.chain.clone(), key_pkcs8: opened.ok()? })
+}
+
+/// The certificate for browsers that get no imported one.
 ///
 /// # Errors
 /// When no certificate can be created.
@@ -73,14 +83,6 @@ pub(super) fn for_browsers(
     state: &State,
     now: Millis,
 ) -> Result<TlsIdentity, PkiError> {
-    if let (Some(brought), Some(sealer)) = (state.browser_certificate(), &identity.sealer)
-        && now < brought.not_after
-    {
-        match sealer.open(BrowserCertificate::KEY_CONTEXT, &brought.key) {
-            Ok(key_pkcs8) => return Ok(TlsIdentity { chain: brought.chain.clone(), key_pkcs8 }),
-            Err(error) => tracing::error!(%error, "the key of the certificate for browsers cannot be opened"),
-        }
-    }
     from_cluster_ca(identity, &own_hosts(config), state.settings(), now)
 }
 

@@ -93,7 +93,8 @@ impl FollowSettings<'_> {
         let now = state.time((self.clock)());
         let products = certificates::for_products(self.identity, self.config, state, now)?;
         let pages = certificates::for_browsers(self.identity, self.config, state, now)?;
-        self.ports.renew(&products, &pages)
+        self.ports.renew_products(&products)?;
+        self.ports.renew_browsers(certificates::imported(self.identity, state, now).as_ref(), &pages)
     }
 }
 

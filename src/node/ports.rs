@@ -58,8 +58,24 @@ impl Ports {
     /// # Errors
     /// When a certificate cannot be used. Then the old one stays.
     pub fn renew(&self, products: &TlsIdentity, pages: &TlsIdentity) -> Result<(), PkiError> {
-        self.product_tls.renew(products, ALPN)?;
-        self.gui_tls.renew(pages, ALPN)
+        self.renew_products(products)?;
+        self.renew_browsers(None, pages)
+    }
+
+    /// Gives browsers the imported certificate, or `fallback` if they do not support its key.
+    pub(super) fn renew_browsers(
+        &self,
+        imported: Option<&TlsIdentity>,
+        fallback: &TlsIdentity,
+    ) -> Result<(), PkiError> {
+        match imported {
+            Some(imported) => self.gui_tls.renew_with_fallback(imported, fallback, ALPN),
+            None => self.gui_tls.renew(fallback, ALPN),
+        }
+    }
+
+    pub(super) fn renew_products(&self, products: &TlsIdentity) -> Result<(), PkiError> {
+        self.product_tls.renew(products, ALPN)
     }
 
     /// Opens the wildcard ports on all other addresses of both families. A passthrough load balancer keeps its own

@@ -180,19 +180,22 @@ impl Running {
             clock: clock.clone(),
         });
         self.spawn(|_| routers.leases.watch());
-        Ok(Ports {
+        let from_cluster_ca = certificates::for_browsers(identity, config, &state, now)?;
+        let ports = Ports {
             product: config.https.product.port(),
             product_router: super::twins::with_route(routers.product, &self.member),
             product_tls: Ports::tls(&certificates::for_products(identity, config, &state, now)?)?,
             gui: config.https.gui.port(),
             site: Site::open(&process.sites, Some(served.clone())),
-            gui_tls: Ports::tls(&certificates::for_browsers(identity, config, &state, now)?)?,
+            gui_tls: Ports::tls(&from_cluster_ca)?,
             crl: config.https.crl.map(|listen| listen.port()),
             crl_router: routers.crl,
             config: config.clone(),
             ingress: self.member.ingress.clone(),
             store: self.member.store.clone(),
-        })
+        };
+        ports.renew_browsers(certificates::imported(identity, &state, now).as_ref(), &from_cluster_ca)?;
+        Ok(ports)
     }
 
     /// Runs a task until the member ends. It is then dropped, so each of its steps must be safe to repeat.

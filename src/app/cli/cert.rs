@@ -140,7 +140,12 @@ fn describe(reply: &ServerCertificates) {
     }
     match &reply.browsers {
         Some(imported) => {
-            put("\nBrowsers get this imported certificate:\n");
+            let expires = imported.expires.as_ref().and_then(proto::millis);
+            if expires.is_some_and(|expires| expires <= machine::now()) {
+                put("\nThis imported certificate has expired, so browsers get one from the cluster CA:\n");
+            } else {
+                put("\nBrowsers get this imported certificate:\n");
+            }
             print_one(Format::Table, &Row::of(imported, &[]).without(&["notCovered", "leftOut"]));
         }
         None => put("\nBrowsers get a certificate from the cluster CA.\n"),
@@ -167,7 +172,7 @@ async fn import_browser(import: Import, context: &Context) -> Result<ExitCode, C
     let problem = calls::browser_key_problem(&asked);
     let taken = context.call(asked, |c, r| async move { CertificatesClient::new(c).import_browser(r).await }).await?;
     if let Some(problem) = problem {
-        errln!("WARNING: {problem}. `licraft cert reset-browser` removes this certificate.");
+        errln!("WARNING: {problem}. These browsers still get a certificate from the cluster CA.");
     }
     if !taken.left_out.is_empty() {
         errln!("WARNING: these certificates are not its issuers, and were left out: {}", taken.left_out.join(", "));

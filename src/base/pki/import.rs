@@ -63,7 +63,7 @@ pub enum ImportError {
     #[error("the private key is encrypted, and its password is missing or wrong")]
     EncryptedKey,
     #[error(
-        "the private key is of a kind that cannot be used here ({0}); use RSA of 2048 bits or more, ECDSA or Ed25519"
+        "the private key is of a kind that cannot be used here ({0}); use RSA of 2048 bits or more, P-256 or P-384"
     )]
     BadKey(String),
     #[error("the private key belongs to none of the certificates ({0}); use the key that it was requested with")]
@@ -85,7 +85,10 @@ pub enum ImportError {
     Name { missing: String, covered: String },
     #[error("the chain is not valid ({0}); use the certificate of the server with those of its issuers")]
     Chain(String),
-    #[error("{0} is not for servers; request a certificate with the extended key usage \"server authentication\"")]
+    #[error(
+        "{0} is not for servers; request a certificate with the extended key usage \"server authentication\" and the key \
+         usage \"digital signature\""
+    )]
     Purpose(String),
     /// No longer returned, because the import sorts the chain.
     #[error("the private key is that of certificate {place}, {name}; put the server's certificate first")]
@@ -126,12 +129,15 @@ pub fn brought(file: &[u8], key: Option<&[u8]>, password: &str, names: &[String]
     for certificate in &parsed {
         check_dates(certificate, now)?;
     }
-    check_names(&chain[0], leaf, names)?;
-    // Without an extended key usage, a certificate is for every purpose.
-    if leaf.extended_key_usage().ok().flatten().is_some_and(|usage| !usage.value.server_auth) {
+    // Without these extensions, a certificate is for every purpose.
+    let is_for_servers = leaf.extended_key_usage().ok().flatten().is_none_or(|usage| usage.value.server_auth);
+    let may_sign = leaf.key_usage().ok().flatten().is_none_or(|usage| usage.value.digital_signature());
+    if !is_for_servers || !may_sign {
         return Err(ImportError::Purpose(name(leaf)));
     }
+    // Before the names, because a certificate that cannot be parsed covers none.
     check_path(&chain, now).map_err(|error| ImportError::Chain(in_words(&error).into()))?;
+    check_names(&chain[0], leaf, names)?;
     let not_after = parsed.iter().map(|c| milliseconds(c.validity().not_after.timestamp())).min().unwrap_or_default();
     let (common_name, hosts) = (name(leaf), hosts(leaf));
     let left_out = others.iter().map(|der| Ok(name(&parse(der)?))).collect::<Result<_>>()?;

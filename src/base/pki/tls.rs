@@ -1,6 +1,8 @@
 //! TLS with rustls: mTLS between nodes, and the server side of the product and GUI ports. Certificates can
 //! be replaced while they run.
 
+mod fallback;
+
 use super::ca::MAX_BRIDGES;
 use super::jws::{PublicKey, SigningKey};
 use super::{PkiError, ca, chain};
@@ -373,6 +375,23 @@ impl ServerTls {
     /// When the new identity cannot be used. The old one then stays.
     pub fn renew(&self, identity: &Identity, alpn: &[&[u8]]) -> Result<(), PkiError> {
         self.current.store(server_config(identity, alpn)?);
+        Ok(())
+    }
+
+    /// As [`Self::renew`]. Clients that do not support the key of `identity` get `fallback`.
+    ///
+    /// # Errors
+    /// When an identity cannot be used. The old ones then stay.
+    pub fn renew_with_fallback(
+        &self,
+        identity: &Identity,
+        fallback: &Identity,
+        alpn: &[&[u8]],
+    ) -> Result<(), PkiError> {
+        let mut config = Arc::unwrap_or_clone(server_config(identity, alpn)?);
+        let fallback = server_config(fallback, alpn)?.cert_resolver.clone();
+        config.cert_resolver = Arc::new(fallback::Resolver::new(identity, fallback)?);
+        self.current.store(Arc::new(config));
         Ok(())
     }
 

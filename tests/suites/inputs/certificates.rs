@@ -33,7 +33,8 @@ impl Files {
 
     /// A self-signed certificate with its key.
     pub fn on_curve(&self, curve: &str) -> Vec<u8> {
-        self.sh(&format!("{} -noenc -keyout - {SERVER}", NEW.replace("P-256", curve)))
+        let new = if curve == "ed25519" { "openssl req -x509 -newkey ed25519" } else { &NEW.replace("P-256", curve) };
+        self.sh(&format!("{new} -noenc -keyout - {SERVER}"))
     }
 
     pub fn text(&self, name: &str) -> String {
@@ -178,4 +179,18 @@ fn pkcs12_with_indefinite_lengths_is_read() {
     }
     // NSS's `pk12util` exported this throwaway key. It also splits strings into pieces.
     assert_eq!(bundle::identity(include_bytes!("nss.p12"), None, "grün").unwrap().chain.len(), 1);
+}
+
+#[test]
+fn extensions_that_browsers_reject_are_named() {
+    let files = Files::new();
+    let import = |extension| files.import(&format!("{NEW} -noenc -keyout - {SERVER} -addext {extension}"), "", "");
+    import("keyUsage=critical,digitalSignature").unwrap();
+    for (extension, says) in [
+        ("keyUsage=critical,keyAgreement", "\"digital signature\""),
+        ("1.2.3.4=critical,ASN1:NULL", "critical extension"),
+    ] {
+        let error = import(extension).unwrap_err();
+        assert!(error.contains(says), "{error}");
+    }
 }

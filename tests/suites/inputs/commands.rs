@@ -150,14 +150,14 @@ fn a_file_name_without_an_at_sign_gets_a_suggestion() {
 }
 
 #[test]
-fn a_p521_key_is_imported_with_a_warning() {
+fn a_key_that_browsers_do_not_support_is_imported_with_a_warning() {
     let node = Node::with_account();
     let files = Files::new();
     node.run(&["settings", "set", "host-common-name", "lm.example"]).success();
-    for (curve, warns) in [("P-384", false), ("P-521", true)] {
+    for (curve, warns) in [("P-384", false), ("P-521", true), ("ed25519", true)] {
         let path = file(&node, "browser.pem", files.on_curve(curve));
         let said = stderr(&node.run(&["cert", "import-browser", &path]).success());
-        assert_eq!(said.contains("Chrome and Edge cannot connect"), warns, "{curve}: {said}");
+        assert_eq!(said.contains("Chrome and Edge support no"), warns, "{curve}: {said}");
     }
 }
 

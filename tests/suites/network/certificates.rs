@@ -72,6 +72,20 @@ fn certificates_and_keys_survive_failover_replacement_and_teardown() {
     let [wrong, _] = site_files(&folder, "other.example");
     let said = cluster.refused(PRIMARY, &["cert", "import-browser", &path(&wrong)]);
     assert!(said.contains(&format!("does not cover {VIP}")), "{said}");
+    // A client that does not support the imported key is not locked out.
+    let rare = path(&folder.join("ed25519.pem"));
+    let create = format!(
+        "openssl req -x509 -newkey ed25519 -noenc -keyout - -subj /CN=rare -addext subjectAltName=IP:{VIP} > {rare}"
+    );
+    assert!(std::process::Command::new("sh").args(["-c", &create]).status().unwrap().success());
+    cluster.run(PRIMARY, &["cert", "import-browser", &rare]);
+    let handshake = |algorithm| {
+        let mut command = cluster.host(CLIENT).command("openssl");
+        let output = command.args(["s_client", "-connect", &format!("{VIP}:8443"), "-sigalgs", algorithm]).output();
+        String::from_utf8(output.unwrap().stdout).unwrap()
+    };
+    until("the imported certificate", || handshake("ed25519:ECDSA+SHA256").contains("Peer signature type: ed25519"));
+    assert!(handshake("ECDSA+SHA256").contains("Peer signature type: ECDSA"));
     let [file, root] = site_files(&folder, VIP);
     cluster.run(PRIMARY, &["cert", "import-browser", &path(&file)]);
     shows(&cluster, &root);

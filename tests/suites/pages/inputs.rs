@@ -37,11 +37,11 @@ async fn the_button_gives_a_file_for_excel_and_scripts_keep_theirs() {
 }
 
 #[tokio::test]
-async fn a_p521_key_cannot_lock_the_administrator_out() {
+async fn a_key_that_browsers_do_not_support_is_refused() {
     let gui = Gui::new();
     let cookie = gui.sign_in("admin", PASSWORD).await;
     let file = Files::new().on_curve("P-521");
     let page = gui.upload("/security/browser-certificate", &cookie, &[("file", Some("a.pem"), file.as_slice())]).await;
-    page.says("Chrome and Edge cannot connect");
+    page.says("Chrome and Edge support no P-521");
     assert!(gui.ledger.state().browser_certificate().is_none());
 }

@@ -58,13 +58,14 @@ async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> An
     Ok(page_of(&app, &viewer, None).await)
 }
 
-/// Refuses a key with which the administrator might not reach this page again to remove it.
-async fn refuse_lockout(_: &Permit, request: ImportBrowserRequest) -> Result<(), AdminError> {
+/// Refuses a key that would have no effect in the most common browsers.
+async fn refuse_unsupported_key(_: &Permit, request: ImportBrowserRequest) -> Result<(), AdminError> {
     let checked = tokio::task::spawn_blocking(move || calls::browser_key_problem(&request)).await;
     let Some(problem) = checked.map_err(|error| AdminError::new(Kind::Internal, error.to_string()))? else {
         return Ok(());
     };
-    Err(AdminError::new(Kind::Invalid, "the certificate could lock you out, so nothing was changed").because(problem))
+    Err(AdminError::new(Kind::Invalid, "many browsers cannot use this certificate, so nothing was changed")
+        .because(problem))
 }
 
 async fn import(Of(app): Of<Arc<App>>, upload: Uploaded) -> Response {
@@ -78,7 +79,7 @@ async fn import(Of(app): Of<Arc<App>>, upload: Uploaded) -> Response {
         }
         let password = upload.text("password", "the password")?.to_owned();
         let asked = ImportBrowserRequest { file: file.to_vec().into(), key: key.to_vec().into(), password };
-        refuse_lockout(&allowed(&app, viewer)?, asked.clone()).await?;
+        refuse_unsupported_key(&allowed(&app, viewer)?, asked.clone()).await?;
         Certificates::import_browser(&app.context.service, viewer.look(asked)).await
     };
     match taken.await {
