@@ -12,6 +12,7 @@ pub mod form;
 pub mod help;
 pub mod list;
 pub mod one_time_tokens;
+mod port_cookies;
 pub mod preferences;
 pub mod qr;
 pub mod realm;

@@ -46,11 +46,12 @@ impl Site {
     }
 }
 
-/// Adds compression and the security headers.
+/// Adds compression, the security headers, and cookies for each port.
 pub fn protected<S: Clone + Send + Sync + 'static>(router: Router<S>) -> Router<S> {
     let texts = DefaultPredicate::new().and(NotForContentType::const_new("font/"));
     router
         .layer(from_fn(no_blank_page))
+        .layer(from_fn(super::port_cookies::separate))
         .layer(CompressionLayer::new().quality(CompressionLevel::Fastest).compress_when(texts))
         .layer(from_fn(headers))
 }

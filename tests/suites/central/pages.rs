@@ -43,7 +43,7 @@ impl Browser {
         if let Some(set) = headers.get("set-cookie") {
             let set = set.to_str().unwrap();
             assert!(set.starts_with("__Host-licraft-central"), "a node on this host has its own cookies: {set}");
-            let same_site = if set.starts_with("__Host-licraft-central=") { "Lax" } else { "Strict" };
+            let same_site = if set.starts_with("__Host-licraft-central-form") { "Strict" } else { "Lax" };
             assert!(set.contains(&format!("; Path=/; Secure; HttpOnly; SameSite={same_site}")), "{set}");
             self.cookie = set.split(';').next().map(str::to_owned);
         }

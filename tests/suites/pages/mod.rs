@@ -584,6 +584,29 @@ async fn nothing_is_shown_without_a_session() {
 }
 
 #[tokio::test]
+async fn two_servers_on_one_host_do_not_sign_each_other_out() {
+    let servers = [(Gui::new(), "localhost:8443"), (Gui::new(), "localhost:9443"), (Gui::new(), "localhost:10443")];
+    let send = async |gui: &Gui, host: &str, request: http::request::Builder, body: &'static str| {
+        let request = request.header(HOST, host).header(ORIGIN, format!("https://{host}"));
+        gui.send(request, body).await
+    };
+    let mut jar = std::collections::BTreeMap::new();
+    for (gui, host) in &servers {
+        let cookie =
+            send(gui, host, Request::post("/sign-in"), "name=admin&password=four+unrelated+words").await.cookie();
+        jar.insert(cookie.split_once('=').unwrap().0.to_owned(), cookie);
+    }
+    let cookies = Vec::from_iter(jar.into_values()).join("; ");
+    for (gui, host) in &servers {
+        assert_eq!(
+            send(gui, host, Request::get("/").header(COOKIE, &cookies), "").await.status(),
+            StatusCode::OK,
+            "{host}"
+        );
+    }
+}
+
+#[tokio::test]
 async fn signing_in_gives_a_protected_cookie_and_signing_out_ends_it() {
     let gui = Gui::new();
     let answer = gui.post("/sign-in", "", "name=admin&password=four+unrelated+words&next=%2Flicenses").await;

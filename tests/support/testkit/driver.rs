@@ -322,7 +322,14 @@ impl Browser {
     /// The session cookie, which scripts of a page cannot see.
     pub fn cookie(&self) -> Option<fantoccini::cookies::Cookie<'static>> {
         let cookies = self.runtime.block_on(self.client.get_all_cookies()).unwrap();
-        cookies.into_iter().find(|cookie| matches!(cookie.name(), "__Host-licraft" | "__Host-licraft-central"))
+        // The longest name has the port.
+        let is_session = |name: &str| {
+            matches!(
+                name.trim_end_matches(|c: char| c.is_ascii_digit() || c == '-'),
+                "__Host-licraft" | "__Host-licraft-central"
+            )
+        };
+        cookies.into_iter().filter(|cookie| is_session(cookie.name())).max_by_key(|cookie| cookie.name().len())
     }
 
     /// All messages in the browser's log since the last call, except those about its own pages: errors of scripts, of
