@@ -1,9 +1,8 @@
 //! Serves an axum router over TLS or plain HTTP. It has limits and timeouts, can replace certificates while it runs,
 //! and shuts down in order. All HTTP ports use it, except those for gRPC.
 
-use super::{PROBLEM_JSON, Problem};
 use crate::keep_alive::{self, Stream};
-use crate::{Listener, Place, Port, Working, proxy};
+use crate::{Listener, Place, Port, Working, plain_http, proxy};
 use axum::Router;
 use axum::body::{Body, Bytes, HttpBody};
 use http::header::CONNECTION;
@@ -20,7 +19,6 @@ use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsAcceptor;
 use tokio_util::sync::CancellationToken;
@@ -75,10 +73,6 @@ impl Default for Limits {
 pub(super) const MAX_HEADER: usize = 16 * 1024;
 /// The highest number of streams on one HTTP/2 connection. It is enough for a browser, but not for a flood.
 const MAX_STREAMS: u32 = 64;
-/// How much of a plain HTTP request is read to find its host.
-const MAX_PLAIN_HEAD: usize = 4 * 1024;
-/// How much of its body is read, so that the client reads the answer.
-const MAX_PLAIN_BODY: u64 = 64 * 1024;
 
 /// Accepts connections until `shutdown`, then closes the listening socket, waits for open requests, and returns. Every
 /// new connection uses the current certificates of `tls`.
@@ -246,7 +240,7 @@ async fn connection(
         }
         // An HTTP method. A TLS record starts with 22, which is not a letter.
         if start[0].is_ascii_uppercase() {
-            return answer_plain_http(stream).await.map(|()| None);
+            return plain_http::answer(stream).await.map(|()| None);
         }
         TlsAcceptor::from(tls.current()).accept(stream).await.map(|stream| Some(Box::new(stream)))
     });
@@ -274,55 +268,4 @@ async fn serve_http2(stream: Box<dyn Stream>, routed: Arc<Routed>) -> io::Result
         () = close.cancelled() => connection.as_mut().graceful_shutdown(),
     }
     connection.await.map_err(io::Error::other)
-}
-
-/// Answers in plain HTTP with the right URL.
-async fn answer_plain_http(mut stream: TcpStream) -> io::Result<()> {
-    let mut head = Vec::with_capacity(512);
-    while head.len() < MAX_PLAIN_HEAD && !head.windows(4).any(|w| w == b"\r\n\r\n") {
-        if (&mut stream).take((MAX_PLAIN_HEAD - head.len()) as u64).read_buf(&mut head).await? == 0 {
-            break;
-        }
-    }
-    let (path, host) = path_and_host(&head);
-    let host = host.unwrap_or_else(|| stream.local_addr().map_or_else(|_| "HOST:PORT".to_owned(), |a| a.to_string()));
-    let detail = format!("this port speaks HTTPS only; use https://{host}{path}");
-    let body = Problem::new(("plain-http", 400, "Plain HTTP was sent to an HTTPS port"), detail).to_json();
-    let head = format!(
-        "HTTP/1.1 400 Bad Request\r\ncontent-type: {PROBLEM_JSON}\r\ncontent-length: {}\r\nconnection: close\r\n\r\n",
-        body.len()
-    );
-    stream.write_all(head.as_bytes()).await?;
-    stream.write_all(body.as_bytes()).await?;
-    stream.shutdown().await?;
-    // Read the rest of the body. If unread data were left, closing would reset the connection before
-    // the client reads the answer.
-    tokio::io::copy(&mut stream.take(MAX_PLAIN_BODY), &mut tokio::io::sink()).await?;
-    Ok(())
-}
-
-/// The path and the host in the head of a plain request, if it has them.
-fn path_and_host(head: &[u8]) -> (String, Option<String>) {
-    let text = String::from_utf8_lossy(head);
-    let mut lines = text.lines();
-    let target = lines.next().and_then(|line| line.split(' ').nth(1)).unwrap_or("/");
-    let path = if target.starts_with('/') { target } else { "/" };
-    let host = lines
-        .take_while(|line| !line.is_empty())
-        .find_map(|line| line.split_once(':').filter(|(name, _)| name.eq_ignore_ascii_case("host")))
-        .map(|(_, value)| value.trim().to_owned());
-    (path.to_owned(), host.filter(|h| !h.is_empty()))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn an_incomplete_plain_request_is_read_as_far_as_possible() {
-        let full = b"POST /SmartTransport HTTP/1.1\r\nhost: vip.example:9443\r\n\r\n";
-        assert_eq!(path_and_host(full), ("/SmartTransport".into(), Some("vip.example:9443".into())));
-        assert_eq!(path_and_host(b"GET"), ("/".into(), None));
-        assert_eq!(path_and_host(b"GET http://x/ HTTP/1.1\r\n\r\nhost: no"), ("/".into(), None));
-    }
 }

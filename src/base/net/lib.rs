@@ -8,6 +8,7 @@ mod keep_alive;
 mod limiter;
 mod listener;
 mod places;
+mod plain_http;
 mod problem;
 mod proxy;
 mod repoll;

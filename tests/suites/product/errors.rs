@@ -66,6 +66,8 @@ async fn plain_http_on_the_tls_port_is_answered_with_the_https_url() {
         let right = url.replace("http://", "https://");
         assert!(problem["detail"].as_str().unwrap().contains(&right), "{problem}");
     }
+    let browser = plain.get(&url).header("accept", "text/html,*/*").send().await.unwrap();
+    assert_eq!(browser.url().as_str(), url.replace("http://", "https://"));
     node.stop().await;
 }
 
