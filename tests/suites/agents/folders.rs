@@ -49,3 +49,19 @@ fn commands_work_beside_run() {
     assert_eq!(json("status")["licenses"].as_array().unwrap().len(), 2);
     assert_eq!(json("release SEAT")["licenses"].as_array().unwrap().len(), 1);
 }
+
+#[test]
+fn a_command_does_not_lower_what_its_product_holds() {
+    let mut site = Site::new(program().as_ref());
+    site.play(FIRST_DAY);
+    let agent = |verb: &str, options: &str| {
+        let mut command = Command::new(program());
+        command.args(["agent", verb, "-o", "json", "--dir"]).arg(site.path("product"));
+        succeeded(verb, command.args(site.fill(options).split_whitespace()).output().unwrap())
+    };
+    agent("register", "--connection $token.connection --sn kept");
+    agent("request", "--license BASE=3");
+    agent("run", "--license BASE=1 -- true");
+    let status: Value = serde_json::from_str(&agent("status", "")).unwrap();
+    assert_eq!(status["licenses"][0]["count"], 3, "{status}");
+}

@@ -3,7 +3,7 @@
 use super::super::program::{LOOK, say};
 use super::super::{CliError, all_granted};
 use super::Args;
-use client::{Agent, AgentError, LicenseCount, Retry, Status, TEMPORARY_DENIALS};
+use client::{Agent, AgentError, LicenseCount, LicenseLine, Retry, Status, TEMPORARY_DENIALS};
 use std::convert::Infallible;
 use std::time::{Duration, Instant};
 use tokio::time::{sleep, timeout};
@@ -47,8 +47,12 @@ impl Args {
     /// A request releases what it does not name. A registered product keeps all but its seats.
     fn wanted(&self, status: Status) -> Vec<LicenseCount> {
         let lasting = status.licenses.into_iter().filter(|held| held.count > 0 && held.lease_seconds_left.is_none());
-        let others = lasting.filter(|held| self.licenses.iter().all(|named| named.tag != held.tag));
-        others.map(|held| LicenseCount { tag: held.tag, count: held.count }).chain(self.licenses.clone()).collect()
+        let is_kept =
+            |held: &LicenseLine| self.licenses.iter().all(|named| named.tag != held.tag || named.count < held.count);
+        let kept: Vec<_> =
+            lasting.filter(is_kept).map(|held| LicenseCount { tag: held.tag, count: held.count }).collect();
+        let named = self.licenses.iter().filter(|named| kept.iter().all(|held| held.tag != named.tag));
+        kept.iter().chain(named).cloned().collect()
     }
 
     /// Registers a job and gets its licenses. Without a `limit`, it does not join the queue.
