@@ -181,9 +181,13 @@ impl Args {
             Ok(exit) => exit,
             Err(NoSeats::Permanent(error)) => return Err(error),
             Err(NoSeats::Taken(why) | NoSeats::Outage(why)) => {
-                let advice = self.wait.map_or("add --wait to join the queue", |_| "the --wait timeout expired");
+                let advice = match self.wait {
+                    _ if seats::has_ended(&why) => "",
+                    None => "; add --wait to join the queue",
+                    Some(_) => "; the --wait timeout expired",
+                };
                 say(why);
-                say(format!("the command was not started; {advice}"));
+                say(format!("the command was not started{advice}"));
                 Exit::Code(NO_SEAT)
             }
         };

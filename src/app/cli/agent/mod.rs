@@ -412,7 +412,7 @@ fn root_change(connection: &Connection, setup: &Setup) -> Result<Option<RootChan
 
 fn registered_with_another_root() -> CliError {
     CliError::from(AgentError::Mismatch("the product is registered with another vendor root".into()))
-        .hint("check --root or --root-fingerprint; to change the vendor, run `licraft agent register --force`")
+        .hint("give each vendor's product its own --dir; to replace this product, run `licraft agent register --force`")
 }
 
 fn open_with(connection: &Connection, setup: Setup) -> Result<Agent, CliError> {

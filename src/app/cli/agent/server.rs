@@ -29,7 +29,9 @@ impl Connection {
         let token = token.map(input::typed::token);
         let token_vendor = token.as_deref().and_then(token_mark);
         let root_vendor = vendor_mark(root_pin(&self.root)?.as_ref(), folder)?;
-        same_vendor(token_vendor, root_vendor.as_deref(), "the vendor root of this product")?;
+        same_vendor(token_vendor, root_vendor.as_deref(), "the vendor root of this product").map_err(|error| {
+            error.hint("give each vendor's product its own --dir, or use a token of this product's vendor")
+        })?;
         if let Some(given) = self.given_string()? {
             same_vendor(token_vendor, token_mark(&given.token), "--connection")?;
             return Ok(Choice { connection: Some(given), ..Choice::default() });

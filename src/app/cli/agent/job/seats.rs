@@ -1,8 +1,9 @@
 //! Gets the seats of a job, and tells temporary failures from permanent ones.
 
 use super::super::program::{LOOK, say};
-use super::super::{CliError, all_granted};
+use super::super::{CliError, all_granted, directory};
 use super::Args;
+use client::environment::Connections;
 use client::{Agent, AgentError, LicenseCount, LicenseLine, Retry, Status, TEMPORARY_DENIALS};
 use std::convert::Infallible;
 use std::time::{Duration, Instant};
@@ -88,10 +89,7 @@ impl Args {
             };
             // Once is no proof: a job also loses its queue position when it has to register again.
             if has_response && was_turned_away {
-                let error = CliError::failed("the command cannot wait for its seats")
-                    .because(format!("it needs more than it could ever have, or the queue is full. {why}"))
-                    .hint("ask for fewer, or ask an administrator (`licraft seat rules`, `licraft seat queue`)");
-                return Err(NoSeats::Permanent(error));
+                return Err(NoSeats::Permanent(cannot_wait(&why)));
             }
             was_turned_away = has_response;
             if !has_response {
@@ -137,10 +135,38 @@ impl Args {
         }
         let is_temporary = status.refused.iter().all(|denial| TEMPORARY_DENIALS.contains(&denial.code.as_str()));
         if status.refused.is_empty() || !is_temporary {
-            all_granted(status).map_err(NoSeats::Permanent)?;
+            all_granted(status).map_err(|error| NoSeats::Permanent(self.with_vendor_hint(error, status)))?;
         }
         Err(NoSeats::Taken(Vec::from_iter(status.refused.iter().map(|denial| denial.detail.as_str())).join(" ")))
     }
+
+    /// With several vendors, an unknown tag may be that of another vendor than the registered product's.
+    fn with_vendor_hint(&self, error: CliError, status: &Status) -> CliError {
+        let is_unknown = status.refused.iter().any(|denial| denial.code == "license-unknown");
+        if !is_unknown || self.token.is_some() || Connections::read(None).valid().count() < 2 {
+            return error;
+        }
+        error.hint(format!(
+            "this command used the product in {}; for another vendor's license, pass that vendor's --connection or \
+             --root",
+            directory::resolve(&self.connection.dir).display()
+        ))
+    }
+}
+
+/// Whether the server's explanation says that the seats are no longer paid for. The denial has no code for that.
+pub(super) fn has_ended(why: &str) -> bool {
+    why.contains("ended or was cancelled") || why.contains("the grace period is over")
+}
+
+fn cannot_wait(why: &str) -> CliError {
+    let error = CliError::failed("the command cannot wait for its seats");
+    if has_ended(why) {
+        return error.because(why);
+    }
+    error
+        .because(format!("it needs more than it could ever have, or the queue is full. {why}"))
+        .hint("ask for fewer, or ask an administrator (`licraft seat rules`, `licraft seat queue`)")
 }
 
 async fn tell_places(agent: &Agent) -> Infallible {
