@@ -42,6 +42,7 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
         put(&format!("{}\nWeb UI: {}\n", status.verdict, reply.pages));
         put(&format!("Administrator: {}\n{}", args.administrator, password.line()));
         put("Next: `licraft ha generate-keys`. It prints the commands for the other nodes.\n");
+        put("For a stand-alone server, continue with `licraft vendor add`.\n");
     } else {
         let row = Row::new()
             .with("serverUid", cell(reply.server_uid))

@@ -11,7 +11,7 @@ use proto::admin::analytics_client::AnalyticsClient;
 use proto::admin::licenses_client::LicensesClient;
 use proto::admin::{
     LabelLicenseRequest, License, LicenseDetail, LicenseRef, LimitOverageRequest, ListLicensesRequest,
-    ListSeatsRequest, Loan, Outlook, Term, TransferLicenseRequest, UsageRequest, VirtualAccountRef,
+    ListSeatsRequest, Loan, Outlook, Term, TermStatus, TransferLicenseRequest, UsageRequest, VirtualAccountRef,
 };
 use proto::to_json;
 use std::process::ExitCode;
@@ -319,9 +319,11 @@ async fn transfer(asked: TransferLicenseRequest, context: &Context) -> Result<()
     Ok(())
 }
 
-fn dates(Term { quantity, first_day, last_day, .. }: &Term) -> String {
+fn dates(term: &Term) -> String {
+    let Term { quantity, first_day, last_day, .. } = term;
     match last_day.as_str() {
         "" => format!("{quantity} from {first_day}, perpetual"),
+        _ if term.status() == TermStatus::Expired => format!("{quantity} from {first_day} to {last_day}, expired"),
         _ => format!("{quantity} from {first_day} to {last_day}"),
     }
 }

@@ -3,6 +3,7 @@
 use super::Context;
 use super::error::CliError;
 use super::output::Format;
+use input::shell::word;
 use proto::admin::license_summaries_client::LicenseSummariesClient;
 use proto::admin::{License, LicenseSummary, LicenseSummaryRequest, VirtualAccountRef};
 use tonic::{Code, Response};
@@ -61,9 +62,11 @@ pub fn print(summary: &LicenseSummary, pools: &[License], context: &Context) {
             &["lastAttempt", "user", "host", "count", "outcome", "reason", "rule"],
         );
     }
+    let scope = pools.first().map(|pool| format!(" {} --account {}", word(&pool.tag), word(&pool.account)));
     context.say(&format!(
-        "\nPeak usage in the last 30 days: {} (`licraft license usage` lists each day).",
-        summary.peak_in_use
+        "\nPeak usage in the last 30 days: {} (`licraft license usage{}` lists each day).",
+        summary.peak_in_use,
+        scope.unwrap_or_default()
     ));
     if let Some(advice) = &summary.advice {
         context.say(&advice.reason);

@@ -31,7 +31,9 @@ pub fn page(mut shell: Shell, preview: &OrderReply, form: Fields) -> Response {
     shell = shell.lead(preview.done.lines().next());
     if let Some(quote) = &preview.quote {
         for warning in &quote.warnings {
-            shell = shell.part(Some(Cell::from(Badge(Tone::Warn, "Warning")).and(warning).class("caution")));
+            shell = shell.part(Some(
+                Cell::from(Badge(Tone::Warn, "Warning")).and(web::cell::linked(warning, &[])).class("caution"),
+            ));
         }
         let changes = quote.effects.iter().filter(|one| one.before != one.after || one.rules_before != one.rules_after);
         let previous = [None].into_iter().chain(changes.clone().map(Some));

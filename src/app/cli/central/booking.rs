@@ -98,7 +98,8 @@ fn warnings(reply: &OrderReply) -> impl Iterator<Item = String> {
 }
 
 fn preview_text(reply: &OrderReply) -> String {
-    let effects = reply.quote.iter().flat_map(|quote| &quote.effects).map(|effect| format!("  {effect}"));
+    let effects = reply.quote.iter().flat_map(|quote| &quote.effects);
+    let effects = effects.filter(|effect| effect.before != effect.after).map(|effect| format!("  {effect}"));
     let head = format!("This would be the result:\n{}", reply.done);
     [head].into_iter().chain(effects).chain(warnings(reply)).collect::<Vec<_>>().join("\n")
 }
