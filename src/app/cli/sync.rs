@@ -231,7 +231,7 @@ async fn export(file: &Path, of: Of, context: &Context) -> Result<ExitCode, CliE
         }
         Err(error) => Err(error),
     };
-    let ExportRequestReply { account, number, .. } = written.inspect_err(|_| {
+    let ExportRequestReply { account, number, also_sent, .. } = written.inspect_err(|_| {
         // Delete the rest of the file, so that the next attempt can use its name.
         let _ = std::fs::remove_file(file);
     })?;
@@ -241,6 +241,12 @@ async fn export(file: &Path, of: Of, context: &Context) -> Result<ExitCode, CliE
         "The request for the {what} of account {account} is in {file}.\nNext: run `licraft central answer {file} \
          RESPONSE` on central, then `licraft sync import-response RESPONSE` here."
     ));
+    if also_sent {
+        context.say(
+            "The server also sends this request to central's URL. If `licraft sync status` shows that it has \
+             succeeded, you need no file.",
+        );
+    }
     if context.format != Format::Table {
         print_one(context.format, &Row::new().with("account", cell(account)).with("number", cell(number)));
     }

@@ -557,7 +557,10 @@ impl Upstream {
         let account = self.account(id)?;
         match account.sync.outstanding.clone() {
             Some(outstanding) => Ok((account, outstanding)),
-            None => Err(status(&account, "no synchronization is pending, so this response may already be imported")),
+            None => Err(status(
+                &account,
+                "no synchronization is pending, so this response may already have been imported, or received over the network",
+            )),
         }
     }
 

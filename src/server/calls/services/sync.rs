@@ -63,8 +63,9 @@ impl proto::calls::Sync for Service {
         let (account, permit) = synchronized(call.view(&state), &asked.account)?;
         let Asked { seq, document } = self.sync(&permit).export_request(account, &call.caller.actor).await?;
         let document = String::from_utf8_lossy(&document).into_owned();
+        let also_sent = !state.central_url(account).is_empty();
         let (account, number) = (account_name(&state, Some(account)), seq.unwrap_or_default());
-        Ok(ExportRequestReply { account, number, document })
+        Ok(ExportRequestReply { account, number, document, also_sent })
     }
 
     async fn import_response(
