@@ -52,6 +52,8 @@ tasks = [1, 2]
 has_work, solve_next = tasks.__len__, tasks.pop
 exec((work / "guide.py").read_text())
 assert not tasks and (work / ".solver/licensing/agent.json").exists()
+with licraft.Agent("~/.direct", pid="GUIDE", software_version="1"):
+    assert (work / ".direct").is_dir()
 
 create = [sys.argv[1], "--socket", socket, "token", "create", "--account", "TEST", "--ephemeral", "-o", "json"]
 solved = threading.Event()

@@ -55,6 +55,11 @@ def interruptibly(call: Callable[[], bytes]) -> bytes:
     return outcome.result()
 
 
+def _expand_home(folder: str) -> str:
+    # Older releases made a directory named `~`, and the registration in it must stay in use.
+    return folder if os.path.isdir(folder) else os.path.expanduser(folder)
+
+
 class Agent:
     """The licensing state of a product, in a folder. Threads can share it.
 
@@ -108,7 +113,7 @@ class Agent:
         self._calling, self._reading, self._process = threading.RLock(), threading.RLock(), os.getpid()
         # An interrupted call keeps this lock until it has finished.
         self._in_library = threading.Lock()
-        self._handle = self._open(text(os.fspath(folder)), (c_char_p * (len(settings) + 1))(*settings))
+        self._handle = self._open(text(_expand_home(os.fspath(folder))), (c_char_p * (len(settings) + 1))(*settings))
         if not self._handle:
             raise last_error()
         self._free = weakref.finalize(self, functions["close"], self._handle)
