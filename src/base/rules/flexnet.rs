@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 const NO_MEMBERS: &str = "the rule is for an empty group, because no group of exactly this name and type has members";
+const QUOTES: [char; 3] = ['"', '\u{201c}', '\u{201d}'];
 
 /// A converted options file.
 #[derive(Debug, Default)]
@@ -59,22 +60,6 @@ enum Meaning {
     Nothing(&'static str),
 }
 
-impl Meaning {
-    /// What the loss of such a line does to access.
-    const fn consequence(self) -> Option<&'static str> {
-        let (Self::Rule(kind) | Self::GeneralRule(kind)) = self else { return None };
-        match kind {
-            RuleKind::Allow | RuleKind::AllowBorrow => {
-                Some("Without it, everyone is allowed, or only those whom other lines include.")
-            }
-            RuleKind::Deny | RuleKind::DenyBorrow => Some("Without it, those whom it names are not denied."),
-            RuleKind::Reserve => Some("Without it, others can take these licenses."),
-            RuleKind::Cap => Some("Without it, those whom it names can take more."),
-            _ => None,
-        }
-    }
-}
-
 fn meaning(keyword: &str) -> Option<Meaning> {
     use Meaning::*;
     Some(match keyword.to_ascii_uppercase().as_str() {
@@ -88,6 +73,8 @@ fn meaning(keyword: &str) -> Option<Meaning> {
         "MAX" => Rule(RuleKind::Cap),
         "INCLUDEALL" => GeneralRule(RuleKind::Allow),
         "EXCLUDEALL" => GeneralRule(RuleKind::Deny),
+        "INCLUDEALL_BORROW" => GeneralRule(RuleKind::AllowBorrow),
+        "EXCLUDEALL_BORROW" => GeneralRule(RuleKind::DenyBorrow),
         "BORROW_LOWWATER" => Limit(RuleKind::Keep, 1),
         "MAX_BORROW_HOURS" => Limit(RuleKind::MaxBorrow, 3_600),
         "TIMEOUT" => Limit(RuleKind::IdleTimeout, 1),
@@ -128,16 +115,22 @@ pub fn convert(text: &str, virtual_account: &str) -> Result<Conversion, String> 
     lines.sort_by_key(|(_, text)| !is_group(text));
     let mut conversion = Conversion::default();
     conversion.file.virtual_account = Some(virtual_account.to_owned());
+    let mut failed = Vec::new();
     for (line, text) in lines {
         let meaning = keyword(&text).unwrap_or(Meaning::Nothing("this keyword is not known"));
-        if let Err(mut reason) =
-            words(&text).and_then(|words| conversion.add(meaning, words.get(1..).unwrap_or_default()))
+        if let Err(reason) = words(&text).and_then(|words| conversion.add(meaning, words.get(1..).unwrap_or_default()))
         {
-            if let Some(consequence) = meaning.consequence().filter(|_| reason != NO_MEMBERS) {
-                reason = format!("{}. {consequence}", reason.trim_end_matches('.'));
-            }
-            conversion.skipped.push(Skipped { line, text, reason });
+            failed.push((meaning, Skipped { line, text, reason }));
         }
+    }
+    // The consequence depends on all other lines.
+    for (meaning, mut skipped) in failed {
+        if let Some(consequence) =
+            conversion.consequence(meaning, &skipped.text).filter(|_| skipped.reason != NO_MEMBERS)
+        {
+            skipped.reason = format!("{}. {consequence}", skipped.reason.trim_end_matches('.'));
+        }
+        conversion.skipped.push(skipped);
     }
     conversion.skipped.sort_by_key(|skipped| skipped.line);
     Ok(conversion)
@@ -168,7 +161,6 @@ fn is_group(line: &str) -> bool {
 
 /// Splits a line at spaces outside of quotes, up to a comment.
 fn words(line: &str) -> Result<Vec<&str>, String> {
-    const QUOTES: [char; 3] = ['"', '\u{201c}', '\u{201d}'];
     let mut words = Vec::new();
     let mut rest = line.trim_start();
     while !rest.is_empty() && !rest.starts_with('#') {
@@ -206,6 +198,33 @@ fn member(kind: MemberKind, name: &str) -> Result<(MemberKind, String), String> 
 }
 
 impl Conversion {
+    /// What the loss of a line does to access.
+    fn consequence(&self, meaning: Meaning, line: &str) -> Option<&'static str> {
+        let (kind, feature) = match meaning {
+            Meaning::Rule(kind) => (kind, line.split_whitespace().nth(1).unwrap_or_default()),
+            Meaning::GeneralRule(kind) => (kind, "*"),
+            _ => return None,
+        };
+        // Without its quote and a qualifier such as `:VERSION=2.0`.
+        let feature = feature.trim_matches(QUOTES).split(':').next().unwrap_or_default();
+        let restricts = |tag: &str| {
+            self.file.main.licenses.get(tag).is_some_and(|rules| rules.keys().any(|(other, _)| *other == kind))
+        };
+        Some(match kind {
+            RuleKind::Allow | RuleKind::AllowBorrow if restricts(feature) || restricts("*") => {
+                "Without it, only those whom other lines include are allowed."
+            }
+            RuleKind::Allow | RuleKind::AllowBorrow if feature == "*" => {
+                "Without it, everyone is allowed, unless a license has its own allow rule."
+            }
+            RuleKind::Allow | RuleKind::AllowBorrow => "Without it, everyone who is not denied is allowed.",
+            RuleKind::Deny | RuleKind::DenyBorrow => "Without it, those whom it names are not denied.",
+            RuleKind::Reserve => "Without it, others can take these licenses.",
+            RuleKind::Cap => "Without it, those whom it names can take more.",
+            _ => return None,
+        })
+    }
+
     fn add(&mut self, meaning: Meaning, words: &[&str]) -> Result<(), String> {
         use Meaning::*;
         match (meaning, words) {

@@ -108,6 +108,18 @@ max-borrow = "2d""#;
 }
 
 #[test]
+fn an_omitted_include_line_says_who_has_access() {
+    let options = r#"INCLUDE f1:VERSION=2.0 USER ann
+INCLUDE "f2 VERSION=3.0" USER ann
+INCLUDE f1 USER bob
+INCLUDEALL_BORROW USER bob"#;
+    let skipped = flexnet::convert(options, "Lab").unwrap().skipped;
+    assert_eq!(skipped.len(), 2, "{skipped:?}");
+    assert!(skipped[0].reason.contains("only those whom other lines include"), "{skipped:?}");
+    assert!(skipped[1].reason.contains("everyone who is not denied"), "{skipped:?}");
+}
+
+#[test]
 fn exports_give_their_members() {
     for text in [
         "# design\r\nann,\r\nbob # lead\r\n",
