@@ -58,15 +58,16 @@ fn an_administrator_handles_files_old_licenses_and_reservations() {
     std::fs::write(path("answer.json"), file.as_str().unwrap()).unwrap();
     assert!(agent(&product, &["import", &path("answer.json")]).contains("borrowed until"));
 
-    browser.open(&lab.vip("/seats"));
-    for (field, value) in [("#license", "CONSOLE"), ("#name", "support"), ("#count", "1")] {
+    browser.open(&lab.vip("/licenses"));
+    browser.press("Operator Console");
+    for (field, value) in [("#name", "support"), ("#count", "1")] {
         browser.fill(field, value);
     }
     browser.click("#target option[value=label]");
     send("Reserved for label support");
     check("seats-reserved");
-    browser.click("button[aria-label='Remove Reserved for label support']");
-    browser.until_says("None.");
+    browser.click("button[aria-label^='Remove Reserved for label support']");
+    browser.until_says("was removed.");
 
     // REST and the command line have the same.
     let client = lab.json(PRIMARY, &["api-client", "create", "--server", "--role", "system-administrator"]);
