@@ -66,14 +66,15 @@ fn each_sign_in_has_a_new_session_that_scripts_cannot_read() {
     let browser = driver.browser();
     // An attacker has put a session into the browser: an own one, or an invented one.
     let stranger = Caller::new(&lab, 1);
-    let theirs = stranger.sign_in("ann", PASSWORD).cookie().split_once('=').unwrap().1.to_owned();
-    for planted in ["A".repeat(43), theirs] {
+    let session = stranger.sign_in("ann", PASSWORD);
+    let (name, theirs) = session.cookie().split_once('=').unwrap();
+    for planted in ["A".repeat(43), theirs.to_owned()] {
         browser.open(&lab.vip("/sign-in"));
         let cookie = json!({
-            "name": "__Host-licraft", "value": planted, "url": lab.vip("/"), "path": "/", "secure": true,
+            "name": name, "value": planted, "url": lab.vip("/"), "path": "/", "secure": true,
         });
         assert_eq!(browser.devtools("Network.setCookie", cookie)["success"], true);
-        stranger.post("/sign-out", &format!("__Host-licraft={planted}"), &[]);
+        stranger.post("/sign-out", &format!("{name}={planted}"), &[]);
         browser.open(&lab.vip("/sign-in"));
         browser.sign_in("ann", PASSWORD);
         browser.until_at("/");
@@ -82,7 +83,7 @@ fn each_sign_in_has_a_new_session_that_scripts_cannot_read() {
         assert_eq!((cookie.secure(), cookie.http_only()), (Some(true), Some(true)));
         assert!(cookie.to_string().contains("SameSite=Lax"), "{cookie}");
         assert_eq!(browser.run("return document.cookie"), "");
-        let with_theirs = stranger.get("/", &format!("__Host-licraft={planted}"));
+        let with_theirs = stranger.get("/", &format!("{name}={planted}"));
         assert_eq!(with_theirs.header(LOCATION), "/sign-in");
         browser.click(".person form button");
         browser.until_at("/sign-in");
