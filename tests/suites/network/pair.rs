@@ -67,7 +67,7 @@ fn with_a_tiebreaker_the_standby_takes_over_unless_it_has_seen_a_claim() {
         assert!(takeover().unwrap()["gapMs"].as_u64() >= Some(2_000), "the standby waits longer: {:?}", history());
         let status = cluster.json(SECONDARY, &["ha", "status"]);
         let lost = status["nodes"].as_array().unwrap().iter().find(|node| node["name"] == PRIMARY).unwrap();
-        assert!(lost["lastContactMs"].as_u64() >= Some(2_000), "{status}");
+        assert!(lost["last_contact_ms"].as_u64() >= Some(2_000), "{status}");
         connect(true);
         cluster.normal();
     }
