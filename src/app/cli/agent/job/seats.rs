@@ -186,3 +186,15 @@ async fn tell_places(agent: &Agent) -> Infallible {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use license::{Cause, Millis};
+
+    #[test]
+    fn only_an_ended_term_gets_no_advice_about_the_queue() {
+        let causes = [Cause::Ended(Millis(Millis::DAY)), Cause::GraceOver, Cause::QueueFull, Cause::NeverEnough];
+        assert_eq!(causes.map(|cause| cannot_wait(&cause.to_string()).hint.is_empty()), [true, true, false, false]);
+    }
+}
