@@ -99,7 +99,7 @@ fn a_lost_peer_a_lost_witness_and_no_quorum_have_different_texts() {
     let status = says(&f, "1 of 3 voters answer and 2 are needed");
     assert_eq!((status.cluster, status.vip.holder), (ClusterState::NoQuorum, None));
     assert!(
-        status.verdict.ends_with("run `licraft ha promote --accept-data-loss` to continue without them."),
+        status.verdict.ends_with("is powered off, and run `licraft ha promote --accept-data-loss`."),
         "{}",
         status.verdict
     );
