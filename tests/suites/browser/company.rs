@@ -73,9 +73,8 @@ fn an_alert_reaches_mail_webhook_and_syslog_with_one_id_across_a_failover() {
     until("the first attempt", || lab.read("unanswered").ends_with('\n'));
     let first: Value = serde_json::from_str(lab.read("unanswered").lines().next().unwrap()).unwrap();
     let id = first["id"].as_str().unwrap();
-    until("mail and syslog", || {
-        lab.read("mail").contains(&format!("Message-ID: <{id}@")) && lab.read("syslog").contains(id)
-    });
+    until("the mail", || lab.read("mail").contains(&format!("Message-ID: <{id}@")));
+    until("the syslog message", || lab.read("syslog").contains(id));
     assert!(lab.read("syslog").contains("1 licraft daemon.warning alert.raised"), "{}", lab.read("syslog"));
     assert!(notice(&["log", "-o", "plain"]).contains("(refused for gone@example.com)"));
     lab.set("notice-retry-seconds", "1");

@@ -20,12 +20,17 @@ const CLOUD: u16 = MAIL + 5;
 const PROXY: u16 = MAIL + 6;
 pub const HOOK_KEY: &str = "whsec_YSBrZXkgb2YgbW9yZSB0aGFuIDI0IGJ5dGVz";
 
+fn until_listening(name: &str, offset: u16) {
+    until(name, || std::net::TcpStream::connect(("127.0.0.1", port(offset))).is_ok());
+}
+
 pub trait Company {
     fn write(&self, name: &str, text: &str) -> String;
     fn read(&self, name: &str) -> String;
     fn shell(&self, line: &str);
     fn set(&self, key: &str, value: &str);
     fn listening(&self, args: &[&str], offset: u16) -> Program;
+    /// `config` must write each message, with its `app-name`, to the file `syslog`.
     fn rsyslog(&self, config: &str) -> Program;
     /// Makes the company's authority, and a certificate for this address.
     fn certify(&self, address: &str);
@@ -65,14 +70,20 @@ impl Company for Lab {
 
     fn listening(&self, args: &[&str], offset: u16) -> Program {
         let program = self.program(args);
-        until(args[0], || std::net::TcpStream::connect(("127.0.0.1", port(offset))).is_ok());
+        until_listening(args[0], offset);
         program
     }
 
     fn rsyslog(&self, config: &str) -> Program {
         // Ubuntu's AppArmor profile confines this path, even in a container, and would hide the files of the test.
         self.shell("cp -f /usr/sbin/rsyslogd rsyslogd");
-        self.listening(&["./rsyslogd", "-n", "-iNONE", "-f", &self.write("rsyslog.conf", config)], SYSLOG)
+        // rsyslog 8.2302 closes the socket of a TLS session twice. If it opens its file in between, it loses messages.
+        // Its own start message makes it open the file before the first session.
+        let config = self.write("rsyslog.conf", &format!("global(processInternalMessages=\"on\")\n{config}"));
+        let program = self.program(&["./rsyslogd", "-n", "-iNONE", "-f", &config]);
+        until("the start of rsyslog", || self.read("syslog").contains("rsyslogd"));
+        until_listening("rsyslog", SYSLOG);
+        program
     }
 
     fn certify(&self, address: &str) {
