@@ -24,7 +24,8 @@ fn go_conforms_under_wine() {
         go build -o {out} ./driver
         ../../../tests/suites/agents/with-wine sh -ec 'go test -exec wine .; {licraft} agent conformance --skip inherit.ancestor -- wine {out}/driver.exe'"
     ));
-    assert!(said.contains("Skipped: 0."), "{said}");
+    // Only `inherit.ancestor`, which needs `/proc`.
+    assert!(said.contains("Skipped: 1."), "{said}");
 }
 
 #[test]
