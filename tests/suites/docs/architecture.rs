@@ -24,11 +24,15 @@ struct Crate {
     uses: BTreeSet<String>,
 }
 
-fn crates() -> BTreeMap<String, Crate> {
+fn metadata() -> serde_json::Value {
     let mut cargo = Command::new(env!("CARGO"));
     let output = cargo.current_dir(top()).args(["metadata", "--no-deps", "--format-version=1"]).output().unwrap();
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-    let metadata: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
+    serde_json::from_slice(&output.stdout).unwrap()
+}
+
+fn crates() -> BTreeMap<String, Crate> {
+    let metadata = metadata();
     let name = |of: &serde_json::Value| of["name"].as_str().unwrap().trim_start_matches("licraft-").to_owned();
     let tools = ["fixtures", "testkit", "simulation", "simulator", "preload", "signed-postgres"];
     let packages = metadata["packages"].as_array().unwrap().iter().filter(|package| !tools.contains(&&*name(package)));
@@ -45,6 +49,16 @@ fn crates() -> BTreeMap<String, Crate> {
 
 fn reaches(crates: &BTreeMap<String, Crate>, from: &str, to: &str) -> bool {
     crates[from].uses.iter().any(|next| next == to || reaches(crates, next, to))
+}
+
+/// With a second one, `cargo install --git` demands the name of a package.
+#[test]
+fn licraft_is_the_only_binary() {
+    let metadata = metadata();
+    let packages = metadata["packages"].as_array().unwrap();
+    let targets = packages.iter().flat_map(|package| package["targets"].as_array().unwrap());
+    let binaries = targets.filter(|target| target["kind"][0] == "bin").map(|target| &target["name"]);
+    assert_eq!(binaries.collect::<Vec<_>>(), ["licraft"]);
 }
 
 #[test]
