@@ -135,13 +135,15 @@ fn describe_one(operation: &Operation, schemas: &mut Map<String, Value>) -> Valu
 
 /// Adds the headers for conditions, and the answers if the condition is not true.
 fn describe_condition(operation: &Operation, call: &mut Value) {
+    if operation.shown_by.is_some() || operation.method.input().get_field_by_name("revision").is_some() {
+        call["responses"]["412"] = error("It was changed in the meantime; read it again");
+    }
     let (name, about) = if operation.shows_one() {
         let tag = json!({ "ETag": header("Changes with the answer", "string") });
         call["responses"]["200"]["headers"] = tag.clone();
         call["responses"]["304"] = json!({ "description": "The answer still has this `ETag`", "headers": tag });
         ("If-None-Match", "The `ETag` that the client already has: the answer is sent only if it has changed")
     } else if operation.shown_by.is_some() {
-        call["responses"]["412"] = error("It was changed in the meantime; read it again");
         ("If-Match", "The `ETag` from GET at this path: the change is made only if it is still the same")
     } else {
         return;

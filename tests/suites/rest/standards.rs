@@ -257,6 +257,10 @@ fn the_description_has_valid_examples_and_says_where_conditions_are_possible() {
             }
         }
     }
+    for with_revision in ["diff", "apply"] {
+        let call = &document["paths"][format!("/api/v1/accounts/{{account}}/rules/{with_revision}")]["post"];
+        assert!(call["responses"]["412"].is_object(), "{with_revision}");
+    }
     conditional.sort();
     // For each of them, `Command::thing` must know the record that the command changes.
     let expected = [
