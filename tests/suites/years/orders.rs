@@ -192,7 +192,7 @@ impl Model {
             let directed = self.directed.extract_if(.., |(series, at)| *series == line.series && *at <= now).count();
             let Some(before) = self.homes.insert(line.series, after).filter(|_| directed == 0) else { continue };
             let taken = if line.start + DAY > since { self.ordered_in_gap(&line) } else { 0 };
-            let is_resumed = line.pauses.last().is_some_and(|(_, until)| *until >= since);
+            let is_resumed = line.pauses.last().is_some_and(|(_, until)| line.ordered.max(*until) >= since);
             let taken = taken + if is_resumed { self.ordered_in_pause(&line) } else { 0 };
             let dates = self.known.iter().filter(|other| other.series == line.series).flat_map(Line::dates);
             let times = dates.filter(|at| (since..now).contains(at)).chain([now - DAY, now]);

@@ -155,7 +155,8 @@ impl Life {
             start,
             end,
             quantities: vec![(start, count)],
-            pauses: Vec::new(),
+            // A late renewal gives the same result as a punctual one.
+            pauses: old.pauses.iter().copied().filter(|(_, until)| *until > start).collect(),
             ordered: now,
             ..old
         });
