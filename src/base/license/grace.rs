@@ -13,6 +13,11 @@ fn ends_in_grace(pool: &Pool, grace: u64, now: Millis) -> impl Iterator<Item = M
     pool.terms.iter().filter_map(|term| term.end).filter(move |end| *end <= now && now < end.plus(grace))
 }
 
+/// How long an ended term is usable for two licenses that compete for it.
+fn shared_grace(one: &License, other: &License) -> u64 {
+    one.policy.grace().max(other.policy.grace())
+}
+
 /// The highest quantity within the last `grace`.
 fn peak(pool: &Pool, grace: u64, now: Millis) -> u64 {
     let mut steps = SmallVec::<[(Millis, i64); 8]>::new();
@@ -86,13 +91,62 @@ impl State {
         if self.in_grace_period(va, license) == 0 {
             return None;
         }
-        let (now, grace) = (self.meta.expiry, license.policy.grace());
-        let coverage = self.coverage(va, license.id, self.in_use(va, license.id), OverUse::Refuse);
+        self.unpaid_since(va, license, license.policy.grace(), self.serving_pools(va, license.id))
+    }
+
+    /// The same for a license that has lost a substitute to a grant of `taken`. Its grace period lasts no longer than
+    /// the one that made room for the grant.
+    pub(super) fn grace_began_by(&self, va: VirtualAccountId, license: &License, taken: &License) -> Option<Millis> {
+        let (own, grace) = (license.policy.grace(), shared_grace(license, taken));
+        let pools = || self.connected(license.id).iter().filter_map(|id| self.pool(va, *id));
+        if pools().all(|pool| self.graced(pool, grace) == 0) {
+            return None;
+        }
+        Some(self.unpaid_since(va, license, grace, pools())?.plus(grace - own))
+    }
+
+    /// When, within `grace`, the terms stopped being enough for the present use. For overage: the last end.
+    fn unpaid_since<'a>(
+        &self,
+        va: VirtualAccountId,
+        license: &License,
+        grace: u64,
+        pools: impl Iterator<Item = &'a Pool>,
+    ) -> Option<Millis> {
+        let now = self.meta.expiry;
+        let coverage = self.present_coverage(va, license.id);
         if coverage.is_enough {
             return None;
         }
-        let last_end = || self.serving_pools(va, license.id).flat_map(|pool| ends_in_grace(pool, grace, now)).max();
-        coverage.lost.filter(|lost| now < lost.plus(grace)).or_else(last_end)
+        coverage.lost.filter(|lost| now < lost.plus(grace)).or_else(|| {
+            // The grace periods of substitutes add up, even if their terms have never been in force together.
+            let ends: BTreeSet<_> = pools.flat_map(|pool| ends_in_grace(pool, grace, now)).collect();
+            let fits = |grace| self.fits_grace(va, license, grace);
+            let needed = || ends.iter().find(|end| !fits(now.0 - end.0));
+            (self.has_exact_grace() && fits(grace)).then(needed).flatten().or(ends.last()).copied()
+        })
+    }
+
+    /// Whether the present use is within the limit, with the terms that have ended within `grace`.
+    fn fits_grace(&self, va: VirtualAccountId, license: &License, grace: u64) -> bool {
+        let usable = |id| self.pool(va, id).map_or(0, |pool| pool.purchased + self.graced(pool, grace));
+        let own = |id| usable(id).cast_signed() - self.in_use(va, id).cast_signed();
+        let balance = self.substituted(self.group(&license.id), own).1[&license.id];
+        balance.saturating_add_unsigned(license.policy.over_use.beyond(usable(license.id)).unwrap_or(0)) >= 0
+    }
+
+    /// The next end of a running grace period at which a product can lose its substitutes ([`Self::grace_began_by`]).
+    pub(super) fn substitutes_due(&self, va: VirtualAccountId, license: &License, at: Millis) -> Option<Millis> {
+        if !self.has_exact_grace() || !license.policy.ends() || self.pool(va, license.id)?.substitution <= 0 {
+            return None;
+        }
+        let group = self.connected(license.id);
+        let graces = group.iter().filter_map(|id| Some(shared_grace(license, self.license(*id)?)));
+        let ends = graces.collect::<BTreeSet<_>>().into_iter().flat_map(|grace| {
+            let pools = group.iter().filter_map(move |id| self.pool(va, *id));
+            pools.flat_map(move |pool| ends_in_grace(pool, grace, at)).map(move |end| end.plus(grace))
+        });
+        ends.min()
     }
 
     /// The end of the unbroken time for which the account has any term of a license or a substitute: the present one, or

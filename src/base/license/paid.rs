@@ -100,6 +100,11 @@ impl State {
         Coverage { is_enough: has, lost, will_lose }
     }
 
+    /// The coverage of all that is in use.
+    pub(super) fn present_coverage(&self, va: VirtualAccountId, license: LicenseId) -> Coverage {
+        self.coverage(va, license, self.in_use(va, license), OverUse::Refuse)
+    }
+
     /// When the grace of a holder with this rank is over. `None`: never.
     pub(super) fn grace_ends(&self, va: VirtualAccountId, license: &License, rank: u64) -> Option<Millis> {
         let policy = Some(&license.policy).filter(|policy| policy.ends() && self.has_orders())?;

@@ -272,6 +272,9 @@ impl State {
             if at >= self.meta.orders_since {
                 within = within.min(status.contact_within(&license.policy, at));
             }
+            if let Some(due) = self.substitutes_due(instance.va, license, at) {
+                within = within.min((due.0 - at.0).max(Millis::MINUTE));
+            }
             Some(status)
         }));
         let content = uncovered == 0 && refused.is_empty();

@@ -12,7 +12,7 @@ use super::{
 };
 
 /// The newest version of the data that this program supports.
-pub const DATA_VERSION: u64 = if cfg!(feature = "next") { 9 } else { 8 };
+pub const DATA_VERSION: u64 = if cfg!(feature = "next") { 10 } else { 9 };
 
 impl Command {
     /// The first version of the data that supports this command and its content.
@@ -22,7 +22,7 @@ impl Command {
     pub fn data_version(&self) -> u64 {
         match self {
             #[cfg(feature = "next")]
-            Self::NoteUser { .. } => 9,
+            Self::NoteUser { .. } => 10,
             Self::WithHost { command, .. } => command.data_version().max(8),
             Self::ApplyRules { .. } | Self::NoteReclaim { .. } | Self::NoteAdvice { .. } => 8,
             Self::SetAllocationRule { license: LicenseId::ALL, .. }
@@ -253,6 +253,11 @@ impl State {
     #[must_use]
     pub fn has_denial_records(&self) -> bool {
         self.data_version() >= 8
+    }
+
+    /// Whether all nodes date a shortage from the end of a term that has caused it, whatever happens afterwards.
+    pub(crate) fn has_exact_grace(&self) -> bool {
+        self.data_version() >= 9
     }
 
     /// Whether all nodes support secrets of [`crate::MAX_LONG_SECRET`] bytes.

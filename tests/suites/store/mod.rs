@@ -13,3 +13,4 @@ mod version_2;
 mod version_6;
 mod version_7;
 mod version_8;
+mod version_9;

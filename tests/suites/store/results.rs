@@ -231,7 +231,8 @@ pub fn pinned(version: u64) -> Vec<Requests> {
         5 => version_5,
         6 => super::version_6::requests,
         7 => super::version_7::requests,
-        _ => super::version_8::requests,
+        8 => super::version_8::requests,
+        _ => super::version_9::requests,
     };
     codec::decode(&golden(&format!("commands-{version}.bin"), || codec::encode(&make()).unwrap())).unwrap()
 }

@@ -3,6 +3,7 @@
 //! `LICRAFT_YEARS_FIRST` is the first seed, and `LICRAFT_YEARS_SEEDS` the number of seeds.
 
 mod cases;
+mod grace;
 mod life;
 mod model;
 mod orders;

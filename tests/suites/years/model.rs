@@ -263,8 +263,13 @@ impl Model {
         };
         let (uses, told) = (shown.count, shown.clone());
         self.holders.insert(id, Holder { uses, told, heard: now, ends, free_by, overdue: false, ..old });
-        if grew && self.room(place, tag, booked) < 0 {
-            self.date_back_shortage(place, tag);
+        for short in TAGS {
+            if grew
+                && (short == tag || short == BASE && self.related(short, tag))
+                && self.room(place, short, booked) < 0
+            {
+                self.date_back_shortage(place, short, self.grace[tag].max(self.grace[short]));
+            }
         }
         self.count("granted by substitution", grew && self.sum(place, tag, used) > self.plan.at(place, tag, now));
         if shown.count > 0 && tag != OPEN {
@@ -273,11 +278,11 @@ impl Model {
         self.note_shortages(now);
     }
 
-    /// A grant during the grace period does not start a new one.
-    fn date_back_shortage(&mut self, place: usize, tag: Tag) {
+    /// A grant during the grace period does not start a new one, not even for the license that it displaces.
+    fn date_back_shortage(&mut self, place: usize, tag: Tag, grace: u64) {
         let parts = self.plan.0.iter().filter(|part| part.place == place && self.related(part.tag, tag));
-        let ends = parts.map(|part| part.end).filter(|end| *end <= self.now && self.now < end + self.grace[tag]);
-        if let Some(end) = ends.min() {
+        let ends = parts.map(|part| part.end).filter(|end| *end <= self.now && self.now < end + grace);
+        if let Some(end) = ends.min().map(|end| self.now.min(end + grace - self.grace[tag])) {
             self.short_since.entry((place, tag)).and_modify(|since| *since = end.min(*since)).or_insert(end);
         }
     }
@@ -301,7 +306,7 @@ impl Model {
     fn judge_cause(&mut self, &Holder { place, tag, label, .. }: &Holder, refusal: &str, more: i64) {
         let any = |test: &dyn Fn(Tag) -> bool| TAGS.into_iter().any(|other| self.related(other, tag) && test(other));
         let others = || (0..3).filter(|other| *other != place);
-        let (kind, true_cause) = if refusal.contains("reserved") {
+        let (kind, true_cause) = if refusal.contains("reserved") || refusal.contains("Rule: reserve") {
             ("refused as reserved", any(&|tag| self.kept(place, tag, used, |other| other != label) > 0))
         } else if refusal.contains("held back") {
             let held_back = |h: &Holder, now| if h.removed { booked(h, now) } else { 0 };

@@ -88,6 +88,8 @@ struct Apply<'a> {
     short: Vec<(VirtualAccountId, LicenseId)>,
     /// The ends of terms that the changed pools have just learned of. A new shortage dates from them.
     ended: Vec<(VirtualAccountId, LicenseId, Millis)>,
+    /// The licenses that were just granted, if they can take substitutes from others.
+    taken: Vec<(VirtualAccountId, LicenseId)>,
     /// See [`Command::WithSource`].
     source: Option<String>,
     /// See [`Command::WithHost`].
@@ -160,6 +162,7 @@ impl<'a> Apply<'a> {
             unsettled: SmallVec::new(),
             short: Vec::new(),
             ended: Vec::new(),
+            taken: Vec::new(),
             source: None,
             host: None,
             enforces: false,

@@ -22,7 +22,7 @@ impl Apply<'_> {
             };
             let news = |end: &Millis| *end > old.evaluated || cut(*end);
             let ends = terms.iter().filter_map(|term| term.end).filter(|end| *end <= now).filter(news);
-            self.ended.extend(ends.max().map(|end| (va, license, end)));
+            self.ended.extend(ends.map(|end| (va, license, end)));
         }
         self.change_pool(va, license, |pool| {
             pool.terms = terms;
@@ -116,6 +116,26 @@ impl Apply<'_> {
             self.settle(va, license);
         }
         self.ended.clear();
+        self.taken.clear();
+    }
+
+    /// The date of a shortage that the unsettled changes have caused.
+    fn shortage_began(&self, va: VirtualAccountId, license: LicenseId) -> Millis {
+        let is_related = |own: VirtualAccountId, id: LicenseId| own == va && self.state.group(&license).contains(&id);
+        let ends = || self.ended.iter().filter(|(own, id, _)| is_related(*own, *id)).map(|(.., end)| *end);
+        let last = ends().max();
+        if !self.state.has_exact_grace() || self.state.pool(va, license).is_none_or(|pool| pool.shortage() == 0) {
+            return last.unwrap_or(self.now);
+        }
+        // Of several ends, a later one may only have added to the shortage.
+        let cause = |last| {
+            let lost = self.state.present_coverage(va, license).lost;
+            lost.filter(|lost| ends().any(|end| end == *lost)).unwrap_or(last)
+        };
+        let since = last.map_or(self.now, cause);
+        let takers = self.taken.iter().filter(|(own, id)| *id != license && is_related(*own, *id));
+        let began = |id| self.state.grace_began_by(va, self.state.license(license)?, self.state.license(id)?);
+        takers.filter_map(|(_, id)| began(*id)).fold(since, Millis::min)
     }
 
     /// Updates what depends on the counts of a pool: compliance, its alert, and the usage of the day. Removes an empty
@@ -123,8 +143,7 @@ impl Apply<'_> {
     fn settle(&mut self, va: VirtualAccountId, license: LicenseId) {
         let key = (va, license);
         let (counts_shortages, follows_growth) = (self.state.has_policies(), self.state.has_orders());
-        let ended = self.ended.iter().filter(|(own, id, _)| *own == va && self.state.group(&license).contains(id));
-        let since = ended.map(|(.., end)| *end).max().unwrap_or(self.now);
+        let since = self.shortage_began(va, license);
         let Some(held) = self.state.pools.get_mut(&key) else { return };
         let pool = Arc::make_mut(held);
         let was_out = pool.out_of_compliance_since.is_some();

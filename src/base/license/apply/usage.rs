@@ -165,6 +165,9 @@ impl Apply<'_> {
             // Each start begins a new shortage, which must not begin a new grace period.
             if let Some(license) = self.state.license(id).filter(|_| after > before) {
                 self.ended.extend(self.state.grace_began(instance.va, license).map(|at| (instance.va, id, at)));
+                if self.state.has_exact_grace() && !self.state.connected(id).is_empty() {
+                    self.taken.push((instance.va, id));
+                }
             }
         }
         wanted.retain(|(_, count)| *count > 0);

@@ -1,0 +1,93 @@
+//! Short stories about the day on which a grace period ends. `PRO` covers each other license.
+
+use super::rig::{Product, Rig, counts, purchase, time};
+use super::{DAY, HOUR, START};
+use agent::Call;
+use licraft::central::admin::{CancelOrder, Grace, NewLine, OrderRequest, PolicyChange, RenewOrder};
+use licraft::license::OverUse;
+
+fn line(tag: &str, quantity: u64, days: Option<u64>, grace: u64) -> NewLine {
+    let (over_use, grace_days) = (Some(OverUse::Refuse), Some(Grace::Days(grace)));
+    let policy = PolicyChange { over_use, grace_days, ..PolicyChange::default() };
+    let covered_by = (tag != "PRO").then(|| vec!["PRO".into()]);
+    NewLine { tag: tag.into(), name: Some(tag.into()), quantity, days, covered_by, policy, ..NewLine::default() }
+}
+
+impl Rig {
+    fn deliver(&self, reference: &str, line: NewLine) {
+        self.order(purchase(reference, vec![line]));
+        self.synchronize();
+    }
+
+    fn taking(&mut self, tag: &str, count: u64) -> Product {
+        let mut product = self.install(0, &[]);
+        self.tick();
+        self.call(&mut product, Call::Request(counts(tag, count))).unwrap();
+        assert_eq!(self.status(&product).count(tag), count);
+        product
+    }
+
+    fn day_of_expiry(&self, product: &Product) -> u64 {
+        (time(self.status(product).licenses[0].valid_until.as_deref().unwrap()) - START) / DAY
+    }
+}
+
+/// Two of `ending` expire on day 30, and `LITE` lives on three `PRO`. On day 35, a product takes the expired ones.
+/// Returns the day on which `LITE` loses what it lacks since then.
+fn day_of_displacement(ending: &str, taker_grace: u64, lite_grace: u64) -> u64 {
+    let mut rig = Rig::new();
+    rig.deliver("lasting", line("PRO", 3, None, taker_grace));
+    rig.deliver("ending", line(ending, 2, Some(30), taker_grace));
+    rig.deliver("lite", line("LITE", 1, None, lite_grace));
+    rig.go_to(START + 35 * DAY);
+    rig.synchronize();
+    let mut products = [rig.taking("LITE", 4), rig.taking(ending, 2)];
+    for day in 35..70 {
+        rig.go_to(START + day * DAY + HOUR);
+        products.iter_mut().for_each(|product| rig.maintain(product).unwrap());
+        let held = [rig.status(&products[0]).count("LITE"), rig.status(&products[1]).count(ending)];
+        if held != [4, 2] {
+            assert_eq!(held, [2, 2]);
+            return day;
+        }
+    }
+    panic!("six licenses are in use, and four are paid for");
+}
+
+#[test]
+fn a_start_in_the_grace_period_begins_no_second_one_for_a_license_that_it_displaces() {
+    for ending in ["PRO", "BASE"] {
+        let days =
+            [(20, 20), (10, 20), (20, 18), (20, 3)].map(|(taker, lite)| day_of_displacement(ending, taker, lite));
+        assert_eq!(days, [50, 50, 50, 38], "{ending}");
+    }
+}
+
+#[test]
+fn of_two_cancellations_that_arrive_together_the_one_that_caused_the_shortage_counts() {
+    let mut rig = Rig::new();
+    for (reference, quantity) in [("lasting", 1), ("first", 2), ("second", 1)] {
+        rig.deliver(reference, line("PRO", quantity, None, 20));
+    }
+    let mut product = rig.taking("PRO", 3);
+    for (day, reference) in [(5, "first"), (8, "second")] {
+        rig.go_to(START + day * DAY);
+        rig.order(OrderRequest::Cancel(reference.into(), CancelOrder::default()));
+    }
+    rig.go_to(START + 9 * DAY);
+    rig.synchronize();
+    rig.call(&mut product, Call::Renew).unwrap();
+    assert_eq!(rig.day_of_expiry(&product), 25);
+}
+
+#[test]
+fn a_renewed_term_does_not_prolong_the_grace_period_of_another() {
+    let mut rig = Rig::new();
+    rig.deliver("monthly", line("PRO", 1, Some(30), 20));
+    rig.deliver("ending", line("BASE", 1, Some(20), 20));
+    rig.order(OrderRequest::Renew("monthly".into(), RenewOrder { days: Some(60), ..RenewOrder::default() }));
+    rig.go_to(START + 35 * DAY);
+    rig.deliver("more", line("PRO", 1, None, 20));
+    let [_, last] = [2, 1].map(|count| rig.taking("BASE", count));
+    assert_eq!(rig.day_of_expiry(&last), 40);
+}
