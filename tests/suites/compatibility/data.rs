@@ -79,7 +79,8 @@ pub fn records(site: &Site) -> Facts {
             facts.insert(format!("{name} table {table:02}: {} records, {hash}", records.len()));
         }
     }
-    for node in NODES {
+    // A pair has no witness.
+    for node in NODES.into_iter().filter(|node| site.path(node).exists()) {
         let log = inspect(&site.path(node).join("raft")).unwrap().log.unwrap().unwrap();
         facts.insert(format!("{node} log: {} entries, up to {}", log.entries, log.last.unwrap().index));
     }

@@ -28,7 +28,12 @@ fn what_needs_the_new_data_waits_for_the_operator_and_says_so() {
     let (mut site, _) = upgraded();
     site.play(&story::part("go on"));
     site.play("central entitle --smart-account Example --virtual-account Headquarters --license LATE --name Late --quantity 1 --grace 5");
-    let new = ["settings set failover-timing moderate", "sync now --account TEST"];
+    site.play("central init --dir other-central --name Other");
+    let new = [
+        "settings set failover-timing moderate",
+        "sync now --account TEST",
+        "vendor add @other-central/vendor-root.pem",
+    ];
     new.iter().for_each(|line| refused(&mut site, line, "`licraft ha upgrade --finish`"));
     site.play("sync export-request new.request --account TEST\ncentral answer new.request new.response");
     refused(&mut site, "sync import-response new.response --dry-run", "`licraft ha upgrade --finish`");

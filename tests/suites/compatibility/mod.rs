@@ -6,6 +6,7 @@ mod commands;
 mod data;
 mod declarations;
 mod finish;
+mod pair;
 mod rust;
 mod schemas;
 mod story;

@@ -6,6 +6,7 @@
 //! `agents::pins` with `LICRAFT_WRITE_GOLDEN=1`. That makes the missing files, and never replaces one.
 
 mod site;
+pub mod versions;
 
 pub use site::{NODES, Site};
 
@@ -31,13 +32,15 @@ pub const RELEASES: &[Release] = &[
         lacks: &[
             "central-metrics.txt",
             "central-openapi.txt",
+            "pair.tar.gz",
             "shown-allocation.txt",
             "shown-jobs.txt",
             "shown-sales.txt",
         ],
     },
-    Release { name: "ac8f484f", commit: "ac8f484f", lacks: &["shown-allocation.txt"] },
-    Release { name: "ad3da48c", commit: "ad3da48c", lacks: &[] },
+    Release { name: "ac8f484f", commit: "ac8f484f", lacks: &["pair.tar.gz", "shown-allocation.txt"] },
+    Release { name: "ad3da48c", commit: "ad3da48c", lacks: &["pair.tar.gz"] },
+    Release { name: "32ffe58e", commit: "32ffe58e", lacks: &[] },
 ];
 
 pub type Facts = BTreeSet<String>;
@@ -48,6 +51,10 @@ const NEEDS: &str = " needs ";
 const AND: &str = " & ";
 
 impl Release {
+    pub fn named(name: &str) -> &'static Self {
+        RELEASES.iter().find(|release| release.name == name).unwrap_or_else(|| panic!("{name} is not pinned"))
+    }
+
     pub fn file(&self, name: &str) -> PathBuf {
         Path::new("tests/data/golden").join(self.name).join(name)
     }

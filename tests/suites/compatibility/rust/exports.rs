@@ -3,7 +3,7 @@
 use super::modules::{ROOT, Read, Workspace};
 use super::{api, source};
 use std::path::Path;
-use testkit::pins::{self, Facts, RELEASES, assert_breaks, assert_grows, broken, changed};
+use testkit::pins::{self, Facts, RELEASES, Release, assert_breaks, assert_grows, broken, changed};
 
 const PIN: &str = "exports.txt";
 
@@ -22,10 +22,19 @@ fn facts(read: Read) -> Facts {
 /// openraft has changed this type, so `Ballot` is our own now. `callers.rs` uses it as before.
 const RELEASED_BALLOT: &str = "openraft::raft::VoteRequest<TypeConfig>";
 
-fn breaks(pinned: &Facts, today: &Facts) -> Vec<String> {
+/// Rewrites the facts of a release in which `Ballot` was openraft's type.
+fn with_own_ballot(pinned: &Facts) -> Facts {
+    if !pinned.contains(&format!("raft::Ballot = {RELEASED_BALLOT}")) {
+        return pinned.clone();
+    }
     let renamed = pinned.iter().map(|fact| fact.replace(RELEASED_BALLOT, "Ballot"));
     let mut pinned: Facts = renamed.filter(|fact| fact != "raft::Ballot = Ballot").collect();
     pinned.extend(["vote", "last_log_id", "leadership_transfer"].map(|field| format!("raft::Ballot needs {field}")));
+    pinned
+}
+
+fn breaks(pinned: &Facts, today: &Facts) -> Vec<String> {
+    let pinned = with_own_ballot(pinned);
     // Callers cannot name the judge's `Facts`, so they have no literal of it that a new field would break.
     let harmless =
         |line: &str| WIDENED.iter().any(|start| line.starts_with(start)) || line == "new: _::Facts needs left_behind";
@@ -53,7 +62,7 @@ fn new_exports(pinned: &Facts, read: Read) -> Vec<String> {
 
 #[test]
 fn the_list_of_exports_is_frozen() {
-    let pinned = RELEASES.iter().find(|release| release.name == "ad3da48c").unwrap().facts(PIN);
+    let pinned = Release::named("ad3da48c").facts(PIN);
     assert_eq!(new_exports(&pinned, &source), [""; 0], "import these from their own crates");
     let with_one_more = |file: &Path| source(file).replace("pub mod simulate;", "pub mod simulate; pub fn added() {}");
     assert_eq!(new_exports(&pinned, &with_one_more), ["added"]);

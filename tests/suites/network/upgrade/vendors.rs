@@ -1,4 +1,4 @@
-//! A cluster of the last release gets a second vendor, and keeps both through a failover and a restore. Both vendors use
+//! A cluster of an earlier release gets a second vendor, and keeps both through a failover and a restore. Both vendors use
 //! the same tag, and the same name for their customer.
 
 use super::release::follow;
@@ -10,7 +10,7 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 use testkit::cluster::{CENTRAL, CLIENT, Cluster, PRIMARY, SECONDARY, THIRD, VIP, WITNESS, path, text, until};
 use testkit::lab::succeeded;
-use testkit::pins::RELEASES;
+use testkit::pins::{RELEASES, Release};
 use testkit::program;
 
 const ACME: &str = "acme";
@@ -32,7 +32,17 @@ fn words(line: &str) -> Vec<&str> {
 
 #[test]
 fn two_vendors_share_a_cluster_through_an_upgrade_a_failover_and_a_restore() {
-    let old = testkit::release(RELEASES.last().unwrap().commit);
+    share_a_cluster(RELEASES.last().unwrap());
+}
+
+#[test]
+#[ignore = "long: builds ad3da48c from git; CI starts from the last release"]
+fn a_cluster_from_before_vendors_gets_a_second_vendor() {
+    share_a_cluster(Release::named("ad3da48c"));
+}
+
+fn share_a_cluster(release: &Release) {
+    let old = testkit::release(release.commit);
     let mut site = Site { cluster: cluster_of(&old, ALL), node: PRIMARY, environment: Vec::new() };
     site.cluster.licensed_for(&[("BASE", "Base", 10)]);
     site.environment.push(("LICRAFT_CONNECTION".into(), text(&site.json("token create"), "connection")));
@@ -100,7 +110,6 @@ impl Site {
         let mut serve = self.central_command(ACME, &format!("serve --listen {listen}"));
         self.cluster.spawn(ACME, serve.stderr(Stdio::null()));
 
-        says(&self.refused(&format!("vendor add {string}")), &["ha upgrade --finish"]);
         self.cluster.status(PRIMARY, "the new program", |status| status["upgrade"]["finishes"].is_string());
         self.run("ha upgrade --finish --yes");
         for setting in [format!("vendor-root @{}", self.root(ACME)), format!("central-url https://{listen}")] {
