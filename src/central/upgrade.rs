@@ -47,6 +47,12 @@ pub fn bring_up_to_date(service: &Service, meta: &[u8]) -> Result<Option<String>
         change.meta.format = 4;
         service.finish(change)?;
     }
+    if format < 5 {
+        // No record changes. The number keeps out versions that would drop what this one stores.
+        let mut change = service.begin("upgrade")?;
+        change.meta.format = 5;
+        service.finish(change)?;
+    }
     Ok(note)
 }
 

@@ -121,6 +121,9 @@ fn as_set_up(config: Config) -> Result<Config> {
 }
 
 fn log_build() {
+    if let Some(warning) = machine::development_warning() {
+        tracing::warn!("{warning}");
+    }
     let Some(build) = Build::this() else { return };
     match build.warning() {
         None => tracing::info!("built from {build}"),

@@ -222,6 +222,9 @@ fn init(dir: &Path, args: &InitArgs, format: Format) -> Result<(), CliError> {
 async fn serve(dir: &Path, args: ServeArgs) -> Result<(), CliError> {
     telemetry::init_queued_logs(telemetry::LogFormat::Text)
         .map_err(|e| CliError::failed("the log could not be started").because(e.to_string()))?;
+    if let Some(warning) = machine::development_warning() {
+        tracing::warn!("{warning}");
+    }
     net::raise_file_limit();
     let clock = wall_clock();
     let service = open(dir).await.map_err(|e| failed(&e))?;

@@ -16,7 +16,11 @@ pub struct Args {}
 pub const VERSION: &str = env!("CARGO_PKG_VERSION");
 
 pub fn run(format: Format) -> Result<ExitCode, CliError> {
-    let row = Row::new().with("version", cell(VERSION)).json_only("dataVersion", cell(license::DATA_VERSION));
+    let warning = machine::development_warning();
+    let row = Row::new()
+        .with("version", cell(VERSION))
+        .json_only("dataVersion", cell(license::DATA_VERSION))
+        .json_only("development", cell(warning.is_some()));
     match (format, Build::this()) {
         (Format::Table, None) => outln!("licraft {VERSION}"),
         (Format::Table, Some(build)) => outln!("licraft {VERSION} ({build})"),
@@ -26,6 +30,9 @@ pub fn run(format: Format) -> Result<ExitCode, CliError> {
             let row = row.json_only("commit", cell(commit)).json_only("profile", cell(profile));
             print_one(format, &row.json_only("optimized", cell(optimized)));
         }
+    }
+    if let (Format::Table, Some(warning)) = (format, warning) {
+        outln!("{warning}");
     }
     Ok(ExitCode::SUCCESS)
 }

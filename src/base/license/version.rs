@@ -5,6 +5,8 @@
 //! [`State::data_version`] allows it. So both versions have equal replicas, and a cluster can go back until its
 //! upgrade is finished. The texts of events, alerts, refusals and the audit log are part of the state, too. Code for the
 //! version before the last release can be deleted.
+//!
+//! All changes of one release share one version, which stays open until the release (`docs/extending.md`).
 
 use super::{
     Alert, AlertKind, Command, Entitlement, InstanceAction, LicenseId, Reason, Refusal, Role, RuleKind, RuleTarget,
@@ -12,7 +14,7 @@ use super::{
 };
 
 /// The newest version of the data that this program supports.
-pub const DATA_VERSION: u64 = if cfg!(feature = "next") { 10 } else { 9 };
+pub const DATA_VERSION: u64 = if cfg!(feature = "next") { 11 } else { 10 };
 
 impl Command {
     /// The first version of the data that supports this command and its content.
@@ -22,7 +24,7 @@ impl Command {
     pub fn data_version(&self) -> u64 {
         match self {
             #[cfg(feature = "next")]
-            Self::NoteUser { .. } => 10,
+            Self::NoteUser { .. } => 11,
             Self::WithHost { command, .. } => command.data_version().max(8),
             Self::ApplyRules { .. } | Self::NoteReclaim { .. } | Self::NoteAdvice { .. } => 8,
             Self::SetAllocationRule { license: LicenseId::ALL, .. }

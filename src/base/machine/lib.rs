@@ -10,6 +10,6 @@ mod zones;
 pub use clock::{Clock, date, now, parse_date, rfc3339, seconds, since_boot, wall_clock};
 pub use host::{Host, Interface, Load, Resources, memory_limit};
 pub use limits::limit;
-pub use program::{Installed, Program, release};
+pub use program::{Installed, Program, development_warning, release};
 pub use urgent::make_urgent;
 pub use zones::{time_zone, time_zones};

@@ -38,3 +38,13 @@ impl Installed {
 pub fn release(version: &str, commit: Option<&str>) -> String {
     commit.map_or_else(|| version.to_owned(), |commit| format!("{version} ({commit:.7})"))
 }
+
+/// What operators must know about a development build, whose version has a pre-release part, as in `1.2.0-dev`. `None` in
+/// a release.
+#[must_use]
+pub const fn development_warning() -> Option<&'static str> {
+    if env!("CARGO_PKG_VERSION_PRE").is_empty() {
+        return None;
+    }
+    Some("This is a development build. Its data may not open in the next build, so use a release in production.")
+}

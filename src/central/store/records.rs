@@ -40,8 +40,8 @@ pub struct Meta {
 impl Meta {
     /// Format 1 had terms in the licenses instead of orders. Format 2 had no indexes, rules on order lines or
     /// billing tokens, and did not encrypt webhook secrets. Format 3 had no suspensions, scheduled renewals, external
-    /// ids or moved sites.
-    pub const FORMAT: u32 = 4;
+    /// ids or moved sites. Format 4 has the same records as format 5.
+    pub const FORMAT: u32 = 5;
     pub const KEY: &str = "meta";
 }
 

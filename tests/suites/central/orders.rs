@@ -250,6 +250,22 @@ fn the_terms_of_format_1_become_orders_once_also_in_a_backup() {
 }
 
 #[test]
+fn a_store_of_the_previous_format_is_converted_once() {
+    let shop = Shop::new().with_store(|store| {
+        let mut meta = store.get::<Value>("meta").unwrap().unwrap();
+        meta["format"] = (central::STORE_FORMAT - 1).into();
+        let mut batch = central::Batch::default();
+        batch.put("meta", &meta);
+        store.commit(batch).unwrap();
+    });
+    assert!(shop.service.upgraded().unwrap().contains("set-aside"));
+    let shop = shop.with_store(|store| {
+        assert_eq!(store.get::<Value>("meta").unwrap().unwrap()["format"], central::STORE_FORMAT);
+    });
+    assert_eq!(shop.service.upgraded(), None);
+}
+
+#[test]
 fn a_quoted_idempotency_key_is_the_same_key() {
     let shop = Shop::new();
     let add = json!({"smart_account": "Example", "virtual_account": "Default", "lines": [{"tag": "X", "quantity": 1}]});

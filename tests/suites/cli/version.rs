@@ -6,9 +6,13 @@ use serde_json::{Value, json};
 use std::path::Path;
 use std::process::Command;
 use std::time::SystemTime;
+use testkit::pins::Site;
 use testkit::ports::port;
 
 const TOP: &str = env!("CARGO_MANIFEST_DIR");
+const IS_DEVELOPMENT: bool = !env!("CARGO_PKG_VERSION_PRE").is_empty();
+const DEVELOPMENT_WARNING: &str =
+    "This is a development build. Its data may not open in the next build, so use a release in production.";
 const MANIFEST: &str = r#"
 package = { name = "tiny", version = "0.1.0", edition = "2024", build = "src/app/build.rs" }
 dependencies = { commit = { path = "commit" } }
@@ -101,10 +105,14 @@ fn version_in_all_forms() {
     let data = licraft::license::DATA_VERSION;
     assert_eq!(
         shown,
-        json!({ "version": version, "dataVersion": data, "commit": commit, "profile": profile, "optimized": optimized })
+        json!({
+            "version": version, "dataVersion": data, "development": IS_DEVELOPMENT,
+            "commit": commit, "profile": profile, "optimized": optimized,
+        })
     );
     let prints = |args: &[&str], text: String| drop(licraft().args(args).assert().success().stdout_eq(text));
-    prints(&["version"], format!("licraft {version} (commit {commit:.12}, profile {profile}{slow})\n"));
+    let warning = if IS_DEVELOPMENT { format!("{DEVELOPMENT_WARNING}\n") } else { String::new() };
+    prints(&["version"], format!("licraft {version} (commit {commit:.12}, profile {profile}{slow})\n{warning}"));
     prints(&["version", "-o", "plain"], format!("{version}\n"));
     prints(&["--version"], format!("licraft {version}\n"));
 }
@@ -216,4 +224,15 @@ fn a_node_that_is_not_optimized_says_so_in_its_log_and_in_doctor() {
     assert_eq!((line.contains("WARN"), line.contains("not optimized")), (slow, slow), "{line}");
     drop(node);
     testkit::wait::gone(dir.path()).unwrap();
+}
+
+#[test]
+fn only_a_development_build_warns_about_its_data_when_a_node_or_central_starts() {
+    let mut site = Site::new(testkit::program().as_ref());
+    site.play("central init --name Vendor\nstart central primary-node\nstop central primary-node");
+    for name in ["central", "primary-node"] {
+        let log = std::fs::read_to_string(site.path(&format!("run/{name}.log"))).unwrap();
+        let warns = log.lines().any(|line| line.contains("WARN") && line.contains(DEVELOPMENT_WARNING));
+        assert_eq!(warns, IS_DEVELOPMENT, "{name}: {log}");
+    }
 }

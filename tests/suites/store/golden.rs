@@ -1,5 +1,5 @@
-//! Formats that were released can still be decoded, byte for byte. `LICRAFT_WRITE_GOLDEN=1` writes the files of a new
-//! format. Never change an existing file.
+//! Formats that were released can still be decoded, byte for byte. `LICRAFT_WRITE_GOLDEN=1` writes missing files, and
+//! replaces those of the open data format version. Never change the file of a release.
 
 use super::support::*;
 use licraft::license::Seal;
@@ -7,12 +7,26 @@ use licraft::license::*;
 use licraft::store::*;
 use openraft::storage::{RaftLogReader, RaftLogStorage, RaftSnapshotBuilder, RaftStateMachine};
 use std::path::{Path, PathBuf};
+use testkit::pins::versions;
 
+/// A golden file that is never replaced.
 pub fn golden(name: &str, make: impl FnOnce() -> Vec<u8>) -> Vec<u8> {
-    let path = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("tests/data/golden").join(name);
-    if !path.exists() && std::env::var_os("LICRAFT_WRITE_GOLDEN").is_some() {
-        std::fs::create_dir_all(path.parent().unwrap()).unwrap();
-        std::fs::write(&path, make()).unwrap();
+    read_or_write(name, false, make)
+}
+
+/// The golden file `KIND-VERSION.EXTENSION`, which can be replaced until its data format version is released.
+pub fn golden_of_version(kind: &str, version: u64, extension: &str, make: impl FnOnce() -> Vec<u8>) -> Vec<u8> {
+    read_or_write(&format!("{kind}-{version}.{extension}"), versions::is_open(version), make)
+}
+
+fn read_or_write(name: &str, may_replace: bool, make: impl FnOnce() -> Vec<u8>) -> Vec<u8> {
+    let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data/golden");
+    let path = directory.join(name);
+    if std::env::var_os("LICRAFT_WRITE_GOLDEN").is_some() && (may_replace || !path.exists()) {
+        // Another test may be reading the file.
+        let unfinished = directory.join(format!("{name}.{}", rand::random::<u32>()));
+        std::fs::write(&unfinished, make()).unwrap();
+        std::fs::rename(unfinished, &path).unwrap();
     }
     std::fs::read(&path).unwrap_or_else(|error| panic!("{}: {error}", path.display()))
 }

@@ -9,6 +9,7 @@ mod results;
 mod suite;
 mod support;
 mod types;
+mod version_10;
 mod version_2;
 mod version_6;
 mod version_7;

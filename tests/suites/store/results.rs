@@ -1,7 +1,7 @@
 //! What commands do, and the texts that they leave, are the same in all programs that support a data version. Otherwise the
 //! nodes of a cluster with two versions would differ.
 
-use super::golden::golden;
+use super::golden::golden_of_version;
 use fixtures::rig::{Rig, authorize, catalog, complete, create_token, entitlement, lively, perpetual, register};
 use fixtures::steps::steps;
 use licraft::license::*;
@@ -232,20 +232,22 @@ pub fn pinned(version: u64) -> Vec<Requests> {
         6 => super::version_6::requests,
         7 => super::version_7::requests,
         8 => super::version_8::requests,
-        _ => super::version_9::requests,
+        9 => super::version_9::requests,
+        10 => super::version_10::requests,
+        _ => panic!("data format version {version} needs its own requests"),
     };
-    codec::decode(&golden(&format!("commands-{version}.bin"), || codec::encode(&make()).unwrap())).unwrap()
+    codec::decode(&golden_of_version("commands", version, "bin", || codec::encode(&make()).unwrap())).unwrap()
 }
 
 #[test]
 fn commands_have_the_same_results_in_all_programs_with_their_data_version() {
     for version in 1..=DATA_VERSION {
         let mut servers = pinned(version);
-        let expected = golden(&format!("results-{version}.txt"), || results(&servers).into_bytes());
+        let expected = golden_of_version("results", version, "txt", || results(&servers).into_bytes());
         assert!(
             results(&servers).as_bytes() == expected,
             "the effect of a command has changed, or a text that it leaves in the state. Keep the old one where \
-             State::data_version is {version}"
+             State::data_version is {version}. If that version is open, docs/extending.md says how to regenerate its files"
         );
         // One other letter in the state is enough.
         servers[0].iter_mut().for_each(|(_, request)| request.actor.push('s'));

@@ -1,5 +1,6 @@
 //! Stored types only gain fields and variants at their end. The types of each data version are in `tests/data/golden`.
 
+use super::golden::golden_of_version;
 use licraft::license::DATA_VERSION;
 use quote::ToTokens;
 use std::collections::BTreeMap;
@@ -12,8 +13,14 @@ const CRATES: [(&str, &str); 3] = [("cluster", "backup"), ("base", "license"), (
 /// By name: the types of the fields, or the variants.
 type Types = BTreeMap<String, Vec<String>>;
 
-fn golden(version: u64) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("tests/data/golden/types-{version}.txt"))
+/// The pinned types of a data version. Only the newest version can be written from the types of `now`.
+fn golden(version: u64, now: &Types) -> Types {
+    let bytes = golden_of_version("types", version, "txt", || {
+        assert_eq!(version, DATA_VERSION, "the types of an earlier version cannot be written again");
+        let line = |(name, parts): (&String, &Vec<String>)| format!("{name}: {}\n", parts.join("; "));
+        now.iter().map(line).collect::<String>().into_bytes()
+    });
+    read(&String::from_utf8(bytes).unwrap())
 }
 
 fn sources(folder: &Path, found: &mut Vec<PathBuf>) {
@@ -92,21 +99,16 @@ fn read(text: &str) -> Types {
 #[test]
 fn stored_types_grow_only_at_their_end_and_with_a_new_data_version() {
     let now = types();
-    let newest = golden(DATA_VERSION);
-    if !newest.exists() && std::env::var_os("LICRAFT_WRITE_GOLDEN").is_some() {
-        let line = |(name, parts): (&String, &Vec<String>)| format!("{name}: {}\n", parts.join("; "));
-        std::fs::write(&newest, now.iter().map(line).collect::<String>()).unwrap();
-    }
     for version in 1..=DATA_VERSION {
-        for (name, before) in read(&std::fs::read_to_string(golden(version)).unwrap()) {
+        for (name, before) in golden(version, &now) {
             let parts = now.get(&name).unwrap_or_else(|| panic!("{name} is stored, and is gone"));
             assert!(parts.starts_with(&before), "{name} has changed other than at its end");
         }
     }
     assert!(
-        read(&std::fs::read_to_string(newest).unwrap()) == now,
+        golden(DATA_VERSION, &now) == now,
         "a stored type has grown: increase DATA_VERSION if it was released (src/base/license/version.rs), name what is new in \
-         Command::data_version, and run this test with LICRAFT_WRITE_GOLDEN=1"
+         Command::data_version, and regenerate the golden files as docs/extending.md says"
     );
 }
 
