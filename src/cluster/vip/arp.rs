@@ -1,6 +1,7 @@
 //! Sends and reads ARP packets (RFC 826) on one Ethernet interface: announcements (RFC 5227), and
 //! the packets of other hosts.
 
+use super::budget;
 use super::segment::{CLAIM, Frame};
 use socket2::{Domain, Protocol, SockAddr, SockAddrStorage, Socket, Type};
 use std::io::{self, Read};
@@ -35,23 +36,35 @@ impl ArpSocket {
         Ok(Self { socket, mac })
     }
 
-    /// Announces to all hosts on the link that `address` is here. Sends a request and a reply, because some hosts and
-    /// switches learn from only one of them.
+    /// Announces to all hosts on the link that `address` is here, with a request.
     pub fn announce(&self, address: Ipv4Addr) -> io::Result<()> {
-        for operation in [REQUEST, REPLY] {
-            self.socket.send(&frame(operation, self.mac, address, BROADCAST, address))?;
-        }
-        Ok(())
+        self.send(REQUEST, address, BROADCAST, address)
     }
 
-    /// Asks which other host has `address`. This is an ARP probe, so it changes no caches.
+    /// The same with a reply, because some hosts and switches learn only from those.
+    pub fn announce_by_reply(&self, address: Ipv4Addr) -> io::Result<()> {
+        self.send(REPLY, address, BROADCAST, address)
+    }
+
+    /// Asks the host with `address` for a reply, as the kernel would from its address `own`.
+    pub fn ask(&self, own: Ipv4Addr, address: Ipv4Addr) -> io::Result<()> {
+        self.send(REQUEST, own, [0; 6], address)
+    }
+
+    /// Asks which other host has the virtual IP `address`, without changing any cache. Use it for no other address: a
+    /// probe says that its sender is about to take the address (RFC 5227, 2.1.1), and its owner may give it up.
     pub fn probe(&self, address: Ipv4Addr) -> io::Result<()> {
-        self.socket.send(&frame(REQUEST, self.mac, Ipv4Addr::UNSPECIFIED, [0; 6], address)).map(drop)
+        self.send(REQUEST, Ipv4Addr::UNSPECIFIED, [0; 6], address)
     }
 
     /// A probe with [`CLAIM`] as its target hardware address, which receivers of a request ignore.
     pub fn claim(&self, address: Ipv4Addr) -> io::Result<()> {
-        self.socket.send(&frame(REQUEST, self.mac, Ipv4Addr::UNSPECIFIED, CLAIM, address)).map(drop)
+        self.send(REQUEST, Ipv4Addr::UNSPECIFIED, CLAIM, address)
+    }
+
+    fn send(&self, operation: u16, sender: Ipv4Addr, target_mac: Mac, target: Ipv4Addr) -> io::Result<()> {
+        budget::take()?;
+        self.socket.send(&frame(operation, self.mac, sender, target_mac, target)).map(drop)
     }
 
     /// What other hosts have said since the last call.

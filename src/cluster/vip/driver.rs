@@ -38,7 +38,7 @@ pub trait Driver: Send + 'static {
     /// Announces to the neighbours on the link that `addresses` are here now.
     ///
     /// # Errors
-    /// When nothing could be sent.
+    /// When nothing could be sent. After [`io::ErrorKind::WouldBlock`], it is called again soon.
     fn announce(&mut self, addresses: &[IpAddr]) -> io::Result<()>;
 
     /// Checks whether this host could hold addresses now.

@@ -1,5 +1,6 @@
 //! The holder: a thread that decides whether the addresses must be on this host.
 
+use super::budget::was_sent;
 use super::driver::{Driver, Finding};
 use super::netlink::LIFETIME;
 use super::{Guard, Holding, Stage, park};
@@ -26,7 +27,7 @@ const CHECK: Duration = Duration::from_millis(500);
 /// The same problem is logged again only after this time.
 const LOG_EVERY: Duration = Duration::from_secs(10);
 /// When the address is announced after a take-over: many times at first, and again later in case some were lost.
-const ANNOUNCE_AFTER_MS: [u64; 9] = [0, 20, 50, 100, 200, 500, 1_000, 2_000, 4_000];
+const ANNOUNCE_AFTER_MS: [u64; 8] = [0, 20, 100, 250, 500, 1_000, 2_000, 4_000];
 /// After that, it is announced this often. A router that has missed all of those may keep its entry for hours.
 const ANNOUNCE_EVERY: Duration = Duration::from_secs(5);
 /// The wait between two announcements against another host that claims the address. Otherwise forged frames
@@ -69,6 +70,8 @@ struct Open {
     since: Instant,
     announced: usize,
     announced_at: Instant,
+    /// Whether an announcement waits for room in the ARP budget.
+    owes_announcement: bool,
     defended: Instant,
     renewed: Instant,
     /// The end of the lease at the last renewal. If it has not changed, there was no new acknowledgement.
@@ -185,6 +188,7 @@ impl Loop {
             since: now,
             announced: 0,
             announced_at: now,
+            owes_announcement: false,
             defended: now,
             renewed: now,
             lease,
@@ -208,21 +212,24 @@ impl Loop {
         if is_due {
             open.announced += 1;
             open.announced_at = Instant::now();
-            self.driver.announce(&open.addresses)?;
+            open.owes_announcement = true;
         }
         for finding in self.driver.findings() {
             match finding {
                 Finding::Stranger { .. } if age < FORMER_HOLDER => continue,
                 Finding::Stranger { .. } if open.defended.elapsed() >= DEFEND_EVERY => {
                     open.defended = Instant::now();
-                    self.driver.announce(&open.addresses)?;
+                    open.owes_announcement = true;
                 }
                 // The neighbours may have forgotten it, or may have learned another host for it.
-                Finding::PutBack(_) => self.driver.announce(&open.addresses)?,
+                Finding::PutBack(_) => open.owes_announcement = true,
                 Finding::Stranger { .. } | Finding::Stray(_) => {}
             }
             // When the node ends, the receiver may be closed.
             let _ = self.holder.findings.send(finding);
+        }
+        if open.owes_announcement {
+            open.owes_announcement = !was_sent(self.driver.announce(&open.addresses))?;
         }
         Ok(())
     }

@@ -1,10 +1,9 @@
 //! The other hosts on the public link. If none of them answers, the link is dead, although it has a carrier.
 
-use super::arp::ArpSocket;
-use super::interface::{find, mac};
+use super::interface::find;
 use super::probe::ask;
 use super::rtnetlink::Rtnetlink;
-use super::segment::Frame;
+use super::segment::{Frame, Segment};
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
@@ -38,21 +37,31 @@ fn listed(interface: &str, routes: &str, cache: &str) -> Vec<Ipv4Addr> {
     hosts
 }
 
-/// The IPv6 routers on the same interface as in [`neighbours`].
+/// The routers of both IP versions, on the same interface as in [`neighbours`].
 ///
 /// # Errors
-/// When the interface is missing, or the table of the kernel cannot be read.
-pub fn ipv6_routers(wanted: Option<&str>, own: IpAddr) -> io::Result<Vec<Ipv6Addr>> {
+/// When the interface is missing, or the tables of the kernel cannot be read.
+pub fn routers(wanted: Option<&str>, own: IpAddr) -> io::Result<Vec<IpAddr>> {
     let link = find(&mut Rtnetlink::open()?, wanted, Some(own))?;
+    let ipv4 = listed(&link.name, &std::fs::read_to_string("/proc/self/net/route")?, "");
     let routes = match std::fs::read_to_string("/proc/self/net/ipv6_route") {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => String::new(),
         routes => routes?,
     };
     let router = |line: &str| match line.split_whitespace().collect::<Vec<_>>()[..] {
         [_, _, _, _, next_hop, .., on] if on == link.name => u128::from_str_radix(next_hop, 16).ok(),
         _ => None,
     };
-    Ok(routes.lines().filter_map(router).filter(|bits| *bits != 0).map(Ipv6Addr::from).collect())
+    let ipv6 = routes.lines().filter_map(router).filter(|bits| *bits != 0).map(Ipv6Addr::from);
+    Ok(ipv4.into_iter().map(IpAddr::from).chain(ipv6.map(IpAddr::from)).collect())
+}
+
+/// Whether two hardware addresses belong to one gateway. The forwarders of a GLBP group differ only in the last byte.
+#[must_use]
+pub fn is_same_gateway(one: &str, other: &str) -> bool {
+    const GLBP: &str = "00:07:b4:";
+    let group = |hardware: &str| hardware.strip_prefix(GLBP)?.rsplit_once(':').map(|(group, _)| group.to_owned());
+    one == other || group(one).is_some_and(|first| Some(first) == group(other))
 }
 
 /// True with a default route for IPv4, false without any router, and `None` with routes to only some networks.
@@ -73,22 +82,29 @@ pub fn is_routed() -> io::Result<Option<bool>> {
     Ok(routed)
 }
 
-/// Whether one of `hosts` answers an ARP probe, which no firewall filters. Blocks for up to 600 ms.
+/// Whether one of the first three `hosts` answers an ARP request, which no firewall filters. A host is asked only if
+/// those before it are silent. Blocks for up to 600 ms.
 ///
 /// # Errors
 /// When the link cannot be used.
 pub fn any_answers(wanted: Option<&str>, own: IpAddr, hosts: &[Ipv4Addr]) -> io::Result<bool> {
-    let link = find(&mut Rtnetlink::open()?, wanted, Some(own))?;
-    let socket = ArpSocket::open(link.index, mac(&link)?)?;
+    let segment = Segment::open(wanted, own)?;
     let is_host =
         |frame: &Frame| matches!(frame, Frame::Owns { address: IpAddr::V4(host), .. } if hosts.contains(host));
-    let answer = || Ok(socket.frames()?.into_iter().find(is_host));
-    Ok(ask(|| hosts.iter().try_for_each(|host| socket.probe(*host)), answer)?.is_some())
+    let request = |attempt| hosts.iter().cycle().nth(attempt).map_or(Ok(()), |host| segment.ask((*host).into()));
+    Ok(ask(request, || Ok(segment.frames()?.into_iter().find(is_host)))?.is_some())
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_forwarders_of_one_glbp_group_are_one_gateway() {
+        assert!(is_same_gateway("00:07:b4:00:01:01", "00:07:b4:00:01:02"));
+        assert!(!is_same_gateway("00:07:b4:00:01:01", "00:07:b4:00:02:01"));
+        assert!(!is_same_gateway("02:00:00:00:01:01", "02:00:00:00:01:02"));
+    }
 
     #[test]
     #[cfg(target_endian = "little")]

@@ -67,8 +67,22 @@ pub fn find_host(wanted: Option<&str>, own: IpAddr, address: IpAddr) -> io::Resu
         Frame::Owns { address: owned, hardware, is_reply: true } if owned == address => Some(hardware),
         _ => None,
     };
-    let found = probe::ask(|| segment.ask(address), || Ok(segment.frames()?.into_iter().find_map(reply)))?;
+    let found = probe::ask(|_| segment.ask(address), || Ok(segment.frames()?.into_iter().find_map(reply)))?;
     found.ok_or_else(|| io::Error::other(format!("no host answers for {address} on {interface}")))
+}
+
+/// The hardware address of another host that has the virtual IP `address`. The interface is the same as in [`usable`].
+/// This blocks for up to 200 ms for each of the `probes`.
+///
+/// # Errors
+/// When the interface cannot be used.
+pub fn find_holder(wanted: Option<&str>, own: IpAddr, address: IpAddr, probes: usize) -> io::Result<Option<String>> {
+    let segment = Segment::open(wanted, own)?;
+    let holder = |frame| match frame {
+        Frame::Owns { address: owned, hardware, .. } if owned == address => Some(hardware),
+        _ => None,
+    };
+    probe::ask_times(probes, |_| segment.probe(address), || Ok(segment.frames()?.into_iter().find_map(holder)))
 }
 
 /// Why products would not find `address` on this host. The interface is the same as in [`usable`].

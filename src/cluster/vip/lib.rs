@@ -7,6 +7,7 @@
 
 mod arp;
 mod bind;
+mod budget;
 mod command;
 mod driver;
 mod duplicate;
@@ -24,12 +25,13 @@ mod segment;
 mod subnet;
 
 pub use bind::Bind;
+pub use budget::MAX_ARP_PER_SECOND;
 pub use command::run_command;
 pub use driver::{Driver, Finding};
 pub use hold::{Holder, MARGIN, hold};
 pub use hook::{Hook, HookControl};
-pub use hosts::{any_answers, ipv6_routers, is_routed, neighbours};
-pub use interface::{Usable, find_host, misplaced, usable};
+pub use hosts::{any_answers, is_routed, is_same_gateway, neighbours, routers};
+pub use interface::{Usable, find_holder, find_host, misplaced, usable};
 pub use link::{cut_off, is_down, is_local};
 pub use netlink::Netlink;
 pub use segment::{Frame, Segment};

@@ -7,9 +7,12 @@ use super::rtnetlink::{Assigned, Rtnetlink};
 use super::segment::{Frame, Segment};
 use std::io;
 use std::net::IpAddr;
+use std::time::{Duration, Instant};
 
 /// The lifetime of an address in seconds. The kernel accepts only whole seconds.
 pub(super) const LIFETIME: u32 = 1;
+/// A full announcement has three ARP packets. Repeats within this time have one, to stay within the budget.
+const REINFORCE_EVERY: Duration = Duration::from_millis(900);
 
 /// Adds addresses to an interface with rtnetlink, and announces them with ARP and neighbour advertisements. Needs
 /// CAP_NET_ADMIN and CAP_NET_RAW.
@@ -21,6 +24,7 @@ pub struct Netlink {
     kernel: Rtnetlink,
     bound: Option<Segment>,
     held: Vec<IpAddr>,
+    reinforced: Option<Instant>,
     findings: Vec<Finding>,
 }
 
@@ -32,7 +36,7 @@ impl Netlink {
     /// When the kernel cannot be reached.
     pub fn new(interface: Option<String>, own: Vec<IpAddr>) -> io::Result<Self> {
         let kernel = Rtnetlink::open()?;
-        Ok(Self { interface, own, kernel, bound: None, held: Vec::new(), findings: Vec::new() })
+        Ok(Self { interface, own, kernel, bound: None, held: Vec::new(), reinforced: None, findings: Vec::new() })
     }
 
     /// The present interface. An error if it does not exist or is down.
@@ -75,6 +79,7 @@ fn change(error: io::Error, what: &str, address: IpAddr) -> io::Error {
 impl Driver for Netlink {
     fn raise(&mut self, addresses: &[IpAddr], _: &dyn Fn() -> bool) -> io::Result<()> {
         self.held = addresses.to_vec();
+        self.reinforced = None;
         let raised = addresses.iter().try_for_each(|address| self.put(*address));
         if raised.is_err() {
             self.lower(addresses)?;
@@ -100,9 +105,18 @@ impl Driver for Netlink {
     }
 
     fn announce(&mut self, addresses: &[IpAddr]) -> io::Result<()> {
+        let is_due = self.reinforced.is_none_or(|at| at.elapsed() >= REINFORCE_EVERY);
         let segment = self.bound()?;
+        addresses.iter().try_for_each(|address| segment.announce(*address))?;
+        if !is_due {
+            return Ok(());
+        }
         // The answers to the probes become findings.
-        addresses.iter().try_for_each(|address| segment.announce(*address).and_then(|()| segment.probe(*address)))
+        let sent: Vec<bool> = addresses.iter().map(|address| segment.reinforce(*address)).collect::<io::Result<_>>()?;
+        if sent.into_iter().all(|was_sent| was_sent) {
+            self.reinforced = Some(Instant::now());
+        }
+        Ok(())
     }
 
     fn check(&mut self) -> io::Result<()> {

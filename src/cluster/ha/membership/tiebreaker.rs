@@ -9,6 +9,8 @@ use proto::admin::{Check, CheckResult, PreflightRequest};
 use std::net::IpAddr;
 
 const NAME: &str = "tiebreaker";
+/// A gateway has up to four MAC addresses, and other hosts ask it too.
+const FURTHER_REQUESTS: usize = 6;
 
 /// The MAC address that answers this node for `address`.
 ///
@@ -69,7 +71,7 @@ async fn usable(local: &LocalMember, address: IpAddr, vip: &[IpAddr]) -> Result<
         if theirs.is_empty() {
             return Err(format!("{name} runs a version without tiebreakers, so upgrade it first"));
         }
-        if theirs != hardware {
+        if !is_same_gateway(&local.config, address, &hardware, &theirs).await {
             return Err(format!("different machines answer for {address}: {hardware} here, and {theirs} on {name}"));
         }
         let Some(public) = net::last_known(&other.public_address).into_iter().next() else { continue };
@@ -78,4 +80,18 @@ async fn usable(local: &LocalMember, address: IpAddr, vip: &[IpAddr]) -> Result<
             .map_err(|error| format!("the nodes are not on one link ({})", error.message))?;
     }
     Ok(hardware)
+}
+
+/// Whether the MAC addresses that two nodes have found belong to one gateway. One that balances its load answers with
+/// several in turn.
+async fn is_same_gateway(config: &Config, address: IpAddr, ours: &str, theirs: &str) -> bool {
+    if vip::is_same_gateway(ours, theirs) {
+        return true;
+    }
+    for _ in 0..FURTHER_REQUESTS {
+        if find(config, address).await.is_ok_and(|hardware| hardware == theirs) {
+            return true;
+        }
+    }
+    false
 }

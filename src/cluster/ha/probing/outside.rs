@@ -128,7 +128,12 @@ impl<'a> Prober<'a> {
             (*key, *address, result)
         }));
         let neighbours = async {
-            lost.filter(|since| rare || since.elapsed() < NEWS)?;
+            let since = lost.filter(|since| rare || since.elapsed() < NEWS)?;
+            // The answer tells which of two running nodes is cut off. If the other one has died, the failover needs the
+            // ARP budget.
+            if !self.data_node_has_reported(since) {
+                return None;
+            }
             self.ask_neighbours(targets).await
         };
         let (results, neighbours) = tokio::join!(probes, neighbours);
@@ -194,6 +199,11 @@ impl<'a> Prober<'a> {
         self.series.iter().filter_map(lost).max()
     }
 
+    fn data_node_has_reported(&self, since: Instant) -> bool {
+        let mut data_nodes = self.replica.peer_views().into_values().filter(|view| !view.info.witness);
+        data_nodes.any(|view| view.report.is_some_and(|(_, arrived)| arrived - view.round_trip > since))
+    }
+
     /// Whether one of the hosts answers that this node or another one knows on the public link. `None` without hosts.
     async fn ask_neighbours(&self, targets: &BTreeMap<Key, SocketAddr>) -> Option<Result<(), String>> {
         let (interface, own) = link(self.config)?;
@@ -206,7 +216,13 @@ impl<'a> Prober<'a> {
         let known = blocking(move || vip::neighbours(wanted.as_deref(), own)).await?;
         let known: Vec<Ipv4Addr> =
             known.into_iter().filter(|host| !nodes.contains(&(*host).into())).take(MAX_NEIGHBOURS).collect();
-        let hosts: Vec<Ipv4Addr> = told.chain(known.iter().copied()).collect();
+        // The first host is a router, if there is one. The other node's hosts have answered lately.
+        let mut hosts: Vec<Ipv4Addr> = Vec::new();
+        for host in known.first().copied().into_iter().chain(told).chain(known.iter().copied()) {
+            if !hosts.contains(&host) {
+                hosts.push(host);
+            }
+        }
         self.health.publish(self.replica, |probing| probing.neighbours = known);
         hosts.first()?;
         let answers = blocking(move || vip::any_answers(interface.as_deref(), own, &hosts)).await?;

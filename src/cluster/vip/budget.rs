@@ -1,0 +1,63 @@
+//! Limits the ARP packets of this process. A switch with dynamic ARP inspection shuts down a port that sends more than
+//! 15 in a second.
+
+use parking_lot::Mutex;
+use std::collections::VecDeque;
+use std::io;
+use std::time::{Duration, Instant};
+
+/// The most packets in any second. The kernel adds up to three while it looks for a lost node and for the virtual IP.
+pub const MAX_ARP_PER_SECOND: usize = 9;
+const WINDOW: Duration = Duration::from_secs(1);
+
+/// All sockets share it, because they share the port.
+static BUDGET: Mutex<Budget> = Mutex::new(Budget(VecDeque::new()));
+
+/// The times of the packets of the last second.
+struct Budget(VecDeque<Instant>);
+
+impl Budget {
+    fn take(&mut self, now: Instant) -> bool {
+        while self.0.front().is_some_and(|sent| now - *sent > WINDOW) {
+            self.0.pop_front();
+        }
+        let has_room = self.0.len() < MAX_ARP_PER_SECOND;
+        if has_room {
+            self.0.push_back(now);
+        }
+        has_room
+    }
+}
+
+/// Counts one packet.
+///
+/// # Errors
+/// [`io::ErrorKind::WouldBlock`] if the packet must wait.
+pub(super) fn take() -> io::Result<()> {
+    if BUDGET.lock().take(Instant::now()) {
+        return Ok(());
+    }
+    Err(io::Error::new(io::ErrorKind::WouldBlock, "the limit for ARP packets is reached"))
+}
+
+/// Whether a packet was sent. False if it must wait.
+pub(super) fn was_sent(result: io::Result<()>) -> io::Result<bool> {
+    match result {
+        Err(error) if error.kind() == io::ErrorKind::WouldBlock => Ok(false),
+        result => result.map(|()| true),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn no_second_has_more_than_the_limit_and_none_is_wasted() {
+        let (start, mut budget) = (Instant::now(), Budget(VecDeque::new()));
+        let attempts = (0..1_000).map(|step| start + Duration::from_millis(7) * step);
+        let sent: Vec<Instant> = attempts.filter(|now| budget.take(*now)).collect();
+        assert!(sent.windows(MAX_ARP_PER_SECOND + 1).all(|run| run[MAX_ARP_PER_SECOND] - run[0] > WINDOW));
+        assert_eq!(sent.len(), 7 * MAX_ARP_PER_SECOND);
+    }
+}
