@@ -188,12 +188,12 @@ impl Conflict {
     }
 }
 
-/// Looks for members in other epochs, and does what [`Branch::meets`] decides.
+/// Looks for members in other epochs, and does what [`Replica::meetings`] decides.
 pub async fn watch(data_dir: &Path, replica: &Replica, conflict: &Mutex<Option<Conflict>>, reporter: Reporter) {
     let mut changes = replica.changes(Pace::Normal);
     loop {
-        for (name, other) in replica.other_branches() {
-            match replica.branch().meets(&other) {
+        for (name, other, meeting) in replica.meetings() {
+            match meeting {
                 Meeting::GoOn => {}
                 Meeting::GiveWay => {
                     replica.guard().bar();

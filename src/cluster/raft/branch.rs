@@ -36,6 +36,76 @@ impl Fact for Branch {
     const LABEL: &'static [u8] = b"licraft branch\0";
 }
 
+/// Who stands behind a part of the cluster.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) enum Backing {
+    /// Release 0.5 and older do not say.
+    #[default]
+    Unknown,
+    /// A pair, or a node that is the only voter. It can make changes although it is the part that was given up.
+    OneNode,
+    /// Most of at least three members.
+    Majority,
+}
+
+/// A [`Branch`] as it is sent. That type is exported, so it can get no new field.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct BackedBranch {
+    node: u64,
+    epoch: Epoch,
+    splits: Vec<Split>,
+    last: u64,
+    changed: Millis,
+    backing: Backing,
+}
+
+impl Fact for BackedBranch {
+    const LABEL: &'static [u8] = Branch::LABEL;
+}
+
+impl BackedBranch {
+    pub fn new(Branch { node, epoch, splits, last, changed }: Branch, backing: Backing) -> Self {
+        Self { node, epoch, splits, last, changed, backing }
+    }
+
+    pub fn branch(&self) -> Branch {
+        Branch {
+            node: self.node,
+            epoch: self.epoch,
+            splits: self.splits.clone(),
+            last: self.last,
+            changed: self.changed,
+        }
+    }
+
+    /// As [`Branch::meets`], but in a conflict the part that was promoted last serves, unless the other one is a
+    /// majority that has kept running. Products have used that part since, and the operator has chosen it.
+    pub fn meets(&self, other: &Self) -> Meeting {
+        let meeting = self.branch().meets(&other.branch());
+        // Both parts must decide alike.
+        if self.backing == Backing::Unknown || other.backing == Backing::Unknown {
+            return meeting;
+        }
+        let (lower, higher) = if self.epoch.counter < other.epoch.counter { (self, other) } else { (other, self) };
+        let is_conflict = matches!(meeting, Meeting::Conflict { .. }) || lower.is_beside(higher);
+        let kept_running = lower.backing == Backing::Majority && lower.epoch.counter < higher.epoch.counter;
+        if is_conflict && !kept_running { Meeting::Conflict { yields: self.rank() < other.rank() } } else { meeting }
+    }
+
+    /// Whether `higher` has counted past this epoch without knowing it, and no operator has chosen between them.
+    fn is_beside(&self, higher: &Self) -> bool {
+        let counter = self.epoch.counter;
+        let start = |part: &Self| part.splits.iter().find(|split| split.counter == counter).copied();
+        let is_decided = higher.splits.iter().any(|split| split.counter > counter && split.at.is_none());
+        counter < higher.epoch.counter && !is_decided && start(self).zip(start(higher)).is_some_and(|(a, b)| a != b)
+    }
+
+    /// The time comes first, because a node that was away does not know how far the other one has counted.
+    fn rank(&self) -> (Option<Millis>, u64, u128) {
+        (self.splits.iter().filter_map(|split| split.at).max(), self.epoch.counter, self.epoch.id)
+    }
+}
+
 /// What happens when two parts meet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Meeting {
@@ -104,6 +174,42 @@ mod tests {
         assert_eq!(meeting(&branch(1, 100, 4_000, &[]), &promoted), Meeting::GiveWay);
         assert_eq!(meeting(&branch(1, 104, 4_900, &[]), &promoted), Meeting::GiveWay, "the loss was accepted");
         assert_eq!(meeting(&branch(1, 104, 5_100, &[]), &promoted), Meeting::Conflict { yields: false });
+    }
+
+    #[test]
+    fn the_part_that_was_promoted_last_serves_unless_a_majority_has_kept_running() {
+        use Backing::{Majority, OneNode, Unknown};
+        let promoted = branch(2, 120, 9_000, &[SPLIT]);
+        let yields = |old: &Branch, backing, promoted_backing| {
+            let old = BackedBranch::new(old.clone(), backing);
+            let promoted = BackedBranch::new(promoted.clone(), promoted_backing);
+            let Meeting::Conflict { yields } = old.meets(&promoted) else { panic!("no conflict") };
+            assert_eq!(promoted.meets(&old), Meeting::Conflict { yields: !yields });
+            yields
+        };
+        let old = branch(1, 104, 5_100, &[]);
+        assert!(yields(&old, OneNode, OneNode) && yields(&old, OneNode, Majority));
+        assert!(!yields(&old, Majority, OneNode));
+        assert!(!yields(&old, Unknown, OneNode) && !yields(&old, OneNode, Unknown), "as in release 0.5");
+
+        // The old node had taken over by itself before, once or twice.
+        let takeover = |counter| Split { counter, index: 90, at: Some(Millis(1_000 * counter)) };
+        for id in [1, 9] {
+            let epoch = Epoch { counter: 2, id };
+            assert!(yields(&Branch { epoch, ..branch(2, 104, 4_000, &[takeover(2)]) }, OneNode, OneNode));
+        }
+        let long_log = Split { index: 500, ..takeover(3) };
+        assert!(yields(&branch(3, 600, 4_000, &[takeover(2), long_log]), OneNode, OneNode));
+    }
+
+    #[test]
+    fn releases_read_each_others_branches() {
+        use store::codec::{decode_known, encode};
+        let old = branch(2, 120, 9_000, &[SPLIT]);
+        let new = BackedBranch::new(old.clone(), Backing::OneNode);
+        assert_eq!(decode_known::<Branch>(&encode(&new).unwrap()).unwrap(), old);
+        let read: BackedBranch = decode_known(&encode(&old).unwrap()).unwrap();
+        assert_eq!(read, BackedBranch::new(old, Backing::Unknown));
     }
 
     #[test]

@@ -35,6 +35,15 @@ impl<T: Fact> SealedFact<T> {
         Self { fact, sent: Sent { fact: bytes, seals } }
     }
 
+    /// The same bytes as another form of the fact, with more or fewer fields at its end.
+    ///
+    /// # Errors
+    /// When they do not fit that form.
+    pub(super) fn read_as<U: Fact>(&self) -> Result<SealedFact<U>, CodecError> {
+        debug_assert_eq!(T::LABEL, U::LABEL);
+        Ok(SealedFact { fact: codec::decode_known(&self.sent.fact)?, sent: self.sent.clone() })
+    }
+
     /// Reads the result of [`Self::to_bytes`], also from a newer version.
     ///
     /// # Errors

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 use store::LeaderId;
-use tokio::sync::Notify;
+use tokio::sync::{Notify, watch};
 
 /// If the disk of a sole voter completes no sync in this time, the voter does not work.
 pub const DISK_STALL: Duration = Duration::from_secs(2);
@@ -44,7 +44,8 @@ pub struct LeaseGuard {
     store: Arc<dyn StoreCheck>,
     draining: Arc<AtomicBool>,
     barred: Arc<AtomicBool>,
-    /// Wakes the role when one of these two has changed.
+    held: watch::Sender<bool>,
+    /// Wakes the role when one of these three has changed.
     pub(super) switched: Arc<Notify>,
     pub(super) timing: Arc<Timing>,
     pub(super) stand_in: Arc<StandIn>,
@@ -66,6 +67,7 @@ impl LeaseGuard {
             store,
             draining: Arc::default(),
             barred: Arc::default(),
+            held: watch::Sender::default(),
             switched: Arc::default(),
             timing,
             stand_in,
@@ -82,14 +84,14 @@ impl LeaseGuard {
     }
 
     /// The end of the lease for serving. As [`Self::valid_until`], but `None` on a witness, during a
-    /// hand-over, and after [`Self::bar`].
+    /// hand-over, before [`Self::release`], and after [`Self::bar`].
     #[must_use]
     pub fn serving_until(&self) -> Option<Instant> {
         self.serving().map(|l| l.until)
     }
 
     pub(super) fn serving(&self) -> Option<Leading> {
-        let quiet = self.witness || self.draining() || self.barred();
+        let quiet = self.witness || self.draining() || self.barred() || self.is_held();
         if quiet { None } else { self.leading() }
     }
 
@@ -159,6 +161,26 @@ impl LeaseGuard {
     #[must_use]
     pub fn barred(&self) -> bool {
         self.barred.load(Ordering::Acquire)
+    }
+
+    pub(super) fn hold(&self) {
+        self.held.send_replace(true);
+    }
+
+    /// Lets a replica that was started as held take part in full.
+    pub fn release(&self) {
+        self.held.send_replace(false);
+        self.switched.notify_one();
+    }
+
+    #[must_use]
+    pub fn is_held(&self) -> bool {
+        *self.held.borrow()
+    }
+
+    pub(super) async fn until_released(&self) {
+        // The sender lives as long as `self`.
+        let _ = self.held.subscribe().wait_for(|is_held| !is_held).await;
     }
 
     pub(super) fn draining(&self) -> bool {

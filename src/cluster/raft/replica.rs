@@ -2,7 +2,7 @@
 
 use super::agreement::{Agreement, Taken};
 use super::alone::StandIn;
-use super::branch::Branch;
+use super::branch::{BackedBranch, Branch, Meeting};
 use super::changes::{self, Changes, Pace};
 use super::clock::{Stamper, Watch};
 use super::config::openraft_config;
@@ -55,7 +55,7 @@ pub struct Replica {
     membership: Membership,
     roles: watch::Receiver<RoleState>,
     changes: watch::Sender<()>,
-    branch: Arc<dyn Fn() -> Branch + Send + Sync>,
+    branch: Arc<dyn Fn() -> BackedBranch + Send + Sync>,
     /// See [`Self::learning`].
     learning: AtomicBool,
     /// Held while this node hands over.
@@ -70,12 +70,14 @@ pub struct Replica {
 }
 
 /// [`Replica::start_apart`] with the real store. This is not generic, so that openraft is compiled in this crate.
+/// A replica that `is_held` neither starts an election nor serves before [`LeaseGuard::release`].
 pub fn start_with_store(
     options: ReplicaOptions,
     store: StoreParts<store::LogStore, store::Machine>,
     transport: Transport,
+    is_held: bool,
 ) -> future::BoxFuture<'static, Result<Arc<Replica>, ReplicaError>> {
-    Box::pin(Replica::start_apart(options, store, transport))
+    Box::pin(Replica::start_on_own_thread(options, store, transport, is_held))
 }
 
 impl Replica {
@@ -92,10 +94,23 @@ impl Replica {
         L: RaftLogStorage<TypeConfig>,
         M: RaftStateMachine<TypeConfig>,
     {
+        Self::start_on_own_thread(options, store, transport, false).await
+    }
+
+    async fn start_on_own_thread<L, M>(
+        options: ReplicaOptions,
+        store: StoreParts<L, M>,
+        transport: Transport,
+        is_held: bool,
+    ) -> Result<Arc<Self>, ReplicaError>
+    where
+        L: RaftLogStorage<TypeConfig>,
+        M: RaftStateMachine<TypeConfig>,
+    {
         let failed = |error: &dyn std::fmt::Display| ReplicaError::Start(error.to_string());
         let thread = RaftThread::start().map_err(|e| failed(&e))?;
         let handle = thread.handle().clone();
-        let starting = handle.spawn(Self::start_on(options, store, transport, Some(thread)));
+        let starting = handle.spawn(Self::start_on(options, store, transport, Some(thread), is_held));
         starting.await.map_err(|e| failed(&e))?
     }
 
@@ -113,7 +128,7 @@ impl Replica {
         L: RaftLogStorage<TypeConfig>,
         M: RaftStateMachine<TypeConfig>,
     {
-        Self::start_on(options, store, transport, None).await
+        Self::start_on(options, store, transport, None, false).await
     }
 
     async fn start_on<L, M>(
@@ -121,6 +136,7 @@ impl Replica {
         store: StoreParts<L, M>,
         transport: Transport,
         thread: Option<RaftThread>,
+        is_held: bool,
     ) -> Result<Arc<Self>, ReplicaError>
     where
         L: RaftLogStorage<TypeConfig>,
@@ -151,6 +167,9 @@ impl Replica {
         let raft = raft.map_err(|e| ReplicaError::Start(e.to_string()))?;
         let core: Arc<dyn Core> = Arc::new(Engine { raft, snapshots, stretch: timing.stretch.clone() });
         let guard = LeaseGuard::new(core.metrics(), view.clone(), timing.clone(), stand_in, me, is_witness);
+        if is_held {
+            guard.hold();
+        }
         let stop = CancellationToken::new();
         if is_witness {
             let (metrics, connect, stop) = (core.metrics(), connect.clone(), stop.clone());
@@ -243,11 +262,12 @@ impl Replica {
         self.tasks.spawn(asking);
         let (core, timing, stop) = (self.core.clone(), self.guard.timing.clone(), self.stop.clone());
         let (peers, inbound) = (self.peers.clone(), self.inbound.clone());
+        let guard = self.guard.clone();
         let learnt = until_learnt(self.core.clone()).map(|_| ());
         let learnt = if self.options.rejoining { learnt.boxed() } else { future::ready(()).boxed() };
         self.tasks.spawn(async move {
             tokio::select! {
-                () = learnt => {}
+                _ = future::join(learnt, guard.until_released()) => {}
                 () = stop.cancelled() => return,
             }
             if is_witness {
@@ -334,19 +354,33 @@ impl Replica {
     /// The state of this node's part of the cluster.
     #[must_use]
     pub fn branch(&self) -> Branch {
-        (self.branch)()
+        (self.branch)().branch()
     }
 
     /// The parts of the cluster in other epochs that have members, with the names of these nodes.
     #[must_use]
     pub fn other_branches(&self) -> Vec<(String, Branch)> {
+        self.meetings().into_iter().map(|(name, branch, _)| (name, branch)).collect()
+    }
+
+    /// The same, with what this node must do about each part.
+    #[must_use]
+    pub fn meetings(&self) -> Vec<(String, Branch, Meeting)> {
         let (auth, cluster) = (self.options.auth.as_deref(), &self.options.cluster_id);
-        // A witness cannot check a MAC, so it trusts data nodes.
-        let genuine = |view: &PeerView, told: &SealedFact<Branch>| {
-            auth.map_or(!view.info.witness, |auth| told.is_genuine(auth, cluster))
+        let meeting = |view: PeerView| {
+            let told = view.branch?;
+            // A witness cannot check a MAC, so it trusts data nodes.
+            if !auth.map_or(!view.info.witness, |auth| told.is_genuine(auth, cluster)) {
+                return None;
+            }
+            let meeting = match told.read_as() {
+                Ok(backed) => (self.branch)().meets(&backed.fact),
+                // A newer release has a backing that this one does not know.
+                Err(_) => self.branch().meets(&told.fact),
+            };
+            Some((view.info.name, told.fact, meeting))
         };
-        let told = self.peers.views().into_values().filter_map(|mut view| Some((view.branch.take()?, view)));
-        told.filter(|(told, view)| genuine(view, told)).map(|(told, view)| (view.info.name, told.fact)).collect()
+        self.peers.views().into_values().filter_map(meeting).collect()
     }
 
     /// Requests the report of another node, which need not be a member. Returns it with the difference of its clock in

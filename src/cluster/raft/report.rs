@@ -1,6 +1,6 @@
 //! What a replica says about itself to the other nodes.
 
-use super::branch::Branch;
+use super::branch::{BackedBranch, Backing, Branch};
 use super::clock::Watch;
 use super::core::{Core, Metrics};
 use super::lease::LeaseGuard;
@@ -35,15 +35,17 @@ pub(super) fn brancher(
     options: &ReplicaOptions,
     core: &Arc<dyn Core>,
     view: &Arc<dyn StoreView>,
-) -> Arc<dyn Fn() -> Branch + Send + Sync> {
+) -> Arc<dyn Fn() -> BackedBranch + Send + Sync> {
     let (metrics, view) = (core.metrics(), view.clone());
     let (node, epoch, splits) = (options.node_id, options.epoch, options.splits.clone());
-    Arc::new(move || Branch {
-        node,
-        epoch,
-        splits: splits.clone(),
-        last: metrics.borrow().last_applied.map_or(0, |id| id.index),
-        changed: view.state().meta().changed,
+    Arc::new(move || {
+        let changed = view.state().meta().changed;
+        let metrics = metrics.borrow();
+        let members = &metrics.membership_config;
+        let is_majority = members.nodes().count() > 2 && members.voter_ids().count() > 1;
+        let last = metrics.last_applied.map_or(0, |id| id.index);
+        let branch = Branch { node, epoch, splits: splits.clone(), last, changed };
+        BackedBranch::new(branch, if is_majority { Backing::Majority } else { Backing::OneNode })
     })
 }
 
