@@ -63,8 +63,9 @@ impl PairMode {
 pub fn tiebreaker_assumption(address: IpAddr) -> String {
     let protocol = if address.is_ipv4() { "ARP" } else { "neighbor discovery" };
     format!(
-        "Whenever both nodes reach {address}, they also reach each other with {protocol}. This is false for a \
-         gateway that each hypervisor or switch answers for locally."
+        "Whenever both nodes reach {address}, they also reach each other with {protocol}, and it does not fail \
+         together with either node. This is false for a VRRP or HSRP address and for a distributed gateway. For nodes \
+         in two rooms, use a witness."
     )
 }
 

@@ -36,6 +36,6 @@ pub async fn watch(replica: &Replica) {
             let node = facts.active_member().map(|active| active.name.as_str());
             tracing::error!(node, why, "the active node serves nobody and does not hand over; replacing it");
         }
-        replica.inbound().refuse_leader(replica.timing().lease() + REFUSAL);
+        replica.inbound().refuse_leader(replica.timing().lease() + replica.timing().extended(REFUSAL));
     }
 }

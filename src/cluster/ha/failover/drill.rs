@@ -155,7 +155,7 @@ async fn fence_other(local: &LocalMember, progress: &Progress) -> Result<(String
             .hint("licenses are served; check ")
             .command("ha status")
     })?;
-    progress.step(format!("Running {}...", fence.command.join(" ")));
+    progress.step(format!("Running {}...", fence::program(fence)));
     let began = Instant::now();
     let fenced = async {
         fence::run(fence, &info, Seconds::FENCE_TIMEOUT.of(local.state().settings()))

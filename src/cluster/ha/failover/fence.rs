@@ -5,7 +5,7 @@
 //! contact, the former leader runs its command first. While they reach each other on the public network, their turns never
 //! overlap.
 
-use crate::judge::Facts;
+use crate::judge::{Facts, Member};
 use crate::observation::facts::look;
 use crate::observation::failed::{Failed, Unrecorded};
 use crate::observation::finding::{Finding, Reporter};
@@ -105,8 +105,8 @@ impl Fencer<'_> {
             if !turns.is_due(now, Seconds::FENCE_DELAY.of(&settings), turn) {
                 continue;
             }
-            let command = self.fence.command.join(" ");
-            tracing::warn!(node = peer.name, own = %self.own, command, "the other node is lost; fencing it");
+            let program = program(self.fence);
+            tracing::warn!(node = peer.name, own = %self.own, program, "the other node is lost; fencing it");
             match run(self.fence, &peer, timeout).await {
                 // The other node may have come back in the meantime.
                 Ok(()) if lost(self.replica, &look(self.replica)).is_some() => {
@@ -131,9 +131,12 @@ impl Fencer<'_> {
     }
 }
 
-/// The only other node, if it is lost and this one can continue without losing data.
+/// The only other node, if it is lost, this one can continue without losing data, and no tiebreaker decides.
 fn lost(replica: &Replica, facts: &Facts) -> Option<NodeInfo> {
     let lost = facts.lost()?;
+    if facts.this().and_then(Member::report).is_some_and(|report| report.has_spare_fence) {
+        return None;
+    }
     // A node whose disk hangs keeps the lease alive.
     let may_return = !lost.here && !replica.lease_left().is_zero();
     if may_return || replica.guard().barred() { None } else { replica.membership().members().remove(&lost.id) }
@@ -143,6 +146,11 @@ fn lost(replica: &Replica, facts: &Facts) -> Option<NodeInfo> {
 fn peer_may_fence(facts: &Facts) -> bool {
     let says_so = facts.this().and_then(|this| this.pair()).is_some_and(|pair| pair.peer_may_fence);
     says_so && facts.lost().is_some_and(|peer| !peer.here)
+}
+
+/// All that may be shown of the command, because its arguments often include a password.
+pub(super) fn program(fence: &Fence) -> &str {
+    fence.command.first().map_or("", String::as_str)
 }
 
 /// Runs the command. Exit code 0 means that the other node is off.

@@ -1,6 +1,7 @@
 //! Decides whether this node may be promoted without the others, by an operator or after a successful fence command.
 
 use super::facts::{Facts, Member};
+use super::self_report::Holder;
 use net::{AdminError, Kind};
 use raft::Target;
 
@@ -52,7 +53,26 @@ impl Facts {
                 .command("ha status")
                 .then(", or promote another data node"));
         }
+        if let Some(holder) = self.other_holder() {
+            return Err(AdminError::new(
+                Kind::ClusterState,
+                "the address of the products is in use, so this node cannot be promoted",
+            )
+            .because(format!("{holder}, and both would hold it"))
+            .hint(
+                "check that the nodes reach each other at their cluster addresses; to replace that host, turn it \
+                     off first",
+            ));
+        }
         Ok(Stakes { others: self.others().map(|m| m.name.clone()).collect(), lacks: self.lacks(this) })
+    }
+
+    /// The host that has the products' address, although this node knows no active node.
+    pub(crate) fn other_holder(&self) -> Option<Holder> {
+        if self.active.is_some() {
+            return None;
+        }
+        self.this()?.report()?.holder
     }
 
     /// The offline data nodes without which no election can succeed, although a majority seems to answer. The voters

@@ -22,7 +22,7 @@ pub(super) use facts::{Facts, Member, names};
 pub(super) use ingress::{MAX_NAMES, name_subject};
 pub(super) use problem::Problem;
 pub(super) use reach::Reach;
-pub(super) use self_report::{PairReport, SelfReport, Standing};
+pub(super) use self_report::{Holder, PairReport, SelfReport, Standing};
 pub(super) use voters::Step;
 
 #[cfg(test)]

@@ -46,6 +46,19 @@ impl Facts {
         exchange_reports && both_vote && !(is_ready(this) && is_ready(peer))
     }
 
+    /// Whether this node would continue if `member` failed right after it has got its vote.
+    pub(super) fn could_lose(&self, member: &Member) -> bool {
+        let is_peer = self.peer().is_some_and(|peer| peer.id == member.id);
+        let report = self.this().and_then(Member::report);
+        !is_peer || report.is_none_or(|report| report.pair.is_some_and(|pair| pair.is_ready))
+    }
+
+    /// For how many seconds the contact with a standby that was lost must be steady before it votes again.
+    pub(super) fn probation(&self, member: &Member) -> Option<u64> {
+        let active = self.active_member().filter(|active| active.id != member.id && !self.votes(member.id))?;
+        active.report()?.probation_seconds
+    }
+
     /// Whether either node would continue without the other one, by means of the tiebreaker.
     pub(super) fn tiebreaker_decides(&self) -> bool {
         let decides = |pair: PairReport| pair.is_ready && matches!(pair.mode, PairMode::Tiebreaker(_));
@@ -53,7 +66,7 @@ impl Facts {
     }
 
     /// Whether either node would turn the other one off, and then continue.
-    pub(super) fn fencing_decides(&self) -> bool {
+    pub(crate) fn fencing_decides(&self) -> bool {
         self.pair_reports().is_some_and(|reports| reports.iter().all(|pair| pair.is_ready && pair.peer_has_fence))
     }
 
@@ -68,7 +81,8 @@ impl Facts {
     #[must_use]
     pub fn has_one_copy(&self) -> bool {
         let is_sole_voter = |active: u64| self.voters.iter().all(|voters| voters.iter().eq([&active]));
-        let stores = |member: &Member| member.is_able() && member.slow_disk().is_none();
+        let stores =
+            |member: &Member| member.is_able() && member.slow_disk().is_none() && self.probation(member).is_none();
         let is_missed = self.members.iter().any(|member| member.replicates && !member.retired && !stores(member));
         self.active.is_some_and(is_sole_voter) && is_missed
     }

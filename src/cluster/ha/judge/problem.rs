@@ -22,6 +22,8 @@ pub(crate) enum Problem {
     Unreached(String),
     BrokenLink(String),
     Lags(String),
+    /// It was lost, and votes again after this many seconds of steady contact.
+    Probation(u64),
     /// The leader has yet to give or take its vote.
     VoteChanges,
     /// The first probe has no result yet.
@@ -49,6 +51,7 @@ impl fmt::Display for Problem {
             }
             Self::Differs => f.write_str("has different data than another node"),
             Self::Starves(lag) | Self::Lags(lag) => f.write_str(lag),
+            Self::Probation(seconds) => write!(f, "votes again when its contact has been steady for {seconds} s"),
             Self::VoteChanges => f.write_str("is catching up"),
             Self::Unchecked => f.write_str("is being checked"),
             Self::Leaves => f.write_str("is about to stop"),
@@ -80,6 +83,7 @@ impl Facts {
             self.unreached(member).map(Problem::Unreached),
             self.broken_link(member).map(Problem::BrokenLink),
             member.lags().then(|| Problem::Lags(member.lag())),
+            self.probation(member).map(Problem::Probation),
             (!self.votes_as_wanted(member.id)).then_some(Problem::VoteChanges),
             is_unchecked.then_some(Problem::Unchecked),
             member.leaves().then_some(Problem::Leaves),

@@ -13,7 +13,10 @@ const SUBJECT: u64 = u64::MAX / 2;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct SelfReport {
+    /// Whether it turns its peer off before it continues alone.
     pub has_fence: bool,
+    /// Whether it has a fence command that it does not use while the tiebreaker decides.
+    pub has_spare_fence: bool,
     /// True until the driver has removed the virtual IP.
     pub holds_vip: bool,
     /// Why its last takeover has failed.
@@ -24,6 +27,33 @@ pub struct SelfReport {
     pub distant: BTreeMap<u64, u64>,
     /// `None` unless the cluster is a pair.
     pub pair: Option<PairReport>,
+    /// For how long its lost peer must be in steady contact before it votes again.
+    pub probation_seconds: Option<u64>,
+    /// Another host at the products' address. A node looks for one only while it sees no active node.
+    pub holder: Option<Holder>,
+}
+
+/// A host that answers at the address of the products.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Holder {
+    /// The virtual IP, or the name behind a load balancer.
+    pub address: String,
+    /// `None` unless it has answered on the link.
+    pub hardware: Option<String>,
+    /// Whether it serves licenses as a node of this cluster. False also if a firewall hides that.
+    pub serves: bool,
+    /// Whether it belongs to another cluster, such as a restored backup.
+    pub is_other_cluster: bool,
+}
+
+impl std::fmt::Display for Holder {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let who = if self.serves { "node" } else { "host" };
+        let hardware = self.hardware.as_ref().map_or_else(String::new, |hardware| format!(" ({hardware})"));
+        let verb = if self.serves { "serves licenses at" } else { "holds the address" };
+        write!(f, "another {who}{hardware} {verb} {}", self.address)
+    }
 }
 
 /// What one node of a pair promises the other one, and what it may do without it.
@@ -32,6 +62,8 @@ pub struct SelfReport {
 pub struct PairReport {
     /// The mode that it follows once its peer reports the same one.
     pub mode: PairMode,
+    /// How much longer the waits of that mode are. `None` from release 0.5, which has other waits.
+    pub patience_ms: Option<u64>,
     pub standing: Standing,
     /// Whether it would follow the mode if its peer failed now.
     pub is_ready: bool,

@@ -27,7 +27,7 @@ impl Facts {
             return None;
         }
         let [voters] = self.voters.as_slice() else { return (!self.voters.is_empty()).then_some(Step::Settle) };
-        let wanted = self.wanted_voters(voters, |m| m.in_step);
+        let wanted = self.wanted_voters(voters, &|m| m.in_step && self.could_lose(m));
         if wanted != *voters {
             return Some(Step::Vote(wanted));
         }
@@ -41,7 +41,7 @@ impl Facts {
     /// `has_log`. A removed member loses its vote. A member that leaves keeps its vote if the others have a
     /// majority without it. If not, offline members lose their votes first, and then the one that leaves. All keep
     /// their votes while the cluster [shuts down](Self::shuts_down).
-    fn wanted_voters(&self, voters: &BTreeSet<u64>, has_log: fn(&Member) -> bool) -> BTreeSet<u64> {
+    fn wanted_voters(&self, voters: &BTreeSet<u64>, has_log: &dyn Fn(&Member) -> bool) -> BTreeSet<u64> {
         let here = self.able();
         let ids = |is: &dyn Fn(&Member) -> bool| -> BTreeSet<u64> {
             self.members.iter().filter(|m| is(m)).map(|m| m.id).collect()
@@ -82,6 +82,6 @@ impl Facts {
     #[must_use]
     pub fn votes_as_wanted(&self, id: u64) -> bool {
         let [voters] = self.voters.as_slice() else { return false };
-        voters.contains(&id) == self.wanted_voters(voters, |m| m.in_step || !m.lags()).contains(&id)
+        voters.contains(&id) == self.wanted_voters(voters, &|m| m.in_step || !m.lags()).contains(&id)
     }
 }

@@ -1,7 +1,7 @@
 //! One node's ear on the public link: for the virtual IP, and for hosts whose answers show that its network works.
 
 use super::responders::Responders;
-use super::view::{Heard, Orders};
+use super::view::{Heard, Orders, Responder, Round};
 use config::{Config, VipDriver};
 use raft::MAX_NEIGHBOURS;
 use std::collections::BTreeMap;
@@ -10,7 +10,7 @@ use std::net::{IpAddr, Ipv4Addr};
 use std::time::{Duration, Instant};
 use vip::{Frame, Segment};
 
-/// While the nodes are in contact, the tiebreaker is asked this often, and a link that cannot be opened is tried.
+/// While the nodes are in contact, the tiebreaker is asked this often, and the interface is looked up again.
 const CHECK: Duration = Duration::from_millis(900);
 /// The same for the kernel's list of neighbours.
 const REFRESH: Duration = Duration::from_secs(5);
@@ -32,6 +32,7 @@ pub(super) struct Addresses {
 
 #[derive(Default)]
 struct Neighbour {
+    is_router: bool,
     /// While the nodes were in contact.
     asked: Option<Instant>,
     answered: Option<Instant>,
@@ -43,15 +44,16 @@ pub(super) struct Link<'a> {
     config: &'a Config,
     /// With the virtual IP whose claims it receives.
     segment: Option<(Segment, Option<IpAddr>)>,
-    opened: Option<Instant>,
+    looked_up: Option<Instant>,
     checked: Option<Instant>,
     refreshed: Option<Instant>,
     watches: bool,
-    /// When a watch has last sent its probes.
+    /// When a watch has last sent a request.
     watched: Option<Instant>,
     neighbours: BTreeMap<IpAddr, Neighbour>,
-    /// Counts the probes without an answer, to ask the neighbours in turn.
+    /// Counts the requests of this watch without an answer, to ask the hosts in turn.
     misses: usize,
+    awaits_answer: bool,
     peer_answered: Option<Instant>,
     responders: Option<Responders>,
 }
@@ -65,13 +67,14 @@ impl<'a> Link<'a> {
         Self {
             config,
             segment: None,
-            opened: None,
+            looked_up: None,
             checked: None,
             refreshed: None,
             watches: false,
             watched: None,
             neighbours: BTreeMap::new(),
             misses: 0,
+            awaits_answer: false,
             peer_answered: None,
             responders: None,
         }
@@ -100,16 +103,18 @@ impl<'a> Link<'a> {
                 Frame::Owns { address, hardware, is_reply: true } => {
                     if Some(address) == addresses.peer {
                         self.peer_answered = Some(now);
+                        heard.peer = vip.is_some();
+                        heard.any_host = true;
                     }
                     if let Some(neighbour) = self.neighbours.get_mut(&address) {
-                        (neighbour.answered, neighbour.is_gone) = (Some(now), false);
+                        neighbour.answered = Some(now);
+                        neighbour.is_gone = false;
+                        heard.any_host = true;
                     }
-                    heard.answer |= match &mut responders {
-                        Some(responders) => {
-                            address == responders.tiebreaker && vip.is_some() && responders.accept(hardware)
-                        }
-                        None => self.neighbours.contains_key(&address),
-                    };
+                    if let Some(responders) = responders.as_mut().filter(|responders| responders.tiebreaker == address)
+                    {
+                        heard.tiebreaker |= vip.is_some() && responders.accept(hardware);
+                    }
                 }
                 _ => {}
             }
@@ -119,25 +124,35 @@ impl<'a> Link<'a> {
             && self.peer_answered > self.checked
             && self.checked > self.watched
         {
-            heard.answer |= responders.confirm();
+            heard.tiebreaker |= responders.confirm();
         }
-        self.misses += usize::from(self.watches && !heard.answer);
-        if addresses.tiebreaker.is_none() && (self.segment.is_none() || self.present().next().is_none()) {
+        self.awaits_answer &= !heard.any_host;
+        if self.segment.is_none() || self.present().next().is_none() {
             // The carrier is the only evidence, and is of interest only without the peer.
-            heard.answer = !self.watches || !vip::is_down(self.config.vip.interface.as_deref(), self.config.address);
+            heard.any_host = !self.watches || !vip::is_down(self.config.vip.interface.as_deref(), self.config.address);
         }
         heard
     }
 
     fn frames(&mut self, vip: Option<IpAddr>) -> io::Result<Vec<Frame>> {
+        let frames = self.segment.as_ref().map_or(Ok(Vec::new()), |(segment, _)| segment.frames())?;
         self.segment.take_if(|(_, listens_for)| *listens_for != vip);
-        if self.segment.is_none() && is_due(self.opened, CHECK) {
-            self.opened = Some(Instant::now());
-            let segment = Segment::open(self.config.vip.interface.as_deref(), self.config.address)?;
-            vip.map(|vip| segment.listen(vip)).transpose()?;
-            self.segment = Some((segment, vip));
+        if is_due(self.looked_up, CHECK) {
+            self.looked_up = Some(Instant::now());
+            self.reopen_if_changed(vip).unwrap_or_else(|error| self.close(&error));
         }
-        self.segment.as_ref().map_or(Ok(Vec::new()), |(segment, _)| segment.frames())
+        Ok(frames)
+    }
+
+    fn reopen_if_changed(&mut self, vip: Option<IpAddr>) -> io::Result<()> {
+        let (interface, own) = (self.config.vip.interface.as_deref(), self.config.address);
+        if self.segment.as_ref().is_some_and(|(segment, _)| segment.is_current(interface, own)) {
+            return Ok(());
+        }
+        let segment = Segment::open(interface, own)?;
+        vip.map(|vip| segment.listen(vip)).transpose()?;
+        self.segment = Some((segment, vip));
+        Ok(())
     }
 
     fn close<T: Default>(&mut self, error: &io::Error) -> T {
@@ -147,59 +162,96 @@ impl<'a> Link<'a> {
     }
 
     pub fn send(&mut self, addresses: &Addresses, orders: &Orders) {
-        if self.segment.is_some()
-            && (is_due(self.refreshed, REFRESH) && !orders.watches || orders.watches && !self.watches)
-        {
+        let begins_watch = orders.watches && !self.watches;
+        self.watches = orders.watches;
+        if self.segment.is_some() && (begins_watch || !self.watches && is_due(self.refreshed, REFRESH)) {
             self.refresh(addresses).unwrap_or_else(|error| self.close(&error));
         }
-        self.watches = orders.watches;
-        let sent = if orders.watches { self.watch(addresses, orders.claims) } else { self.check(addresses) };
-        sent.unwrap_or_else(|error| self.close(&error));
+        if begins_watch {
+            self.misses = 0;
+            self.awaits_answer = false;
+        }
+        let sent = match orders.round {
+            Some(round) => self.watch(addresses, round),
+            None if self.watches => Ok(()),
+            None => self.check(addresses),
+        };
+        // For the rules, this is a lost packet.
+        if let Err(error) = sent {
+            tracing::debug!(%error, "a packet could not be sent on the public link");
+        }
     }
 
-    fn watch(&mut self, addresses: &Addresses, claims: bool) -> io::Result<()> {
+    fn watch(&mut self, addresses: &Addresses, round: Round) -> io::Result<()> {
         self.watched = Some(Instant::now());
+        let host = match round.responder {
+            Responder::Tiebreaker => addresses.tiebreaker,
+            Responder::Peer => addresses.peer.filter(|_| self.shows_vip()),
+            Responder::AnyHost => self.next_host(addresses),
+        };
         let Some((segment, vip)) = &self.segment else { return Ok(()) };
-        vip.map(|vip| if claims { segment.claim(vip) } else { segment.probe(vip) }).transpose()?;
-        // One host at a time, because switches limit the rate of ARP.
-        let neighbour = self.present().nth(self.misses % self.present().count().max(1));
-        addresses.tiebreaker.or(neighbour).map_or(Ok(()), |host| segment.ask(host))
+        // An answer vouches for the claim, so no request is sent if the claim was not.
+        vip.filter(|_| round.claims).map(|vip| segment.claim(vip)).transpose()?;
+        host.map_or(Ok(()), |host| segment.ask(host))
+    }
+
+    /// The routers, the peer, and only then workstations. The first host that answers is asked again.
+    fn next_host(&mut self, addresses: &Addresses) -> Option<IpAddr> {
+        self.misses += usize::from(std::mem::replace(&mut self.awaits_answer, true));
+        let (routers, others): (Vec<IpAddr>, Vec<IpAddr>) = self.present().partition(|host| self.is_router(*host));
+        let hosts = match routers.is_empty() {
+            true => [others, Vec::from_iter(addresses.peer)].concat(),
+            false => [routers, Vec::from_iter(addresses.peer), others].concat(),
+        };
+        hosts.get(self.misses % hosts.len().max(1)).copied()
     }
 
     /// Finds out which hosts answer while the network is known to work.
     fn check(&mut self, addresses: &Addresses) -> io::Result<()> {
+        let has_router = self.has_router();
         let Some((segment, _)) = self.segment.as_ref().filter(|_| is_due(self.checked, CHECK)) else { return Ok(()) };
         let now = Instant::now();
         self.checked = Some(now);
-        let mut hosts = Vec::new();
-        for (address, neighbour) in &mut self.neighbours {
+        for neighbour in self.neighbours.values_mut() {
             if let Some(asked) = neighbour.asked.filter(|asked| now - *asked >= ANSWER) {
                 neighbour.is_gone |= neighbour.answered < Some(asked) && self.peer_answered >= Some(asked);
             }
-            if is_due(neighbour.asked, RECHECK) {
-                neighbour.asked = Some(now);
-                hosts.push(*address);
-            }
         }
-        let needs_control = self.responders.as_mut().is_some_and(Responders::start_round) || !hosts.is_empty();
-        let control = addresses.peer.filter(|_| needs_control);
-        hosts.into_iter().chain(control).chain(addresses.tiebreaker).try_for_each(|host| segment.ask(host))
+        let mut needs_control = false;
+        if let Some(responders) = self.responders.as_mut().filter(|_| addresses.tiebreaker.is_some()) {
+            needs_control = responders.start_round();
+            (0..responders.requests()).try_for_each(|_| segment.ask(responders.tiebreaker))?;
+        }
+        // One neighbour at a time, because switches limit the rate of ARP.
+        let is_needed =
+            |neighbour: &Neighbour| (neighbour.is_router || !has_router) && is_due(neighbour.asked, RECHECK);
+        if let Some((address, neighbour)) = self.neighbours.iter_mut().find(|(_, neighbour)| is_needed(neighbour)) {
+            neighbour.asked = Some(now);
+            needs_control = true;
+            segment.ask(*address)?;
+        }
+        addresses.peer.filter(|_| needs_control).map_or(Ok(()), |peer| segment.ask(peer))
     }
 
+    /// Lists the routers. Other hosts are listed only without a router, and for a watch in which it stays silent.
     fn refresh(&mut self, addresses: &Addresses) -> io::Result<()> {
         self.refreshed = Some(Instant::now());
         let (interface, own) = (self.config.vip.interface.as_deref(), self.config.address);
-        let routers = vip::ipv6_routers(interface, own)?.into_iter().map(IpAddr::from);
+        let routers = vip::routers(interface, own)?;
         let hosts = vip::neighbours(interface, own)?.into_iter().chain(addresses.told.iter().copied());
-        let known: Vec<IpAddr> =
-            routers.chain(hosts.map(IpAddr::from)).filter(|host| !addresses.cluster.contains(host)).collect();
+        let known: Vec<IpAddr> = routers.iter().copied().chain(hosts.map(IpAddr::from)).collect();
         // The kernel forgets hosts while the link is dead, so only one that is gone may be forgotten here.
         self.neighbours.retain(|address, neighbour| !neighbour.is_gone || known.contains(address));
         // The peer's address may have been unknown at the last refresh.
         self.neighbours.retain(|address, _| !addresses.cluster.contains(address));
-        for host in known {
-            if self.present().count() < MAX_NEIGHBOURS {
-                self.neighbours.entry(host).or_default();
+        if self.has_router() && !self.watches {
+            self.neighbours.retain(|_, neighbour| neighbour.is_router);
+        }
+        for host in known.into_iter().filter(|host| !addresses.cluster.contains(host)) {
+            let is_router = routers.contains(&host);
+            let has_room = self.present().count() < MAX_NEIGHBOURS;
+            if is_router && !self.has_router() || has_room && (is_router || self.watches || !self.has_router()) {
+                self.neighbours.entry(host).or_default().is_router |= is_router;
             }
         }
         Ok(())
@@ -207,6 +259,14 @@ impl<'a> Link<'a> {
 
     fn present(&self) -> impl Iterator<Item = IpAddr> {
         self.neighbours.iter().filter(|(_, neighbour)| !neighbour.is_gone).map(|(address, _)| *address)
+    }
+
+    fn is_router(&self, host: IpAddr) -> bool {
+        self.neighbours.get(&host).is_some_and(|neighbour| neighbour.is_router)
+    }
+
+    fn has_router(&self) -> bool {
+        self.present().any(|host| self.is_router(host))
     }
 
     /// The neighbours that have answered, for a peer that knows none.

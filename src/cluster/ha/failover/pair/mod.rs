@@ -1,8 +1,12 @@
 //! Two data nodes without a witness: when one is lost, the other one continues as far as `pair-mode` allows.
 
+#[cfg(test)]
+mod exhaustive;
 mod link;
+mod readmission;
 mod responders;
 mod rules;
+mod times;
 mod view;
 
 use crate::judge::{Facts, Member, SelfReport};
@@ -14,8 +18,10 @@ use crate::probing::probe::{PEER_PATIENCE, product_port, readiness};
 use link::{Addresses, Link};
 use operations::PairMode;
 use parking_lot::Mutex;
-use raft::{PeerView, Probing};
+use raft::{Pace, PeerView, Probing};
+use readmission::Readmission;
 use rules::Rules;
+use std::io::ErrorKind;
 use std::net::{IpAddr, SocketAddr};
 use std::time::{Duration, Instant};
 use tokio::sync::watch;
@@ -32,7 +38,7 @@ const RETRY: Duration = Duration::from_secs(1);
 /// What the thread with the rules and the tasks that act on them share.
 #[derive(Default)]
 pub(super) struct Shared {
-    /// The id and the name of the peer, while this node may continue without it and needs no fence command.
+    /// The id and the name of the peer, while this node may continue without it.
     won: watch::Sender<Option<(u64, String)>>,
     /// The product port of the peer, while it is lost.
     lost_port: watch::Sender<Option<SocketAddr>>,
@@ -46,30 +52,17 @@ pub(super) struct Pair<'a> {
     pub peer: u64,
     rules: Rules,
     link: Link<'a>,
-    next_view: Instant,
     is_watching: bool,
 }
 
 impl<'a> Pair<'a> {
     pub fn new(local: &'a LocalMember, shared: &'a Shared, peer: u64) -> Self {
-        let now = Instant::now();
-        Self {
-            local,
-            shared,
-            peer,
-            rules: Rules::new(now),
-            link: Link::new(&local.config),
-            next_view: now,
-            is_watching: false,
-        }
+        let rules = Rules::new(Instant::now());
+        Self { local, shared, peer, rules, link: Link::new(&local.config), is_watching: false }
     }
 
     /// Returns when it must be called again. `last` has the peer's last report.
     pub fn step(&mut self, facts: &Facts, this: &Member, peer: &Member, last: Option<&PeerView>) -> Instant {
-        // Each step of a watch sends probes, so other changes must not hasten it.
-        if self.is_watching && Instant::now() < self.next_view {
-            return self.next_view;
-        }
         let LocalMember { replica, own_report, config, .. } = self.local;
         let report =
             last.and_then(|last| last.report.as_ref().map(|(report, arrived)| (report, *arrived - last.round_trip)));
@@ -87,6 +80,7 @@ impl<'a> Pair<'a> {
         let view = View {
             now: Instant::now(),
             setting,
+            patience: replica.timing().extended(Duration::ZERO),
             has_fence: config.fence.is_some(),
             leads,
             is_leader,
@@ -112,15 +106,17 @@ impl<'a> Pair<'a> {
         };
         let orders = self.rules.decide(&view);
         own_report.allow_departure(orders.has_won);
-        own_report.publish(replica, |report| report.pair = Some(orders.report.clone()));
+        own_report.publish(replica, |report| {
+            report.pair = Some(orders.report.clone());
+            report.has_fence = orders.fences;
+            report.has_spare_fence = view.has_fence && !orders.fences;
+        });
         self.link.send(&addresses, &orders);
         *own_report.neighbours.lock() = self.link.answering();
-        replace(&self.shared.won, (orders.has_won && !view.has_fence).then(|| (peer.id, peer.name.clone())));
+        replace(&self.shared.won, orders.has_won.then(|| (peer.id, peer.name.clone())));
         replace(&self.shared.lost_port, port.filter(|_| orders.watches));
         self.is_watching = orders.watches;
-        self.next_view =
-            if lease_left.is_zero() { orders.next_view } else { orders.next_view.min(view.now + lease_left) };
-        self.next_view
+        if lease_left.is_zero() { orders.next_view } else { orders.next_view.min(view.now + lease_left) }
     }
 
     fn addresses(&self, setting: PairMode, probing: Option<&Probing>, port: Option<SocketAddr>) -> Addresses {
@@ -157,6 +153,14 @@ fn replace<T: PartialEq>(sender: &watch::Sender<T>, value: T) {
 /// Continues alone whenever the rules allow it.
 pub(super) async fn act(local: &LocalMember, shared: &Shared, reporter: &Reporter) {
     let mut won = shared.won.subscribe();
+    let mut readmission = Readmission::default();
+    // This node may have started a new epoch to continue alone.
+    local.replica.changes(Pace::Prompt).next().await;
+    let facts = look(&local.replica);
+    if let Some(peer) = facts.peer().filter(|peer| facts.votes(facts.me) && !facts.votes(peer.id) && !peer.here) {
+        let _excuse = local.excused.excuse(peer.id);
+        readmission.until_steady(local, peer.id).await;
+    }
     loop {
         let Ok(Some((id, name))) = won.wait_for(Option::is_some).await.map(|won| won.clone()) else { return };
         if local.replica.was_elected_last()
@@ -166,7 +170,7 @@ pub(super) async fn act(local: &LocalMember, shared: &Shared, reporter: &Reporte
             match local.replica.continue_alone().await {
                 Ok(()) => {
                     tracing::warn!(node = name, "the other node is lost; this node continues alone");
-                    until_fit(local, id).await;
+                    readmission.until_steady(local, id).await;
                     continue;
                 }
                 Err(error) => tracing::info!(%error, "this node needs a new epoch to continue alone"),
@@ -182,34 +186,22 @@ pub(super) async fn act(local: &LocalMember, shared: &Shared, reporter: &Reporte
     }
 }
 
-/// Waits until a lost peer would not stop the service again as soon as it has its vote back.
-async fn until_fit(local: &LocalMember, id: u64) {
-    let began = Instant::now();
-    let is_fit = || {
-        let facts = look(&local.replica);
-        let Some(peer) = facts.member(id) else { return Some(()) };
-        let has_reported = local.replica.peer_views().get(&id)?.report.as_ref()?.1 > began;
-        let is_near = !local.own_report.get().distant.contains_key(&id);
-        (has_reported && peer.is_able() && peer.slow_disk().is_none() && is_near).then_some(())
-    };
-    let is_over = || if look(&local.replica).peer().is_none() { Some(()) } else { is_fit() };
-    local.wait_for(Duration::MAX, is_over).await;
-}
-
 /// Asks a lost peer what it does. This works with every driver, and behind a load balancer.
 pub(super) async fn ask_lost_peer(local: &LocalMember, shared: &Shared, connector: &TlsConnector) {
     let tag = cluster_tag(&local.replica.options().cluster_id);
     let mut lost_port = shared.lost_port.subscribe();
     while let Ok(Some(port)) = lost_port.wait_for(Option::is_some).await.map(|port| *port) {
         let began = Instant::now();
-        if let Ok(Ok(response)) = tokio::time::timeout(PEER_PATIENCE, readiness(connector, port, None)).await
-            && response.header(CLUSTER_HEADER) == Some(&tag)
-        {
-            match response.header(PAIR_HEADER) {
+        match tokio::time::timeout(PEER_PATIENCE, readiness(connector, port, None)).await {
+            Ok(Ok(response)) if response.header(CLUSTER_HEADER) == Some(&tag) => match response.header(PAIR_HEADER) {
                 Some(ALONE) => shared.peer_port.lock().left = Some(began),
                 Some(FENCING) => shared.peer_port.lock().fences = Some(began),
                 _ => {}
+            },
+            Ok(Err(error)) if error.kind() == ErrorKind::ConnectionRefused => {
+                shared.peer_port.lock().refused = Some(began)
             }
+            _ => {}
         }
         tokio::time::sleep_until((began + ASK_EVERY).into()).await;
     }

@@ -5,6 +5,8 @@ use std::net::IpAddr;
 
 /// A gateway that balances its load answers with up to four hardware addresses.
 const MAX_KNOWN: usize = 8;
+/// In this many rounds, the tiebreaker is asked twice. If two nodes take turns, each would learn only one of two addresses.
+const LEARNING_ROUNDS: u32 = 8;
 
 /// The hardware addresses that answer for one tiebreaker.
 ///
@@ -16,18 +18,19 @@ pub(super) struct Responders {
     /// An unknown hardware address that has answered in this round.
     candidate: Option<String>,
     has_changed: bool,
+    rounds: u32,
 }
 
 impl Responders {
     pub const fn new(tiebreaker: IpAddr) -> Self {
-        Self { tiebreaker, known: VecDeque::new(), candidate: None, has_changed: false }
+        Self { tiebreaker, known: VecDeque::new(), candidate: None, has_changed: false, rounds: 0 }
     }
 
     /// Records a reply, and returns whether it counts.
     pub fn accept(&mut self, hardware: String) -> bool {
         if self.known.is_empty() {
             self.known.push_back(hardware);
-        } else if !self.known.contains(&hardware) {
+        } else if !self.known.iter().any(|known| vip::is_same_gateway(known, &hardware)) {
             self.candidate = Some(hardware);
             self.has_changed = true;
             return false;
@@ -38,7 +41,13 @@ impl Responders {
     /// Starts a round, and returns whether the peer must be asked too.
     pub fn start_round(&mut self) -> bool {
         self.candidate = None;
+        self.rounds = self.rounds.saturating_add(1);
         self.has_changed
+    }
+
+    /// How often to ask the tiebreaker in this round.
+    pub const fn requests(&self) -> u32 {
+        if self.rounds <= LEARNING_ROUNDS { 2 } else { 1 }
     }
 
     /// Records that the peer has answered in this round, and returns whether that makes a reply count.

@@ -1,37 +1,23 @@
-//! The rules by which one of two data nodes continues without the other. They are pure, and `docs/failover.md` says why
-//! they are safe.
+//! The rules by which one of two data nodes continues without the other. They are pure. `docs/failover.md` says why they
+//! are safe, and `exhaustive` checks that.
 
-use super::view::{Orders, View};
+use super::times::{
+    ANSWER, CLAIM, CLOSE_WATCH, HANDICAP, LINGER, LONGEST_GAP, LONGEST_GAP_BESIDE_0_5, LONGEST_GAP_IN_CLAIM, LOOSE_GAP,
+    LOOSE_ROUND, MISSED_ROUNDS, ROUND, STAGGER, STANDBY_WAIT, UNPLUGGED_WAIT, VIEW, WATCH_AFTER,
+};
+use super::view::{Orders, Responder, Round, View};
 use crate::judge::{PairReport, SelfReport, Standing};
+use crate::observation::facts::whole_ms;
 use operations::PairMode;
 use std::time::{Duration, Instant};
 
-/// A node watches the link from this long after it has asked for the last report in which its peer stood with it. The
-/// next report is due after 500 ms.
-const WATCH_AFTER: Duration = Duration::from_millis(600);
-/// The time between two probes of a close watch.
-const PROBE_EVERY: Duration = Duration::from_millis(100);
-/// A node that has not run or has heard no answer for longer may have missed a claim.
-const LONGEST_GAP: Duration = Duration::from_millis(450);
-/// A claim lasts this long after the peer has begun to watch, so that it cannot fit into a gap.
-const CLAIM: Duration = Duration::from_millis(700);
-/// A claim begins again after this time without an answer, because the peer may have missed it too.
-const LONGEST_GAP_IN_CLAIM: Duration = Duration::from_millis(250);
-/// After the lease has ended, the kernel of a frozen node answers for the virtual IP for less than this.
-const LINGER: Duration = Duration::from_millis(1_400);
-/// The standby's wait after the lease has ended. By then, an active node that runs has claimed.
-const STANDBY_WAIT: Duration = Duration::from_millis(1_600);
-/// The node with the higher id waits this much longer, in case neither has won the last election.
-const STAGGER: Duration = Duration::from_millis(300);
-/// A node waits this much longer if it has a problem, or has just been paused or cut off.
-const HANDICAP: Duration = Duration::from_secs(3);
-/// A node without a carrier on the cluster network lets its peer fence first. On a direct cable, both lose the carrier.
-const UNPLUGGED_WAIT: Duration = Duration::from_secs(30);
-/// A peer that has not claimed by then is dead or cut off. Without a tiebreaker, a loose watch is then enough.
-const CLOSE_WATCH: Duration = Duration::from_secs(10);
-/// The same as [`PROBE_EVERY`] and [`LONGEST_GAP`] for a loose watch.
-const LOOSE_PROBE_EVERY: Duration = Duration::from_secs(1);
-const LOOSE_GAP: Duration = Duration::from_millis(3_500);
+/// What a node offers to follow.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+struct Terms {
+    mode: PairMode,
+    /// How much longer the waits are, with a tiebreaker and a slower `failover-timing`.
+    patience: Duration,
+}
 
 /// A reason why the peer may have continued alone. A later report in which it stands with this node refutes it.
 #[derive(Clone, Debug)]
@@ -40,27 +26,43 @@ struct Doubt {
     why: String,
 }
 
-#[derive(Clone, Copy, Debug)]
-struct Claim {
-    /// `None` until the peer can no longer get a report in which this node stands with it.
-    ends: Option<Instant>,
-    is_won: bool,
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Claim {
+    /// The peer can still get a report in which this node stands with it.
+    Announced,
+    /// The peer watches `from` this time. `first` is the first round since then that was answered.
+    Running {
+        from: Instant,
+        first: Option<Instant>,
+    },
+    Won,
 }
 
 /// The memory of one node, since its start or since the cluster became a pair.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Rules {
     viewed: Instant,
-    /// The mode that this node offers.
-    offer: PairMode,
+    next_view: Instant,
+    offer: Terms,
     offered: Instant,
+    /// Whether the peer has reported the same terms since the offer. The nodes can never have agreed on different
+    /// terms: each would have made its offer before the other one. So this holds even if the peer restarts.
+    is_agreed: bool,
     /// When this node has asked for the last report in which the peer stood with it.
     proof: Option<Instant>,
     /// What this node has seen of the peer.
     sighting: Option<Doubt>,
     /// When this node could not have seen it.
     blind_spot: Option<Doubt>,
+    /// When this node has seen that the peer's process has ended. The next one needs a report before it can act.
+    peer_ended: Option<Instant>,
+    /// When this node was last paused or cut off during a watch.
+    hindered: Option<Instant>,
+    /// The last round, and its time.
+    round: Option<(Round, Instant)>,
     answered: Option<Instant>,
+    /// The rounds since the last answer.
+    unanswered: u32,
     is_watching: bool,
     /// When `is_watching` has last changed.
     phase_began: Instant,
@@ -70,15 +72,21 @@ pub(super) struct Rules {
 }
 
 impl Rules {
-    pub const fn new(now: Instant) -> Self {
+    pub fn new(now: Instant) -> Self {
         Self {
             viewed: now,
-            offer: PairMode::Strict,
+            next_view: now,
+            offer: Terms::default(),
             offered: now,
+            is_agreed: false,
             proof: None,
             sighting: None,
             blind_spot: None,
+            peer_ended: None,
+            hindered: None,
+            round: None,
             answered: None,
+            unanswered: 0,
             is_watching: false,
             phase_began: now,
             misses_tiebreaker: false,
@@ -87,51 +95,90 @@ impl Rules {
         }
     }
 
-    /// The host that this node must reach, or `None` for any host.
+    /// The tiebreaker whose answers matter at present.
     pub const fn tiebreaker(&self, setting: PairMode) -> Option<std::net::IpAddr> {
-        if self.is_watching { self.offer.tiebreaker() } else { setting.tiebreaker() }
+        if self.is_watching { self.offer.mode.tiebreaker() } else { setting.tiebreaker() }
     }
 
     pub fn decide(&mut self, view: &View) -> Orders {
         self.stalled_since = view.is_stalled.then(|| self.stalled_since.unwrap_or(view.now));
-        // A watch in `continue` mode hears any host, and this view may end it.
-        let heard_tiebreaker = view.heard.answer && self.tiebreaker(view.setting).is_some();
+        let has_answer = view.heard.answer_of(self.responder(view));
         self.read_report(view);
-        self.watch(view);
-        self.choose_offer(view, heard_tiebreaker);
-        let mode = self.agreed_mode(view);
-        let obstacle = self.obstacle(view, mode);
-        let may_claim = obstacle.is_none() && mode.is_some_and(|mode| self.is_turn(view, mode));
-        self.claim = may_claim.then(|| self.continue_claim(view)).flatten();
+        self.watch(view, has_answer);
+        self.note_end_of_peer(view);
+        self.choose_offer(view);
+        let obstacle = self.obstacle(view);
+        let may_claim = obstacle.is_none() && self.is_turn(view);
+        self.claim = if may_claim { self.continue_claim(view, has_answer) } else { None };
+        let round = self.start_round(view);
         self.viewed = view.now;
+        self.next_view = self.plan_next_view(view);
 
-        let has_won = self.claim.is_some_and(|claim| claim.is_won);
-        let awaits_claim = view.has_fence && mode.is_some_and(|mode| needs_claim(view, mode)) && !has_won;
-        // Only an operator can have promoted the peer then.
-        let is_strict = view.setting == PairMode::Strict;
         let report = PairReport {
-            mode: self.offer,
+            mode: self.offer.mode,
+            patience_ms: Some(whole_ms(self.offer.patience)),
             standing: match self.claim {
                 _ if !view.peer_has_all => Standing::Alone,
                 Some(_) => Standing::Claiming,
                 None => Standing::Together,
             },
-            is_ready: self.is_ready(mode),
+            is_ready: self.is_ready(),
             misses_tiebreaker: self.misses_tiebreaker,
-            lacks: if is_strict { None } else { self.doubt(view).map(|doubt| doubt.why.clone()) },
+            lacks: self.lacks(view),
             is_unsettled: self.is_unsettled(view),
-            obstacle: obstacle
-                .or_else(|| awaits_claim.then(|| "it has not claimed the virtual IP yet".to_owned()))
-                .or_else(|| self.fallback_obstacle(view, mode)),
-            peer_has_fence: peer(view).is_some_and(|peer| peer.has_fence),
+            obstacle: obstacle.or_else(|| self.fallback_obstacle(view)),
+            peer_has_fence: peer(view).is_some_and(|peer| peer.has_fence || peer.has_spare_fence),
             peer_may_fence: view.peer_port.fences.is_some_and(|at| view.now - at < LOOSE_GAP && at >= self.phase_began),
         };
         Orders {
             report,
+            fences: self.fences(view),
             watches: self.is_watching,
-            claims: self.claim.is_some(),
-            has_won,
-            next_view: self.next_view(view),
+            round,
+            has_won: self.claim == Some(Claim::Won),
+            next_view: self.next_view,
+        }
+    }
+
+    fn agreed_mode(&self) -> Option<PairMode> {
+        self.is_agreed.then_some(self.offer.mode)
+    }
+
+    fn patience(&self) -> Duration {
+        if self.is_agreed { self.offer.patience } else { Duration::ZERO }
+    }
+
+    /// Whether this node turns its peer off before it continues alone. The tiebreaker makes that unnecessary, and a fence
+    /// device may well have died with its host.
+    const fn fences(&self, view: &View) -> bool {
+        view.has_fence && self.offer.mode.tiebreaker().is_none()
+    }
+
+    /// Whether the peer would continue alone without turning this node off first.
+    fn peer_acts_unasked(&self, view: &View) -> bool {
+        let peer_fences = peer(view).is_some_and(|peer| peer.has_fence);
+        match self.agreed_mode() {
+            Some(PairMode::Tiebreaker(_)) => true,
+            _ if self.peer_ended.is_some_and(|at| view.reported < Some(at)) => false,
+            Some(PairMode::Strict) => false,
+            Some(PairMode::Continue) => !view.leads && !peer_fences,
+            // Without an agreement, the peer may still follow an earlier one.
+            Some(_) | None => true,
+        }
+    }
+
+    /// Whose answers show this node that its link works.
+    ///
+    /// To rule out an unseen claim, it must be a host whose answers prove that the peer's packets would arrive. The
+    /// operator has promised that for the tiebreaker. Any other host may be on this side of a cut between two rooms.
+    fn responder(&self, view: &View) -> Responder {
+        if !self.is_watching {
+            return if view.setting.tiebreaker().is_some() { Responder::Tiebreaker } else { Responder::AnyHost };
+        }
+        match self.agreed_mode() {
+            Some(PairMode::Tiebreaker(_)) => Responder::Tiebreaker,
+            _ if self.peer_acts_unasked(view) => Responder::Peer,
+            _ => Responder::AnyHost,
         }
     }
 
@@ -144,6 +191,7 @@ impl Rules {
                 self.proof = Some(*asked);
                 self.sighting.take_if(|doubt| doubt.at < *asked);
                 self.blind_spot.take_if(|doubt| doubt.at < *asked);
+                self.hindered.take_if(|at| *at < *asked);
             }
             // In a strict pair, a node loses its vote only with its consent.
             Some(Standing::Alone | Standing::Claiming) if view.setting != PairMode::Strict => {
@@ -154,204 +202,254 @@ impl Rules {
         }
     }
 
-    fn watch(&mut self, view: &View) {
+    /// Since when the peer may be claiming. Before that, it has promised not to.
+    fn promise_ended(&self, view: &View) -> Option<Instant> {
+        self.proof.map(|proof| proof + WATCH_AFTER).filter(|end| *end <= view.now)
+    }
+
+    fn watch(&mut self, view: &View, has_answer: bool) {
         let View { now, heard, peer_name, .. } = view;
-        let due = self.proof.map(|proof| proof + WATCH_AFTER).filter(|due| due <= now);
-        let watches = view.needs_peer && (due.is_some() || view.is_stalled || !view.peer_is_able);
+        let ended = self.promise_ended(view);
+        let watches = view.needs_peer && (ended.is_some() || view.is_stalled || !view.peer_is_able);
         if watches != self.is_watching {
             self.is_watching = watches;
-            self.phase_began = if watches { due.unwrap_or(*now).max(self.viewed) } else { *now };
+            self.phase_began = if watches { ended.unwrap_or(*now).max(self.viewed) } else { *now };
+            self.unanswered = 0;
         }
-        let doubt = |why: String| Some(Doubt { at: *now, why });
-        // Before that, the peer has promised not to finish a claim.
-        if let Some(due) = due.filter(|_| watches) {
-            let start = due.max(self.phase_began);
-            let is_blind_since = |last: Option<Instant>| *now - last.unwrap_or(start).max(start) > self.longest_gap();
-            let unseen = format!("so {peer_name} may have continued alone unseen");
-            if is_blind_since(Some(self.viewed)) {
-                self.blind_spot = doubt(format!("this node was paused, {unseen}"));
-            } else if is_blind_since(self.answered) {
-                self.blind_spot = doubt(format!("{}, {unseen}", self.no_answer("did not answer")));
+        let was_paused = now.saturating_duration_since(self.next_view) > self.longest_gap(view);
+        if let Some(ended) = ended.filter(|_| watches && self.peer_acts_unasked(view)) {
+            let last_sight = self.answered.map_or(ended, |at| at.max(ended)).max(self.phase_began);
+            if *now - last_sight > self.longest_gap(view) {
+                // The first cause is the true one, because a blind node stops asking.
+                let why = self.blind_spot.take().map_or_else(|| self.why_blind(view, was_paused), |doubt| doubt.why);
+                self.blind_spot = Some(Doubt { at: *now, why });
             }
         }
-        if heard.answer {
+        if watches && (was_paused || self.is_cut_off()) {
+            self.hindered = Some(*now);
+        }
+        if has_answer {
             self.answered = Some(*now);
+            self.unanswered = 0;
         }
         let has_holder = heard.holder && self.stalled_since.is_some_and(|since| view.leads || *now - since > LINGER);
         let has_left = view.setting != PairMode::Strict && view.peer_port.left > self.proof;
         if heard.claim || has_holder || has_left {
-            self.sighting = doubt(format!("{peer_name} was seen to continue alone"));
+            self.sighting = Some(Doubt { at: *now, why: format!("{peer_name} was seen to continue alone") });
         }
     }
 
-    /// For how long no answer has arrived in this phase.
-    fn silence(&self, view: &View) -> Duration {
-        view.now - self.answered.map_or(self.phase_began, |at| at.max(self.phase_began))
+    /// The operator may then turn the peer's host off without making a promotion risky.
+    fn note_end_of_peer(&mut self, view: &View) {
+        // A firewall can refuse connections too, but a node behind it would have claimed by now.
+        let overdue = self.stalled_since.map(|since| since + STANDBY_WAIT + HANDICAP);
+        let is_in_sight = self.responder(view) == Responder::Peer && self.doubt(view).is_none();
+        if is_in_sight && overdue.is_some_and(|overdue| view.peer_port.refused >= Some(overdue)) {
+            self.peer_ended = view.peer_port.refused.max(self.peer_ended);
+        }
     }
 
-    fn no_answer(&self, verb: &str) -> String {
-        match self.offer.tiebreaker() {
-            Some(address) => format!("the tiebreaker {address} {verb}"),
-            None => format!("the other hosts on the public link {verb}"),
+    fn why_blind(&self, view: &View, was_paused: bool) -> String {
+        let name = &view.peer_name;
+        match self.agreed_mode().and_then(PairMode::tiebreaker) {
+            _ if was_paused => format!("this node was paused, so {name} may have continued alone unseen"),
+            Some(address) => {
+                format!("the tiebreaker {address} did not answer, so {name} may have continued alone unseen")
+            }
+            None => format!("{name} is out of sight, so it may have continued alone"),
         }
+    }
+
+    fn longest_gap(&self, view: &View) -> Duration {
+        if is_beside_0_5(view) { LONGEST_GAP_BESIDE_0_5 } else { LONGEST_GAP + self.patience() }
+    }
+
+    /// The last round may still be answered.
+    const fn is_cut_off(&self) -> bool {
+        self.unanswered > MISSED_ROUNDS
     }
 
     /// While the tiebreaker is down, both nodes fall back to [`PairMode::Continue`]. They change only while in contact.
-    fn choose_offer(&mut self, view: &View, heard_tiebreaker: bool) {
-        let is_in_contact = view.peer_report.as_ref().is_some_and(|(asked, _)| view.now - *asked < LOOSE_GAP);
-        if view.setting.tiebreaker().is_none() || heard_tiebreaker && !self.is_watching {
+    fn choose_offer(&mut self, view: &View) {
+        let silence = view.now - self.answered.map_or(self.phase_began, |at| at.max(self.phase_began));
+        if view.setting.tiebreaker().is_none() || view.heard.tiebreaker && !self.is_watching {
             self.misses_tiebreaker = false;
-        } else if !self.is_watching && self.silence(view) > LOOSE_GAP {
+        } else if !self.is_watching && silence > LOOSE_GAP + view.patience {
             self.misses_tiebreaker = true;
         }
-        if self.is_watching && self.proof.is_some() || !is_in_contact && view.needs_peer {
-            return;
+        let is_in_contact = view.peer_report.as_ref().is_some_and(|(asked, _)| view.now - *asked < LOOSE_GAP);
+        let keeps_offer = self.is_watching && self.proof.is_some() || !is_in_contact && view.needs_peer;
+        let wanted = self.wanted_terms(view);
+        if !keeps_offer && wanted != self.offer {
+            self.offer = wanted;
+            self.offered = view.now;
+            self.is_agreed = false;
         }
+        self.is_agreed |= self.peer_offers_the_same(view);
+    }
+
+    fn wanted_terms(&self, view: &View) -> Terms {
         let peer_misses_it = peer_pair(view).is_some_and(|pair| pair.misses_tiebreaker);
         let mode = match view.setting {
             _ if matches!(view.peer_report, Some((_, None))) => PairMode::Strict,
             PairMode::Tiebreaker(_) if self.misses_tiebreaker || peer_misses_it => PairMode::Continue,
             setting => setting,
         };
-        if mode != self.offer {
-            self.offer = mode;
-            self.offered = view.now;
+        let is_patient = mode.tiebreaker().is_some() && !is_beside_0_5(view);
+        Terms { mode, patience: if is_patient { view.patience } else { Duration::ZERO } }
+    }
+
+    fn peer_offers_the_same(&self, view: &View) -> bool {
+        match &view.peer_report {
+            None => false,
+            Some((_, None)) => self.offer.mode == PairMode::Strict,
+            Some((asked, Some(report))) => report.pair.as_ref().is_some_and(|pair| {
+                let patience = Duration::from_millis(pair.patience_ms.unwrap_or_default());
+                *asked > self.offered && Terms { mode: pair.mode, patience } == self.offer
+            }),
         }
     }
 
-    /// The offer, if the peer has reported the same one since it was made.
-    fn agreed_mode(&self, view: &View) -> Option<PairMode> {
-        let mode = self.offer;
-        let (asked, report) = view.peer_report.as_ref()?;
-        let Some(report) = report else { return (mode == PairMode::Strict).then_some(mode) };
-        (*asked > self.offered && report.pair.as_ref()?.mode == mode).then_some(mode)
-    }
-
-    /// Why the peer may have made changes without this node.
     fn doubt(&self, view: &View) -> Option<&Doubt> {
         self.sighting.as_ref().or_else(|| self.blind_spot.as_ref().filter(|_| self.peer_acts_unasked(view)))
     }
 
-    /// Whether the peer would continue alone without turning this node off first.
-    fn peer_acts_unasked(&self, view: &View) -> bool {
-        let acts_in = |mode| mode != PairMode::Strict && (mode != PairMode::Continue || !view.leads);
-        let peer_mode = peer_pair(view).map(|pair| pair.mode);
-        peer(view).is_some_and(|peer| !peer.has_fence) && (acts_in(self.offer) || peer_mode.is_some_and(acts_in))
+    /// Why the peer may have made changes without this node.
+    fn lacks(&self, view: &View) -> Option<String> {
+        let is_unproven = self.proof.is_none() && view.setting != PairMode::Strict;
+        let unproven = || format!("this node has not been in step with {} since it started", view.peer_name);
+        self.doubt(view).map(|doubt| doubt.why.clone()).or_else(|| is_unproven.then(unproven))
     }
 
-    fn obstacle(&self, view: &View, mode: Option<PairMode>) -> Option<String> {
+    fn obstacle(&self, view: &View) -> Option<String> {
         let peer_name = &view.peer_name;
-        if !self.is_watching || !view.has_fence && mode.unwrap_or(view.setting) == PairMode::Strict {
+        if !self.is_watching || !view.has_fence && self.agreed_mode().unwrap_or(view.setting) == PairMode::Strict {
             return None;
         }
         if self.proof.is_none() {
             return Some(format!("it has not been in step with {peer_name} since it started"));
         }
-        let Some(mode) = mode else { return Some(format!("it has lost {peer_name} during a change of the mode")) };
+        if !self.is_agreed {
+            return Some(format!("it has lost {peer_name} during a change of the mode"));
+        }
         if let Some(doubt) = self.doubt(view) {
             return Some(doubt.why.clone());
         }
-        if mode == PairMode::Continue && !view.leads && view.has_fence && self.peer_acts_unasked(view) {
+        if self.fences(view) && self.peer_acts_unasked(view) {
             return Some(format!("{peer_name} has no fence command, so it may have continued alone"));
         }
-        // Without a fence command of its own, this node relies on its claim.
-        if let Some(doubt) = self.blind_spot.as_ref().filter(|_| mode.tiebreaker().is_some() && !view.has_fence) {
-            return Some(doubt.why.clone());
-        }
-        if view.is_unplugged && view.now - self.phase_began < UNPLUGGED_WAIT {
+        if self.fences(view) && view.is_unplugged && view.now - self.phase_began < UNPLUGGED_WAIT {
             return Some("the interface of its cluster address is down".to_owned());
         }
-        let is_cut_off = self.silence(view) > self.longest_gap();
-        is_cut_off.then(|| self.no_answer("cannot be reached"))
+        let is_cut_off = self.responder(view) == Responder::AnyHost && self.is_cut_off();
+        is_cut_off.then(|| "the other hosts on the public link cannot be reached".to_owned())
     }
 
     /// Why a standby waits although the setting has a tiebreaker.
-    fn fallback_obstacle(&self, view: &View, mode: Option<PairMode>) -> Option<String> {
+    fn fallback_obstacle(&self, view: &View) -> Option<String> {
         let address = view.setting.tiebreaker()?;
-        let waits = self.is_watching && mode == Some(PairMode::Continue) && !view.leads && !view.has_fence;
+        let has_fallen_back = self.agreed_mode() == Some(PairMode::Continue);
+        let waits = self.is_watching && has_fallen_back && !view.leads && !view.has_fence;
         waits.then(|| format!("the tiebreaker {address} was not answering when it lost {}", view.peer_name))
     }
 
-    fn is_turn(&self, view: &View, mode: PairMode) -> bool {
-        let Some(stalled_since) = self.stalled_since else { return false };
+    fn is_turn(&self, view: &View) -> bool {
+        let Some((mode, stalled_since)) = self.agreed_mode().zip(self.stalled_since) else { return false };
         // Any other node holds an election instead while its peer can vote.
         let may_act = view.is_leader || (view.leads || mode.tiebreaker().is_some()) && !view.peer_is_able;
-        if !(needs_claim(view, mode) && may_act && view.is_needed && view.needs_peer && view.is_able) {
+        let acts_by_claim = mode != PairMode::Strict && !self.fences(view);
+        if !(acts_by_claim && may_act && view.is_needed && view.needs_peer && view.is_able) {
             return false;
         }
         let wait = match (view.leads, view.has_lower_id) {
             (true, _) => Duration::ZERO,
-            (false, true) => STANDBY_WAIT,
-            (false, false) => STANDBY_WAIT + STAGGER,
+            (false, true) => STANDBY_WAIT + self.patience(),
+            (false, false) => STANDBY_WAIT + STAGGER + self.patience(),
         };
-        let turn = stalled_since + wait + if view.has_trouble { HANDICAP } else { Duration::ZERO };
-        view.now >= turn && self.blind_spot.as_ref().is_none_or(|doubt| view.now >= doubt.at + HANDICAP)
+        let handicap = HANDICAP + self.patience();
+        let turn = stalled_since + wait + if view.has_trouble { handicap } else { Duration::ZERO };
+        // Meanwhile the operator may have promoted the peer, which shows within this time.
+        let is_recovering = mode == PairMode::Continue && self.hindered.is_some_and(|at| view.now < at + handicap);
+        view.now >= turn && !is_recovering
     }
 
     /// A node that nobody hears must not claim: its peer could hear the claim all the same, and would then stand back.
-    fn continue_claim(&self, view: &View) -> Option<Claim> {
-        let is_heard = self.answered.is_some_and(|at| at >= self.phase_began && view.now - at <= LONGEST_GAP_IN_CLAIM);
-        let has_run = view.now - self.viewed <= LONGEST_GAP_IN_CLAIM;
-        match self.claim {
-            Some(claim) if claim.is_won => Some(claim),
-            _ if !is_heard => None,
-            Some(Claim { ends: Some(ends), .. }) if has_run => {
-                Some(Claim { ends: Some(ends), is_won: view.now >= ends && view.heard.answer })
-            }
+    fn continue_claim(&self, view: &View, has_answer: bool) -> Option<Claim> {
+        let longest_gap = LONGEST_GAP_IN_CLAIM + self.patience();
+        let is_heard = self.answered.is_some_and(|at| at >= self.phase_began && view.now - at <= longest_gap);
+        let has_run = view.now - self.viewed <= longest_gap;
+        let (from, first) = match self.claim {
+            Some(Claim::Won) => return Some(Claim::Won),
+            _ if !is_heard => return None,
             // The claim has been in the report since the last view, so `reported` covers all reports without it.
-            Some(Claim { ends: None, .. }) if has_run => {
-                let peer_watches = view.reported.map_or(self.viewed, |at| self.viewed.max(at + WATCH_AFTER));
-                Some(Claim { ends: Some(peer_watches + CLAIM), is_won: false })
+            Some(Claim::Announced) if has_run => {
+                (view.reported.map_or(self.viewed, |at| self.viewed.max(at + WATCH_AFTER)), None)
             }
-            _ => Some(Claim { ends: None, is_won: false }),
+            Some(Claim::Running { from, first }) if has_run => (from, first),
+            _ => return Some(Claim::Announced),
+        };
+        // The claim has left together with the request, so an answer shows that it was on the link.
+        let answered = self.round.filter(|(round, at)| has_answer && round.claims && *at >= from).map(|(_, at)| at);
+        match first.zip(answered) {
+            Some((first, last)) if last - first >= CLAIM + self.patience() => Some(Claim::Won),
+            _ => Some(Claim::Running { from, first: first.or(answered) }),
         }
     }
 
-    fn is_ready(&self, mode: Option<PairMode>) -> bool {
-        let Some(mode) = mode else { return false };
-        let has_tiebreaker = mode.tiebreaker().is_none() || self.answered.is_some_and(|at| at >= self.offered);
-        self.proof.is_some() && self.sighting.is_none() && self.blind_spot.is_none() && has_tiebreaker
+    /// The time between two rounds, if any are needed.
+    fn pace(&self, view: &View) -> Option<Duration> {
+        let responder = self.responder(view);
+        let has_doubt = self.doubt(view).is_some();
+        // The peer's kernel would answer each request, and its replies count against its own ARP limit.
+        if !self.is_watching || responder == Responder::Peer && has_doubt {
+            return None;
+        }
+        let looks_out = self.peer_acts_unasked(view) && self.promise_ended(view).is_some();
+        let is_news = self.stalled_since.is_some_and(|since| view.now - since < CLOSE_WATCH);
+        let is_close = self.claim.is_some() || !has_doubt && (looks_out || is_news && responder != Responder::Peer);
+        Some(if is_close { ROUND } else { LOOSE_ROUND })
+    }
+
+    fn start_round(&mut self, view: &View) -> Option<Round> {
+        let pace = self.pace(view)?;
+        if self.round.is_some_and(|(_, at)| view.now < at + pace) {
+            return None;
+        }
+        let round = Round { responder: self.responder(view), claims: self.claim.is_some() };
+        self.round = Some((round, view.now));
+        self.unanswered += 1;
+        Some(round)
+    }
+
+    fn plan_next_view(&self, view: &View) -> Instant {
+        let promise_ends = self.proof.map(|at| at + WATCH_AFTER).filter(|end| *end > view.now);
+        let latest = promise_ends.unwrap_or(view.now + LOOSE_ROUND);
+        let Some((pace, (_, asked))) = self.pace(view).zip(self.round) else { return latest };
+        let look = if asked == view.now {
+            ANSWER
+        } else if pace == ROUND {
+            VIEW
+        } else {
+            pace
+        };
+        latest.min(asked + pace).min(view.now + look)
+    }
+
+    fn is_ready(&self) -> bool {
+        let has_tiebreaker =
+            self.offer.mode.tiebreaker().is_none() || self.answered.is_some_and(|at| at >= self.offered);
+        self.is_agreed && self.proof.is_some() && self.sighting.is_none() && self.blind_spot.is_none() && has_tiebreaker
     }
 
     fn is_unsettled(&self, view: &View) -> bool {
         let is_silent = view.peer_report.as_ref().is_some_and(|(asked, _)| view.now - *asked > WATCH_AFTER);
-        let may_still_claim = self.stalled_since.is_none_or(|since| view.now - since < STANDBY_WAIT);
+        let may_still_claim = self.stalled_since.is_none_or(|since| view.now - since < STANDBY_WAIT + self.patience());
         is_silent && may_still_claim && self.peer_acts_unasked(view) && self.doubt(view).is_none()
-    }
-
-    fn is_close_watch(&self) -> bool {
-        let is_candidate = self.sighting.is_none() && self.blind_spot.is_none() && self.proof.is_some();
-        let began = self.stalled_since.map_or(self.phase_began, |since| since.max(self.phase_began));
-        let is_recent = |since: Instant| self.viewed.saturating_duration_since(since) < CLOSE_WATCH;
-        self.claim.is_some() || is_recent(began) || is_candidate && self.offer.tiebreaker().is_some()
-    }
-
-    fn longest_gap(&self) -> Duration {
-        if self.is_close_watch() { LONGEST_GAP } else { LOOSE_GAP }
-    }
-
-    fn next_view(&self, view: &View) -> Instant {
-        let latest = view.now + LOOSE_PROBE_EVERY;
-        match self.is_watching {
-            true if self.is_close_watch() || self.continues_now(view) => view.now + PROBE_EVERY,
-            true => latest,
-            false => self.proof.map(|at| at + WATCH_AFTER).filter(|due| *due > view.now).unwrap_or(latest),
-        }
-    }
-
-    /// Whether this node would claim as soon as it is heard.
-    fn continues_now(&self, view: &View) -> bool {
-        view.heard.answer && view.leads && self.offer == PairMode::Continue && self.sighting.is_none()
     }
 }
 
-/// Whether a node must claim the virtual IP before it continues alone. Two fence commands make that unnecessary.
-fn needs_claim(view: &View, mode: PairMode) -> bool {
-    match mode {
-        PairMode::Continue => !view.has_fence,
-        PairMode::Tiebreaker(_) => !view.has_fence || peer(view).is_some_and(|peer| !peer.has_fence),
-        _ => false,
-    }
+fn is_beside_0_5(view: &View) -> bool {
+    peer_pair(view).is_some_and(|pair| pair.patience_ms.is_none())
 }
 
 fn peer(view: &View) -> Option<&SelfReport> {

@@ -2,13 +2,15 @@
 
 use crate::judge::{PairReport, SelfReport};
 use operations::PairMode;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 /// What a node knows at one moment.
 #[derive(Clone, Debug)]
 pub(super) struct View {
     pub now: Instant,
     pub setting: PairMode,
+    /// How much longer the lease is than with the default `failover-timing`.
+    pub patience: Duration,
     pub has_fence: bool,
     /// Whether this node has won the last election.
     pub leads: bool,
@@ -44,26 +46,60 @@ pub(super) struct PeerPort {
     pub fences: Option<Instant>,
     /// It claimed the virtual IP, or was alone.
     pub left: Option<Instant>,
+    /// Its host refused the connection.
+    pub refused: Option<Instant>,
 }
 
 /// What has arrived on the public link since the last view.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Heard {
-    /// An answer of the tiebreaker, or without one, of any other host. Also true if no host is known.
-    pub answer: bool,
+    /// A reply of the tiebreaker.
+    pub tiebreaker: bool,
+    /// A reply of the peer's host, on a link that shows its claims.
+    pub peer: bool,
+    /// A reply of any other host. If none is known, whether the link has a carrier.
+    pub any_host: bool,
     pub claim: bool,
     /// Another host has the virtual IP.
     pub holder: bool,
+}
+
+impl Heard {
+    pub const fn answer_of(self, responder: Responder) -> bool {
+        match responder {
+            Responder::Tiebreaker => self.tiebreaker,
+            Responder::Peer => self.peer,
+            Responder::AnyHost => self.any_host,
+        }
+    }
+}
+
+/// The host that a node asks for a reply.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Responder {
+    Tiebreaker,
+    Peer,
+    AnyHost,
+}
+
+/// The packets that a watching node sends at one time.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Round {
+    pub responder: Responder,
+    /// Whether a claim of the virtual IP precedes the request.
+    pub claims: bool,
 }
 
 /// What the node must do now.
 #[derive(Clone, Debug)]
 pub(super) struct Orders {
     pub report: PairReport,
-    /// Whether to probe for the virtual IP and for other hosts. Otherwise the nodes are in contact.
+    /// Whether its fence command is in use.
+    pub fences: bool,
+    /// False while the nodes are in contact.
     pub watches: bool,
-    pub claims: bool,
-    /// Whether this node may continue alone, after its fence command if it has one.
+    pub round: Option<Round>,
+    /// Whether this node may continue alone.
     pub has_won: bool,
     pub next_view: Instant,
 }

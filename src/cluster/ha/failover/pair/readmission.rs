@@ -1,0 +1,120 @@
+//! When a standby that was lost gets its vote back. Each further loss stops the service for over a second, so its
+//! contact must have been steady first.
+
+use crate::member::LocalMember;
+use crate::observation::facts::look;
+use raft::Pace;
+use std::time::{Duration, Instant};
+
+/// The steady period after a single loss.
+const FIRST_PERIOD: Duration = Duration::from_secs(2);
+/// Meanwhile changes are on one disk only, so the period does not grow beyond this.
+const LONGEST_PERIOD: Duration = Duration::from_secs(32);
+/// A loss within this time after the last vote is a relapse.
+const RELAPSE: Duration = Duration::from_mins(1);
+/// The time between two samples of the contact.
+const SAMPLE: Duration = Duration::from_millis(50);
+/// A late heartbeat costs this many times its duration. A link that loses packets never gathers the period, while a
+/// busy machine that is late now and then does.
+const PENALTY: u32 = 10;
+
+/// The memory of the losses of one peer.
+#[derive(Default)]
+pub(super) struct Readmission {
+    /// The last period, and when it ended.
+    last: Option<(Duration, Instant)>,
+}
+
+impl Readmission {
+    fn period(&self, now: Instant) -> Duration {
+        match self.last {
+            Some((period, ended)) if now - ended < RELAPSE => (period * 2).min(LONGEST_PERIOD),
+            _ => FIRST_PERIOD,
+        }
+    }
+
+    /// Waits until the peer `id` would not stop the service again as soon as it votes. The caller withholds the vote.
+    pub async fn until_steady(&mut self, local: &LocalMember, id: u64) {
+        let LocalMember { replica, own_report, .. } = local;
+        let period = self.period(Instant::now());
+        own_report.publish(replica, |report| report.probation_seconds = Some(period.as_secs()));
+        let mut steadiness = Steadiness::new(Instant::now());
+        let mut changes = replica.changes(Pace::Prompt);
+        while steadiness.gathered < period {
+            let facts = look(replica);
+            let Some(peer) = facts.peer().filter(|peer| peer.id == id && !facts.votes(id)) else { break };
+            let is_fit = peer.is_able() && peer.slow_disk().is_none() && !own_report.get().distant.contains_key(&id);
+            let round_trip =
+                replica.peer_views().get(&id).filter(|view| view.fresh().is_some()).map(|view| view.round_trip);
+            let age = replica.status().peers.iter().find(|peer| peer.node_id == id).and_then(|peer| peer.last_contact);
+            let contact = if is_fit { age.zip(round_trip) } else { None };
+            steadiness.sample(Instant::now(), replica.timing().lease(), contact);
+            if is_fit { tokio::time::sleep(SAMPLE).await } else { changes.next().await }
+        }
+        own_report.publish(replica, |report| report.probation_seconds = None);
+        self.last = Some((period, Instant::now()));
+    }
+}
+
+/// How long the contact has been steady.
+struct Steadiness {
+    gathered: Duration,
+    sampled: Instant,
+    shortest_round_trip: Duration,
+}
+
+impl Steadiness {
+    const fn new(now: Instant) -> Self {
+        Self { gathered: Duration::ZERO, sampled: now, shortest_round_trip: Duration::MAX }
+    }
+
+    /// `contact` is the age of the last acknowledged heartbeat, and the last round-trip time.
+    fn sample(&mut self, now: Instant, lease: Duration, contact: Option<(Duration, Duration)>) {
+        // A pause of this node says nothing about the peer.
+        let elapsed = (now - self.sampled).min(2 * SAMPLE);
+        self.sampled = now;
+        let Some((age, round_trip)) = contact.filter(|(age, _)| *age < lease) else {
+            self.gathered = Duration::ZERO;
+            return;
+        };
+        self.shortest_round_trip = self.shortest_round_trip.min(round_trip);
+        let is_late = age > lease / 2 + 2 * self.shortest_round_trip;
+        self.gathered = if is_late { self.gathered.saturating_sub(elapsed * PENALTY) } else { self.gathered + elapsed };
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_period_doubles_with_each_relapse_and_is_forgotten_after_a_calm_minute() {
+        let now = Instant::now();
+        let mut readmission = Readmission::default();
+        let periods = [0; 6].map(|_| {
+            let period = readmission.period(now);
+            readmission.last = Some((period, now));
+            period.as_secs()
+        });
+        assert_eq!(periods, [2, 4, 8, 16, 32, 32]);
+        assert_eq!(readmission.period(now + RELAPSE), FIRST_PERIOD);
+    }
+
+    #[test]
+    fn a_lossy_link_is_never_steady_but_a_busy_or_distant_peer_is() {
+        let most = |late_every: u32, age_ms: u64, round_trip_ms: u64| {
+            let start = Instant::now();
+            let mut steadiness = Steadiness::new(start);
+            let gathered = (1..2_000).map(|step| {
+                let age = Duration::from_millis(if step % late_every == 0 { age_ms } else { 50 });
+                let contact = Some((age, Duration::from_millis(round_trip_ms)));
+                steadiness.sample(start + SAMPLE * step, Duration::from_millis(600), contact);
+                steadiness.gathered
+            });
+            gathered.max().unwrap()
+        };
+        assert!(most(5, 400, 1) < FIRST_PERIOD);
+        assert!(most(100, 400, 1) > LONGEST_PERIOD && most(1, 450, 200) > LONGEST_PERIOD);
+        assert!(most(100, 700, 1) < 3 * FIRST_PERIOD, "a lost lease starts the period again");
+    }
+}
