@@ -110,5 +110,8 @@ async fn start_in(node: &Node, replica: Arc<Replica>, change: &Change, progress:
     decided.map_err(internal)?;
     started.map_err(internal)?;
     progress.step(format!("Serving in epoch {}...", change.epoch_counter));
-    node.need_member()?.until_active().await
+    let member = node.need_member()?;
+    // The decision to continue without the others was made a moment ago.
+    member.replica.guard().release();
+    member.until_active().await
 }

@@ -137,6 +137,7 @@ impl Running {
         self.spawn(|m| async move { twins::watch(&m.twin_side()).await });
 
         // Becoming active.
+        self.spawn(|m| async move { m.watch_address().await });
         let promotion = epoch::life_to_begin(&config.data_dir);
         self.spawn_with(process.metrics.clone(), |m, metrics| async move {
             takeover::watch(&m, &metrics, promotion).await;

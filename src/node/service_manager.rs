@@ -32,7 +32,8 @@ pub async fn keep_told(cluster: Arc<dyn ClusterControl>, stop: CancellationToken
     // Report three times within the watchdog's limit, so that one late report does no harm.
     let pace = sd_notify::watchdog_enabled().map_or(TELL, |limit| TELL.min(limit / 3));
     while !stop.is_cancelled() {
-        let verdict = cluster.status().await.verdict;
+        // The protocol has one assignment on each line.
+        let verdict = cluster.status().await.verdict.replace('\n', " ");
         tell(&[NotifyState::Watchdog, NotifyState::Status(&verdict)]);
         tokio::select! {
             () = tokio::time::sleep(pace) => {}

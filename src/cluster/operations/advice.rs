@@ -1,6 +1,6 @@
 //! The next steps that `licraft ha status` advises, as data for scripts.
 
-use super::ClusterStatus;
+use super::{ClusterStatus, NodeState};
 use proto::admin as pb;
 use serde::{Serialize, Serializer};
 use std::collections::BTreeMap;
@@ -20,12 +20,27 @@ pub struct AdvisedStatus {
     /// `None` unless the cluster is two data nodes without a witness.
     #[serde(serialize_with = "pair", skip_serializing_if = "Option::is_none")]
     pub pair: Option<pb::Pair>,
+    /// Whether this node knows a node that serves licenses. `None` if it takes no part. It is not sent to clients.
+    #[serde(skip)]
+    pub is_served: Option<bool>,
 }
 
 impl AdvisedStatus {
     #[must_use]
     pub const fn new(status: ClusterStatus, advice: Vec<Advice>) -> Self {
-        Self { status, advice, peer_errors: Vec::new(), name_checks: Vec::new(), pair: None }
+        Self { status, advice, peer_errors: Vec::new(), name_checks: Vec::new(), pair: None, is_served: None }
+    }
+
+    /// What the cluster survives now, as a sentence for every output. `None` for a single node.
+    #[must_use]
+    pub fn survives(&self) -> Option<&str> {
+        let members = self.status.nodes.iter().filter(|node| node.state != NodeState::Joined).count();
+        match &self.pair {
+            Some(pair) => Some(&pair.survives),
+            None if members < 3 => None,
+            None if self.status.failure_tolerance > 0 => Some("The service continues when any one node fails."),
+            None => Some("No further failure is tolerated until all nodes run and are in sync."),
+        }
     }
 }
 
@@ -123,7 +138,7 @@ pub enum Remedy {
 }
 
 impl From<AdvisedStatus> for pb::ClusterStatus {
-    fn from(AdvisedStatus { status, advice, peer_errors, name_checks, pair }: AdvisedStatus) -> Self {
+    fn from(AdvisedStatus { status, advice, peer_errors, name_checks, pair, .. }: AdvisedStatus) -> Self {
         Self { advice: advice.into_iter().map(Into::into).collect(), peer_errors, name_checks, pair, ..status.into() }
     }
 }
@@ -134,7 +149,7 @@ impl From<pb::ClusterStatus> for AdvisedStatus {
         let peer_errors = std::mem::take(&mut status.peer_errors);
         let name_checks = std::mem::take(&mut status.name_checks);
         let pair = status.pair.take();
-        Self { status: status.into(), advice, peer_errors, name_checks, pair }
+        Self { status: status.into(), advice, peer_errors, name_checks, pair, is_served: None }
     }
 }
 

@@ -25,7 +25,7 @@ pub struct ClusterStatus {
     pub heartbeat: Heartbeat,
     /// How many more nodes can fail without a service outage.
     pub failure_tolerance: u32,
-    /// One line with the current state and the next step.
+    /// The current state and the next step. It has three lines in an outage, and otherwise one.
     pub verdict: String,
     /// Oldest first.
     pub failed_actions: Vec<FailedAction>,

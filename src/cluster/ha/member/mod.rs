@@ -2,6 +2,7 @@
 
 pub mod audit;
 mod excused;
+mod start_check;
 pub mod upgrade_period;
 
 pub use excused::Excused;
@@ -9,14 +10,16 @@ pub use excused::Excused;
 use crate::addresses::redirects::Redirects;
 use crate::epoch::{self, Conflict};
 use crate::identity::own_certificate::OwnCertificate;
-use crate::identity::{NodeIdentity, read_whole};
+use crate::identity::{NodeIdentity, read_whole, set_aside};
 use crate::judge::SelfReport;
 use crate::observation::facts::{active_name, look};
 use crate::observation::failed::Failed;
 use crate::observation::health::Health;
 use crate::observation::own_report::OwnReport;
 use crate::observation::sightings::Sightings;
+use crate::probing::holder::Search;
 use crate::probing::ingress::Ingress;
+use crate::probing::probe::peer_connector;
 use crate::twins::{Side, Twins};
 use anyhow::{Context, Result};
 use config::{Config, VipDriver};
@@ -31,6 +34,7 @@ use raft::{NodeReport, Pace, Replica, ReplicaOptions, Role, StoreParts, Transpor
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 use store::{NodeInfo, Store, StoreHandle, StoreOptions};
+use tokio_rustls::TlsConnector;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use tokio_util::task::task_tracker::TaskTrackerToken;
@@ -69,6 +73,10 @@ pub struct LocalMember {
     pub(crate) own_report: Arc<OwnReport>,
     /// The time of the last change before this member could propose one.
     pub(crate) last_change_at_start: Millis,
+    /// For probes of other nodes.
+    connector: TlsConnector,
+    /// The name of the data that this node has set aside before it began to copy that of the others.
+    pub(crate) set_aside: Option<String>,
     _host_cache: Arc<HostCache>,
     _held: TaskTrackerToken,
 }
@@ -111,6 +119,8 @@ impl LocalMember {
             failed_takeover: read_whole(&config.data_dir.join(FAILED_TAKEOVER))?.flatten(),
             ..SelfReport::default()
         }));
+        let connector = peer_connector()?;
+        let set_aside = if rejoining { set_aside::list(&config.data_dir)?.pop().map(|aside| aside.name) } else { None };
         let (store, replica) =
             start_replica(&config, &identity, node_tls.clone(), &health, ingress.clone(), &own_report, host).await?;
         let last_change_at_start = store.state().now();
@@ -119,7 +129,7 @@ impl LocalMember {
         if conflict.as_ref().is_some_and(|conflict| conflict.yields) {
             replica.guard().bar();
         }
-        Ok(Self {
+        let member = Self {
             config,
             clock,
             identity,
@@ -139,9 +149,37 @@ impl LocalMember {
             redirects,
             own_report,
             last_change_at_start,
+            connector,
+            set_aside,
             _host_cache: host_cache,
             _held: holders.token(),
-        })
+        };
+        member.spawn_start_check(holders);
+        Ok(member)
+    }
+
+    fn spawn_start_check(&self, tasks: &TaskTracker) {
+        let (config, replica) = (self.config.clone(), self.replica.clone());
+        let (own_report, connector) = (self.own_report.clone(), self.connector.clone());
+        tasks.spawn(self.ended.clone().run_until_cancelled_owned(async move {
+            start_check::run(Search {
+                config: &config,
+                replica: &replica,
+                own_report: &own_report,
+                connector: &connector,
+            })
+            .await;
+        }));
+    }
+
+    pub(crate) fn holder_search(&self) -> Search<'_> {
+        let Self { config, replica, own_report, connector, .. } = self;
+        Search { config, replica, own_report, connector }
+    }
+
+    /// Looks for another host at the address of the products whenever this node knows no active node.
+    pub async fn watch_address(&self) {
+        self.holder_search().watch().await;
     }
 
     #[must_use]
@@ -342,7 +380,10 @@ async fn start_replica(
     host.change_program(|program| program.upgraded = upgraded);
     let transport = Transport::Grpc { listener, tls, local: Some(config.raft.listen.ip()) };
     let parts = StoreParts::new(log, machine, store.clone());
-    Ok((store, raft::start_with_store(options, parts, transport).await.context("starting the replica")?))
+    let is_peer = |member: &license::Member| member.node_id != me && !member.witness && !member.is_retired();
+    // A node that copies the log again has no data that could be old.
+    let is_held = !file.witness && !options.rejoining && store.state().members().any(is_peer);
+    Ok((store, raft::start_with_store(options, parts, transport, is_held).await.context("starting the replica")?))
 }
 
 #[cfg(test)]

@@ -27,6 +27,8 @@ pub(crate) struct OwnReport {
     pub neighbours: Mutex<Vec<Ipv4Addr>>,
     /// Whether the threads that serve requests have stopped running.
     pub workers_are_stuck: AtomicBool,
+    /// Why its data must not be served.
+    pub outdated: Mutex<Option<String>>,
 }
 
 impl OwnReport {
@@ -62,7 +64,8 @@ impl OwnReport {
     }
 
     pub fn trouble(&self) -> Option<String> {
-        self.workers_are_stuck.load(Ordering::Relaxed).then(|| "its worker threads are stuck".to_owned())
+        let stuck = self.workers_are_stuck.load(Ordering::Relaxed).then(|| "its worker threads are stuck".to_owned());
+        stuck.or_else(|| self.outdated.lock().clone())
     }
 
     /// Says whether [`Self::depart_if_allowed`] succeeds. Withdraw it before the peer is told that this node stays.

@@ -15,11 +15,14 @@ use proto::admin::cluster_client::ClusterClient;
 use proto::admin::{PromotionStakes, ResolveRequest};
 use raft::{Branch, Leaving, REPORT_FRESH};
 use std::path::Path;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use tonic::transport::Channel;
 
 /// Beside the lease, this is enough to see whether the other node of a pair continues alone.
 const SETTLE: Duration = Duration::from_secs(5);
+/// After its lease, a node has released the virtual IP within this time, even if it is frozen.
+const LINGER: Duration = Duration::from_secs(1);
+const SEARCH_AGAIN: Duration = Duration::from_millis(500);
 
 /// The stakes of a node that has continued without its lost peer. A script for a strict pair still promotes it.
 fn when_alone(local: &LocalMember, facts: &Facts) -> Option<Stakes> {
@@ -30,13 +33,23 @@ fn when_alone(local: &LocalMember, facts: &Facts) -> Option<Stakes> {
         .then(|| Stakes { others: vec![peer.name.clone()], lacks: None })
 }
 
-/// Waits until [`stakes`] can tell whether the other node of a pair has continued alone.
+/// Waits until [`stakes`] can tell whether another node has continued alone, or holds the address.
 pub async fn until_settled(local: &LocalMember) {
+    // A node that has just failed or lost its quorum may still hold the address until then.
+    let lease_left = local.replica.lease_left();
+    let released = Instant::now() + if lease_left.is_zero() { Duration::ZERO } else { lease_left + LINGER };
     let is_settled = || {
         let facts = look(&local.replica);
         (facts.has_quorum() || !facts.this().and_then(Member::pair).is_some_and(|pair| pair.is_unsettled)).then_some(())
     };
-    local.wait_for(local.replica.timing().lease() + SETTLE, is_settled).await;
+    let timing = local.replica.timing();
+    local.wait_for(timing.lease() + timing.extended(SETTLE), is_settled).await;
+    if local.identity.file.witness {
+        return;
+    }
+    while local.holder_search().refresh().await.is_some() && Instant::now() < released {
+        tokio::time::sleep(SEARCH_AGAIN).await;
+    }
 }
 
 /// Tells a peer that still answers about a promotion. It would otherwise continue alone if its disk recovered.
@@ -62,7 +75,8 @@ pub struct Takeover {
 /// # Errors
 /// When the earlier epochs cannot be read.
 pub fn takeover(local: &LocalMember, peer: &str) -> Result<Option<Takeover>, AdminError> {
-    let is_fenced = local.config.fence.is_some();
+    // The contact may have returned and the mode changed since the finding.
+    let is_fenced = local.own_report.get().has_fence && look(&local.replica).lost().is_some();
     if is_fenced {
         local.own_report.depart();
     } else if !local.own_report.depart_if_allowed() {
@@ -83,6 +97,14 @@ pub fn takeover(local: &LocalMember, peer: &str) -> Result<Option<Takeover>, Adm
 pub fn stakes(local: &LocalMember) -> Result<PromotionStakes, AdminError> {
     local.need_no_conflict()?;
     let facts = look(&local.replica);
+    let has_data = facts.this().is_some_and(|this| this.replicates);
+    if let Some(name) = local.set_aside.as_ref().filter(|_| facts.learning && !has_data) {
+        return Err(AdminError::new(Kind::State, "this node has not copied the data of the active node yet")
+            .because(format!("it has set its own data aside as {name}"))
+            .hint("start the other node; if it is lost, ")
+            .run(&format!("ha set-aside restore {name}"))
+            .then(", and then promote this node"));
+    }
     let Stakes { others, lacks } = when_alone(local, &facts).map_or_else(|| facts.stakes(), Ok)?;
     let newest = rfc3339(local.state().now());
     let lacks = lacks.map(|why| format!("licenses granted after {newest} may be unknown here: {why}"));

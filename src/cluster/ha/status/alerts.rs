@@ -145,7 +145,7 @@ impl Observer<'_> {
         if let Some(why) = without_tiebreaker(facts) {
             return Some(degraded_because(TIEBREAKER, &why, CHECK_TIEBREAKER));
         }
-        if self.started.elapsed() >= TIEBREAKER_CHECK {
+        if self.started.elapsed() >= self.replica.timing().extended(TIEBREAKER_CHECK) {
             return None;
         }
         // A promotion starts the member anew, which must not clear the alert.
@@ -251,6 +251,10 @@ pub(super) fn about_members(facts: &Facts, absent: &BTreeMap<u64, Diagnosis>, ha
             Problem::Offline | Problem::Stopped => degraded(name),
             Problem::Trouble(_) | Problem::SlowDisk(_) if facts.has_one_copy() => {
                 let plain = degraded_because(name, &format!("{name} cannot store changes"), "Run `licraft ha status`.");
+                Alert { message: plain.message + ONE_COPY, ..plain }
+            }
+            Problem::Probation(_) => {
+                let plain = degraded_because(name, &format!("the contact with {name} is not steady"), &step()?);
                 Alert { message: plain.message + ONE_COPY, ..plain }
             }
             Problem::Unreached(_) | Problem::Distant(_) | Problem::FailedTakeover(_) => {

@@ -2,7 +2,7 @@
 
 use super::steps::{self, CHECK_LINKS, Step};
 use super::{Facts, Mode};
-use crate::judge::Member;
+use crate::judge::{Holder, Member};
 use crate::twins::Twin;
 use operations::{Advice, ClusterState, Remedy};
 
@@ -42,6 +42,8 @@ pub(super) enum Situation<'a> {
     WaitsForLog,
     /// The same for a member that has set its data aside.
     Rejoins,
+    /// This node reaches no active node, but another host answers at the address of the products.
+    AddressHeld(Holder),
     NoQuorum,
     /// A majority answers, but needs one of these offline nodes for an election.
     RanLast(Vec<&'a Member>),
@@ -57,6 +59,34 @@ pub(super) enum Situation<'a> {
     DataDiffers,
     Degraded,
     Normal,
+}
+
+impl Situation<'_> {
+    /// Whether this node knows a node that serves. `None` if it takes no part, or cannot tell yet.
+    pub const fn is_served(&self) -> Option<bool> {
+        match self {
+            Self::NoQuorum | Self::RanLast(_) | Self::NoneCanServe | Self::Changing | Self::Overdue => Some(false),
+            Self::AddressHeld(holder) => Some(holder.serves),
+            Self::SplitBrain { .. }
+            | Self::Twin(_)
+            | Self::Standalone
+            | Self::CutOff { .. }
+            | Self::DataDiffers
+            | Self::Degraded
+            | Self::Normal => Some(true),
+            Self::SplitBrainSeenByWitness { .. }
+            | Self::SilentTwin
+            | Self::Stranded { .. }
+            | Self::Uninitialised
+            | Self::OldData(_)
+            | Self::Starting
+            | Self::Halted(_)
+            | Self::Stopped
+            | Self::Retired
+            | Self::WaitsForLog
+            | Self::Rejoins => None,
+        }
+    }
 }
 
 pub(super) fn decide(facts: &Facts) -> Decision<'_> {
@@ -136,13 +166,16 @@ fn situation(facts: &Facts, state: ClusterState) -> Situation<'_> {
         (ClusterState::Standalone, ..) => Situation::Standalone,
         (ClusterState::NoQuorum, ..) if judged.voters.is_empty() && judged.learning => Situation::Rejoins,
         (ClusterState::NoQuorum, ..) if judged.voters.is_empty() => Situation::WaitsForLog,
-        (ClusterState::NoQuorum, ..) => Situation::NoQuorum,
+        (ClusterState::NoQuorum, ..) => judged.other_holder().map_or(Situation::NoQuorum, Situation::AddressHeld),
         (ClusterState::Normal, ..) => Situation::Normal,
         (ClusterState::Degraded, ..) => match (judged.ran_last(), judged.leader_out_of_sight()) {
             _ if judged.active.is_some() && facts.differing.is_empty() => Situation::Degraded,
             _ if judged.active.is_some() => Situation::DataDiffers,
             (ran_last, _) if !ran_last.is_empty() => Situation::RanLast(ran_last),
             (_, Some((leader, follower))) => Situation::CutOff { leader, follower },
+            _ if judged.other_holder().is_some() && judged.others().any(|m| !m.witness && !m.here) => {
+                judged.other_holder().map_or(Situation::Overdue, Situation::AddressHeld)
+            }
             _ if !judged.is_changing() => Situation::NoneCanServe,
             _ if facts.overdue => Situation::Overdue,
             _ => Situation::Changing,
@@ -190,10 +223,17 @@ fn next_steps(facts: &Facts, situation: &Situation<'_>) -> Vec<Step> {
             ),
             if_removed(),
         ],
-        Situation::Rejoins => vec![
-            Step::new([here(Remedy::Wait)], "If this does not end, check that the other nodes run and can reach it."),
-            if_removed(),
-        ],
+        Situation::Rejoins => {
+            let words = "If this does not end, check that the other nodes run and can reach it.";
+            let way_back = facts.set_aside.as_ref().map(|name| {
+                Step::new(
+                    [],
+                    format!("If they are lost, run `licraft ha set-aside restore {name}`, and promote this node."),
+                )
+            });
+            [Step::new([here(Remedy::Wait)], words), if_removed()].into_iter().chain(way_back).collect()
+        }
+        Situation::AddressHeld(holder) => for_held_address(facts, holder),
         Situation::NoQuorum | Situation::RanLast(_) => {
             steps::during_outage(facts).into_iter().chain(steps::last_resort(facts)).collect()
         }
@@ -211,6 +251,19 @@ fn next_steps(facts: &Facts, situation: &Situation<'_>) -> Vec<Step> {
             all
         }
     }
+}
+
+/// The steps when a node may well run, although it does not answer here.
+fn for_held_address(facts: &Facts, holder: &Holder) -> Vec<Step> {
+    let check = Advice::new(Remedy::CheckNetwork, &facts.this_node);
+    let mut all: Vec<Step> = steps::for_members(facts).collect();
+    all.retain(|step| step.advice.iter().all(|advice| !matches!(advice.action, Remedy::StartNode | Remedy::Wait)));
+    all.push(Step::new([check], CHECK_LINKS));
+    if !holder.serves {
+        all.push(Step::new([], "If that host is not a node of this cluster, give it another address."));
+    }
+    all.push(Step::new_address());
+    all
 }
 
 /// The steps when `leader` runs, but does not answer this node.

@@ -33,6 +33,8 @@ fn contradiction(judged: &judge::Facts, AdvisedStatus { status, advice, .. }: &A
     let is_normal = status.cluster == ClusterState::Normal;
     let needs_start = |name: &str| judged.members.iter().any(|member| member.name == name && !member.here);
     let mut starts = advice.iter().filter(|a| matches!(a.action, Remedy::StartNode | Remedy::StartCluster));
+    let is_outage = no_quorum || says("No licenses are served");
+    let lines = status.verdict.lines().filter(|line| !line.is_empty()).count();
     let rules = [
         ("the state and the verdict agree about the quorum", no_quorum == says("No quorum")),
         ("the state and /readyz agree about the quorum", no_quorum == judged.stands_still()),
@@ -40,7 +42,10 @@ fn contradiction(judged: &judge::Facts, AdvisedStatus { status, advice, .. }: &A
         ("only a cluster without a quorum is promoted", promotion.is_err() || no_quorum),
         ("an advised promotion is accepted", !advises(Remedy::Promote) || promotion.is_ok()),
         ("only a node that is advised to promote itself fences", !judged.may_fence() || advises(Remedy::Promote)),
-        ("people read each command that scripts get", advised.iter().all(|command| read.contains(&command.as_str()))),
+        ("people read each command that scripts get", is_outage || advised.iter().all(|a| read.contains(&a.as_str()))),
+        ("an outage has three lines, and no other verdict more than one", lines == if is_outage { 3 } else { 1 }),
+        ("an outage has at most one command", !is_outage || status.verdict.matches("`licraft ").count() <= 1),
+        ("that is the preferred one", !is_outage || advised.first().is_none_or(|a| read.contains(&a.as_str()))),
         ("scripts get each command that people read", read.iter().all(is_advised)),
         ("only an absent node is started", starts.all(|advice| needs_start(&advice.node))),
         ("without a quorum, nothing is promised", !no_quorum || status.failure_tolerance == 0 && safe.is_empty()),

@@ -93,6 +93,10 @@ pub struct Facts {
     pub(crate) absent: BTreeMap<u64, Diagnosis>,
     pub(crate) name_checks: Vec<NameCheck>,
     pub(crate) twin: Option<Twin>,
+    /// The time of the last change that this node has.
+    pub(crate) newest_change: Millis,
+    /// The name of its former data, while it copies that of the others.
+    pub(crate) set_aside: Option<String>,
 }
 
 /// The status of the cluster for the operator.
@@ -132,9 +136,11 @@ pub fn with_advice(facts: &Facts) -> AdvisedStatus {
         changing_since: facts.changing_since.filter(|_| running && judged.is_changing() && !facts.overdue),
         conflict: rival.into_iter().flat_map(|other| [facts.this_node.clone(), other.to_owned()]).collect(),
     };
+    let is_served = decision.situation.is_served();
     let advice = decision.steps.into_iter().flat_map(|step| step.advice).collect();
     let mut advised = AdvisedStatus::new(status, advice);
     advised.peer_errors = facts.absent.values().map(|diagnosis| diagnosis.error.clone()).collect();
+    advised.is_served = is_served;
     advised.name_checks.clone_from(&facts.name_checks);
     advised
 }
@@ -142,7 +148,9 @@ pub fn with_advice(facts: &Facts) -> AdvisedStatus {
 fn node_status(facts: &Facts, m: &judge::Member) -> NodeStatus {
     let judged = &facts.judged;
     let problems = judged.problems(m);
-    let catches_up = problems.iter().any(|problem| matches!(problem, Problem::Lags(_) | Problem::VoteChanges));
+    let catches_up = problems
+        .iter()
+        .any(|problem| matches!(problem, Problem::Lags(_) | Problem::Probation(_) | Problem::VoteChanges));
     let state = match problems.first() {
         Some(Problem::Joined) if m.id == judged.me && judged.learning => NodeState::CatchingUp,
         Some(Problem::Joined) => NodeState::Joined,

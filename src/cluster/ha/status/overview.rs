@@ -40,6 +40,7 @@ pub fn of_member(member: &LocalMember, resources: Resources) -> Facts {
         absent,
         name_checks,
         twin,
+        set_aside: member.set_aside.clone(),
         epoch: member.identity.file.epoch_counter,
         details: details(replica, &state, resources),
         leader: role.leader,
@@ -106,6 +107,8 @@ fn in_mode(mode: Mode, config: &Config, state: &State) -> Facts {
         absent: BTreeMap::new(),
         name_checks: Vec::new(),
         twin: None,
+        newest_change: state.now(),
+        set_aside: None,
     }
 }
 

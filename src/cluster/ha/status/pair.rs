@@ -12,7 +12,7 @@ const EITHER: &str = "The service continues when either node fails.";
 const STANDBY: &str = "The service continues when the standby fails. If the active node fails, promote the standby.";
 const NEITHER: &str = "If either node fails, the service stops until you promote the other one.";
 const NO_FURTHER: &str = "No further failure is tolerated until both nodes run and are in sync.";
-const FENCE_WORKS: &str = "The fence command can turn off a node that has failed.";
+const FENCE_WORKS: &str = "The fence command can turn off a node that has failed, even one without power.";
 const ADD_TIEBREAKER: &str = "For automatic failover, name a router in the nodes' subnet with `licraft settings set \
                               tiebreaker ADDRESS`, or add a witness.";
 const ADD_WITNESS: &str = "For automatic failover, add a witness.";
@@ -31,13 +31,13 @@ pub fn describe(local: &LocalMember) -> Option<Pair> {
         if state.settings().vip.is_empty() || !local.hook_time().is_zero() { ADD_WITNESS } else { ADD_TIEBREAKER };
     let is_peer_older = peer.probing.is_some() && peer.report().is_none();
     let by_mode = if mode == PairMode::Strict { NEITHER } else { STANDBY };
+    let has_tiebreaker = mode.tiebreaker().is_some() && facts.missing_tiebreaker().is_empty() && !is_peer_older;
+    let either = if facts.tolerated() > 0 { EITHER } else { NO_FURTHER };
     let (survives, assumption, recommendation) = match (mode, fencing.as_slice()) {
-        (_, [_, _]) => (EITHER, FENCE_WORKS.to_owned(), String::new()),
+        (PairMode::Tiebreaker(address), _) if has_tiebreaker => (either, tiebreaker_assumption(address), String::new()),
+        (_, [_, _]) => (either, FENCE_WORKS.to_owned(), String::new()),
         _ if is_peer_older => (NEITHER, String::new(), format!("Upgrade {}, which is always strict.", peer.name)),
-        (PairMode::Tiebreaker(address), _) => {
-            let survives = if facts.missing_tiebreaker().is_empty() { EITHER } else { STANDBY };
-            (survives, tiebreaker_assumption(address), String::new())
-        }
+        (PairMode::Tiebreaker(address), _) => (STANDBY, tiebreaker_assumption(address), String::new()),
         // Whether the peer has a fence command is unknown until it has answered.
         (_, [_]) if !peer.seen => (by_mode, String::new(), String::new()),
         (_, [one]) => {

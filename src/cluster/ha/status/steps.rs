@@ -10,6 +10,7 @@ const CHECK_PRIVATE: &str =
     "Check the network between the cluster addresses: it may lose large packets (MTU), or be too slow.";
 pub(super) const CHECK_LINKS: &str =
     "Check that each node reaches each other one at its cluster address, in both directions.";
+const CHECK_LOSS: &str = "If this lasts, check the network between the cluster addresses for packet loss.";
 const CHECK_BALANCER: &str = "Check that the load balancer lists it and reaches it, and check its `https.proxy_from`.";
 pub(super) const CHECK_NAME: &str = "Check DNS and the load balancer.";
 pub(super) const CHECK_TIEBREAKER: &str =
@@ -22,22 +23,28 @@ const NEW_ADDRESS: &str = "If a node has a new address, correct DNS or run `licr
 pub(super) struct Step {
     pub advice: Vec<Advice>,
     pub words: Option<String>,
+    /// Whether the words name a command that is not in `advice`, because it needs a value from the operator.
+    has_placeholder: bool,
 }
 
 impl Step {
     pub fn new(advice: impl IntoIterator<Item = Advice>, words: impl Into<String>) -> Self {
-        Self { advice: advice.into_iter().collect(), words: Some(words.into()) }
+        Self { advice: advice.into_iter().collect(), words: Some(words.into()), has_placeholder: false }
     }
 
     /// A step that the description of the problem already tells.
     pub fn implied(advice: Advice) -> Self {
         debug_assert!(advice.command.is_empty(), "people would not read the command of {advice:?}");
-        Self { advice: vec![advice], words: None }
+        Self { advice: vec![advice], words: None, has_placeholder: false }
     }
 
     /// Only people can know whether a node has moved.
     pub fn new_address() -> Self {
-        Self::new([], NEW_ADDRESS)
+        Self { has_placeholder: true, ..Self::new([], NEW_ADDRESS) }
+    }
+
+    pub fn has_command(&self) -> bool {
+        self.has_placeholder || self.advice.iter().any(|advice| !advice.command.is_empty())
     }
 }
 
@@ -117,6 +124,7 @@ pub(super) fn for_problem(
             Step::new([advice(action)], format!("{name}: {words}"))
         }
         Problem::BrokenLink(_) => Step::new([advice(Remedy::CheckNetwork)], CHECK_LINKS),
+        Problem::Probation(_) => Step::new([advice(Remedy::Wait)], CHECK_LOSS),
         Problem::Lags(_) | Problem::VoteChanges | Problem::Unchecked | Problem::Leaves => {
             Step::implied(advice(Remedy::Wait))
         }
@@ -160,15 +168,15 @@ pub(super) fn during_outage(facts: &Facts) -> Vec<Step> {
     // A removal is complete only when the voters have changed, which needs the old quorum.
     let is_still_needed = |member: &&Member| member.retired && !member.here && facts.judged.votes(member.id);
     offline.extend(facts.judged.members.iter().filter(is_still_needed));
-    if !stopped.is_empty() || !offline.is_empty() {
-        steps.push(Step::new_address());
-    }
     if !stopped.is_empty() {
         steps.push(start_cluster(&stopped));
     }
     if !offline.is_empty() {
         let advice = offline.iter().map(|member| Advice::new(Remedy::StartNode, &member.name));
         steps.push(Step::new(advice, format!("Start or reconnect {}.", names(&offline))));
+    }
+    if facts.moves && !(stopped.is_empty() && offline.is_empty()) {
+        steps.push(Step::new_address());
     }
     // Starting a node is preferred to waiting for one.
     steps.sort_by_key(|step| step.words.is_none());

@@ -53,6 +53,8 @@ pub(super) fn facts() -> Facts {
         absent: BTreeMap::new(),
         name_checks: vec![],
         twin: None,
+        newest_change: Millis(7_000),
+        set_aside: None,
         conflict: None,
         stranded: None,
         halted: None,

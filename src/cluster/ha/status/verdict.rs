@@ -2,18 +2,64 @@
 
 use super::Facts;
 use super::decision::{Decision, Situation};
-use crate::judge::{self, Member, Problem, Reach, names};
+use super::steps::Step;
+use crate::judge::{self, Member, PairReport, Problem, Reach, names};
 use machine::rfc3339;
-use operations::RESTORE_CONFLICT;
+use operations::{RESTORE_CONFLICT, Remedy};
 use proto::admin::NameState;
 use raft::Leaving;
 
 pub(super) const ONE_COPY: &str = " Changes now exist on one disk only.";
 
 pub(super) fn verdict(facts: &Facts, decision: &Decision<'_>) -> String {
-    let mut sentences = vec![describe(facts, &decision.situation)];
+    let description = describe(facts, &decision.situation);
+    if matches!(
+        decision.situation,
+        Situation::NoQuorum | Situation::RanLast(_) | Situation::NoneCanServe | Situation::AddressHeld(_)
+    ) {
+        // Somebody reads this in a hurry: who serves, what may be lost, and what to do.
+        return [description, risk(facts, &decision.situation), one_way_out(facts, &decision.steps)].join("\n");
+    }
+    let mut sentences = vec![description];
     sentences.extend(decision.steps.iter().filter_map(|step| step.words.clone()));
     sentences.dedup();
+    sentences.join(" ")
+}
+
+/// What a promotion of this node would cost.
+fn risk(facts: &Facts, situation: &Situation<'_>) -> String {
+    match facts.judged.stakes().map(|stakes| stakes.lacks) {
+        Ok(None) => "Nothing is lost: this node has every acknowledged change.".into(),
+        Ok(Some(why)) => {
+            let copy = if facts.judged.learning { facts.set_aside.as_ref() } else { None };
+            let copy = copy.map_or_else(String::new, |name| format!(" Its former data is set aside as {name}."));
+            format!("A promotion may lose the changes made after {}: {why}.{copy}", rfc3339(facts.newest_change))
+        }
+        Err(_) if matches!(situation, Situation::AddressHeld(_)) => {
+            "Nothing is lost, and this node cannot be promoted while that host answers.".into()
+        }
+        Err(_) => "Nothing is lost if the nodes come back with their disks.".into(),
+    }
+}
+
+/// The steps, with only the first command. Scripts get the others in the advice.
+fn one_way_out(facts: &Facts, steps: &[Step]) -> String {
+    let mut sentences: Vec<&str> = Vec::new();
+    let mut has_command = false;
+    for step in steps {
+        let promotes = step.advice.iter().any(|advice| advice.action == Remedy::Promote);
+        match &step.words {
+            Some(words) if !(has_command && step.has_command()) => sentences.push(words),
+            Some(_) if promotes => sentences.push("Only if that cannot help, promote this node."),
+            _ => {}
+        }
+        has_command |= step.has_command();
+    }
+    sentences.dedup();
+    if sentences.is_empty() {
+        let is_troubled = facts.judged.members.iter().any(|member| member.here && member.trouble.is_some());
+        return if is_troubled { "Fix that problem." } else { "Check again in a moment." }.into();
+    }
     sentences.join(" ")
 }
 
@@ -57,6 +103,10 @@ fn describe(facts: &Facts, situation: &Situation<'_>) -> String {
         }
         Situation::WaitsForLog => "This node has joined.".into(),
         Situation::Rejoins => "This node has set its data aside, and is copying that of the active node.".into(),
+        Situation::AddressHeld(holder) => {
+            let state = if judged.stands_still() { "No quorum here" } else { "This node waits" };
+            format!("{state}, but {holder}.{}", causes(facts))
+        }
         Situation::NoQuorum => no_quorum(judged) + &causes(facts),
         Situation::RanLast(members) => format!(
             "No licenses are served: {} ran last and may have newer data, so the other nodes cannot elect an active \
@@ -104,7 +154,7 @@ fn no_quorum(judged: &judge::Facts) -> String {
     if elsewhere {
         said.push(format!("{} may serve without it: check the status there.", names(&silent)));
     }
-    if let Some(why) = judged.this().and_then(|this| this.pair()?.obstacle) {
+    if let Some(why) = judged.this().and_then(Member::pair).and_then(|pair| own_obstacle(judged, pair)) {
         said.push(format!("This node does not continue alone: {why}."));
     }
     let has_fence = judged.this().and_then(Member::report).is_some_and(|report| report.has_fence);
@@ -115,6 +165,13 @@ fn no_quorum(judged: &judge::Facts) -> String {
         said.push(format!("{} ran last and may have newer data, so this node cannot start alone.", names(&silent)));
     }
     said.join(" ")
+}
+
+/// The obstacle of a node that would otherwise continue, or that the next line does not explain.
+fn own_obstacle(judged: &judge::Facts, pair: PairReport) -> Option<String> {
+    let has_fence = judged.this().and_then(Member::report).is_some_and(|report| report.has_fence);
+    let is_expected_to_continue = has_fence || pair.mode.tiebreaker().is_some();
+    if is_expected_to_continue || pair.obstacle != pair.lacks { pair.obstacle } else { None }
 }
 
 /// Why the absent members do not answer. Each sentence starts with a space.
@@ -141,8 +198,9 @@ fn degraded(judged: &judge::Facts) -> String {
 
 pub(super) fn without_tiebreaker(judged: &judge::Facts) -> Option<String> {
     let missing = judged.missing_tiebreaker();
-    (!missing.is_empty())
-        .then(|| format!("the tiebreaker does not answer {}, so the standby cannot take over", names(&missing)))
+    let effect =
+        if judged.fencing_decides() { "a takeover needs the fence command" } else { "the standby cannot take over" };
+    (!missing.is_empty()).then(|| format!("the tiebreaker does not answer {}, so {effect}", names(&missing)))
 }
 
 fn promises(facts: &Facts) -> String {

@@ -57,7 +57,7 @@ impl Service {
         let checks = [
             ("stored totals", totals(&findings, state.instance_count())),
             ("replicas", digests(self.cluster(permit).digests().await)),
-            ("cluster", (cluster(status.cluster), status.verdict)),
+            ("cluster", (cluster(status.cluster), status.verdict.replace('\n', " "))),
             ("failed actions", failed_actions(status.failed_actions.len())),
             ("failover timing", timing(&state, self.now())),
             ("clock", clock(state.meta().clock_ahead)),
