@@ -20,6 +20,7 @@ mod lifecycle;
 mod metrics;
 mod news;
 mod operations;
+mod outage;
 mod own_ports;
 pub mod ports;
 mod process;
@@ -155,6 +156,7 @@ async fn serve(config: Config, installation: Installation, pages: &Handle) -> Re
     let (incoming, _socket) = grpc::unix(&config.admin.socket).context("opening the admin socket")?;
     let admin_socket = tokio::spawn(grpc::serve(service.clone(), incoming, stop.clone().cancelled_owned()));
     boot::begin(&node).await.context("starting this node's part in the cluster")?;
+    tokio::spawn(stop.clone().run_until_cancelled_owned(outage::watch(node.clone(), service.clone())));
     tokio::spawn(findings::follow(node.clone(), found));
     tokio::spawn(twins::follow_decisions(node.clone()));
     let discovery = unattended::discovery(&node);

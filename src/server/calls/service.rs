@@ -94,6 +94,8 @@ pub struct Service {
     pub(super) changing_settings: Arc<tokio::sync::Mutex<()>>,
     pub(super) directory_cache: Arc<connectors::directory::Cache>,
     pub(super) pauses: Arc<crate::jobs::notices::Pauses>,
+    /// See [`Self::show_own_alert`].
+    pub(super) own_alert: Arc<parking_lot::Mutex<Option<license::Alert>>>,
     /// The host of this node, and the port of its pages.
     pub(super) pages: (Arc<str>, u16),
 }
@@ -119,6 +121,7 @@ impl Service {
             changing_settings: Arc::default(),
             directory_cache: Arc::default(),
             pauses: Arc::default(),
+            own_alert: Arc::default(),
             pages: ("localhost".into(), 443),
         }
     }
@@ -127,6 +130,11 @@ impl Service {
     #[must_use]
     pub fn with_pages_at(self, host: String, port: u16) -> Self {
         Self { pages: (host.into(), port), ..self }
+    }
+
+    /// Lists an alert that only this node has, because the cluster cannot store it.
+    pub fn show_own_alert(&self, alert: Option<license::Alert>) {
+        *self.own_alert.lock() = alert;
     }
 
     /// All services. Each request must have a [`Caller`].

@@ -210,6 +210,30 @@ impl Service {
         tokio::time::timeout(TEST_PATIENCE, sending).await.map_err(late)?
     }
 
+    /// Sends a notice that is not in the log, until it has arrived. Returns false if this node lacks the receiver.
+    pub async fn send_own_notice(self, name: String, notice: Notice) -> bool {
+        let mut backoff = Backoff::default();
+        loop {
+            let state = self.state();
+            let Some(receiver) = state.receiver(&name) else { return false };
+            if !self.pauses.holds(receiver) {
+                // Nothing answers at the virtual IP.
+                let link = format!("https://{}/", config::with_port(&self.pages.0, self.pages.1));
+                let sent = Sent::Notice(notice.seq);
+                let (delivery, _) = self.attempt(receiver, Message { link, ..of_alert(&state, &notice) }, sent).await;
+                if delivery.error.is_empty() {
+                    tracing::info!(receiver = name, subject = delivery.subject, "a notification was delivered");
+                    return true;
+                }
+                let error = delivery.error;
+                tracing::warn!(receiver = name, error, "a notification was not delivered and will be retried");
+            }
+            let longest = Duration::from_secs(number(state.settings(), "notice-retry-seconds"));
+            drop(state);
+            tokio::time::sleep(backoff.failed(longest)).await;
+        }
+    }
+
     /// Sends a message and logs the result. Only the first failure of a message is logged.
     pub(crate) async fn deliver(
         &self,
@@ -217,7 +241,19 @@ impl Service {
         message: Message,
         sent: Sent,
     ) -> Result<DeliveryAttempt, AdminError> {
-        let message = Message { link: self.link(&message), node: self.pages.0.to_string(), ..message };
+        let (delivery, pause) = self.attempt(receiver, Message { link: self.link(&message), ..message }, sent).await;
+        if delivery.error.is_empty()
+            || pause.is_some_and(|time| time >= LONG_PAUSE)
+            || !self.state().deliveries().any(|old| old.receiver == receiver.name && old.id == delivery.id)
+        {
+            self.upkeep(Command::NoteDelivery { delivery: delivery.clone(), sent }).await?;
+        }
+        Ok(delivery)
+    }
+
+    /// Also returns the pause that the receiver has requested.
+    async fn attempt(&self, receiver: &Receiver, message: Message, sent: Sent) -> (DeliveryAttempt, Option<Duration>) {
+        let message = Message { node: self.pages.0.to_string(), ..message };
         let result = self.send_one(receiver, &message, sent).await;
         let pause = result.as_ref().err().and_then(Pause::requested);
         if let Some(time) = pause {
@@ -238,13 +274,7 @@ impl Service {
             subject,
             error,
         };
-        if delivery.error.is_empty()
-            || pause.is_some_and(|time| time >= LONG_PAUSE)
-            || !self.state().deliveries().any(|old| old.receiver == receiver.name && old.id == message.id)
-        {
-            self.upkeep(Command::NoteDelivery { delivery: delivery.clone(), sent }).await?;
-        }
-        Ok(delivery)
+        (delivery, pause)
     }
 }
 

@@ -17,10 +17,11 @@ impl proto::calls::Alerts for Service {
         if asked.after.is_some() {
             return Err(AdminError::new(Kind::Invalid, "only the history of alerts takes `after`"));
         }
+        let own = self.own_alert.lock().clone();
         let list = move |view: View<'_>| {
             let seen = seen(view, std::mem::take(&mut asked.account))?;
             let scope = Scope::new(view.state, view.caller.rights.clone(), None);
-            let mut alerts: Vec<_> = view.state.alerts().filter(|alert| seen(alert)).collect();
+            let mut alerts: Vec<_> = own.iter().chain(view.state.alerts()).filter(|alert| seen(alert)).collect();
             alerts.sort_by_key(|a| (a.acknowledged.is_some(), Reverse(a.severity), a.due.is_none(), a.due, a.raised));
             let row = |alert| Alert { action: scope.alert_action(alert), ..message(view.state, alert) };
             let (alerts, total) = super::page_of(alerts, row, &asked)?;
