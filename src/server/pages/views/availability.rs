@@ -10,13 +10,14 @@ use axum::extract::{Path, State as Of};
 use axum::response::Response;
 use axum::{Extension, Router};
 use calls::{
-    ClusterControl, ClusterState, ClusterStatus, FailedAction, Heartbeat, NodeRole, NodeState, NodeStatus, Progress,
+    AdvisedStatus, ClusterControl, ClusterState, ClusterStatus, FailedAction, Heartbeat, NodeRole, NodeState,
+    NodeStatus, Progress,
 };
 use http::StatusCode;
 use license::{Action, Place, State};
 use machine::Resources;
 use net::{AdminError, Kind};
-use proto::admin::{Pair, SwitchoverRequest};
+use proto::admin::SwitchoverRequest;
 use std::sync::Arc;
 use std::time::Duration;
 use web::cell::{Cell, prose};
@@ -223,14 +224,13 @@ fn replication(status: &ClusterStatus, n: &NodeStatus) -> String {
 }
 
 /// What this setup survives, and what it assumes.
-fn survival(status: &ClusterStatus, pair: Option<Pair>) -> Vec<(&'static str, Cell)> {
-    let Some(pair) = pair else {
-        let has_majority = status.nodes.iter().filter(|node| node.state != NodeState::Joined).count() > 2;
-        let facts = [
-            ("Survives", "The service continues when any one node fails."),
-            ("Assumes", "No two nodes share a host, a power supply or a disk."),
+fn survival(advised: &AdvisedStatus) -> Vec<(&'static str, Cell)> {
+    let Some(survives) = advised.survives() else { return Vec::new() };
+    let Some(pair) = advised.pair.clone() else {
+        return vec![
+            ("Survives", survives.into()),
+            ("Assumes", "No two nodes share a host, a power supply or a disk.".into()),
         ];
-        return facts.into_iter().filter(|_| has_majority).map(|(label, text)| (label, text.into())).collect();
     };
     let fencing = match (pair.fencing_nodes.join(" and "), pair.last_fence_drill_ms) {
         (nodes, _) if nodes.is_empty() => "Not configured".to_owned(),
@@ -281,8 +281,9 @@ struct AvailabilityPage {
 }
 
 async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Response {
-    let calls::AdvisedStatus { status, pair, .. } = app.context.service.advised_status().await;
-    let survival = survival(&status, pair);
+    let advised = app.context.service.advised_status().await;
+    let survival = survival(&advised);
+    let status = advised.status;
     let state = app.state();
     let name = |id| state.member(id).map_or_else(|| format!("node {id}"), |m| m.name.clone());
     let changes: Vec<_> = state.role_changes().map(|r| (r, name(r.node_id))).collect();

@@ -44,7 +44,7 @@ struct OverviewPage {
 pub async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Response {
     let state = app.state();
     if setup::is_fresh(&state) && viewer.may(Action::ManageCluster, Place::Server, &state) {
-        return setup::steps(&state, &viewer, Entered::default());
+        return setup::steps(&app, &viewer, Entered::default()).await;
     }
     blocking(move || page(&state, &viewer)).await.unwrap_or_else(|error| server_failed(&error))
 }

@@ -25,6 +25,9 @@ use web::routing::{get, post};
 use web::shell::Copies;
 use web::table::{Table, column};
 
+/// What a cluster survives depends on its topology, so only its status promises a takeover.
+const STANDBY_PURPOSE: &str =
+    "A second machine keeps a copy of all data. Automatic failover also needs a witness or a tiebreaker.";
 const HREF: &str = "/setup";
 const STANDBY: &str = "/setup/standby";
 /// How long a change of the address waits for its last page to arrive.
@@ -58,6 +61,7 @@ struct StepsPage {
     current: usize,
     form: Option<Fields>,
     standby: bool,
+    survives: String,
     backups: bool,
     backup_failure: Option<Cell>,
 }
@@ -73,7 +77,12 @@ fn vendor_fields(state: &State) -> [Field; 4] {
     ]
 }
 
-pub fn steps(state: &State, viewer: &Viewer, entered: Entered) -> Response {
+pub async fn steps(app: &App, viewer: &Viewer, entered: Entered) -> Response {
+    let status = app.context.service.advised_status().await;
+    steps_page(&app.state(), viewer, entered, status.survives().unwrap_or(STANDBY_PURPOSE))
+}
+
+fn steps_page(state: &State, viewer: &Viewer, entered: Entered, survives: &str) -> Response {
     let root = state.vendors().next().and_then(|vendor| VendorRoot::from_pem(vendor.root.as_bytes()).ok());
     let with = |wanted: &[AccountStatus]| state.accounts().find(|account| wanted.contains(&account.status));
     let (active, waiting) =
@@ -119,11 +128,12 @@ pub fn steps(state: &State, viewer: &Viewer, entered: Entered) -> Response {
     let backups = state.settings().named.contains_key("backup-folder") && backup_failure.is_none();
     let data_nodes = state.members().filter(|member| !member.is_retired() && !member.witness).count();
     let standby = data_nodes > 1 && !state.settings().shared_hosts().is_empty();
-    shell.around(|shell| StepsPage { shell, steps, current, form, standby, backups, backup_failure })
+    let survives = survives.to_owned();
+    shell.around(|shell| StepsPage { shell, steps, current, form, standby, survives, backups, backup_failure })
 }
 
 async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Response {
-    steps(&app.state(), &viewer, Entered::default())
+    steps(&app, &viewer, Entered::default()).await
 }
 
 /// Shows the fingerprint first, and saves the root when the user has confirmed it.
@@ -164,7 +174,10 @@ async fn trust(Of(app): Of<Arc<App>>, Posted { viewer, mut form }: Posted) -> Re
             .await
             .map(|()| Done::Saved.at(HREF))
     };
-    done.await.unwrap_or_else(|error| steps(&app.state(), &viewer, Entered::refused(form, error)))
+    match done.await {
+        Ok(response) => response,
+        Err(error) => steps(&app, &viewer, Entered::refused(form, error)).await,
+    }
 }
 
 /// The administrator who requests the first account also approves it.
@@ -173,16 +186,16 @@ async fn request(Of(app): Of<Arc<App>>, Posted { viewer, form }: Posted) -> Resp
         let id = accounts::create(&app, &viewer, &form).await?;
         Accounts::approve(&app.context.service, viewer.request(&form, accounts::named(id))).await
     };
-    done.await.map_or_else(
-        |error| steps(&app.state(), &viewer, account_correction::refused(form, error)),
-        |_| see_other(HREF),
-    )
+    match done.await {
+        Ok(_) => see_other(HREF),
+        Err(error) => steps(&app, &viewer, account_correction::refused(form, error)).await,
+    }
 }
 
 async fn correct(Of(app): Of<Arc<App>>, Path(id): Path<u64>, Posted { viewer, mut form }: Posted) -> Response {
     match account_correction::correct(&app, &viewer, &mut form, id).await {
         Ok(_) => see_other(HREF),
-        Err(error) => steps(&app.state(), &viewer, account_correction::refused(form, error)),
+        Err(error) => steps(&app, &viewer, account_correction::refused(form, error)).await,
     }
 }
 
@@ -194,7 +207,7 @@ fn deploy_fields(state: &State) -> Vec<Field> {
         field("interface", "Interface").hint("Leave empty to use the interface in that subnet."),
         field("tiebreaker", "Tiebreaker").hint(
             "For two nodes without a witness: a router in that subnet, with which the standby takes over by itself. \
-             Nodes that both reach it must also reach each other. Leave empty to keep the current setting.",
+             It must not fail together with either node, and must not be a VRRP or HSRP address. Leave empty to keep the current setting.",
         ),
         field("names", "Names").value(state.settings().names().join(",")).hint(
             "For a load balancer or DNS failover: HOST or HOST:PORT, separated by commas. A virtual IP is then \
@@ -209,17 +222,17 @@ fn deploy_fields(state: &State) -> Vec<Field> {
 }
 
 async fn standby_page(app: &App, viewer: &Viewer, code: Option<Copies>, entered: Entered) -> Answer {
-    let (status, state) = (app.context.service.cluster_status().await, app.state());
+    let (advised, state) = (app.context.service.advised_status().await, app.state());
     let joined = Table::small(
         &["Node", "Address", "Status"].map(column),
-        nodes(&status).into_iter().map(|node| cells![node.name, node.public_address, node.state]),
+        nodes(&advised.status).into_iter().map(|node| cells![node.name, node.public_address, node.state]),
     );
     let pair = code.is_none().then(|| {
         Fields::new("", "/setup/code", "Create pairing code", [])
             .says("Install licraft on a second machine, and on a small third one as the witness.")
     });
     let shell = frame(&state, viewer, "/administration", "Add a standby")
-        .lead("A second machine takes over in about a second.")
+        .lead(advised.survives().unwrap_or(STANDBY_PURPOSE))
         .entered(entered);
     let shell = shell.heading("1. Let the other nodes join").form(pair).part(code).live(STANDBY, joined);
     let form = Fields::new("", STANDBY, "Check and deploy", deploy_fields(&state)).editing();
