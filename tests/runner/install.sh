@@ -18,7 +18,7 @@ missing_packages() {
         package+=([fusermount3]=fuse3 [ip]=iproute2 [/usr/sbin/nft]=nftables [strip]=binutils [setpriv]=util-linux
             [chromium]=chromium [chromedriver]=chromium-driver [certutil]=libnss3-tools [promtool]=prometheus
             [go]=golang-go [javac]=default-jdk-headless [strace]=strace [valgrind]=valgrind [/usr/sbin/slapd]=slapd
-            [/usr/sbin/haproxy]=haproxy [/usr/sbin/dnsmasq]=dnsmasq-base
+            [/usr/sbin/haproxy]=haproxy [/usr/sbin/dnsmasq]=dnsmasq-base [/usr/sbin/dhcpcd]=dhcpcd-base
             [ldapmodify]=ldap-utils [cmake]=cmake [pkg-config]=pkg-config)
         package+=([podman]=podman [runc]=runc [/usr/lib/podman/netavark]=netavark
             [/usr/lib/podman/aardvark-dns]=aardvark-dns [/usr/sbin/iptables]=iptables)

@@ -24,7 +24,8 @@ impl Fence {
         let command = dir.path().join("fence");
         fs::write(&command, COMMAND).unwrap();
         fs::set_permissions(&command, fs::Permissions::from_mode(0o755)).unwrap();
-        let mut cluster = Cluster::two_with(&format!("[fence]\ncommand = [\"{}\"]\n", command.display()));
+        let mut cluster =
+            Cluster::two_with(&format!("[fence]\ncommand = [\"{}\", \"--password=s3cret\"]\n", command.display()));
         cluster.licensed();
         cluster.register("router-1");
         (Self(dir), cluster)
@@ -51,7 +52,10 @@ fn a_drill_turns_the_other_one_off_and_waits_until_it_is_back() {
     for (code, why) in [("3", "exit status: 3"), ("0", "ended with success, but secondary-node still answers")] {
         fence.say("code", code);
         let said = cluster.refused(PRIMARY, &drill);
-        assert!(said.contains("secondary-node was not fenced") && said.contains(why), "{said}");
+        assert!(
+            said.contains("secondary-node was not fenced") && said.contains(why) && !said.contains("s3cret"),
+            "{said}"
+        );
         cluster.request("router-1", 2);
         cluster.normal();
     }
@@ -106,6 +110,7 @@ fn the_former_leader_fences_first_and_the_other_node_later() {
     cluster.start(SECONDARY);
     cluster.normal();
     cluster.event(PRIMARY, "primary-node could not fence secondary-node at ");
+    assert!(!cluster.log(PRIMARY).contains("s3cret"), "the log, and so the support bundle, has the password");
     assert!(cluster.status(PRIMARY, "a status", |_| true)["failed_actions"].as_array().unwrap().is_empty());
 
     // Both nodes run, but cannot see each other. The former leader is faster, so the other one never fences.

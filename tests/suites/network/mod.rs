@@ -24,6 +24,7 @@ mod interrupted;
 mod jobs;
 mod moved;
 mod names;
+mod neighbours;
 mod pair;
 mod planned;
 mod preflight;

@@ -165,7 +165,9 @@ fn two_promoted_nodes_keep_all_data_until_the_operator_decides() {
         cluster.register("router-1");
         cluster.request("router-1", 2);
         let primary = cluster.host(PRIMARY);
-        cluster.lab.connect(&primary, Net::Private, false);
+        // A node that sees the other one serve refuses its promotion.
+        let connect = |connected| [Net::Public, Net::Private].map(|net| cluster.lab.connect(&primary, net, connected));
+        connect(false);
         for node in [PRIMARY, SECONDARY] {
             cluster.status(node, "no quorum", |s| s["cluster"] == "no-quorum");
         }
@@ -175,7 +177,7 @@ fn two_promoted_nodes_keep_all_data_until_the_operator_decides() {
             // Each node has a new account that the other one does not know.
             cluster.run(node, &["account", "request", node, "--smart-account", "Corp", "--virtual-account", node]);
         }
-        cluster.lab.connect(&primary, Net::Private, true);
+        connect(true);
         for node in [PRIMARY, SECONDARY] {
             let status = cluster.status(node, "the conflict", |s| {
                 s["verdict"].as_str().is_some_and(|v| v.starts_with("Conflict: ") && v.contains("--keep NODE"))
@@ -238,7 +240,10 @@ fn a_promoted_minority_yields_to_the_majority_that_continued() {
         let secondary = cluster.host(SECONDARY);
         cluster.lab.connect(&secondary, Net::Private, false);
         cluster.status(SECONDARY, "no quorum", |s| s["cluster"] == "no-quorum");
+        assert!(cluster.refused(SECONDARY, &ACCEPT).contains("serves licenses at"));
+        cluster.lab.connect(&secondary, Net::Public, false);
         cluster.run(SECONDARY, &ACCEPT);
+        cluster.lab.connect(&secondary, Net::Public, true);
         cluster.status(SECONDARY, "its own epoch", |s| s["epoch"] == 2 && s["vip"]["holder"] == SECONDARY);
         for (node, product, address) in [(PRIMARY, "router-p", "10.77.0.5"), (SECONDARY, "router-s", "10.77.0.10")] {
             cluster.run(node, &["account", "request", node, "--smart-account", "Corp", "--virtual-account", node]);

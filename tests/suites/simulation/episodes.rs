@@ -1,6 +1,6 @@
 //! A run is a series of episodes. Each begins with a normal cluster, and the operator must make it normal again.
 
-use crate::faults::{Fault, PARTITION, impair, isolation};
+use crate::faults::{Fault, PARTITION, all_routes, impair, isolation};
 use crate::moments::{self, Moment};
 use crate::node::{Node, Outage};
 use crate::operator::Operator;
@@ -8,7 +8,7 @@ use crate::products::Products;
 use crate::setup::Access;
 use crate::story::Story;
 use crate::world::{PRIVATE_NETWORK, SECOND, World, control, note, spawn};
-use crate::{Options, disasters, durability, history, leases, names, queue, setup, unattended};
+use crate::{Options, disasters, durability, history, leases, names, partitions, queue, setup, unattended};
 use anyhow::{Context, Result, ensure};
 use clap::ValueEnum;
 use futures::future::try_join_all;
@@ -57,6 +57,16 @@ pub enum Episode {
     RevertedDisk,
     /// A node that is only cut off is promoted
     SplitBrain,
+    /// The only voter fails, another node is promoted, and the old one starts again
+    OldNodeReturns,
+    /// The last node to stop is reverted to a copy of that time, while another one serves
+    ColdSnapshot,
+    /// Both networks between the nodes of a pair are cut, and the standby is promoted plainly
+    TwoRooms,
+    /// A standby loses only the cluster network, and an operator tries to promote it
+    BlockedClusterPort,
+    /// The standby of a pair loses packets for 45 s
+    LossyLink,
     /// All data disks are lost, and a backup is restored
     Restore,
     /// A backup is restored on one node while the others are off, and they come back
@@ -80,6 +90,10 @@ impl Episode {
             _ => None,
         }
     }
+
+    pub const fn needs_pair(self) -> bool {
+        matches!(self, Self::TwoRooms | Self::LossyLink)
+    }
 }
 
 pub async fn run(options: &Options) -> Result<()> {
@@ -102,7 +116,8 @@ pub async fn run(options: &Options) -> Result<()> {
     for _ in 0..options.episodes {
         let possible = Episode::value_variants()
             .iter()
-            .filter(|episode| episode.access().is_none_or(|access| access == world.access));
+            .filter(|episode| episode.access().is_none_or(|access| access == world.access))
+            .filter(|episode| world.pair.is_some() || !episode.needs_pair());
         let common = if world.pair.is_some() {
             world.pick([Episode::Storm, Episode::LastingFault, Episode::Flapping])
         } else {
@@ -130,6 +145,11 @@ pub async fn run(options: &Options) -> Result<()> {
             Episode::SlowSwitchover => slow_switchover(world).await?,
             Episode::RevertedDisk => reverted_disk(world).await?,
             Episode::SplitBrain => split_brain(world).await?,
+            Episode::OldNodeReturns => partitions::old_node_returns(world).await?,
+            Episode::ColdSnapshot => partitions::cold_snapshot(world).await?,
+            Episode::TwoRooms => partitions::two_rooms(world).await?,
+            Episode::BlockedClusterPort => partitions::blocked_cluster_port(world).await?,
+            Episode::LossyLink => partitions::lossy_link(world).await?,
             Episode::Restore => disasters::restore(world).await?,
             Episode::RestoreBesideOriginal => disasters::restore_beside_original(world).await?,
             Episode::SwappedAddresses => names::swapped_addresses(world).await?,
@@ -174,8 +194,7 @@ async fn pause(world: &World) -> &Node {
 
 /// Restores the service while these nodes are dead. They then come back, with or without their disks.
 pub async fn recover_without(world: &World, dead: Vec<Outage<'_>>) -> Result<()> {
-    let mut operator = Operator::new(world);
-    operator.restore_service().await?;
+    Operator::new(world).restore_service().await?;
     if dead.is_empty() {
         return fail_if_tolerated(world).await;
     }
@@ -183,8 +202,6 @@ pub async fn recover_without(world: &World, dead: Vec<Outage<'_>>) -> Result<()>
     for Outage(node) in &dead {
         if world.chance(0.4) {
             node.lose_disk()?;
-        } else if operator.accepted_data_loss {
-            world.history.allow_split_brain();
         }
     }
     Ok(())
@@ -319,7 +336,7 @@ async fn reverted_disk(world: &World) -> Result<()> {
 }
 
 /// No other thread runs meanwhile, so this is a point-in-time snapshot.
-fn copy_directory(from: &Path, to: &Path) -> Result<()> {
+pub fn copy_directory(from: &Path, to: &Path) -> Result<()> {
     std::fs::create_dir(to)?;
     for entry in from.read_dir()? {
         let entry = entry?;
@@ -334,7 +351,8 @@ fn copy_directory(from: &Path, to: &Path) -> Result<()> {
 
 async fn split_brain(world: &World) -> Result<()> {
     let node = world.pick(world.data_nodes());
-    let routes = isolation(world, node);
+    // A node that sees another one serve refuses its promotion.
+    let routes = all_routes(world, node);
     world.history.allow_split_brain();
     routes.iter().for_each(|route| control(Control::Link(*route, PARTITION)));
     sleep(3 * SECOND).await;

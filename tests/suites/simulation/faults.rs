@@ -32,6 +32,8 @@ pub enum Fault {
     PublicOutage,
     /// Both networks of a node, with a carrier.
     NetworkOutage,
+    /// The same, and another machine there has the gateway's address.
+    WrongVlan,
     GatewayOutage,
     SwitchRestart,
     FlakyLink,
@@ -79,6 +81,11 @@ impl Fault {
             }
             Self::StuckWorkers => toggle(Control::StallWorkers(host, true), Control::StallWorkers(host, false)).await,
             Self::NetworkOutage => impair(&all_routes(world, node), PARTITION, duration).await,
+            Self::WrongVlan => {
+                let routes = all_routes(world, node);
+                let impostor = toggle(Control::Impostor(host, true), Control::Impostor(host, false));
+                tokio::join!(biased; impair(&routes, PARTITION, duration), impostor);
+            }
             Self::GatewayOutage => toggle(Control::PowerOff(GATEWAY), Control::PowerOn(GATEWAY)).await,
             Self::SwitchRestart => {
                 let routes: Vec<Route> = world.nodes.iter().flat_map(|node| all_routes(world, node)).collect();

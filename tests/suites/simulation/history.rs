@@ -19,6 +19,8 @@ const MAX_BACKGROUND_WRITES: u32 = 800;
 pub struct History {
     writes: Cell<u32>,
     durable: RefCell<BTreeSet<String>>,
+    /// The durable writes when the replicas were last compared.
+    on_all_disks: RefCell<BTreeSet<String>>,
     /// Counts the times that an operator has given up data.
     generation: Cell<u32>,
     suspended: Cell<bool>,
@@ -36,6 +38,14 @@ impl History {
 
     pub fn durable(&self) -> BTreeSet<String> {
         self.durable.borrow().clone()
+    }
+
+    pub fn on_all_disks(&self) -> BTreeSet<String> {
+        self.on_all_disks.borrow().clone()
+    }
+
+    pub fn note_on_all_disks(&self, writes: BTreeSet<String>) {
+        self.on_all_disks.replace(writes);
     }
 
     /// Excuses the loss of all changes except `kept`, and the licenses that were granted by them.
@@ -90,6 +100,14 @@ impl History {
         }
         Ok(true)
     }
+}
+
+/// The writes that a node shows, even if it says that they may be out of date.
+pub async fn stored_on(node: &Node) -> BTreeSet<String> {
+    let request = ListVirtualAccountsRequest { limit: 1_000, ..Default::default() };
+    let mut client = VirtualAccountsClient::new(node.admin.clone());
+    let Ok(Ok(response)) = timeout(SECOND, client.list(request)).await else { return BTreeSet::new() };
+    response.into_inner().virtual_accounts.into_iter().map(|account| account.name).collect()
 }
 
 /// An administrator who keeps working on one node.

@@ -1,5 +1,6 @@
 //! An operator who does only what `ha status` advises, and knows only which machines are lost.
 
+use crate::history;
 use crate::node::Node;
 use crate::world::{World, field};
 use anyhow::{Context, Result, ensure};
@@ -18,12 +19,11 @@ type Statuses<'a> = [(&'a Node, ClusterStatus)];
 pub struct Operator<'a> {
     world: &'a World,
     recent_advice: VecDeque<Vec<Advice>>,
-    pub accepted_data_loss: bool,
 }
 
 impl<'a> Operator<'a> {
     pub fn new(world: &'a World) -> Self {
-        Self { world, recent_advice: VecDeque::new(), accepted_data_loss: false }
+        Self { world, recent_advice: VecDeque::new() }
     }
 
     /// Works without the nodes that are down.
@@ -114,12 +114,14 @@ impl<'a> Operator<'a> {
                 format!("ha set-address {} {}", error.node, world.node(&error.node)?.private_ip())
             }
             _ if advice.command.is_empty() => return Ok(false),
-
+            // Unless a split-brain was provoked, only the node that serves has writes that count.
+            Remedy::Resolve if world.history.generation().is_some() && !keeps_served_data(world, advice).await => {
+                return Ok(false);
+            }
             _ => format!("{} --yes", advice.command.join(" ")),
         };
         if command.contains("--accept-data-loss") {
-            world.history.accept_data_loss(BTreeSet::new());
-            self.accepted_data_loss = true;
+            world.history.accept_data_loss(unavoidably_kept(world, node, advice).await);
         }
         if advice.action() == Remedy::Remove {
             world.node(advice.command.last().context("no node to remove")?)?.discarded.set(true);
@@ -137,6 +139,25 @@ impl<'a> Operator<'a> {
     }
 }
 
+/// The acknowledged writes that a promotion of `promoted` must keep: those that were on all disks when the cluster was
+/// last normal, and those of each data node that is not lost.
+async fn unavoidably_kept(world: &World, promoted: &Node, advice: &Advice) -> BTreeSet<String> {
+    let mut available = if promoted.discarded.get() { BTreeSet::new() } else { world.history.on_all_disks() };
+    let is_lost = |node: &Node| node.discarded.get() || advice.only_if_lost.iter().any(|name| name == node.name);
+    for node in world.data_nodes().filter(|node| !is_lost(node)) {
+        available.extend(history::stored_on(node).await);
+    }
+    &available & &world.history.durable()
+}
+
+/// True also for a choice between a restored backup and its original, which names no node.
+async fn keeps_served_data(world: &World, advice: &Advice) -> bool {
+    match advice.command.last().and_then(|name| world.node(name).ok()) {
+        Some(kept) => world.is_ready(&kept.public_ip()).await,
+        None => true,
+    }
+}
+
 pub async fn provision(node: &Node, active: &Node) -> Result<()> {
     let invitation = active.run("ha generate-keys -o json").await?;
     let role = if node.is_witness() { "witness" } else { "standby" };
@@ -148,10 +169,12 @@ pub async fn provision(node: &Node, active: &Node) -> Result<()> {
 /// Recounts the totals, compares the digests of all replicas, and looks for lost writes. Returns whether it could.
 async fn check_data(world: &World) -> Result<bool> {
     let Some((active, _)) = world.active().await else { return Ok(false) };
+    let compared = world.history.durable();
     let Ok(report) = DoctorClient::new(active.admin.clone()).check(()).await else { return Ok(false) };
     for check in report.into_inner().checks {
         ensure!(check.result() != CheckResult::Failed, "doctor: {}: {}", check.name, check.detail);
     }
     active.discarded.set(false);
+    world.history.note_on_all_disks(compared);
     world.history.read(active).await
 }

@@ -109,10 +109,10 @@ impl Products {
         while Instant::now() < end {
             let due = Duration::from_millis(product.core.borrow().due_in(now()));
             sleep(due.min(end - Instant::now())).await;
-            if due.is_zero() && self.call(product, Call::Maintain, None).await?.is_err() {
-                // After a long outage, the agent's back-off would outlast the run.
-                sleep(SECOND).await;
-                product.core.borrow_mut().resume();
+            if due.is_zero()
+                && let Err(error) = self.call(product, Call::Maintain, None).await?
+            {
+                note(format!("a product of {} backs off: {error}", product.license.tag));
             }
         }
         Ok(())

@@ -162,7 +162,8 @@ fn choose_cluster(world: &mut World, options: &Options) -> Topology {
     use Access::{Balancer, Bind, Hook, Passthrough, Vip};
     use PairMode::{Continue, Strict, Tiebreaker};
     let any = world.pick([Topology::Witness, Topology::Witness, Topology::Two, Topology::Two, Topology::Three]);
-    let topology = options.topology.or(options.pair.map(|_| Topology::Two)).unwrap_or(any);
+    let needs_pair = options.pair.is_some() || options.episode.is_some_and(Episode::needs_pair);
+    let topology = options.topology.unwrap_or(if needs_pair { Topology::Two } else { any });
     let is_pair = topology == Topology::Two;
     let any = match options.pair {
         Some(Tiebreaker) => Vip,

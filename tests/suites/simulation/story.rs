@@ -5,6 +5,7 @@ use crate::Options;
 use crate::dns::{self, Resolver};
 use crate::faults::{PARTITION, all_routes, isolation, public_routes, routes};
 use crate::node::{Node, Outage};
+use crate::notifications::Channel;
 use crate::operator;
 use crate::setup::{DISK_LATENCY, PairMode};
 use crate::world::{PRIVATE_NETWORK, PUBLIC_NETWORK, REPORT_LIMIT, World, control, note, output};
@@ -35,6 +36,7 @@ struct Stage<'a> {
     stalled_clients: Vec<UnixStream>,
     /// The activations before the story.
     activations: u32,
+    channel: Channel,
 }
 
 impl Story {
@@ -69,6 +71,7 @@ impl Story {
             background: None,
             stalled_clients: Vec::new(),
             activations: world.activations(),
+            channel: Channel::default(),
         };
         for line in &self.0[1..] {
             note(format!("> {line}"));
@@ -119,6 +122,8 @@ impl<'a> Stage<'a> {
                     Box::pin(self.step(step)).await.with_context(|| step.to_owned())?;
                 }
             }
+            ["add-channel"] => self.channel.add(world).await?,
+            ["notified", count, text] => self.channel.expect(world, count.parse()?, text).await?,
             ["no-workload"] => world.is_idle.set(true),
             ["wait", seconds] => tokio::time::sleep(Duration::from_secs_f64(seconds.parse()?)).await,
             ["background", verb @ ("succeeds" | "fails"), ref text @ ..] => {
@@ -179,6 +184,11 @@ impl<'a> Stage<'a> {
                 let distant = Link { latency: Duration::from_millis(rest.parse()?) / 2, ..Link::default() };
                 self.impair(isolation(world, node), distant);
             }
+            "drops" => {
+                let lossy = Link { loss: rest.trim_end_matches(" %").parse::<f64>()? / 100.0, ..Link::default() };
+                self.impair(all_routes(world, node), lossy);
+            }
+            "meets-impostor" => self.begin(Control::Impostor(host, true), Control::Impostor(host, false)),
             "cannot-reach" => {
                 let other = world.node(rest)?.host;
                 self.impair(

@@ -18,9 +18,9 @@ fn simulate(arguments: &str) -> u64 {
 }
 
 /// Random faults, with `seeds` in CI and twice as many with `tests/run --all`.
-fn campaign(topology: &str, first_seed: u64, seeds: u64) {
+fn campaign(setup: &str, first_seed: u64, seeds: u64) {
     let seeds = if std::env::var_os("LICRAFT_TEST_ALL").is_some() { 2 * seeds } else { seeds };
-    let seconds = simulate(&format!("{first_seed} --seeds={seeds} --episodes=5 --topology={topology}"));
+    let seconds = simulate(&format!("{first_seed} --seeds={seeds} --episodes=5 {setup}"));
     assert!(seconds > 110 * seeds, "only {seconds} s were simulated");
 }
 
@@ -29,12 +29,16 @@ mod simulation {
 
     #[test]
     fn two_nodes_with_a_witness_stay_safe_and_recover() {
-        campaign("witness", 1000, 6);
+        campaign("--topology=witness --access=vip", 1000, 3);
+        campaign("--topology=witness --access=balancer", 1100, 1);
+        campaign("--topology=witness", 1200, 1);
     }
 
     #[test]
     fn two_nodes_stay_safe_and_recover() {
-        campaign("two", 2000, 4);
+        campaign("--pair=tiebreaker --fence=false", 2000, 2);
+        campaign("--pair=continue --access=vip --fence=false", 2100, 1);
+        campaign("--topology=two", 2200, 1);
     }
 
     #[test]
@@ -46,8 +50,16 @@ mod simulation {
     }
 
     #[test]
+    fn old_data_never_wins() {
+        for episode in ["old-node-returns", "cold-snapshot", "two-rooms", "blocked-cluster-port"] {
+            simulate(&format!("1 --seeds=2 --episodes=1 --episode={episode} --pair=continue"));
+        }
+    }
+
+    #[test]
     fn three_nodes_stay_safe_and_recover() {
-        campaign("three", 3000, 3);
+        campaign("--topology=three --access=vip", 3000, 1);
+        campaign("--topology=three", 3100, 1);
     }
 
     #[test]

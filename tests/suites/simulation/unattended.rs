@@ -24,9 +24,19 @@ fn survives(status: &ClusterStatus, victim_is_active: bool) -> bool {
 
 /// One node fails in a way that lasts. A node that is allowed to serve does so, and the cluster heals by itself.
 pub async fn lasting_fault(world: &World) -> Result<()> {
-    use Fault::{Crash, Freeze, FullDisk, HungDisk, NetworkOutage, Pause, PowerLoss, StuckWorkers};
-    let fault =
-        world.pick([Crash, Freeze, FullDisk, HungDisk, NetworkOutage, Pause, PowerLoss, PowerLoss, StuckWorkers]);
+    use Fault::{Crash, Freeze, FullDisk, HungDisk, NetworkOutage, Pause, PowerLoss, StuckWorkers, WrongVlan};
+    let fault = world.pick([
+        Crash,
+        Freeze,
+        FullDisk,
+        HungDisk,
+        NetworkOutage,
+        Pause,
+        PowerLoss,
+        PowerLoss,
+        StuckWorkers,
+        WrongVlan,
+    ]);
     let (active, status) = world.active().await.context("no node is active")?;
     let victim = world.pick(&world.nodes);
     // A node whose workers are stuck still votes.
@@ -58,6 +68,7 @@ pub async fn lasting_fault(world: &World) -> Result<()> {
 pub async fn flapping(world: &World) -> Result<()> {
     use Fault::{
         BrokenLink, ChangePairMode, GatewayOutage, NetworkOutage, Partition, Pause, PublicOutage, SwitchRestart,
+        WrongVlan,
     };
     let kinds = [
         BrokenLink,
@@ -70,6 +81,7 @@ pub async fn flapping(world: &World) -> Result<()> {
         Pause,
         PublicOutage,
         SwitchRestart,
+        WrongVlan,
     ];
     let faults = (0..world.pick(2..8)).map(async |_| {
         let (fault, node, duration) = (world.pick(kinds), world.pick(&world.nodes), world.millis(300, 5_000));

@@ -233,6 +233,8 @@ impl Kernel {
             Control::PowerOn(host) => self.network.power_on(host),
             Control::Number(host, number) => _ = self.network.lan.numbers.insert(host, number),
             Control::BehindRouter(host) => _ = self.network.lan.routed.insert(host),
+            Control::Impostor(host, true) => _ = self.network.lan.beside_impostor.insert(host),
+            Control::Impostor(host, false) => _ = self.network.lan.beside_impostor.remove(&host),
             Control::Assign(address, host) => self.network.lan.assign(address, host),
             Control::LocalRoute(host, address) => _ = self.network.lan.local_routes.insert((host, address)),
             Control::Crash(host) => self.processes.newest_on(host).map_or(Ok(()), |pid| self.processes.kill(pid))?,

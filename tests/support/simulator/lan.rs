@@ -1,7 +1,7 @@
 //! The public link below TCP: the addresses of each host, rtnetlink, ARP sockets, ARP caches, and a gateway.
 
 use crate::protocol::{Device, GATEWAY, HostId, Namespace, unix_socket};
-use anyhow::{Result, bail};
+use anyhow::{Result, bail, ensure};
 use netlink_packet_core::{DoneMessage, ErrorMessage, NetlinkHeader, NetlinkMessage, NetlinkPayload};
 use netlink_packet_route::RouteNetlinkMessage as Message;
 use netlink_packet_route::address::{AddressAttribute, AddressMessage};
@@ -10,7 +10,7 @@ use netlink_packet_route::route::{RouteAddress, RouteAttribute, RouteType};
 use rustix::event::epoll;
 use rustix::io::Errno;
 use rustix::net::{SendFlags, SocketFlags, SocketType};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::{IpAddr, Ipv4Addr, SocketAddrV4};
 use std::os::fd::OwnedFd;
 use std::time::Duration;
@@ -25,6 +25,10 @@ const ROUTER_CACHE: Duration = Duration::from_hours(4);
 const ARP_REQUEST: u8 = 1;
 const ARP_REPLY: u8 = 2;
 const ARP_FRAME: usize = 42;
+/// The most ARP packets that the manual allows a node in any second.
+const MAX_ARP_PER_SECOND: usize = 12;
+/// Has the address of the gateway, and another hardware address.
+const IMPOSTOR: HostId = 253;
 
 pub struct Lan {
     listener: OwnedFd,
@@ -40,6 +44,9 @@ pub struct Lan {
     /// The hosts whose ARP cache is that of a router.
     pub routed: BTreeSet<HostId>,
     pub local_routes: BTreeSet<(HostId, SocketAddrV4)>,
+    pub beside_impostor: BTreeSet<HostId>,
+    /// The times of each node's ARP packets in the last second, with the replies of its kernel.
+    sent: BTreeMap<HostId, VecDeque<Duration>>,
 }
 
 impl Lan {
@@ -57,6 +64,8 @@ impl Lan {
             caches: BTreeMap::new(),
             routed: BTreeSet::new(),
             local_routes: BTreeSet::new(),
+            beside_impostor: BTreeSet::new(),
+            sent: BTreeMap::new(),
         })
     }
 
@@ -198,6 +207,20 @@ impl Lan {
             let Ok(frame) = <[u8; ARP_FRAME]>::try_from(frame) else { bail!("not an ARP frame") };
             let address = |at: usize| Ipv4Addr::new(frame[at], frame[at + 1], frame[at + 2], frame[at + 3]);
             let (operation, sender, target) = (frame[21], address(28), address(38));
+            let is_foreign_probe = sender.is_unspecified() && hosts.iter().any(|host| self.own(*host, 0) == target);
+            ensure!(
+                !is_foreign_probe,
+                "host {from} has sent an ARP probe for {target}, which is another host's address"
+            );
+            self.count(from, now)?;
+            let reply = |by| {
+                let ethernet = [mac(from, 0), mac(by, 0)].concat();
+                let addresses = [&mac(by, 0)[..], &target.octets(), &mac(from, 0), &sender.octets()].concat();
+                [&ethernet, &frame[12..21], &[ARP_REPLY], &addresses].concat()
+            };
+            if operation == ARP_REQUEST && self.beside_impostor.contains(&from) && target == self.own(GATEWAY, 0) {
+                self.deliver(from, &reply(IMPOSTOR))?;
+            }
             for &to in hosts.iter().filter(|to| **to != from) {
                 if !arrives(from, to) {
                     continue;
@@ -206,13 +229,24 @@ impl Lan {
                 if self.is_floating(sender) {
                     self.caches.insert((to, sender), (from, now));
                 }
-                if operation == ARP_REQUEST && self.has(to, target, now) && arrives(to, from) {
-                    let ethernet = [mac(from, 0), mac(to, 0)].concat();
-                    let addresses = [&mac(to, 0)[..], &target.octets(), &mac(from, 0), &sender.octets()].concat();
-                    self.deliver(from, &[&ethernet, &frame[12..21], &[ARP_REPLY], &addresses].concat())?;
+                if operation == ARP_REQUEST && self.has(to, target, now) {
+                    self.count(to, now)?;
+                    if arrives(to, from) {
+                        self.deliver(from, &reply(to))?;
+                    }
                 }
             }
         }
+        Ok(())
+    }
+
+    /// Fails if a node sends too many ARP packets.
+    fn count(&mut self, host: HostId, now: Duration) -> Result<()> {
+        let sent = self.sent.entry(host).or_default();
+        sent.retain(|at| now - *at < Duration::from_secs(1));
+        sent.push_back(now);
+        let is_node = self.numbers.contains_key(&host);
+        ensure!(!is_node || sent.len() <= MAX_ARP_PER_SECOND, "host {host} has sent ARP packets at {sent:?}");
         Ok(())
     }
 

@@ -109,6 +109,8 @@ pub enum Control {
     Number(HostId, u8),
     /// Puts a host behind a router, whose ARP cache lasts for hours.
     BehindRouter(HostId),
+    /// Whether a host reaches a second machine with the gateway's address, as in a wrong VLAN.
+    Impostor(HostId, bool),
     /// Moves a floating address as a cloud does.
     Assign(Ipv4Addr, Option<HostId>),
     /// Connects a host to its own wildcard listener when it calls this address.
