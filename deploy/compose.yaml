@@ -56,6 +56,8 @@ services:
     command: [haproxy, -db, -f, /usr/local/etc/haproxy/haproxy.cfg]
     environment: {NODE_A: primary-node, NODE_B: secondary-node}
     volumes: ["./haproxy.cfg:/usr/local/etc/haproxy/haproxy.cfg:ro,z"]
+    # Each connection to a node needs a source port. The default range has only 28,232.
+    sysctls: {net.ipv4.ip_unprivileged_port_start: 0, net.ipv4.ip_local_port_range: 9000 65535}
     ports: ["443:443", "8443:8443", "80:80"]
     # A fixed address, because the nodes trust only the load balancer to report client addresses.
     networks:

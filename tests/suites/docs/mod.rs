@@ -5,6 +5,7 @@ mod architecture;
 mod commands;
 mod links;
 mod settings;
+mod sizing;
 
 use std::path::Path;
 
