@@ -14,6 +14,7 @@ mod findings;
 mod follow_settings;
 mod gui;
 mod installed;
+mod join_address;
 mod kubernetes;
 pub mod leftover;
 mod lifecycle;

@@ -1,12 +1,13 @@
 //! Gives a node its data: new, from a cluster that it joins, from a backup, or from data that was set aside.
 
 use super::boot::resume;
+use super::join_address;
 use super::lifecycle::Node;
 use super::own_ports::open_ports;
 use super::ports::own_address;
 use backup::Backup;
 use calls::{Initialize, Progress};
-use config::{ADMIN_PORT, Config, FIRST_NAME, NodeRole, is_label, with_port};
+use config::{Config, FIRST_NAME, NodeRole, is_label, with_port};
 use ha::commands::internal;
 use ha::identity::fresh;
 use ha::identity::join_key;
@@ -90,6 +91,8 @@ pub async fn provision(node: &Node, request: ProvisionRequest, progress: &Progre
             .command("ha generate-keys")
             .then(": eight groups of four characters")
     })?;
+    let at = join_address::parse(&request.join, &config)?;
+    join_address::need_other_node(&at, &config).await?;
     let ports = open_ports(node, &planned)?;
     let joiner = Joiner {
         name,
@@ -98,7 +101,6 @@ pub async fn provision(node: &Node, request: ProvisionRequest, progress: &Progre
         witness: request.witness,
         version: env!("CARGO_PKG_VERSION").into(),
     };
-    let at = config::host(&request.join).map_or(request.join, |host| with_port(host, ADMIN_PORT));
     progress.step(format!("Joining the cluster at {at}..."));
     let key = join_key::prepare(node.data_dir()).map_err(internal)?;
     let (identity, peer) = join::join_with(&key, &at, &code, joiner).await.map_err(not_let_in)?;
