@@ -10,7 +10,7 @@ use super::proto as pb;
 use super::proto::raft_client::RaftClient;
 use super::proto::raft_streams_client::RaftStreamsClient;
 use super::server::checked_data;
-use super::transport::{Certified, Dialer};
+use super::transport::{Certified, Dialer, HANDSHAKE_TIMEOUT};
 use super::wire;
 use bytes::BytesMut;
 use futures::{Stream, StreamExt};
@@ -35,6 +35,9 @@ use tonic::{IntoStreamingRequest, Request, Status, Streaming};
 /// lost power does not close it. Reports come more often, so a healthy connection needs no check.
 const PROBE_EVERY: Duration = Duration::from_millis(600);
 const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
+/// The timeouts of [`Lane::Snapshot`], for round trips of up to 1.5 s. The handshakes take three round trips.
+const PATIENT_PROBE_TIMEOUT: Duration = Duration::from_secs(2);
+const PATIENT_HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
 /// The HTTP/2 windows. They are large enough for a full pipeline of appends without waiting.
 const WINDOW_BYTES: u32 = 8 << 20;
 
@@ -81,16 +84,21 @@ impl GrpcConnect {
         }
         let expected = Certified { node: id, cluster: self.identity.cluster.to_string() };
         let (tls, address) = (self.tls.clone(), newest);
-        let failures = self.failures.clone();
-        let dialer = Dialer { tls, local: self.local, expected, address, dialled: Arc::default(), failures };
+        let (timeout, probe_timeout) = match lane {
+            Lane::Main => (HANDSHAKE_TIMEOUT, PROBE_TIMEOUT),
+            Lane::Snapshot => (PATIENT_HANDSHAKE_TIMEOUT, PATIENT_PROBE_TIMEOUT),
+        };
+        // The other lane is seldom used, so its last failure would outlive the cause.
+        let failures = if lane == Lane::Main { self.failures.clone() } else { Arc::default() };
+        let dialer = Dialer { tls, local: self.local, expected, timeout, address, dialled: Arc::default(), failures };
         let _runtime = self.runtime.enter();
         // The dialer knows the real address. HTTP/2 only needs a name here.
         let channel = Endpoint::from_static("http://licraft.node")
             .initial_stream_window_size(WINDOW_BYTES)
             .initial_connection_window_size(WINDOW_BYTES)
             .http2_keep_alive_interval(PROBE_EVERY)
-            .keep_alive_timeout(PROBE_TIMEOUT)
-            .keep_alive_while_idle(true)
+            .keep_alive_timeout(probe_timeout)
+            .keep_alive_while_idle(lane == Lane::Main)
             .connect_with_connector_lazy(dialer);
         channels.insert((id, lane), channel.clone());
         channel

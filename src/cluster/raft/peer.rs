@@ -156,6 +156,7 @@ pub trait Peer: Send + Sync + 'static {
 }
 
 /// The purpose of a connection. Snapshots have their own connection, so that heartbeats never wait for them.
+/// That connection has longer timeouts, so it also carries the reports of a node that is too far away.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Lane {
     Main,

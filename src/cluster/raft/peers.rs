@@ -18,12 +18,17 @@ use std::sync::Arc;
 use std::time::Duration;
 use store::{LogId, NodeInfo};
 use tokio::sync::watch;
+use tokio::task::JoinSet;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 /// How often each peer is asked. The reports are for data that changes slowly. The status measures
 /// short times with heartbeats.
 const ASK_EVERY: Duration = Duration::from_millis(500);
+/// How long a round waits for a report.
+pub(super) const REPORT_TIMEOUT: Duration = ASK_EVERY;
+/// The same for a peer that may be far away. The first request must also connect.
+const DISTANT_TIMEOUT: Duration = Duration::from_secs(7);
 /// An older report does not describe the present state. Two reports may be lost.
 pub const REPORT_FRESH: Duration = Duration::from_millis(1_500);
 /// After this time without an answer, the clock of a peer no longer counts.
@@ -78,6 +83,20 @@ pub(super) async fn ask(peer: &dyn Peer, clock: &Clock) -> Result<TimedReport, P
     let ours = clock().0.saturating_sub(u64::try_from(round_trip.as_millis()).unwrap_or(0) / 2);
     let clock_offset_ms = i64::try_from(i128::from(report.wall.0) - i128::from(ours)).unwrap_or(i64::MAX);
     Ok(TimedReport { report, clock_offset_ms, round_trip })
+}
+
+/// Whether a node that is too far away for heartbeats still counts as running. In a pair it must count as lost, because
+/// the active node has no lease until it continues alone.
+pub(super) const fn hears_distant(peer_count: usize) -> bool {
+    peer_count > 1
+}
+
+/// The means to ask one peer.
+struct Handle {
+    info: NodeInfo,
+    peer: Arc<dyn Peer>,
+    /// At most one [`Peers::ask_distant`], which ends with this handle.
+    distant: JoinSet<()>,
 }
 
 /// The wall clock of a peer.
@@ -230,15 +249,20 @@ impl Peers {
         own: impl Fn() -> (u64, Option<LogId>) + Send + 'static,
         stop: CancellationToken,
     ) {
-        let mut handles: BTreeMap<u64, (NodeInfo, Arc<dyn Peer>)> = BTreeMap::new();
+        let mut handles: BTreeMap<u64, Handle> = BTreeMap::new();
         while !stop.is_cancelled() {
             let named = members();
-            handles.retain(|id, (info, _)| named.get(id) == Some(&*info));
+            handles.retain(|id, handle| named.get(id) == Some(&handle.info));
             self.views.write().retain(|id, _| named.contains_key(id));
             for (id, info) in named {
-                handles.entry(id).or_insert_with(|| (info.clone(), connect.peer(id, &info, Lane::Main)));
+                handles.entry(id).or_insert_with(|| {
+                    let peer = connect.peer(id, &info, Lane::Main);
+                    Handle { info, peer, distant: JoinSet::new() }
+                });
             }
-            let questions = handles.iter().map(|(id, (info, peer))| self.ask_one(*id, info, peer, &clock, &*connect));
+            let peer_count = handles.len();
+            let questions =
+                handles.iter_mut().map(|(id, handle)| self.ask_in_round(*id, handle, peer_count, &clock, &*connect));
             // Each announcement wakes all tasks, so a quick round makes only one.
             let meanwhile = async {
                 loop {
@@ -267,11 +291,81 @@ impl Peers {
         }
     }
 
-    async fn ask_one(&self, id: u64, info: &NodeInfo, peer: &Arc<dyn Peer>, clock: &Clock, connect: &dyn Connect) {
+    /// Asks one peer. If it may only be too far away for a round, also asks it outside the rounds.
+    async fn ask_in_round(
+        self: &Arc<Self>,
+        id: u64,
+        handle: &mut Handle,
+        peer_count: usize,
+        clock: &Clock,
+        connect: &dyn Connect,
+    ) {
         let asked = Instant::now().into_std();
-        let answer = tokio::time::timeout(ASK_EVERY, ask(&**peer, clock)).await.unwrap_or(Err(PeerError::Timeout));
-        let failure = |error| connect.dial_failure(id).unwrap_or_else(|| Failure::of_call(error));
-        self.note_failure(id, answer.as_ref().err().map(failure));
+        let response = tokio::time::timeout(REPORT_TIMEOUT, ask(&*handle.peer, clock)).await;
+        let response = response.unwrap_or(Err(PeerError::Timeout));
+        let failure =
+            response.as_ref().err().map(|error| connect.dial_failure(id).unwrap_or_else(|| Failure::of_call(error)));
+        if let Some(Err(error)) = handle.distant.try_join_next() {
+            tracing::error!(node = handle.info.name, %error, "the requests to a distant node have failed");
+        }
+        // A long round trip also breaks the connection, when its check times out.
+        let may_be_distant =
+            hears_distant(peer_count) && matches!(failure, Some(Failure::TimedOut | Failure::Broken(_)));
+        if !may_be_distant {
+            // Dropping the set ends its task.
+            handle.distant = JoinSet::new();
+        } else if handle.distant.is_empty() {
+            let peer = connect.peer(id, &handle.info, Lane::Snapshot);
+            handle.distant.spawn(self.clone().ask_distant(id, handle.info.clone(), peer, clock.clone()));
+        } else if self.reports_from_afar(id) {
+            return;
+        }
+        self.note_failure(id, failure);
+        self.note_response(id, &handle.info, asked, response);
+    }
+
+    /// Asks a peer without a pause, for as long as it responds, but too slowly for a round. Each round would otherwise
+    /// wait for it, until the reports of the other peers are too old.
+    async fn ask_distant(self: Arc<Self>, id: u64, info: NodeInfo, peer: Arc<dyn Peer>, clock: Clock) {
+        let mut is_first = true;
+        loop {
+            let asked = Instant::now().into_std();
+            let response = tokio::time::timeout(DISTANT_TIMEOUT, ask(&*peer, &clock)).await;
+            let timed = match response.unwrap_or(Err(PeerError::Timeout)) {
+                Ok(timed) => timed,
+                Err(error) => {
+                    return tracing::debug!(node = info.name, %error, "no report with a longer timeout either");
+                }
+            };
+            // The first response has waited for the connection, or for the end of a stall.
+            if std::mem::take(&mut is_first) {
+                continue;
+            }
+            if !(REPORT_TIMEOUT..REPORT_FRESH).contains(&timed.round_trip) {
+                return;
+            }
+            self.note_failure(id, None);
+            self.note_response(id, &info, asked, Ok(timed));
+        }
+    }
+
+    /// Whether [`Self::ask_distant`] gets the reports of this peer.
+    fn reports_from_afar(&self, id: u64) -> bool {
+        self.views.read().get(&id).is_some_and(|view| view.fresh().is_some() && view.round_trip >= REPORT_TIMEOUT)
+    }
+
+    /// Whether the last report took too long for a vote.
+    pub(super) fn is_distant(&self, view: &PeerView) -> bool {
+        view.round_trip > self.timing.longest_round_trip()
+    }
+
+    fn note_response(
+        &self,
+        id: u64,
+        info: &NodeInfo,
+        asked: std::time::Instant,
+        response: Result<TimedReport, PeerError>,
+    ) {
         let mut views = self.views.write();
         let view = views.entry(id).or_insert_with(|| PeerView {
             info: info.clone(),
@@ -284,7 +378,7 @@ impl Peers {
             branch: None,
         });
         view.info.clone_from(info);
-        match answer {
+        match response {
             Ok(TimedReport { report, clock_offset_ms, round_trip }) => {
                 if view.fresh().is_none() {
                     view.since = std::time::SystemTime::now();

@@ -2,7 +2,7 @@
 
 use super::core::Metrics;
 use super::peer::Leaving;
-use super::peers::{PeerView, Peers};
+use super::peers::{PeerView, Peers, hears_distant};
 use super::probing::Probing;
 use super::role::RoleState;
 use machine::Resources;
@@ -38,7 +38,8 @@ pub struct PeerStatus {
     pub voter: bool,
     /// The last entry that it has acknowledged to this leader. `None` if this node does not lead.
     pub matched: Option<LogPosition>,
-    /// The time since its last acknowledgement to this leader, or otherwise since its last report.
+    /// The time since its last acknowledgement to this leader, or otherwise since its last report. For a distant node,
+    /// the shorter of the two.
     pub last_contact: Option<Duration>,
     /// Since when it has answered every request.
     pub connected_since: Option<SystemTime>,
@@ -103,23 +104,29 @@ pub(super) fn peer_statuses(metrics: &Metrics, peers: &Peers, me: u64) -> Vec<Pe
     let views = peers.views();
     let voters: Vec<u64> = metrics.membership_config.voter_ids().collect();
     let others = metrics.membership_config.nodes().filter(|(id, _)| **id != me);
-    others
-        .map(|(id, info)| peer_status(metrics, views.get(id), *id, info, voters.contains(id), peers.late(*id)))
-        .collect()
+    others.map(|(id, info)| peer_status(metrics, peers, views.get(id), *id, info, voters.contains(id))).collect()
 }
 
 fn peer_status(
     metrics: &Metrics,
+    peers: &Peers,
     view: Option<&PeerView>,
     node_id: u64,
     info: &NodeInfo,
     voter: bool,
-    late: Option<Duration>,
 ) -> PeerStatus {
     let report = view.and_then(|v| v.report.as_ref());
     let matched = metrics.replication.as_ref().and_then(|r| r.get(&node_id).copied().flatten());
     let acked = metrics.heartbeat.as_ref().and_then(|h| h.get(&node_id).copied().flatten());
-    let last_contact = acked.map(|at| at.elapsed()).or_else(|| report.map(|(_, at)| at.elapsed()));
+    let since_ack = acked.map(|at| at.elapsed());
+    let since_report = report.map(|(_, at)| at.elapsed());
+    let peer_count = metrics.membership_config.nodes().count().saturating_sub(1);
+    // The heartbeats to a distant node time out, so in an idle cluster only its reports show that it runs.
+    let last_contact = if hears_distant(peer_count) && view.is_some_and(|view| peers.is_distant(view)) {
+        since_ack.into_iter().chain(since_report).min()
+    } else {
+        since_ack.or(since_report)
+    };
     let behind = matched.and_then(|m| Some(metrics.last_log_index?.saturating_sub(m.index)));
     let half_trip = view.filter(|v| v.report.is_some()).map(|v| v.round_trip / 2);
     // If no entry is missing, the lag is the time on the network. Otherwise it is at least the
@@ -153,7 +160,7 @@ fn peer_status(
         resources: report.and_then(|(r, _)| r.resources),
         trouble: view.and_then(|v| v.trouble.clone()).or_else(|| own_trouble.clone()),
         own_trouble,
-        late,
+        late: peers.late(node_id),
         leader: report.and_then(|(r, _)| r.leader),
         probing: view.and_then(PeerView::fresh).and_then(|r| r.probing.clone()),
         digests: report.map(|(r, _)| r.digests.clone()).unwrap_or_default(),

@@ -5,6 +5,7 @@
 //! only for acknowledgements within such a promise. The nodes can therefore change in any order, or not at all.
 
 use super::config::Timings;
+use super::peers::REPORT_TIMEOUT;
 use parking_lot::RwLock;
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -43,6 +44,12 @@ impl Timing {
     /// `limit` plus what the lease has gained, for other timeouts that could move the service.
     pub fn extended(&self, limit: Duration) -> Duration {
         limit + (self.lease() - self.base.lease())
+    }
+
+    /// The longest round trip with which a node votes in time. A vote must arrive within half a lease, and needs a disk
+    /// sync too. The timeouts of reports and connections do not grow with the lease.
+    pub fn longest_round_trip(&self) -> Duration {
+        (self.lease() * 2 / 5).min(REPORT_TIMEOUT)
     }
 
     /// The factor in the reports of this node.

@@ -194,6 +194,8 @@ pub(super) struct Dialer {
     /// The own cluster address. The virtual address may also be on this host, and must not be the source.
     pub local: Option<IpAddr>,
     pub expected: Certified,
+    /// For all handshakes of one attempt.
+    pub timeout: Duration,
     /// `host:port`. It may change.
     pub address: Arc<Mutex<String>>,
     /// The time of the last attempt.
@@ -219,7 +221,7 @@ impl tower::Service<Uri> for Dialer {
             if let Some(until) = pause {
                 tokio::time::sleep_until(until.into()).await;
             }
-            let dialled = tokio::time::timeout(HANDSHAKE_TIMEOUT, dialer.dial()).await;
+            let dialled = tokio::time::timeout(dialer.timeout, dialer.dial()).await;
             let dialled = dialled.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()));
             *dialer.dialled.lock() = Some(Instant::now());
             dialer.note(dialled.as_ref().err());

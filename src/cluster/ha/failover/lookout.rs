@@ -85,8 +85,7 @@ fn keep_watch(local: &LocalMember, signals: &Signals) {
         own_report.workers_are_stuck.store(without_workers >= replica.timing().extended(STUCK), Ordering::Relaxed);
 
         let views = replica.peer_views();
-        // A vote must arrive within half a lease, and needs a disk sync too.
-        let distant = round_trips.longer_than(replica.timing().lease() * 2 / 5, &views);
+        let distant = round_trips.longer_than(replica.timing().longest_round_trip(), &views);
         own_report.publish(replica, |report| report.distant = distant);
 
         let mut next = woken + IDLE;

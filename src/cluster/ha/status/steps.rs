@@ -105,7 +105,7 @@ pub(super) fn for_problem(
         ),
         Problem::Distant(_) => Step::new(
             [advice(Remedy::CheckNetwork)],
-            format!("Choose a slower `failover-timing`, or move {name} closer to the other nodes."),
+            format!("Move {name} closer to the other nodes. Up to 400 ms, a slower `failover-timing` also helps."),
         ),
         Problem::IdleWitness => {
             let active = judged.active_member().map_or(name, |active| &active.name);
