@@ -11,5 +11,6 @@ mod last_service;
 pub mod lookout;
 mod pair;
 mod probation;
+mod signs;
 pub mod switchover;
 pub mod takeover;

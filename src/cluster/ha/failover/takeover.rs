@@ -1,6 +1,7 @@
 //! Records each time that this node becomes active: why, and how long no node has served.
 
 use super::last_service::LastService;
+use super::signs::{Evidence, Signs};
 use crate::epoch::AUTOMATIC;
 use crate::member::LocalMember;
 use crate::observation::facts::{active_node, look, whole_ms};
@@ -67,14 +68,18 @@ async fn follow_roles(
     let mut lost = None;
     // The node that was active last.
     let mut before = None;
+    let mut signs = Signs::default();
     loop {
         let role = roles.borrow_and_update().clone();
         let term = role.term;
         let active = role.role == Role::Active;
         let sign = match (was_active, active) {
             (true, true) => Some(Instant::now()),
-            (true, false) => Some(last_grant(replica)),
-            (false, _) => before.and_then(|node| replica.inbound().heard(node)),
+            (true, false) => {
+                signs.stop_serving(&Evidence::of(replica, None));
+                Some(last_grant(replica))
+            }
+            (false, _) => signs.last(&Evidence::of(replica, before)),
         };
         match was_active == active {
             true => last_service.observe(&look(replica), sign),
@@ -118,7 +123,7 @@ fn last_grant(replica: &Replica) -> Instant {
     Instant::now() - age.unwrap_or_default()
 }
 
-/// How long no node has served before `term`. `heard` is this node's last contact with the former active node, and
+/// How long no node has served before `term`. `heard` is the last sign that the former active node served, and
 /// `started` the time of the last change when this replica started.
 fn gap_ms(
     replica: &Replica,
