@@ -4,9 +4,15 @@ use super::super::Context;
 use super::super::error::CliError;
 use super::super::terminal::Yes;
 use crate::cli::console::errln;
+use net::{AdminError, Kind};
 use proto::admin::cluster_client::ClusterClient;
-use proto::admin::{ClusterState, NodeRole, RemoveRequest, StatusRequest, TeardownRequest};
+use proto::admin::{ClusterState, ClusterStatus, NodeRole, RemoveRequest, StatusRequest, TeardownRequest};
 use std::process::ExitCode;
+use std::time::{Duration, Instant};
+
+/// How long a teardown waits for a change of roles. A failover with the slowest timing takes less.
+const ROLE_CHANGE: Duration = Duration::from_secs(10);
+const LOOK_EVERY: Duration = Duration::from_millis(100);
 
 /// Remove a node from the cluster permanently. It is retired, and a new node can use its name.
 #[derive(clap::Args, Debug)]
@@ -41,8 +47,7 @@ pub async fn remove(args: RemoveArgs, context: &Context) -> Result<ExitCode, Cli
 }
 
 pub async fn teardown(args: TeardownArgs, context: &Context) -> Result<ExitCode, CliError> {
-    let client = context.client().await?;
-    let status = client.direct(StatusRequest {}, |c, r| async move { ClusterClient::new(c).status(r).await }).await?;
+    let status = settled_status(context).await?;
     // Ask for no confirmation if the node has nothing to tear down.
     match status.cluster() {
         ClusterState::Standalone => {
@@ -60,27 +65,9 @@ pub async fn teardown(args: TeardownArgs, context: &Context) -> Result<ExitCode,
         }
         ClusterState::Normal | ClusterState::Degraded | ClusterState::NoQuorum | ClusterState::Unspecified => {}
     }
-    let others = status.nodes.iter().filter(|n| n.name != status.this_node);
-    let others: Vec<&str> = others.map(|n| n.name.as_str()).collect();
-    let others = others.join(" and ");
-    let active = status.nodes.iter().find(|n| n.role() == NodeRole::Active);
-    let (without, keeps) = match status.vip_addresses.is_empty() {
-        true if status.names.is_empty() => ("", ""),
-        true => (" with the same name", ""),
-        false => (" without the virtual IP", " and keeps the virtual IP"),
-    };
-    let truth = match active {
-        Some(active) if active.name == status.this_node => format!(
-            "{others} will be retired: read-only and without the cluster keys, until provisioned again. This node \
-             becomes a stand-alone server{without}."
-        ),
-        Some(active) => format!(
-            "This node will be retired: read-only and without the cluster keys, until provisioned again. {} stays \
-             active{keeps}.",
-            active.name
-        ),
-        None => "No node is active now, so the cluster cannot be changed.".to_owned(),
-    };
+    // What a teardown does depends on which node is active, so nobody can confirm it without one.
+    let active = status.nodes.iter().find(|n| n.role() == NodeRole::Active).ok_or_else(|| no_active_node(&status))?;
+    let truth = consequence(&status, &active.name);
     errln!(
         "WARNING: You are about to destroy the HA cluster configuration and convert this service node into stand-alone \
          mode without a cluster.\n{truth}"
@@ -88,7 +75,7 @@ pub async fn teardown(args: TeardownArgs, context: &Context) -> Result<ExitCode,
     args.yes.insist("Destroy HA cluster and convert to stand-alone? Enter 'yes' to continue: ")?;
     let request = TeardownRequest {};
     context.operate("tearing down", request, |c, r| async move { ClusterClient::new(c).teardown(r).await }).await?;
-    if active.is_some_and(|active| active.name == status.this_node) {
+    if active.name == status.this_node {
         context.say(match status.names.is_empty() {
             false => "The server keeps its names. Check that the load balancer or DNS routes them to this node.",
             true => {
@@ -105,4 +92,46 @@ pub async fn teardown(args: TeardownArgs, context: &Context) -> Result<ExitCode,
         context.done(&format!("{} has left the cluster and is retired.", status.this_node), &());
     }
     Ok(ExitCode::SUCCESS)
+}
+
+/// The status after any change of roles. Just after a switchover, the new active node's report has not arrived yet.
+async fn settled_status(context: &Context) -> Result<ClusterStatus, CliError> {
+    let client = context.client().await?;
+    let deadline = Instant::now() + ROLE_CHANGE;
+    loop {
+        let status =
+            client.direct(StatusRequest {}, |c, r| async move { ClusterClient::new(c).status(r).await }).await?;
+        if status.changing_since_ms == 0 || Instant::now() >= deadline {
+            return Ok(status);
+        }
+        tokio::time::sleep(LOOK_EVERY).await;
+    }
+}
+
+fn no_active_node(status: &ClusterStatus) -> AdminError {
+    let kind = if status.cluster() == ClusterState::NoQuorum { Kind::NoQuorum } else { Kind::NoActiveNode };
+    AdminError::new(kind, "no node is active now, so the cluster cannot be changed")
+        .because(&status.verdict)
+        .hint("start the other nodes first; if they are lost, ")
+        .run("ha promote")
+        .then(" and then ")
+        .command("ha teardown")
+}
+
+/// What a teardown on this node does while the node `active` is active.
+fn consequence(status: &ClusterStatus, active: &str) -> String {
+    const RETIRED: &str = "will be retired: read-only and without the cluster keys, until provisioned again.";
+    let (without, keeps) = match status.vip_addresses.is_empty() {
+        true if status.names.is_empty() => ("", ""),
+        true => (" with the same name", ""),
+        false => (" without the virtual IP", " and keeps the virtual IP"),
+    };
+    if active != status.this_node {
+        return format!("This node {RETIRED} {active} stays active{keeps}.");
+    }
+    let others: Vec<&str> = status.nodes.iter().map(|n| n.name.as_str()).filter(|name| *name != active).collect();
+    if others.is_empty() {
+        return format!("This is the last node of the cluster. It becomes a stand-alone server{without}.");
+    }
+    format!("{} {RETIRED} This node becomes a stand-alone server{without}.", others.join(" and "))
 }
