@@ -30,7 +30,7 @@ pub async fn promote(
         }
         return Ok(stakes);
     }
-    promote::until_settled(&*node.need_member()?).await;
+    promote::until_settled(&*node.need_member()?, request.only_look).await;
     if request.only_look {
         return promote::stakes(&*node.need_member()?);
     }

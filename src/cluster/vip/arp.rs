@@ -1,7 +1,7 @@
 //! Sends and reads ARP packets (RFC 826) on one Ethernet interface: announcements (RFC 5227), and
 //! the packets of other hosts.
 
-use super::budget;
+use super::budget::{self, Urgency};
 use super::segment::{CLAIM, Frame};
 use socket2::{Domain, Protocol, SockAddr, SockAddrStorage, Socket, Type};
 use std::io::{self, Read};
@@ -38,32 +38,39 @@ impl ArpSocket {
 
     /// Announces to all hosts on the link that `address` is here, with a request.
     pub fn announce(&self, address: Ipv4Addr) -> io::Result<()> {
-        self.send(REQUEST, address, BROADCAST, address)
+        self.send(Urgency::Urgent, REQUEST, address, BROADCAST, address)
     }
 
     /// The same with a reply, because some hosts and switches learn only from those.
     pub fn announce_by_reply(&self, address: Ipv4Addr) -> io::Result<()> {
-        self.send(REPLY, address, BROADCAST, address)
+        self.send(Urgency::Routine, REPLY, address, BROADCAST, address)
     }
 
     /// Asks the host with `address` for a reply, as the kernel would from its address `own`.
-    pub fn ask(&self, own: Ipv4Addr, address: Ipv4Addr) -> io::Result<()> {
-        self.send(REQUEST, own, [0; 6], address)
+    pub fn ask(&self, own: Ipv4Addr, address: Ipv4Addr, urgency: Urgency) -> io::Result<()> {
+        self.send(urgency, REQUEST, own, [0; 6], address)
     }
 
     /// Asks which other host has the virtual IP `address`, without changing any cache. Use it for no other address: a
     /// probe says that its sender is about to take the address (RFC 5227, 2.1.1), and its owner may give it up.
     pub fn probe(&self, address: Ipv4Addr) -> io::Result<()> {
-        self.send(REQUEST, Ipv4Addr::UNSPECIFIED, [0; 6], address)
+        self.send(Urgency::Routine, REQUEST, Ipv4Addr::UNSPECIFIED, [0; 6], address)
     }
 
     /// A probe with [`CLAIM`] as its target hardware address, which receivers of a request ignore.
     pub fn claim(&self, address: Ipv4Addr) -> io::Result<()> {
-        self.send(REQUEST, Ipv4Addr::UNSPECIFIED, CLAIM, address)
+        self.send(Urgency::Urgent, REQUEST, Ipv4Addr::UNSPECIFIED, CLAIM, address)
     }
 
-    fn send(&self, operation: u16, sender: Ipv4Addr, target_mac: Mac, target: Ipv4Addr) -> io::Result<()> {
-        budget::take()?;
+    fn send(
+        &self,
+        urgency: Urgency,
+        operation: u16,
+        sender: Ipv4Addr,
+        target_mac: Mac,
+        target: Ipv4Addr,
+    ) -> io::Result<()> {
+        budget::take(urgency)?;
         self.socket.send(&frame(operation, self.mac, sender, target_mac, target)).map(drop)
     }
 

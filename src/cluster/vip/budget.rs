@@ -8,20 +8,33 @@ use std::time::{Duration, Instant};
 
 /// The most packets in any second. The kernel adds up to three while it looks for a lost node and for the virtual IP.
 pub const MAX_ARP_PER_SECOND: usize = 9;
+/// The same for packets that can wait. This leaves room for the kernel's replies to a peer that watches this host.
+const MAX_ROUTINE_PER_SECOND: usize = 6;
 const WINDOW: Duration = Duration::from_secs(1);
 
 /// All sockets share it, because they share the port.
 static BUDGET: Mutex<Budget> = Mutex::new(Budget(VecDeque::new()));
 
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Urgency {
+    /// A failover waits for it.
+    Urgent,
+    Routine,
+}
+
 /// The times of the packets of the last second.
 struct Budget(VecDeque<Instant>);
 
 impl Budget {
-    fn take(&mut self, now: Instant) -> bool {
+    fn take(&mut self, now: Instant, urgency: Urgency) -> bool {
         while self.0.front().is_some_and(|sent| now - *sent > WINDOW) {
             self.0.pop_front();
         }
-        let has_room = self.0.len() < MAX_ARP_PER_SECOND;
+        let limit = match urgency {
+            Urgency::Urgent => MAX_ARP_PER_SECOND,
+            Urgency::Routine => MAX_ROUTINE_PER_SECOND,
+        };
+        let has_room = self.0.len() < limit;
         if has_room {
             self.0.push_back(now);
         }
@@ -33,8 +46,8 @@ impl Budget {
 ///
 /// # Errors
 /// [`io::ErrorKind::WouldBlock`] if the packet must wait.
-pub(super) fn take() -> io::Result<()> {
-    if BUDGET.lock().take(Instant::now()) {
+pub(super) fn take(urgency: Urgency) -> io::Result<()> {
+    if BUDGET.lock().take(Instant::now(), urgency) {
         return Ok(());
     }
     Err(io::Error::new(io::ErrorKind::WouldBlock, "the limit for ARP packets is reached"))
@@ -56,8 +69,15 @@ mod tests {
     fn no_second_has_more_than_the_limit_and_none_is_wasted() {
         let (start, mut budget) = (Instant::now(), Budget(VecDeque::new()));
         let attempts = (0..1_000).map(|step| start + Duration::from_millis(7) * step);
-        let sent: Vec<Instant> = attempts.filter(|now| budget.take(*now)).collect();
+        let sent: Vec<Instant> = attempts.filter(|now| budget.take(*now, Urgency::Urgent)).collect();
         assert!(sent.windows(MAX_ARP_PER_SECOND + 1).all(|run| run[MAX_ARP_PER_SECOND] - run[0] > WINDOW));
         assert_eq!(sent.len(), 7 * MAX_ARP_PER_SECOND);
+    }
+
+    #[test]
+    fn routine_packets_leave_room_for_a_failover() {
+        let (now, mut budget) = (Instant::now(), Budget(VecDeque::new()));
+        let mut sent = |urgency| (0..20).filter(|_| budget.take(now, urgency)).count();
+        assert_eq!([sent(Urgency::Routine), sent(Urgency::Urgent)], [6, 3]);
     }
 }

@@ -1,7 +1,7 @@
 //! The public link at layer 2, where no IP firewall interferes: ARP for IPv4, and neighbour discovery for IPv6.
 
 use super::arp::{self, ArpSocket, Mac};
-use super::budget::was_sent;
+use super::budget::{Urgency, was_sent};
 use super::duplicate::DuplicateSocket;
 use super::interface;
 use super::neighbour::NeighbourSocket;
@@ -102,8 +102,20 @@ impl Segment {
     /// # Errors
     /// When nothing could be sent.
     pub fn ask(&self, address: IpAddr) -> io::Result<()> {
+        self.request(address, Urgency::Routine)
+    }
+
+    /// As [`Self::ask`], for a request that decides about a failover.
+    ///
+    /// # Errors
+    /// When nothing could be sent.
+    pub fn ask_urgently(&self, address: IpAddr) -> io::Result<()> {
+        self.request(address, Urgency::Urgent)
+    }
+
+    fn request(&self, address: IpAddr, urgency: Urgency) -> io::Result<()> {
         match address {
-            IpAddr::V4(address) => self.arp.ask(self.source(address)?, address),
+            IpAddr::V4(address) => self.arp.ask(self.source(address)?, address, urgency),
             IpAddr::V6(address) => self.ipv6()?.0.solicit(address),
         }
     }

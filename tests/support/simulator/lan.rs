@@ -45,8 +45,8 @@ pub struct Lan {
     pub routed: BTreeSet<HostId>,
     pub local_routes: BTreeSet<(HostId, SocketAddrV4)>,
     pub beside_impostor: BTreeSet<HostId>,
-    /// The times of each node's ARP packets in the last second, with the replies of its kernel.
-    sent: BTreeMap<HostId, VecDeque<Duration>>,
+    /// Each node's ARP packets in the last second, with the replies of its kernel.
+    sent: BTreeMap<HostId, VecDeque<(Duration, String)>>,
 }
 
 impl Lan {
@@ -121,6 +121,8 @@ impl Lan {
             holders.retain(|holder, until| *holder != host || *until == Duration::MAX);
         }
         self.caches.retain(|(owner, _), _| *owner != host);
+        // A real boot takes longer than the second in which they count.
+        self.sent.remove(&host);
     }
 
     /// The messages that a device's process has written. Forgets the device if it is closed.
@@ -212,7 +214,7 @@ impl Lan {
                 !is_foreign_probe,
                 "host {from} has sent an ARP probe for {target}, which is another host's address"
             );
-            self.count(from, now)?;
+            self.count(from, now, format!("{sender} about {target}"))?;
             let reply = |by| {
                 let ethernet = [mac(from, 0), mac(by, 0)].concat();
                 let addresses = [&mac(by, 0)[..], &target.octets(), &mac(from, 0), &sender.octets()].concat();
@@ -230,7 +232,7 @@ impl Lan {
                     self.caches.insert((to, sender), (from, now));
                 }
                 if operation == ARP_REQUEST && self.has(to, target, now) {
-                    self.count(to, now)?;
+                    self.count(to, now, format!("reply to {sender}"))?;
                     if arrives(to, from) {
                         self.deliver(from, &reply(to))?;
                     }
@@ -241,12 +243,12 @@ impl Lan {
     }
 
     /// Fails if a node sends too many ARP packets.
-    fn count(&mut self, host: HostId, now: Duration) -> Result<()> {
+    fn count(&mut self, host: HostId, now: Duration, packet: String) -> Result<()> {
         let sent = self.sent.entry(host).or_default();
-        sent.retain(|at| now - *at < Duration::from_secs(1));
-        sent.push_back(now);
+        sent.retain(|(at, _)| now - *at < Duration::from_secs(1));
+        sent.push_back((now, packet));
         let is_node = self.numbers.contains_key(&host);
-        ensure!(!is_node || sent.len() <= MAX_ARP_PER_SECOND, "host {host} has sent ARP packets at {sent:?}");
+        ensure!(!is_node || sent.len() <= MAX_ARP_PER_SECOND, "host {host} has sent too many ARP packets: {sent:?}");
         Ok(())
     }
 

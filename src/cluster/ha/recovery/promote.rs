@@ -33,8 +33,9 @@ fn when_alone(local: &LocalMember, facts: &Facts) -> Option<Stakes> {
         .then(|| Stakes { others: vec![peer.name.clone()], lacks: None })
 }
 
-/// Waits until [`stakes`] can tell whether another node has continued alone, or holds the address.
-pub async fn until_settled(local: &LocalMember) {
+/// Waits until [`stakes`] can tell whether another node has continued alone, or holds the address. A search for a
+/// free address takes a moment, so a caller that only looks relies on the last one.
+pub async fn until_settled(local: &LocalMember, only_looks: bool) {
     // A node that has just failed or lost its quorum may still hold the address until then.
     let lease_left = local.replica.lease_left();
     let released = Instant::now() + if lease_left.is_zero() { Duration::ZERO } else { lease_left + LINGER };
@@ -44,7 +45,7 @@ pub async fn until_settled(local: &LocalMember) {
     };
     let timing = local.replica.timing();
     local.wait_for(timing.lease() + timing.extended(SETTLE), is_settled).await;
-    if local.identity.file.witness {
+    if local.identity.file.witness || only_looks && local.own_report.get().holder.is_none() {
         return;
     }
     while local.holder_search().refresh().await.is_some() && Instant::now() < released {
@@ -102,7 +103,7 @@ pub fn stakes(local: &LocalMember) -> Result<PromotionStakes, AdminError> {
         return Err(AdminError::new(Kind::State, "this node has not copied the data of the active node yet")
             .because(format!("it has set its own data aside as {name}"))
             .hint("start the other node; if it is lost, ")
-            .run(&format!("ha set-aside restore {name}"))
+            .run(format!("ha set-aside restore {name}"))
             .then(", and then promote this node"));
     }
     let Stakes { others, lacks } = when_alone(local, &facts).map_or_else(|| facts.stakes(), Ok)?;

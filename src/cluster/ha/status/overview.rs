@@ -35,6 +35,8 @@ pub fn of_member(member: &LocalMember, resources: Resources) -> Facts {
     let absent = crate::observation::peer_errors::of(replica, &judged);
     let name_checks = name_checks(member, &judged, state.settings().names());
     let twin = member.twins.current().map(|twin| twin.given(judged.active.is_some()));
+    let own = replica.options();
+    let has_moved = replica.membership().members().get(&own.node_id).is_some_and(|known| *known != own.info);
     judged.active.take_if(|_| member.twins.yields());
     Facts {
         absent,
@@ -46,7 +48,7 @@ pub fn of_member(member: &LocalMember, resources: Resources) -> Facts {
         leader: role.leader,
         changing_since,
         overdue: changing_since.is_some_and(|since| since.plus(ELECTION) < now),
-        moves: state.unconfirmed_moves().next().is_some(),
+        moves: has_moved || state.unconfirmed_moves().next().is_some(),
         judged,
         vip_held,
         failed_actions: member.failed.all(),

@@ -171,7 +171,8 @@ fn no_quorum(judged: &judge::Facts) -> String {
 fn own_obstacle(judged: &judge::Facts, pair: PairReport) -> Option<String> {
     let has_fence = judged.this().and_then(Member::report).is_some_and(|report| report.has_fence);
     let is_expected_to_continue = has_fence || pair.mode.tiebreaker().is_some();
-    if is_expected_to_continue || pair.obstacle != pair.lacks { pair.obstacle } else { None }
+    let is_news = judged.votes(judged.me) && (is_expected_to_continue || pair.obstacle != pair.lacks);
+    if is_news { pair.obstacle } else { None }
 }
 
 /// Why the absent members do not answer. Each sentence starts with a space.

@@ -51,9 +51,10 @@ pub(super) struct Link<'a> {
     /// When a watch has last sent a request.
     watched: Option<Instant>,
     neighbours: BTreeMap<IpAddr, Neighbour>,
-    /// Counts the requests of this watch without an answer, to ask the hosts in turn.
-    misses: usize,
-    awaits_answer: bool,
+    /// The position of the host that this watch asks, among those that it asks in turn.
+    turn: usize,
+    /// How many more requests that host gets without an answer.
+    chances: u32,
     peer_answered: Option<Instant>,
     responders: Option<Responders>,
 }
@@ -73,8 +74,8 @@ impl<'a> Link<'a> {
             watches: false,
             watched: None,
             neighbours: BTreeMap::new(),
-            misses: 0,
-            awaits_answer: false,
+            turn: 0,
+            chances: 0,
             peer_answered: None,
             responders: None,
         }
@@ -126,7 +127,10 @@ impl<'a> Link<'a> {
         {
             heard.tiebreaker |= responders.confirm();
         }
-        self.awaits_answer &= !heard.any_host;
+        if heard.any_host {
+            // One lost packet must not move the watch to a host that may be gone.
+            self.chances = 2;
+        }
         if self.segment.is_none() || self.present().next().is_none() {
             // The carrier is the only evidence, and is of interest only without the peer.
             heard.any_host = !self.watches || !vip::is_down(self.config.vip.interface.as_deref(), self.config.address);
@@ -168,8 +172,8 @@ impl<'a> Link<'a> {
             self.refresh(addresses).unwrap_or_else(|error| self.close(&error));
         }
         if begins_watch {
-            self.misses = 0;
-            self.awaits_answer = false;
+            self.turn = 0;
+            self.chances = 1;
         }
         let sent = match orders.round {
             Some(round) => self.watch(addresses, round),
@@ -192,18 +196,21 @@ impl<'a> Link<'a> {
         let Some((segment, vip)) = &self.segment else { return Ok(()) };
         // An answer vouches for the claim, so no request is sent if the claim was not.
         vip.filter(|_| round.claims).map(|vip| segment.claim(vip)).transpose()?;
-        host.map_or(Ok(()), |host| segment.ask(host))
+        host.map_or(Ok(()), |host| segment.ask_urgently(host))
     }
 
     /// The routers, the peer, and only then workstations. The first host that answers is asked again.
     fn next_host(&mut self, addresses: &Addresses) -> Option<IpAddr> {
-        self.misses += usize::from(std::mem::replace(&mut self.awaits_answer, true));
+        match self.chances.checked_sub(1) {
+            Some(left) => self.chances = left,
+            None => self.turn += 1,
+        }
         let (routers, others): (Vec<IpAddr>, Vec<IpAddr>) = self.present().partition(|host| self.is_router(*host));
         let hosts = match routers.is_empty() {
             true => [others, Vec::from_iter(addresses.peer)].concat(),
             false => [routers, Vec::from_iter(addresses.peer), others].concat(),
         };
-        hosts.get(self.misses % hosts.len().max(1)).copied()
+        hosts.get(self.turn % hosts.len().max(1)).copied()
     }
 
     /// Finds out which hosts answer while the network is known to work.
@@ -226,9 +233,13 @@ impl<'a> Link<'a> {
         let is_needed =
             |neighbour: &Neighbour| (neighbour.is_router || !has_router) && is_due(neighbour.asked, RECHECK);
         if let Some((address, neighbour)) = self.neighbours.iter_mut().find(|(_, neighbour)| is_needed(neighbour)) {
-            neighbour.asked = Some(now);
+            let sent = segment.ask(*address);
+            // A request that must wait for the ARP budget is repeated at the next check.
+            if !sent.as_ref().is_err_and(|error| error.kind() == io::ErrorKind::WouldBlock) {
+                neighbour.asked = Some(now);
+            }
+            sent?;
             needs_control = true;
-            segment.ask(*address)?;
         }
         addresses.peer.filter(|_| needs_control).map_or(Ok(()), |peer| segment.ask(peer))
     }

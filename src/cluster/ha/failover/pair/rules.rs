@@ -126,7 +126,7 @@ impl Rules {
             misses_tiebreaker: self.misses_tiebreaker,
             lacks: self.lacks(view),
             is_unsettled: self.is_unsettled(view),
-            obstacle: obstacle.or_else(|| self.fallback_obstacle(view)),
+            obstacle: self.fallback_obstacle(view).or(obstacle),
             peer_has_fence: peer(view).is_some_and(|peer| peer.has_fence || peer.has_spare_fence),
             peer_may_fence: view.peer_port.fences.is_some_and(|at| view.now - at < LOOSE_GAP && at >= self.phase_began),
         };
@@ -412,10 +412,17 @@ impl Rules {
 
     fn start_round(&mut self, view: &View) -> Option<Round> {
         let pace = self.pace(view)?;
-        if self.round.is_some_and(|(_, at)| view.now < at + pace) {
+        let claims = match self.claim {
+            Some(Claim::Running { from, .. }) => view.now >= from,
+            Some(Claim::Won) => true,
+            Some(Claim::Announced) | None => false,
+        };
+        // Products wait for the claim, so its first round does not.
+        let is_due = self.round.is_none_or(|(last, at)| view.now >= at + pace || claims && !last.claims);
+        if !is_due {
             return None;
         }
-        let round = Round { responder: self.responder(view), claims: self.claim.is_some() };
+        let round = Round { responder: self.responder(view), claims };
         self.round = Some((round, view.now));
         self.unanswered += 1;
         Some(round)
@@ -425,12 +432,12 @@ impl Rules {
         let promise_ends = self.proof.map(|at| at + WATCH_AFTER).filter(|end| *end > view.now);
         let latest = promise_ends.unwrap_or(view.now + LOOSE_ROUND);
         let Some((pace, (_, asked))) = self.pace(view).zip(self.round) else { return latest };
-        let look = if asked == view.now {
-            ANSWER
-        } else if pace == ROUND {
-            VIEW
-        } else {
-            pace
+        let look = match self.claim {
+            Some(Claim::Running { from, .. }) if from > view.now => (from - view.now).min(VIEW),
+            Some(Claim::Announced) => ANSWER,
+            _ if asked == view.now => ANSWER,
+            _ if pace == ROUND => VIEW,
+            _ => pace,
         };
         latest.min(asked + pace).min(view.now + look)
     }

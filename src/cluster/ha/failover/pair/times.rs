@@ -21,7 +21,7 @@ pub const LONGEST_GAP_BESIDE_0_5: Duration = Duration::from_millis(450);
 pub const CLAIM: Duration = Duration::from_millis(780);
 /// A claim begins again after this time without an answer, because the peer may have missed it too. Grows with the
 /// patience.
-pub const LONGEST_GAP_IN_CLAIM: Duration = Duration::from_millis(500);
+pub const LONGEST_GAP_IN_CLAIM: Duration = Duration::from_millis(600);
 /// After the lease has ended, the kernel of a frozen node answers for the virtual IP for less than this.
 pub const LINGER: Duration = Duration::from_millis(1_400);
 /// The standby's wait after the lease has ended. By then, an active node that runs has claimed. Grows with the patience.
@@ -47,7 +47,7 @@ const _: () = {
     assert!(ms(CLAIM) > ms(LONGEST_GAP) + ms(VIEW), "a claim must not fit into a gap");
     assert!(700 > ms(LONGEST_GAP_BESIDE_0_5) + ms(VIEW), "nor must that of release 0.5");
     assert!(ms(LONGEST_GAP) > 2 * ms(ROUND), "one lost packet must not blind a node");
-    assert!(ms(LONGEST_GAP_IN_CLAIM) >= 2 * ms(ROUND) - ms(ANSWER), "nor must it restart a claim");
+    assert!(ms(LONGEST_GAP_IN_CLAIM) > 2 * ms(ROUND), "nor must it restart a claim");
     assert!(ms(LONGEST_GAP_IN_CLAIM) < ms(CLAIM), "a claim needs more than its first and its last round");
     assert!(ms(STANDBY_WAIT) > ms(LINGER), "the standby must not take a frozen node for one that serves");
     assert!(ms(STANDBY_WAIT) > ms(WATCH_AFTER) + 2 * ms(ROUND), "the standby must see the active node's claim first");
