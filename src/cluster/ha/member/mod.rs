@@ -380,10 +380,15 @@ async fn start_replica(
     host.change_program(|program| program.upgraded = upgraded);
     let transport = Transport::Grpc { listener, tls, local: Some(config.raft.listen.ip()) };
     let parts = StoreParts::new(log, machine, store.clone());
-    let is_peer = |member: &license::Member| member.node_id != me && !member.witness && !member.is_retired();
     // A node that copies the log again has no data that could be old.
-    let is_held = !file.witness && !options.rejoining && store.state().members().any(is_peer);
-    Ok((store, raft::start_with_store(options, parts, transport, is_held).await.context("starting the replica")?))
+    let is_held = !file.witness && !options.rejoining;
+    let replica = raft::start_with_store(options, parts, transport, is_held).await.context("starting the replica")?;
+    // The state is complete only now, when Raft has applied the end of the log.
+    let is_peer = |member: &license::Member| member.node_id != me && !member.witness && !member.is_retired();
+    if !store.state().members().any(is_peer) {
+        replica.guard().release();
+    }
+    Ok((store, replica))
 }
 
 #[cfg(test)]
