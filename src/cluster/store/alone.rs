@@ -1,8 +1,8 @@
 //! Makes one node the only voter when there will never be a quorum again.
 
-use super::LogStore;
 use super::open::{Store, StoreOptions};
 use super::types::{Entry, LeaderId, LogId, NodeInfo, TypeConfig, Vote};
+use super::{LogStore, Machine};
 use license::Millis;
 use openraft::storage::{RaftLogReader, RaftLogStorage, RaftLogStorageExt};
 use openraft::{EntryPayload, Membership, StorageHelper};
@@ -43,6 +43,26 @@ impl Store {
         let done = done.await;
         tokio::task::spawn_blocking(move || handle.close()).await?;
         done
+    }
+
+    /// Marks the whole log as committed if `node_id` has written its end as the only voter. A crash can lose the newest
+    /// mark, and a node that waits before its election must know everything that it has acknowledged.
+    ///
+    /// # Errors
+    /// When the log cannot be read.
+    pub async fn commit_own_entries(log: &mut LogStore, machine: &mut Machine, node_id: u64) -> io::Result<()> {
+        let vote = log.get_log_reader().await.read_vote().await?;
+        let last = log.get_log_state().await?.last_log_id;
+        let has_led = vote.is_some_and(|vote| vote.committed && vote.leader_id.node_id == node_id);
+        if !has_led || last.is_none_or(|last| last.leader_id.node_id != node_id) {
+            return Ok(());
+        }
+        let mut helper = StorageHelper::<TypeConfig, _, _>::new(log, machine).with_id(node_id);
+        let known = helper.get_membership().await.map_err(io::Error::other)?;
+        if known.effective().voter_ids().eq([node_id]) {
+            log.save_committed(last).await?;
+        }
+        Ok(())
     }
 }
 

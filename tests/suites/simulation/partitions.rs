@@ -63,7 +63,9 @@ pub async fn two_rooms(world: &World) -> Result<()> {
     let operator = async {
         sleep(world.millis(1_500, 6_000)).await;
         world.history.write(active).await;
-        let dead = Vec::from_iter(world.chance(0.7).then(|| active.power_off()));
+        // An operator must turn off a node that could still fence the promoted one.
+        let dies = world.has_fence || world.chance(0.7);
+        let dead = Vec::from_iter(dies.then(|| active.power_off()));
         sleep(world.millis(100, 4_000)).await;
         standby.attempt("ha promote --yes").await;
         world.history.read(standby).await.map(|_| dead)

@@ -374,7 +374,8 @@ async fn start_replica(
     let (dir, store_options) = (config.data_dir.join("raft"), StoreOptions { auth, ..StoreOptions::default() });
     // This blocks while the end of the log is applied.
     let opened = tokio::task::spawn_blocking(move || Store::open(&dir, store_options)).await?;
-    let (log, machine, store) = opened.context("opening the store")?;
+    let (mut log, mut machine, store) = opened.context("opening the store")?;
+    Store::commit_own_entries(&mut log, &mut machine, me).await.context("reading the end of the log")?;
     NodeIdentity::note_store(&config.data_dir)?;
     let upgraded = upgrade_period::saved(&config.data_dir, store.state().now());
     host.change_program(|program| program.upgraded = upgraded);

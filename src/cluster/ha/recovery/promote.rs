@@ -154,8 +154,11 @@ pub fn giving_way(local: &LocalMember, name: &str, other: &Branch) -> anyhow::Re
     let own = local.replica.branch();
     let next_split = other.splits.iter().find(|split| split.counter == own.epoch.counter + 1);
     // Only in a pair does the same index mean the same entries.
-    let is_pair = look(&local.replica).peer().is_some();
-    let is_redundant = is_pair && next_split.is_some_and(|split| split.at.is_some() && own.last <= split.index);
+    let peer = look(&local.replica).peer().map(|peer| peer.id);
+    // An entry that is not applied may have been acknowledged all the same, unless that has needed the peer.
+    let needs_peer = peer.is_some_and(|peer| local.replica.membership().needs(peer));
+    let last = if needs_peer { own.last } else { local.replica.status().last_log.unwrap_or_default() };
+    let is_redundant = peer.is_some() && next_split.is_some_and(|split| split.at.is_some() && last <= split.index);
     let why =
         format!("another node was promoted: {name}, to epoch {counter}{}", if is_redundant { REDUNDANT } else { "" });
     Ok(Some(Change::to(other, free_name(data_dir, (local.clock)()), why)))

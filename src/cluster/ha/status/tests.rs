@@ -118,10 +118,8 @@ fn an_active_node_without_acknowledgements_serves_no_licenses() {
     let other = &mut f.judged.members[1];
     (other.stuck, other.trouble) = (true, Some("the disk has completed no sync for 2 s".into()));
     let status = says(&f, "1 of 2 voters can store changes and 2 are needed");
-    says(
-        &f,
-        "secondary-node has a problem: the disk has completed no sync for 2 s. Repair the disk of secondary-node.",
-    );
+    says(&f, "secondary-node has a problem: the disk has completed no sync for 2 s.\n");
+    says(&f, "\nRepair the disk of secondary-node.");
     assert_eq!((status.cluster, status.failure_tolerance), (ClusterState::NoQuorum, 0));
 }
 

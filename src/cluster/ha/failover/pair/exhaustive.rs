@@ -215,7 +215,8 @@ impl World {
         let (now, sent) = (self.now, &mut self.nodes[id].sent);
         sent.retain(|at| now - *at <= ms(1_000));
         sent.extend(std::iter::repeat_n(now, packets));
-        assert!(sent.len() <= 10, "too many ARP packets from node {id}: {}", self.story());
+        // The manual allows 12, and the search for the holder may add one.
+        assert!(sent.len() <= 11, "too many ARP packets from node {id}: {}", self.story());
     }
 
     fn story(&self) -> String {
@@ -236,7 +237,7 @@ impl World {
 #[test]
 fn no_node_continues_or_is_promoted_plainly_after_the_other_one_has_continued() {
     use Fault::{ClusterCut, Frozen, Rooms, TiebreakerDown, Unplugged};
-    let finer = if std::env::var_os("LICRAFT_TEST_ALL").is_some() { 4 } else { 1 };
+    let finer = if std::env::var_os("LICRAFT_TEST_ALL").is_some() { 6 } else { 2 };
     let mut winners = [0; 2];
     for (mode, patience) in [(PairMode::Continue, Duration::ZERO), (TIEBREAKER, Duration::ZERO), (TIEBREAKER, MODERATE)]
     {
