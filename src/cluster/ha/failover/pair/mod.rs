@@ -1,5 +1,6 @@
 //! Two data nodes without a witness: when one is lost, the other one continues as far as `pair-mode` allows.
 
+mod agreement;
 #[cfg(test)]
 mod exhaustive;
 mod link;

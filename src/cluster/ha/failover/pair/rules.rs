@@ -1,23 +1,16 @@
 //! The rules by which one of two data nodes continues without the other. They are pure. `docs/failover.md` says why they
 //! are safe, and `exhaustive` checks that.
 
+use super::agreement::{Agreement, Terms};
 use super::times::{
     ANSWER, CLAIM, CLOSE_WATCH, HANDICAP, LINGER, LONGEST_GAP, LONGEST_GAP_BESIDE_0_5, LONGEST_GAP_IN_CLAIM, LOOSE_GAP,
     LOOSE_ROUND, MISSED_ROUNDS, ROUND, STAGGER, STANDBY_WAIT, UNPLUGGED_WAIT, VIEW, WATCH_AFTER,
 };
 use super::view::{Orders, Responder, Round, View};
-use crate::judge::{PairReport, SelfReport, Standing};
+use crate::judge::{PairReport, Standing};
 use crate::observation::facts::whole_ms;
 use operations::PairMode;
 use std::time::{Duration, Instant};
-
-/// What a node offers to follow.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-struct Terms {
-    mode: PairMode,
-    /// How much longer the waits are, with a tiebreaker and a slower `failover-timing`.
-    patience: Duration,
-}
 
 /// A reason why the peer may have continued alone. A later report in which it stands with this node refutes it.
 #[derive(Clone, Debug)]
@@ -43,11 +36,7 @@ enum Claim {
 pub(super) struct Rules {
     viewed: Instant,
     next_view: Instant,
-    offer: Terms,
-    offered: Instant,
-    /// Whether the peer has reported the same terms since the offer. The nodes can never have agreed on different
-    /// terms: each would have made its offer before the other one. So this holds even if the peer restarts.
-    is_agreed: bool,
+    agreement: Agreement,
     /// When this node has asked for the last report in which the peer stood with it.
     proof: Option<Instant>,
     /// What this node has seen of the peer.
@@ -76,9 +65,7 @@ impl Rules {
         Self {
             viewed: now,
             next_view: now,
-            offer: Terms::default(),
-            offered: now,
-            is_agreed: false,
+            agreement: Agreement::new(now),
             proof: None,
             sighting: None,
             blind_spot: None,
@@ -97,7 +84,7 @@ impl Rules {
 
     /// The tiebreaker whose answers matter at present.
     pub const fn tiebreaker(&self, setting: PairMode) -> Option<std::net::IpAddr> {
-        if self.is_watching { self.offer.mode.tiebreaker() } else { setting.tiebreaker() }
+        if self.is_watching { self.agreement.offer.mode.tiebreaker() } else { setting.tiebreaker() }
     }
 
     pub fn decide(&mut self, view: &View) -> Orders {
@@ -115,8 +102,8 @@ impl Rules {
         self.next_view = self.plan_next_view(view);
 
         let report = PairReport {
-            mode: self.offer.mode,
-            patience_ms: Some(whole_ms(self.offer.patience)),
+            mode: self.agreement.offer.mode,
+            patience_ms: Some(whole_ms(self.agreement.offer.patience)),
             standing: match self.claim {
                 _ if !view.peer_has_all => Standing::Alone,
                 Some(_) => Standing::Claiming,
@@ -127,7 +114,7 @@ impl Rules {
             lacks: self.lacks(view),
             is_unsettled: self.is_unsettled(view),
             obstacle: self.fallback_obstacle(view).or(obstacle),
-            peer_has_fence: peer(view).is_some_and(|peer| peer.has_fence || peer.has_spare_fence),
+            peer_has_fence: view.peer().is_some_and(|peer| peer.has_fence || peer.has_spare_fence),
             peer_may_fence: view.peer_port.fences.is_some_and(|at| view.now - at < LOOSE_GAP && at >= self.phase_began),
         };
         Orders {
@@ -140,24 +127,16 @@ impl Rules {
         }
     }
 
-    fn agreed_mode(&self) -> Option<PairMode> {
-        self.is_agreed.then_some(self.offer.mode)
-    }
-
-    fn patience(&self) -> Duration {
-        if self.is_agreed { self.offer.patience } else { Duration::ZERO }
-    }
-
     /// Whether this node turns its peer off before it continues alone. The tiebreaker makes that unnecessary, and a fence
     /// device may well have died with its host.
     const fn fences(&self, view: &View) -> bool {
-        view.has_fence && self.offer.mode.tiebreaker().is_none()
+        view.has_fence && self.agreement.offer.mode.tiebreaker().is_none()
     }
 
     /// Whether the peer would continue alone without turning this node off first.
     fn peer_acts_unasked(&self, view: &View) -> bool {
-        let peer_fences = peer(view).is_some_and(|peer| peer.has_fence);
-        match self.agreed_mode() {
+        let peer_fences = view.peer().is_some_and(|peer| peer.has_fence);
+        match self.agreement.mode() {
             Some(PairMode::Tiebreaker(_)) => true,
             _ if self.peer_ended.is_some_and(|at| view.reported < Some(at)) => false,
             Some(PairMode::Strict) => false,
@@ -175,7 +154,7 @@ impl Rules {
         if !self.is_watching {
             return if view.setting.tiebreaker().is_some() { Responder::Tiebreaker } else { Responder::AnyHost };
         }
-        match self.agreed_mode() {
+        match self.agreement.mode() {
             Some(PairMode::Tiebreaker(_)) => Responder::Tiebreaker,
             _ if self.peer_acts_unasked(view) => Responder::Peer,
             _ => Responder::AnyHost,
@@ -251,7 +230,7 @@ impl Rules {
 
     fn why_blind(&self, view: &View, was_paused: bool) -> String {
         let name = &view.peer_name;
-        match self.agreed_mode().and_then(PairMode::tiebreaker) {
+        match self.agreement.mode().and_then(PairMode::tiebreaker) {
             _ if was_paused => format!("this node was paused, so {name} may have continued alone unseen"),
             Some(address) => {
                 format!("the tiebreaker {address} did not answer, so {name} may have continued alone unseen")
@@ -261,7 +240,7 @@ impl Rules {
     }
 
     fn longest_gap(&self, view: &View) -> Duration {
-        if is_beside_0_5(view) { LONGEST_GAP_BESIDE_0_5 } else { LONGEST_GAP + self.patience() }
+        if view.is_beside_0_5() { LONGEST_GAP_BESIDE_0_5 } else { LONGEST_GAP + self.agreement.patience() }
     }
 
     /// The last round may still be answered.
@@ -269,7 +248,7 @@ impl Rules {
         self.unanswered > MISSED_ROUNDS
     }
 
-    /// While the tiebreaker is down, both nodes fall back to [`PairMode::Continue`]. They change only while in contact.
+    /// The nodes change their offers only while they are in contact.
     fn choose_offer(&mut self, view: &View) {
         let silence = view.now - self.answered.map_or(self.phase_began, |at| at.max(self.phase_began));
         if view.setting.tiebreaker().is_none() || view.heard.tiebreaker && !self.is_watching {
@@ -279,35 +258,10 @@ impl Rules {
         }
         let is_in_contact = view.peer_report.as_ref().is_some_and(|(asked, _)| view.now - *asked < LOOSE_GAP);
         let keeps_offer = self.is_watching && self.proof.is_some() || !is_in_contact && view.needs_peer;
-        let wanted = self.wanted_terms(view);
-        if !keeps_offer && wanted != self.offer {
-            self.offer = wanted;
-            self.offered = view.now;
-            self.is_agreed = false;
+        if !keeps_offer {
+            self.agreement.make_offer(Terms::wanted(view, self.misses_tiebreaker), view.now);
         }
-        self.is_agreed |= self.peer_offers_the_same(view);
-    }
-
-    fn wanted_terms(&self, view: &View) -> Terms {
-        let peer_misses_it = peer_pair(view).is_some_and(|pair| pair.misses_tiebreaker);
-        let mode = match view.setting {
-            _ if matches!(view.peer_report, Some((_, None))) => PairMode::Strict,
-            PairMode::Tiebreaker(_) if self.misses_tiebreaker || peer_misses_it => PairMode::Continue,
-            setting => setting,
-        };
-        let is_patient = mode.tiebreaker().is_some() && !is_beside_0_5(view);
-        Terms { mode, patience: if is_patient { view.patience } else { Duration::ZERO } }
-    }
-
-    fn peer_offers_the_same(&self, view: &View) -> bool {
-        match &view.peer_report {
-            None => false,
-            Some((_, None)) => self.offer.mode == PairMode::Strict,
-            Some((asked, Some(report))) => report.pair.as_ref().is_some_and(|pair| {
-                let patience = Duration::from_millis(pair.patience_ms.unwrap_or_default());
-                *asked > self.offered && Terms { mode: pair.mode, patience } == self.offer
-            }),
-        }
+        self.agreement.read_report(view);
     }
 
     fn doubt(&self, view: &View) -> Option<&Doubt> {
@@ -323,13 +277,13 @@ impl Rules {
 
     fn obstacle(&self, view: &View) -> Option<String> {
         let peer_name = &view.peer_name;
-        if !self.is_watching || !view.has_fence && self.agreed_mode().unwrap_or(view.setting) == PairMode::Strict {
+        if !self.is_watching || !view.has_fence && self.agreement.mode().unwrap_or(view.setting) == PairMode::Strict {
             return None;
         }
         if self.proof.is_none() {
             return Some(format!("it has not been in step with {peer_name} since it started"));
         }
-        if !self.is_agreed {
+        if self.agreement.mode().is_none() {
             return Some(format!("it has lost {peer_name} during a change of the mode"));
         }
         if let Some(doubt) = self.doubt(view) {
@@ -348,13 +302,13 @@ impl Rules {
     /// Why a standby waits although the setting has a tiebreaker.
     fn fallback_obstacle(&self, view: &View) -> Option<String> {
         let address = view.setting.tiebreaker()?;
-        let has_fallen_back = self.agreed_mode() == Some(PairMode::Continue);
+        let has_fallen_back = self.agreement.mode() == Some(PairMode::Continue);
         let waits = self.is_watching && has_fallen_back && !view.leads && !view.has_fence;
         waits.then(|| format!("the tiebreaker {address} was not answering when it lost {}", view.peer_name))
     }
 
     fn is_turn(&self, view: &View) -> bool {
-        let Some((mode, stalled_since)) = self.agreed_mode().zip(self.stalled_since) else { return false };
+        let Some((mode, stalled_since)) = self.agreement.mode().zip(self.stalled_since) else { return false };
         // Any other node holds an election instead while its peer can vote.
         let may_act = view.is_leader || (view.leads || mode.tiebreaker().is_some()) && !view.peer_is_able;
         let acts_by_claim = mode != PairMode::Strict && !self.fences(view);
@@ -363,10 +317,10 @@ impl Rules {
         }
         let wait = match (view.leads, view.has_lower_id) {
             (true, _) => Duration::ZERO,
-            (false, true) => STANDBY_WAIT + self.patience(),
-            (false, false) => STANDBY_WAIT + STAGGER + self.patience(),
+            (false, true) => STANDBY_WAIT + self.agreement.patience(),
+            (false, false) => STANDBY_WAIT + STAGGER + self.agreement.patience(),
         };
-        let handicap = HANDICAP + self.patience();
+        let handicap = HANDICAP + self.agreement.patience();
         let turn = stalled_since + wait + if view.has_trouble { handicap } else { Duration::ZERO };
         // Meanwhile the operator may have promoted the peer, which shows within this time.
         let is_recovering = mode == PairMode::Continue && self.hindered.is_some_and(|at| view.now < at + handicap);
@@ -375,7 +329,7 @@ impl Rules {
 
     /// A node that nobody hears must not claim: its peer could hear the claim all the same, and would then stand back.
     fn continue_claim(&self, view: &View, has_answer: bool) -> Option<Claim> {
-        let longest_gap = LONGEST_GAP_IN_CLAIM + self.patience();
+        let longest_gap = LONGEST_GAP_IN_CLAIM + self.agreement.patience();
         let is_heard = self.answered.is_some_and(|at| at >= self.phase_began && view.now - at <= longest_gap);
         let has_run = view.now - self.viewed <= longest_gap;
         let (from, first) = match self.claim {
@@ -391,7 +345,7 @@ impl Rules {
         // The claim has left together with the request, so an answer shows that it was on the link.
         let answered = self.round.filter(|(round, at)| has_answer && round.claims && *at >= from).map(|(_, at)| at);
         match first.zip(answered) {
-            Some((first, last)) if last - first >= CLAIM + self.patience() => Some(Claim::Won),
+            Some((first, last)) if last - first >= CLAIM + self.agreement.patience() => Some(Claim::Won),
             _ => Some(Claim::Running { from, first: first.or(answered) }),
         }
     }
@@ -443,26 +397,19 @@ impl Rules {
     }
 
     fn is_ready(&self) -> bool {
-        let has_tiebreaker =
-            self.offer.mode.tiebreaker().is_none() || self.answered.is_some_and(|at| at >= self.offered);
-        self.is_agreed && self.proof.is_some() && self.sighting.is_none() && self.blind_spot.is_none() && has_tiebreaker
+        let has_tiebreaker = self.agreement.offer.mode.tiebreaker().is_none()
+            || self.answered.is_some_and(|at| at >= self.agreement.offered);
+        self.agreement.mode().is_some()
+            && self.proof.is_some()
+            && self.sighting.is_none()
+            && self.blind_spot.is_none()
+            && has_tiebreaker
     }
 
     fn is_unsettled(&self, view: &View) -> bool {
         let is_silent = view.peer_report.as_ref().is_some_and(|(asked, _)| view.now - *asked > WATCH_AFTER);
-        let may_still_claim = self.stalled_since.is_none_or(|since| view.now - since < STANDBY_WAIT + self.patience());
+        let may_still_claim =
+            self.stalled_since.is_none_or(|since| view.now - since < STANDBY_WAIT + self.agreement.patience());
         is_silent && may_still_claim && self.peer_acts_unasked(view) && self.doubt(view).is_none()
     }
-}
-
-fn is_beside_0_5(view: &View) -> bool {
-    peer_pair(view).is_some_and(|pair| pair.patience_ms.is_none())
-}
-
-fn peer(view: &View) -> Option<&SelfReport> {
-    view.peer_report.as_ref()?.1.as_ref()
-}
-
-fn peer_pair(view: &View) -> Option<&PairReport> {
-    peer(view)?.pair.as_ref()
 }

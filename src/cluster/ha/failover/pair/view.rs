@@ -39,6 +39,20 @@ pub(super) struct View {
     pub peer_port: PeerPort,
 }
 
+impl View {
+    pub fn peer(&self) -> Option<&SelfReport> {
+        self.peer_report.as_ref()?.1.as_ref()
+    }
+
+    pub fn peer_pair(&self) -> Option<&PairReport> {
+        self.peer()?.pair.as_ref()
+    }
+
+    pub fn is_beside_0_5(&self) -> bool {
+        self.peer_pair().is_some_and(|pair| pair.patience_ms.is_none())
+    }
+}
+
 /// When the last requests to the peer's product port began that had each result.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct PeerPort {
