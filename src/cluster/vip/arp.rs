@@ -37,8 +37,8 @@ impl ArpSocket {
     }
 
     /// Announces to all hosts on the link that `address` is here, with a request.
-    pub fn announce(&self, address: Ipv4Addr) -> io::Result<()> {
-        self.send(Urgency::Urgent, REQUEST, address, BROADCAST, address)
+    pub fn announce(&self, address: Ipv4Addr, urgency: Urgency) -> io::Result<()> {
+        self.send(urgency, REQUEST, address, BROADCAST, address)
     }
 
     /// The same with a reply, because some hosts and switches learn only from those.

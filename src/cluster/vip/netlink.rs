@@ -1,6 +1,7 @@
 //! Driver `netlink`. It adds the addresses to an interface for one second at a time. So the kernel removes them if this
 //! process no longer confirms that it leads.
 
+use super::budget::Urgency;
 use super::driver::{Driver, Finding};
 use super::interface;
 use super::rtnetlink::{Assigned, Rtnetlink};
@@ -11,7 +12,7 @@ use std::time::{Duration, Instant};
 
 /// The lifetime of an address in seconds. The kernel accepts only whole seconds.
 pub(super) const LIFETIME: u32 = 1;
-/// A full announcement has three ARP packets. Repeats within this time have one, to stay within the budget.
+/// A full announcement has three ARP packets. Repeats within this time have one, and can wait for the budget.
 const REINFORCE_EVERY: Duration = Duration::from_millis(900);
 
 /// Adds addresses to an interface with rtnetlink, and announces them with ARP and neighbour advertisements. Needs
@@ -106,8 +107,9 @@ impl Driver for Netlink {
 
     fn announce(&mut self, addresses: &[IpAddr]) -> io::Result<()> {
         let is_due = self.reinforced.is_none_or(|at| at.elapsed() >= REINFORCE_EVERY);
+        let urgency = if is_due { Urgency::Urgent } else { Urgency::Routine };
         let segment = self.bound()?;
-        addresses.iter().try_for_each(|address| segment.announce(*address))?;
+        addresses.iter().try_for_each(|address| segment.announce(*address, urgency))?;
         if !is_due {
             return Ok(());
         }

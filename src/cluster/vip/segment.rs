@@ -71,9 +71,9 @@ impl Segment {
     }
 
     /// Tells all hosts that `address` is here.
-    pub(super) fn announce(&self, address: IpAddr) -> io::Result<()> {
+    pub(super) fn announce(&self, address: IpAddr, urgency: Urgency) -> io::Result<()> {
         match address {
-            IpAddr::V4(address) => self.arp.announce(address),
+            IpAddr::V4(address) => self.arp.announce(address, urgency),
             IpAddr::V6(address) => self.ipv6()?.0.announce(address),
         }
     }

@@ -45,7 +45,7 @@ struct Node {
     next_view: Instant,
     next_report: Instant,
     won: Option<Instant>,
-    /// The times of its ARP packets.
+    /// The times at which the switch has received its ARP packets.
     sent: Vec<Instant>,
 }
 
@@ -202,7 +202,9 @@ impl World {
         if is_answered && responder == Responder::Peer {
             self.count(1 - id, 1);
         }
-        self.count(id, 1 + usize::from(claims));
+        if !self.has(Fault::Unplugged(id)) {
+            self.count(id, 1 + usize::from(claims));
+        }
         let heard = &mut self.nodes[id].heard;
         match responder {
             Responder::Tiebreaker => heard.tiebreaker = is_answered,
