@@ -257,7 +257,9 @@ impl Rules {
             self.misses_tiebreaker = true;
         }
         let is_in_contact = view.peer_report.as_ref().is_some_and(|(asked, _)| view.now - *asked < LOOSE_GAP);
-        let keeps_offer = self.is_watching && self.proof.is_some() || !is_in_contact && view.needs_peer;
+        // A peer that is alone returns the vote only after an agreement.
+        let is_left = view.peer_pair().is_some_and(|pair| pair.standing == Standing::Alone);
+        let keeps_offer = self.is_watching && self.proof.is_some() && !is_left || !is_in_contact && view.needs_peer;
         if !keeps_offer {
             self.agreement.make_offer(Terms::wanted(view, self.misses_tiebreaker), view.now);
         }
