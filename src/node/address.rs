@@ -71,7 +71,7 @@ pub(super) async fn note(replica: &Replica, sightings: &Sightings, mut findings:
         if noted.contains_key(&message) {
             continue;
         }
-        tracing::warn!(message, "virtual address");
+        tracing::warn!("{message}");
         noted.insert(message.clone(), Instant::now());
         event(&*replica.ledger(), severity, "virtual-address", message).await;
     }

@@ -2,6 +2,8 @@
 
 use serde_json::{Value, json};
 use std::path::PathBuf;
+use std::process::Command;
+use std::time::{Duration, Instant};
 use testkit::cluster::{Cluster, PRIMARY, SECONDARY, THIRD, VIP, WITNESS, until};
 use testkit::lab::{Net, succeeded};
 
@@ -118,6 +120,42 @@ fn the_remaining_one_of_three_nodes_is_promoted_only_if_the_operator_accepts_dat
     cluster.run(PRIMARY, &["ha", "teardown", "--yes"]);
     cluster.status(PRIMARY, "a retired node", |s| s["cluster"] == "retired");
     assert!(!key(&cluster, PRIMARY).exists(), "a retired node still has the keys of the cluster");
+}
+
+#[test]
+fn a_reverted_snapshot_that_starts_without_its_cables_does_not_serve() {
+    let mut cluster = Cluster::two_alone();
+    // The snapshot shows the primary as the only voter.
+    for node in [SECONDARY, PRIMARY] {
+        cluster.terminate(node);
+    }
+    let [data, snapshot] = ["data", "snapshot"].map(|name| cluster.folder(PRIMARY).join(name));
+    assert!(Command::new("cp").arg("-a").args([&data, &snapshot]).status().unwrap().success());
+    for node in [PRIMARY, SECONDARY] {
+        cluster.start(node);
+    }
+    cluster.normal();
+    cluster.terminate(PRIMARY);
+    cluster.held_by(SECONDARY, SECONDARY);
+    cluster.run(SECONDARY, &["settings", "set", "message-of-the-day", "newer"]);
+
+    std::fs::remove_dir_all(&data).unwrap();
+    std::fs::rename(&snapshot, &data).unwrap();
+    let primary = cluster.host(PRIMARY);
+    let plug =
+        |cluster: &Cluster, is_in| [Net::Public, Net::Private].map(|net| cluster.lab.cable(&primary, net, is_in));
+    plug(&cluster, false);
+    cluster.start(PRIMARY);
+    let started = Instant::now();
+    until("the time for several elections", || {
+        let status = cluster.look(PRIMARY).unwrap();
+        assert!(status["nodes"].as_array().unwrap().iter().all(|node| node["role"] != "active"), "{status}");
+        started.elapsed() > Duration::from_secs(4)
+    });
+    plug(&cluster, true);
+    cluster.normal();
+    cluster.held_by(PRIMARY, SECONDARY);
+    assert!(cluster.run(PRIMARY, &["settings", "get", "message-of-the-day"]).contains("newer"));
 }
 
 #[test]

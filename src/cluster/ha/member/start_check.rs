@@ -35,6 +35,8 @@ pub(super) async fn run(search: Search<'_>) {
         note_outdated(search.own_report, replica, &answer, began);
         let is_clear = match answer {
             Answer::Clear => true,
+            // Without a carrier, the search proves nothing, and no product would be served.
+            Answer::Silent if vip::is_down(search.config.vip.interface.as_deref(), search.config.address) => false,
             Answer::Silent if searched.is_none_or(|at| at.elapsed() >= SEARCH_EVERY) => {
                 searched = Some(Instant::now());
                 // A restored backup and its original settle who serves between themselves.
@@ -47,7 +49,7 @@ pub(super) async fn run(search: Search<'_>) {
             }
             Answer::Silent | Answer::Wait | Answer::Newer(_) => false,
         };
-        if is_clear { replica.guard().release() } else { changes.next().await }
+        if is_clear { replica.guard().release() } else { changes.next_or(Some(Instant::now() + SEARCH_EVERY)).await }
     }
     note_outdated(search.own_report, replica, &Answer::Clear, began);
 }
