@@ -230,6 +230,9 @@ async fn serve(dir: &Path, args: ServeArgs) -> Result<(), CliError> {
     let service = open(dir).await.map_err(|e| failed(&e))?;
     let fingerprint = service.keys().fingerprint();
     let hosts = if args.hosts.is_empty() { vec![args.listen.ip().to_string()] } else { args.hosts };
+    // Before the port opens, so that a stop is orderly from the first request on.
+    let interrupted = interruption()
+        .map_err(|e| CliError::failed("the signal handlers could not be installed").because(e.to_string()))?;
     let mut running = serve::start(service, dir, args.listen, &hosts, clock).await.map_err(serve_failed)?;
     if let Some(listen) = args.metrics {
         running.serve_metrics(listen).await.map_err(serve_failed)?;
@@ -245,10 +248,7 @@ async fn serve(dir: &Path, args: ServeArgs) -> Result<(), CliError> {
         .map_err(|e| CliError::failed("a thread could not be started").because(e.to_string()))?;
     let stop = running.stopper();
     let signals = tokio::spawn(async move {
-        if let Err(error) = interrupted().await {
-            tracing::warn!(%error, "the signal handlers could not be installed");
-            std::future::pending::<()>().await;
-        }
+        interrupted.await;
         stop.cancel();
     });
     let ended = running.wait().await.map_err(serve_failed);
@@ -256,13 +256,16 @@ async fn serve(dir: &Path, args: ServeArgs) -> Result<(), CliError> {
     ended
 }
 
-async fn interrupted() -> std::io::Result<()> {
+/// Installs the handlers at once. The future completes at the first signal.
+fn interruption() -> std::io::Result<impl Future<Output = ()>> {
     use tokio::signal::unix::{SignalKind, signal};
-    let mut terminate = signal(SignalKind::terminate())?;
-    tokio::select! {
-        interrupted = tokio::signal::ctrl_c() => interrupted,
-        _ = terminate.recv() => Ok(()),
-    }
+    let (mut terminate, mut interrupt) = (signal(SignalKind::terminate())?, signal(SignalKind::interrupt())?);
+    Ok(async move {
+        tokio::select! {
+            _ = terminate.recv() => {}
+            _ = interrupt.recv() => {}
+        }
+    })
 }
 
 async fn answer(dir: &Path, args: &AnswerArgs, format: Format) -> Result<(), CliError> {
