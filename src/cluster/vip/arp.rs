@@ -12,6 +12,8 @@ pub(super) type Mac = [u8; 6];
 
 const ETHERTYPE: u16 = 0x0806;
 const BROADCAST: Mac = [0xff; 6];
+/// The target hardware address that marks a search, as [`CLAIM`] marks a claim.
+const SEARCH: Mac = *b"\x02where";
 const REQUEST: u16 = 1;
 const REPLY: u16 = 2;
 /// The size of an Ethernet header and an ARP packet for IPv4.
@@ -57,6 +59,11 @@ impl ArpSocket {
         self.send(Urgency::Routine, REQUEST, Ipv4Addr::UNSPECIFIED, [0; 6], address)
     }
 
+    /// A probe that [`Self::rival`] ignores, because its sender only wants to know who has `address`.
+    pub fn search(&self, address: Ipv4Addr) -> io::Result<()> {
+        self.send(Urgency::Routine, REQUEST, Ipv4Addr::UNSPECIFIED, SEARCH, address)
+    }
+
     /// A probe with [`CLAIM`] as its target hardware address, which receivers of a request ignore.
     pub fn claim(&self, address: Ipv4Addr) -> io::Result<()> {
         self.send(Urgency::Urgent, REQUEST, Ipv4Addr::UNSPECIFIED, CLAIM, address)
@@ -90,7 +97,8 @@ impl ArpSocket {
     /// Another host that has claimed `address` since the last call. A probe also counts, because its sender is
     /// about to use the address.
     pub fn rival(&self, address: Ipv4Addr) -> io::Result<Option<Mac>> {
-        let probes = |packet: &Packet| packet.sender.is_unspecified() && packet.target == address;
+        let probes =
+            |packet: &Packet| packet.sender.is_unspecified() && packet.target == address && packet.target_mac != SEARCH;
         let rival = self.packets()?.into_iter().find(|packet| packet.sender == address || probes(packet));
         Ok(rival.map(|packet| packet.mac))
     }

@@ -126,7 +126,7 @@ impl Segment {
     /// When nothing could be sent.
     pub fn probe(&self, address: IpAddr) -> io::Result<()> {
         match address {
-            IpAddr::V4(address) => self.arp.probe(address),
+            IpAddr::V4(address) => self.arp.search(address),
             IpAddr::V6(address) => self.ipv6()?.1.solicit(address),
         }
     }
