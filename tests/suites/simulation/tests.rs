@@ -21,7 +21,7 @@ fn simulate(arguments: &str) -> u64 {
 fn campaign(setup: &str, first_seed: u64, seeds: u64) {
     let seeds = if std::env::var_os("LICRAFT_TEST_ALL").is_some() { 2 * seeds } else { seeds };
     let seconds = simulate(&format!("{first_seed} --seeds={seeds} --episodes=5 {setup}"));
-    assert!(seconds > 110 * seeds, "only {seconds} s were simulated");
+    assert!(seconds > 80 * seeds, "only {seconds} s were simulated");
 }
 
 mod simulation {

@@ -44,7 +44,7 @@ fn contradiction(judged: &judge::Facts, AdvisedStatus { status, advice, .. }: &A
         ("only a node that is advised to promote itself fences", !judged.may_fence() || advises(Remedy::Promote)),
         ("people read each command that scripts get", is_outage || advised.iter().all(|a| read.contains(&a.as_str()))),
         ("an outage has three lines, and no other verdict more than one", lines == if is_outage { 3 } else { 1 }),
-        ("an outage has at most one command", !is_outage || status.verdict.matches("`licraft ").count() <= 1),
+        ("an outage has at most one command", !is_outage || status.verdict.matches("`licraft").count() <= 1),
         ("that is the preferred one", !is_outage || advised.first().is_none_or(|a| read.contains(&a.as_str()))),
         ("scripts get each command that people read", read.iter().all(is_advised)),
         ("only an absent node is started", starts.all(|advice| needs_start(&advice.node))),
