@@ -66,7 +66,7 @@ impl ArpSocket {
 
     /// A probe with [`CLAIM`] as its target hardware address, which receivers of a request ignore.
     pub fn claim(&self, address: Ipv4Addr) -> io::Result<()> {
-        self.send(Urgency::Urgent, REQUEST, Ipv4Addr::UNSPECIFIED, CLAIM, address)
+        self.send(Urgency::Watch, REQUEST, Ipv4Addr::UNSPECIFIED, CLAIM, address)
     }
 
     fn send(

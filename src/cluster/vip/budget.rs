@@ -15,30 +15,36 @@ const WINDOW: Duration = Duration::from_secs(1);
 /// All sockets share it, because they share the port.
 static BUDGET: Mutex<Budget> = Mutex::new(Budget(VecDeque::new()));
 
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Urgency {
+    /// A request or a claim of a node that has lost its peer.
+    Watch,
     /// A failover waits for it.
     Urgent,
     Routine,
 }
 
-/// The times of the packets of the last second.
-struct Budget(VecDeque<Instant>);
+/// The packets of the last second.
+struct Budget(VecDeque<(Instant, Urgency)>);
 
 impl Budget {
     fn take(&mut self, now: Instant, urgency: Urgency) -> bool {
-        while self.0.front().is_some_and(|sent| now - *sent > WINDOW) {
+        while self.0.front().is_some_and(|(sent, _)| now - *sent > WINDOW) {
             self.0.pop_front();
         }
         let limit = match urgency {
-            Urgency::Urgent => MAX_ARP_PER_SECOND,
+            Urgency::Watch | Urgency::Urgent => MAX_ARP_PER_SECOND,
             Urgency::Routine => MAX_ROUTINE_PER_SECOND,
         };
         let has_room = self.0.len() < limit;
         if has_room {
-            self.0.push_back(now);
+            self.0.push_back((now, urgency));
         }
         has_room
+    }
+
+    fn has_room_for_claim(&self, now: Instant) -> bool {
+        self.0.iter().filter(|(sent, urgency)| now - *sent <= WINDOW && *urgency != Urgency::Watch).count() <= 1
     }
 }
 
@@ -51,6 +57,12 @@ pub(super) fn take(urgency: Urgency) -> io::Result<()> {
         return Ok(());
     }
     Err(io::Error::new(io::ErrorKind::WouldBlock, "the limit for ARP packets is reached"))
+}
+
+/// Whether a claim that begins now leaves room for the requests of its watch. Together they need nearly all the budget.
+#[must_use]
+pub fn has_room_for_claim() -> bool {
+    BUDGET.lock().has_room_for_claim(Instant::now())
 }
 
 /// Whether a packet was sent. False if it must wait.
@@ -72,6 +84,16 @@ mod tests {
         let sent: Vec<Instant> = attempts.filter(|now| budget.take(*now, Urgency::Urgent)).collect();
         assert!(sent.windows(MAX_ARP_PER_SECOND + 1).all(|run| run[MAX_ARP_PER_SECOND] - run[0] > WINDOW));
         assert_eq!(sent.len(), 7 * MAX_ARP_PER_SECOND);
+    }
+
+    #[test]
+    fn a_claim_waits_for_other_packets_but_not_for_its_watch() {
+        let (now, mut budget) = (Instant::now(), Budget(VecDeque::new()));
+        for urgency in [Urgency::Watch, Urgency::Watch, Urgency::Routine] {
+            assert!(budget.take(now, urgency) && budget.has_room_for_claim(now));
+        }
+        assert!(budget.take(now, Urgency::Urgent) && !budget.has_room_for_claim(now + WINDOW));
+        assert!(budget.has_room_for_claim(now + 2 * WINDOW));
     }
 
     #[test]

@@ -110,7 +110,7 @@ impl Segment {
     /// # Errors
     /// When nothing could be sent.
     pub fn ask_urgently(&self, address: IpAddr) -> io::Result<()> {
-        self.request(address, Urgency::Urgent)
+        self.request(address, Urgency::Watch)
     }
 
     fn request(&self, address: IpAddr, urgency: Urgency) -> io::Result<()> {

@@ -338,7 +338,7 @@ impl Rules {
             Some(Claim::Won) => return Some(Claim::Won),
             _ if !is_heard => return None,
             // The claim has been in the report since the last view, so `reported` covers all reports without it.
-            Some(Claim::Announced) if has_run => {
+            Some(Claim::Announced) if has_run && !view.heard.is_busy => {
                 (view.reported.map_or(self.viewed, |at| self.viewed.max(at + WATCH_AFTER)), None)
             }
             Some(Claim::Running { from, first }) if has_run => (from, first),

@@ -76,6 +76,8 @@ pub(super) struct Heard {
     pub claim: bool,
     /// Another host has the virtual IP.
     pub holder: bool,
+    /// This node has sent so many other packets that a claim would starve its watch.
+    pub is_busy: bool,
 }
 
 impl Heard {
