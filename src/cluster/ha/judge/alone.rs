@@ -72,7 +72,8 @@ impl Facts {
         if self.active.is_some() {
             return None;
         }
-        self.this()?.report()?.holder
+        // A restored backup and its original settle who serves between themselves.
+        self.this()?.report()?.holder.filter(|holder| !holder.is_other_cluster)
     }
 
     /// The offline data nodes without which no election can succeed, although a majority seems to answer. The voters
