@@ -334,11 +334,13 @@ impl Rules {
         let longest_gap = LONGEST_GAP_IN_CLAIM + self.agreement.patience();
         let is_heard = self.answered.is_some_and(|at| at >= self.phase_began && view.now - at <= longest_gap);
         let has_run = view.now - self.viewed <= longest_gap;
+        // Requests that the ARP budget withholds would leave a gap in which the peer could claim.
+        let must_wait = view.heard.is_busy && self.peer_acts_unasked(view);
         let (from, first) = match self.claim {
             Some(Claim::Won) => return Some(Claim::Won),
             _ if !is_heard => return None,
             // The claim has been in the report since the last view, so `reported` covers all reports without it.
-            Some(Claim::Announced) if has_run && !view.heard.is_busy => {
+            Some(Claim::Announced) if has_run && !must_wait => {
                 (view.reported.map_or(self.viewed, |at| self.viewed.max(at + WATCH_AFTER)), None)
             }
             Some(Claim::Running { from, first }) if has_run => (from, first),
