@@ -43,8 +43,8 @@ impl Budget {
         has_room
     }
 
-    fn has_room_for_claim(&self, now: Instant) -> bool {
-        self.0.iter().filter(|(sent, urgency)| now - *sent <= WINDOW && *urgency != Urgency::Watch).count() <= 1
+    fn beside_watch(&self, now: Instant) -> usize {
+        self.0.iter().filter(|(sent, urgency)| now - *sent <= WINDOW && *urgency != Urgency::Watch).count()
     }
 }
 
@@ -59,10 +59,10 @@ pub(super) fn take(urgency: Urgency) -> io::Result<()> {
     Err(io::Error::new(io::ErrorKind::WouldBlock, "the limit for ARP packets is reached"))
 }
 
-/// Whether a claim that begins now leaves room for the requests of its watch. Together they need nearly all the budget.
+/// The packets of the last second that belong to no watch or claim.
 #[must_use]
-pub fn has_room_for_claim() -> bool {
-    BUDGET.lock().has_room_for_claim(Instant::now())
+pub fn packets_beside_watch() -> usize {
+    BUDGET.lock().beside_watch(Instant::now())
 }
 
 /// Whether a packet was sent. False if it must wait.
@@ -87,13 +87,12 @@ mod tests {
     }
 
     #[test]
-    fn a_claim_waits_for_other_packets_but_not_for_its_watch() {
+    fn other_packets_are_counted_apart_from_a_watch_for_one_second() {
         let (now, mut budget) = (Instant::now(), Budget(VecDeque::new()));
-        for urgency in [Urgency::Watch, Urgency::Watch, Urgency::Routine] {
-            assert!(budget.take(now, urgency) && budget.has_room_for_claim(now));
+        for urgency in [Urgency::Watch, Urgency::Routine, Urgency::Urgent] {
+            assert!(budget.take(now, urgency));
         }
-        assert!(budget.take(now, Urgency::Urgent) && !budget.has_room_for_claim(now + WINDOW));
-        assert!(budget.has_room_for_claim(now + 2 * WINDOW));
+        assert_eq!([1, 2].map(|windows| budget.beside_watch(now + windows * WINDOW)), [2, 0]);
     }
 
     #[test]

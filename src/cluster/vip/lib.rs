@@ -25,7 +25,7 @@ mod segment;
 mod subnet;
 
 pub use bind::Bind;
-pub use budget::{MAX_ARP_PER_SECOND, has_room_for_claim};
+pub use budget::{MAX_ARP_PER_SECOND, packets_beside_watch};
 pub use command::run_command;
 pub use driver::{Driver, Finding};
 pub use hold::{Holder, MARGIN, hold};

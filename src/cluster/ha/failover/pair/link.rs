@@ -90,7 +90,7 @@ impl<'a> Link<'a> {
         let vip = addresses.vip.filter(|_| self.shows_vip());
         let frames = self.frames(vip).unwrap_or_else(|error| self.close(&error));
         let now = Instant::now();
-        let mut heard = Heard { is_busy: !vip::has_room_for_claim(), ..Heard::default() };
+        let mut heard = Heard { other_packets: vip::packets_beside_watch(), ..Heard::default() };
         if let Some(tiebreaker) = addresses.tiebreaker
             && self.responders.as_ref().is_none_or(|responders| responders.tiebreaker != tiebreaker)
         {

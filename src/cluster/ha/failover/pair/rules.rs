@@ -334,8 +334,9 @@ impl Rules {
         let longest_gap = LONGEST_GAP_IN_CLAIM + self.agreement.patience();
         let is_heard = self.answered.is_some_and(|at| at >= self.phase_began && view.now - at <= longest_gap);
         let has_run = view.now - self.viewed <= longest_gap;
-        // Requests that the ARP budget withholds would leave a gap in which the peer could claim.
-        let must_wait = view.heard.is_busy && self.peer_acts_unasked(view);
+        // Requests that the ARP budget withholds would leave a gap in which the peer could claim. A peer that
+        // cannot claim asks this host instead, and the kernel's replies need room too.
+        let must_wait = view.heard.other_packets > if self.peer_acts_unasked(view) { 1 } else { 4 };
         let (from, first) = match self.claim {
             Some(Claim::Won) => return Some(Claim::Won),
             _ if !is_heard => return None,

@@ -76,8 +76,8 @@ pub(super) struct Heard {
     pub claim: bool,
     /// Another host has the virtual IP.
     pub holder: bool,
-    /// This node has sent so many other packets that a claim would starve its watch.
-    pub is_busy: bool,
+    /// The ARP packets that this node has sent in the last second, apart from its watch.
+    pub other_packets: usize,
 }
 
 impl Heard {
