@@ -1,11 +1,10 @@
 //! `If-Match` (RFC 9110, 13.1.1). The check and the change are one step, so only one of two callers wins.
 
-use super::{AdminReply, AdminRequest, CustomerKey, CustomerRequest, Reply, Request, SalesRequest, execute};
-use crate::caller::Caller;
+use super::{AdminReply, AdminRequest, CustomerKey, CustomerRequest, Plan, Reply, Request, SalesRequest};
 use crate::fingerprint::fingerprint;
-use crate::orders::{OrderAction, SetLicense, SetPolicy, apply_order, buyer_of};
+use crate::orders::{Booking, OrderAction, apply_order, buyer_of};
 use crate::refusal::{CentralError, Result, refused};
-use crate::store::{Change, Snapshot};
+use crate::store::Snapshot;
 use documents::RefusalReason;
 
 /// The entity tag of a record that is shown like this.
@@ -13,67 +12,55 @@ pub fn entity_tag(shown: &Reply) -> String {
     format!("\"{}\"", hex::encode(&fingerprint(shown).0[..16]))
 }
 
-fn showing_customer(name: &str) -> Request {
-    CustomerRequest::Show(CustomerKey::Name(name.to_owned())).into()
+/// The record that a request changes, and whose entity tag its condition names.
+pub enum Record {
+    Customer(CustomerKey),
+    Catalog,
+    /// The order or the subscription that a booking changes. For a new order, its customer.
+    Booked(Box<Booking>),
 }
 
-fn unsupported() -> CentralError {
-    refused(RefusalReason::Invalid, "this call does not support If-Match; leave it out")
-}
-
-/// The request that shows the record which `request` changes.
-fn showing(snapshot: &Snapshot, request: &Request) -> Result<Request> {
-    use {AdminRequest as R, OrderAction as O};
-    let request = match request {
-        Request::Admin(request) => request,
-        Request::Customer(CustomerRequest::SetDetails(key, _)) => return Ok(CustomerRequest::Show(key.clone()).into()),
-        Request::Customer(CustomerRequest::Move { smart_account, .. }) => return Ok(showing_customer(smart_account)),
-        _ => return Err(unsupported()),
-    };
-    if let Some(booking) = request.booking() {
-        return Ok(match booking.action {
-            O::Add(sale) => showing_customer(&buyer_of(snapshot, &sale)?.smart_account),
-            O::Renew(order, _) | O::Change(order, _) | O::Cancel(order, _) => R::ShowOrder { order }.into(),
-            O::Subscription(order, _) => Request::ShowSubscription { order },
-        });
+impl Record {
+    pub fn customer(name: &str) -> Self {
+        Self::Customer(CustomerKey::Name(name.to_owned()))
     }
-    Ok(match request {
-        R::RenameAccount { smart_account, .. }
-        | R::DeleteAccount { smart_account }
-        | R::RenameVirtualAccount { smart_account, .. }
-        | R::DeleteVirtualAccount { smart_account, .. }
-        | R::SetOfflineTerms { smart_account, .. }
-        | R::SetLicense(SetLicense { smart_account, .. })
-        | R::SetPolicy(SetPolicy { smart_account, .. })
-        | R::Sales(SalesRequest::FollowCatalog { smart_account, .. }) => showing_customer(smart_account),
-        R::Sales(SalesRequest::SetCatalog(_) | SalesRequest::RemoveFromCatalog { .. }) => {
-            R::Sales(SalesRequest::Catalog).into()
+
+    /// The request that shows the record.
+    fn showing(&self, snapshot: &Snapshot) -> Result<Request> {
+        use OrderAction as A;
+        Ok(match self {
+            Self::Customer(key) => CustomerRequest::Show(key.clone()).into(),
+            Self::Catalog => AdminRequest::Sales(SalesRequest::Catalog).into(),
+            Self::Booked(booking) => match booking.action.clone() {
+                A::Add(sale) => Self::customer(&buyer_of(snapshot, &sale)?.smart_account).showing(snapshot)?,
+                A::Renew(order, _) | A::Change(order, _) | A::Cancel(order, _) => {
+                    AdminRequest::ShowOrder { order }.into()
+                }
+                A::Subscription(order, _) => Request::ShowSubscription { order },
+            },
+        })
+    }
+}
+
+/// Runs `plan` only if its record has one of these entity tags.
+pub fn if_match<'a>(tags: &'a [String], mut plan: Plan<'a>) -> Plan<'a> {
+    Plan::write(plan.access.wrapped(), move |snapshot, caller, change| {
+        let Some(record) = plan.record.take() else {
+            return Err(refused(RefusalReason::Invalid, "this call does not support If-Match; leave it out"));
+        };
+        let current = entity_tag(&record.showing(snapshot)?.plan().run(snapshot, caller, change)?);
+        if tags.iter().any(|tag| tag == "*" || *tag == current) {
+            return plan.run(snapshot, caller, change);
         }
-        _ => return Err(unsupported()),
+        // A request with a reference may itself have changed the record, and lost its answer.
+        if let Record::Booked(booking) = record {
+            match apply_order(snapshot, *booking, &mut change.clone()) {
+                Ok(first) if first.repeated => return Ok(AdminReply::Order(first).into()),
+                Ok(_) | Err(CentralError::Refused(_)) => {}
+                Err(failure) => return Err(failure),
+            }
+        }
+        let message = "it has changed since you read it. Nothing was done; read it again, and send its new ETag";
+        Err(refused(RefusalReason::Changed, message))
     })
-}
-
-pub fn if_match(
-    snapshot: &Snapshot,
-    caller: &Caller,
-    tags: &[String],
-    request: Request,
-    change: &mut Change,
-) -> Result<Reply> {
-    let current = entity_tag(&execute(snapshot, caller, showing(snapshot, &request)?, change)?);
-    if tags.iter().any(|tag| tag == "*" || *tag == current) {
-        return execute(snapshot, caller, request, change);
-    }
-    // A request with a reference may itself have changed the record, and lost its answer.
-    if let Request::Admin(request) = &request
-        && let Some(asked) = request.booking()
-    {
-        match apply_order(snapshot, asked, &mut change.clone()) {
-            Ok(first) if first.repeated => return Ok(AdminReply::Order(first).into()),
-            Ok(_) | Err(CentralError::Refused(_)) => {}
-            Err(failure) => return Err(failure),
-        }
-    }
-    let message = "it has changed since you read it. Nothing was done; read it again, and send its new ETag";
-    Err(refused(RefusalReason::Changed, message))
 }

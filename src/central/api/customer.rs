@@ -1,6 +1,7 @@
 //! The requests about a customer's details, and about moving its sites.
 
-use super::{AdminReply, Reply};
+use super::Access::{Billing, Everyone};
+use super::{Record, plans};
 use crate::caller::Caller;
 use crate::customers::{
     Customer, CustomerRow, Destination, create_account, customer_row, list_customers, move_site, set_details,
@@ -61,10 +62,41 @@ pub enum CustomerReply {
     Added(WithDetails<CustomerRow>),
 }
 
-impl CustomerRequest {
-    pub(super) const fn only_reads(&self) -> bool {
-        matches!(self, Self::List { .. } | Self::Find { .. } | Self::Details { .. } | Self::Show(_))
+plans! {
+    impl CustomerRequest, |snapshot, caller, change| {
+        Self::List { after } =>
+            read(Everyone, Ok(CustomerReply::Customers(list_customers(snapshot, caller, *after, Window::ALL)?.rows))),
+        Self::Find { external_id } => read(Everyone, {
+            let found = visible(caller, snapshot.smart_account_by_external_id(external_id)?);
+            let rows = found.into_iter().map(|customer| customer_row(snapshot, customer));
+            rows.collect::<Result<_>>().map(CustomerReply::Customers)
+        }),
+        Self::Details { ids } => read(Everyone, {
+            let details = ids.iter().map(|id| {
+                let found = visible(caller, snapshot.smart_account_by_id(*id)?);
+                Ok(found.map(|customer| customer.details).unwrap_or_default())
+            });
+            details.collect::<Result<_>>().map(CustomerReply::Details)
+        }),
+        Self::Show(key) => read(Everyone, {
+            let SmartAccount { name, details, .. } = key.find(snapshot, caller)?;
+            let record = show_customer(snapshot, caller, &name, change.now)?;
+            Ok(CustomerReply::Customer(WithDetails { record, details }.into()))
+        }),
+        Self::Add { name, virtual_accounts, details } => write(Billing, {
+            add_customer(snapshot, name, virtual_accounts, details.clone(), change).map(CustomerReply::Added)
+        }),
+        Self::SetDetails(key, details) =>
+            write(Billing, set_details(snapshot, key.find(snapshot, caller)?, details.clone(), change))
+            .if_match(Record::Customer(key.clone())),
+        Self::Move { smart_account, virtual_account, destination } =>
+            write(Billing, move_site(snapshot, (smart_account, virtual_account), destination, change))
+            .if_match(Record::customer(smart_account)),
     }
+}
+
+fn visible(caller: &Caller, found: Option<SmartAccount>) -> Option<SmartAccount> {
+    found.filter(|customer| caller.sees(&customer.name))
 }
 
 impl CustomerKey {
@@ -74,61 +106,33 @@ impl CustomerKey {
             Self::Name(name) => snapshot.smart_account_for(caller, name),
             Self::Id(id) => {
                 let message = format!("no customer has the id {id}; see GET /customers");
-                let found = snapshot.smart_account_by_id(*id)?.filter(|customer| caller.sees(&customer.name));
+                let found = visible(caller, snapshot.smart_account_by_id(*id)?);
                 found.ok_or_else(|| refused(RefusalReason::NotFound, message))
             }
         }
     }
 }
 
-pub fn customer(snapshot: &Snapshot, caller: &Caller, request: CustomerRequest, change: &mut Change) -> Result<Reply> {
-    use CustomerRequest as R;
-    let visible = |found: Option<SmartAccount>| found.filter(|customer| caller.sees(&customer.name));
-    let done = |text| AdminReply::Done(text).into();
-    Ok(Reply::Customer(match request {
-        R::List { after } => CustomerReply::Customers(list_customers(snapshot, caller, after, Window::ALL)?.rows),
-        R::Find { external_id } => {
-            let found = visible(snapshot.smart_account_by_external_id(&external_id)?).into_iter();
-            CustomerReply::Customers(found.map(|customer| customer_row(snapshot, customer)).collect::<Result<_>>()?)
-        }
-        R::Details { ids } => {
-            let details =
-                |id| Ok(visible(snapshot.smart_account_by_id(id)?).map(|found| found.details).unwrap_or_default());
-            CustomerReply::Details(ids.into_iter().map(details).collect::<Result<_>>()?)
-        }
-        R::Show(key) => {
-            let SmartAccount { name, details, .. } = key.find(snapshot, caller)?;
-            let record = show_customer(snapshot, caller, &name, change.now)?;
-            CustomerReply::Customer(WithDetails { record, details }.into())
-        }
-        R::Add { name, virtual_accounts, details } => {
-            CustomerReply::Added(add_customer(snapshot, name, virtual_accounts, details, change)?)
-        }
-        R::SetDetails(key, details) => {
-            return set_details(snapshot, key.find(snapshot, caller)?, details, change).map(done);
-        }
-        R::Move { smart_account, virtual_account, destination } => {
-            return move_site(snapshot, (&smart_account, &virtual_account), &destination, change).map(done);
-        }
-    }))
-}
-
 pub(super) fn add_customer(
     snapshot: &Snapshot,
-    name: String,
-    mut virtual_accounts: Vec<String>,
+    name: &str,
+    virtual_accounts: &[String],
     details: CustomerDetails,
     change: &mut Change,
 ) -> Result<WithDetails<CustomerRow>> {
-    let key = SmartAccount::key(&name);
+    let key = SmartAccount::key(name);
     if let Some(SmartAccount { id, .. }) = snapshot.get(&key)? {
         return Err(refused(RefusalReason::Exists, format!("there already is the customer {name}, with id {id}")));
     }
+    let mut virtual_accounts = virtual_accounts.to_vec();
     virtual_accounts.sort();
     virtual_accounts.dedup();
     // The customer gets its id before its virtual accounts.
     let id = change.meta.last_id + 1;
-    create_account(snapshot, &name, &virtual_accounts, details, change)?;
+    create_account(snapshot, name, &virtual_accounts, details, change)?;
     let details = change.batch.get::<SmartAccount>(&key)?.map(|added| added.details).unwrap_or_default();
-    Ok(WithDetails { record: CustomerRow { id, name, created: change.now, virtual_accounts }, details })
+    Ok(WithDetails {
+        record: CustomerRow { id, name: name.to_owned(), created: change.now, virtual_accounts },
+        details,
+    })
 }

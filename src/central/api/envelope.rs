@@ -1,10 +1,9 @@
-//! Every request to central, and every reply. They wrap [`AdminRequest`] and [`AdminReply`], which cannot grow.
+//! Every request to central. It wraps [`AdminRequest`], which cannot grow.
 
-use super::{AdminReply, AdminRequest, CustomerReply, CustomerRequest, ShopRequest};
-use crate::events::Event;
-use crate::orders::Booking;
-use crate::refusal::{Result, refused};
-use documents::RefusalReason;
+use super::Access::{Billing, Everyone};
+use super::{AdminRequest, CustomerRequest, Reply, ShopRequest, if_match, once, plans};
+use crate::events::events_after;
+use crate::orders::{Booking, show_subscription};
 use serde::{Deserialize, Serialize};
 
 /// A request to central. An [`AdminRequest`] keeps its own JSON, to which stored idempotency keys are bound.
@@ -37,15 +36,16 @@ pub enum Request {
     Admin(AdminRequest),
 }
 
-/// The reply to a [`Request`].
-#[derive(Clone, Debug, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
-pub enum Reply {
-    Customer(CustomerReply),
-    EventFeed(Vec<Event>),
-    #[serde(untagged)]
-    Admin(AdminReply),
+plans! {
+    impl Request, |snapshot, caller, change| {
+        Self::ShowSubscription { order } => read(Everyone, show_subscription(snapshot, caller, order)),
+        Self::EventFeed { after, limit } => read(Billing, events_after(snapshot, *after, *limit).map(Reply::EventFeed)),
+    } else {
+        Self::Keyed { key, request } => once(key, request, request.plan()),
+        Self::Conditional { tags, request } => if_match(tags, request.plan()),
+        Self::Customer(request) => request.plan(),
+        Self::Admin(request) => request.plan(),
+    }
 }
 
 impl Request {
@@ -62,26 +62,6 @@ impl Request {
         match self {
             Self::Admin(request) => ShopRequest::IfMatch { tags, request: request.into() }.into(),
             request => Self::Conditional { tags, request: request.into() },
-        }
-    }
-
-    /// Whether it changes nothing, and so need not wait for other changes.
-    pub(crate) const fn only_reads(&self) -> bool {
-        match self {
-            Self::Customer(request) => request.only_reads(),
-            Self::ShowSubscription { .. } | Self::EventFeed { .. } => true,
-            Self::Keyed { .. } | Self::Conditional { .. } => false,
-            Self::Admin(request) => request.only_reads(),
-        }
-    }
-}
-
-impl Reply {
-    /// For the reply to an [`AdminRequest`].
-    pub(crate) fn into_admin(self) -> Result<AdminReply> {
-        match self {
-            Self::Admin(reply) => Ok(reply),
-            _ => Err(refused(RefusalReason::Invalid, "this reply needs a newer version of licraft")),
         }
     }
 }
@@ -107,11 +87,5 @@ impl From<Booking> for Request {
 impl From<CustomerRequest> for Request {
     fn from(request: CustomerRequest) -> Self {
         Self::Customer(request)
-    }
-}
-
-impl From<AdminReply> for Reply {
-    fn from(reply: AdminReply) -> Self {
-        Self::Admin(reply)
     }
 }

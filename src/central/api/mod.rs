@@ -1,7 +1,6 @@
 //! The requests of the CLI, the REST API and the web UI. This layer checks the rights of the caller, calls the
 //! operation of a subject, and records the change.
 
-mod announce;
 mod answer;
 mod condition;
 mod customer;
@@ -9,9 +8,10 @@ mod dispatch;
 mod envelope;
 mod once;
 mod operate;
+mod plan;
+mod reply;
 mod request;
 mod retention;
-mod rights;
 mod sales;
 mod shop;
 
@@ -22,8 +22,9 @@ pub use dispatch::*;
 pub use envelope::*;
 pub use once::*;
 pub use operate::*;
+pub use plan::*;
+pub use reply::*;
 pub use request::*;
 pub use retention::*;
-pub use rights::*;
 pub use sales::*;
 pub use shop::*;

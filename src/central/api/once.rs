@@ -1,6 +1,6 @@
 //! Carries out a request once for each `Idempotency-Key`. The reply is committed together with the change.
 
-use super::{AdminReply, Reply, Request, ShopReply, execute};
+use super::{AdminReply, Plan, Reply, ShopReply};
 use crate::caller::Caller;
 use crate::events::WebhookSecret;
 use crate::fingerprint::fingerprint;
@@ -48,23 +48,30 @@ impl KeptReply {
     }
 }
 
-pub fn carry_out_once(
+/// Runs `plan`, the plan of `request`, unless the caller has used the key before.
+pub fn once<'a>(key: &'a str, request: &'a impl Serialize, plan: Plan<'a>) -> Plan<'a> {
+    Plan::write(plan.access.wrapped(), |snapshot, caller, change| {
+        run_once(snapshot, caller, key, fingerprint(request), plan, change)
+    })
+}
+
+fn run_once(
     snapshot: &Snapshot,
     caller: &Caller,
     name: &str,
-    request: Request,
+    digest: Digest,
+    plan: Plan,
     change: &mut Change,
 ) -> Result<Reply> {
     let bare = input::idempotency::key(name);
     check_text("Idempotency-Key", &bare)?;
-    let digest = fingerprint(&request);
     let mut kept: Option<KeptReply> = None;
     for spelling in input::idempotency::spellings(name) {
         kept = kept.or(snapshot.get(&key(&[KeptReply::TABLE, &caller.actor, &spelling]))?);
     }
     let Some(kept) = kept else {
         let key = key(&[KeptReply::TABLE, &caller.actor, &bare]);
-        let reply = execute(snapshot, caller, request, change)?;
+        let reply = plan.run(snapshot, caller, change)?;
         // A preview or a refused file leaves the key free for the import itself.
         if !matches!(&reply, Reply::Admin(AdminReply::Shop(ShopReply::Import(report))) if !report.imported) {
             change.batch.put(&key, &KeptReply::new(snapshot, change.now, digest, reply.clone())?);

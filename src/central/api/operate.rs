@@ -1,11 +1,10 @@
 //! What keeps central safe and running: settings, ways to sign in, backups, the restore, and metrics.
 
-use super::{AdminReply, AdminRequest};
+use super::Access::Operators;
+use super::{AdminReply, AdminRequest, plans};
 use crate::access::reset_totp;
-use crate::refusal::Result;
 use crate::servers::resume_servers;
 use crate::settings::{list_settings, set_settings};
-use crate::store::{Change, Snapshot};
 use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -29,11 +28,11 @@ impl From<OperateRequest> for AdminRequest {
     }
 }
 
-pub fn operate(snapshot: &Snapshot, request: OperateRequest, change: &mut Change) -> Result<AdminReply> {
-    match request {
-        OperateRequest::Settings { key } => list_settings(snapshot, key.as_deref()).map(AdminReply::Settings),
-        OperateRequest::SetSettings(asked) => set_settings(snapshot, asked, change).map(AdminReply::Done),
-        OperateRequest::ResetTotp { name } => reset_totp(snapshot, &name, change).map(AdminReply::Done),
-        OperateRequest::Resume => resume_servers(snapshot, change).map(AdminReply::Done),
+plans! {
+    impl OperateRequest, |snapshot, caller, change| {
+        Self::Settings { key } => read(Operators, list_settings(snapshot, key.as_deref()).map(AdminReply::Settings)),
+        Self::SetSettings(values) => write(Operators, set_settings(snapshot, values.clone(), change)),
+        Self::ResetTotp { name } => write(Operators, reset_totp(snapshot, name, change)),
+        Self::Resume => write(Operators, resume_servers(snapshot, change)),
     }
 }

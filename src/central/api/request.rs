@@ -1,19 +1,26 @@
-//! The requests to central, and their replies.
+//! The released requests to central, and the plan of each.
 
-use super::{OperateRequest, SalesReply, SalesRequest, ShopRequest};
-use crate::access::{TokenRow, UserRow};
-use crate::customers::AccountRow;
-use crate::events::AuditRow;
-use crate::fingerprint::given_values;
-use crate::issuing::IssuingRow;
-use crate::orders::{
-    Booking, BookingOptions, Entitle, FindOrders, OldLicense, OrderReply, OrderRequest, OrderRow, SetLicense,
-    SetOldLicense, SetPolicy,
+use super::Access::{Billing, Customers, Everyone, Operators};
+use super::{AdminReply, OperateRequest, Plan, Record, SalesRequest, ShopRequest, once, plans};
+use crate::access::{create_token, create_user, delete_user, list_tokens, list_users, revoke_token, set_password};
+use crate::backups::back_up;
+use crate::customers::{
+    create_account, delete_account, delete_virtual_account, list_accounts, rename_account, rename_virtual_account,
 };
-use crate::servers::{MeterSum, OfflineTerms, RegistrationRow, ServerRow};
-use crate::settings::SettingRow;
-use crate::store::{CentralEvent, Order};
-use documents::Digest;
+use crate::events::{AuditCheck, list_audit, plain_events_after, verify_audit};
+use crate::fingerprint::given_values;
+use crate::issuing::show_issuing;
+use crate::orders::{
+    Booking, BookingOptions, Entitle, FindOrders, OldLicense, OrderRequest, SetLicense, SetOldLicense, SetPolicy,
+    apply_order, entitle, list_changes, order_book, set_old_license, set_policy, show_order,
+};
+use crate::refusal::{Result, refused};
+use crate::servers::{
+    OfflineTerms, approve_registration, create_registration, list_metered, list_registrations, list_servers,
+    outdated_warning, readopt_server, release_account, revoke_registration, revoke_server, set_offline_terms,
+};
+use crate::store::{CentralEvent, CustomerDetails, Window};
+use documents::{Digest, RefusalReason};
 use serde::{Deserialize, Serialize};
 use std::path::PathBuf;
 
@@ -180,38 +187,6 @@ pub enum AdminRequest {
     },
 }
 
-#[derive(Clone, Debug, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum AdminReply {
-    /// Done. The text is for people.
-    Done(String),
-    Accounts(Vec<AccountRow>),
-    Sales(SalesReply),
-    Orders(Vec<Order>),
-    Order(Box<OrderReply>),
-    OrderBook(Vec<OrderRow>),
-    Metered(Vec<MeterSum>),
-    OldLicenses(Vec<OldLicense>),
-    Registrations(Vec<RegistrationRow>),
-    Servers(Vec<ServerRow>),
-    Events(Vec<CentralEvent>),
-    Shop(super::ShopReply),
-    Settings(Vec<SettingRow>),
-    Document(String),
-    Users(Vec<UserRow>),
-    Tokens(Vec<TokenRow>),
-    Audit(Vec<AuditRow>),
-    /// The range of the checked entries, the newest hash, and the first invalid entry (0: none) with the reason.
-    AuditVerdict {
-        first: u64,
-        last: u64,
-        head: Digest,
-        fault: u64,
-        why: String,
-    },
-    Issuing(IssuingRow),
-}
-
 impl From<Booking> for AdminRequest {
     /// Uses the older form if that says the same, because an idempotency key is bound to the form of its request.
     fn from(booking: Booking) -> Self {
@@ -222,101 +197,145 @@ impl From<Booking> for AdminRequest {
     }
 }
 
-impl AdminRequest {
-    /// The change of orders in this request, in either form.
-    pub(crate) fn booking(&self) -> Option<Booking> {
-        match self {
-            Self::Order(request) => Some(request.clone().into()),
-            Self::Book(booking) => Some(booking.clone()),
-            _ => None,
-        }
-    }
+plans! {
+    impl AdminRequest, |snapshot, caller, change| {
+        // Accounts
+        Self::ListAccounts => read(Everyone, {
+            Ok(AdminReply::Accounts(list_accounts(snapshot, caller.smart_account.as_deref(), Window::ALL)?.rows))
+        }),
+        Self::CreateAccount { smart_account, virtual_accounts } => write(Billing, {
+            create_account(snapshot, smart_account, virtual_accounts, CustomerDetails::default(), change)
+        }),
+        Self::RenameAccount { smart_account, name } =>
+            write(Billing, rename_account(snapshot, smart_account, name, change))
+            .audit("account-rename", format!("{smart_account} to {name}"))
+            .event(CentralEvent::about("customer-renamed", name, None))
+            .if_match(Record::customer(smart_account)),
+        Self::DeleteAccount { smart_account } => write(Billing, delete_account(snapshot, smart_account, change))
+            .audit("account-delete", smart_account)
+            .event(CentralEvent::about("customer-deleted", smart_account, None))
+            .if_match(Record::customer(smart_account)),
+        Self::RenameVirtualAccount { smart_account, virtual_account, name } =>
+            write(Billing, rename_virtual_account(snapshot, (smart_account, virtual_account), name, change))
+            .audit("virtual-account-rename", format!("{smart_account}/{virtual_account} to {name}"))
+            .event(CentralEvent::about("virtual-account-renamed", smart_account, Some(name)))
+            .if_match(Record::customer(smart_account)),
+        Self::DeleteVirtualAccount { smart_account, virtual_account } =>
+            write(Billing, delete_virtual_account(snapshot, smart_account, virtual_account, change))
+            .audit("virtual-account-delete", format!("{smart_account}/{virtual_account}"))
+            .event(CentralEvent::about("virtual-account-deleted", smart_account, Some(virtual_account)))
+            .if_match(Record::customer(smart_account)),
 
-    /// Whether it changes nothing, and so need not wait for other changes.
-    pub(crate) const fn only_reads(&self) -> bool {
-        use {SalesRequest as Sales, ShopRequest as Shop};
-        match self {
-            Self::ListAccounts
-            | Self::PreviewOrder(_)
-            | Self::ShowOrder { .. }
-            | Self::OrderBook(_)
-            | Self::Metered
-            | Self::OldLicenses
-            | Self::Orders { .. }
-            | Self::ListRegistrations
-            | Self::ListServers { .. }
-            | Self::Events
-            | Self::ListUsers
-            | Self::ListTokens
-            | Self::VerifyAudit
-            | Self::Audit { .. }
-            | Self::CheckResponse { .. }
-            | Self::Operate(OperateRequest::Settings { .. })
-            | Self::Sales(Sales::Customer { .. } | Sales::History { .. } | Sales::Catalog | Sales::Renewals { .. })
-            | Self::Shop(Shop::Customers { .. } | Shop::Customer { .. } | Shop::Events { .. } | Shop::Webhooks) => true,
-            Self::Book(booking) => booking.options.dry_run,
-            Self::Sales(Sales::SetCatalog(request)) => request.dry_run,
-            Self::Shop(Shop::Import(request)) => request.dry_run,
-            _ => false,
-        }
-    }
+        // Licenses
+        Self::Entitle(license) => write(Operators, entitle(snapshot, license.clone().into(), change))
+            .event(CentralEvent::license_changed(&license.smart_account, &license.virtual_account)),
+        Self::SetLicense(license) => write(Billing, entitle(snapshot, license.clone(), change))
+            .event(CentralEvent::license_changed(&license.smart_account, &license.virtual_account))
+            .if_match(Record::customer(&license.smart_account)),
+        Self::SetPolicy(policy) => write(Billing, set_policy(snapshot, policy.clone(), change))
+            .audit("policy", format!("{}/{}: {}", policy.smart_account, policy.virtual_account, policy.tag))
+            .event(CentralEvent::license_changed(&policy.smart_account, &policy.virtual_account))
+            .if_match(Record::customer(&policy.smart_account)),
+        Self::SetOldLicense(old) => write(Operators, set_old_license(snapshot, old.clone(), change))
+            .audit("old-license", format!("{}: {} of {}", old.description, old.quantity, old.tag)),
+        Self::OldLicenses => read(Operators, Ok(AdminReply::OldLicenses(snapshot.scan(&[OldLicense::TABLE])?))),
 
-    /// The entry in the audit log for a successful change. `None` if the request changes
-    /// nothing or writes its own entry.
-    pub(crate) fn audit_line(&self) -> Option<(&'static str, String)> {
-        let of = |name: &str, smart_account: &Option<String>| match smart_account {
-            Some(smart_account) => format!("{name} for {smart_account}"),
-            None => format!("{name}, operator"),
-        };
-        Some(match self {
-            Self::RenameAccount { smart_account, name } => ("account-rename", format!("{smart_account} to {name}")),
-            Self::DeleteAccount { smart_account } => ("account-delete", smart_account.clone()),
-            Self::RenameVirtualAccount { smart_account, virtual_account, name } => {
-                ("virtual-account-rename", format!("{smart_account}/{virtual_account} to {name}"))
-            }
-            Self::DeleteVirtualAccount { smart_account, virtual_account } => {
-                ("virtual-account-delete", format!("{smart_account}/{virtual_account}"))
-            }
-            Self::SetOldLicense(o) => ("old-license", format!("{}: {} of {}", o.description, o.quantity, o.tag)),
-            Self::SetPolicy(p) => ("policy", format!("{}/{}: {}", p.smart_account, p.virtual_account, p.tag)),
-            Self::CreateRegistration { smart_account, virtual_account, id, .. } => {
-                ("registration-create", format!("{id} for {smart_account}/{virtual_account}"))
-            }
-            Self::ApproveRegistration { id } => ("registration-approve", id.clone()),
-            Self::RevokeRegistration { id } => ("registration-revoke", id.clone()),
-            Self::Readopt { server, copy } => {
-                let copy = copy.as_ref().map_or_else(String::new, |copy| format!(", copy {copy}"));
-                ("server-readopt", format!("{server}{copy}"))
-            }
-            Self::Revoke { server } => ("server-revoke", server.clone()),
-            Self::Release { server, account } => ("account-release", format!("{account} of server {server}")),
-            Self::CreateUser { name, smart_account, .. } => ("user-create", of(name, smart_account)),
-            Self::SetPassword { name, .. } => ("user-password", name.clone()),
-            Self::DeleteUser { name } => ("user-delete", name.clone()),
-            Self::CreateToken { id, smart_account, .. } => ("token-create", of(id, smart_account)),
-            Self::CreateBillingToken { id, .. } => ("token-create", format!("{id}, billing")),
-            Self::BackUp { to } => ("backup", to.display().to_string()),
-            Self::RevokeToken { id } => ("token-revoke", id.clone()),
-            // They write an entry only if they change something. A repeated answer is not a change.
-            Self::Answer { .. } | Self::UseIssuing { .. } | Self::Order(_) | Self::Once { .. } => return None,
-            Self::Shop(_) | Self::Operate(_) | Self::Entitle(_) | Self::SetLicense(_) | Self::Sales(_) => return None,
-            Self::Book(_) | Self::SetOfflineTerms { .. } | Self::CreateAccount { .. } => return None,
-            Self::CheckResponse { .. }
-            | Self::ListAccounts
-            | Self::Orders { .. }
-            | Self::PreviewOrder(_)
-            | Self::ShowOrder { .. }
-            | Self::OrderBook(_)
-            | Self::Metered
-            | Self::OldLicenses
-            | Self::ListRegistrations
-            | Self::ListServers { .. }
-            | Self::Events
-            | Self::ListUsers
-            | Self::ListTokens
-            | Self::VerifyAudit
-            | Self::Audit { .. }
-            | Self::ShowIssuing => return None,
-        })
+        // Orders
+        Self::PreviewOrder(order) => read(Operators, apply_order(snapshot, order.clone().into(), change)),
+        Self::ShowOrder { order } => read(Everyone, show_order(snapshot, caller, order, change.now)),
+        Self::OrderBook(wanted) =>
+            read(Everyone, order_book(snapshot, caller, wanted, change.now).map(AdminReply::OrderBook)),
+        Self::Orders { smart_account, virtual_account, tag, limit } => read(Everyone, {
+            let wanted = (smart_account.as_deref(), virtual_account.as_deref(), tag.as_deref());
+            list_changes(snapshot, caller, wanted, *limit).map(AdminReply::Orders)
+        }),
+
+        // Registrations
+        Self::ListRegistrations =>
+            read(Operators, Ok(AdminReply::Registrations(list_registrations(snapshot, None, Window::ALL)?.rows))),
+        Self::CreateRegistration { smart_account, virtual_account, id, key, days } => write(Operators, {
+            create_registration(snapshot, (smart_account, virtual_account), id.clone(), *key, *days, change)
+        }).audit("registration-create", format!("{id} for {smart_account}/{virtual_account}")),
+        Self::ApproveRegistration { id } => write(Operators, approve_registration(snapshot, id, change))
+            .audit("registration-approve", id),
+        Self::RevokeRegistration { id } => write(Operators, revoke_registration(snapshot, id, change))
+            .audit("registration-revoke", id),
+
+        // Servers
+        Self::ListServers { closed } =>
+            read(Customers, Ok(AdminReply::Servers(list_servers(snapshot, caller, *closed, Window::ALL)?.rows))),
+        Self::Metered => read(Everyone, Ok(AdminReply::Metered(list_metered(snapshot, caller, Window::ALL)?.rows))),
+        Self::Readopt { server, copy } => write(Operators, readopt_server(snapshot, server, copy.as_deref(), change))
+            .audit("server-readopt", copy.as_ref().map_or(server.clone(), |copy| format!("{server}, copy {copy}"))),
+        Self::Revoke { server } => write(Operators, revoke_server(snapshot, server, change))
+            .audit("server-revoke", server),
+        Self::Release { server, account } => write(Operators, release_account(snapshot, server, account, change))
+            .audit("account-release", format!("{account} of server {server}")),
+        Self::SetOfflineTerms { smart_account, virtual_account, terms } =>
+            write(Operators, set_offline_terms(snapshot, (smart_account, virtual_account), terms, change))
+            .if_match(Record::customer(smart_account)),
+        Self::Answer { .. } => write(Customers, only_for_the_service()),
+        Self::CheckResponse { document } =>
+            read(Customers, Ok(outdated_warning(snapshot, caller, document.as_bytes())?.unwrap_or_default())),
+
+        // Users and tokens
+        Self::ListUsers => read(Operators, list_users(snapshot).map(AdminReply::Users)),
+        Self::CreateUser { name, smart_account, password_hash, must_change } => write(Operators, {
+            create_user(snapshot, name, smart_account.clone(), password_hash.clone(), *must_change, change)
+        }).audit("user-create", with_scope(name, smart_account.as_deref())),
+        Self::SetPassword { name, password_hash, must_change } =>
+            write(Operators, set_password(snapshot, name, password_hash.clone(), *must_change, change))
+            .audit("user-password", name),
+        Self::DeleteUser { name } => write(Operators, delete_user(snapshot, name, change)).audit("user-delete", name),
+        Self::ListTokens => read(Operators, list_tokens(snapshot).map(AdminReply::Tokens)),
+        Self::CreateToken { id, description, smart_account, hash } => write(Operators, {
+            create_token(snapshot, id, description.clone(), smart_account.clone(), *hash, false, change)
+        }).audit("token-create", with_scope(id, smart_account.as_deref())),
+        Self::CreateBillingToken { id, description, hash } =>
+            write(Operators, create_token(snapshot, id, description.clone(), None, *hash, true, change))
+            .audit("token-create", format!("{id}, billing")),
+        Self::RevokeToken { id } => write(Operators, revoke_token(snapshot, id, change)).audit("token-revoke", id),
+
+        // Central itself
+        Self::Events => read(Billing, plain_events_after(snapshot, 0, u64::MAX).map(AdminReply::Events)),
+        Self::Audit { after } => read(Operators, list_audit(snapshot, *after).map(AdminReply::Audit)),
+        Self::VerifyAudit => read(Operators, {
+            let AuditCheck { first, last, head, fault, why } = verify_audit(snapshot)?;
+            Ok(AdminReply::AuditVerdict { first, last, head, fault, why })
+        }),
+        Self::BackUp { to } => write(Operators, back_up(snapshot, to)).audit("backup", to.to_string_lossy()),
+        Self::ShowIssuing => write(Operators, show_issuing(snapshot).map(AdminReply::Issuing)),
+        Self::UseIssuing { .. } => write(Operators, only_for_the_service()),
+    } else {
+        Self::Order(order) => book(order.clone().into()),
+        Self::Book(booking) => book(booking.clone()),
+        Self::Once { key, request } => once(key, request, request.plan()),
+        Self::Sales(request) => request.plan(),
+        Self::Shop(request) => request.plan(),
+        Self::Operate(request) => request.plan(),
+    }
+}
+
+fn book<'a>(booking: Booking) -> Plan<'a> {
+    let (_, event_kind) = booking.action.names();
+    let is_dry_run = booking.options.dry_run;
+    let record = Record::Booked(Box::new(booking.clone()));
+    Plan::write(Billing, |snapshot, _, change| apply_order(snapshot, booking, change))
+        .dry_run(is_dry_run)
+        .event(CentralEvent::of_kind(event_kind))
+        .if_match(record)
+}
+
+/// `Service::request` carries out these requests itself, because they commit on their own. So their operation runs
+/// only inside another request.
+fn only_for_the_service() -> Result<AdminReply> {
+    Err(refused(RefusalReason::Invalid, "this request takes no Idempotency-Key"))
+}
+
+/// Describes a user or a token for the audit log.
+fn with_scope(name: &str, smart_account: Option<&str>) -> String {
+    match smart_account {
+        Some(smart_account) => format!("{name} for {smart_account}"),
+        None => format!("{name}, operator"),
     }
 }

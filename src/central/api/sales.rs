@@ -1,13 +1,12 @@
 //! What a vendor needs beside orders: all about one customer, the catalog, and what is due.
 
-use super::AdminReply;
-use crate::caller::Caller;
+use super::Access::{Billing, Customers, Everyone, Operators};
+use super::{Record, plans};
 use crate::customers::{Customer, Happening, Renewals, customer_history, list_renewals, show_customer};
 use crate::orders::{
     CatalogRow, Reach, SetCatalog, follow_catalog, list_catalog, load_book, remove_from_catalog, set_catalog,
 };
-use crate::refusal::Result;
-use crate::store::{Change, Snapshot};
+use crate::store::CentralEvent;
 use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -48,29 +47,27 @@ pub enum SalesReply {
     Renewals(Renewals),
 }
 
-impl SalesRequest {
-    /// Whether a user of one customer may ask it. The catalog would show what others have.
-    pub(crate) const fn is_for_customers(&self) -> bool {
-        matches!(self, Self::Customer { .. } | Self::History { .. } | Self::Renewals { .. })
+plans! {
+    impl SalesRequest, |snapshot, caller, change| {
+        Self::Customer { smart_account } => read(Everyone, {
+            Ok(SalesReply::Customer(show_customer(snapshot, caller, smart_account, change.now)?.into()))
+        }),
+        Self::History { smart_account } =>
+            read(Customers, customer_history(snapshot, caller, smart_account, change.now).map(SalesReply::History)),
+        // It would show a customer what others have.
+        Self::Catalog => read(Billing, list_catalog(snapshot).map(SalesReply::Catalog)),
+        Self::SetCatalog(license) =>
+            write(Operators, set_catalog(snapshot, license.clone(), change).map(SalesReply::Reach))
+            .dry_run(license.dry_run)
+            .event(CentralEvent::of_kind("catalog-changed"))
+            .if_match(Record::Catalog),
+        Self::RemoveFromCatalog { tag } => write(Operators, remove_from_catalog(snapshot, tag, change))
+            .event(CentralEvent::of_kind("catalog-changed"))
+            .if_match(Record::Catalog),
+        Self::FollowCatalog { smart_account, virtual_account, tag } =>
+            write(Billing, follow_catalog(snapshot, &load_book(snapshot, smart_account, virtual_account)?, tag, change))
+            .event(CentralEvent::license_changed(smart_account, virtual_account))
+            .if_match(Record::customer(smart_account)),
+        Self::Renewals { days } => read(Everyone, list_renewals(snapshot, caller, *days).map(SalesReply::Renewals)),
     }
-}
-
-pub fn sales(snapshot: &Snapshot, caller: &Caller, request: SalesRequest, change: &mut Change) -> Result<AdminReply> {
-    use SalesRequest as R;
-    let now = change.now;
-    Ok(AdminReply::Sales(match request {
-        R::Customer { smart_account } => {
-            SalesReply::Customer(show_customer(snapshot, caller, &smart_account, now)?.into())
-        }
-        R::History { smart_account } => SalesReply::History(customer_history(snapshot, caller, &smart_account, now)?),
-        R::Catalog => SalesReply::Catalog(list_catalog(snapshot)?),
-        R::SetCatalog(asked) if asked.dry_run => SalesReply::Reach(set_catalog(snapshot, asked, &mut change.clone())?),
-        R::SetCatalog(asked) => SalesReply::Reach(set_catalog(snapshot, asked, change)?),
-        R::RemoveFromCatalog { tag } => return remove_from_catalog(snapshot, &tag, change).map(AdminReply::Done),
-        R::FollowCatalog { smart_account, virtual_account, tag } => {
-            return follow_catalog(snapshot, &load_book(snapshot, &smart_account, &virtual_account)?, &tag, change)
-                .map(AdminReply::Done);
-        }
-        R::Renewals { days } => SalesReply::Renewals(list_renewals(snapshot, caller, days)?),
-    }))
 }

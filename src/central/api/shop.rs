@@ -1,7 +1,8 @@
 //! What the vendor's other systems need: customers by id, conditions, numbered events, webhooks and the import.
 
+use super::Access::{Billing, Everyone, Operators};
 use super::customer::add_customer;
-use super::{AdminReply, AdminRequest, CustomerKey, SalesRequest, carry_out, if_match, sales};
+use super::{AdminReply, AdminRequest, CustomerKey, SalesRequest, if_match, plans};
 use crate::caller::Caller;
 use crate::customers::{CustomerRow, list_customers};
 use crate::events::{
@@ -68,48 +69,43 @@ pub enum ShopReply {
     Import(Box<Report>),
 }
 
-impl ShopRequest {
-    pub(crate) const fn is_for_customers(&self) -> bool {
-        matches!(self, Self::Customers { .. } | Self::Customer { .. })
-    }
-}
-
 impl From<ShopRequest> for AdminRequest {
     fn from(request: ShopRequest) -> Self {
         Self::Shop(request)
     }
 }
 
-pub fn shop(snapshot: &Snapshot, caller: &Caller, request: ShopRequest, change: &mut Change) -> Result<AdminReply> {
-    use ShopRequest as R;
-    Ok(AdminReply::Shop(match request {
-        R::Customers { after } => {
-            ShopReply::Customers(list_customers(snapshot, caller, after, Window::ALL)?.map(|row| row.record).rows)
-        }
-        R::Customer { id } => {
-            let smart_account = CustomerKey::Id(id).find(snapshot, caller)?.name;
-            return sales(snapshot, caller, SalesRequest::Customer { smart_account }, change);
-        }
-        R::AddCustomer { name, virtual_accounts } => ShopReply::Customer(
-            add_customer(snapshot, name, virtual_accounts, CustomerDetails::default(), change)?.record,
-        ),
-        R::AddCode { smart_account, virtual_account, days } => {
-            add_code(snapshot, caller, (smart_account, virtual_account), days, change)?
-        }
-        R::IfMatch { tags, request } => {
-            return if_match(snapshot, caller, &tags, (*request).into(), change)?.into_admin();
-        }
-        R::Events { after, limit } => return plain_events_after(snapshot, after, limit).map(AdminReply::Events),
-        R::Webhooks => ShopReply::Webhooks(list_webhooks(snapshot)?),
-        R::AddWebhook(asked) => ShopReply::Webhook(add_webhook(snapshot, asked, change)?),
-        R::DeleteWebhook { name } => return delete_webhook(snapshot, &name, change).map(AdminReply::Done),
-        R::TestWebhook { name } => {
-            find_webhook(snapshot, &name)?;
+plans! {
+    impl ShopRequest, |snapshot, caller, change| {
+        Self::Customers { after } => read(Everyone, {
+            Ok(ShopReply::Customers(list_customers(snapshot, caller, *after, Window::ALL)?.map(|row| row.record).rows))
+        }),
+        Self::Customer { id } => read(Everyone, {
+            let smart_account = CustomerKey::Id(*id).find(snapshot, caller)?.name;
+            SalesRequest::Customer { smart_account }.plan().run(snapshot, caller, change)
+        }),
+        Self::AddCustomer { name, virtual_accounts } => write(Billing, {
+            let added = add_customer(snapshot, name, virtual_accounts, CustomerDetails::default(), change)?;
+            Ok(ShopReply::Customer(added.record))
+        }),
+        Self::AddCode { smart_account, virtual_account, days } =>
+            write(Billing, add_code(snapshot, caller, (smart_account.clone(), virtual_account.clone()), *days, change)),
+        Self::Events { after, limit } =>
+            read(Billing, plain_events_after(snapshot, *after, *limit).map(AdminReply::Events)),
+        Self::Webhooks => read(Operators, list_webhooks(snapshot).map(ShopReply::Webhooks)),
+        Self::AddWebhook(webhook) =>
+            write(Operators, add_webhook(snapshot, webhook.clone(), change).map(ShopReply::Webhook)),
+        Self::DeleteWebhook { name } => write(Operators, delete_webhook(snapshot, name, change)),
+        Self::TestWebhook { name } => write(Operators, {
+            find_webhook(snapshot, name)?;
             let message = "only a running central sends webhooks; start `licraft central serve`";
-            return Err(refused(RefusalReason::InUse, message));
-        }
-        R::Import(asked) => ShopReply::Import(import_file(snapshot, &asked, change)?.into()),
-    }))
+            Err::<AdminReply, _>(refused(RefusalReason::InUse, message))
+        }),
+        Self::Import(import) => write(Operators, Ok(ShopReply::Import(import_file(snapshot, import, change)?.into())))
+            .dry_run(import.dry_run),
+    } else {
+        Self::IfMatch { tags, request } => if_match(tags, request.plan()),
+    }
 }
 
 /// A kept reply has the code. That gives nothing away: the store also has its key, which proves the same.
@@ -122,11 +118,7 @@ fn add_code(
 ) -> Result<ShopReply> {
     let code = RegistrationCode::generate();
     let (id, key) = (code.name(), Digest(code.key().0));
-    carry_out(
-        snapshot,
-        caller,
-        AdminRequest::CreateRegistration { smart_account, virtual_account, id, key, days },
-        change,
-    )?;
+    let request = AdminRequest::CreateRegistration { smart_account, virtual_account, id, key, days };
+    request.plan().run(snapshot, caller, change)?;
     Ok(ShopReply::Code { id: code.name(), code: code.to_string() })
 }

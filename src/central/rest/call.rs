@@ -1,9 +1,7 @@
 //! What all calls share: `Idempotency-Key`, entity tags, and the form of an answer.
 
 use super::{invalid, no_token};
-use crate::api::{
-    AdminReply, AdminRequest, CustomerReply, Reply, Request, ShopReply, check_rights, entity_tag, is_for_billing,
-};
+use crate::api::{AdminReply, AdminRequest, CustomerReply, Reply, Request, ShopReply, entity_tag};
 use crate::caller::{BillingToken, Caller};
 use crate::day::Day;
 use crate::refusal::CentralError;
@@ -82,7 +80,7 @@ impl Call {
     }
 
     fn check_role(&self, request: &Request) -> Result<(), Problem> {
-        if self.billing && !is_for_billing(request) {
+        if self.billing && !request.plan().access.allows_billing() {
             let message = "a billing token manages only customers and orders; use the token of an operator";
             return Err(RefusalReason::Denied.problem(message.to_owned()));
         }
@@ -97,7 +95,8 @@ impl Call {
     ) -> Result<T, Problem> {
         self.check_role(&request)?;
         let Self { shared, caller, .. } = self;
-        shared.read(move |snapshot| check_rights(&caller, &request).and_then(|()| work(snapshot, &caller))).await
+        let access = request.plan().access;
+        shared.read(move |snapshot| access.check(&caller).and_then(|()| work(snapshot, &caller))).await
     }
 
     pub async fn reply(self, request: impl Into<Request>) -> Result<Reply, Problem> {

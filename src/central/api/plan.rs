@@ -1,0 +1,161 @@
+//! What central does with a request. One row of [`plans!`] says all about a variant of a request enum.
+
+use super::{AdminReply, IntoReply, Record, Reply, SalesReply};
+use crate::caller::Caller;
+use crate::refusal::{Result, refused};
+use crate::store::{CentralEvent, Change, Snapshot};
+use documents::RefusalReason;
+
+/// Defines `plan` for a request enum, as a `match` that must name every variant.
+///
+/// A row is `PATTERN => read(ACCESS, OPERATION)` or the same with `write`, followed by methods of [`Plan`]. The
+/// operation becomes the body of a closure with the three named parameters. Rows after `else` are plain match arms.
+macro_rules! plans {
+    (
+        impl $request:ty, |$snapshot:ident, $caller:ident, $change:ident| {
+            $($pattern:pat => $kind:ident($access:expr, $operation:expr) $(.$method:ident $arguments:tt)*,)+
+        } $(else { $($arms:tt)+ })?
+    ) => {
+        impl $request {
+            pub(crate) fn plan(&self) -> super::Plan<'_> {
+                match self {
+                    $($pattern => super::Plan::$kind($access, |$snapshot, $caller, $change| {
+                        // Few operations need all three.
+                        let _ = (&$snapshot, &$caller, &$change);
+                        $operation
+                    })$(.$method $arguments)*,)+
+                    $($($arms)+)?
+                }
+            }
+        }
+    };
+}
+
+pub(super) use plans;
+
+/// Who may make a request. An operator may make every request.
+#[derive(Clone, Copy)]
+pub enum Access {
+    Operators,
+    /// Also a billing system, which manages customers and orders, and creates registration codes.
+    Billing,
+    /// Also the users and tokens of one customer. The operation must hide all other customers.
+    Customers,
+    /// Both `Billing` and `Customers`.
+    Everyone,
+}
+
+impl Access {
+    pub const fn allows_billing(self) -> bool {
+        matches!(self, Self::Billing | Self::Everyone)
+    }
+
+    /// Refuses the user of a customer, unless the request is for customers.
+    pub fn check(self, caller: &Caller) -> Result<()> {
+        if caller.smart_account.is_none() || matches!(self, Self::Customers | Self::Everyone) {
+            return Ok(());
+        }
+        Err(refused(RefusalReason::Denied, format!("{} can only view one smart account", caller.actor)))
+    }
+
+    /// The access to the same request with an idempotency key or a condition, which customers cannot use.
+    pub const fn wrapped(self) -> Self {
+        if self.allows_billing() { Self::Billing } else { Self::Operators }
+    }
+}
+
+type Operation<'a> = Box<dyn FnOnce(&Snapshot, &Caller, &mut Change) -> Result<Reply> + 'a>;
+
+/// The rights, the operation and the side effects of one request. Making a plan has no effect.
+pub struct Plan<'a> {
+    pub access: Access,
+    pub only_reads: bool,
+    /// `None`: the request does not support `If-Match`.
+    pub record: Option<Record>,
+    operation: Operation<'a>,
+    audit: Option<(&'static str, String)>,
+    event: Option<CentralEvent>,
+}
+
+impl<'a> Plan<'a> {
+    pub fn write<T: IntoReply>(
+        access: Access,
+        operation: impl FnOnce(&Snapshot, &Caller, &mut Change) -> Result<T> + 'a,
+    ) -> Self {
+        let operation: Operation =
+            Box::new(|snapshot, caller, change| operation(snapshot, caller, change).map(T::into_reply));
+        Self { access, only_reads: false, record: None, operation, audit: None, event: None }
+    }
+
+    pub fn read<T: IntoReply>(
+        access: Access,
+        operation: impl FnOnce(&Snapshot, &Caller, &mut Change) -> Result<T> + 'a,
+    ) -> Self {
+        Self::write(access, operation).dry_run(true)
+    }
+
+    /// A dry run only reads, so it need not wait for other changes, and what it writes is dropped.
+    pub fn dry_run(self, is_dry_run: bool) -> Self {
+        Self { only_reads: is_dry_run, ..self }
+    }
+
+    /// Adds an entry to the audit log after each success. An operation that may change nothing writes its own entry.
+    pub fn audit(self, action: &'static str, detail: impl Into<String>) -> Self {
+        Self { audit: Some((action, detail.into())), ..self }
+    }
+
+    /// Announces an event if the request changes something. Its message is the first line of the reply.
+    pub fn event(self, event: CentralEvent) -> Self {
+        Self { event: Some(event), ..self }
+    }
+
+    /// Supports `If-Match` with the entity tag of this record.
+    pub fn if_match(self, record: Record) -> Self {
+        Self { record: Some(record), ..self }
+    }
+
+    /// The caller has checked [`Self::access`].
+    pub fn run(self, snapshot: &Snapshot, caller: &Caller, change: &mut Change) -> Result<Reply> {
+        if self.only_reads {
+            // The change itself may be committed, to keep this reply for an idempotency key.
+            return (self.operation)(snapshot, caller, &mut change.clone());
+        }
+        let last_audit = change.meta.last_audit;
+        let reply = (self.operation)(snapshot, caller, change)?;
+        if let Some((action, detail)) = self.audit {
+            change.audit(action, &detail);
+        }
+        // A repeat has no entry in the audit log, and is no event.
+        let has_changed = change.meta.last_audit > last_audit;
+        if has_changed && let Some(event) = self.event {
+            change.announce(completed(event, &reply));
+        }
+        Ok(reply)
+    }
+}
+
+/// Adds what only the reply knows.
+fn completed(mut event: CentralEvent, reply: &Reply) -> CentralEvent {
+    let done: &str = match reply {
+        Reply::Admin(AdminReply::Order(reply)) => {
+            event = CentralEvent::about(&event.kind, &reply.order.smart_account, Some(&reply.order.virtual_account));
+            event.order = Some(reply.order.id.clone());
+            event.reference = reply.order.reference.clone();
+            &reply.done
+        }
+        Reply::Admin(AdminReply::Sales(SalesReply::Reach(reach))) => &reach.done,
+        Reply::Admin(AdminReply::Done(done)) => done,
+        _ => "",
+    };
+    CentralEvent { message: done.lines().next().unwrap_or_default().to_owned(), ..event }
+}
+
+impl CentralEvent {
+    pub(super) fn of_kind(kind: &str) -> Self {
+        Self { kind: kind.to_owned(), ..Self::default() }
+    }
+
+    pub(super) fn license_changed(smart_account: &str, virtual_account: &String) -> Self {
+        Self::about("license-changed", smart_account, Some(virtual_account))
+    }
+}
