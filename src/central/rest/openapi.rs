@@ -1,137 +1,16 @@
 //! The description of the REST API (OpenAPI 3.1). Tests check each of their calls and answers against it.
 
 use super::at;
+use super::route::Kind::{IfMatch, Once, Paged, Plain, Tagged};
+use super::route::{Body, Description, Group, Kind, Method, Presence, Route};
 use super::schemas::{self, members, object, schema};
 use documents::DOCUMENT_TYPE;
 use net::PROBLEM_JSON;
+use schemars::SchemaGenerator;
+use schemars::generate::Contract;
 use serde_json::{Value, json};
 
-/// The headers and parameters that a call shares with others.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Kind {
-    Plain,
-    /// Search and paging.
-    List,
-    /// `ETag` and `If-None-Match`.
-    Tagged,
-    /// `Idempotency-Key`.
-    Once,
-    /// That and `If-Match`.
-    IfMatch,
-}
-
-use Kind::{IfMatch, List, Once, Plain, Tagged};
-
-/// Method, path, summary, the schema of the body or the members of the query, and the members of the answer.
-type Call = (&'static str, &'static str, &'static str, &'static str, &'static str, Kind);
-
 const JSON: &str = "application/json";
-const ORDER: &str = "order:Order";
-const SUBSCRIPTION: &str = "subscription:Subscription";
-const EVENT: &str = "SubscriptionEvent";
-const MOVE: &str = "/accounts/{smart_account}/virtual-accounts/{virtual_account}/move";
-const VIRTUAL_ACCOUNT: &str = "/accounts/{smart_account}/virtual-accounts/{virtual_account}";
-const EXCEPTIONS: &str = "/accounts/{smart_account}/virtual-accounts/{virtual_account}/exceptions/{tag}";
-const OFFLINE: &str = "/accounts/{smart_account}/virtual-accounts/{virtual_account}/offline";
-const BOOKING_QUERY: &str = "dry_run?:boolean quote? ordered_on?:day";
-const CHANGES_QUERY: &str = "smart_account? virtual_account? license?";
-const BOOK_QUERY: &str = "smart_account? virtual_account? license? before?";
-const IMPORT_QUERY: &str = "dry_run?:boolean dates?:day-first|month-first|year-first decimal?:point|comma encoding? \
-     column?:[string] sheet? similar?:add|skip status?:[string] namesakes?:separate|merge";
-
-const CUSTOMERS: &[Call] = &[
-    ("get", "/customers", "List customers", "after?:count external_id?", "customers:[CustomerRow]", List),
-    ("post", "/customers", "Add a customer", "NewCustomer", "customer:CustomerRow", Once),
-    ("get", "/customers/{customer}", "Show a customer", "", "customer:Customer", Tagged),
-    ("patch", "/customers/{customer}", "Set the details of a customer", "CustomerDetails", "done", IfMatch),
-    ("get", "/accounts", "List accounts", "", "accounts:[Account]", List),
-    ("post", "/accounts", "Create accounts", "NewAccount", "done", Once),
-    ("get", "/accounts/{smart_account}", "Show a customer by name", "", "customer:Customer", Tagged),
-    ("patch", "/accounts/{smart_account}", "Rename a smart account", "NewName", "done", IfMatch),
-    ("delete", "/accounts/{smart_account}", "Delete a smart account", "", "done", IfMatch),
-    ("patch", VIRTUAL_ACCOUNT, "Rename a virtual account", "NewName", "done", IfMatch),
-    ("delete", VIRTUAL_ACCOUNT, "Delete a virtual account", "", "done", IfMatch),
-    ("post", MOVE, "Move a virtual account", "Destination", "done", IfMatch),
-    ("get", "/usage", "List sums of usage", "", "metered:[MeterSum]", List),
-    ("post", "/import", "Import a spreadsheet", IMPORT_QUERY, "import:ImportReport", Once),
-];
-
-const ORDERS: &[Call] = &[
-    ("post", "/orders", "Add an order", "AddOrder", ORDER, IfMatch),
-    ("get", "/orders/{order}", "Show an order", "", ORDER, Tagged),
-    ("post", "/orders/{order}/renew", "Renew an order", "RenewOrder", ORDER, IfMatch),
-    ("post", "/orders/{order}/change", "Change an order", "ChangeOrder", ORDER, IfMatch),
-    ("post", "/orders/{order}/cancel", "Cancel an order", "CancelOrder", ORDER, IfMatch),
-    ("get", "/order-book", "List orders", BOOK_QUERY, "order-book:[Order]", List),
-    ("get", "/orders", "List changes of licenses", CHANGES_QUERY, "orders:[Change]", List),
-    ("get", "/renewals", "Show renewals", "days?:count", "renewals:Renewals", Plain),
-];
-
-const SUBSCRIPTIONS: &[Call] = &[
-    ("get", "/subscriptions/{subscription}", "Show a subscription", "", SUBSCRIPTION, Tagged),
-    ("post", "/subscriptions/{subscription}/renew", "Renew a subscription", "RenewSubscription", SUBSCRIPTION, IfMatch),
-    (
-        "post",
-        "/subscriptions/{subscription}/change",
-        "Change a subscription",
-        "ChangeSubscription",
-        SUBSCRIPTION,
-        IfMatch,
-    ),
-    (
-        "post",
-        "/subscriptions/{subscription}/cancel",
-        "Cancel a subscription",
-        "CancelSubscription",
-        SUBSCRIPTION,
-        IfMatch,
-    ),
-    ("post", "/subscriptions/{subscription}/reactivate", "Withdraw a cancellation", EVENT, SUBSCRIPTION, IfMatch),
-    ("post", "/subscriptions/{subscription}/suspend", "Suspend a subscription", EVENT, SUBSCRIPTION, IfMatch),
-    ("post", "/subscriptions/{subscription}/resume", "Resume a subscription", EVENT, SUBSCRIPTION, IfMatch),
-];
-
-const LICENSES: &[Call] = &[
-    ("get", "/catalog", "Show the catalog", "", "catalog:[CatalogLicense]", Tagged),
-    ("post", "/catalog", "Set a license of the catalog", "SetCatalog", "reach:Reach", IfMatch),
-    ("delete", "/catalog/{tag}", "Remove a license from the catalog", "", "done", IfMatch),
-    ("post", "/entitlements", "Set a license", "SetLicense", "done", IfMatch),
-    ("patch", "/entitlements", "Change a policy", "SetPolicy", "done", IfMatch),
-    ("delete", EXCEPTIONS, "End the exceptions of a license", "", "done", IfMatch),
-    ("get", "/old-licenses", "List old licenses", "", "old-licenses:[OldLicense]", List),
-    ("post", "/old-licenses", "Set an old license", "SetOldLicense", "done", Once),
-];
-
-const SERVERS: &[Call] = &[
-    ("get", "/registrations", "List registrations", "", "registrations:[Registration]", List),
-    ("post", "/registrations", "Create a registration code", "NewRegistration", "id code", Once),
-    ("delete", "/registrations/{id}", "Revoke a registration", "", "done", Once),
-    ("post", "/registrations/{id}/approve", "Approve a registration", "", "done", Once),
-    ("get", "/servers", "List servers", "closed?:boolean", "servers:[Server]", List),
-    ("post", "/servers/{server}/readopt", "Readopt a server", "copy?", "done", Once),
-    ("post", "/servers/{server}/revoke", "Revoke a server", "", "done", Once),
-    ("delete", "/servers/{server}/accounts/{account}", "Release an account", "", "done", Once),
-    ("patch", OFFLINE, "Set the offline terms", "OfflineTerms", "done", IfMatch),
-    ("post", "/answer", "Answer a request file", "", "", Plain),
-];
-
-const EVENTS: &[Call] = &[
-    ("get", "/events", "List events", "after?:count", "events:[Event]", List),
-    ("get", "/audit", "List audit entries", "after?:count", "audit:[AuditEntry]", Plain),
-    ("get", "/webhooks", "List webhooks", "", "webhooks:[Webhook]", Plain),
-    ("post", "/webhooks", "Add a webhook", "AddWebhook", "webhook:NewWebhook", Once),
-    ("delete", "/webhooks/{name}", "Delete a webhook", "", "done", Once),
-    ("post", "/webhooks/{name}/test", "Test a webhook", "", "done", Plain),
-];
-
-const GROUPS: [(&str, &str, &[Call]); 6] = [
-    ("Customers", "A customer is a smart account with its virtual accounts.", CUSTOMERS),
-    ("Orders", "What a customer has is computed from the orders.", ORDERS),
-    ("Subscriptions", "A subscription is an order together with all its renewals.", SUBSCRIPTIONS),
-    ("Licenses", "The catalog, the exceptions of customers, and old licenses.", LICENSES),
-    ("Servers", "The on-prem servers of customers.", SERVERS),
-    ("Events", "What has happened, to ask for or to receive.", EVENTS),
-];
 
 /// For the parameters and headers whose names do not say enough.
 const MEANINGS: &[(&str, &str)] = &[
@@ -179,11 +58,21 @@ const ABOUT: &str = "A request with a `reference` or an `Idempotency-Key` is car
     same one is refused with 409 or 422. Values of a license that a request leaves out stay. To remove a rule, set \
     `grace_days` to `default`, `versions` to `any`, and `maintenance_until` or `meter` to `none`.";
 
-pub fn document() -> Value {
+pub fn document(groups: &[Group]) -> Value {
     let mut paths = json!({});
-    for (group, _, calls) in GROUPS {
-        calls.iter().for_each(|one| paths[at(one.1)][one.0] = call(group, one));
+    let mut bodies = schemas::generator(Contract::Deserialize);
+    for group in groups {
+        for route in &group.routes {
+            let method = match route.description.method {
+                Method::Get => "get",
+                Method::Post => "post",
+                Method::Patch => "patch",
+                Method::Delete => "delete",
+            };
+            paths[at(route.description.path)][method] = call(group.name, route, &mut bodies);
+        }
     }
+    let tags: Value = groups.iter().map(|group| json!({ "name": group.name, "description": group.about })).collect();
     json!({
         "openapi": "3.1.0",
         "info": {
@@ -191,12 +80,12 @@ pub fn document() -> Value {
             "license": { "name": "Apache-2.0", "identifier": "Apache-2.0" },
         },
         "servers": [{ "url": "/" }],
-        "tags": GROUPS.map(|(name, about, _)| json!({ "name": name, "description": about })),
+        "tags": tags,
         "security": [{ "token": [] }],
         "paths": paths,
         "webhooks": { "event": { "post": webhook() } },
         "components": {
-            "schemas": schemas::all(),
+            "schemas": schemas::all(bodies),
             "securitySchemes": { "token": { "type": "http", "scheme": "bearer" } },
         },
     })
@@ -222,21 +111,12 @@ fn parameters(place: &str, text: &str) -> Vec<Value> {
     all.collect()
 }
 
-fn call(group: &str, &(method, path, summary, input, answer, kind): &Call) -> Value {
+fn call(group: &str, route: &Route, bodies: &mut SchemaGenerator) -> Value {
+    let Description { path, summary, query, body, .. } = route.description;
     let named: Vec<_> = path.split('/').filter_map(|part| part.strip_prefix('{')?.strip_suffix('}')).collect();
-    let (query, body) = match path {
-        "/answer" => ("", Some(content(DOCUMENT_TYPE, &schema("object")))),
-        // Generators of clients know no `text/csv`. Central takes any type.
-        "/import" => (input, Some(content("application/octet-stream", &schema("file")))),
-        _ if [ORDER, SUBSCRIPTION].contains(&answer) && method == "post" => {
-            (BOOKING_QUERY, Some(content(JSON, &schema(input))))
-        }
-        _ if input.starts_with(char::is_uppercase) => ("", Some(content(JSON, &schema(input)))),
-        _ => (input, None),
-    };
-    let shared = match kind {
+    let shared = match route.kind {
         Plain => Vec::new(),
-        List => parameters("query", "search? limit?:count offset?:count"),
+        Paged => parameters("query", "search? limit?:count offset?:count"),
         Tagged => parameters("header", "If-None-Match?"),
         Once => parameters("header", "Idempotency-Key?"),
         IfMatch => parameters("header", "Idempotency-Key? If-Match?"),
@@ -247,18 +127,24 @@ fn call(group: &str, &(method, path, summary, input, answer, kind): &Call) -> Va
         "summary": summary,
         "tags": [group],
         "parameters": all,
-        "responses": responses(method, answer, kind),
+        "responses": responses(&route.description, route.kind),
     });
     if let Some(body) = body {
-        call["requestBody"] =
-            json!({ "required": !["CancelOrder", "CancelSubscription", EVENT].contains(&input), "content": body });
+        let (media, schema, presence) = match body {
+            Body::Json(schema, presence) => (JSON, schema(bodies).into(), presence),
+            Body::Document => (DOCUMENT_TYPE, schema("object"), Presence::Required),
+            // Generators of clients know no `text/csv`. Central takes any type.
+            Body::Spreadsheet => ("application/octet-stream", schema("file"), Presence::Required),
+        };
+        call["requestBody"] = json!({ "required": presence == Presence::Required, "content": content(media, &schema) });
     }
     call
 }
 
-fn responses(method: &str, answer: &str, kind: Kind) -> Value {
+fn responses(&Description { method, body, response, .. }: &Description, kind: Kind) -> Value {
+    let is_document = matches!(body, Some(Body::Document));
     let refusals =
-        REFUSALS.into_iter().filter(|(status, _)| method != "get" || !["409", "413", "422"].contains(status));
+        REFUSALS.into_iter().filter(|(status, _)| method != Method::Get || !["409", "413", "422"].contains(status));
     let mut all: Value = refusals
         .chain((kind == IfMatch).then_some(("412", "It has changed since it was read")))
         .map(|(status, why)| {
@@ -266,14 +152,13 @@ fn responses(method: &str, answer: &str, kind: Kind) -> Value {
         })
         .collect();
     let headers = match kind {
-        List => "Link X-Total-Count:count",
+        Paged => "Link X-Total-Count:count",
         Tagged => "ETag",
-        _ if answer.is_empty() => "Licraft-Warning",
+        _ if is_document => "Licraft-Warning",
         _ => "",
     };
     let headers: Value = members(headers).map(|(name, _, kind)| (name, described(name, kind))).collect();
-    let body =
-        if answer.is_empty() { content(DOCUMENT_TYPE, &schema("object")) } else { content(JSON, &object(answer)) };
+    let body = if is_document { content(DOCUMENT_TYPE, &schema("object")) } else { content(JSON, &object(response)) };
     all["200"] = json!({ "description": "Done", "headers": headers, "content": body });
     if kind == Tagged {
         all["304"] = json!({ "description": "It has not changed" });

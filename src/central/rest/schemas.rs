@@ -1,44 +1,43 @@
 //! The bodies of the REST API, as JSON Schema. They are derived from the types.
 
-use super::business::NewCustomer;
-use super::{NewAccount, NewName, NewRegistration};
-use crate::customers::{Customer, CustomerRow, Destination, Renewals};
-use crate::events::{AddWebhook, AuditRow, NewWebhook, WebhookRow};
+use crate::customers::{Customer, CustomerRow, Renewals};
+use crate::events::{AuditRow, NewWebhook, WebhookRow};
 use crate::import::Report;
-use crate::orders::{
-    CancelOrder, CancelSubscription, CatalogRow, ChangeOrder, ChangeSubscription, OldLicense, OrderReply, Reach,
-    RenewSubscription, Renewal, Sale, SetCatalog, SetLicense, SetOldLicense, SetPolicy, Subscription,
-    SubscriptionEvent,
-};
-use crate::servers::{MeterSum, OfflineTerms};
-use crate::store::{CentralEvent, CustomerDetails, Order};
-use schemars::Schema;
-use schemars::generate::SchemaSettings;
+use crate::orders::{CatalogRow, OldLicense, OrderReply, Reach, Subscription};
+use crate::servers::MeterSum;
+use crate::store::{CentralEvent, Order};
+use schemars::generate::{Contract, SchemaSettings};
 use schemars::transform::RecursiveTransform;
+use schemars::{Schema, SchemaGenerator};
 use serde_json::{Map, Value, json};
 
-/// The schemas of these types, and of all types in them.
-macro_rules! derived {
-    ($contract:ident: $($kind:ty),+) => {{
-        let settings = SchemaSettings::draft2020_12().$contract().with_transform(RecursiveTransform(simplify));
-        let settings = settings.with(|settings| settings.definitions_path = "/components/schemas".into());
-        let mut generator = settings.into_generator();
+pub fn generator(contract: Contract) -> SchemaGenerator {
+    let mut settings = SchemaSettings::draft2020_12().with_transform(RecursiveTransform(simplify));
+    settings.contract = contract;
+    settings.definitions_path = "/components/schemas".into();
+    settings.into_generator()
+}
+
+/// The schemas of these types in responses, and of all types in them.
+macro_rules! responses {
+    ($($kind:ty),+) => {{
+        let mut generator = generator(Contract::Serialize);
         $(generator.subschema_for::<$kind>();)+
         generator.take_definitions(true)
     }};
 }
 
-pub fn all() -> Value {
-    let mut responses = derived!(for_serialize: OrderReply, Order, MeterSum, OldLicense, CentralEvent, AuditRow,
-        CustomerRow, Customer, CatalogRow, Reach, Renewals, NewWebhook, WebhookRow, Report, Subscription);
+/// The schemas of all responses, and those of the requests that `bodies` has seen.
+pub fn all(mut bodies: SchemaGenerator) -> Value {
+    let mut responses = responses! {
+        OrderReply, Order, MeterSum, OldLicense, CentralEvent, AuditRow, CustomerRow, Customer, CatalogRow, Reach,
+        Renewals, NewWebhook, WebhookRow, Report, Subscription
+    };
     // An order has one schema, in which the fields that lists omit are optional.
     let reply = responses.remove("OrderReply").unwrap_or_default();
     responses["Order"]["properties"] = reply["properties"].clone();
     responses.values_mut().for_each(allow_null_if_optional);
-    let requests = derived!(for_deserialize: Sale, Renewal, ChangeOrder, CancelOrder, SetLicense, SetPolicy, SetCatalog,
-        SetOldLicense, NewAccount, NewName, NewRegistration, NewCustomer, AddWebhook, OfflineTerms, CustomerDetails, Destination,
-        RenewSubscription, ChangeSubscription, CancelSubscription, SubscriptionEvent);
-    let mut all: Value = responses.into_iter().chain(requests).collect();
+    let mut all: Value = responses.into_iter().chain(bodies.take_definitions(true)).collect();
 
     // The handlers add these to the JSON of the types.
     all["Term"]["properties"]["first_day"] = schema("day");
