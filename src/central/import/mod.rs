@@ -1,5 +1,5 @@
-//! Imports customers, orders and old licenses from a spreadsheet. [`sheet`] finds the cells, [`columns`] their meaning,
-//! [`rows`] their values, [`buyers`] and [`identity`] their accounts, and [`apply`] makes one change of them.
+//! Imports customers, orders and old licenses from a spreadsheet. `sheet` finds the cells, `columns` their meaning,
+//! `rows` their values, `buyers` and `identity` their accounts, and `apply` makes one change of them.
 
 mod apply;
 mod buyers;
