@@ -2,7 +2,7 @@
 
 use crate::customers::index_looks;
 use crate::events::seal_webhook_secrets;
-use crate::orders::{found_catalog, identify_changes, turn_terms_into_orders};
+use crate::orders::{OrderRecord, found_catalog, identify_changes, turn_terms_into_orders};
 use crate::refusal::Result;
 use crate::servers::begin_copy;
 use crate::service::Service;
@@ -48,10 +48,7 @@ pub fn bring_up_to_date(service: &Service, meta: &[u8]) -> Result<Option<String>
         service.finish(change)?;
     }
     if format < 5 {
-        // No record changes. The number keeps out versions that would drop what this one stores.
-        let mut change = service.begin("upgrade")?;
-        change.meta.format = 5;
-        service.finish(change)?;
+        convert_to_format_5(service)?;
     }
     Ok(note)
 }
@@ -71,6 +68,30 @@ fn convert_to_format_3(service: &Service) -> Result<()> {
     seal_webhook_secrets(snapshot, &mut change)?;
     change.meta.announced_ends = ascending(change.now.0);
     change.meta.format = 3;
+    service.finish(change)
+}
+
+/// Sets the fields for facts that older formats have only as words, so these texts must never change. The number also
+/// keeps out versions that would drop what this one stores.
+fn convert_to_format_5(service: &Service) -> Result<()> {
+    let snapshot = &service.snapshot()?;
+    let mut change = service.begin("upgrade")?;
+    for mut server in snapshot.scan::<ServerRecord>(&["server"])? {
+        for twin in &mut server.refused {
+            twin.is_ahead = twin.why == "it has synchronized after the backup of central";
+        }
+        if server.refused.iter().any(|twin| twin.is_ahead) {
+            change.batch.put(&ServerRecord::key(&server.uid), &server);
+        }
+    }
+    snapshot.each(&[OrderRecord::TABLE], |key, value| {
+        let order: OrderRecord = decode(key, value)?;
+        if order.history.first().is_some_and(|event| event.what.starts_with("converts")) {
+            change.batch.put(key, &OrderRecord { is_conversion: true, ..order });
+        }
+        Ok(())
+    })?;
+    change.meta.format = 5;
     service.finish(change)
 }
 

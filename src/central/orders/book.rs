@@ -156,6 +156,7 @@ impl Book {
             lines,
             history: vec![order_event(change, what)],
             subscription: BTreeMap::new(),
+            is_conversion: false,
         });
         self.orders.len() - 1
     }

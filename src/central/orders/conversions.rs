@@ -10,9 +10,6 @@ use license::{ConversionStatus, Millis, Verdict};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// How the history of a conversion's order starts. Stored orders are recognized by it.
-const CONVERTS: &str = "converts";
-
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct OldLicense {
     #[schemars(with = "String")]
@@ -88,7 +85,8 @@ impl OldLicense {
             new.adopt(catalog, license);
             lines.extend(license.terms.iter().map(|term| OrderLine::new(&license.tag, term)));
         }
-        new.add(lines, &format!("{CONVERTS} {} to", self.description), change);
+        let order = new.add(lines, &format!("converts {} to", self.description), change);
+        new.orders[order].is_conversion = true;
         new.check(book, now).map_err(|_| "The account has no room for more licenses or terms. Ask the vendor.")?;
         Ok(new)
     }
@@ -101,10 +99,9 @@ impl Book {
         let mut warnings = Vec::new();
         for (place, old) in before.all_lines() {
             let order = &before.orders[place.0];
-            let is_conversion = order.history.first().is_some_and(|event| event.what.starts_with(CONVERTS));
             let new = self.line(place);
             let mut moments = new.steps().map(|(at, _)| at).chain([new.start]).chain(new.cancelled);
-            if is_conversion && moments.any(|at| new.granted(at) < old.granted(at)) {
+            if order.is_conversion && moments.any(|at| new.granted(at) < old.granted(at)) {
                 warnings.push(format!(
                     "Warning: this total reduces order {}, in which the customer converted a legacy license to {} of \
                      {}. To keep those licenses, include them in the total.",

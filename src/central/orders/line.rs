@@ -26,6 +26,9 @@ pub struct OrderRecord {
     /// Only in the first order of a subscription, by the index of the line.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub subscription: BTreeMap<usize, ItemState>,
+    /// The customer got it by converting a legacy license.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_conversion: bool,
 }
 
 /// Who did what with an order.

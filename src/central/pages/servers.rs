@@ -4,8 +4,8 @@ use super::accounts::customer;
 use super::{Answer, App, Viewer, unexpected};
 use crate::api::{AdminReply, AdminRequest};
 use crate::caller::Caller;
-use crate::servers::{ServerRow, list_servers, server_rows};
-use crate::store::{AHEAD, RESUME, Snapshot};
+use crate::servers::{ListedServer, ServerRow, list_servers, server_rows};
+use crate::store::{RESUME, Snapshot};
 use axum::Extension;
 use axum::extract::State;
 use axum::http::{StatusCode, Uri};
@@ -33,10 +33,12 @@ pub const COLUMNS: &[Column] = &[
 pub async fn show(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>, uri: Uri) -> Answer {
     let asked = Asked::read(&uri);
     let table = if asked.filter("show") == "silent" {
-        let row = |server: &ServerRow, viewer: &Viewer| row(server.clone(), viewer);
+        let row = |server: &ListedServer, viewer: &Viewer| row(server.clone(), viewer);
         app.worklist(&viewer, &asked, COLUMNS, |lists, window| lists.troubled.page(window), row).await?
     } else {
-        let list = |snapshot: &Snapshot, caller: &Caller, window| list_servers(snapshot, caller, false, window);
+        let list = |snapshot: &Snapshot, caller: &Caller, window| {
+            list_servers(snapshot, caller, false, window)?.try_map(|row| ListedServer::new(snapshot, caller, row))
+        };
         app.table(&viewer, &asked, (COLUMNS, ""), list, |server| row(server, &viewer)).await?
     };
     let table = table.search("Server or account").choice("show", "Any status", [("silent", "Overdue or contested")]);
@@ -68,13 +70,12 @@ pub fn verbs(row: &ServerRow, viewer: &Viewer) -> Vec<Verb> {
     actions.into_iter().map(|action| action.verb(&row.server, account)).collect()
 }
 
-pub fn row(row: ServerRow, viewer: &Viewer) -> Row {
+pub fn row(ListedServer { row, awaits_resume }: ListedServer, viewer: &Viewer) -> Row {
     let (status, verbs) = (status(&row, viewer.now), verbs(&row, viewer));
-    let waits = row.contested.as_ref().is_some_and(|why| why.contains(AHEAD));
     let place = row.smart_account.zip(row.virtual_account).map(|(smart, va)| customer(format!("{smart}/{va}"), &smart));
     let cells = cells![
         Cell::from(&row.server).class("mono"),
-        Cell::from(status).below(waits.then(|| web::cell::prose(RESUME))),
+        Cell::from(status).below(awaits_resume.then(|| web::cell::prose(RESUME))),
         row.account,
         place,
         row.instances,

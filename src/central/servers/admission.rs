@@ -4,7 +4,7 @@
 use super::keys_unknown;
 use crate::refusal::{CentralError, Result, refused};
 use crate::service::Service;
-use crate::store::{AHEAD, AccountRecord, RefusedTwin, Restored, ServerRecord};
+use crate::store::{AccountRecord, RefusedTwin, Restored, ServerRecord};
 use documents::{Digest, Life, RefusalReason, ServerSignature, SyncRequest, Unverified, Verified};
 use license::Millis;
 use pki::jws::{Jwk, PublicKey};
@@ -87,7 +87,7 @@ pub fn admit_life(
         return Ok(());
     }
     let why = format!("{life} is not {}", server.life);
-    let twin = RefusedTwin { at: (service.clock)(), life, account: account.to_owned(), request, why };
+    let twin = RefusedTwin { at: (service.clock)(), life, account: account.to_owned(), request, why, is_ahead: false };
     Err(refuse_copy(service, &server.uid, RefusalReason::Twin, twin)?)
 }
 
@@ -107,9 +107,10 @@ pub fn admit_sequence(
     if line.reopened == Some(request.digest) || later && follows {
         return Ok(());
     }
+    let is_ahead = body.seq > line.seq + 1 && line.restored.is_some();
     let (reason, why) = match body.seq {
-        seq if seq > line.seq + 1 && line.restored == Some(Restored::Resumed) => return Ok(()),
-        seq if seq > line.seq + 1 && line.restored.is_some() => (RefusalReason::SequenceGap, AHEAD.to_owned()),
+        _ if is_ahead && line.restored == Some(Restored::Resumed) => return Ok(()),
+        _ if is_ahead => (RefusalReason::SequenceGap, "it has synchronized after the backup of central".to_owned()),
         seq if later => (RefusalReason::Fork, format!("number {seq} of {} does not follow {}", body.life, line.life)),
         seq if seq == line.seq + 1 && body.previous == line.response => return Ok(()),
         seq if seq < line.seq => {
@@ -122,7 +123,7 @@ pub fn admit_sequence(
         seq => (RefusalReason::SequenceGap, format!("number {seq} came before number {}", line.seq + 1)),
     };
     let (account, request) = (account.name.clone(), request.digest);
-    let twin = RefusedTwin { at: (service.clock)(), life: body.life, account, request, why };
+    let twin = RefusedTwin { at: (service.clock)(), life: body.life, account, request, why, is_ahead };
     Err(refuse_copy(service, &server.uid, reason, twin)?)
 }
 
@@ -142,7 +143,7 @@ pub fn admit_keys(
     let taken_back = server.chosen && life == server.life && account.line.life != life;
     if account.line.reopened != Some(digest) && !taken_back {
         let (account, why) = (account.name.clone(), "its keys were replaced".to_owned());
-        let twin = RefusedTwin { at: (service.clock)(), life, account, request: digest, why };
+        let twin = RefusedTwin { at: (service.clock)(), life, account, request: digest, why, is_ahead: false };
         return Err(refuse_copy(service, &server.uid, RefusalReason::Twin, twin)?);
     }
     account.go_on_with(signer);
@@ -154,11 +155,10 @@ fn refuse_copy(service: &Service, uid: &str, reason: RefusalReason, twin: Refuse
     // Use the stored record, because a refused request must not change the server.
     let mut server = service.snapshot()?.server(uid)?;
     // An on-prem server stores this message as the reason of the failure, so it must be shorter than MAX_TEXT.
-    let lead = match twin.why.as_str() {
-        AHEAD => "central was restored from a backup. Ask the vendor to run `licraft central server resume`, or",
-        _ => {
-            "central knows another copy of this server and refuses this one. Stop the wrong copy, or ask the vendor to run"
-        }
+    let lead = if twin.is_ahead {
+        "central was restored from a backup. Ask the vendor to run `licraft central server resume`, or"
+    } else {
+        "central knows another copy of this server and refuses this one. Stop the wrong copy, or ask the vendor to run"
     };
     let message = format!("{lead} `licraft central server readopt {} --copy {}`", input::shell::word(uid), twin.name());
     // A copy repeats its request forever. Store the event only once.

@@ -110,6 +110,22 @@ impl ServerRow {
     }
 }
 
+/// A row of the web UI. [`ServerRow`] is released, and cannot get more fields.
+#[derive(Clone)]
+pub struct ListedServer {
+    pub row: ServerRow,
+    /// Central refuses it until an operator resumes the servers after a restore. Only operators are told.
+    pub awaits_resume: bool,
+}
+
+impl ListedServer {
+    pub fn new(snapshot: &Snapshot, caller: &Caller, row: ServerRow) -> Result<Self> {
+        let shows_copies = row.contested.is_some() && caller.smart_account.is_none();
+        let awaits_resume = shows_copies && snapshot.server(&row.server)?.refused.iter().any(|twin| twin.is_ahead);
+        Ok(Self { row, awaits_resume })
+    }
+}
+
 /// The open accounts of one server that the caller may see, or the server alone if it has none.
 pub fn server_rows(snapshot: &Snapshot, caller: &Caller, server: &ServerRecord) -> Result<Vec<ServerRow>> {
     let row = ServerRow::new(caller, server, snapshot.now);

@@ -7,7 +7,7 @@ use super::keep_issuer_seed;
 use crate::events::skip_event_numbers;
 use crate::refusal::{Result, refused};
 use crate::service::Service;
-use crate::store::{AHEAD, AccountRecord, Change, Registration, Restored, ServerRecord, Snapshot};
+use crate::store::{AccountRecord, Change, Registration, Restored, ServerRecord, Snapshot};
 use documents::RefusalReason;
 use license::Millis;
 use std::collections::BTreeSet;
@@ -82,7 +82,7 @@ pub fn resume_servers(snapshot: &Snapshot, change: &mut Change) -> Result<String
         }
         // One server repeats one request for each account.
         let mut seen = BTreeSet::new();
-        if !server.refused.iter().all(|twin| twin.why == AHEAD && seen.insert(twin.account.clone())) {
+        if !server.refused.iter().all(|twin| twin.is_ahead && seen.insert(twin.account.clone())) {
             contested.push(server.uid);
             continue;
         }

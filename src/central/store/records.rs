@@ -243,7 +243,7 @@ impl ServerRecord {
         if self.revoked || self.silent(now) || self.refused.is_empty() {
             return None;
         }
-        if self.refused.len() == 1 && self.refused[0].why == AHEAD {
+        if self.refused.len() == 1 && self.refused[0].is_ahead {
             return Some(format!("Refused: {}. {RESUME}", self.refused[0].in_words()));
         }
         let copies: Vec<String> = self.refused.iter().map(RefusedTwin::in_words).collect();
@@ -288,6 +288,9 @@ pub struct RefusedTwin {
     pub request: Digest,
     /// Why it was refused.
     pub why: String,
+    /// It has synchronized after the backup from which central was restored, so it need not be a copy at all.
+    #[serde(default)]
+    pub is_ahead: bool,
 }
 
 impl RefusedTwin {
@@ -529,9 +532,6 @@ impl TokenRecord {
         key(&["token", id])
     }
 }
-
-/// Why a server that waits was refused.
-pub const AHEAD: &str = "it has synchronized after the backup of central";
 
 pub const RESUME: &str = "Central was restored. Repeat the later orders, then run `licraft central server resume`.";
 

@@ -13,7 +13,7 @@ use crate::customers::{AccountRow, Ending, LAPSED_KEPT, OverUsed, RENEWAL_DAYS, 
 use crate::day::Day;
 use crate::orders::{Book, Exception, book_of};
 use crate::refusal::Result;
-use crate::servers::{RegistrationRow, ServerRow, Unmet, server_rows};
+use crate::servers::{ListedServer, RegistrationRow, ServerRow, Unmet, server_rows};
 use crate::store::{AccountRecord, Registration, ServerRecord, SmartAccount, Snapshot, VirtualAccount, natural};
 use license::Millis;
 use sorted::Sorted;
@@ -54,7 +54,7 @@ pub struct Worklists {
     pub unmet: Sorted<Reverse<(u64, u64, u64)>, Unmet>,
     pub overdue: Sorted<Millis, ServerRow>,
     /// Overdue, refused and contested servers.
-    pub troubled: Sorted<(), ServerRow>,
+    pub troubled: Sorted<(), ListedServer>,
     pub waiting: Sorted<Reverse<Millis>, RegistrationRow>,
     pub positions: Positions,
     pub licenses: HashMap<String, LicenseLists>,
@@ -144,7 +144,7 @@ impl Worklists {
         for row in server_rows(snapshot, caller, &server)? {
             dates.push(row.overdue_from());
             if row.needs_attention(snapshot.now) {
-                self.troubled.push(uid, (), row);
+                self.troubled.push(uid, (), ListedServer::new(snapshot, caller, row)?);
             }
         }
         Ok(dates)

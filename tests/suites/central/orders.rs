@@ -266,6 +266,39 @@ fn a_store_of_the_previous_format_is_converted_once() {
 }
 
 #[test]
+fn conversions_and_waiting_servers_of_format_4_are_recognized_by_their_words() {
+    let shop = Shop::new();
+    for reference in ["A", "B"] {
+        shop.add(reference, json!([year(1)])).unwrap();
+    }
+    let shop = shop.with_store(|store| {
+        let mut batch = central::Batch::default();
+        let mut meta = store.get::<Value>("meta").unwrap().unwrap();
+        meta["format"] = 4.into();
+        batch.put("meta", &meta);
+
+        let key = store.keys(&["order-book"]).unwrap().remove(0);
+        let mut order = store.get::<Value>(&key).unwrap().unwrap();
+        order["history"][0]["what"] = "converts a dongle to 1 of X".into();
+        batch.put(&key, &order);
+
+        let life = json!({"incarnation": 1, "since": 5});
+        let refused = ["it has synchronized after the backup of central", "its keys were replaced"]
+            .map(|why| json!({"at": 7, "life": life, "account": "TEST", "request": "ab".repeat(32), "why": why}));
+        let server = json!({"uid": "00ff", "life": life, "chosen": false, "retired": [], "revoked": false,
+            "registered": 5, "last_contact": 6, "refused": refused, "silence_noted": false});
+        batch.put("server\x0000ff", &server);
+        store.commit(batch).unwrap();
+    });
+    shop.with_store(|store| {
+        let orders = store.scan::<Value>(&["order-book"]).unwrap();
+        assert_eq!([0, 1].map(|n| orders[n]["is_conversion"] == true), [true, false]);
+        let servers = store.scan::<Value>(&["server"]).unwrap();
+        assert_eq!([0, 1].map(|n| servers[0]["refused"][n]["is_ahead"] == true), [true, false]);
+    });
+}
+
+#[test]
 fn a_quoted_idempotency_key_is_the_same_key() {
     let shop = Shop::new();
     let add = json!({"smart_account": "Example", "virtual_account": "Default", "lines": [{"tag": "X", "quantity": 1}]});
