@@ -138,7 +138,7 @@ impl Running {
 
         // Becoming active.
         self.spawn(|m| async move { m.watch_address().await });
-        let promotion = epoch::life_to_begin(&config.data_dir);
+        let promotion = epoch::Life::load(&config.data_dir);
         self.spawn_with(process.metrics.clone(), |m, metrics| async move {
             takeover::watch(&m, &metrics, promotion).await;
         });

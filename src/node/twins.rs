@@ -7,7 +7,7 @@ use axum::extract::DefaultBodyLimit;
 use axum::routing::post;
 use calls::Progress;
 use ha::commands::internal;
-use ha::identity::set_aside::set_aside;
+use ha::identity::set_aside;
 use ha::member::LocalMember;
 use ha::recovery::twins::{DISCARDED, discard_members};
 use ha::twins;
@@ -59,5 +59,5 @@ pub async fn discard(node: &Node, progress: &Progress) -> Result<(), AdminError>
     tracing::warn!("{DISCARDED}; this node sets its data aside");
     node.stop_running(DISCARDED).await;
     node.process.ledger.keep(Arc::default());
-    set_aside(node.data_dir(), node.now(), DISCARDED).map(drop).map_err(internal)
+    set_aside::discard(node.data_dir(), node.now(), DISCARDED).map_err(internal)
 }

@@ -89,7 +89,7 @@ async fn get_data(node: &Node, discovery: &Discovery, failures: &mut u32) -> Res
     };
     let done = match step {
         Step::Wait(why) => bail!(why),
-        Step::Found if set_aside::list(node.data_dir())?.iter().any(|kept| kept.why == DISCARDED) => {
+        Step::Found if !set_aside::of_kind(node.data_dir(), set_aside::Kind::Discarded)?.is_empty() => {
             bail!("{}, so this node founds no new cluster; add that server to `cluster.peers`", DISCARDED)
         }
         Step::Found => {

@@ -36,11 +36,7 @@ const MOST_SPLITS: usize = 16;
 /// As [`Change::at`], it stands for the time of the last command in the log. Any later change of another node is then a
 /// split-brain.
 pub(crate) const NO_LOSS: Millis = Millis(0);
-/// The end of the reason for a change of epoch that no operator has asked for.
-pub(crate) const AUTOMATIC: &str = "and became active without a quorum";
-/// The end of the reason for set-aside data that is not the only copy of any change.
-pub(crate) const REDUNDANT: &str = "; it has every change of this data";
-/// So many such copies are kept.
+/// So many copies of redundant set-aside data are kept.
 const MOST_REDUNDANT: usize = 2;
 /// The wait after a command has failed.
 const RETRY: Duration = Duration::from_secs(1);
@@ -68,27 +64,46 @@ pub struct Change {
     pub aside: String,
     /// The reason, for people.
     pub why: String,
-    /// The operator has given up what other nodes have changed until this time. See [`NO_LOSS`].
+    /// The operator has given up what other nodes have changed until this time. See `NO_LOSS`.
     pub at: Millis,
     /// The number of ids that other nodes may have assigned after the split.
     pub skip_ids: u64,
     /// The starts of the earlier epochs.
     pub splits: Vec<Split>,
+    /// The kind of the set-aside data. `None` in a file of release 0.5.0 or earlier.
+    #[serde(default)]
+    pub aside_kind: Option<set_aside::Kind>,
+    /// Whether an operator has asked for the change. `None` in a file of release 0.5.0 or earlier.
+    #[serde(default)]
+    pub is_planned: Option<bool>,
 }
 
 impl Change {
     /// A change to a new epoch after `counter`, in which this node keeps its data.
     pub(crate) fn after(counter: u64, how: How, aside: String, why: String) -> Self {
-        let epoch_id = hex::encode(random::bytes::<16>());
-        let (at, splits) = (Millis(0), Vec::new());
-        Self { how, epoch_counter: counter + 1, epoch_id, aside, why, at, skip_ids: 0, splits }
+        Self {
+            how,
+            epoch_counter: counter + 1,
+            epoch_id: hex::encode(random::bytes::<16>()),
+            aside,
+            why,
+            at: Millis(0),
+            skip_ids: 0,
+            splits: Vec::new(),
+            aside_kind: Some(set_aside::Kind::Other),
+            is_planned: Some(true),
+        }
     }
 
     /// A change to the epoch of another node.
     pub(crate) fn to(other: &Branch, aside: String, why: String) -> Self {
-        let (epoch_id, splits) = (format!("{:032x}", other.epoch.id), other.splits.clone());
-        let (how, epoch_counter) = (How::FromOthers, other.epoch.counter);
-        Self { how, epoch_counter, epoch_id, aside, why, at: Millis(0), skip_ids: 0, splits }
+        Self {
+            epoch_counter: other.epoch.counter,
+            epoch_id: format!("{:032x}", other.epoch.id),
+            splits: other.splits.clone(),
+            is_planned: Some(false),
+            ..Self::after(0, How::FromOthers, aside, why)
+        }
     }
 
     /// Decides the change. From now on, the node runs only in the new epoch.
@@ -120,7 +135,8 @@ impl Change {
             }
         }
         if self.how != How::FromOthers {
-            begin_life(data_dir, &self.why, self.skip_ids)?;
+            let life = Life { why: self.why.clone(), skip_ids: self.skip_ids, is_planned: self.is_planned };
+            write_whole(data_dir, LIFE, &life)?;
         }
         let older = splits.len().saturating_sub(MOST_SPLITS);
         write_whole(data_dir, SPLITS, &splits[older..].to_vec())?;
@@ -145,9 +161,6 @@ async fn go_on_alone(data_dir: &Path, file: &NodeFile) -> Result<(u64, Millis)> 
 }
 
 /// The starts of this node's epoch and of the earlier ones.
-///
-/// # Errors
-/// When they cannot be read.
 pub(crate) fn splits(data_dir: &Path) -> Result<Vec<Split>, IdentityError> {
     Ok(read_whole(&data_dir.join(SPLITS))?.unwrap_or_default())
 }
@@ -155,7 +168,9 @@ pub(crate) fn splits(data_dir: &Path) -> Result<Vec<Split>, IdentityError> {
 async fn set_aside(data_dir: &Path, change: &Change, store: Keep) -> Result<()> {
     let (data_dir, change) = (data_dir.to_owned(), change.clone());
     // Do not set the file of the decision aside. If it were restored with the data, the change would run again.
-    let kept = tokio::task::spawn_blocking(move || keep(&data_dir, &change.aside, &change.why, store, &[CHANGE]));
+    let kept = tokio::task::spawn_blocking(move || {
+        keep(&data_dir, &change.aside, &change.why, change.aside_kind, store, &[CHANGE])
+    });
     kept.await?.context("setting the data aside")
 }
 
@@ -246,9 +261,6 @@ impl Past {
 }
 
 /// Records that this node becomes a member in its epoch.
-///
-/// # Errors
-/// When this cannot be recorded.
 pub(crate) fn note_epoch(data_dir: &Path, file: &NodeFile) -> Result<()> {
     let folder = data_dir.join(FOLDER);
     let mut all: Vec<Past> = read_whole(&folder.join(PAST))?.unwrap_or_default();
@@ -263,9 +275,6 @@ pub(crate) fn note_epoch(data_dir: &Path, file: &NodeFile) -> Result<()> {
 
 /// Whether this node was already a member in `epoch`. Then it may not join it again without its data, because it has
 /// voted and acknowledged entries there.
-///
-/// # Errors
-/// When the file cannot be read.
 pub(crate) fn was_in(data_dir: &Path, file: &NodeFile, epoch: Epoch) -> Result<bool, IdentityError> {
     let all: Vec<Past> = read_whole(&data_dir.join(FOLDER).join(PAST))?.unwrap_or_default();
     let there = Past { epoch_counter: epoch.counter, epoch_id: format!("{:032x}", epoch.id), ..Past::of(file) };
@@ -277,7 +286,7 @@ pub(crate) fn rejoining(data_dir: &Path) -> bool {
     data_dir.join(REJOINING).exists()
 }
 
-/// Ends [`rejoining`] when the node votes again.
+/// Ends `rejoining` when the node votes again.
 pub async fn rejoined(data_dir: &Path, replica: &Replica) {
     if replica.until_votes().await.is_err() {
         return;
@@ -286,7 +295,7 @@ pub async fn rejoined(data_dir: &Path, replica: &Replica) {
         tracing::warn!(%error, "after a restart this node waits for a leader before it starts an election");
     }
     let data_dir = data_dir.to_owned();
-    let deleting = tokio::task::spawn_blocking(move || set_aside::delete_oldest(&data_dir, REDUNDANT, MOST_REDUNDANT));
+    let deleting = tokio::task::spawn_blocking(move || set_aside::delete_redundant(&data_dir, MOST_REDUNDANT));
     if let Err(error) = deleting.await.unwrap_or_else(|error| Err(error.into())) {
         tracing::warn!(%error, "old set-aside data stays; delete it with `licraft ha set-aside delete NAME`");
     }
@@ -294,32 +303,48 @@ pub async fn rejoined(data_dir: &Path, replica: &Replica) {
 
 /// A new life, which starts when this node serves next.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-struct Life {
-    why: String,
+pub struct Life {
+    pub(crate) why: String,
     skip_ids: u64,
+    #[serde(default)]
+    is_planned: Option<bool>,
+}
+
+impl Life {
+    /// The life that must start, if any. [`conclude`] reports a file that cannot be read.
+    pub fn load(data_dir: &Path) -> Option<Self> {
+        read_whole(&data_dir.join(LIFE)).ok().flatten()
+    }
+
+    /// A life as releases up to 0.5.0 describe it.
+    pub(crate) const fn from_reason(why: String) -> Self {
+        Self { why, skip_ids: 0, is_planned: None }
+    }
+
+    /// Whether an operator has asked for it. Releases up to 0.5.0 stored that only in the reason.
+    pub(crate) fn is_planned(&self) -> bool {
+        self.is_planned.unwrap_or_else(|| !self.why.ends_with("and became active without a quorum"))
+    }
 }
 
 /// Raises the incarnation as soon as this node serves, so that central does not accept a copy of this server as the
 /// same one. First it skips `skip_ids` ids, which another part of the cluster may have assigned.
-///
-/// # Errors
-/// When this cannot be recorded.
 pub fn begin_life(data_dir: &Path, why: &str, skip_ids: u64) -> Result<(), IdentityError> {
-    write_whole(data_dir, LIFE, &Life { why: why.to_owned(), skip_ids })
+    write_whole(data_dir, LIFE, &Life { why: why.to_owned(), skip_ids, is_planned: Some(true) })
 }
 
 /// Why a new life must start, if it must.
 pub fn life_to_begin(data_dir: &Path) -> Option<String> {
-    read_whole::<Life>(&data_dir.join(LIFE)).ok().flatten().map(|life| life.why)
+    Life::load(data_dir).map(|life| life.why)
 }
 
 /// Starts the new life that [`begin_life`] has recorded. Products receive no answers before `ready` is true.
 pub async fn conclude(data_dir: &Path, replica: &Replica, ready: &AtomicBool) {
     let life = read_whole::<Life>(&data_dir.join(LIFE)).unwrap_or_else(|error| {
         tracing::error!(%error, "the reason for a higher incarnation of this node is not known");
-        Some(Life { why: "a change of epoch".into(), skip_ids: 2 * RESTORED_IDS })
+        Some(Life { why: "a change of epoch".into(), skip_ids: 2 * RESTORED_IDS, is_planned: None })
     });
-    let Some(Life { why, skip_ids }) = life else {
+    let Some(Life { why, skip_ids, .. }) = life else {
         ready.store(true, Ordering::Release);
         return;
     };
@@ -390,7 +415,7 @@ mod tests {
             let change = Change::to(&later(), "then".into(), "why".into());
             change.begin(data).unwrap();
             if crash > 0 {
-                keep(data, "then", "why", Keep::Move, &[CHANGE]).unwrap();
+                keep(data, "then", "why", None, Keep::Move, &[CHANGE]).unwrap();
             }
             if crash > 1 {
                 NodeIdentity::forget_store(data).unwrap();
@@ -446,6 +471,14 @@ mod tests {
         readable::<Vec<Past>>(r#"[{"cluster_id":"c0ffee","node_id":2,"epoch_counter":4,"epoch_id":"09"}]"#);
         readable::<Life>(r#"{"why":"why","skip_ids":7}"#);
         readable::<Retirement>(r#"{"at":3,"by":"ann"}"#);
+    }
+
+    #[test]
+    fn only_a_life_of_an_older_release_is_judged_by_its_reason() {
+        let automatic = Life::from_reason("a lost b and became active without a quorum".into());
+        let planned = Life::from_reason("a was promoted without a quorum".into());
+        assert!(!automatic.is_planned() && planned.is_planned());
+        assert!(!Life { is_planned: Some(false), ..planned }.is_planned());
     }
 
     #[test]

@@ -2,7 +2,7 @@
 
 use super::last_service::LastService;
 use super::signs::{Evidence, Signs};
-use crate::epoch::AUTOMATIC;
+use crate::epoch::Life;
 use crate::member::LocalMember;
 use crate::observation::facts::{active_node, look, whole_ms};
 use license::{Command, Millis, UPKEEP};
@@ -24,7 +24,7 @@ const SLOW_RAISE: Duration = Duration::from_millis(100);
 const LONGEST_RAISE: Duration = Duration::from_mins(2);
 
 /// Follows the role of this node. `promotion` is the reason for the first take-over, if it is known.
-pub async fn watch(local: &LocalMember, metrics: &Metrics, promotion: Option<String>) {
+pub async fn watch(local: &LocalMember, metrics: &Metrics, promotion: Option<Life>) {
     let holding = local.health.holding.subscribe();
     // A promoted node may commit its first command before this task runs.
     let started = local.last_change_at_start;
@@ -43,7 +43,7 @@ pub async fn follow(replica: &Arc<Replica>, metrics: &Metrics, promotion: Option
     follow_roles(
         replica,
         metrics,
-        promotion,
+        promotion.map(Life::from_reason),
         LastService::default(),
         replica.ledger().state().now(),
         Sender::default().subscribe(),
@@ -54,7 +54,7 @@ pub async fn follow(replica: &Arc<Replica>, metrics: &Metrics, promotion: Option
 async fn follow_roles(
     replica: &Arc<Replica>,
     metrics: &Metrics,
-    mut promotion: Option<String>,
+    mut promotion: Option<Life>,
     mut last_service: LastService,
     started: Millis,
     holding: Receiver<Holding>,
@@ -96,7 +96,7 @@ async fn follow_roles(
             tracing::info!(term, "this node is active");
             // The reason at the start does not matter any more after another node was active.
             let Cause { word, text: cause, planned } = match promotion.take().filter(|_| before.is_none()) {
-                Some(text) => Cause { word: "promotion", planned: !text.ends_with(AUTOMATIC), text },
+                Some(life) => Cause { word: "promotion", planned: life.is_planned(), text: life.why },
                 None => Cause::seen(replica, before, term, same),
             };
             metrics.became_active(word);
@@ -185,7 +185,7 @@ async fn record(replica: &Replica, command: Command, term: u64) {
 struct Cause {
     /// For metrics.
     word: &'static str,
-    /// For people.
+    /// For people. It is stored, and the web UI sums the downtime by its first words.
     text: String,
     planned: bool,
 }

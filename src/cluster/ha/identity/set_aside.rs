@@ -4,6 +4,7 @@ use crate::identity::{self, IdentityError, NodeFile};
 use license::Millis;
 use machine::rfc3339;
 use proto::admin::SetAside;
+use serde::{Deserialize, Serialize};
 use std::ffi::OsStr;
 use std::fs::{self, File};
 use std::io;
@@ -13,6 +14,8 @@ use std::path::{Path, PathBuf};
 pub(crate) const FOLDER: &str = "set-aside";
 /// The file with the reason, in its folder.
 const WHY: &str = "why.txt";
+/// The file with the [`Label`], beside [`WHY`].
+const LABEL: &str = "label.json";
 /// The folder of the store, in the data directory.
 pub const STORE: &str = "raft";
 /// The ending of a name while the data is not yet completely moved or copied.
@@ -28,6 +31,44 @@ pub const BACKUP: &str = "backup";
 /// The same for the converted data of an older version.
 pub const UPGRADE: &str = "upgrade";
 
+/// The kind of set-aside data, which decides how the node treats it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum Kind {
+    /// Another node has every change of this data, so it may be deleted.
+    Redundant,
+    /// An operator has kept another copy of this server.
+    Discarded,
+    #[serde(other)]
+    Other,
+}
+
+/// The stored [`Kind`] of the data with this name.
+#[derive(Serialize, Deserialize)]
+struct Label {
+    name: String,
+    kind: Kind,
+}
+
+impl Kind {
+    fn save(self, folder: &Path, name: &str) -> io::Result<()> {
+        identity::write_whole(folder, LABEL, &Label { name: name.to_owned(), kind: self }).map_err(io::Error::other)
+    }
+
+    fn load(data_dir: &Path, aside: &SetAside) -> io::Result<Self> {
+        let path = data_dir.join(FOLDER).join(&aside.name).join(LABEL);
+        Ok(match identity::read_whole::<Label>(&path).map_err(io::Error::other)? {
+            // An older release restores the label with the data, and may then set it aside under another name.
+            Some(label) if label.name == aside.name => label.kind,
+            // Releases up to 0.5.0 stored only these sentences.
+            _ if aside.why.ends_with("; it has every change of this data") => Self::Redundant,
+            _ if aside.why == "another copy of this server was kept" => Self::Discarded,
+            _ => Self::Other,
+        })
+    }
+}
+
 /// What happens to the store. The other files are copied.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Keep {
@@ -41,13 +82,15 @@ pub(crate) enum Keep {
 /// # Errors
 /// When something cannot be moved. The moved files are in the unfinished folder.
 pub fn set_aside(data_dir: &Path, now: Millis, why: &str) -> io::Result<Option<PathBuf>> {
-    set_some_aside(data_dir, now, why, |_| true)
+    set_some_aside(data_dir, now, why, Kind::Other, |_| true)
+}
+
+/// As [`set_aside`], for data of the kind [`Kind::Discarded`].
+pub fn discard(data_dir: &Path, now: Millis, why: &str) -> io::Result<()> {
+    set_some_aside(data_dir, now, why, Kind::Discarded, |_| true).map(drop)
 }
 
 /// Completes a [`set_aside`] that a crash has interrupted. The node must have no identity.
-///
-/// # Errors
-/// See [`set_aside`].
 pub fn finish(data_dir: &Path, now: Millis, why: &str) -> io::Result<()> {
     named(&data_dir.join(FOLDER), UNFINISHED)?.map_or(Ok(()), |_| set_aside(data_dir, now, why).map(drop))
 }
@@ -56,6 +99,7 @@ pub(crate) fn set_some_aside(
     data_dir: &Path,
     now: Millis,
     why: &str,
+    kind: Kind,
     some: fn(&Path) -> bool,
 ) -> io::Result<Option<PathBuf>> {
     let keep = data_dir.join(FOLDER);
@@ -75,8 +119,9 @@ pub(crate) fn set_some_aside(
     fs::create_dir_all(&unfinished)?;
     move_all(entries, &unfinished)?;
     fs::write(unfinished.join(WHY), why)?;
-    sync([unfinished.as_path()])?;
     let name = without(&unfinished, UNFINISHED);
+    kind.save(&unfinished, &name_of(&name))?;
+    sync([unfinished.as_path()])?;
     fs::rename(&unfinished, &name)?;
     sync([keep.as_path(), data_dir])?;
     Ok(Some(name))
@@ -96,7 +141,14 @@ pub(crate) fn free_name(data_dir: &Path, now: Millis) -> String {
 ///
 /// # Errors
 /// When something cannot be copied. Then nothing has changed.
-pub(crate) fn keep(data_dir: &Path, name: &str, why: &str, store: Keep, without: &[&str]) -> io::Result<()> {
+pub(crate) fn keep(
+    data_dir: &Path,
+    name: &str,
+    why: &str,
+    kind: Option<Kind>,
+    store: Keep,
+    without: &[&str],
+) -> io::Result<()> {
     let keep = data_dir.join(FOLDER);
     let (copying, done) = (keep.join(format!("{name}{COPYING}")), keep.join(name));
     if done.exists() {
@@ -111,6 +163,9 @@ pub(crate) fn keep(data_dir: &Path, name: &str, why: &str, store: Keep, without:
         if moved { fs::rename(&from, &to)? } else { copy(&from, &to)? }
     }
     fs::write(copying.join(WHY), why)?;
+    if let Some(kind) = kind {
+        kind.save(&copying, name)?;
+    }
     sync([copying.as_path()])?;
     fs::rename(&copying, &done)?;
     sync([keep.as_path(), data_dir])
@@ -122,9 +177,6 @@ pub(crate) fn store_bytes(data_dir: &Path) -> io::Result<u64> {
 }
 
 /// All complete set-aside data, oldest first.
-///
-/// # Errors
-/// When the folder cannot be read.
 pub fn list(data_dir: &Path) -> io::Result<Vec<SetAside>> {
     let keep = data_dir.join(FOLDER);
     if !keep.exists() {
@@ -136,7 +188,7 @@ pub fn list(data_dir: &Path) -> io::Result<Vec<SetAside>> {
     let describe = |path: PathBuf| {
         let node = NodeFile::load(&path).ok();
         Ok(SetAside {
-            name: path.file_name().unwrap_or_default().to_string_lossy().into_owned(),
+            name: name_of(&path),
             node: node.as_ref().map(|node| node.name.clone()).unwrap_or_default(),
             epoch: node.map_or(0, |node| node.epoch_counter),
             bytes: bytes(&path)?,
@@ -144,6 +196,17 @@ pub fn list(data_dir: &Path) -> io::Result<Vec<SetAside>> {
         })
     };
     paths.into_iter().map(describe).collect()
+}
+
+/// The names of the set-aside data of this kind, oldest first.
+pub fn of_kind(data_dir: &Path, kind: Kind) -> io::Result<Vec<String>> {
+    let mut names = Vec::new();
+    for aside in list(data_dir)? {
+        if Kind::load(data_dir, &aside)? == kind {
+            names.push(aside.name);
+        }
+    }
+    Ok(names)
 }
 
 /// Whether there is set-aside data with this name.
@@ -157,31 +220,21 @@ pub fn has_keys(data_dir: &Path, name: &str) -> bool {
 }
 
 /// The node to which this set-aside data belongs.
-///
-/// # Errors
-/// When its file is missing or damaged.
 pub fn node(data_dir: &Path, name: &str) -> Result<NodeFile, IdentityError> {
     NodeFile::load(&data_dir.join(FOLDER).join(name))
 }
 
 /// Deletes set-aside data, which must exist ([`is_kept`]).
-///
-/// # Errors
-/// When it cannot be deleted.
 pub fn delete(data_dir: &Path, name: &str) -> io::Result<()> {
     fs::remove_dir_all(data_dir.join(FOLDER).join(name))
 }
 
-/// Deletes the set-aside data whose reason ends with `reason`, except the newest `kept`.
-pub(crate) fn delete_oldest(data_dir: &Path, reason: &str, kept: usize) -> io::Result<()> {
-    let matching = list(data_dir)?.into_iter().filter(|aside| aside.why.ends_with(reason));
-    matching.rev().skip(kept).try_for_each(|aside| delete(data_dir, &aside.name))
+/// Deletes the redundant set-aside data, except the newest `kept`.
+pub(crate) fn delete_redundant(data_dir: &Path, kept: usize) -> io::Result<()> {
+    of_kind(data_dir, Kind::Redundant)?.iter().rev().skip(kept).try_for_each(|name| delete(data_dir, name))
 }
 
 /// Deletes the keys in the set-aside data of the member `retired`. This machine may be another member now.
-///
-/// # Errors
-/// When a key cannot be deleted.
 pub fn forget_keys(data_dir: &Path, retired: &NodeFile) -> Result<(), IdentityError> {
     let folder = data_dir.join(FOLDER);
     let kept = if folder.exists() { entries(&folder) } else { Ok(Vec::new()) };
@@ -203,9 +256,6 @@ pub fn begin_restore(data_dir: &Path, name: &str) -> io::Result<()> {
 
 /// Creates an empty folder for new data with this `name`, which [`begin_restore_of_staged`] then restores. An old
 /// folder from before a crash is deleted.
-///
-/// # Errors
-/// When it cannot be created.
 pub(crate) fn stage(data_dir: &Path, name: &str) -> io::Result<PathBuf> {
     let staged = data_dir.join(FOLDER).join(format!("{name}{COPYING}"));
     if staged.exists() {
@@ -215,7 +265,7 @@ pub(crate) fn stage(data_dir: &Path, name: &str) -> io::Result<PathBuf> {
     Ok(staged)
 }
 
-/// Decides to restore the data in the folder from [`stage`]. [`finish_restore`] does the
+/// Decides to restore the data in the folder from `stage`. [`finish_restore`] does the
 /// work and returns `name`.
 ///
 /// # Errors
@@ -230,16 +280,14 @@ pub fn begin_restore_of_staged(data_dir: &Path, name: &str) -> io::Result<()> {
 
 /// Restores the data that [`begin_restore`] has named, and sets the present data aside. Returns the name. `None` if
 /// there is nothing to restore. After a crash, it continues where it stopped.
-///
-/// # Errors
-/// When something cannot be moved.
 pub fn finish_restore(data_dir: &Path, now: Millis) -> io::Result<Option<String>> {
     let keep = data_dir.join(FOLDER);
     if let Some(restoring) = named(&keep, RESTORING)? {
         if without(&restoring, RESTORING).ends_with(UPGRADE) {
             // Nobody has asked for this, so a node file or a socket in the folder must stay.
             let is_data = |path: &Path| legacy::folder::FILES.iter().any(|name| path.ends_with(name));
-            set_some_aside(data_dir, now, &format!("the data of {} was converted", legacy::VERSION), is_data)?;
+            let why = format!("the data of {} was converted", legacy::VERSION);
+            set_some_aside(data_dir, now, &why, Kind::Other, is_data)?;
         } else {
             set_aside(data_dir, now, "other data was restored")?;
         }
@@ -248,13 +296,16 @@ pub fn finish_restore(data_dir: &Path, now: Millis) -> io::Result<Option<String>
         sync([keep.as_path()])?;
     }
     let Some(returning) = named(&keep, RETURNING)? else { return Ok(None) };
-    let back = entries(&returning)?.into_iter().filter(|path| !path.ends_with(WHY)).collect();
+    let back = entries(&returning)?.into_iter().filter(|path| !path.ends_with(WHY) && !path.ends_with(LABEL)).collect();
     move_all(back, data_dir)?;
     sync([data_dir])?;
     fs::remove_dir_all(&returning)?;
     sync([keep.as_path()])?;
-    let name = without(&returning, RETURNING);
-    Ok(Some(name.file_name().unwrap_or_default().to_string_lossy().into_owned()))
+    Ok(Some(name_of(&without(&returning, RETURNING))))
+}
+
+fn name_of(path: &Path) -> String {
+    path.file_name().unwrap_or_default().to_string_lossy().into_owned()
 }
 
 fn entries(folder: &Path) -> io::Result<Vec<PathBuf>> {
@@ -367,16 +418,16 @@ mod tests {
         fs::write(dir.path().join("decision"), "go").unwrap();
         // An incomplete copy from before a crash does not matter.
         fs::create_dir_all(dir.path().join(format!("set-aside/{name}{COPYING}/raft"))).unwrap();
-        keep(dir.path(), &name, "why", Keep::Copy, &["decision"]).unwrap();
+        keep(dir.path(), &name, "why", None, Keep::Copy, &["decision"]).unwrap();
         fill(dir.path(), "new");
-        keep(dir.path(), &name, "why", Keep::Copy, &["decision"]).unwrap();
+        keep(dir.path(), &name, "why", None, Keep::Copy, &["decision"]).unwrap();
         assert_eq!(says(&dir.path().join("set-aside").join(&name)), both("old"));
         assert!(!dir.path().join("set-aside").join(&name).join("decision").exists());
         assert_eq!(says(dir.path()), both("new"));
         // A second copy in the same second gets another name. The store may be moved.
         let second = free_name(dir.path(), NOW);
         assert_ne!(second, name);
-        keep(dir.path(), &second, "why", Keep::Move, &[]).unwrap();
+        keep(dir.path(), &second, "why", None, Keep::Move, &[]).unwrap();
         assert_eq!(says(&dir.path().join("set-aside").join(&second)), both("new"));
         assert_eq!(says(dir.path()), (String::new(), "new".into()));
         let listed = list(dir.path()).unwrap();
@@ -386,12 +437,32 @@ mod tests {
     }
 
     #[test]
+    fn the_label_decides_what_is_deleted_and_words_only_without_one() {
+        let dir = tempfile::tempdir().unwrap();
+        let redundant = "another node was promoted: a, to epoch 2; it has every change of this data";
+        let put = |name, why, kind| keep(dir.path(), name, why, kind, Keep::Copy, &[]).unwrap();
+        put("1", redundant, None);
+        put("2", "another copy of this server was kept", None);
+        put("3", redundant, Some(Kind::Other));
+        put("4", "reworded", Some(Kind::Redundant));
+        put("5", "reworded", Some(Kind::Redundant));
+        // As after an older release has restored this data, and has set it aside again.
+        fs::copy(dir.path().join("set-aside/5").join(LABEL), dir.path().join(LABEL)).unwrap();
+        put("0", "promoted", None);
+        delete_redundant(dir.path(), 1).unwrap();
+        discard(dir.path(), NOW, "reworded").unwrap();
+        assert_eq!(of_kind(dir.path(), Kind::Redundant).unwrap(), ["5"]);
+        assert_eq!(of_kind(dir.path(), Kind::Discarded).unwrap(), ["2", &rfc3339(NOW)]);
+        assert_eq!(of_kind(dir.path(), Kind::Other).unwrap(), ["0", "3"]);
+    }
+
+    #[test]
     fn data_is_restored_after_a_crash_at_any_point() {
         for crash in 0..4 {
             let dir = tempfile::tempdir().unwrap();
             let keeping = dir.path().join("set-aside");
             fill(dir.path(), "old");
-            keep(dir.path(), "kept", "why", Keep::Copy, &["decision"]).unwrap();
+            keep(dir.path(), "kept", "why", None, Keep::Copy, &["decision"]).unwrap();
             fill(dir.path(), "new");
             begin_restore(dir.path(), "kept").unwrap();
             if crash > 0 {

@@ -20,16 +20,12 @@ use store::{LeaderId, LogId, Store, StoreOptions};
 /// This file in the data directory exists from the start of `init` until it has succeeded.
 const UNFINISHED: &str = "init-unfinished";
 
-/// # Errors
-/// When the data directory cannot be written.
 pub fn begin(data_dir: &Path) -> io::Result<()> {
     std::fs::create_dir_all(data_dir)?;
     File::create(data_dir.join(UNFINISHED))?;
     File::open(data_dir)?.sync_all()
 }
 
-/// # Errors
-/// See [`begin`].
 pub fn finish(data_dir: &Path) -> io::Result<()> {
     std::fs::remove_file(data_dir.join(UNFINISHED))?;
     File::open(data_dir)?.sync_all()
@@ -44,7 +40,7 @@ pub fn undo(data_dir: &Path, now: Millis) -> io::Result<()> {
         return Ok(());
     }
     tracing::warn!("`licraft init` did not finish; run it again");
-    set_some_aside(data_dir, now, "init did not finish", |path| !path.ends_with(UNFINISHED))?;
+    set_some_aside(data_dir, now, "init did not finish", set_aside::Kind::Other, |path| !path.ends_with(UNFINISHED))?;
     finish(data_dir)
 }
 

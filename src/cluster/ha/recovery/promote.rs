@@ -2,8 +2,8 @@
 //! conflict between two promoted nodes ends. The result is a change of epoch, for which the node restarts its replica.
 
 use crate::commands::internal;
-use crate::epoch::{self, AUTOMATIC, Change, How, NO_LOSS, REDUNDANT};
-use crate::identity::set_aside::{free_name, store_bytes};
+use crate::epoch::{self, Change, How, NO_LOSS};
+use crate::identity::set_aside::{self, free_name, store_bytes};
 use crate::judge::{Facts, Member, Stakes};
 use crate::member::LocalMember;
 use crate::observation::facts::look;
@@ -72,9 +72,6 @@ pub struct Takeover {
 
 /// How this node continues without `peer`, after [`crate::observation::finding::Finding::Fenced`]. `None` if the rules
 /// of the pair no longer allow it.
-///
-/// # Errors
-/// When the earlier epochs cannot be read.
 pub fn takeover(local: &LocalMember, peer: &str) -> Result<Option<Takeover>, AdminError> {
     // The contact may have returned and the mode changed since the finding.
     let is_fenced = local.own_report.get().has_fence && look(&local.replica).lost().is_some();
@@ -84,10 +81,10 @@ pub fn takeover(local: &LocalMember, peer: &str) -> Result<Option<Takeover>, Adm
         return Ok(None);
     }
     let verb = if is_fenced { "fenced" } else { "lost" };
-    let why = format!("{} {verb} {peer} {AUTOMATIC}", local.identity.file.name);
+    let why = format!("{} {verb} {peer} and became active without a quorum", local.identity.file.name);
     let has_tiebreaker = local.own_report.get().pair.is_some_and(|pair| pair.mode.tiebreaker().is_some());
     let change = new_epoch(local, local.identity.file.epoch_counter, How::Alone, 0, why)?;
-    let change = Change { at: NO_LOSS, aside: String::new(), ..change };
+    let change = Change { at: NO_LOSS, aside: String::new(), is_planned: Some(false), ..change };
     Ok(Some(Takeover { change, needs_last_election: !is_fenced && !has_tiebreaker }))
 }
 
@@ -159,9 +156,13 @@ pub fn giving_way(local: &LocalMember, name: &str, other: &Branch) -> anyhow::Re
     let needs_peer = peer.is_some_and(|peer| local.replica.membership().needs(peer));
     let last = if needs_peer { own.last } else { local.replica.status().last_log.unwrap_or_default() };
     let is_redundant = peer.is_some() && next_split.is_some_and(|split| split.at.is_some() && last <= split.index);
-    let why =
-        format!("another node was promoted: {name}, to epoch {counter}{}", if is_redundant { REDUNDANT } else { "" });
-    Ok(Some(Change::to(other, free_name(data_dir, (local.clock)()), why)))
+    let why = format!("another node was promoted: {name}, to epoch {counter}");
+    let mut change = Change::to(other, free_name(data_dir, (local.clock)()), why);
+    if is_redundant {
+        change.why += "; it has every change of this data";
+        change.aside_kind = Some(set_aside::Kind::Redundant);
+    }
+    Ok(Some(change))
 }
 
 /// How a conflict ends.
