@@ -118,16 +118,15 @@ pub fn convert(text: &str, virtual_account: &str) -> Result<Conversion, String> 
     let mut failed = Vec::new();
     for (line, text) in lines {
         let meaning = keyword(&text).unwrap_or(Meaning::Nothing("this keyword is not known"));
-        if let Err(reason) = words(&text).and_then(|words| conversion.add(meaning, words.get(1..).unwrap_or_default()))
-        {
-            failed.push((meaning, Skipped { line, text, reason }));
+        match words(&text).and_then(|words| conversion.add(meaning, words.get(1..).unwrap_or_default())) {
+            Ok(Added::Whole) => {}
+            Ok(Added::ForEmptyGroup) => conversion.skipped.push(Skipped { line, text, reason: NO_MEMBERS.to_owned() }),
+            Err(reason) => failed.push((meaning, Skipped { line, text, reason })),
         }
     }
     // The consequence depends on all other lines.
     for (meaning, mut skipped) in failed {
-        if let Some(consequence) =
-            conversion.consequence(meaning, &skipped.text).filter(|_| skipped.reason != NO_MEMBERS)
-        {
+        if let Some(consequence) = conversion.consequence(meaning, &skipped.text) {
             skipped.reason = format!("{}. {consequence}", skipped.reason.trim_end_matches('.'));
         }
         conversion.skipped.push(skipped);
@@ -197,6 +196,12 @@ fn member(kind: MemberKind, name: &str) -> Result<(MemberKind, String), String> 
     Ok((kind, kind.canonical(name)?))
 }
 
+/// How a line was converted.
+enum Added {
+    Whole,
+    ForEmptyGroup,
+}
+
 impl Conversion {
     /// What the loss of a line does to access.
     fn consequence(&self, meaning: Meaning, line: &str) -> Option<&'static str> {
@@ -225,7 +230,7 @@ impl Conversion {
         })
     }
 
-    fn add(&mut self, meaning: Meaning, words: &[&str]) -> Result<(), String> {
+    fn add(&mut self, meaning: Meaning, words: &[&str]) -> Result<Added, String> {
         use Meaning::*;
         match (meaning, words) {
             (Group(kind), [name, members @ ..]) => self.define(kind, name, members),
@@ -240,17 +245,17 @@ impl Conversion {
             (GeneralTimeout, [seconds]) => self.limit("*", RuleKind::IdleTimeout, number(seconds)?),
             (Overdraft, [feature, "0"]) => {
                 self.file.overage.get_or_insert_default().insert(tag(feature)?.to_owned(), OverUse::Refuse);
-                Ok(())
+                Ok(Added::Whole)
             }
             (Overdraft, [_, _]) => Err("write the limit as a percentage under [overage]".to_owned()),
-            (IgnoreCase, [switch]) if switch.eq_ignore_ascii_case("ON") => Ok(()),
+            (IgnoreCase, [switch]) if switch.eq_ignore_ascii_case("ON") => Ok(Added::Whole),
             (IgnoreCase, _) => Err("names always ignore case".to_owned()),
             (Nothing(reason), _) => Err(reason.to_owned()),
             _ => Err("it has too many or too few words; a rule names one feature, and one user or group".to_owned()),
         }
     }
 
-    fn define(&mut self, kind: MemberKind, name: &str, members: &[&str]) -> Result<(), String> {
+    fn define(&mut self, kind: MemberKind, name: &str, members: &[&str]) -> Result<Added, String> {
         let group = self.group(kind, name);
         let mut faults = Vec::new();
         for name in members.iter().flat_map(|word| word.split(',')).filter(|name| !name.is_empty()) {
@@ -259,7 +264,11 @@ impl Conversion {
                 Err(fault) => faults.push(fault),
             }
         }
-        if faults.is_empty() { Ok(()) } else { Err(format!("{} The other members were kept.", faults.join(" "))) }
+        if faults.is_empty() {
+            Ok(Added::Whole)
+        } else {
+            Err(format!("{} The other members were kept.", faults.join(" ")))
+        }
     }
 
     fn group(&mut self, kind: MemberKind, name: &str) -> String {
@@ -291,7 +300,7 @@ impl Conversion {
         Ok(NamedTarget::Group(group))
     }
 
-    fn rule(&mut self, tag: &str, kind: RuleKind, [class, name]: [&str; 2], count: u64) -> Result<(), String> {
+    fn rule(&mut self, tag: &str, kind: RuleKind, [class, name]: [&str; 2], count: u64) -> Result<Added, String> {
         let is_cap = kind == RuleKind::Cap;
         let target = match (class.to_ascii_uppercase().as_str(), name) {
             ("USER", "ALL_USERS") if is_cap => NamedTarget::User("*".to_owned()),
@@ -301,34 +310,28 @@ impl Conversion {
             ("PROJECT", _) => NamedTarget::Label(name.to_owned()),
             ("HOST", _) => self.single(MemberKind::Host, name)?,
             ("INTERNET", _) => self.single(MemberKind::Subnet, name)?,
-            ("GROUP" | "USER_GROUP", _) => return self.group_rule(tag, kind, (MemberKind::User, name), count),
-            ("HOST_GROUP", _) => return self.group_rule(tag, kind, (MemberKind::Host, name), count),
+            ("GROUP" | "USER_GROUP", _) => return Ok(self.group_rule(tag, kind, (MemberKind::User, name), count)),
+            ("HOST_GROUP", _) => return Ok(self.group_rule(tag, kind, (MemberKind::Host, name), count)),
             _ => return Err(format!("licraft has no rules for the type {}", quoted(class))),
         };
         self.put(tag, kind, target, count);
-        Ok(())
+        Ok(Added::Whole)
     }
 
     /// A rule for an undefined group stays, because a license without its allow rule would be open to everyone.
-    fn group_rule(
-        &mut self,
-        tag: &str,
-        kind: RuleKind,
-        (class, name): (MemberKind, &str),
-        count: u64,
-    ) -> Result<(), String> {
+    fn group_rule(&mut self, tag: &str, kind: RuleKind, (class, name): (MemberKind, &str), count: u64) -> Added {
         let group = self.group(class, name);
         let is_empty = self.file.main.groups.get(&group).is_none_or(BTreeSet::is_empty);
         self.put(tag, kind, NamedTarget::Group(group), count);
-        if is_empty { Err(NO_MEMBERS.to_owned()) } else { Ok(()) }
+        if is_empty { Added::ForEmptyGroup } else { Added::Whole }
     }
 
-    fn limit(&mut self, tag: &str, kind: RuleKind, count: u64) -> Result<(), String> {
+    fn limit(&mut self, tag: &str, kind: RuleKind, count: u64) -> Result<Added, String> {
         if count == 0 && kind.value() == RuleValue::Seconds {
             return Err("a duration cannot be 0".to_owned());
         }
         self.put(tag, kind, NamedTarget::Everyone, count);
-        Ok(())
+        Ok(Added::Whole)
     }
 
     /// Reservations add up, and the lowest cap stays. Of other repeated lines, the last one counts.

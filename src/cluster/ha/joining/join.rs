@@ -213,7 +213,7 @@ async fn connect(
     let connecting = async {
         let name = ServerName::try_from(NO_NAME).expect("a constant and valid DNS name");
         TlsConnector::from(Arc::new(config)).connect(name, tcp).await.map_err(|e| match e.get_ref() {
-            Some(inner) if inner.to_string().contains(WRONG_CLUSTER) => PairingError::WrongCluster,
+            Some(inner) if inner.downcast_ref() == Some(&WRONG_CLUSTER) => PairingError::WrongCluster,
             _ => PairingError::Connection(format!(
                 "{address} does not accept a pairing connection ({e}); check that a pairing code is valid there, and \
                  that this is its admin address"
@@ -291,7 +291,8 @@ fn accept(
     Ok((NodeIdentity { file, ca, sealer, tls: ArcSwap::from_pointee(tls) }, response.peer_name))
 }
 
-const WRONG_CLUSTER: &str = "not the cluster of this pairing code";
+/// The error for a server that is not in the cluster of the pairing code.
+const WRONG_CLUSTER: rustls::Error = rustls::Error::InvalidCertificate(rustls::CertificateError::UnknownIssuer);
 
 /// Trusts only a server whose chain ends at the CA in the pairing code.
 #[derive(Debug)]
@@ -308,11 +309,10 @@ impl ServerCertVerifier for PinnedByCode {
         _: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, rustls::Error> {
-        let wrong = || rustls::Error::General(WRONG_CLUSTER.into());
-        let ca = intermediates.last().ok_or_else(wrong)?;
-        let hash = ca::certificate_key(ca).map_err(|_| wrong())?.hash();
+        let ca = intermediates.last().ok_or(WRONG_CLUSTER)?;
+        let hash = ca::certificate_key(ca).map_err(|_| WRONG_CLUSTER)?.hash();
         if !self.code.matches_ca(&hash) {
-            return Err(wrong());
+            return Err(WRONG_CLUSTER);
         }
         let now = Millis(now.as_secs() * 1000);
         chain::verify(end_entity, &[], &[ca.to_vec()], now, chain::Use::Client)
