@@ -62,6 +62,7 @@ impl Core {
                 code: "seat-reclaimed".into(),
                 detail: "The seat was idle, and was released for somebody who was waiting.".into(),
                 free: None,
+                cause: None,
             });
         }
     }

@@ -97,8 +97,8 @@ pub enum RequestType {
     Report,
 }
 
-/// The payload of a request: one flat object, so that it is read in one pass. [`super::request`] checks
-/// which members each type needs.
+/// The payload of a request: one flat object, so that it is read in one pass. The server checks which fields each type
+/// needs.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RequestPayload {
     #[serde(rename = "type")]
@@ -361,6 +361,21 @@ pub struct RefusedLicense {
     /// How many more the product can have; with `not-enough-licenses`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub free: Option<u64>,
+    /// Why too few are free, with `not-enough-licenses`: `expired` or `other`. Later releases add values.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cause: Option<String>,
+}
+
+impl RefusedLicense {
+    /// Whether the licenses are no longer paid for, so that waiting does not help.
+    #[must_use]
+    pub fn is_expired(&self) -> bool {
+        match &self.cause {
+            Some(cause) => cause == "expired",
+            // Servers up to release 0.5.0 send only these sentences.
+            None => self.detail.contains("ended or was cancelled") || self.detail.contains("the grace period is over"),
+        }
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

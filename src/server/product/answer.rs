@@ -10,7 +10,7 @@ use agent::message::{
 use agent::renewal::SeatKey;
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD as B64;
-use license::{Authorization, Denial, Digest32, License, Millis, Outcome, Reason, Refusal, State};
+use license::{Authorization, Cause, Denial, Digest32, License, Millis, Outcome, Reason, Refusal, State};
 use net::Problem;
 use pki::sha256;
 
@@ -148,6 +148,11 @@ pub(super) fn authorized<'a>(
             Some(free)
         } else {
             None
+        },
+        cause: match refused.reason {
+            Denial::Unavailable { cause: Cause::Ended(_) | Cause::GraceOver, .. } => Some("expired".into()),
+            reason if reason.is_shortage() => Some("other".into()),
+            _ => None,
         },
     });
     let place =

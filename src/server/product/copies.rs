@@ -100,7 +100,8 @@ pub(super) fn withhold(authorization: &mut Authorization, now: Millis) -> Vec<Re
             "A copy of this product has the seat of \"{}\". Register each copy with its own serial number.",
             seat.name
         );
-        RefusedLicense { tag: seat.tag, count: seat.count, code: "seat-held-by-copy".into(), detail, free: None }
+        let code = "seat-held-by-copy".into();
+        RefusedLicense { tag: seat.tag, count: seat.count, code, detail, free: None, cause: None }
     };
     seats.map(refuse).collect()
 }

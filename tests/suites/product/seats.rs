@@ -7,7 +7,7 @@ use aws_lc_rs::hmac;
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD as B64;
 use licraft::agent::{Agent, AgentError};
-use licraft::license::{AlertKind, Command, Copies, InstanceId, OverUse, Policy};
+use licraft::license::{AlertKind, Command, Copies, InstanceId, Millis, OverUse, Policy};
 use licraft::pki::jws::{Algorithm, SigningKey};
 use licraft::product::Serving;
 use licraft::raft::Ledger;
@@ -54,6 +54,22 @@ async fn until(is: impl Fn() -> bool) {
 }
 
 #[tokio::test]
+async fn a_denial_says_that_the_term_has_expired() {
+    let (site, node) = two_seats(60).await;
+    site.change_base(|base| {
+        base.policy = Policy { over_use: OverUse::Refuse, grace_days: Some(0), ..Policy::default() };
+        base.terms[0].end = Some(Millis(licraft::machine::now().0 - Millis::DAY));
+    });
+    let (_dir, agent) = asking(&site, &node, "late").await;
+    let mut denial = agent.status().refused.remove(0);
+    assert!(denial.cause.as_deref() == Some("expired") && denial.is_expired(), "{denial:?}");
+    denial.cause = Some("other".into());
+    assert!(!denial.is_expired(), "the value decides, not the words");
+    denial.cause = None;
+    assert!(denial.is_expired(), "an older server sends only the words");
+}
+
+#[tokio::test]
 async fn the_seat_of_a_silent_product_goes_to_one_that_waits() {
     let (site, node) = two_seats(5).await;
     let (_a, mut running) = asking(&site, &node, "running").await;
@@ -64,6 +80,7 @@ async fn the_seat_of_a_silent_product_goes_to_one_that_waits() {
     let mut waiting = waiting.with_clock(ahead.product());
     let refused = waiting.status().refused.remove(0);
     assert_eq!((refused.code.as_str(), refused.free, site.in_use(LIFECYCLE)), ("not-enough-licenses", Some(0), 3));
+    assert_eq!(refused.cause.as_deref(), Some("other"));
     let stop = CancellationToken::new();
     let waits = waiting.run(&stop, |status, _| {
         if status.refused.is_empty() {

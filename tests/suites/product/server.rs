@@ -218,8 +218,13 @@ impl Site {
 
     /// The vendor sets the policy of BASE.
     pub fn set_policy(&self, policy: licraft::license::Policy) {
+        self.change_base(|base| base.policy = policy);
+    }
+
+    /// The vendor changes the entitlement of BASE.
+    pub fn change_base(&self, change: impl FnOnce(&mut Entitlement)) {
         let (account, mut entitlements) = (self.account, entitlements(Millis(0)));
-        entitlements[0].policy = policy;
+        change(&mut entitlements[0]);
         let Outcome::SyncBegun { seq } = self.ledger.apply(Command::BeginSync { account }) else { panic!("sync") };
         let complete = Command::CompleteSync {
             account,

@@ -176,13 +176,14 @@ impl Args {
         let agent = self.agent()?;
         let outcome = self.run_with_seats(&mut caller, &agent).await;
         let is_outage = matches!(outcome, Ok(Err(NoSeats::Outage(_))));
+        let is_expired = matches!(outcome, Ok(Err(NoSeats::Expired(_))));
         self.give_back(agent, if is_outage { OUTAGE_PATIENCE } else { RETURN_PATIENCE }).await;
         let exit = match outcome.context("watching the command")? {
             Ok(exit) => exit,
             Err(NoSeats::Permanent(error)) => return Err(error),
-            Err(NoSeats::Taken(why) | NoSeats::Outage(why)) => {
+            Err(NoSeats::Taken(why) | NoSeats::Expired(why) | NoSeats::Outage(why)) => {
                 let advice = match self.wait {
-                    _ if seats::has_ended(&why) => "",
+                    _ if is_expired => "",
                     None => "; add --wait to join the queue",
                     Some(_) => "; the --wait timeout expired",
                 };

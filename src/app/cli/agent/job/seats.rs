@@ -3,6 +3,7 @@
 use super::super::program::{LOOK, say};
 use super::super::{CliError, all_granted, directory};
 use super::Args;
+use agent::message::RefusedLicense;
 use client::environment::Connections;
 use client::{Agent, AgentError, LicenseCount, LicenseLine, Retry, Status, TEMPORARY_DENIALS};
 use std::convert::Infallible;
@@ -18,6 +19,8 @@ const LAST_RESPONSE: Duration = Duration::from_secs(3);
 pub(super) enum NoSeats {
     /// The seats, or the uses of the token, are taken.
     Taken(String),
+    /// The seats are no longer paid for.
+    Expired(String),
     Outage(String),
     Permanent(CliError),
 }
@@ -83,13 +86,15 @@ impl Args {
         loop {
             let result = self.request(agent.clone().with_patience(self.patience().min(left())), Some(left())).await;
             let has_response = result.is_ok();
-            let why = match result.map_err(NoSeats::from).and_then(|()| self.outcome(&agent.status())) {
-                Err(NoSeats::Taken(why) | NoSeats::Outage(why)) if left() >= LOOK => why,
+            let outcome = result.map_err(NoSeats::from).and_then(|()| self.outcome(&agent.status()));
+            let is_expired = matches!(outcome, Err(NoSeats::Expired(_)));
+            let why = match outcome {
+                Err(NoSeats::Taken(why) | NoSeats::Expired(why) | NoSeats::Outage(why)) if left() >= LOOK => why,
                 result => return result,
             };
             // Once is no proof: a job also loses its queue position when it has to register again.
             if has_response && was_turned_away {
-                return Err(NoSeats::Permanent(cannot_wait(&why)));
+                return Err(NoSeats::Permanent(cannot_wait(&why, is_expired)));
             }
             was_turned_away = has_response;
             if !has_response {
@@ -137,7 +142,9 @@ impl Args {
         if status.refused.is_empty() || !is_temporary {
             all_granted(status).map_err(|error| NoSeats::Permanent(self.with_vendor_hint(error, status)))?;
         }
-        Err(NoSeats::Taken(Vec::from_iter(status.refused.iter().map(|denial| denial.detail.as_str())).join(" ")))
+        let why = Vec::from_iter(status.refused.iter().map(|denial| denial.detail.as_str())).join(" ");
+        let is_expired = status.refused.iter().any(RefusedLicense::is_expired);
+        Err(if is_expired { NoSeats::Expired(why) } else { NoSeats::Taken(why) })
     }
 
     /// With several vendors, an unknown tag may be that of another vendor than the registered product's.
@@ -154,14 +161,9 @@ impl Args {
     }
 }
 
-/// Whether the server's explanation says that the seats are no longer paid for. The denial has no code for that.
-pub(super) fn has_ended(why: &str) -> bool {
-    why.contains("ended or was cancelled") || why.contains("the grace period is over")
-}
-
-fn cannot_wait(why: &str) -> CliError {
+fn cannot_wait(why: &str, is_expired: bool) -> CliError {
     let error = CliError::failed("the command cannot wait for its seats");
-    if has_ended(why) {
+    if is_expired {
         return error.because(why);
     }
     error
@@ -177,24 +179,13 @@ async fn tell_places(agent: &Agent) -> Infallible {
         let status = agent.status();
         if let Some(place) = status.place.filter(|place| told.replace(*place) != Some(*place)) {
             say(format!("waiting for a seat, at queue position {place}"));
-            // The details are those of the first response, so they would be out of date later.
+            // The details are those of the first response, so they would be out of date later. The protocol names the
+            // rule only there.
             if std::mem::take(&mut is_first) {
                 let rules =
                     status.refused.iter().filter_map(|one| Some((&one.tag, one.detail.split_once(" Rule: ")?.1)));
                 rules.for_each(|(tag, rule)| say(format!("a rule delays {tag}: {rule}")));
             }
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use license::{Cause, Millis};
-
-    #[test]
-    fn only_an_ended_term_gets_no_advice_about_the_queue() {
-        let causes = [Cause::Ended(Millis(Millis::DAY)), Cause::GraceOver, Cause::QueueFull, Cause::NeverEnough];
-        assert_eq!(causes.map(|cause| cannot_wait(&cause.to_string()).hint.is_empty()), [true, true, false, false]);
     }
 }

@@ -87,7 +87,7 @@ impl Args {
                     program.resume()?;
                     say("the seats are back");
                 }
-                Err(NoSeats::Taken(why) | NoSeats::Outage(why)) => {
+                Err(NoSeats::Taken(why) | NoSeats::Expired(why) | NoSeats::Outage(why)) => {
                     say(why);
                     return self.give_up(program, agent).await;
                 }
