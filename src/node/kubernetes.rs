@@ -22,8 +22,8 @@ const QUARANTINE: Duration = Duration::from_secs(30);
 /// A standby reports the end of a failure this late. The active node may not have tried again yet, and would hand over.
 const RECOVER: Duration = Duration::from_secs(10);
 
-/// The start of the failed action, by which the health check knows it.
-pub const POINT_SERVICE: &str = "point the Service";
+/// The name under which this task reports its failed action.
+pub(crate) const WATCHER: &str = "kubernetes";
 
 pub async fn keep_service(member: Arc<LocalMember>) {
     let Some(service) = Service::of_this_pod() else { return };
@@ -59,10 +59,10 @@ async fn claim(member: &LocalMember, service: &Service, active: bool, failing: &
         let failed = error.zip(failing_since).map(|(error, (at, _))| FailedAction {
             at,
             node: node.clone(),
-            what: format!("{POINT_SERVICE} {} at this node", service.name),
+            what: format!("point the Service {} at this node", service.name),
             why: format!("{error:#}"),
         });
-        if member.failed.set("kubernetes", failed.iter().cloned().collect())
+        if member.failed.set(WATCHER, failed.iter().cloned().collect())
             && let Some(FailedAction { what, why, .. }) = &failed
         {
             tracing::error!(why, "cannot {what}; check the chart's Role, and that pods may reach the API server");

@@ -40,7 +40,6 @@ mod twins;
 mod unattended;
 
 pub use admin::identify;
-pub use kubernetes::POINT_SERVICE;
 pub use metrics::of_replica;
 pub use news::tell as tell_news;
 pub use unattended::problems as set_up_problems;

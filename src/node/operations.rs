@@ -55,6 +55,7 @@ impl ClusterControl for Node {
         if let Some(member) = self.member() {
             upgrade::describe(&member.replica, status);
             advised.pair = status::pair::describe(&member);
+            advised.is_endpoint_failing = member.failed.has(crate::kubernetes::WATCHER);
         }
         if let Some(waits) = self.set_up_waits.lock().clone() {
             let first = if self.uninitialised().is_ok() { "This node has no data yet." } else { &status.verdict };

@@ -97,8 +97,6 @@ impl UpstreamKeeper {
         }
     }
 
-    /// # Errors
-    /// See [`UpstreamError`].
     pub async fn synchronize(&self, account: AccountId, actor: &str) -> Result<(), AdminError> {
         if self.ledger.state().account(account).is_some_and(|a| a.status == license::AccountStatus::Approved) {
             return self.of_account(account)?.register(account, actor).await.map_err(not_registered);
@@ -113,7 +111,7 @@ impl UpstreamKeeper {
         self.of_account(account)?.close(account, actor).await.map_err(|e| {
             let what = format!("account {name:?} is not deleted yet: central has not confirmed that it is closed");
             let word = input::shell::word(&name);
-            not_exchanged(&what, e).hint(format!(
+            not_exchanged(&what, e).at("without_central").hint(format!(
                 "wait until central answers, then repeat the command. On an air-gapped server, exchange files first \
                  (`licraft sync export-request FILE --account {word}`, then `licraft sync import-response`). If \
                  central no longer exists, or has released the account, add --without-central"
@@ -121,8 +119,6 @@ impl UpstreamKeeper {
         })
     }
 
-    /// # Errors
-    /// See [`UpstreamError`].
     pub async fn export(&self, account: AccountId, actor: &str) -> Result<Asked, AdminError> {
         self.of_account(account)?.request(account, actor).await.map_err(|e| not_exchanged("nothing was exported", e))
     }

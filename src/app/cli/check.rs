@@ -104,7 +104,7 @@ fn judge(status: &ClusterStatus, alerts: Option<&[Alert]>) -> (Level, String) {
         _ => Level::Critical,
     };
     let by_status = by_status(status);
-    let repeats_verdict = news.first().is_some_and(|worst| is_in_verdict(worst, &status.verdict));
+    let repeats_verdict = news.first().is_some_and(|worst| is_in_verdict(worst, status));
     let told = match (alerts, news.first()) {
         (None, _) => "The alerts are not available.".to_owned(),
         (_, None) => String::new(),
@@ -125,10 +125,11 @@ fn judge(status: &ClusterStatus, alerts: Option<&[Alert]>) -> (Level, String) {
 }
 
 /// Whether the verdict already reports the node that `alert` is about.
-fn is_in_verdict(alert: &Alert, verdict: &str) -> bool {
+fn is_in_verdict(alert: &Alert, status: &ClusterStatus) -> bool {
     let about_a_node =
         [AlertKind::ClusterDegraded, AlertKind::WitnessLost].iter().any(|kind| alert.kind == kind.as_str());
-    about_a_node && verdict.starts_with("Cluster is degraded") && verdict.contains(&alert.source)
+    let is_only_degraded = status.cluster == ClusterState::Degraded && by_status(status) == Level::Warning;
+    about_a_node && is_only_degraded && status.verdict.contains(&alert.source)
 }
 
 fn by_status(status: &ClusterStatus) -> Level {
@@ -171,14 +172,21 @@ mod tests {
 
     #[test]
     fn the_first_line_reports_a_degraded_cluster_once() {
-        let mut status = ClusterStatus::from(proto::admin::ClusterStatus::default());
+        let mut status = ClusterStatus::from(proto::admin::ClusterStatus {
+            nodes: vec![proto::admin::Node { role: proto::admin::NodeRole::Active.into(), ..Default::default() }],
+            ..Default::default()
+        });
         let alerts = [Alert {
             kind: "cluster-degraded".into(),
             source: "node-b".into(),
             message: "The cluster is degraded: node-b is offline.".into(),
             ..Alert::default()
         }];
-        for verdict in ["Cluster is degraded: node-b is offline.", "Cluster is normal."] {
+        for (state, verdict) in [
+            (ClusterState::Degraded, "Cluster is degraded: node-b is offline."),
+            (ClusterState::Normal, "Cluster is normal."),
+        ] {
+            status.cluster = state;
             status.verdict = verdict.into();
             let (_, text) = judge(&status, Some(&alerts));
             assert_eq!(text.lines().next().unwrap().matches("degraded").count(), 1, "{text}");

@@ -37,12 +37,21 @@ pub struct CliError {
     pub exit: u8,
     /// The stable name of the kind of error, for scripts.
     pub code: String,
+    /// Whether the node accepts the same request with `force`.
+    pub needs_force: bool,
 }
 
 impl CliError {
     /// An error with exit code 1.
     pub fn failed(what: impl Into<String>) -> Self {
-        Self { what: what.into(), why: String::new(), hint: String::new(), exit: FAILED, code: "failed".into() }
+        Self {
+            what: what.into(),
+            why: String::new(),
+            hint: String::new(),
+            exit: FAILED,
+            code: "failed".into(),
+            needs_force: false,
+        }
     }
 
     /// Wrong usage, with exit code 2.
@@ -77,7 +86,7 @@ impl CliError {
         if !is_json() {
             return errln!("{self}");
         }
-        let Self { what, why, hint, exit, code } = self;
+        let Self { what, why, hint, exit, code, .. } = self;
         let error = json!({ "code": code, "message": what, "why": why, "hint": hint, "exitCode": exit });
         errln!("{}", json!({ "error": error }));
     }
@@ -115,8 +124,13 @@ impl From<anyhow::Error> for CliError {
 impl From<tonic::Status> for CliError {
     fn from(status: tonic::Status) -> Self {
         let exit = status.metadata().get(net::EXIT_KEY).and_then(|v| v.to_str().ok()?.parse().ok());
+        let needs_force = match status.metadata().get_bin(net::FIELD_KEY) {
+            Some(field) => field.to_bytes().is_ok_and(|field| field == "force"),
+            // Releases up to 0.5.0 name no field.
+            None => status.message() == "accounts depend on this vendor's root and URL",
+        };
         match (exit, status.code()) {
-            (Some(exit), _) => Self { exit, ..Self::from(AdminError::from(status)) },
+            (Some(exit), _) => Self { exit, needs_force, ..Self::from(AdminError::from(status)) },
             // This error does not come from our service: the connection broke.
             (None, tonic::Code::Unavailable | tonic::Code::Cancelled | tonic::Code::Unknown) => {
                 let error = AdminError::new(Kind::Unknown, "the node stopped answering").because(status.message());
@@ -131,10 +145,10 @@ impl From<AdminError> for CliError {
     fn from(error: AdminError) -> Self {
         Self {
             exit: error.kind.exit_code(),
-            what: error.message,
             why: error.why,
             hint: error.hint,
             code: error.kind.as_str().into(),
+            ..Self::failed(error.message)
         }
     }
 }

@@ -3,7 +3,7 @@
 use super::Context;
 use super::error::{CliError, FAILED};
 use super::output::{Format, Row, cell, print_one};
-use calls::{ClusterState, ClusterStatus, NodeRole, NodeState};
+use calls::{AdvisedStatus, ClusterState, NodeRole, NodeState};
 use proto::admin::StatusRequest;
 use proto::admin::cluster_client::ClusterClient;
 use std::process::ExitCode;
@@ -30,9 +30,12 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
     let silent = |_| CliError::failed(format!("the node has not answered within {} s", PATIENCE.as_secs()));
     // Docker knows only the exit codes 0 and 1.
     let status = tokio::time::timeout(PATIENCE, look(context)).await.map_err(silent)?;
-    let status = status.map_err(|error| CliError { exit: FAILED, ..error })?;
-    if let Some(lack) = lack(&status).filter(|_| !args.live) {
-        return Err(CliError::failed(format!("{} {lack}", status.this_node)).because(status.verdict));
+    let advised = status.map_err(|error| CliError { exit: FAILED, ..error })?;
+    let status = &advised.status;
+    if !args.live
+        && let Some(lack) = lack(&advised)
+    {
+        return Err(CliError::failed(format!("{} {lack}", status.this_node)).because(&status.verdict));
     }
     let health = if args.live { "alive" } else { "healthy" };
     match context.format {
@@ -42,18 +45,18 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
     Ok(ExitCode::SUCCESS)
 }
 
-async fn look(context: &Context) -> Result<ClusterStatus, CliError> {
+async fn look(context: &Context) -> Result<AdvisedStatus, CliError> {
     let client = context.client().await?;
     Ok(client.direct(StatusRequest {}, |c, r| async move { ClusterClient::new(c).status(r).await }).await?.into())
 }
 
 /// Why the others cannot count on this node. The failure of another node is no reason.
-fn lack(status: &ClusterStatus) -> Option<&'static str> {
+fn lack(AdvisedStatus { status, is_endpoint_failing, .. }: &AdvisedStatus) -> Option<&'static str> {
     let runs = matches!(status.cluster, ClusterState::Normal | ClusterState::Degraded | ClusterState::Standalone);
     if !runs || !status.nodes.iter().any(|node| node.role == NodeRole::Active) {
         return Some("is not part of a serving cluster");
     }
-    if status.failed_actions.iter().any(|action| action.what.starts_with(node::POINT_SERVICE)) {
+    if *is_endpoint_failing {
         return Some("cannot update the EndpointSlice of its Service");
     }
     status.this().is_none_or(|node| node.state != NodeState::Online).then_some("is not in sync with the other nodes")

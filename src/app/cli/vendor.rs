@@ -131,7 +131,7 @@ async fn add(args: AddArgs, context: &Context) -> Result<(), CliError> {
 /// Makes a change of a vendor's root or URL. If accounts depend on it, asks first, and then repeats it with force.
 pub async fn confirmed<T>(yes: &Yes, change: impl AsyncFn(bool) -> Result<T, CliError>) -> Result<T, CliError> {
     match change(yes.yes).await {
-        Err(error) if error.what == calls::VENDOR_IN_USE => {
+        Err(error) if error.needs_force => {
             yes.confirm(&format!("{} Continue?", error.why))?;
             change(true).await
         }

@@ -203,6 +203,7 @@ pub(crate) fn http_with(tls: ClientConfig) -> reqwest::ClientBuilder {
 #[must_use]
 pub fn explain(error: &anyhow::Error) -> String {
     let why = net::causes(&**error);
+    // Some libraries pass on the error of rustls only as text.
     // The signature is bad if a trusted CA has the name of the issuer, but another key.
     match why.contains("UnknownIssuer") || why.contains("BadSignature") {
         true => format!("{why}; if your company has issued this certificate, add its CA to `trusted-ca`"),
@@ -233,6 +234,7 @@ impl Http {
             let Some(proxy) = proxy.map(|url| url.as_str().trim_end_matches('/')) else {
                 return anyhow!("{to}: {why}");
             };
+            // hyper-util does not export the type of its tunnel errors.
             let needs_login = why.contains("tunnel error: proxy authorization required");
             if needs_login && self.way.login.is_empty() {
                 anyhow!(

@@ -8,6 +8,7 @@ use tonic::{Code, Status};
 /// Metadata keys of a failed call.
 pub const KIND_KEY: &str = "licraft-kind";
 pub const EXIT_KEY: &str = "licraft-exit";
+pub const FIELD_KEY: &str = "licraft-field-bin";
 const WHY_KEY: &str = "licraft-why-bin";
 const HINT_KEY: &str = "licraft-hint-bin";
 
@@ -212,7 +213,7 @@ impl From<AdminError> for Status {
         let mut metadata = MetadataMap::new();
         metadata.insert(KIND_KEY, MetadataValue::from_static(kind));
         metadata.insert(EXIT_KEY, MetadataValue::from(u16::from(exit)));
-        for (key, text) in [(WHY_KEY, &error.why), (HINT_KEY, &error.hint)] {
+        for (key, text) in [(WHY_KEY, error.why.as_str()), (HINT_KEY, &error.hint), (FIELD_KEY, error.field)] {
             if !text.is_empty() {
                 metadata.insert_bin(key, MetadataValue::from_bytes(text.as_bytes()));
             }

@@ -23,12 +23,27 @@ pub struct AdvisedStatus {
     /// Whether this node knows a node that serves licenses. `None` if it takes no part. It is not sent to clients.
     #[serde(skip)]
     pub is_served: Option<bool>,
+    /// Whether the conflict is between a restored backup and its original. It is not sent to clients.
+    #[serde(skip)]
+    pub is_restore_conflict: bool,
+    /// Whether this node cannot update the EndpointSlice of its Kubernetes Service.
+    #[serde(skip)]
+    pub is_endpoint_failing: bool,
 }
 
 impl AdvisedStatus {
     #[must_use]
     pub const fn new(status: ClusterStatus, advice: Vec<Advice>) -> Self {
-        Self { status, advice, peer_errors: Vec::new(), name_checks: Vec::new(), pair: None, is_served: None }
+        Self {
+            status,
+            advice,
+            peer_errors: Vec::new(),
+            name_checks: Vec::new(),
+            pair: None,
+            is_served: None,
+            is_restore_conflict: false,
+            is_endpoint_failing: false,
+        }
     }
 
     /// What the cluster survives now, as a sentence for every output. `None` for a single node.
@@ -138,8 +153,11 @@ pub enum Remedy {
 }
 
 impl From<AdvisedStatus> for pb::ClusterStatus {
-    fn from(AdvisedStatus { status, advice, peer_errors, name_checks, pair, .. }: AdvisedStatus) -> Self {
-        Self { advice: advice.into_iter().map(Into::into).collect(), peer_errors, name_checks, pair, ..status.into() }
+    fn from(advised: AdvisedStatus) -> Self {
+        let AdvisedStatus { status, advice, peer_errors, name_checks, pair, is_endpoint_failing, .. } = advised;
+        let advice = advice.into_iter().map(Into::into).collect();
+        let endpoint_failing = Some(is_endpoint_failing);
+        Self { advice, peer_errors, name_checks, pair, endpoint_failing, ..status.into() }
     }
 }
 
@@ -149,7 +167,10 @@ impl From<pb::ClusterStatus> for AdvisedStatus {
         let peer_errors = std::mem::take(&mut status.peer_errors);
         let name_checks = std::mem::take(&mut status.name_checks);
         let pair = status.pair.take();
-        Self { status: status.into(), advice, peer_errors, name_checks, pair, is_served: None }
+        // Releases up to 0.5.0 send only the failed action.
+        let by_action = || status.failed_actions.iter().any(|action| action.what.starts_with("point the Service"));
+        let is_endpoint_failing = status.endpoint_failing.unwrap_or_else(by_action);
+        Self { peer_errors, name_checks, pair, is_endpoint_failing, ..Self::new(status.into(), advice) }
     }
 }
 

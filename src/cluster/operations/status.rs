@@ -7,7 +7,7 @@ use machine::{Installed, Resources};
 pub use proto::admin::{Daemon, Replication};
 use serde::{Serialize, Serializer};
 
-/// The sentence by which a verdict reports this kind of conflict.
+/// The description of this kind of conflict, in the verdict and in the web UI.
 pub const RESTORE_CONFLICT: &str = "A restored backup and its original run at the same time.";
 
 /// The cluster as this node sees it.

@@ -41,6 +41,7 @@ impl From<ClusterStatus> for pb::ClusterStatus {
             peer_errors: Vec::new(),
             name_checks: Vec::new(),
             pair: None,
+            endpoint_failing: None,
             conflict: s.conflict,
         }
     }

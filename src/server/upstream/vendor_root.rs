@@ -44,6 +44,7 @@ impl VendorRoot {
     #[must_use]
     pub fn vendor_name(&self) -> String {
         let subject = ca::subject(&self.der).unwrap_or_default();
+        // Central forms the subject of each root this way.
         let name = subject.strip_suffix(" Vendor Root").unwrap_or(&subject);
         let name = name.replace(|c: char| c.is_control() || c == '/', " ");
         name[..name.floor_char_boundary(license::MAX_NAME)].trim().to_owned()

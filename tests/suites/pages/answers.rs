@@ -521,6 +521,14 @@ async fn lost_service_is_summed_by_cause_for_30_days() {
 }
 
 #[tokio::test]
+async fn a_switchover_that_no_node_has_completed_is_summed_separately() {
+    let scene = Scene::new().await;
+    let cause = "no other node took over".into();
+    scene.gui.done(Command::Resume { node_id: 1, term: 2, cause, planned: true, gap_ms: 700 });
+    scene.get("/administration").await.says("Total 0.70 s Failed switchover 0.70 s (1 time)");
+}
+
+#[tokio::test]
 async fn a_seat_rule_with_a_bad_count_is_shown_again_as_entered() {
     let scene = Scene::new().await;
     let refused = scene

@@ -17,6 +17,11 @@ impl Failed {
         self.0.lock().insert(watcher, actions.clone()).unwrap_or_default() != actions
     }
 
+    /// Whether an action of `watcher` has failed.
+    pub fn has(&self, watcher: &str) -> bool {
+        self.0.lock().get(watcher).is_some_and(|actions| !actions.is_empty())
+    }
+
     /// All actions, oldest first.
     #[must_use]
     pub fn all(&self) -> Vec<FailedAction> {

@@ -141,6 +141,7 @@ pub fn with_advice(facts: &Facts) -> AdvisedStatus {
     let mut advised = AdvisedStatus::new(status, advice);
     advised.peer_errors = facts.absent.values().map(|diagnosis| diagnosis.error.clone()).collect();
     advised.is_served = is_served;
+    advised.is_restore_conflict = facts.conflict.is_none() && facts.twin.is_some();
     advised.name_checks.clone_from(&facts.name_checks);
     advised
 }

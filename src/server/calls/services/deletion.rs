@@ -98,11 +98,12 @@ impl Service {
 
 fn in_the_way(name: &str, findings: &[Finding]) -> AdminError {
     let joined = |part: fn(&Finding) -> &str, between| findings.iter().map(part).collect::<Vec<_>>().join(between);
-    let kind = match findings.iter().any(|f| f.kind == Hindrance::Instances) {
-        true => Kind::NotEmpty,
-        false => Kind::State,
+    let (kind, field) = match findings.iter().any(|f| f.kind == Hindrance::Instances) {
+        true => (Kind::NotEmpty, "with_instances"),
+        false => (Kind::State, "without_central"),
     };
     AdminError::new(kind, format!("account {name:?} cannot be deleted yet"))
+        .at(field)
         .because(joined(|f| &f.what, "; "))
         .hint(joined(|f| &f.next, "; "))
 }

@@ -39,7 +39,7 @@ pub use backup::{backup_data, backup_name, manifest_message};
 pub use events::event_message;
 pub use rule_request::{rule_kind, seat_rule_kind};
 pub use users::{check_name, user_message};
-pub use vendors::{VENDOR_IN_USE, read_vendor_string};
+pub use vendors::read_vendor_string;
 
 use net::{AdminError, Kind};
 use operations::{Progress, Told};

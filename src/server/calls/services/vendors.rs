@@ -13,9 +13,7 @@ use std::collections::BTreeSet;
 use tonic::Request;
 use upstream::VendorRoot;
 
-/// The error after which the CLI and the web UI ask for confirmation.
-pub const VENDOR_IN_USE: &str = "accounts depend on this vendor's root and URL";
-/// How many accounts that error names.
+/// How many accounts an error names.
 const NAMED: usize = 5;
 
 impl proto::calls::Vendors for Service {
@@ -115,7 +113,8 @@ impl Service {
             )
         };
         let why = format!("{accounts} {effect}. For another vendor, run `licraft vendor add` instead.");
-        Err(AdminError::new(Kind::State, VENDOR_IN_USE).because(why).hint("to confirm the change, set `force`"))
+        let error = AdminError::new(Kind::State, "accounts depend on this vendor's root and URL").because(why);
+        Err(error.at("force").hint("to confirm the change, set `force`"))
     }
 
     /// The response to a change: the current vendor.

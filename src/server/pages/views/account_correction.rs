@@ -80,7 +80,7 @@ pub async fn correct(app: &App, viewer: &Viewer, form: &mut Form, id: u64) -> Re
 
 /// The form again. Its page is the next step, so a link to another one would lead away.
 pub fn refused(form: Form, error: AdminError) -> Entered {
-    let here = error.hint.contains("account correct");
+    let here = error.next().contains(&net::Next::With("account correct".into()));
     Entered::refused(form, if here { AdminError::new(error.kind, error.message).because(error.why) } else { error })
 }
 

@@ -75,8 +75,8 @@ pub async fn delete(Of(app): Of<Arc<App>>, Path(id): Path<u64>, Posted { viewer,
         Err(error) => return Ok(server_failed(&error)),
     };
     let state = app.state();
-    // Flags are of no use here: the form has their fields.
-    if error.hint.contains(" --") {
+    // The hint names flags, which are of no use here: the form has their fields.
+    if matches!(error.field, "with_instances" | "without_central") {
         error = AdminError::new(error.kind, error.message).because(error.why);
         if state.account(AccountId(id)).is_some_and(|a| a.status == AccountStatus::Inactive && a.sync.ends()) {
             error = error.hint("delete it again when central is reachable, or first exchange files").with("sync");

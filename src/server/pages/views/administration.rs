@@ -7,7 +7,7 @@ use askama::Template;
 use axum::Extension;
 use axum::extract::State as Of;
 use axum::response::Response;
-use calls::{ClusterState, ClusterStatus};
+use calls::{AdvisedStatus, ClusterState, ClusterStatus};
 use license::{Action, BACKUP_SAVED, DRILL_PASSED, Millis, RoleChange, State};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -33,7 +33,8 @@ struct AdministrationPage {
 }
 
 pub async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Response {
-    let (status, state, load) = (app.context.service.cluster_status().await, app.state(), app.context.host.load());
+    let (advised, state, load) = (app.context.service.advised_status().await, app.state(), app.context.host.load());
+    let status = &advised.status;
     let cluster = clustered(&state) && !viewer.retired;
     let scope = viewer.everything(&state);
     let lead = if cluster {
@@ -56,9 +57,9 @@ pub async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -
             .map_or(Badge(Tone::Warn, "None yet").into(), |(at, ..)| Cell::from(Time(*at)))
     };
     let health = cells![
-        health(&status),
+        health(&advised),
         &status.this_node,
-        version(&status),
+        version(status),
         in_words(app.context.host.uptime().as_secs()),
         last(BACKUP_SAVED),
         last(DRILL_PASSED)
@@ -112,9 +113,9 @@ fn version(status: &ClusterStatus) -> Cell {
 }
 
 /// Operators search for the word `Good`.
-fn health(status: &ClusterStatus) -> Badge {
-    let headline = Headline::of(status).badge;
-    match status.cluster {
+fn health(advised: &AdvisedStatus) -> Badge {
+    let headline = Headline::of(advised).badge;
+    match advised.status.cluster {
         ClusterState::Normal | ClusterState::Standalone if headline.0 != Tone::Bad => Badge(Tone::Good, "Good"),
         _ => headline,
     }
@@ -122,10 +123,12 @@ fn health(status: &ClusterStatus) -> Badge {
 
 /// The time without an active node, by cause. After a start, it counts from the last change, so it can be too long.
 fn lost(state: &State, now: Millis) -> Facts {
-    let cause = |change: &RoleChange| match (change.planned, change.cause.contains("took over")) {
+    // The stored record has its cause only in the words of `ha/failover/takeover.rs`.
+    let cause = |change: &RoleChange| match (change.planned, change.cause.starts_with("took over from ")) {
         (true, true) => "Switchover",
         (false, true) => "Failover",
         (false, false) => "No quorum",
+        (true, false) if change.cause == "no other node took over" => "Failed switchover",
         (true, false) => "Start or promotion",
     };
     let mut sums = BTreeMap::<_, (u64, u64)>::new();

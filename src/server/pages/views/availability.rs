@@ -48,11 +48,9 @@ pub struct Headline {
 impl Headline {
     /// All cases, the worst first. Operators search for `Normal` and its sentence, and for the sentence
     /// about an offline data node.
-    pub fn of(status: &ClusterStatus) -> Self {
+    pub fn of(AdvisedStatus { status, is_restore_conflict, .. }: &AdvisedStatus) -> Self {
         let (tone, word, sentence) = match status.cluster {
-            _ if status.verdict.contains(calls::RESTORE_CONFLICT) => {
-                (Tone::Bad, "Conflict", calls::RESTORE_CONFLICT.into())
-            }
+            _ if *is_restore_conflict => (Tone::Bad, "Conflict", calls::RESTORE_CONFLICT.into()),
             _ if !status.conflict.is_empty() => (
                 Tone::Bad,
                 "Conflict",
@@ -283,6 +281,7 @@ struct AvailabilityPage {
 async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Response {
     let advised = app.context.service.advised_status().await;
     let survival = survival(&advised);
+    let headline = Headline::of(&advised);
     let status = advised.status;
     let state = app.state();
     let name = |id| state.member(id).map_or_else(|| format!("node {id}"), |m| m.name.clone());
@@ -298,7 +297,7 @@ async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Re
         term: r.term,
     };
     let (nodes, vip) = (nodes(&status), status.vip.addresses.join(", "));
-    let (holder, headline) = (holder(&status), Headline::of(&status));
+    let holder = holder(&status);
     let successor =
         status.nodes.iter().any(|n| n.role == NodeRole::Standby && n.state == NodeState::Online && n.trouble.is_none());
     let verbs = VERBS

@@ -26,14 +26,16 @@ struct StandbyPage {
 }
 
 pub async fn show(app: &App) -> Response {
-    let status = app.context.service.cluster_status().await;
+    let advised = app.context.service.advised_status().await;
+    let headline = Headline::of(&advised);
+    let status = advised.status;
     let active = active(&status);
     let template = StandbyPage {
         assets: Assets,
         title: title(&status, active.as_deref()),
         vip_url: active.as_ref().and_then(|_| (app.context.vip_url)()),
         active,
-        headline: Headline::of(&status),
+        headline,
         verdict: status.verdict.clone(),
         nodes: nodes(&status),
     };

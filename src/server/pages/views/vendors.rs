@@ -48,7 +48,7 @@ pub fn is_forced(form: &Form) -> bool {
 
 /// If accounts depend on what `form` replaces, the page that says so and sends it again.
 pub fn confirmation(app: &App, viewer: &Viewer, form: &Form, error: &AdminError) -> Option<Response> {
-    if error.message != calls::VENDOR_IN_USE {
+    if error.field != FORCE {
         return None;
     }
     let names = ["name", "central-url", "vendor-root", SHOWN];
