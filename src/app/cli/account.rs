@@ -6,10 +6,9 @@ use super::output::{Row, print_one};
 use super::place::Search;
 use super::terminal::{Spinner, Yes, secret};
 use clap::Subcommand;
-use proto::admin::accounts_client::AccountsClient;
 use proto::admin::{
-    AccountReasonRequest, AccountRef, AccountStatus, CorrectAccountRequest, DeleteAccountRequest, ListAccountsRequest,
-    RequestAccountRequest, SetContactRequest,
+    AccountReasonRequest, AccountRef, AccountStatus, AccountsClient, CorrectAccountRequest, DeleteAccountRequest,
+    ListAccountsRequest, RequestAccountRequest, SetContactRequest,
 };
 use std::process::ExitCode;
 
@@ -151,12 +150,11 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
     match args.verb {
         Verb::List(Search { search }) => {
             let asked = ListAccountsRequest { search, ..Default::default() };
-            let reply = context.call(asked, |c, r| async move { AccountsClient::new(c).list(r).await }).await?;
+            let reply = context.call(asked, AccountsClient::list).await?;
             context.list("accounts", &reply.accounts, COLUMNS);
         }
         Verb::Show(Named { account }) => {
-            let asked = AccountRef { account };
-            let account = context.call(asked, |c, r| async move { AccountsClient::new(c).show(r).await }).await?;
+            let account = context.call(AccountRef { account }, AccountsClient::show).await?;
             print_one(context.format, &Row::of(&account, COLUMNS));
         }
         Verb::Request(args) => {
@@ -174,14 +172,13 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
                 contact: args.contact,
                 vendor: args.vendor.unwrap_or_default(),
             };
-            context.change(&done, request, |c, r| async move { AccountsClient::new(c).request(r).await }).await?;
+            context.change(&done, request, AccountsClient::request).await?;
         }
         Verb::Approve(Named { account }) => {
             let done = format!("Account {account} was approved.");
             let client = context.client().await?;
             let spinner = Spinner::new("approving and registering with central");
-            let named = AccountRef { account };
-            let account = client.call(named, |c, r| async move { AccountsClient::new(c).approve(r).await }).await?;
+            let account = client.call(AccountRef { account }, AccountsClient::approve).await?;
             drop(spinner);
             context.done(&done, &account);
             if account.status() == AccountStatus::Approved {
@@ -196,24 +193,21 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
         Verb::Reject(Reasoned { account, reason, yes }) => {
             yes.confirm(&format!("Reject account {account}?"))?;
             let done = format!("Account {account} was rejected.");
-            let request = AccountReasonRequest { account, reason };
-            context.change(&done, request, |c, r| async move { AccountsClient::new(c).reject(r).await }).await?;
+            context.change(&done, AccountReasonRequest { account, reason }, AccountsClient::reject).await?;
         }
         Verb::Deactivate(Reasoned { account, reason, yes }) => {
             yes.confirm(&format!("Deactivate account {account}?"))?;
             let done = format!("Account {account} is inactive.");
-            let request = AccountReasonRequest { account, reason };
-            context.change(&done, request, |c, r| async move { AccountsClient::new(c).deactivate(r).await }).await?;
+            context.change(&done, AccountReasonRequest { account, reason }, AccountsClient::deactivate).await?;
         }
         Verb::Activate(Named { account }) => {
             let done = format!("Account {account} is active again.");
-            let named = AccountRef { account };
-            context.change(&done, named, |c, r| async move { AccountsClient::new(c).activate(r).await }).await?;
+            context.change(&done, AccountRef { account }, AccountsClient::activate).await?;
         }
         Verb::SetContact { account, contact } => {
             let done = format!("The contact of account {account} was saved.");
             let request = SetContactRequest { account, contact: Some(contact) };
-            context.change(&done, request, |c, r| async move { AccountsClient::new(c).set_contact(r).await }).await?;
+            context.change(&done, request, AccountsClient::set_contact).await?;
         }
         Verb::Delete(args) => delete(args, context).await?,
     }
@@ -223,7 +217,7 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
 async fn correct(args: Corrected, context: &Context) -> Result<(), CliError> {
     let Corrected { account, smart_account, virtual_account, code } = args;
     let asked = CorrectAccountRequest { account, smart_account, virtual_account, code: code.map(secret).transpose()? };
-    let account = context.call(asked, |c, r| async move { AccountsClient::new(c).correct(r).await }).await?;
+    let account = context.call(asked, AccountsClient::correct).await?;
     let synchronized = account.last_synchronization.as_ref().and_then(proto::millis);
     let is_answered = synchronized >= account.changed.as_ref().and_then(proto::millis);
     let next = match account.status() {
@@ -239,8 +233,7 @@ async fn correct(args: Corrected, context: &Context) -> Result<(), CliError> {
 
 async fn delete(args: Deleted, context: &Context) -> Result<(), CliError> {
     let client = context.client().await?;
-    let named = AccountRef { account: args.account.clone() };
-    let findings = client.call(named, |c, r| async move { AccountsClient::new(c).check(r).await }).await?.findings;
+    let findings = client.call(AccountRef { account: args.account.clone() }, AccountsClient::check).await?.findings;
     let lines: Vec<String> = findings.iter().map(|f| format!("- {}: {}\n", f.what, f.next)).collect();
     // The server refuses the deletion because of these, so do not ask for confirmation.
     if !args.without_central && !args.with_instances && findings.iter().any(|f| f.in_the_way) {
@@ -260,7 +253,7 @@ async fn delete(args: Deleted, context: &Context) -> Result<(), CliError> {
     let spinner = Spinner::new("closing the account at central");
     let Deleted { account, reason, without_central, with_instances, .. } = args;
     let request = DeleteAccountRequest { account, reason, without_central, with_instances };
-    let deleted = client.call(request, |c, r| async move { AccountsClient::new(c).delete(r).await }).await;
+    let deleted = client.call(request, AccountsClient::delete).await;
     drop(spinner);
     deleted?;
     context.done(&done, &());

@@ -11,8 +11,7 @@ use license::{ADMIN_IDENTITY_DAYS, MAX_ADMIN_IDENTITY_DAYS, Role};
 use pki::ca::{csr_pem, key_pem};
 use pki::jws::{Algorithm, SigningKey};
 use pki::seal::write_secret;
-use proto::admin::admin_identities_client::AdminIdentitiesClient;
-use proto::admin::{AdminIdentityRef, CreateAdminIdentityRequest, ListAdminIdentitiesRequest};
+use proto::admin::{AdminIdentitiesClient, AdminIdentityRef, CreateAdminIdentityRequest, ListAdminIdentitiesRequest};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use zeroize::Zeroizing;
@@ -74,16 +73,14 @@ const COLUMNS: &[&str] = &["name", "role", "expired", "expires", "created", "cre
 pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
     match args.verb {
         Verb::List => {
-            let asked = ListAdminIdentitiesRequest::default();
-            let reply = context.call(asked, |c, r| async move { AdminIdentitiesClient::new(c).list(r).await }).await?;
+            let reply = context.call(ListAdminIdentitiesRequest::default(), AdminIdentitiesClient::list).await?;
             context.list("admin identities", &reply.admin_identities, COLUMNS);
         }
         Verb::Create(args) => create(args, context).await?,
         Verb::Revoke { name, yes } => {
             yes.confirm(&format!("Revoke admin identity {name}?"))?;
             let done = format!("Admin identity {name} was revoked.");
-            let asked = AdminIdentityRef { name };
-            context.change(&done, asked, |c, r| async move { AdminIdentitiesClient::new(c).revoke(r).await }).await?;
+            context.change(&done, AdminIdentityRef { name }, AdminIdentitiesClient::revoke).await?;
         }
     }
     Ok(ExitCode::SUCCESS)
@@ -102,7 +99,7 @@ async fn create(args: Create, context: &Context) -> Result<(), CliError> {
     let csr = csr_pem(&key, &args.name).context("creating the certificate request")?;
     let role = proto::admin::Role::from(args.role).into();
     let asked = CreateAdminIdentityRequest { name: args.name.clone(), role, days: args.days, csr };
-    let made = client.call(asked, |c, r| async move { AdminIdentitiesClient::new(c).create(r).await }).await?;
+    let made = client.call(asked, AdminIdentitiesClient::create).await?;
     write(&out, &made.certificate, &key)?;
     std::fs::write(&args.ca_out, &made.cluster_ca).with_context(|| format!("writing {}", args.ca_out.display()))?;
     let (out, ca_out) = (out.display().to_string(), args.ca_out.display().to_string());

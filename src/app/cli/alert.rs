@@ -5,10 +5,8 @@ use super::error::CliError;
 use super::place::Search;
 use clap::Subcommand;
 use clap::builder::{PossibleValuesParser, TypedValueParser};
-use proto::admin::alerts_client::AlertsClient;
-use proto::admin::{AlertRef, ListAlertsRequest, Severity};
+use proto::admin::{AlertRef, AlertsClient, ListAlertsRequest, Severity};
 use std::process::ExitCode;
-use tonic::transport::Channel;
 
 /// List and acknowledge alerts.
 #[derive(clap::Args, Debug)]
@@ -64,20 +62,15 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
             let (account, severity) = (account.unwrap_or_default(), severity.map(Into::into).into_iter().collect());
             let asked = ListAlertsRequest { account, search, severity, ..Default::default() };
             let (reply, columns) = match history {
-                true => (context.call(asked, |c, r| async move { alerts(c).history(r).await }).await?, CLEARED),
-                false => (context.call(asked, |c, r| async move { alerts(c).list(r).await }).await?, OPEN),
+                true => (context.call(asked, AlertsClient::history).await?, CLEARED),
+                false => (context.call(asked, AlertsClient::list).await?, OPEN),
             };
             context.list("alerts", &reply.alerts, &columns);
         }
         Verb::Ack { kind, source } => {
             let done = format!("The alert {kind} about {source} was acknowledged.");
-            let asked = AlertRef { kind, source };
-            context.change(&done, asked, |c, r| async move { alerts(c).acknowledge(r).await }).await?;
+            context.change(&done, AlertRef { kind, source }, AlertsClient::acknowledge).await?;
         }
     }
     Ok(ExitCode::SUCCESS)
-}
-
-fn alerts(node: Channel) -> AlertsClient<Channel> {
-    AlertsClient::new(node).max_decoding_message_size(usize::MAX)
 }

@@ -5,12 +5,9 @@ use super::console::errln;
 use super::error::CliError;
 use super::output::{Format, Row, print_list, print_one};
 use super::place::Place;
-use proto::admin::allocation_client::AllocationClient;
-use proto::admin::rules_client::RulesClient;
-use proto::admin::seat_rules_client::SeatRulesClient;
 use proto::admin::{
-    ExplainRequest, ListSeatRulesRequest, RuleTarget, SeatRule, SeatRuleKind, SetAllocationRuleRequest,
-    SetSeatRuleRequest, VirtualAccountRef,
+    AllocationClient, ExplainRequest, ListSeatRulesRequest, RuleTarget, RulesClient, SeatRule, SeatRuleKind,
+    SeatRulesClient, SetAllocationRuleRequest, SetSeatRuleRequest, VirtualAccountRef,
 };
 use tonic::{Code, Response};
 
@@ -232,8 +229,8 @@ pub async fn run(verb: Verb, context: &Context) -> Result<(), CliError> {
 }
 
 async fn set(request: SetAllocationRuleRequest, context: &Context) -> Result<(), CliError> {
-    let rule = context.call(request.clone(), |c, r| async move {
-        match RulesClient::new(c).check(r).await {
+    let rule = context.call(request.clone(), async |rules: &mut RulesClient<_>, request| {
+        match rules.check(request).await {
             // An older server has no such call, and a repeated removal finds no rule. The change itself decides.
             Err(status) if matches!(status.code(), Code::Unimplemented | Code::NotFound) => Ok(Response::new(None)),
             response => Ok(response?.map(Some)),
@@ -247,9 +244,9 @@ async fn set(request: SetAllocationRuleRequest, context: &Context) -> Result<(),
     {
         let SetAllocationRuleRequest { account, virtual_account, license, kind, name, count, .. } = request;
         let request = SetSeatRuleRequest { account, virtual_account, license, kind, name, count };
-        context.change(done, request, |c, r| async move { SeatRulesClient::new(c).set(r).await }).await?;
+        context.change(done, request, SeatRulesClient::set).await?;
     } else {
-        context.change(done, request, |c, r| async move { AllocationClient::new(c).set_rule(r).await }).await?;
+        context.change(done, request, AllocationClient::set_rule).await?;
     }
     if let Some(warning) = rule.as_ref().and_then(warning) {
         errln!("{warning}");
@@ -293,11 +290,8 @@ pub(super) fn warning(rule: &SeatRule) -> Option<String> {
 async fn list(place: Place, context: &Context) -> Result<(), CliError> {
     let VirtualAccountRef { account, virtual_account } = place.into();
     let request = ListSeatRulesRequest { account, virtual_account, ..Default::default() };
-    let reply = context.call(request, |c, r| async move {
-        SeatRulesClient::new(c).max_decoding_message_size(usize::MAX).list(r).await
-    });
     let columns = ["account", "virtualAccount", "license", "kind", "name", "count", "inUse", "target"];
-    let rules = reply.await?.rules;
+    let rules = context.call(request, SeatRulesClient::list).await?.rules;
     if context.format != Format::Table {
         context.list("allocation rules", &rules, &columns);
         return Ok(());
@@ -333,7 +327,7 @@ async fn explain(inquiry: Inquiry, context: &Context) -> Result<(), CliError> {
         borrow_days: borrow,
         group: group.unwrap_or_default(),
     };
-    let result = context.call(request, |c, r| async move { AllocationClient::new(c).explain(r).await }).await?;
+    let result = context.call(request, AllocationClient::explain).await?;
     if context.format != Format::Table {
         print_one(context.format, &Row::of(&result, &["granted", "reason", "rule"]));
         return Ok(());

@@ -3,8 +3,7 @@
 use super::Context;
 use super::error::CliError;
 use super::place::Place;
-use proto::admin::instances_client::InstancesClient;
-use proto::admin::{AnswerFile, AnswerFileRequest, VirtualAccountRef};
+use proto::admin::{AnswerFile, AnswerFileRequest, InstancesClient, VirtualAccountRef};
 use std::fs::File;
 use std::io::Write;
 use std::path::{Path, PathBuf};
@@ -21,8 +20,7 @@ pub struct Args {
 
 pub async fn run(Args { file, answer, place }: Args, context: &Context) -> Result<(), CliError> {
     let (VirtualAccountRef { account, virtual_account }, document) = (place.into(), super::files::signed(&file)?);
-    let asked = AnswerFileRequest { account, virtual_account, document };
-    let call = context.call(asked, |c, r| async move { InstancesClient::new(c).answer(r).await });
+    let call = context.call(AnswerFileRequest { account, virtual_account, document }, InstancesClient::answer);
     save(&answer.unwrap_or_else(|| file.with_extension("answer.json")), call, context).await
 }
 

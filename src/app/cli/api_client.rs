@@ -7,9 +7,9 @@ use super::terminal::Yes;
 use super::user::role_named;
 use clap::Subcommand;
 use license::Role;
-use proto::admin::accounts_client::AccountsClient;
-use proto::admin::api_clients_client::ApiClientsClient;
-use proto::admin::{AccountRef, ApiClientRef, CreateApiClientRequest, ListApiClientsRequest};
+use proto::admin::{
+    AccountRef, AccountsClient, ApiClientRef, ApiClientsClient, CreateApiClientRequest, ListApiClientsRequest,
+};
 use std::process::ExitCode;
 
 /// Manage REST API clients, for one account or for the whole server.
@@ -72,7 +72,7 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
     match args.verb {
         Verb::List(of) => {
             let asked = ListApiClientsRequest { account: of.account.unwrap_or_default(), ..Default::default() };
-            let reply = context.call(asked, |c, r| async move { ApiClientsClient::new(c).list(r).await }).await?;
+            let reply = context.call(asked, ApiClientsClient::list).await?;
             context.list("API clients", &reply.api_clients, COLUMNS);
         }
         Verb::Create { of, server, role, description } => {
@@ -81,13 +81,13 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
                 true => String::new(),
                 false => {
                     let asked = AccountRef { account: of.account.unwrap_or_default() };
-                    let found = client.call(asked, |c, r| async move { AccountsClient::new(c).show(r).await }).await?;
+                    let found = client.call(asked, AccountsClient::show).await?;
                     format!("id:{}", found.id)
                 }
             };
             let role = role.map(proto::admin::Role::from).unwrap_or_default().into();
             let asked = CreateApiClientRequest { account, description, role };
-            let made = client.direct(asked, |c, r| async move { ApiClientsClient::new(c).create(r).await }).await?;
+            let made = client.direct(asked, ApiClientsClient::create).await?;
             match context.format {
                 Format::Table => {
                     put(&format!("Client ID:     {}\nClient secret: {} (shown once)\n", made.id, made.secret));
@@ -98,8 +98,7 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
         Verb::Revoke { id, yes } => {
             yes.confirm(&format!("Revoke API client {id}?"))?;
             let done = format!("API client {id} was revoked.");
-            let asked = ApiClientRef { id };
-            context.change(&done, asked, |c, r| async move { ApiClientsClient::new(c).revoke(r).await }).await?;
+            context.change(&done, ApiClientRef { id }, ApiClientsClient::revoke).await?;
         }
     }
     Ok(ExitCode::SUCCESS)

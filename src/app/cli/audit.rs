@@ -4,8 +4,7 @@ use super::Context;
 use super::audit_file::{Exported, broken, holds, verify_file};
 use super::error::CliError;
 use clap::Subcommand;
-use proto::admin::audit_client::AuditClient;
-use proto::admin::{ExportAuditRequest, VerifyAuditRequest};
+use proto::admin::{AuditClient, ExportAuditRequest, VerifyAuditRequest};
 use std::path::PathBuf;
 use std::process::ExitCode;
 
@@ -46,8 +45,7 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
     match args.verb {
         Verb::Verify { file: Some(file) } => verify_file(&file, context.format)?,
         Verb::Verify { file: None } => {
-            let asked = VerifyAuditRequest {};
-            let reply = context.call(asked, |c, r| async move { AuditClient::new(c).verify(r).await }).await?;
+            let reply = context.call(VerifyAuditRequest {}, AuditClient::verify).await?;
             if reply.fault > 0 {
                 return Err(broken(reply.fault, &reply.why));
             }
@@ -55,8 +53,7 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
         }
         Verb::Export { file, after } => {
             let client = context.client().await?;
-            let asked = ExportAuditRequest { after };
-            let mut entries = client.stream(asked, |c, r| async move { AuditClient::new(c).export(r).await }).await?;
+            let mut entries = client.stream(ExportAuditRequest { after }, AuditClient::export).await?;
             let mut file = Exported::create(file)?;
             while let Some(entry) = entries.message().await? {
                 file.write(&entry)?;

@@ -9,9 +9,8 @@ use super::stream;
 use super::terminal::{Yes, ask_secret, is_interactive};
 use backup::{Backup, BackupError, check_passphrase};
 use clap::Subcommand;
-use proto::admin::cluster_client::ClusterClient;
 use proto::admin::{
-    BackupLag, BackupManifest, RestoreBackupRequest, RestoreOptions, SaveBackupReply, SaveBackupRequest,
+    BackupLag, BackupManifest, ClusterClient, RestoreBackupRequest, RestoreOptions, SaveBackupReply, SaveBackupRequest,
     restore_backup_reply, restore_backup_request, save_backup_reply,
 };
 use std::fs::{self, File};
@@ -145,7 +144,7 @@ async fn save(args: SaveArgs, context: &Context) -> Result<ExitCode, CliError> {
     check_passphrase(&passphrase)
         .map_err(|e| CliError::usage("this passphrase cannot be used for a backup").because(e.to_string()))?;
     let request = SaveBackupRequest { passphrase: passphrase.to_string() };
-    let replies = client.direct(request, |c, r| async move { ClusterClient::new(c).save_backup(r).await }).await?;
+    let replies = client.direct(request, ClusterClient::save_backup).await?;
     let partial = Partial::create(file)?;
     let manifest = partial.fill(replies).await?;
     partial.keep()?;
@@ -249,7 +248,7 @@ async fn restore(args: RestoreArgs, context: &Context) -> Result<ExitCode, CliEr
     let (parts, reading) = parts(input);
     let first = futures::stream::iter([RestoreBackupRequest { part: Some(options) }]);
     let requests = futures::StreamExt::chain(first, parts);
-    let replies = client.stream(requests, |c, r| async move { ClusterClient::new(c).restore_backup(r).await }).await;
+    let replies = client.stream(requests, ClusterClient::restore_backup).await;
     // If the file could not be read, this is why the node reports that it is cut short.
     if let Ok(Err(error)) = reading.await {
         return Err(CliError::failed(format!("{} cannot be read", args.file.display())).because(error.to_string()));

@@ -8,10 +8,9 @@ use super::output::{Format, Row, cell, cell_text, print_one, put, time};
 use super::terminal::{Yes, ask_secret, is_interactive};
 use clap::Subcommand;
 use pki::import::ImportError;
-use proto::admin::certificates_client::CertificatesClient;
-use proto::admin::settings_client::SettingsClient;
 use proto::admin::{
-    CertificateSigner, ImportBrowserRequest, ServerCertificates, SetSettingRequest, Setting, ShowCertificatesRequest,
+    CertificateSigner, CertificatesClient, ImportBrowserRequest, ServerCertificates, SetSettingRequest, Setting,
+    SettingsClient, ShowCertificatesRequest,
 };
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -93,7 +92,7 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
 
 async fn ask(context: &Context, common_name: &str) -> Result<ServerCertificates, CliError> {
     let asked = ShowCertificatesRequest { common_name: common_name.to_owned() };
-    context.call(asked, |c, r| async move { CertificatesClient::new(c).show(r).await }).await
+    context.call(asked, CertificatesClient::show).await
 }
 
 const COLUMNS: &[&str] = &["commonName", "names", "signedBy", "expires", "keysReplaced", "keysPending"];
@@ -170,7 +169,7 @@ async fn import_browser(import: Import, context: &Context) -> Result<ExitCode, C
     let asked =
         ImportBrowserRequest { file: file.into(), key: key.unwrap_or_default().into(), password: password.to_string() };
     let problem = calls::browser_key_problem(&asked);
-    let taken = context.call(asked, |c, r| async move { CertificatesClient::new(c).import_browser(r).await }).await?;
+    let taken = context.call(asked, CertificatesClient::import_browser).await?;
     if let Some(problem) = problem {
         errln!("WARNING: {problem}. These browsers still get a certificate from the cluster CA.");
     }
@@ -189,14 +188,14 @@ async fn reset_browser(yes: &Yes, context: &Context) -> Result<ExitCode, CliErro
     );
     yes.confirm("Reset the certificate for browsers?")?;
     let done = "Browsers now get a certificate from the cluster CA.";
-    context.change(done, (), |c, r| async move { CertificatesClient::new(c).reset_browser(r).await }).await?;
+    context.change(done, (), CertificatesClient::reset_browser).await?;
     Ok(ExitCode::SUCCESS)
 }
 
 async fn rotate_keys(yes: &Yes, context: &Context) -> Result<ExitCode, CliError> {
     yes.confirm("Replace the keys on all data nodes?")?;
     let doing = "replacing the keys";
-    context.operate(doing, (), |c, r| async move { CertificatesClient::new(c).rotate_keys(r).await }).await?;
+    context.operate(doing, (), CertificatesClient::rotate_keys).await?;
     context.done("The new keys are in use.", &());
     Ok(ExitCode::SUCCESS)
 }
@@ -234,7 +233,7 @@ async fn set_common_name(name: String, yes: &Yes, context: &Context) -> Result<E
         }
     };
     let done = format!("The host common name is {name}. {when}");
-    context.change(&done, asked, |c, r| async move { SettingsClient::new(c).set(r).await }).await?;
+    context.change(&done, asked, SettingsClient::set).await?;
     Ok(ExitCode::SUCCESS)
 }
 

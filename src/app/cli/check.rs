@@ -5,9 +5,7 @@ use super::console::{report_lost_output, try_put};
 use super::error::{CLUSTER_FORBIDS, CliError};
 use calls::{ClusterState, ClusterStatus, NodeRole, NodeState};
 use license::AlertKind;
-use proto::admin::alerts_client::AlertsClient;
-use proto::admin::cluster_client::ClusterClient;
-use proto::admin::{Alert, ListAlertsRequest, Severity, StatusRequest};
+use proto::admin::{Alert, AlertsClient, ClusterClient, ListAlertsRequest, Severity, StatusRequest};
 use std::process::ExitCode;
 use std::time::Duration;
 
@@ -84,11 +82,9 @@ pub async fn run(context: &Context) -> ExitCode {
 /// Reads the status of the cluster and the new alerts. A stopped node has no alerts.
 async fn look(context: &Context) -> Result<(ClusterStatus, Option<Vec<Alert>>), CliError> {
     let client = context.client().await?;
-    let status = client.direct(StatusRequest {}, |c, r| async move { ClusterClient::new(c).status(r).await }).await?;
+    let status = client.direct(StatusRequest {}, ClusterClient::status).await?;
     let asked = ListAlertsRequest { acknowledged: Some(false), ..Default::default() };
-    let alerts = client
-        .direct(asked, |c, r| async move { AlertsClient::new(c).max_decoding_message_size(usize::MAX).list(r).await })
-        .await;
+    let alerts = client.direct(asked, AlertsClient::list).await;
     Ok((status.into(), alerts.ok().map(|reply| reply.alerts)))
 }
 
@@ -182,10 +178,8 @@ mod tests {
             message: "The cluster is degraded: node-b is offline.".into(),
             ..Alert::default()
         }];
-        for (state, verdict) in [
-            (ClusterState::Degraded, "Cluster is degraded: node-b is offline."),
-            (ClusterState::Normal, "Cluster is normal."),
-        ] {
+        let degraded = (ClusterState::Degraded, "Cluster is degraded: node-b is offline.");
+        for (state, verdict) in [degraded, (ClusterState::Normal, "Cluster is normal.")] {
             status.cluster = state;
             status.verdict = verdict.into();
             let (_, text) = judge(&status, Some(&alerts));

@@ -7,8 +7,8 @@ use calls::REQUEST_ID_KEY;
 use grpc::MAY_BE_OLD_KEY;
 use net::{KIND_KEY, Kind};
 use pki::{random, tls};
-use proto::admin::cluster_client::ClusterClient;
-use proto::admin::{NodeRole, StatusRequest};
+use proto::Stub;
+use proto::admin::{ClusterClient, NodeRole, StatusRequest};
 use rustls_pki_types::ServerName;
 use std::ffi::OsString;
 use std::fmt;
@@ -75,6 +75,11 @@ enum Prefer {
     First,
     Active,
 }
+
+/// A method of a [`Stub`], such as `TokensClient::list`, with the request `Q` and the response `T`.
+pub trait Method<S, Q, T>: AsyncFn(&mut S, Request<Q>) -> Result<Response<T>, Status> {}
+
+impl<S, Q, T, F: AsyncFn(&mut S, Request<Q>) -> Result<Response<T>, Status>> Method<S, Q, T> for F {}
 
 /// A connected node.
 pub struct Client {
@@ -193,23 +198,17 @@ impl Client {
     }
 
     /// Calls this node once. Such a call needs no request id.
-    pub async fn direct<Q, T, F>(&self, message: Q, call: impl Fn(Channel, Request<Q>) -> F) -> Result<T, CliError>
-    where
-        F: Future<Output = Result<Response<T>, Status>>,
-    {
-        let answer = call(self.channel.clone(), Request::new(message)).await;
+    pub async fn direct<S: Stub, Q, T>(&self, message: Q, method: impl Method<S, Q, T>) -> Result<T, CliError> {
+        let answer = method(&mut S::on(self.channel.clone()), Request::new(message)).await;
         Ok(answer.map_err(|status| self.error(status))?.into_inner())
     }
 
     /// Calls the active node. While roles change or the outcome is unknown, the call is repeated with the same request
     /// id, so a change is made only once.
-    pub async fn call<Q: Clone, T, F>(&self, message: Q, call: impl Fn(Channel, Request<Q>) -> F) -> Result<T, CliError>
-    where
-        F: Future<Output = Result<Response<T>, Status>>,
-    {
+    pub async fn call<S: Stub, Q: Clone, T>(&self, message: Q, method: impl Method<S, Q, T>) -> Result<T, CliError> {
         let deadline = Instant::now() + RETRY_FOR;
         loop {
-            match call(self.channel.clone(), self.request(message.clone())).await {
+            match method(&mut S::on(self.channel.clone()), self.request(message.clone())).await {
                 Ok(response) => return Ok(taken(response)),
                 // The node may be restarting. Over the network, a broken connection can also mean that
                 // the identity was refused.
@@ -222,11 +221,8 @@ impl Client {
     }
 
     /// Starts a stream from the active node. After a break, the caller must start it again.
-    pub async fn stream<Q, T, F>(&self, message: Q, call: impl FnOnce(Channel, Request<Q>) -> F) -> Result<T, Status>
-    where
-        F: Future<Output = Result<Response<T>, Status>>,
-    {
-        Ok(taken(call(self.channel.clone(), self.request(message)).await?))
+    pub async fn stream<S: Stub, Q, T>(&self, message: Q, method: impl Method<S, Q, T>) -> Result<T, Status> {
+        Ok(taken(method(&mut S::on(self.channel.clone()), self.request(message)).await?))
     }
 
     /// A node closes the connection without an answer if it does not know the certificate.

@@ -8,8 +8,7 @@ use super::terminal::Yes;
 use clap::Subcommand;
 use license::Millis;
 use machine::rfc3339;
-use proto::admin::AcceptClockRequest;
-use proto::admin::clock_client::ClockClient;
+use proto::admin::{AcceptClockRequest, ClockClient};
 use proto::millis;
 use std::process::ExitCode;
 use web::view::counted;
@@ -41,7 +40,7 @@ enum Verb {
 const COLUMNS: &[&str] = &["stateTime", "clock", "inDoubt"];
 
 pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
-    let shown = context.call((), |c, r| async move { ClockClient::new(c).show(r).await }).await?;
+    let shown = context.call((), ClockClient::show).await?;
     match args.verb {
         Verb::Show => print_one(context.format, &Row::of(&shown, COLUMNS)),
         Verb::Accept { .. } if !shown.in_doubt => {
@@ -55,7 +54,7 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
             yes.confirm(&format!("Is {clock} the correct time?"))?;
             let asked = AcceptClockRequest { time: shown.clock };
             let done = format!("The clock was accepted. The time is {clock}.");
-            context.change(&done, asked, |c, r| async move { ClockClient::new(c).accept(r).await }).await?;
+            context.change(&done, asked, ClockClient::accept).await?;
         }
     }
     Ok(ExitCode::SUCCESS)

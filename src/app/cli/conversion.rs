@@ -6,7 +6,7 @@ use super::place::Search;
 use super::terminal::Yes;
 use documents::Digest;
 use license::{CONVERSIONS_AT_ONCE, short_name};
-use proto::admin::conversions_client::ConversionsClient;
+use proto::admin::ConversionsClient;
 use proto::admin::*;
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -72,10 +72,7 @@ pub fn old_licenses(files: &[PathBuf], serials: &[String]) -> Result<Vec<Old>, C
 pub async fn run(Args { verb, account }: Args, context: &Context) -> Result<ExitCode, CliError> {
     let list = async |search| {
         let asked = ListConversionsRequest { account: account.clone(), search, ..Default::default() };
-        let reply = context.call(asked, |c, r| async move {
-            ConversionsClient::new(c).max_decoding_message_size(usize::MAX).list(r).await
-        });
-        reply.await.map(|reply| reply.conversions)
+        context.call(asked, ConversionsClient::list).await.map(|reply| reply.conversions)
     };
     let mut replies = Vec::new();
     match verb {
@@ -94,7 +91,7 @@ pub async fn run(Args { verb, account }: Args, context: &Context) -> Result<Exit
                     })
                     .collect();
                 let asked = AddConversionsRequest { account: account.clone(), old_licenses };
-                replies.push(context.call(asked, |c, r| async move { ConversionsClient::new(c).add(r).await }).await?);
+                replies.push(context.call(asked, ConversionsClient::add).await?);
             }
         }
         Verb::Start { names, yes } => {
@@ -116,8 +113,7 @@ pub async fn run(Args { verb, account }: Args, context: &Context) -> Result<Exit
                     account: account.clone(),
                     sha256: some.iter().map(|one| one.sha256.clone()).collect(),
                 };
-                replies
-                    .push(context.call(asked, |c, r| async move { ConversionsClient::new(c).start(r).await }).await?);
+                replies.push(context.call(asked, ConversionsClient::start).await?);
             }
         }
     }

@@ -5,7 +5,7 @@ use super::checks::Checks;
 use super::console::errln;
 use super::error::{CliError, FAILED};
 use super::terminal::Spinner;
-use proto::admin::doctor_client::DoctorClient;
+use proto::admin::DoctorClient;
 use std::fs;
 use std::io::Write;
 use std::os::unix::fs::OpenOptionsExt;
@@ -33,7 +33,7 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
             error.hint("use a new file name")
         })?;
         let bundled = async {
-            let reply = client.call((), |c, r| async move { DoctorClient::new(c).bundle(r).await }).await?;
+            let reply = client.call((), DoctorClient::bundle).await?;
             out.write_all(reply.json.as_bytes()).and_then(|()| out.sync_all()).map_err(|error| {
                 CliError::failed(format!("{} cannot be written", file.display())).because(error.to_string())
             })
@@ -46,7 +46,7 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
         errln!("{} contains the diagnostics of the active node.", file.display());
     }
     let spinner = Spinner::new("checking");
-    let reply = client.call((), |c, r| async move { DoctorClient::new(c).check(r).await }).await?;
+    let reply = client.call((), DoctorClient::check).await?;
     drop(spinner);
     let mut checks = Checks::new(context.format);
     for check in reply.checks {

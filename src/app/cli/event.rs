@@ -8,8 +8,7 @@ use super::output::{Row, cell, cell_text, print_streamed};
 use super::place::Search;
 use clap::Subcommand;
 use machine::rfc3339;
-use proto::admin::events_client::EventsClient;
-use proto::admin::{Event, FollowEventsRequest, ListEventsRequest};
+use proto::admin::{Event, EventsClient, FollowEventsRequest, ListEventsRequest};
 use proto::millis;
 use std::process::ExitCode;
 use std::time::Duration;
@@ -59,10 +58,7 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
         limit: last.unwrap_or(0),
         ..Default::default()
     };
-    let events = client
-        .call(asked, |c, r| async move { EventsClient::new(c).max_decoding_message_size(usize::MAX).list(r).await })
-        .await?
-        .events;
+    let events = client.call(asked, EventsClient::list).await?.events;
     events.iter().rev().for_each(|event| print(event, context));
     if !follow || is_closed() {
         return Ok(ExitCode::SUCCESS);
@@ -79,7 +75,7 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
 
 /// Prints new events until the stream ends, and stores in `asked` where to continue.
 async fn print_new(client: &Client, asked: &mut FollowEventsRequest, context: &Context) -> Result<(), Status> {
-    let mut events = client.stream(asked.clone(), |c, r| async move { EventsClient::new(c).follow(r).await }).await?;
+    let mut events = client.stream(asked.clone(), EventsClient::follow).await?;
     while let Some(event) = events.message().await? {
         asked.after = event.number;
         print(&event, context);

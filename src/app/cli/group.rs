@@ -6,11 +6,9 @@ use super::place::{Place, Search};
 use super::terminal::Yes;
 use super::{Context, files};
 use license::MemberKind;
-use proto::admin::groups_client::GroupsClient;
-use proto::admin::{Group, GroupMembersRequest, GroupRef, ListGroupsRequest, VirtualAccountRef};
+use proto::admin::{Group, GroupMembersRequest, GroupRef, GroupsClient, ListGroupsRequest, VirtualAccountRef};
 use std::path::Path;
 use std::process::ExitCode;
-use tonic::transport::Channel;
 
 /// How many members of each kind a table shows.
 const SHOWN: usize = 5;
@@ -115,10 +113,6 @@ fn items(kind: MemberKind, values: &[String]) -> Result<Vec<String>, CliError> {
     Ok(items)
 }
 
-fn client(channel: Channel) -> GroupsClient<Channel> {
-    GroupsClient::new(channel).max_decoding_message_size(usize::MAX)
-}
-
 pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
     let saved = |group: Group| {
         let Group { name, virtual_account, users, hosts, subnets, .. } = &group;
@@ -136,7 +130,7 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
         Verb::List { place, search: Search { search } } => {
             let VirtualAccountRef { account, virtual_account } = place.into();
             let request = ListGroupsRequest { account, virtual_account, search, ..Default::default() };
-            let mut groups = context.call(request, |c, r| async move { client(c).list(r).await }).await?.groups;
+            let mut groups = context.call(request, GroupsClient::list).await?.groups;
             if context.format == Format::Table {
                 groups
                     .iter_mut()
@@ -145,24 +139,14 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
             }
             context.list("groups", &groups, &["name", "account", "virtualAccount", "users", "hosts", "subnets"]);
         }
-        Verb::Add(members) => saved(context.call(members.read()?, |c, r| async move { client(c).add(r).await }).await?),
-        Verb::Set(members) => {
-            saved(context.call(members.read_some()?, |c, r| async move { client(c).set(r).await }).await?)
-        }
-        Verb::Remove(members) => {
-            saved(context.call(members.read_some()?, |c, r| async move { client(c).remove(r).await }).await?)
-        }
+        Verb::Add(members) => saved(context.call(members.read()?, GroupsClient::add).await?),
+        Verb::Set(members) => saved(context.call(members.read_some()?, GroupsClient::set).await?),
+        Verb::Remove(members) => saved(context.call(members.read_some()?, GroupsClient::remove).await?),
         Verb::Delete { group, place, yes } => {
             yes.confirm(&format!("Delete group {group}?"))?;
             let done = format!("Group {group} was deleted.");
             let VirtualAccountRef { account, virtual_account } = place.into();
-            context
-                .change(
-                    &done,
-                    GroupRef { account, virtual_account, group },
-                    |c, r| async move { client(c).delete(r).await },
-                )
-                .await?;
+            context.change(&done, GroupRef { account, virtual_account, group }, GroupsClient::delete).await?;
         }
     }
     Ok(ExitCode::SUCCESS)

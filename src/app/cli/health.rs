@@ -4,8 +4,7 @@ use super::Context;
 use super::error::{CliError, FAILED};
 use super::output::{Format, Row, cell, print_one};
 use calls::{AdvisedStatus, ClusterState, NodeRole, NodeState};
-use proto::admin::StatusRequest;
-use proto::admin::cluster_client::ClusterClient;
+use proto::admin::{ClusterClient, StatusRequest};
 use std::process::ExitCode;
 use std::time::Duration;
 
@@ -29,8 +28,8 @@ pub struct Args {
 pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
     let silent = |_| CliError::failed(format!("the node has not answered within {} s", PATIENCE.as_secs()));
     // Docker knows only the exit codes 0 and 1.
-    let status = tokio::time::timeout(PATIENCE, look(context)).await.map_err(silent)?;
-    let advised = status.map_err(|error| CliError { exit: FAILED, ..error })?;
+    let status = tokio::time::timeout(PATIENCE, context.direct(StatusRequest {}, ClusterClient::status)).await;
+    let advised: AdvisedStatus = status.map_err(silent)?.map_err(|error| CliError { exit: FAILED, ..error })?.into();
     let status = &advised.status;
     if !args.live
         && let Some(lack) = lack(&advised)
@@ -43,11 +42,6 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
         format => print_one(format, &Row::new().with("health", cell(health))),
     }
     Ok(ExitCode::SUCCESS)
-}
-
-async fn look(context: &Context) -> Result<AdvisedStatus, CliError> {
-    let client = context.client().await?;
-    Ok(client.direct(StatusRequest {}, |c, r| async move { ClusterClient::new(c).status(r).await }).await?.into())
 }
 
 /// Why the others cannot count on this node. The failure of another node is no reason.

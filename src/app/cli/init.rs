@@ -4,8 +4,7 @@ use super::Context;
 use super::error::CliError;
 use super::output::{Format, Row, cell, print_one, put};
 use super::password::PasswordFile;
-use proto::admin::cluster_client::ClusterClient;
-use proto::admin::{InitializeRequest, StatusRequest};
+use proto::admin::{ClusterClient, InitializeRequest, StatusRequest};
 use std::process::ExitCode;
 
 /// Initialise a new stand-alone node: create its keys and the first administrator.
@@ -35,10 +34,9 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
         must_change: password.made,
         node_name: args.node_name.unwrap_or_default(),
     };
-    let reply = client.direct(request, |c, r| async move { ClusterClient::new(c).initialize(r).await }).await?;
+    let reply = client.direct(request, ClusterClient::initialize).await?;
     if context.format == Format::Table {
-        let status =
-            client.direct(StatusRequest {}, |c, r| async move { ClusterClient::new(c).status(r).await }).await?;
+        let status = client.direct(StatusRequest {}, ClusterClient::status).await?;
         put(&format!("{}\nWeb UI: {}\n", status.verdict, reply.pages));
         put(&format!("Administrator: {}\n{}", args.administrator, password.line()));
         put("Next: `licraft ha generate-keys`. It prints the commands for the other nodes.\n");

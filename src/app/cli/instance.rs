@@ -6,9 +6,9 @@ use super::output::{Format, Row, print_list, print_one, put};
 use super::place::{Place, Search};
 use super::terminal::{Spinner, Yes};
 use clap::Subcommand;
-use proto::admin::instances_client::InstancesClient;
 use proto::admin::{
-    Instance, InstanceRef, ListInstancesRequest, SetLocationRequest, TransferInstanceRequest, VirtualAccountRef,
+    Instance, InstanceRef, InstancesClient, ListInstancesRequest, SetLocationRequest, TransferInstanceRequest,
+    VirtualAccountRef,
 };
 use std::process::ExitCode;
 
@@ -112,21 +112,20 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
         Verb::Answer(args) => super::answer_file::run(args, context).await?,
         Verb::List(args) => list(args, context).await?,
         Verb::Show(named) => {
-            let asked = InstanceRef::from(named);
-            let instance = context.call(asked, |c, r| async move { InstancesClient::new(c).show(r).await }).await?;
+            let instance = context.call(InstanceRef::from(named), InstancesClient::show).await?;
             show(&instance, context.format);
         }
         Verb::Transfer { named, to: virtual_account } => {
             let InstanceRef { account, instance } = named.into();
             let done = format!("{instance} was transferred to virtual account {virtual_account}.");
             let asked = TransferInstanceRequest { account, instance, virtual_account };
-            context.change(&done, asked, |c, r| async move { InstancesClient::new(c).transfer(r).await }).await?;
+            context.change(&done, asked, InstancesClient::transfer).await?;
         }
         Verb::SetLocation { named, location } => {
             let InstanceRef { account, instance } = named.into();
             let done = format!("The location of {instance} was saved.");
             let asked = SetLocationRequest { account, instance, location: Some(location) };
-            context.change(&done, asked, |c, r| async move { InstancesClient::new(c).set_location(r).await }).await?;
+            context.change(&done, asked, InstancesClient::set_location).await?;
         }
         Verb::Remove { named, yes } => {
             yes.confirm(&format!("Remove product instance {}?", named.instance))?;
@@ -135,8 +134,7 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
                  product may still use: see `licraft seat list` and `licraft seat free`.",
                 named.instance
             );
-            let asked = InstanceRef::from(named);
-            context.change(&done, asked, |c, r| async move { InstancesClient::new(c).remove(r).await }).await?;
+            context.change(&done, InstanceRef::from(named), InstancesClient::remove).await?;
         }
     }
     Ok(ExitCode::SUCCESS)
@@ -162,10 +160,7 @@ async fn list(args: ListArgs, context: &Context) -> Result<(), CliError> {
     let mut rows = Vec::new();
     loop {
         asked.limit = left.min(PAGE);
-        let reply = client.call(asked.clone(), |c, r| async move {
-            InstancesClient::new(c).max_decoding_message_size(usize::MAX).list(r).await
-        });
-        let page = reply.await?.instances;
+        let page = client.call(asked.clone(), InstancesClient::list).await?.instances;
         rows.extend(page.iter().map(|instance| Row::of(instance, COLUMNS)));
         left -= page.len() as u64;
         match page.last() {

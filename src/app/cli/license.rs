@@ -6,12 +6,10 @@ use super::error::CliError;
 use super::output::{Format, Row, cell, print_compact_list, print_json, print_list};
 use super::place::{Place, Search};
 use clap::Subcommand;
-use proto::admin::allocation_client::AllocationClient;
-use proto::admin::analytics_client::AnalyticsClient;
-use proto::admin::licenses_client::LicensesClient;
 use proto::admin::{
-    LabelLicenseRequest, License, LicenseDetail, LicenseRef, LimitOverageRequest, ListLicensesRequest,
-    ListSeatsRequest, Loan, Outlook, Term, TermStatus, TransferLicenseRequest, UsageRequest, VirtualAccountRef,
+    AllocationClient, AnalyticsClient, LabelLicenseRequest, License, LicenseDetail, LicenseRef, LicensesClient,
+    LimitOverageRequest, ListLicensesRequest, ListSeatsRequest, Loan, Outlook, Term, TermStatus,
+    TransferLicenseRequest, UsageRequest, VirtualAccountRef,
 };
 use proto::to_json;
 use std::process::ExitCode;
@@ -153,10 +151,7 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
         Verb::List { place, search: Search { search }, label: labels } => {
             let VirtualAccountRef { account, virtual_account } = place.into();
             let asked = ListLicensesRequest { account, virtual_account, search, labels, ..Default::default() };
-            let reply = context.call(asked, |c, r| async move {
-                LicensesClient::new(c).max_decoding_message_size(usize::MAX).list(r).await
-            });
-            let reply = reply.await?;
+            let reply = context.call(asked, LicensesClient::list).await?;
             let rows = rows(&reply.licenses, context.format);
             print_compact_list(context.format, "licenses", &rows, &optional_columns(&reply.licenses));
         }
@@ -211,7 +206,7 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
             let VirtualAccountRef { account, virtual_account } = place.into();
             let (license, days) = (license.unwrap_or_default(), Some(days));
             let asked = UsageRequest { account, virtual_account, license, days };
-            let reply = context.call(asked, |c, r| async move { LicensesClient::new(c).usage(r).await }).await?;
+            let reply = context.call(asked, LicensesClient::usage).await?;
             context.list("days on which anything was purchased or used", &reply.days, DAY_COLUMNS);
         }
         Verb::Transfer { named, from, to, quantity, term_start, dry_run } => {
@@ -220,19 +215,15 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
                 .await?;
         }
         Verb::Demand(filter) => {
-            let reply = context.call(ListSeatsRequest::from(filter), |c, r| async move {
-                AnalyticsClient::new(c).max_decoding_message_size(usize::MAX).unmet_demand(r).await
-            });
+            let reply = context.call(ListSeatsRequest::from(filter), AnalyticsClient::unmet_demand).await?;
             let columns = ["tag", "account", "virtualAccount", "instance", "user", "count", "since", "reason", "rule"];
-            context.list("unmet demand", &reply.await?.demands, &columns);
+            context.list("unmet demand", &reply.demands, &columns);
         }
         Verb::Overage { named, limit } => {
             let LicenseRef { account, license } = named.into();
             let done = format!("The overage limit of {license} was saved. Products keep what they already have.");
             let request = LimitOverageRequest { account, license, limit };
-            context
-                .change(&done, request, |c, r| async move { AllocationClient::new(c).limit_overage(r).await })
-                .await?;
+            context.change(&done, request, AllocationClient::limit_overage).await?;
         }
         Verb::Tag(TagArgs { named, add, remove }) => {
             let LicenseRef { account, license } = named.into();
@@ -244,8 +235,7 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
                 let is_unknown = |label: &&String| pools.first().is_some_and(|pool| !pool.labels.contains(label));
                 done.extend(remove.iter().filter(is_unknown).map(|label| format!(" It had no label {label:?}.")));
             }
-            let asked = LabelLicenseRequest { account, license, add, remove };
-            context.change(&done, asked, |c, r| async move { LicensesClient::new(c).label(r).await }).await?;
+            context.change(&done, LabelLicenseRequest { account, license, add, remove }, LicensesClient::label).await?;
         }
     }
     Ok(ExitCode::SUCCESS)
@@ -254,18 +244,14 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
 /// Reads one license, limited to the virtual account of `scope` if it names one.
 async fn detail(license: String, scope: VirtualAccountRef, context: &Context) -> Result<LicenseDetail, CliError> {
     let VirtualAccountRef { account, virtual_account } = scope;
-    let request = LicenseRef { account: account.clone(), license };
-    let mut detail = context.call(request, |c, r| async move { LicensesClient::new(c).show(r).await }).await?;
+    let mut detail = context.call(LicenseRef { account: account.clone(), license }, LicensesClient::show).await?;
     if virtual_account.is_empty() {
         return Ok(detail);
     }
     let account = detail.licenses.first().map_or(account, |pool| pool.account.clone());
     // The server resolves the name or ID, and reports an unknown one.
     let request = ListLicensesRequest { account, virtual_account, ..Default::default() };
-    let response = context.call(request, |c, r| async move {
-        LicensesClient::new(c).max_decoding_message_size(usize::MAX).list(r).await
-    });
-    let in_scope = response.await?.licenses;
+    let in_scope = context.call(request, LicensesClient::list).await?.licenses;
     detail.licenses.retain(|pool| in_scope.iter().any(|other| other.virtual_account_id == pool.virtual_account_id));
     detail.loans.retain(|loan| detail.licenses.iter().any(|pool| pool.virtual_account == loan.virtual_account));
     Ok(detail)
@@ -304,7 +290,7 @@ async fn transfer(asked: TransferLicenseRequest, context: &Context) -> Result<()
     let TransferLicenseRequest { license, from, to, quantity, dry_run, .. } = &asked;
     let (verb, is) = if *dry_run { ("would be transferred", "would be") } else { ("transferred", "is") };
     let mut lines = vec![format!("{quantity} of {license} {verb} from {from} to {to}.")];
-    let after = context.call(asked, |c, r| async move { LicensesClient::new(c).transfer(r).await }).await?;
+    let after = context.call(asked, LicensesClient::transfer).await?;
     lines.extend(after.moved.iter().map(|term| format!("Term: {}.", dates(term))));
     lines.extend(after.outlook.iter().map(|Outlook { virtual_account, lowest_balance, day }| {
         format!("Lowest balance of {virtual_account} in the next 90 days: {lowest_balance}, from {day}.")

@@ -4,8 +4,7 @@ use super::Context;
 use super::error::CliError;
 use super::output::Format;
 use input::shell::word;
-use proto::admin::license_summaries_client::LicenseSummariesClient;
-use proto::admin::{License, LicenseSummary, LicenseSummaryRequest, VirtualAccountRef};
+use proto::admin::{License, LicenseSummariesClient, LicenseSummary, LicenseSummaryRequest, VirtualAccountRef};
 use tonic::{Code, Response};
 
 /// `None` for an older server, and for plain output, whose lines must all have the same columns.
@@ -18,8 +17,8 @@ pub async fn fetch(
         return Ok(None);
     }
     let request = LicenseSummaryRequest { account: place.account, virtual_account: place.virtual_account, license };
-    let summary = context.call(request, |c, r| async move {
-        match LicenseSummariesClient::new(c).show(r).await {
+    let summary = context.call(request, async |summaries: &mut LicenseSummariesClient<_>, request| {
+        match summaries.show(request).await {
             Err(status) if status.code() == Code::Unimplemented => Ok(Response::new(None)),
             response => Ok(response?.map(Some)),
         }

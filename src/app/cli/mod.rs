@@ -58,16 +58,17 @@ mod virtual_account;
 
 use clap::error::ErrorKind;
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
+use client::Method;
 use error::CliError;
 use futures::future::LocalBoxFuture;
 use output::{Format, Row, print_list, print_one, put};
 use prost::{Message, Name};
+use proto::Stub;
 use proto::admin::Step;
 use std::ffi::OsString;
 use std::process::ExitCode;
 use terminal::Spinner;
-use tonic::transport::Channel;
-use tonic::{Request, Response, Status, Streaming};
+use tonic::Streaming;
 
 /// On-premises license manager.
 #[derive(Parser, Debug)]
@@ -152,39 +153,34 @@ impl Context {
     }
 
     /// Connects, and calls the active node.
-    async fn call<Q: Clone, T, F>(&self, asked: Q, call: impl Fn(Channel, Request<Q>) -> F) -> Result<T, CliError>
-    where
-        F: Future<Output = Result<Response<T>, Status>>,
-    {
-        self.client().await?.call(asked, call).await
+    async fn call<S: Stub, Q: Clone, T>(&self, request: Q, method: impl Method<S, Q, T>) -> Result<T, CliError> {
+        self.client().await?.call(request, method).await
+    }
+
+    /// Connects, and calls this node once.
+    async fn direct<S: Stub, Q, T>(&self, request: Q, method: impl Method<S, Q, T>) -> Result<T, CliError> {
+        self.client().await?.direct(request, method).await
     }
 
     /// Makes a change with [`Self::call`], and reports it with [`Self::done`].
-    async fn change<Q: Clone, M: Message + Name, F>(
+    async fn change<S: Stub, Q: Clone, M: Message + Name>(
         &self,
         sentence: &str,
-        asked: Q,
-        call: impl Fn(Channel, Request<Q>) -> F,
-    ) -> Result<(), CliError>
-    where
-        F: Future<Output = Result<Response<M>, Status>>,
-    {
-        self.done(sentence, &self.call(asked, call).await?);
+        request: Q,
+        method: impl Method<S, Q, M>,
+    ) -> Result<(), CliError> {
+        self.done(sentence, &self.call(request, method).await?);
         Ok(())
     }
 
     /// Runs an operation of this node, and prints its steps.
-    async fn operate<Q, F>(
+    async fn operate<S: Stub, Q>(
         &self,
         doing: &str,
-        asked: Q,
-        call: impl Fn(Channel, Request<Q>) -> F,
-    ) -> Result<(), CliError>
-    where
-        F: Future<Output = Result<Response<Streaming<Step>>, Status>>,
-    {
-        let client = self.client().await?;
-        let steps = client.direct(asked, call).await?;
+        request: Q,
+        method: impl Method<S, Q, Streaming<Step>>,
+    ) -> Result<(), CliError> {
+        let steps = self.direct(request, method).await?;
         stream::each(steps, doing, |step, spinner| self.step(spinner, &step.text)).await
     }
 

@@ -3,8 +3,7 @@
 use super::error::CliError;
 use super::{Context, files};
 use clap::Subcommand;
-use proto::admin::notices_client::NoticesClient as Notices;
-use proto::admin::{ListNoticesRequest, ReceiverRef, SetReceiverRequest, Severity};
+use proto::admin::{ListNoticesRequest, NoticesClient, ReceiverRef, SetReceiverRequest, Severity};
 use std::path::PathBuf;
 use std::process::ExitCode;
 
@@ -141,7 +140,7 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
     let all = ListNoticesRequest::default();
     match args.verb {
         Verb::List => {
-            let reply = context.call(all, |c, r| async move { Notices::new(c).list(r).await }).await?;
+            let reply = context.call(all, NoticesClient::list).await?;
             context.list(
                 "notification channels",
                 &reply.receivers,
@@ -149,7 +148,7 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
             );
         }
         Verb::Log => {
-            let reply = context.call(all, |c, r| async move { Notices::new(c).history(r).await }).await?;
+            let reply = context.call(all, NoticesClient::history).await?;
             context.list("deliveries", &reply.deliveries, &["time", "receiver", "id", "subject", "error"]);
         }
         Verb::Set(set) => {
@@ -159,13 +158,13 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
                 set.name,
                 input::shell::word(&set.name)
             );
-            let channels = context.call(all, |c, r| async move { Notices::new(c).list(r).await }).await?.receivers;
+            let channels = context.call(all, NoticesClient::list).await?.receivers;
             let current = channels.into_iter().find(|channel| channel.name == set.name);
             let asked = set.request(secret, current.unwrap_or_default());
-            context.change(&done, asked, |c, r| async move { Notices::new(c).set(r).await }).await?;
+            context.change(&done, asked, NoticesClient::set).await?;
         }
         Verb::Test { name } => {
-            let sent = context.call(ReceiverRef { name }, |c, r| async move { Notices::new(c).test(r).await }).await?;
+            let sent = context.call(ReceiverRef { name }, NoticesClient::test).await?;
             if !sent.error.is_empty() {
                 return Err(CliError::failed("the test was not delivered").because(sent.error));
             }
@@ -174,7 +173,7 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
         }
         Verb::Delete { name } => {
             let done = format!("Channel {name} was deleted.");
-            context.change(&done, ReceiverRef { name }, |c, r| async move { Notices::new(c).delete(r).await }).await?;
+            context.change(&done, ReceiverRef { name }, NoticesClient::delete).await?;
         }
     }
     Ok(ExitCode::SUCCESS)

@@ -5,8 +5,7 @@ use super::output::{Format, Row, cell, print_list};
 use super::place::{Place, Search};
 use super::terminal::Yes;
 use super::{Context, answer_file, report_table};
-use proto::admin::reports_client::ReportsClient;
-use proto::admin::{ListReportersRequest, Reporter, ReporterRef, VirtualAccountRef};
+use proto::admin::{ListReportersRequest, Reporter, ReporterRef, ReportsClient, VirtualAccountRef};
 use std::path::PathBuf;
 use std::process::ExitCode;
 
@@ -66,10 +65,8 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
         Verb::List { place, search: Search { search } } => {
             let VirtualAccountRef { account, virtual_account } = place.into();
             let asked = ListReportersRequest { account, virtual_account, search, ..Default::default() };
-            let reply = context.call(asked, |c, r| async move {
-                ReportsClient::new(c).max_decoding_message_size(usize::MAX).list(r).await
-            });
-            let rows: Vec<_> = reply.await?.products.iter().map(|product| row(product, context.format)).collect();
+            let reply = context.call(asked, ReportsClient::list).await?;
+            let rows: Vec<_> = reply.products.iter().map(|product| row(product, context.format)).collect();
             print_list(context.format, "products that report usage", &rows);
             if rows.is_empty() {
                 context.say("To list the reports, such as the order list and the denials, run `licraft report show`.");
@@ -78,20 +75,13 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
         Verb::Show(args) => report_table::run(args, context).await?,
         Verb::Upload(args) => answer_file::run(args, context).await?,
         Verb::Download { named: Named { product, account }, file } => {
-            let call = context
-                .call(ReporterRef { account, product }, |c, r| async move { ReportsClient::new(c).export(r).await });
+            let call = context.call(ReporterRef { account, product }, ReportsClient::export);
             answer_file::save(&file, call, context).await?;
         }
         Verb::Remove { named: Named { product, account }, yes } => {
             yes.confirm(&format!("Remove {product} from the products that report usage?"))?;
             let done = format!("{product} was removed.");
-            context
-                .change(
-                    &done,
-                    ReporterRef { account, product },
-                    |c, r| async move { ReportsClient::new(c).remove(r).await },
-                )
-                .await?;
+            context.change(&done, ReporterRef { account, product }, ReportsClient::remove).await?;
         }
     }
     Ok(ExitCode::SUCCESS)

@@ -6,8 +6,7 @@ use super::error::CliError;
 use super::output::{Format, Row, cell, print_list, put, text_or_none};
 use super::place::{Place, Search};
 use heck::ToLowerCamelCase;
-use proto::admin::analytics_client::AnalyticsClient;
-use proto::admin::{ReportColumn, ShowReportRequest, VirtualAccountRef};
+use proto::admin::{AnalyticsClient, ReportColumn, ShowReportRequest, VirtualAccountRef};
 use reports::Report;
 use serde_json::{Number, Value};
 
@@ -53,11 +52,7 @@ pub async fn run(args: Args, context: &Context) -> Result<(), CliError> {
     let VirtualAccountRef { account, virtual_account } = place.into();
     let [from, until] = [from, until].map(Option::unwrap_or_default);
     let request = ShowReportRequest { account, virtual_account, report, search, from, until, seats, csv };
-    let table = context
-        .call(request, |c, r| async move {
-            AnalyticsClient::new(c).max_decoding_message_size(usize::MAX).show_report(r).await
-        })
-        .await?;
+    let table = context.call(request, AnalyticsClient::show_report).await?;
     table.gaps.iter().for_each(|gap| errln!("WARNING: {gap}"));
     match csv {
         true => put(&table.csv),

@@ -6,12 +6,10 @@ use super::output::{Format, Row, print_json, print_one, put};
 use super::place::Place;
 use super::terminal::Yes;
 use super::{Context, allocation, files};
-use proto::admin::rules_client::RulesClient;
-use proto::admin::{ExportRulesRequest, RuleDiff, RuleFileRequest, VirtualAccountRef};
+use proto::admin::{ExportRulesRequest, RuleDiff, RuleFileRequest, RulesClient, VirtualAccountRef};
 use serde_json::json;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
-use tonic::transport::Channel;
 use web::view::counted;
 
 /// Keep all groups and allocation rules of an account in one file.
@@ -70,17 +68,12 @@ impl Source {
     }
 }
 
-fn client(channel: Channel) -> RulesClient<Channel> {
-    RulesClient::new(channel).max_decoding_message_size(usize::MAX)
-}
-
 pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
-    let diff = |request: RuleFileRequest| context.call(request, |c, r| async move { client(c).diff(r).await });
+    let diff = |request: RuleFileRequest| context.call(request, RulesClient::diff);
     match args.verb {
         Verb::Export(place) => {
             let VirtualAccountRef { account, virtual_account } = place.into();
-            let request = ExportRulesRequest { account, virtual_account };
-            let file = context.call(request, |c, r| async move { client(c).export(r).await }).await?;
+            let file = context.call(ExportRulesRequest { account, virtual_account }, RulesClient::export).await?;
             match context.format {
                 Format::Json => print_one(Format::Json, &Row::of(&file, &[])),
                 Format::Table | Format::Plain => put(&file.text),
@@ -104,7 +97,7 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
                 yes.confirm(&format!("Apply {changes} to account {}?", diff.account))?;
             }
             let request = RuleFileRequest { revision: Some(diff.revision), ..request };
-            context.call(request, |c, r| async move { client(c).apply(r).await }).await?;
+            context.call(request, RulesClient::apply).await?;
             if context.format != Format::Table {
                 show(&diff, context);
             } else if !diff.changes.is_empty() {

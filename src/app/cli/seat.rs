@@ -6,9 +6,7 @@ use super::place::{Place, Search};
 use super::terminal::Yes;
 use super::{Context, allocation};
 use clap::Subcommand;
-use proto::admin::seats_client::SeatsClient;
-use proto::admin::waiters_client::WaitersClient;
-use proto::admin::{FreeSeatRequest, InstanceRef, ListSeatsRequest, VirtualAccountRef};
+use proto::admin::{FreeSeatRequest, InstanceRef, ListSeatsRequest, SeatsClient, VirtualAccountRef, WaitersClient};
 use std::process::ExitCode;
 
 const COLUMNS: &[&str] =
@@ -78,16 +76,11 @@ impl From<Filter> for ListSeatsRequest {
 pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
     match args.verb {
         Verb::List(filter) => {
-            let asked = ListSeatsRequest::from(filter);
-            let reply = context.call(asked, |c, r| async move {
-                SeatsClient::new(c).max_decoding_message_size(usize::MAX).list(r).await
-            });
-            context.list("seats in use", &reply.await?.seats, COLUMNS);
+            let reply = context.call(ListSeatsRequest::from(filter), SeatsClient::list).await?;
+            context.list("seats in use", &reply.seats, COLUMNS);
         }
         Verb::Queue(filter) => {
-            let reply = context.call(ListSeatsRequest::from(filter), |c, r| async move {
-                SeatsClient::new(c).max_decoding_message_size(usize::MAX).queue(r).await
-            });
+            let reply = context.call(ListSeatsRequest::from(filter), SeatsClient::queue).await?;
             let columns = [
                 "license",
                 "place",
@@ -100,21 +93,20 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
                 "label",
                 "instanceId",
             ];
-            context.list("waiting products", &reply.await?.waiters, &columns);
+            context.list("waiting products", &reply.waiters, &columns);
         }
         Verb::Cancel { named, yes } => {
             let request = InstanceRef::from(named);
             yes.confirm(&format!("Remove {} from the queue?", request.instance))?;
             let done = format!("{} was removed from the queue.", request.instance);
-            context.change(&done, request, |c, r| async move { WaitersClient::new(c).cancel(r).await }).await?;
+            context.change(&done, request, WaitersClient::cancel).await?;
         }
         Verb::Allocation(verb) => allocation::run(verb, context).await?,
         Verb::Free { named, license, yes } => {
             let InstanceRef { account, instance } = named.into();
             yes.confirm(&format!("Free the {license} seats held by {instance}?"))?;
             let done = format!("{instance} no longer has a seat of {license}.");
-            let asked = FreeSeatRequest { account, instance, license };
-            context.change(&done, asked, |c, r| async move { SeatsClient::new(c).free(r).await }).await?;
+            context.change(&done, FreeSeatRequest { account, instance, license }, SeatsClient::free).await?;
         }
     }
     Ok(ExitCode::SUCCESS)

@@ -7,9 +7,7 @@ use super::output::{Format, Row, print_one};
 use super::terminal::Yes;
 use calls::settings::Input;
 use clap::Subcommand;
-use proto::admin::settings_client::SettingsClient;
-use proto::admin::sso_client::SsoClient;
-use proto::admin::{ListSettingsRequest, SetSettingRequest, SsoTest, TestSsoRequest};
+use proto::admin::{ListSettingsRequest, SetSettingRequest, SettingsClient, SsoClient, SsoTest, TestSsoRequest};
 use std::process::ExitCode;
 
 /// Show and change cluster-wide settings.
@@ -83,14 +81,14 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
     match args.verb {
         Verb::Get { key } => {
             let asked = ListSettingsRequest { key: key.unwrap_or_default(), ..Default::default() };
-            let reply = context.call(asked, |c, r| async move { SettingsClient::new(c).list(r).await }).await?;
+            let reply = context.call(asked, SettingsClient::list).await?;
             context.list("settings", &reply.settings, COLUMNS);
         }
         Verb::Set { key, value, yes } => {
             let value = given(&key, value)?;
             let change = async |force: bool| {
                 let asked = SetSettingRequest { key: key.clone(), value: value.clone(), force };
-                context.call(asked, |c, r| async move { SettingsClient::new(c).set(r).await }).await
+                context.call(asked, SettingsClient::set).await
             };
             let setting = super::vendor::confirmed(&yes, change).await?;
             // Print the value as the server shows it. For the vendor root, this is its fingerprint,
@@ -117,8 +115,7 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
 }
 
 async fn test_sso(user: String, context: &Context) -> Result<ExitCode, CliError> {
-    let request = TestSsoRequest { user };
-    let tests = context.call(request, |c, r| async move { SsoClient::new(c).test(r).await }).await?.tests;
+    let tests = context.call(TestSsoRequest { user }, SsoClient::test).await?.tests;
     if tests.is_empty() {
         return Err(CliError::failed("SSO is not configured").hint("set `ldap-url` or `oidc-issuer`"));
     }

@@ -6,11 +6,9 @@ use super::error::CliError;
 use super::output::{Format, Row, cell, print_list, print_one};
 use super::terminal::Spinner;
 use clap::Subcommand;
-use proto::admin::accounts_client::AccountsClient;
-use proto::admin::sync_client::SyncClient;
 use proto::admin::{
-    AccountRef, AccountStatus, ExportRequestReply, ImportResponseRequest, ListAccountsRequest,
-    ListSynchronizationsRequest, ScheduleRequest, SyncEvery, Synchronization,
+    AccountRef, AccountStatus, AccountsClient, ExportRequestReply, ImportResponseRequest, ListAccountsRequest,
+    ListSynchronizationsRequest, ScheduleRequest, SyncClient, SyncEvery, Synchronization,
 };
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -154,7 +152,7 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
         Verb::Schedule(when) => match when.request()? {
             None => (list(when.of, context).await?, SCHEDULE, false),
             Some(asked) => {
-                let set = context.call(asked, |c, r| async move { SyncClient::new(c).schedule(r).await }).await?;
+                let set = context.call(asked, SyncClient::schedule).await?;
                 (vec![set], SCHEDULE, true)
             }
         },
@@ -177,14 +175,11 @@ fn print(accounts: &[Synchronization], columns: &[&str], changed: bool, context:
 async fn now(of: Of, context: &Context) -> Result<ExitCode, CliError> {
     let mut accounts = Vec::new();
     if of.account.is_none() {
-        let asked = ListAccountsRequest::default();
-        let all = context.call(asked, |c, r| async move { AccountsClient::new(c).list(r).await }).await?.accounts;
+        let all = context.call(ListAccountsRequest::default(), AccountsClient::list).await?.accounts;
         accounts.extend(all.into_iter().filter(|account| account.status() == AccountStatus::Active));
     }
-    let client = context.client().await?;
     let spinner = Spinner::new("synchronizing");
-    let synchronize =
-        async |of: Of| client.call(AccountRef::from(of), |c, r| async move { SyncClient::new(c).now(r).await }).await;
+    let synchronize = async |of: Of| context.call(AccountRef::from(of), SyncClient::now).await;
     if accounts.is_empty() {
         let row = synchronize(of).await?;
         drop(spinner);
@@ -215,15 +210,14 @@ async fn now(of: Of, context: &Context) -> Result<ExitCode, CliError> {
 
 async fn list(of: Of, context: &Context) -> Result<Vec<Synchronization>, CliError> {
     let asked = ListSynchronizationsRequest { account: of.account.unwrap_or_default(), ..Default::default() };
-    Ok(context.call(asked, |c, r| async move { SyncClient::new(c).list(r).await }).await?.accounts)
+    Ok(context.call(asked, SyncClient::list).await?.accounts)
 }
 
 async fn export(file: &Path, of: Of, context: &Context) -> Result<ExitCode, CliError> {
     let client = context.client().await?;
     // Create the file first, because the request starts a synchronization.
     let mut out = File::create_new(file).map_err(|e| not_written(file, &e))?;
-    let asked =
-        client.call(AccountRef::from(of), |c, r| async move { SyncClient::new(c).export_request(r).await }).await;
+    let asked = client.call(AccountRef::from(of), SyncClient::export_request).await;
     let written = match asked {
         Ok(asked) => {
             let written = out.write_all(asked.document.as_bytes()).and_then(|()| out.sync_all());
@@ -264,7 +258,7 @@ fn not_written(file: &Path, error: &std::io::Error) -> CliError {
 async fn import(file: &Path, dry_run: bool, context: &Context) -> Result<ExitCode, CliError> {
     let document = super::files::signed(file)?;
     let request = ImportResponseRequest { document, dry_run, ..Default::default() };
-    let reply = context.call(request, |c, r| async move { SyncClient::new(c).import_response(r).await }).await?;
+    let reply = context.call(request, SyncClient::import_response).await?;
     if context.format != Format::Table || !reply.changes.is_empty() {
         context.list("changes", &reply.changes, CHANGES);
     }

@@ -9,10 +9,9 @@ use super::terminal::Yes;
 use clap::builder::NonEmptyStringValueParser;
 use clap::{ArgGroup, Subcommand};
 use license::TOKEN_USES;
-use proto::admin::token_limits_client::TokenLimitsClient;
-use proto::admin::tokens_client::TokensClient;
 use proto::admin::{
-    CreateTokenReply, CreateTokenRequest, ExtendTokenRequest, ListTokensRequest, TokenRef, VirtualAccountRef,
+    CreateTokenReply, CreateTokenRequest, ExtendTokenRequest, ListTokensRequest, TokenLimitsClient, TokenRef,
+    TokensClient, VirtualAccountRef,
 };
 use std::process::ExitCode;
 
@@ -134,15 +133,13 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
         Verb::List { place, reveal } => {
             let VirtualAccountRef { account, virtual_account } = place.into();
             let asked = ListTokensRequest { account, virtual_account, reveal, ..Default::default() };
-            let reply = context.call(asked, |c, r| async move {
-                TokensClient::new(c).max_decoding_message_size(usize::MAX).list(r).await
-            });
+            let reply = context.call(asked, TokensClient::list).await?;
             let columns = if reveal { COLUMNS } else { &COLUMNS[..COLUMNS.len() - 1] };
-            context.list("tokens", &reply.await?.tokens, &[columns, &["ephemeral", "user", "group"]].concat());
+            context.list("tokens", &reply.tokens, &[columns, &["ephemeral", "user", "group"]].concat());
         }
         Verb::Extend(ExtendArgs { id, expires_days, no_expiry, max_uses, .. }) => {
             let request = ExtendTokenRequest { id, expires_days, no_expiry, max_uses, ..Default::default() };
-            let token = context.call(request, |c, r| async move { TokenLimitsClient::new(c).extend(r).await }).await?;
+            let token = context.call(request, TokenLimitsClient::extend).await?;
             let expires = token.expires.as_ref().and_then(proto::millis).map_or("never".into(), license::Millis::day);
             let uses = if token.max_uses == 0 { "no limit".into() } else { token.max_uses.to_string() };
             context.done(&format!("Token {id} was extended. Expires: {expires}. Maximum uses: {uses}."), &token);
@@ -150,7 +147,7 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
         Verb::Revoke { id, yes } => {
             yes.confirm(&format!("Revoke token {id}?"))?;
             let (done, asked) = (format!("Token {id} was revoked."), TokenRef { id, ..Default::default() });
-            context.change(&done, asked, |c, r| async move { TokensClient::new(c).revoke(r).await }).await?;
+            context.change(&done, asked, TokensClient::revoke).await?;
         }
     }
     Ok(ExitCode::SUCCESS)
@@ -179,7 +176,7 @@ pub async fn issue(asked: CreateTokenRequest, context: &Context) -> Result<(), C
     let ephemeral = asked.ephemeral;
     let no_expiry = asked.no_expiry;
     let fixes_holder = !asked.user.is_empty() || !asked.group.is_empty();
-    let mut made = context.call(asked, |c, r| async move { TokensClient::new(c).create(r).await }).await?;
+    let mut made = context.call(asked, TokensClient::create).await?;
     // An older server ignores these fields.
     let ignored = [
         (fixes_holder && !made.fixes_holder, "a fixed user or group"),
@@ -188,7 +185,7 @@ pub async fn issue(asked: CreateTokenRequest, context: &Context) -> Result<(), C
     ];
     if let Some((_, what)) = ignored.into_iter().find(|(is_ignored, _)| *is_ignored) {
         let asked = TokenRef { id: made.id, ..Default::default() };
-        context.call(asked, |c, r| async move { TokensClient::new(c).revoke(r).await }).await?;
+        context.call(asked, TokensClient::revoke).await?;
         return Err(
             CliError::failed(format!("this server is too old for {what}")).hint("upgrade it: `licraft ha upgrade`")
         );

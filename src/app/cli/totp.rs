@@ -5,8 +5,7 @@ use super::error::CliError;
 use super::output::{Format, Row, print_one, put};
 use super::terminal::{Yes, ask, is_interactive};
 use clap::Subcommand;
-use proto::admin::users_client::UsersClient;
-use proto::admin::{ConfirmTotpRequest, UserRef};
+use proto::admin::{ConfirmTotpRequest, UserRef, UsersClient};
 
 /// Two-factor authentication with an authenticator (RFC 6238).
 #[derive(clap::Args, Debug)]
@@ -51,15 +50,13 @@ pub async fn run(args: Args, context: &Context) -> Result<(), CliError> {
         Verb::Reset { name, yes } => {
             yes.confirm(&format!("Turn off two-factor authentication for user {name}?"))?;
             let done = format!("User {name} signs in with the password only.");
-            let asked = UserRef { name };
-            context.change(&done, asked, |c, r| async move { UsersClient::new(c).reset_totp(r).await }).await
+            context.change(&done, UserRef { name }, UsersClient::reset_totp).await
         }
     }
 }
 
 async fn enrol(name: String, context: &Context) -> Result<(), CliError> {
-    let asked = UserRef { name: name.clone() };
-    let made = context.call(asked, |c, r| async move { UsersClient::new(c).enrol_totp(r).await }).await?;
+    let made = context.call(UserRef { name: name.clone() }, UsersClient::enrol_totp).await?;
     if context.format != Format::Table {
         print_one(context.format, &Row::of(&made, &["secret", "uri"]));
         return Ok(());
@@ -76,6 +73,5 @@ async fn enrol(name: String, context: &Context) -> Result<(), CliError> {
 
 async fn confirm(name: String, code: String, context: &Context) -> Result<(), CliError> {
     let done = format!("Two-factor authentication is on for user {name}. All sessions of the user have ended.");
-    let asked = ConfirmTotpRequest { name, code };
-    context.change(&done, asked, |c, r| async move { UsersClient::new(c).confirm_totp(r).await }).await
+    context.change(&done, ConfirmTotpRequest { name, code }, UsersClient::confirm_totp).await
 }

@@ -9,10 +9,9 @@ use super::terminal::Yes;
 use super::totp;
 use clap::Subcommand;
 use license::Role;
-use proto::admin::users_client::UsersClient;
 use proto::admin::{
     CreateUserRequest, ListUsersRequest, SetDisabledRequest, SetPasswordRequest, SetRoleRequest, User, UserRef,
-    VirtualAccountRef,
+    UsersClient, VirtualAccountRef,
 };
 use std::process::ExitCode;
 
@@ -132,7 +131,7 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
     match args.verb {
         Verb::List(Search { search }) => {
             let asked = ListUsersRequest { search, ..Default::default() };
-            let reply = context.call(asked, |c, r| async move { UsersClient::new(c).list(r).await }).await?;
+            let reply = context.call(asked, UsersClient::list).await?;
             let rows: Vec<_> = reply.users.iter().map(|user| row(user, context.format)).collect();
             print_list(context.format, "users", &rows);
         }
@@ -148,7 +147,7 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
                 password: password.text.to_string(),
                 must_change_password: Some(password.made),
             };
-            let user = client.call(asked, |c, r| async move { UsersClient::new(c).create(r).await }).await?;
+            let user = client.call(asked, UsersClient::create).await?;
             say(context, &done, &user, &password);
         }
         Verb::Passwd { name, password } => {
@@ -157,14 +156,14 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
             let done = format!("The password of user {name} was changed. All sessions of the user have ended.");
             let must_change_password = Some(password.made);
             let asked = SetPasswordRequest { name, password: password.text.to_string(), must_change_password };
-            let user = client.call(asked, |c, r| async move { UsersClient::new(c).set_password(r).await }).await?;
+            let user = client.call(asked, UsersClient::set_password).await?;
             say(context, &done, &user, &password);
         }
         Verb::Role { name, role, places: Places { accounts, virtual_accounts } } => {
             let done = format!("User {name} now has the role {role}.");
             let role = proto::admin::Role::from(role).into();
             let asked = SetRoleRequest { name, role, accounts, virtual_accounts };
-            context.change(&done, asked, |c, r| async move { UsersClient::new(c).set_role(r).await }).await?;
+            context.change(&done, asked, UsersClient::set_role).await?;
         }
         Verb::Disable(Change { name, yes }) => {
             yes.confirm(&format!("Disable user {name}?"))?;
@@ -174,14 +173,12 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
         Verb::Totp(args) => totp::run(args, context).await?,
         Verb::SignOut(Named { name }) => {
             let done = format!("User {name} is signed out everywhere.");
-            let asked = UserRef { name };
-            context.change(&done, asked, |c, r| async move { UsersClient::new(c).sign_out(r).await }).await?;
+            context.change(&done, UserRef { name }, UsersClient::sign_out).await?;
         }
         Verb::Delete(Change { name, yes }) => {
             yes.confirm(&format!("Delete user {name}?"))?;
             let done = format!("User {name} was deleted.");
-            let asked = UserRef { name };
-            context.change(&done, asked, |c, r| async move { UsersClient::new(c).delete(r).await }).await?;
+            context.change(&done, UserRef { name }, UsersClient::delete).await?;
         }
     }
     Ok(ExitCode::SUCCESS)
@@ -204,8 +201,7 @@ fn say(context: &Context, sentence: &str, user: &User, password: &Password) {
 
 async fn set_disabled(name: String, disabled: bool, context: &Context) -> Result<(), CliError> {
     let done = format!("User {name} is {}.", if disabled { "disabled" } else { "enabled" });
-    let asked = SetDisabledRequest { name, disabled };
-    context.change(&done, asked, |c, r| async move { UsersClient::new(c).set_disabled(r).await }).await
+    context.change(&done, SetDisabledRequest { name, disabled }, UsersClient::set_disabled).await
 }
 
 #[cfg(test)]

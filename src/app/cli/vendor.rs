@@ -5,8 +5,7 @@ use super::terminal::Yes;
 use super::{Context, files};
 use clap::{ArgGroup, Subcommand};
 use input::shell::word;
-use proto::admin::vendors_client::VendorsClient;
-use proto::admin::{AddVendorRequest, ChangeVendorRequest, ListVendorsRequest, VendorRef};
+use proto::admin::{AddVendorRequest, ChangeVendorRequest, ListVendorsRequest, VendorRef, VendorsClient};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
@@ -82,8 +81,7 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
     match args.verb {
         Verb::Add(args) => add(args, context).await?,
         Verb::List => {
-            let request = ListVendorsRequest::default();
-            let reply = context.call(request, |c, r| async move { VendorsClient::new(c).list(r).await }).await?;
+            let reply = context.call(ListVendorsRequest::default(), VendorsClient::list).await?;
             context.list("vendors", &reply.vendors, &["id", "name", "url", "accounts", "fingerprint"]);
         }
         Verb::Set(SetArgs { vendor, name, url, root, yes }) => {
@@ -91,7 +89,7 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
             let request = ChangeVendorRequest { vendor, name, url, root, force: false };
             let change = async |force: bool| {
                 let request = ChangeVendorRequest { force, ..request.clone() };
-                context.call(request, |c, r| async move { VendorsClient::new(c).change(r).await }).await
+                context.call(request, VendorsClient::change).await
             };
             let vendor = confirmed(&yes, change).await?;
             context.done(&format!("Vendor {} was changed.", vendor.name), &vendor);
@@ -99,8 +97,7 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
         Verb::Remove { vendor, yes } => {
             yes.confirm(&format!("Remove vendor {vendor}?"))?;
             let done = format!("Vendor {vendor} was removed.");
-            let request = VendorRef { vendor };
-            context.change(&done, request, |c, r| async move { VendorsClient::new(c).remove(r).await }).await?;
+            context.change(&done, VendorRef { vendor }, VendorsClient::remove).await?;
         }
     }
     Ok(ExitCode::SUCCESS)
@@ -115,7 +112,7 @@ async fn add(args: AddArgs, context: &Context) -> Result<(), CliError> {
     let vendor_string = file.map_or_else(|| Ok(args.string.clone()), |file| read(file.as_ref()))?;
     let url = if args.offline { Some(String::new()) } else { args.url };
     let request = AddVendorRequest { vendor_string, name: args.name.unwrap_or_default(), url };
-    let vendor = context.call(request, |c, r| async move { VendorsClient::new(c).add(r).await }).await?;
+    let vendor = context.call(request, VendorsClient::add).await?;
     let central = if vendor.url.is_empty() { "none; synchronize by exchanging files" } else { &vendor.url };
     let done = format!(
         "Vendor {} is trusted.\nCentral: {central}\nRoot fingerprint: {}\nNext, run `licraft account request \

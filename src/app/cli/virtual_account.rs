@@ -5,9 +5,9 @@ use super::error::CliError;
 use super::place::Search;
 use super::terminal::Yes;
 use clap::Subcommand;
-use proto::admin::virtual_accounts_client::VirtualAccountsClient;
 use proto::admin::{
     CreateVirtualAccountRequest, ListVirtualAccountsRequest, RenameVirtualAccountRequest, VirtualAccountRef,
+    VirtualAccountsClient,
 };
 use std::process::ExitCode;
 
@@ -77,24 +77,24 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
         Verb::List { of, search: Search { search } } => {
             let asked =
                 ListVirtualAccountsRequest { account: of.account.unwrap_or_default(), search, ..Default::default() };
-            let reply = context.call(asked, |c, r| async move { VirtualAccountsClient::new(c).list(r).await }).await?;
+            let reply = context.call(asked, VirtualAccountsClient::list).await?;
             context.list("virtual accounts", &reply.virtual_accounts, COLUMNS);
         }
         Verb::Create { name, of } => {
             let done = format!("Virtual account {name} was created.");
             let asked = CreateVirtualAccountRequest { account: of.account.unwrap_or_default(), name };
-            context.change(&done, asked, |c, r| async move { VirtualAccountsClient::new(c).create(r).await }).await?;
+            context.change(&done, asked, VirtualAccountsClient::create).await?;
         }
         Verb::Rename { name: virtual_account, new_name: name, of } => {
             let done = format!("Virtual account {virtual_account} was renamed to {name}.");
             let asked = RenameVirtualAccountRequest { account: of.account.unwrap_or_default(), virtual_account, name };
-            context.change(&done, asked, |c, r| async move { VirtualAccountsClient::new(c).rename(r).await }).await?;
+            context.change(&done, asked, VirtualAccountsClient::rename).await?;
         }
         Verb::Delete { name: virtual_account, of, yes } => {
             yes.confirm(&format!("Delete virtual account {virtual_account}?"))?;
             let done = format!("Virtual account {virtual_account} was deleted.");
             let asked = VirtualAccountRef { account: of.account.unwrap_or_default(), virtual_account };
-            context.change(&done, asked, |c, r| async move { VirtualAccountsClient::new(c).delete(r).await }).await?;
+            context.change(&done, asked, VirtualAccountsClient::delete).await?;
         }
     }
     Ok(ExitCode::SUCCESS)

@@ -17,6 +17,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     std::fs::write(Path::new(&out).join("rows.rs"), rows(&compiler.descriptor_pool())?)?;
     std::fs::write(Path::new(&out).join("needs.rs"), needs(&compiler.descriptor_pool())?)?;
     std::fs::write(Path::new(&out).join("calls.rs"), calls(&compiler.descriptor_pool())?)?;
+    std::fs::write(Path::new(&out).join("clients.rs"), clients(&compiler.descriptor_pool())?)?;
     let mut config = prost_build::Config::new();
     config.enable_type_names();
     // It is part of the status of the cluster, which has its own JSON.
@@ -39,6 +40,18 @@ fn needs(pool: &DescriptorPool) -> Result<String, Box<dyn std::error::Error>> {
         }
     }
     Ok(out + "_ => 0 } }")
+}
+
+/// Exports the client of each admin service beside the messages, and makes it a `Stub`.
+fn clients(pool: &DescriptorPool) -> Result<String, std::fmt::Error> {
+    let mut out = String::from("use tonic::transport::Channel;\n");
+    for service in pool.services().filter(|service| service.package_name() == "licraft.admin") {
+        let name = service.name();
+        writeln!(out, "pub use {}_client::{name}Client;", name.to_snake_case())?;
+        writeln!(out, "impl crate::Stub for {name}Client<Channel> {{ fn on(channel: Channel) -> Self {{")?;
+        writeln!(out, "Self::new(channel).max_decoding_message_size(usize::MAX) }} }}")?;
+    }
+    Ok(out)
 }
 
 /// Makes a trait for each admin service, and implements the trait of tonic with it.

@@ -18,6 +18,7 @@ use row::word;
 #[allow(clippy::all, clippy::pedantic, missing_docs)]
 pub mod admin {
     tonic::include_proto!("licraft.admin");
+    include!(concat!(env!("OUT_DIR"), "/clients.rs"));
 }
 #[allow(clippy::all, clippy::pedantic, missing_docs)]
 pub mod pairing {
@@ -34,6 +35,12 @@ pub mod calls {
     pub type Replies<T> = BoxStream<'static, Result<T, AdminError>>;
 
     include!(concat!(env!("OUT_DIR"), "/calls.rs"));
+}
+
+/// The generated client of an admin service.
+pub trait Stub {
+    /// A client that accepts responses of any size, because a list can be long.
+    fn on(channel: tonic::transport::Channel) -> Self;
 }
 
 include!(concat!(env!("OUT_DIR"), "/rows.rs"));

@@ -8,12 +8,9 @@ use central::admin::{AccountRow, AdminRequest, Customer};
 use documents::Digest;
 use input::shell::word;
 use pki::registration::RegistrationCode;
-use proto::admin::accounts_client::AccountsClient;
-use proto::admin::sync_client::SyncClient;
-use proto::admin::vendors_client::VendorsClient;
 use proto::admin::{
-    Account, AccountRef, AccountStatus, CreateTokenRequest, ListAccountsRequest, ListVendorsRequest,
-    RequestAccountRequest, ScheduleRequest, SyncEvery,
+    Account, AccountRef, AccountStatus, AccountsClient, CreateTokenRequest, ListAccountsRequest, ListVendorsRequest,
+    RequestAccountRequest, ScheduleRequest, SyncClient, SyncEvery, VendorsClient,
 };
 use std::path::Path;
 
@@ -58,7 +55,7 @@ pub async fn run(dir: &Path, args: Args, context: &Context) -> Result<(), CliErr
     let place = choose(&customer, args.virtual_account.as_deref())?;
     let (smart, va) = (&customer.name, place.virtual_account.clone().unwrap_or_default());
     let asked = ListAccountsRequest { search: smart.clone(), ..Default::default() };
-    let known = context.call(asked, |c, r| async move { AccountsClient::new(c).list(r).await }).await?.accounts;
+    let known = context.call(asked, AccountsClient::list).await?.accounts;
     let vendor = own_vendor(dir, context).await?;
     let own = |account: &Account| {
         account.vendor == vendor
@@ -93,8 +90,8 @@ pub async fn run(dir: &Path, args: Args, context: &Context) -> Result<(), CliErr
 
 /// The name that the cluster has for this central's vendor. `None` unless it has several vendors.
 async fn own_vendor(dir: &Path, context: &Context) -> Result<Option<String>, CliError> {
-    let list = |c, r| async move {
-        match VendorsClient::new(c).list(r).await {
+    let list = async |vendors: &mut VendorsClient<_>, request| {
+        match vendors.list(request).await {
             // An older cluster has only one vendor.
             Err(status) if status.code() == tonic::Code::Unimplemented => Ok(tonic::Response::new(Default::default())),
             listed => listed,
@@ -151,7 +148,7 @@ async fn request(
         ..Default::default()
     };
     // After an error the code stays: the cluster may have taken the request, and nobody else knows the code.
-    let made = context.call(asked, |c, r| async move { AccountsClient::new(c).request(r).await }).await;
+    let made = context.call(asked, AccountsClient::request).await;
     made.map_err(|error| match error.hint.is_empty() {
         true => error.hint("--account gives the account another name"),
         false => error,
@@ -162,7 +159,7 @@ async fn request(
 async fn connect(account: &Account, context: &Context) -> Result<(), CliError> {
     let named = || AccountRef { account: format!("id:{}", account.id) };
     if matches!(account.status(), AccountStatus::Requested | AccountStatus::Approved) {
-        let now = context.call(named(), |c, r| async move { AccountsClient::new(c).approve(r).await }).await?;
+        let now = context.call(named(), AccountsClient::approve).await?;
         if now.status() != AccountStatus::Active {
             return Err(CliError::failed(format!("the cluster could not register account {} with central", now.name))
                 .because(now.synchronization_failure)
@@ -172,7 +169,7 @@ async fn connect(account: &Account, context: &Context) -> Result<(), CliError> {
     if account.last_synchronization.is_none() {
         let (every, minute) = (SyncEvery::Daily.into(), account.id * MINUTES_APART % MINUTES_OF_A_DAY);
         let asked = ScheduleRequest { account: named().account, every, minute, ..Default::default() };
-        context.call(asked, |c, r| async move { SyncClient::new(c).schedule(r).await }).await?;
+        context.call(asked, SyncClient::schedule).await?;
     }
-    context.call(named(), |c, r| async move { SyncClient::new(c).now(r).await }).await.map(drop)
+    context.call(named(), SyncClient::now).await.map(drop)
 }

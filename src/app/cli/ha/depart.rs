@@ -5,8 +5,9 @@ use super::super::error::CliError;
 use super::super::terminal::Yes;
 use crate::cli::console::errln;
 use net::{AdminError, Kind};
-use proto::admin::cluster_client::ClusterClient;
-use proto::admin::{ClusterState, ClusterStatus, NodeRole, RemoveRequest, StatusRequest, TeardownRequest};
+use proto::admin::{
+    ClusterClient, ClusterState, ClusterStatus, NodeRole, RemoveRequest, StatusRequest, TeardownRequest,
+};
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
@@ -40,8 +41,7 @@ pub async fn remove(args: RemoveArgs, context: &Context) -> Result<ExitCode, Cli
         "{} will be retired. It must be provisioned again before it can rejoin a cluster. Continue?",
         args.node
     ))?;
-    let request = RemoveRequest { node: args.node.clone() };
-    context.operate("removing", request, |c, r| async move { ClusterClient::new(c).remove(r).await }).await?;
+    context.operate("removing", RemoveRequest { node: args.node.clone() }, ClusterClient::remove).await?;
     context.done(&format!("{} was removed from the cluster.", args.node), &());
     Ok(ExitCode::SUCCESS)
 }
@@ -73,8 +73,7 @@ pub async fn teardown(args: TeardownArgs, context: &Context) -> Result<ExitCode,
          mode without a cluster.\n{truth}"
     );
     args.yes.insist("Destroy HA cluster and convert to stand-alone? Enter 'yes' to continue: ")?;
-    let request = TeardownRequest {};
-    context.operate("tearing down", request, |c, r| async move { ClusterClient::new(c).teardown(r).await }).await?;
+    context.operate("tearing down", TeardownRequest {}, ClusterClient::teardown).await?;
     if active.name == status.this_node {
         context.say(match status.names.is_empty() {
             false => "The server keeps its names. Check that the load balancer or DNS routes them to this node.",
@@ -99,8 +98,7 @@ async fn settled_status(context: &Context) -> Result<ClusterStatus, CliError> {
     let client = context.client().await?;
     let deadline = Instant::now() + ROLE_CHANGE;
     loop {
-        let status =
-            client.direct(StatusRequest {}, |c, r| async move { ClusterClient::new(c).status(r).await }).await?;
+        let status = client.direct(StatusRequest {}, ClusterClient::status).await?;
         if status.changing_since_ms == 0 || Instant::now() >= deadline {
             return Ok(status);
         }

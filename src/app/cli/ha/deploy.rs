@@ -10,12 +10,10 @@ use crate::cli::console::errln;
 use calls::PairMode;
 use license::Settings;
 use net::{AdminError, Kind};
-use proto::admin::certificates_client::CertificatesClient;
-use proto::admin::cluster_client::ClusterClient;
 use proto::admin::deploy_reply::Reply;
-use proto::admin::settings_client::SettingsClient;
 use proto::admin::{
-    DeployRequest, ListSettingsRequest, NodeRole, ServerCertificates, ShowCertificatesRequest, StatusRequest,
+    CertificatesClient, ClusterClient, DeployRequest, ListSettingsRequest, NodeRole, ServerCertificates,
+    SettingsClient, ShowCertificatesRequest, StatusRequest,
 };
 use std::process::ExitCode;
 
@@ -71,7 +69,7 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
     let tiebreaker = args.tiebreaker.map(|address| address.to_string()).unwrap_or_default();
     let request =
         DeployRequest { tiebreaker, vip, names, interface: args.interface.unwrap_or_default(), dry_run: args.dry_run };
-    let replies = client.direct(request, |c, r| async move { ClusterClient::new(c).deploy(r).await }).await?;
+    let replies = client.direct(request, ClusterClient::deploy).await?;
     let mut checks = Checks::new(context.format);
     let ended = stream::each(replies, "deploying", |reply, spinner| match reply.reply {
         Some(Reply::Step(step)) => {
@@ -92,9 +90,7 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
 
 /// Whether the node has this setting. An older node would ignore the option for it, and report success.
 async fn knows(client: &Client, key: &str) -> Result<bool, CliError> {
-    let reply = client
-        .direct(ListSettingsRequest::default(), |c, r| async move { SettingsClient::new(c).list(r).await })
-        .await?;
+    let reply = client.direct(ListSettingsRequest::default(), SettingsClient::list).await?;
     Ok(reply.settings.iter().any(|setting| setting.key == key))
 }
 
@@ -103,7 +99,7 @@ async fn warning(client: &Client, vip: &[String], names: &[String]) -> Result<Op
     if vip.is_empty() && names.is_empty() {
         return Ok(None);
     }
-    let status = client.direct(StatusRequest {}, |c, r| async move { ClusterClient::new(c).status(r).await }).await?;
+    let status = client.direct(StatusRequest {}, ClusterClient::status).await?;
     let lost_addresses = status.vip_addresses.iter().filter(|address| !vip.contains(address));
     let lost_names = status.names.iter().filter(|name| !names.contains(name));
     let mut given_up: Vec<String> = lost_addresses.chain(lost_names).cloned().collect();
@@ -112,8 +108,7 @@ async fn warning(client: &Client, vip: &[String], names: &[String]) -> Result<Op
     if given_up.is_empty() && names == status.names || !active {
         return Ok(None);
     }
-    let asked = ShowCertificatesRequest::default();
-    let products = client.direct(asked, |c, r| async move { CertificatesClient::new(c).show(r).await }).await?;
+    let products = client.direct(ShowCertificatesRequest::default(), CertificatesClient::show).await?;
     // New names also replace a host common name that was set by hand.
     let common = &products.host_common_name;
     let mut known = status.nodes.iter().map(|node| &node.public_address).chain(&status.vip_addresses);

@@ -6,9 +6,8 @@ use super::super::output::{Format, Row, cell, print_one, put};
 use super::super::stream;
 use super::super::terminal::Yes;
 use crate::cli::console::errln;
-use proto::admin::cluster_client::ClusterClient;
 use proto::admin::drill_reply::Reply;
-use proto::admin::{DrillReport, DrillRequest, FenceDrillReport};
+use proto::admin::{ClusterClient, DrillReport, DrillRequest, FenceDrillReport};
 use std::process::ExitCode;
 
 /// Run a failover drill: switch over to the other node and back, measure the interruption, and compare the data of all
@@ -34,8 +33,7 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
         }
     })?;
     let client = context.active_client().await?;
-    let request = DrillRequest { fence: args.fence };
-    let replies = client.direct(request, |c, r| async move { ClusterClient::new(c).drill(r).await }).await?;
+    let replies = client.direct(DrillRequest { fence: args.fence }, ClusterClient::drill).await?;
     let mut done = None;
     stream::each(replies, "running the drill", |reply, spinner| match reply.reply {
         Some(Reply::Step(step)) if step.text.starts_with(ha::failover::drill::WARNING) => {

@@ -3,8 +3,7 @@
 use super::super::Context;
 use super::super::error::CliError;
 use super::super::output::{Row, cell, print_list, time};
-use proto::admin::HistoryRequest;
-use proto::admin::cluster_client::ClusterClient;
+use proto::admin::{ClusterClient, HistoryRequest};
 use std::process::ExitCode;
 
 /// Show past failovers and switchovers, with their causes and downtime.
@@ -15,8 +14,7 @@ use std::process::ExitCode;
 pub struct Args {}
 
 pub async fn run(context: &Context) -> Result<ExitCode, CliError> {
-    let client = context.client().await?;
-    let reply = client.direct(HistoryRequest {}, |c, r| async move { ClusterClient::new(c).history(r).await }).await?;
+    let reply = context.direct(HistoryRequest {}, ClusterClient::history).await?;
     let rows: Vec<Row> = reply
         .changes
         .into_iter()

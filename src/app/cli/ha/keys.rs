@@ -5,9 +5,8 @@ use super::super::error::CliError;
 use super::super::output::{Format, Row, cell, print_one, put, time};
 use super::super::stream;
 use ha::joining::pairing::{CODE_LIFE, MAX_NODES};
-use proto::admin::cluster_client::ClusterClient;
 use proto::admin::generate_keys_reply::Reply;
-use proto::admin::{GenerateKeysRequest, PairingCode};
+use proto::admin::{ClusterClient, GenerateKeysRequest, PairingCode};
 use std::process::ExitCode;
 
 /// On the active node: create a pairing code for new nodes. It is valid for 30 minutes, and replaces an older code.
@@ -24,11 +23,8 @@ pub struct Args {
 
 pub async fn run(args: &Args, context: &Context) -> Result<ExitCode, CliError> {
     let client = context.active_client().await?;
-    let replies = client
-        .direct(GenerateKeysRequest { nodes: args.nodes.unwrap_or(0) }, |c, r| async move {
-            ClusterClient::new(c).generate_keys(r).await
-        })
-        .await?;
+    let replies =
+        client.direct(GenerateKeysRequest { nodes: args.nodes.unwrap_or(0) }, ClusterClient::generate_keys).await?;
     let mut made = None;
     stream::each(replies, "generating keys", |reply, spinner| match reply.reply {
         Some(Reply::Step(step)) => context.step(spinner, &step.text),

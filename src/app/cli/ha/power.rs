@@ -3,8 +3,7 @@
 use super::super::Context;
 use super::super::error::CliError;
 use super::super::terminal::Yes;
-use proto::admin::cluster_client::ClusterClient;
-use proto::admin::{StartRequest, StopRequest};
+use proto::admin::{ClusterClient, StartRequest, StopRequest};
 use std::process::ExitCode;
 
 /// Stop the cluster on this node. If it is active, it first switches over. It stays stopped, even after a restart,
@@ -41,12 +40,11 @@ pub async fn stop(args: StopArgs, context: &Context) -> Result<ExitCode, CliErro
         args.yes.confirm("If no node can take over, no licenses are served. Stop anyway?")?;
     }
     let request = StopRequest { force: args.force, all: args.all, as_voter: false };
-    context.operate("stopping", request, |c, r| async move { ClusterClient::new(c).stop(r).await }).await?;
+    context.operate("stopping", request, ClusterClient::stop).await?;
     Ok(ExitCode::SUCCESS)
 }
 
 pub async fn start(context: &Context) -> Result<ExitCode, CliError> {
-    let request = StartRequest {};
-    context.operate("starting", request, |c, r| async move { ClusterClient::new(c).start(r).await }).await?;
+    context.operate("starting", StartRequest {}, ClusterClient::start).await?;
     Ok(ExitCode::SUCCESS)
 }

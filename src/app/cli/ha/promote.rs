@@ -5,9 +5,8 @@ use super::super::error::CliError;
 use super::super::stream;
 use super::super::terminal::Yes;
 use crate::cli::console::errln;
-use proto::admin::cluster_client::ClusterClient;
 use proto::admin::promote_reply::Reply;
-use proto::admin::{PromoteRequest, PromotionStakes, ResolveRequest};
+use proto::admin::{ClusterClient, PromoteRequest, PromotionStakes, ResolveRequest};
 use std::process::ExitCode;
 
 /// Make this node active without a quorum, if the other nodes are lost. When they come back, they set their data aside
@@ -52,8 +51,7 @@ pub async fn promote(args: Args, context: &Context) -> Result<ExitCode, CliError
 }
 
 async fn ask_for(request: PromoteRequest, context: &Context) -> Result<PromotionStakes, CliError> {
-    let client = context.client().await?;
-    let replies = client.direct(request, |c, r| async move { ClusterClient::new(c).promote(r).await }).await?;
+    let replies = context.direct(request, ClusterClient::promote).await?;
     let mut stakes = PromotionStakes::default();
     stream::each(replies, "promoting", |reply, spinner| match reply.reply {
         Some(Reply::Step(step)) => context.step(spinner, &step.text),
@@ -91,8 +89,7 @@ pub async fn resolve(args: ResolveArgs, context: &Context) -> Result<ExitCode, C
         "{kept} keeps its data. The other {other} sets its data aside, and licenses that only the other {other} has \
          granted are lost. Enter 'yes' to continue: "
     ))?;
-    let request = ResolveRequest { keep };
-    context.operate("resolving", request, |c, r| async move { ClusterClient::new(c).resolve(r).await }).await?;
+    context.operate("resolving", ResolveRequest { keep }, ClusterClient::resolve).await?;
     context.done(&format!("{kept} is active. {next}"), &());
     Ok(ExitCode::SUCCESS)
 }

@@ -3,8 +3,7 @@
 use super::super::Context;
 use super::super::error::CliError;
 use super::super::terminal::{Yes, ask_secret, is_interactive, secret};
-use proto::admin::ProvisionRequest;
-use proto::admin::cluster_client::ClusterClient;
+use proto::admin::{ClusterClient, ProvisionRequest};
 use std::process::ExitCode;
 
 /// On a new node: join a cluster with a pairing code.
@@ -42,7 +41,7 @@ pub async fn run(args: Args, witness: bool, context: &Context) -> Result<ExitCod
     };
     let name = args.name.unwrap_or_default();
     let request = ProvisionRequest { join: args.join, code, witness, replace: args.replace, name };
-    context.operate("joining", request, |c, r| async move { ClusterClient::new(c).provision(r).await }).await?;
+    context.operate("joining", request, ClusterClient::provision).await?;
     let role = if witness { "witness" } else { "standby" };
     let next = "If the cluster is deployed, it adds this node automatically. If not, run\n\
                 `licraft ha deploy --vip ADDRESS` on the node that created the code, after all nodes have joined.\n\

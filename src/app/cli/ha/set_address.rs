@@ -3,8 +3,7 @@
 use super::super::Context;
 use super::super::error::CliError;
 use super::super::terminal::Yes;
-use proto::admin::SetAddressRequest;
-use proto::admin::cluster_client::ClusterClient;
+use proto::admin::{ClusterClient, SetAddressRequest};
 use std::process::ExitCode;
 
 /// Tell this node the new address of another node. Only needed if most nodes have moved at the same time.
@@ -22,7 +21,6 @@ pub struct Args {
 }
 
 pub async fn run(Args { node, address, .. }: Args, context: &Context) -> Result<ExitCode, CliError> {
-    let request = SetAddressRequest { node, address };
-    context.operate("calling", request, |c, r| async move { ClusterClient::new(c).set_address(r).await }).await?;
+    context.operate("calling", SetAddressRequest { node, address }, ClusterClient::set_address).await?;
     Ok(ExitCode::SUCCESS)
 }

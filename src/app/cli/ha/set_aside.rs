@@ -5,8 +5,7 @@ use super::super::error::CliError;
 use super::super::output::{Row, cell, print_list, text_or_none};
 use super::super::terminal::Yes;
 use clap::Subcommand;
-use proto::admin::cluster_client::ClusterClient;
-use proto::admin::{ListSetAsideRequest, SetAside, SetAsideRef};
+use proto::admin::{ClusterClient, ListSetAsideRequest, SetAside, SetAsideRef};
 use std::process::ExitCode;
 
 /// Manage set-aside data: old data that this node kept when it was reprovisioned or promoted, or when another node was
@@ -54,17 +53,12 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
                  Continue?"
             ))?;
             let done = format!("This node now uses the data of {name}.");
-            let request = SetAsideRef { name };
-            context
-                .operate("restoring", request, |c, r| async move { ClusterClient::new(c).restore_set_aside(r).await })
-                .await?;
+            context.operate("restoring", SetAsideRef { name }, ClusterClient::restore_set_aside).await?;
             context.done(&done, &());
         }
         Verb::Delete(Named { name, yes }) => {
             yes.confirm(&format!("The data of {name} will be deleted permanently. Continue?"))?;
-            let client = context.client().await?;
-            let request = SetAsideRef { name: name.clone() };
-            client.direct(request, |c, r| async move { ClusterClient::new(c).delete_set_aside(r).await }).await?;
+            context.direct(SetAsideRef { name: name.clone() }, ClusterClient::delete_set_aside).await?;
             context.done(&format!("{name} was deleted."), &());
         }
     }
@@ -72,9 +66,7 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
 }
 
 async fn list(context: &Context) -> Result<(), CliError> {
-    let client = context.client().await?;
-    let asked =
-        client.direct(ListSetAsideRequest {}, |c, r| async move { ClusterClient::new(c).list_set_aside(r).await });
+    let reply = context.direct(ListSetAsideRequest {}, ClusterClient::list_set_aside).await?;
     let row = |kept: SetAside| {
         Row::new()
             .with("name", cell(kept.name))
@@ -83,6 +75,6 @@ async fn list(context: &Context) -> Result<(), CliError> {
             .with("bytes", cell(kept.bytes))
             .with("why", cell(kept.why))
     };
-    print_list(context.format, "set-aside data", &asked.await?.kept.into_iter().map(row).collect::<Vec<_>>());
+    print_list(context.format, "set-aside data", &reply.kept.into_iter().map(row).collect::<Vec<_>>());
     Ok(())
 }

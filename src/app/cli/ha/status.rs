@@ -6,8 +6,7 @@ use super::super::output::{Format, Row, cell, print_json, print_list, put, text_
 use super::render::{render_status, render_unreachable};
 use super::summary::{render_pair, render_summary};
 use calls::{AdvisedStatus, ClusterState, NodeStatus};
-use proto::admin::StatusRequest;
-use proto::admin::cluster_client::ClusterClient;
+use proto::admin::{ClusterClient, StatusRequest};
 use std::process::ExitCode;
 
 /// Show the cluster as this node sees it. This works even without a quorum, on a stopped node, or when the service is
@@ -27,7 +26,7 @@ pub async fn run(context: &Context) -> Result<ExitCode, CliError> {
         }
         client => client?,
     };
-    let reply = client.direct(StatusRequest {}, |c, r| async move { ClusterClient::new(c).status(r).await }).await?;
+    let reply = client.direct(StatusRequest {}, ClusterClient::status).await?;
     let advised = AdvisedStatus::from(reply);
     let status = &advised.status;
     match context.format {

@@ -6,9 +6,8 @@ use super::super::error::{CliError, FAILED};
 use super::super::output::{Format, Row, print_one, put};
 use super::super::stream;
 use super::super::terminal::Yes;
-use proto::admin::cluster_client::ClusterClient;
 use proto::admin::switchover_reply::Reply;
-use proto::admin::{SwitchoverReport, SwitchoverRequest};
+use proto::admin::{ClusterClient, SwitchoverReport, SwitchoverRequest};
 use std::process::ExitCode;
 
 /// Switch over to another node, and print the measured interruption.
@@ -30,7 +29,7 @@ pub struct Args {
 pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
     let client = context.active_client().await?;
     let request = SwitchoverRequest { to: args.to.unwrap_or_default(), dry_run: args.dry_run, ..Default::default() };
-    let replies = client.direct(request, |c, r| async move { ClusterClient::new(c).switchover(r).await }).await?;
+    let replies = client.direct(request, ClusterClient::switchover).await?;
     // A real switchover prints its report as data, not its checks.
     let mut checks = Checks::new(if args.dry_run { context.format } else { Format::Table });
     let mut report = None;

@@ -10,8 +10,7 @@ use super::super::output::{Format, Row, cell, print_list, print_one};
 use super::super::terminal::{Spinner, Yes};
 use calls::{ClusterStatus, NodeRole, NodeStatus};
 use machine::Installed;
-use proto::admin::cluster_client::ClusterClient;
-use proto::admin::{FinishUpgradeRequest, RestartRequest};
+use proto::admin::{ClusterClient, FinishUpgradeRequest, RestartRequest};
 use std::process::ExitCode;
 use std::time::Duration;
 
@@ -161,8 +160,7 @@ fn way_back(node: &str) -> String {
 }
 
 async fn restart(context: &Context, node: &str, dry_run: bool) -> Result<(), CliError> {
-    let request = RestartRequest { node: node.to_owned(), dry_run };
-    let mut steps = context.call(request, |c, r| async move { ClusterClient::new(c).restart(r).await }).await?;
+    let mut steps = context.call(RestartRequest { node: node.to_owned(), dry_run }, ClusterClient::restart).await?;
     let spinner = Spinner::new(&format!("asking {node}"));
     loop {
         match steps.message().await {
@@ -189,10 +187,7 @@ fn conclude(context: &Context, status: &ClusterStatus) {
 }
 
 async fn finish(args: &Args, context: &Context, status: &ClusterStatus) -> Result<(), CliError> {
-    let ask = |dry_run| {
-        let request = FinishUpgradeRequest { dry_run };
-        context.call(request, |c, r| async move { ClusterClient::new(c).finish_upgrade(r).await })
-    };
+    let ask = |dry_run| context.call(FinishUpgradeRequest { dry_run }, ClusterClient::finish_upgrade);
     ask(true).await?;
     let sentence = match status.upgrade {
         None => {

@@ -5,9 +5,7 @@ use crate::cli::error::CliError;
 use crate::cli::terminal::Spinner;
 use calls::{ClusterState, ClusterStatus};
 use machine::Installed;
-use proto::admin::cluster_client::ClusterClient;
-use proto::admin::doctor_client::DoctorClient;
-use proto::admin::{CheckResult, StatusRequest};
+use proto::admin::{CheckResult, ClusterClient, DoctorClient, StatusRequest};
 use std::time::{Duration, Instant};
 
 const LOOK_EVERY: Duration = Duration::from_millis(200);
@@ -19,8 +17,7 @@ const ANSWER: Duration = Duration::from_secs(30);
 
 /// Connects anew, because the node may have restarted.
 pub async fn status(context: &Context) -> Result<ClusterStatus, CliError> {
-    let client = context.client().await?;
-    Ok(client.direct(StatusRequest {}, |c, r| async move { ClusterClient::new(c).status(r).await }).await?.into())
+    Ok(context.direct(StatusRequest {}, ClusterClient::status).await?.into())
 }
 
 /// Waits until the cluster stays normal with equal data, and the node in `runs` has that program. The error says what is
@@ -47,7 +44,7 @@ async fn check(context: &Context, runs: Option<(&str, &Installed)>) -> Result<Cl
         normal(context, runs).await?;
         tokio::time::sleep(LOOK_EVERY).await;
     }
-    let doctor = context.call((), |c, r| async move { DoctorClient::new(c).check(r).await }).await;
+    let doctor = context.call((), DoctorClient::check).await;
     let checks = doctor.map_err(|error| in_words(&error))?.checks;
     match checks.into_iter().find(|check| check.name == "replicas" && check.result() != CheckResult::Passed) {
         Some(replicas) => Err(replicas.detail),
