@@ -37,7 +37,7 @@ impl PairingCode {
         Self { secret, ca_hash: [0; HALF] }
     }
 
-    /// Reads a code that a user has typed, see [`typed::read`].
+    /// Reads a code that a user has typed, see `typed::read`.
     #[must_use]
     pub fn parse(text: &str) -> Option<Self> {
         let bytes = typed::read(text)?;

@@ -1,6 +1,6 @@
 //! Backups: the whole state of a server and its keys, in one file that a passphrase encrypts.
 //!
-//! The file is encrypted (see [`sealed`]). It contains a head (length u32, `Head`) and a snapshot of the state in the
+//! The file is encrypted (see `sealed`). It contains a head (length u32, `Head`) and a snapshot of the state in the
 //! format of the store. It has no addresses, members or cluster id: a restored server takes those from its node file.
 
 mod central;

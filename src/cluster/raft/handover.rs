@@ -31,7 +31,7 @@ impl Replica {
     /// no node has served, as measured here.
     ///
     /// # Errors
-    /// See [`TransferError`]. The caller sets the address again when [`LeaseGuard::serving_until`] allows it.
+    /// See [`TransferError`]. The caller sets the address again when [`crate::LeaseGuard::serving_until`] allows it.
     pub async fn transfer_to<F>(&self, node_id: u64, remove_address: F) -> Result<Duration, TransferError>
     where
         F: Future<Output = ()> + Send,

@@ -86,7 +86,7 @@ impl ReplicaOptions {
 pub enum Transport {
     /// gRPC over mTLS. `local` is the source address of outgoing connections.
     Grpc { listener: TcpListener, tls: NodeTls, local: Option<IpAddr> },
-    /// Inside one process, for tests. The creator of `connect` also passes messages to [`Replica::inbound`].
+    /// Inside one process, for tests. The creator of `connect` also passes messages to [`crate::Replica::inbound`].
     InProcess { connect: Arc<dyn Connect> },
 }
 

@@ -1,6 +1,6 @@
 //! The format of data on disk and between nodes, and the sealed batch of a log entry.
 //!
-//! [`super::format`] says how stored types can have new fields and variants. Nothing else in them may change.
+//! `format.rs` says how stored types can have new fields and variants. Nothing else in them may change.
 //! `tests/data/golden/` has a file of each kind, and every later version must be able to read it.
 
 use super::format::{Reader, Unknown, Writer};
@@ -192,7 +192,7 @@ impl Envelope {
     /// with the last applied one.
     ///
     /// # Errors
-    /// For a forgery ([`CodecError::is_forgery`]), or a batch of a data node with another version.
+    /// For a forgery (`CodecError::is_forgery`), or a batch of a data node with another version.
     pub fn open(&self, leader: LeaderId, auth: Option<&dyn BatchAuth>) -> Result<Batch, CodecError> {
         const SHORT: CodecError = CodecError::Short { what: "batch" };
         let body = &self.0[Seal::LEN.min(self.0.len())..];

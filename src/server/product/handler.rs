@@ -44,7 +44,7 @@ pub struct Routers {
     pub leases: Arc<Leases>,
 }
 
-/// The routes of the product port. Requests must have a [`Peer`] extension, which [`super::listener::serve_tls`] adds.
+/// The routes of the product port. Requests must have a [`Peer`] extension, which [`net::serve_tls`] adds.
 pub fn router(context: ProductContext) -> Router {
     routers(context).product
 }

@@ -1,4 +1,4 @@
-//! REST for scripts, under `/api/v1`. [`gateway`] generates it from `proto/admin.proto`, except the calls that return a
+//! REST for scripts, under `/api/v1`. `gateway` generates it from `proto/admin.proto`, except the calls that return a
 //! file and those for scripts of the incumbent.
 //!
 //! Errors are problem details (RFC 9457). `/api/v1/openapi.json` describes all calls (OpenAPI 3.1).

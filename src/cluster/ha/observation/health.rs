@@ -21,7 +21,7 @@ pub struct Health {
     pub displaced: Mutex<Option<String>>,
     /// Whether this node will soon be offline, so that the others continue without it.
     pub leaving: Mutex<Leaving>,
-    /// See [`Self::publish`].
+    /// See `Self::publish`.
     pub probing: Mutex<Probing>,
     /// Whether the virtual address has ever answered a probe of this node.
     pub saw_virtual_address: Mutex<bool>,
