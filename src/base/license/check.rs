@@ -1,7 +1,16 @@
 //! Checks all totals and indexes against the records from which they follow.
 
-use super::index::Index;
-use super::*;
+use crate::accounts::AccountStatus;
+use crate::alerts::{AlertKey, AlertKind, Severity};
+use crate::basics::{
+    AccountId, LicenseId, MAX_AUDIT, MAX_EVENTS, MAX_LICENSES_PER_INSTANCE, MAX_PAST_ALERTS, MAX_REQUESTS, MAX_REVOKED,
+    MAX_ROLE_CHANGES, MAX_USAGE_DAYS, REVOKED_BLOCK, TokenId, VirtualAccountId,
+};
+use crate::demand::Demands;
+use crate::pools::{UsageDay, net_loans};
+use crate::secrets::Sealed;
+use crate::server::is_about_clock;
+use crate::state::{Index, State};
 use std::collections::{BTreeMap, BTreeSet};
 
 impl State {
@@ -90,7 +99,7 @@ impl State {
 
     /// Compares unmet demand with its pools and its instances.
     fn check_demand(&self, found: &mut Vec<String>) {
-        let mut index = demand::Demands::default();
+        let mut index = Demands::default();
         let mut sums: BTreeMap<_, [u64; 2]> = self.pools.keys().map(|pool| (*pool, [0; 2])).collect();
         for demand in self.all_unmet_demands() {
             if demand.is_standing && self.instance(demand.instance).is_none_or(|instance| instance.va != demand.va) {
@@ -134,7 +143,7 @@ impl State {
             differs(found, what("over-used"), pool.over_used, over_used);
             differs(found, what("in use"), pool.in_use, counted);
             differs(found, what("purchased"), pool.purchased, pool.purchased_at(pool.evaluated));
-            let lent = self.index.groups.get(license).map(|group| substitution::net(&self.loans_among(*va, group)));
+            let lent = self.index.groups.get(license).map(|group| net_loans(&self.loans_among(*va, group)));
             let lent = lent.and_then(|net| net.get(license).copied()).unwrap_or_default();
             differs(found, what("substitution"), pool.substitution, lent);
             let short = pool.balance() < 0;
@@ -194,7 +203,7 @@ impl State {
             let kept = self.alerts().filter(|a| a.key.kind == kind).count();
             differs(found, format_args!("alerts {kind}"), kept, failed.len());
         }
-        let doubted = self.alerts().any(|a| apply::is_about_clock(&a.key));
+        let doubted = self.alerts().any(|a| is_about_clock(&a.key));
         differs(found, "alert about the clock", doubted, self.meta.clock_ahead > 0);
         for account in self.accounts() {
             let key = AlertKey { kind: AlertKind::SynchronizationOverdue, source: account.name.clone() };

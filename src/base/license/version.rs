@@ -8,10 +8,13 @@
 //!
 //! All changes of one release share one version, which stays open until the release (`docs/extending.md`).
 
-use super::{
-    Alert, AlertKind, Command, Entitlement, InstanceAction, LicenseId, Reason, Refusal, Role, RuleKind, RuleTarget,
-    Sender, Settings, State, User, UserChange,
-};
+use crate::access::{Role, User};
+use crate::alerts::{Alert, AlertKind};
+use crate::allocation::{RuleKind, RuleTarget};
+use crate::basics::{LicenseId, Reason, Refusal};
+use crate::command::{Command, Entitlement, InstanceAction, Sender, UserChange};
+use crate::server::Settings;
+use crate::state::State;
 
 /// The newest version of the data that this program supports.
 pub const DATA_VERSION: u64 = if cfg!(feature = "next") { 11 } else { 10 };

@@ -38,9 +38,14 @@ fn has(attributes: &[Attribute], path: &str, word: &str) -> bool {
     lists.filter_map(|attribute| attribute.meta.require_list().ok()).any(|list| list.tokens.to_string().contains(word))
 }
 
+/// The module in which a type is declared is no part of the format.
+fn unqualified(name: &str) -> String {
+    name.replace("super::", "").replace("crate::", "").replace("std::collections::", "")
+}
+
 fn named(kind: &Type) -> String {
     // Without the spaces that the tokens have.
-    let name = kind.to_token_stream().to_string().replace(' ', "");
+    let name = unqualified(&kind.to_token_stream().to_string().replace(' ', ""));
     // These types are stored in the same way.
     match (name.strip_prefix("Rare<").and_then(|rest| rest.strip_suffix('>')), name.as_str()) {
         (Some(item), _) => format!("Box<[{item}]>"),
@@ -91,7 +96,7 @@ fn types() -> Types {
 fn read(text: &str) -> Types {
     let parts = |line: &str| {
         let (name, parts) = line.split_once(": ").unwrap();
-        (name.to_owned(), parts.split("; ").filter(|part| !part.is_empty()).map(str::to_owned).collect())
+        (name.to_owned(), parts.split("; ").filter(|part| !part.is_empty()).map(unqualified).collect())
     };
     text.lines().map(parts).collect()
 }

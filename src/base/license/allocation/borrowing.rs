@@ -1,6 +1,10 @@
 //! The administrator's limits on borrowing. Nobody can free a borrowed seat, so a holder must pass all rules again.
 
-use crate::*;
+use super::{AllocationRule, Occasion, RuleKind, RuleTarget};
+use crate::basics::LicenseId;
+use crate::pools::License;
+use crate::products::Instance;
+use crate::state::State;
 
 impl State {
     /// The rule that keeps an instance from borrowing `count`, as text.
@@ -48,7 +52,7 @@ impl State {
     }
 
     /// The reservations that lack the seats which an instance took before they were made, as text.
-    pub(super) fn occupied_reservations(&self, instance: &Instance, license: &License) -> Option<String> {
+    pub(crate) fn occupied_reservations(&self, instance: &Instance, license: &License) -> Option<String> {
         // Without a lease, it does not come back anyway.
         if license.policy.lease_seconds == 0 {
             return None;

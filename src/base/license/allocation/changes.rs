@@ -1,7 +1,10 @@
 //! The difference between the stored groups and rules of an account, and those of a file.
 
-use crate::identity::fold;
-use crate::*;
+use super::{AllocationRule, MemberKind, NamedTarget, RuleKind, fold};
+use crate::basics::{AccountId, GroupId, LicenseId, VirtualAccountId};
+use crate::pools::License;
+use crate::state::State;
+use crate::terms::OverUse;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 

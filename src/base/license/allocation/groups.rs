@@ -1,8 +1,10 @@
 //! Groups of users, hosts and subnets, and the groups to which a product belongs.
 
-use crate::holders::adjust;
-use crate::identity::{Domains, fold, split_host};
-use crate::*;
+use super::identity::split_host;
+use super::{AllocationGroup, Domains, GroupMember, MemberKind, adjust, fold};
+use crate::basics::{GroupId, MAX_NAME, MAX_TEXT, VirtualAccountId};
+use crate::products::{Holder, Instance};
+use crate::state::State;
 use imbl::OrdMap;
 use ipnet::IpNet;
 use std::borrow::Cow;

@@ -1,7 +1,10 @@
 //! Finds the rules of a pool: its own, and those for all licenses.
 
-use super::{PoolKey, Reserved};
-use crate::*;
+use super::{AllocationRule, MemberKind, Occasion, PoolKey, Reserved, RuleKind, RuleTarget, listed};
+use crate::basics::{LicenseId, VirtualAccountId};
+use crate::pools::SeatRules;
+use crate::products::Instance;
+use crate::state::State;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -11,7 +14,7 @@ pub(crate) struct PoolRules {
     by_kind: BTreeMap<RuleKind, BTreeMap<RuleTarget, Arc<AllocationRule>>>,
     /// The restrictions that a product bypasses without a part of its identity. Those for single users come first.
     by_need: BTreeMap<(Occasion, MemberKind), Vec<Arc<AllocationRule>>>,
-    pub(super) seat_rules: SeatRules,
+    pub(crate) seat_rules: SeatRules,
     pub reserved_total: u64,
     /// Whether a rule depends on the user, and on the label.
     pub names_users: bool,
@@ -160,8 +163,8 @@ impl<'a> Rules<'a> {
     /// The same as the text of the deciding rules.
     pub fn excluding(self, occasion: Occasion, instance: &Instance) -> Option<String> {
         match self.exclusion(occasion, instance)? {
-            Exclusion::Denied(kind) => super::listed(self.matching(kind, instance)),
-            Exclusion::NotAllowed(kind) => Some(format!("only {}", super::listed(self.of(kind))?)),
+            Exclusion::Denied(kind) => listed(self.matching(kind, instance)),
+            Exclusion::NotAllowed(kind) => Some(format!("only {}", listed(self.of(kind))?)),
             Exclusion::Unidentified(missing, rule) => {
                 Some(format!("deny products with no {}, to which \"{rule}\" might apply", missing.attribute()))
             }

@@ -3,9 +3,11 @@
 //! A product can match several reservations. Each of its licenses then fills only one, chosen so that the fewest
 //! reserved licenses stay idle: a maximum matching. So the order of requests and rules does not matter.
 
-use super::Targets;
-use crate::holders::adjust;
-use crate::*;
+use super::{RuleTarget, Targets, adjust};
+use crate::basics::{LicenseId, VirtualAccountId};
+use crate::pools::License;
+use crate::products::Instance;
+use crate::state::State;
 use imbl::OrdMap;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -3,8 +3,11 @@
 //! Pools lend to pools, so nobody knows which product has a substitute. A request takes one if it raises a loan. A cap
 //! counts all that its products hold of the covered license, up to the size of the loan.
 
-use crate::over_use::highest;
-use crate::*;
+use super::RuleTarget;
+use crate::basics::{Cause, Denial, LicenseId, VirtualAccountId};
+use crate::pools::{Loan, highest};
+use crate::products::Instance;
+use crate::state::State;
 use std::collections::BTreeMap;
 
 /// A request for a license that substitution connects with others.

@@ -1,6 +1,9 @@
 //! What a transfer of licenses means for the rules, which stay in their virtual account.
 
-use crate::*;
+use super::{AllocationRule, RuleKind, listed};
+use crate::accounts::VirtualAccount;
+use crate::basics::{LicenseId, VirtualAccountId};
+use crate::state::State;
 use std::collections::BTreeSet;
 
 impl State {
@@ -12,21 +15,21 @@ impl State {
         };
         let tag = self.rule_tag(license);
         let mut warnings = Vec::new();
-        let reservations = super::listed(in_force(from.id).filter(|rule| rule.kind == RuleKind::Reserve));
+        let reservations = listed(in_force(from.id).filter(|rule| rule.kind == RuleKind::Reserve));
         if let Some(((reserved, purchased), rules)) = self.overbooking(from.id, license).zip(reservations) {
             warnings
                 .push(format!("{} is left with {purchased} of {tag}, but reserves {reserved} ({rules}).", from.name));
         }
         let at_target: BTreeSet<_> = in_force(to.id).map(ToString::to_string).collect();
         let is_left = |rule: &&AllocationRule| rule.kind != RuleKind::Reserve && !at_target.contains(&rule.to_string());
-        warnings.extend(super::listed(in_force(from.id).filter(is_left)).map(|rules| {
+        warnings.extend(listed(in_force(from.id).filter(is_left)).map(|rules| {
             format!("These rules for {tag} stay in {}, and do not apply in {}: {rules}.", from.name, to.name)
         }));
         warnings
     }
 
     /// The reserved and the purchased quantity, if more are reserved.
-    pub(super) fn overbooking(&self, va: VirtualAccountId, license: LicenseId) -> Option<(u64, u64)> {
+    pub(crate) fn overbooking(&self, va: VirtualAccountId, license: LicenseId) -> Option<(u64, u64)> {
         let reserved = self.stored_rules((va, license))?.reserved_total;
         let purchased = self.pool(va, license).map_or(0, |pool| pool.purchased);
         (reserved > purchased).then_some((reserved, purchased))

@@ -1,6 +1,11 @@
 //! Why a rule does not have the effect that its author probably expects. These texts are not part of the state.
 
-use crate::*;
+use super::{AllocationRule, Bypass, MemberKind, Occasion, RuleKind, RuleTarget};
+use crate::basics::{BYPASS_MEMORY, GroupId, LicenseId, Millis, VirtualAccountId};
+use crate::pools::Pool;
+use crate::server::Settings;
+use crate::state::State;
+use crate::terms::OverUse;
 
 /// How many members of each kind are checked. A larger group is an export, which has one spelling.
 const SAMPLED_MEMBERS: usize = 100;

@@ -1,8 +1,13 @@
 //! The values that commands carry, if they are not records.
 
-use crate::ids::*;
-use crate::records::*;
-use crate::{Link, Role};
+use crate::access::Role;
+use crate::alerts::Severity;
+use crate::basics::{AccountId, Digest32, InstanceId, VirtualAccountId};
+use crate::metering::UsageRecord;
+use crate::pools::Term;
+use crate::products::{IdCertificate, Link, Udi};
+use crate::secrets::Sealed;
+use crate::terms::Policy;
 use serde::{Deserialize, Serialize};
 
 /// A change of a user. Each one ends the sessions and access tokens of the user.

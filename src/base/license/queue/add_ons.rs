@@ -1,8 +1,10 @@
 //! Products that hold seats and wait for more. Their seats come back only after they were served.
 
-use super::Demand;
 use super::forecast::Forecast;
-use crate::*;
+use super::{Demand, Waiter};
+use crate::basics::{LicenseId, VirtualAccountId};
+use crate::products::Instance;
+use crate::state::State;
 use std::collections::BTreeSet;
 
 impl State {
@@ -15,7 +17,7 @@ impl State {
 }
 
 /// A forecast in which waiting holders are served and finish one after the other, as in the banker's algorithm.
-pub(super) struct Unwinding<'a> {
+pub(crate) struct Unwinding<'a> {
     state: &'a State,
     forecast: Forecast<'a>,
     /// The licenses of which no further holder can finish.
@@ -58,7 +60,7 @@ impl<'a> Unwinding<'a> {
 
 /// The part of the queue that cannot move before some waiting holders were served.
 #[derive(Default)]
-pub(super) struct Jam {
+pub(crate) struct Jam {
     /// The licenses that jammed demands wait for.
     awaited: BTreeSet<LicenseId>,
     /// The licenses that waiting holders must give back first.

@@ -1,14 +1,15 @@
 //! Whether a request fits into the purchased seats, now or after some holders have finished.
 
 use super::holdings::Tally;
-use crate::allocation::{Reservations, Substitution, Unused};
-use crate::holders::Holders;
-use crate::*;
+use crate::allocation::{Holders, Reservations, RuleTarget, Substitution, Unused};
+use crate::basics::{InstanceId, LicenseId, VirtualAccountId};
+use crate::products::Instance;
+use crate::state::State;
 use smallvec::SmallVec;
 use std::collections::BTreeMap;
 
 /// The pools of a virtual account with some of their holders, and with the seats that are kept for waiters.
-pub(super) struct Forecast<'a> {
+pub(crate) struct Forecast<'a> {
     state: &'a State,
     va: VirtualAccountId,
     /// The seats that are in use. `None`: all that are in use now.
@@ -19,10 +20,10 @@ pub(super) struct Forecast<'a> {
 }
 
 /// The order in which a waiter collects its caps: its user's (`None`), then the others from the lowest.
-pub(super) type CapRank = Option<(u64, RuleTarget)>;
+pub(crate) type CapRank = Option<(u64, RuleTarget)>;
 
 /// What a cap still allows.
-pub(super) struct CapLeft {
+pub(crate) struct CapLeft {
     target: RuleTarget,
     pub rank: CapRank,
     pub left: u64,

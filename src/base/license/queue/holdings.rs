@@ -1,15 +1,16 @@
 //! The index of the seats that do not come back when running work ends.
 
-use crate::allocation::{PoolKey, Reserved};
-use crate::holders::{Holders, adjust};
-use crate::*;
+use crate::allocation::{Holders, PoolKey, Reserved, adjust};
+use crate::basics::{InstanceId, LicenseId, VirtualAccountId};
+use crate::pools::Pool;
+use crate::products::{Instance, Seat};
 use imbl::OrdMap;
 
 type Totals = OrdMap<(VirtualAccountId, LicenseId), u64>;
 
 /// A subset of the seats in use, counted as the pools count them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Tally {
+pub(crate) struct Tally {
     totals: Totals,
     counts: OrdMap<(VirtualAccountId, LicenseId, InstanceId), u64>,
     pub holders: Holders,
@@ -51,13 +52,13 @@ impl Tally {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Holdings {
     /// No seats, but the reservations.
-    pub(super) none: Tally,
+    pub(crate) none: Tally,
     /// The seats that stay in use until a date: borrowed or held back.
-    pub(super) borrowed: Tally,
+    pub(crate) borrowed: Tally,
     /// The borrowed seats, and all seats of waiters.
-    pub(super) stalled: Tally,
+    pub(crate) stalled: Tally,
     /// The leased seats of the waiters that cannot go on without their whole request.
-    pub(super) blocking: Tally,
+    pub(crate) blocking: Tally,
     /// All seats. The rest of a pool's use has no lease.
     seats: Totals,
     /// The waiters, and whether they wait for each license separately.
@@ -116,7 +117,7 @@ impl Holdings {
     }
 
     /// How many licenses of a pool are in use without being seats.
-    pub(super) fn without_lease(&self, pool: &Pool) -> u64 {
+    pub(crate) fn without_lease(&self, pool: &Pool) -> u64 {
         pool.in_use.saturating_sub(self.seats.get(&(pool.va, pool.license)).copied().unwrap_or(0))
     }
 }

@@ -3,16 +3,16 @@
 //! Run times are unknown, so leased seats count as coming back soon, and borrowed ones as not coming back. A plan is
 //! made for one question, and reads the queue only until the answer is known.
 
-use smallvec::SmallVec;
-
 use super::Demand;
 use super::add_ons::{Jam, Unwinding};
 use super::forecast::Forecast;
-use crate::*;
+use crate::basics::{LicenseId, VirtualAccountId};
+use crate::state::State;
+use smallvec::SmallVec;
 use std::collections::BTreeSet;
 
 /// What is kept for the front of the queue.
-pub(super) struct Plan<'a> {
+pub(crate) struct Plan<'a> {
     state: &'a State,
     va: VirtualAccountId,
     /// The present pools, with the kept seats.

@@ -4,8 +4,12 @@ use super::Demand;
 use super::add_ons::{Jam, Unwinding};
 use super::forecast::Forecast;
 use super::plan::Plan;
-use crate::allocation::Substitution;
-use crate::*;
+use crate::allocation::{RuleTarget, Substitution};
+use crate::basics::{Cause, Denial, LicenseId, MAX_WAITERS, Millis, VirtualAccountId};
+use crate::pools::License;
+use crate::products::Instance;
+use crate::state::State;
+use crate::terms::OverUse;
 
 /// When a demand is served.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

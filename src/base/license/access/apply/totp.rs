@@ -1,0 +1,59 @@
+//! The second factor of users. Only the nodes can decrypt the seed and check a code; here, each code is used only once.
+
+use crate::access::{Totp, User};
+use crate::alerts::Severity;
+use crate::basics::{Outcome, Reason};
+use crate::dispatch::{Apply, Done, refuse};
+use crate::secrets::Sealed;
+
+impl Apply<'_> {
+    /// An active second factor cannot be replaced. Otherwise this would be a way to remove it.
+    pub fn enrol_totp(&mut self, name: &str, seed: &Sealed) -> Done {
+        self.check_sealed("sealed seed", seed)?;
+        let user = self.known_user(name)?.clone();
+        if user.second_factor().is_some() {
+            let message = format!("User \"{name}\" already has two-factor authentication; reset it first.");
+            return Err(refuse(Reason::State, message));
+        }
+        let totp = Totp { id: self.next_id(), seed: seed.clone(), confirmed: false, last_step: 0 };
+        self.store_user(User { totp: Some(totp), ..user });
+        Ok(Outcome::Done)
+    }
+
+    /// The first code activates the second factor, and ends the sessions that were started without one.
+    pub fn use_totp(&mut self, name: &str, id: u64, step: u64) -> Done {
+        let user = self.known_user(name)?.clone();
+        let Some(totp) = user.totp.clone().filter(|t| t.id == id) else {
+            let message =
+                format!("The two-factor authentication of user \"{name}\" was changed in the meantime; start again.");
+            return Err(refuse(Reason::NotFound, message));
+        };
+        if step <= totp.last_step {
+            return Err(refuse(Reason::State, "This code, or a later one, was used already; wait for the next one."));
+        }
+        let first = !totp.confirmed;
+        self.store_user(User { totp: Some(Totp { confirmed: true, last_step: step, ..totp }), ..user });
+        if first {
+            self.end_sessions_of(name);
+            self.event(
+                Severity::Informational,
+                None,
+                "user-changed",
+                format!("Two-factor authentication was turned on for \"{name}\"."),
+            );
+        }
+        Ok(Outcome::Done)
+    }
+
+    pub fn reset_totp(&mut self, name: &str) -> Done {
+        let user = self.known_user(name)?.clone();
+        if user.totp.is_none() {
+            return Err(refuse(Reason::NotFound, format!("User \"{name}\" has no two-factor authentication.")));
+        }
+        self.store_user(User { totp: None, ..user });
+        self.end_sessions_of(name);
+        let message = format!("Two-factor authentication was turned off for \"{name}\".");
+        self.event(Severity::Minor, None, "user-changed", message);
+        Ok(Outcome::Done)
+    }
+}

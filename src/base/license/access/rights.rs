@@ -1,0 +1,442 @@
+//! Permissions: one table with the roles and their actions.
+
+use super::{AdminIdentity, ApiClient, Preferences, Session, Totp, User};
+use crate::alerts::{Alert, AlertKey, Event};
+use crate::basics::{AccountId, Millis, SESSION_IDLE, SESSION_LIFE, VirtualAccountId};
+use crate::pools::License;
+use crate::secrets::Sealed;
+use crate::state::State;
+use serde::{Deserialize, Serialize};
+use std::borrow::Cow;
+
+/// The role of a user, an API client or an admin identity.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Role {
+    SystemAdministrator,
+    SystemOperator,
+    /// Sees everything except secrets, and changes nothing.
+    ReadOnly,
+    /// Administers the accounts in its record, and sees no others.
+    LocalAccountAdministrator,
+    /// Administers the virtual accounts in its record, and sees no others.
+    VirtualAccountAdministrator,
+    /// Sees the accounts and virtual accounts in its record, and changes nothing.
+    AccountReadOnly,
+}
+
+/// A kind of operation.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Action {
+    /// Look at accounts, licenses, instances, alerts, events and the status of the cluster.
+    Look,
+    /// Create, show and revoke registration tokens.
+    ManageTokens,
+    /// Transfer and remove product instances.
+    ManageInstances,
+    /// Transfer purchased licenses between virtual accounts.
+    ManageLicenses,
+    ManageVirtualAccounts,
+    Synchronize,
+    AcknowledgeAlerts,
+    /// Create and revoke the API clients of an account.
+    ManageApiClients,
+    /// Request, approve, reject, deactivate and delete accounts.
+    ManageAccounts,
+    ManageUsers,
+    ManageSettings,
+    ReadAudit,
+    /// Everything for nodes: pairing, switchover, stop, teardown.
+    ManageCluster,
+}
+
+/// The place of an operation.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Place {
+    /// The whole server.
+    Server,
+    Account(AccountId),
+    VirtualAccount(VirtualAccountId),
+}
+
+/// The permissions of a user, an API client or an admin identity, and their places.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Rights {
+    pub role: Role,
+    scope: Scope,
+    /// The name of the user, if they belong to a user.
+    user: Option<String>,
+    /// Only actions that these rights also allow are allowed.
+    limit: Option<Box<Self>>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+enum Scope {
+    Server,
+    Places(Vec<AccountId>, Vec<VirtualAccountId>),
+}
+
+impl Rights {
+    /// The rights of a role on the whole server.
+    #[must_use]
+    pub const fn on_server(role: Role) -> Self {
+        Self { role, scope: Scope::Server, user: None, limit: None }
+    }
+
+    /// The same rights, but only to look.
+    #[must_use]
+    pub fn only_looking(self) -> Self {
+        Self { role: Role::ReadOnly, user: None, ..self }
+    }
+
+    /// The actions that both rights allow. They belong to no user, so they cannot even change the user's own password.
+    #[must_use]
+    pub fn limited_to(self, limit: Self) -> Self {
+        Self { user: None, limit: Some(Box::new(limit)), ..self }
+    }
+
+    /// Whether these are the rights of the user with this name.
+    #[must_use]
+    pub fn is_user(&self, name: &str) -> bool {
+        self.user.as_deref() == Some(name)
+    }
+
+    #[must_use]
+    pub fn may(&self, action: Action, place: Place, state: &State) -> bool {
+        self.lacking(action, place, state).is_none()
+    }
+
+    /// The role that does not allow `action` in `place`. `None` if the action is allowed.
+    #[must_use]
+    pub fn lacking(&self, action: Action, place: Place, state: &State) -> Option<Role> {
+        let here = match (&self.scope, place) {
+            (Scope::Server, _) => true,
+            (Scope::Places(accounts, _), Place::Account(account)) => accounts.contains(&account),
+            (Scope::Places(accounts, vas), Place::VirtualAccount(va)) => {
+                vas.contains(&va) || state.virtual_account(va).is_some_and(|va| accounts.contains(&va.account))
+            }
+            (Scope::Places(..), Place::Server) => false,
+        };
+        match here && self.role.may(action) {
+            true => self.limit.as_ref()?.lacking(action, place, state),
+            false => Some(self.role),
+        }
+    }
+
+    /// Whether the caller may see an alert.
+    #[must_use]
+    pub fn sees_alert(&self, alert: &Alert, state: &State) -> bool {
+        let place = alert.account.map_or(Place::Server, Place::Account);
+        (self.may(Action::Look, place, state) || self.sees_source(alert, state))
+            && self.limit.as_ref().is_none_or(|limit| limit.sees_alert(alert, state))
+    }
+
+    /// Whether the source of an alert is in one of the caller's virtual accounts: `account/virtual account/license`. An
+    /// older alert belongs to a deleted virtual account with the same name.
+    fn sees_source(&self, Alert { key: AlertKey { source, .. }, raised, .. }: &Alert, state: &State) -> bool {
+        let Scope::Places(_, own) = &self.scope else { return false };
+        let own = own.iter().filter_map(|id| state.virtual_account(*id)).filter(|va| va.created <= *raised);
+        own.filter_map(|va| Some(format!("{}/{}", state.account(va.account)?.name, va.name)))
+            .any(|place| source.strip_prefix(&place).is_some_and(|rest| rest.is_empty() || rest.starts_with('/')))
+    }
+
+    /// Whether the caller may see a license: it sees the account, or a virtual account that has or had this license.
+    #[must_use]
+    pub fn sees_license(&self, license: &License, state: &State) -> bool {
+        let own = if let Scope::Places(_, own) = &self.scope { own.as_slice() } else { &[] };
+        self.may(Action::Look, Place::Account(license.account), state)
+            || own.iter().any(|va| state.has_had(*va, license.id))
+    }
+
+    /// Whether the caller may see an event. It must concern nothing else, except the other side of a transfer.
+    /// Show it with [`Self::event_text`].
+    #[must_use]
+    pub fn sees_event(&self, event: &Event, state: &State) -> bool {
+        let sees = |place| self.may(Action::Look, place, state);
+        // Most callers see the whole server. Then the event need not be read.
+        if sees(Place::Server) {
+            return true;
+        }
+        let mut seen = event.virtual_accounts().map(|id| sees(Place::VirtualAccount(id)));
+        match event.transferred() {
+            _ if event.account.is_some_and(|id| sees(Place::Account(id))) => true,
+            Some(_) => seen.any(|seen| seen),
+            None => seen.next() == Some(true) && seen.all(|seen| seen),
+        }
+    }
+
+    /// The message of an event that the caller sees. A transfer names only the side that the caller sees.
+    #[must_use]
+    pub fn event_text<'a>(&self, event: &'a Event, state: &State) -> Cow<'a, str> {
+        let sees = |place| self.may(Action::Look, place, state);
+        let what = event.transferred().filter(|_| !event.account.is_some_and(|id| sees(Place::Account(id))));
+        let Some(what) = what else { return Cow::Borrowed(&event.message) };
+        let own = |id| state.virtual_account(id).filter(|_| sees(Place::VirtualAccount(id)));
+        let mut sides = event.virtual_accounts().map(own);
+        let sides = [sides.next().flatten(), sides.next().flatten()];
+        if sides.iter().all(Option::is_some) {
+            return Cow::Borrowed(&event.message);
+        }
+        let [from, to] =
+            sides.map(|va| va.map_or("another virtual account".to_owned(), |va| format!("\"{}\"", va.name)));
+        Cow::Owned(format!("{what} transferred from {from} to {to}."))
+    }
+}
+
+impl Role {
+    pub const ALL: [Self; 6] = [
+        Self::SystemAdministrator,
+        Self::SystemOperator,
+        Self::LocalAccountAdministrator,
+        Self::VirtualAccountAdministrator,
+        Self::ReadOnly,
+        Self::AccountReadOnly,
+    ];
+
+    /// The actions of the role in its places.
+    #[must_use]
+    pub const fn actions(self) -> &'static [Action] {
+        use Action::*;
+        match self {
+            Self::SystemAdministrator => &[
+                Look,
+                ManageTokens,
+                ManageInstances,
+                ManageLicenses,
+                ManageVirtualAccounts,
+                Synchronize,
+                AcknowledgeAlerts,
+                ManageApiClients,
+                ManageAccounts,
+                ManageUsers,
+                ManageSettings,
+                ReadAudit,
+                ManageCluster,
+            ],
+            Self::SystemOperator => &[
+                Look,
+                ManageTokens,
+                ManageInstances,
+                ManageLicenses,
+                ManageVirtualAccounts,
+                Synchronize,
+                AcknowledgeAlerts,
+                ManageAccounts,
+            ],
+            Self::LocalAccountAdministrator => &[
+                Look,
+                ManageTokens,
+                ManageInstances,
+                ManageLicenses,
+                ManageVirtualAccounts,
+                Synchronize,
+                AcknowledgeAlerts,
+                ManageApiClients,
+            ],
+            Self::VirtualAccountAdministrator => &[Look, ManageTokens, ManageInstances],
+            Self::ReadOnly | Self::AccountReadOnly => &[Look],
+        }
+    }
+
+    /// Whether the role allows this action in some place.
+    #[must_use]
+    pub fn may(self, action: Action) -> bool {
+        self.actions().contains(&action)
+    }
+
+    /// Whether the role is for the whole server, not for the places in the record of a user.
+    #[must_use]
+    pub const fn is_for_server(self) -> bool {
+        matches!(self, Self::SystemAdministrator | Self::SystemOperator | Self::ReadOnly)
+    }
+
+    /// Whether a user with this role can have so many places.
+    #[must_use]
+    pub const fn fits(self, accounts: usize, virtual_accounts: usize) -> bool {
+        match self {
+            Self::LocalAccountAdministrator => accounts > 0 && virtual_accounts == 0,
+            Self::VirtualAccountAdministrator => accounts == 0 && virtual_accounts > 0,
+            Self::AccountReadOnly => accounts + virtual_accounts > 0,
+            _ => accounts + virtual_accounts == 0,
+        }
+    }
+
+    /// The rule of [`Self::fits`] in words.
+    #[must_use]
+    pub const fn needs(self) -> &'static str {
+        match self {
+            Self::LocalAccountAdministrator => "needs one or more accounts, and no virtual accounts",
+            Self::VirtualAccountAdministrator => "needs one or more virtual accounts, and no whole accounts",
+            Self::AccountReadOnly => "needs one or more accounts or virtual accounts",
+            Self::ReadOnly => "sees the whole server; use account-read-only to limit it to accounts",
+            _ => "is for the whole server, and cannot be limited to accounts",
+        }
+    }
+
+    /// Finds a role by its stable name.
+    #[must_use]
+    pub fn named(name: &str) -> Option<Self> {
+        Self::ALL.into_iter().find(|role| role.as_str() == name)
+    }
+}
+
+impl User {
+    /// A user for the whole server. The dates are set when the user is created.
+    #[must_use]
+    pub const fn new(name: String, role: Role, password_hash: Sealed, must_change: bool) -> Self {
+        Self {
+            name,
+            role,
+            accounts: Vec::new(),
+            virtual_accounts: Vec::new(),
+            password_hash,
+            must_change,
+            disabled: false,
+            created: Millis(0),
+            password_changed: Millis(0),
+            totp: None,
+            preferences: Preferences::INITIAL,
+            sessions_ended: Millis(0),
+            directory: None,
+            #[cfg(feature = "next")]
+            note: String::new(),
+        }
+    }
+
+    /// The permissions of this user, and their places.
+    #[must_use]
+    pub fn rights(&self) -> Rights {
+        let scope = match self.role {
+            _ if self.disabled => Scope::Places(Vec::new(), Vec::new()),
+            Role::LocalAccountAdministrator => Scope::Places(self.accounts.clone(), Vec::new()),
+            Role::VirtualAccountAdministrator => Scope::Places(Vec::new(), self.virtual_accounts.clone()),
+            Role::AccountReadOnly => Scope::Places(self.accounts.clone(), self.virtual_accounts.clone()),
+            Role::SystemAdministrator | Role::SystemOperator | Role::ReadOnly => Scope::Server,
+        };
+        Rights { role: self.role, scope, user: Some(self.name.clone()), limit: None }
+    }
+
+    /// Whether both have the same role in the same places.
+    #[must_use]
+    pub fn has_role_of(&self, other: &Self) -> bool {
+        (self.role, &self.accounts, &self.virtual_accounts) == (other.role, &other.accounts, &other.virtual_accounts)
+    }
+
+    /// The second factor that the sign-in requires after the password.
+    #[must_use]
+    pub fn second_factor(&self) -> Option<&Totp> {
+        self.totp.as_ref().filter(|totp| totp.confirmed)
+    }
+
+    /// Whether this user may do `action` in `place`.
+    #[must_use]
+    pub fn may(&self, action: Action, place: Place, state: &State) -> bool {
+        self.rights().may(action, place, state)
+    }
+}
+
+impl AdminIdentity {
+    /// Whether it is still valid at `now`.
+    #[must_use]
+    pub fn live(&self, now: Millis) -> bool {
+        now < self.expires
+    }
+}
+
+impl ApiClient {
+    /// The permissions of this API client, and their places.
+    #[must_use]
+    pub fn rights(&self) -> Rights {
+        let scope = self.account.map_or(Scope::Server, |own| Scope::Places(vec![own], Vec::new()));
+        Rights { role: self.role, scope, user: None, limit: None }
+    }
+}
+
+impl Session {
+    /// When the session ends if it is not used.
+    #[must_use]
+    pub fn ends(&self) -> Millis {
+        self.begun.plus(SESSION_LIFE).min(self.used.plus(SESSION_IDLE))
+    }
+
+    /// Whether it is still valid at `now`.
+    #[must_use]
+    pub fn live(&self, now: Millis) -> bool {
+        now < self.ends()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn user(role: Role) -> User {
+        User {
+            accounts: vec![AccountId(1)],
+            virtual_accounts: vec![VirtualAccountId(2)],
+            ..User::new("ann".into(), role, Sealed(vec![1]), false)
+        }
+    }
+
+    #[test]
+    fn a_role_for_places_is_valid_only_there() {
+        let state = State::default();
+        let (here, there) = (Place::Account(AccountId(1)), Place::Account(AccountId(9)));
+        let account = user(Role::LocalAccountAdministrator);
+        assert!(account.may(Action::Synchronize, here, &state) && !account.may(Action::Look, there, &state));
+        assert!(!account.may(Action::ManageUsers, here, &state) && !account.may(Action::Look, Place::Server, &state));
+        let va = user(Role::VirtualAccountAdministrator);
+        assert!(va.may(Action::ManageTokens, Place::VirtualAccount(VirtualAccountId(2)), &state));
+        assert!(!va.may(Action::ManageTokens, Place::VirtualAccount(VirtualAccountId(3)), &state));
+        assert!(!va.may(Action::Look, here, &state) && !va.may(Action::ManageLicenses, here, &state));
+    }
+
+    #[test]
+    fn a_disabled_user_may_do_nothing_and_a_reader_may_only_look() {
+        let state = State::default();
+        let disabled = User { disabled: true, ..user(Role::SystemAdministrator) };
+        assert!(!disabled.may(Action::Look, Place::Server, &state));
+        let reader = user(Role::ReadOnly);
+        assert!(reader.may(Action::Look, Place::Account(AccountId(9)), &state));
+        assert!(!reader.may(Action::ManageTokens, Place::Account(AccountId(1)), &state));
+    }
+
+    #[test]
+    fn an_api_client_of_an_account_sees_only_that_account() {
+        let client = |account, role| ApiClient {
+            id: "1".into(),
+            account,
+            role,
+            description: String::new(),
+            secret_hash: [0; 32],
+            created: Millis(0),
+            created_by: String::new(),
+        };
+        let (state, here) = (State::default(), Place::Account(AccountId(1)));
+        let own = client(Some(AccountId(1)), Role::ReadOnly).rights();
+        assert!(own.may(Action::Look, here, &state) && !own.may(Action::ManageTokens, here, &state));
+        assert!(!own.may(Action::Look, Place::Account(AccountId(2)), &state));
+        assert!(!own.may(Action::Look, Place::Server, &state));
+        let server = client(None, Role::SystemOperator).rights();
+        assert!(server.may(Action::ManageAccounts, Place::Server, &state) && server.may(Action::Look, here, &state));
+        assert!(!server.may(Action::ManageUsers, Place::Server, &state));
+
+        // Together with a user: only the actions that both allow, and none on the user's own data.
+        let both = |role| user(role).rights().limited_to(client(Some(AccountId(1)), Role::ReadOnly).rights());
+        let administrator = both(Role::SystemAdministrator);
+        assert!(administrator.may(Action::Look, here, &state) && !administrator.is_user("ann"));
+        assert_eq!(administrator.lacking(Action::ManageTokens, here, &state), Some(Role::ReadOnly));
+        assert!(!administrator.may(Action::Look, Place::Account(AccountId(2)), &state));
+        let elsewhere = user(Role::LocalAccountAdministrator).rights();
+        let elsewhere = elsewhere.limited_to(client(Some(AccountId(2)), Role::LocalAccountAdministrator).rights());
+        assert!([1, 2].iter().all(|id| !elsewhere.may(Action::Look, Place::Account(AccountId(*id)), &state)));
+    }
+
+    #[test]
+    fn administrators_may_do_every_action_and_every_role_has_a_name() {
+        for role in Role::ALL {
+            assert!(role.actions().iter().all(|action| Role::SystemAdministrator.may(*action)), "{role}");
+            assert_eq!(Role::named(role.as_str()), Some(role));
+        }
+        assert_eq!(Role::named("root"), None);
+    }
+}

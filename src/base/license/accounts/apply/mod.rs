@@ -1,0 +1,389 @@
+//! The life of local accounts: requested, approved or rejected, active, inactive, deleted.
+
+mod vendors;
+mod virtual_accounts;
+
+use super::{Account, AccountKeys, AccountRequest, AccountStatus};
+use crate::alerts::{AlertKind, Severity};
+use crate::basics::{
+    AccountId, MAX_ACCOUNTS, MAX_KEY, MAX_MESSAGE, MAX_NAME, MAX_TEXT, Outcome, Reason, Refusal, SYNC_DUE, VendorId,
+    VirtualAccountId, inputs,
+};
+use crate::command::Command;
+use crate::dispatch::{Apply, Done, at, refuse};
+use crate::history::DeletedKind;
+use crate::secrets::Sealed;
+use crate::state::RecordKey;
+use crate::synchronization::SyncState;
+use std::sync::Arc;
+
+/// The virtual account that each new account has.
+pub const DEFAULT_VIRTUAL_ACCOUNT: &str = "Default";
+
+/// The characters in the name of a customer or of a virtual account at central. Legal names of companies fit.
+const MAX_CENTRAL_NAME: usize = 200;
+
+/// Checks a name at central. It is never a part of a path here, so it may contain `/`.
+fn central_name(what: &str, name: &str) -> Result<(), Refusal> {
+    if name.is_empty() || name.trim() != name || name.chars().count() > MAX_CENTRAL_NAME {
+        let message = format!("The {what} must have 1 to {MAX_CENTRAL_NAME} characters, and no space at its ends.");
+        return Err(refuse(Reason::Invalid, message));
+    }
+    inputs::text(what, name, usize::MAX)
+}
+
+impl Apply<'_> {
+    /// Requests an account for a virtual account of a smart account.
+    pub fn request_account(&mut self, vendor: VendorId, request: &AccountRequest) -> Done {
+        // The first account can be requested before its vendor is known.
+        if vendor != VendorId::FIRST {
+            self.vendor(vendor)?;
+        }
+        let AccountRequest { name, requested_by, smart_account, virtual_account, code, contact } = request;
+        inputs::name("account name", name).map_err(at("name"))?;
+        inputs::text("requester", requested_by, MAX_NAME)?;
+        self.check_central_names(smart_account, virtual_account)?;
+        inputs::text("contact", contact, MAX_TEXT).map_err(at("contact"))?;
+        if let Some(code) = code {
+            self.check_sealed("registration code", code)?;
+        }
+        if self.state.account_by_name(name).is_some() {
+            return Err(refuse(Reason::Exists, format!("There already is an account \"{name}\".")).at("name"));
+        }
+        self.check_unbound(vendor, None, smart_account, virtual_account)?;
+        if self.state.accounts.len() >= MAX_ACCOUNTS {
+            return Err(refuse(Reason::Limit, format!("There are already {MAX_ACCOUNTS} accounts, the maximum.")));
+        }
+        let id = AccountId(self.next_id());
+        let default_va = VirtualAccountId(self.next_id());
+        let account = Account {
+            id,
+            name: name.clone(),
+            requested_by: requested_by.clone(),
+            smart_account: smart_account.clone(),
+            virtual_account: virtual_account.clone(),
+            status: AccountStatus::Requested,
+            status_reason: String::new(),
+            requested_at: self.now,
+            changed_at: self.now,
+            default_va,
+            keys: None,
+            next_keys: None,
+            code: code.clone(),
+            server: None,
+            sync: SyncState::default(),
+            instances: 0,
+            contact: contact.clone(),
+            vendor,
+        };
+        self.state.index.add_account(&account);
+        self.state.accounts.insert(id, Arc::new(account));
+        self.changes.insert(RecordKey::Account(id));
+        self.add_virtual_account(default_va, id, DEFAULT_VIRTUAL_ACCOUNT);
+        let message = format!("Account \"{name}\" waits for approval.");
+        let action = "Approve or reject the account.";
+        self.alert_account(AlertKind::AccountPending, id, Severity::Informational, message, action);
+        self.inform(id, "account-requested", format!("Account \"{name}\" was requested by \"{requested_by}\"."));
+        Ok(Outcome::Created(id.0))
+    }
+
+    fn check_central_names(&self, smart_account: &str, virtual_account: &str) -> Result<(), Refusal> {
+        let check = if self.state.data_version() >= 6 { central_name } else { inputs::name };
+        check("smart account", smart_account).map_err(at("smart_account"))?;
+        check("virtual account", virtual_account).map_err(at("virtual_account"))
+    }
+
+    /// No account but `own` may use this virtual account of central.
+    fn check_unbound(
+        &self,
+        vendor: VendorId,
+        own: Option<AccountId>,
+        smart_account: &str,
+        virtual_account: &str,
+    ) -> Result<(), Refusal> {
+        let bound = |a: &&Account| {
+            Some(a.id) != own
+                && a.vendor == vendor
+                && a.status != AccountStatus::Rejected
+                && a.smart_account == smart_account
+                && a.virtual_account == virtual_account
+        };
+        if let Some(other) = self.state.accounts().find(bound) {
+            let message = format!(
+                "Virtual account \"{virtual_account}\" of \"{smart_account}\" is already bound to account \"{}\".",
+                other.name
+            );
+            return Err(refuse(Reason::Exists, message).at("virtual_account"));
+        }
+        Ok(())
+    }
+
+    pub fn correct_account(
+        &mut self,
+        id: AccountId,
+        smart: &str,
+        virtual_account: &str,
+        code: Option<&Sealed>,
+    ) -> Done {
+        self.require_status(id, &[AccountStatus::Requested, AccountStatus::Approved], "corrected")?;
+        self.check_central_names(smart, virtual_account)?;
+        if let Some(code) = code {
+            self.check_sealed("registration code", code)?;
+        }
+        self.check_unbound(self.account(id)?.vendor, Some(id), smart, virtual_account)?;
+        let status = self.account(id)?.status;
+        let name = self.set_status(id, status, "", |account| {
+            (account.smart_account, account.virtual_account) = (smart.to_owned(), virtual_account.to_owned());
+            account.code = code.cloned();
+        });
+        self.inform(id, "account-corrected", format!("The request for account \"{name}\" was corrected."));
+        Ok(Outcome::Done)
+    }
+
+    /// The account keeps its status, keys and outstanding request, so its products notice nothing.
+    pub fn reconnect_account(&mut self, id: AccountId, smart: &str, virtual_account: &str, code: &Sealed) -> Done {
+        self.require_status(id, &[AccountStatus::Active, AccountStatus::Inactive], "reconnected")?;
+        self.check_central_names(smart, virtual_account)?;
+        self.check_sealed("registration code", code)?;
+        let account = self.account(id)?;
+        if account.sync.closed {
+            return Err(refuse(Reason::State, format!("Central has closed account \"{}\"; delete it.", account.name)));
+        }
+        self.check_unbound(self.account(id)?.vendor, Some(id), smart, virtual_account)?;
+        let reason = account.status_reason.clone();
+        let name = self.set_status(id, account.status, &reason, |account| {
+            smart.clone_into(&mut account.smart_account);
+            virtual_account.clone_into(&mut account.virtual_account);
+            account.code = Some(code.clone());
+        });
+        self.inform(id, "account-corrected", format!("Account \"{name}\" has a new registration code."));
+        Ok(Outcome::Done)
+    }
+
+    /// Another account may have the same names until its own synchronization, if the vendor has swapped them.
+    pub fn set_central_names(&mut self, id: AccountId, smart: &str, virtual_account: &str) -> Done {
+        self.require_status(id, &[AccountStatus::Active, AccountStatus::Inactive], "renamed by central")?;
+        self.check_central_names(smart, virtual_account)?;
+        self.change_account(id, |account| {
+            smart.clone_into(&mut account.smart_account);
+            virtual_account.clone_into(&mut account.virtual_account);
+        });
+        let message = format!("The virtual account at central is now named \"{virtual_account}\" of \"{smart}\".");
+        self.inform(id, "account-renamed-at-central", inputs::cut(&message, MAX_MESSAGE).to_owned());
+        Ok(Outcome::Done)
+    }
+
+    /// The time of the last change stays, because it is a part of the request to central.
+    pub fn fail_registration(&mut self, id: AccountId, reason: &str) -> Done {
+        self.require_status(id, &[AccountStatus::Approved], "registered")?;
+        inputs::text("reason", reason, MAX_MESSAGE)?;
+        self.change_account(id, |account| reason.clone_into(&mut account.status_reason));
+        Ok(Outcome::Done)
+    }
+
+    pub fn approve_account(&mut self, id: AccountId, keys: &AccountKeys) -> Done {
+        self.require_status(id, &[AccountStatus::Requested], "approved")?;
+        self.check_fresh_keys(keys)?;
+        let server = self.server_request(id);
+        let name =
+            self.set_status(id, AccountStatus::Approved, "", |a| (a.keys, a.server) = (Some(keys.clone()), server));
+        let message = format!("Account \"{name}\" waits for its registration with central.");
+        let action = "Register the account with central, over the network or by files.";
+        self.alert_account(AlertKind::AccountPending, id, Severity::Informational, message, action);
+        self.inform(id, "account-approved", format!("Account \"{name}\" was approved."));
+        Ok(Outcome::Done)
+    }
+
+    pub fn check_fresh_keys(&self, keys: &AccountKeys) -> Result<(), Refusal> {
+        if [&keys.ca_csr, &keys.ca_key.0, &keys.signer_key.0].iter().any(|key| key.len() > MAX_KEY) {
+            return Err(refuse(Reason::Limit, format!("A key of an account takes at most {MAX_KEY} bytes.")));
+        }
+        inputs::blob("certificate request", &keys.ca_csr)?;
+        self.check_sealed("account key", &keys.ca_key)?;
+        self.check_sealed("signer key", &keys.signer_key)?;
+        if !keys.ca_chain.is_empty() || !keys.signer_cert.is_empty() {
+            return Err(refuse(Reason::Invalid, "Certificates come from central, not with the keys."));
+        }
+        Ok(())
+    }
+
+    pub fn reject_account(&mut self, id: AccountId, reason: &str) -> Done {
+        self.require_status(id, &[AccountStatus::Requested, AccountStatus::Approved], "rejected")?;
+        inputs::text("reason", reason, MAX_TEXT).map_err(at("reason"))?;
+        let name =
+            self.set_status(id, AccountStatus::Rejected, reason, |a| (a.keys, a.code, a.server) = (None, None, None));
+        self.drop_account_alert(AlertKind::AccountPending, id);
+        self.inform(id, "account-rejected", format!("Account \"{name}\" was rejected: {reason}."));
+        Ok(Outcome::Done)
+    }
+
+    pub fn activate_account(&mut self, command: &Command) -> Done {
+        let Command::ActivateAccount { account, ca_chain, signer_cert, entitlements, response, signed } = command
+        else {
+            unreachable!("dispatched by carry_out")
+        };
+        let id = *account;
+        self.require_status(id, &[AccountStatus::Approved], "activated")?;
+        inputs::chain(ca_chain)?;
+        inputs::blob("signer certificate", signer_cert)?;
+        self.check_entitlements(id, entitlements)?;
+        signed.iter().try_for_each(|signed| inputs::chain(&signed.chain))?;
+        let (now, request) = (self.now, self.account(id)?.server.clone());
+        let name = self.set_status(id, AccountStatus::Active, "", |account| {
+            if let Some(keys) = &mut account.keys {
+                keys.ca_chain.clone_from(ca_chain);
+                keys.signer_cert.clone_from(signer_cert);
+            }
+            (account.code, account.server) = (None, None);
+            account.sync.last_response = *response;
+            account.sync.last_success = Some(now);
+            account.sync.due = Some(now.plus(SYNC_DUE));
+        });
+        self.set_entitlements(id, entitlements, now);
+        if let (Some(request), Some(signed)) = (&request, signed) {
+            self.take_server_certificate(id, request, signed);
+        }
+        self.drop_account_alert(AlertKind::AccountPending, id);
+        self.inform(id, "account-activated", format!("Account \"{name}\" is active."));
+        Ok(Outcome::Done)
+    }
+
+    pub fn set_contact(&mut self, id: AccountId, contact: &str) -> Done {
+        inputs::text("contact", contact, MAX_TEXT).map_err(at("contact"))?;
+        let account = self.account(id)?;
+        if account.contact != contact {
+            let message = match contact {
+                "" => format!("Account \"{}\" has no contact any more.", account.name),
+                _ => format!("The contact of account \"{}\" is {contact}.", account.name),
+            };
+            self.change_account(id, |account| account.contact = contact.to_owned());
+            self.inform(id, "account-contact-changed", message);
+        }
+        Ok(Outcome::Done)
+    }
+
+    pub fn deactivate_account(&mut self, id: AccountId, reason: &str) -> Done {
+        self.require_status(id, &[AccountStatus::Active], "deactivated")?;
+        inputs::text("reason", reason, MAX_TEXT).map_err(at("reason"))?;
+        let name = self.set_status(id, AccountStatus::Inactive, reason, |_| {});
+        self.inform(id, "account-deactivated", format!("Account \"{name}\" was deactivated: {reason}."));
+        Ok(Outcome::Done)
+    }
+
+    pub fn reactivate_account(&mut self, id: AccountId) -> Done {
+        self.require_status(id, &[AccountStatus::Inactive], "reactivated")?;
+        let account = self.account(id)?;
+        if account.sync.ends() {
+            let message = format!("Account \"{}\" is already closed at central; delete it.", account.name);
+            return Err(refuse(Reason::State, message));
+        }
+        let name = self.set_status(id, AccountStatus::Active, "", |_| {});
+        self.inform(id, "account-reactivated", format!("Account \"{name}\" is active again."));
+        Ok(Outcome::Done)
+    }
+
+    /// Removes an account. It must have no product instances, and central must have closed it if central knows it.
+    pub fn delete_account(&mut self, id: AccountId) -> Done {
+        let deletable = [AccountStatus::Requested, AccountStatus::Inactive, AccountStatus::Rejected];
+        self.require_status(id, &deletable, "deleted")?;
+        self.require_empty(id)?;
+        let account = self.account(id)?;
+        if account.status == AccountStatus::Inactive && !account.sync.closed {
+            let message = format!("Account \"{}\" is not closed at central yet; close it first.", account.name);
+            return Err(refuse(Reason::State, message));
+        }
+        let message = format!("Account \"{}\" was deleted.", account.name);
+        self.drop_account(id);
+        self.event(Severity::Informational, None, "account-deleted", message);
+        Ok(Outcome::Done)
+    }
+
+    /// Removes an account that still exists at central.
+    pub fn abandon_account(&mut self, id: AccountId) -> Done {
+        self.require_status(id, &[AccountStatus::Inactive], "deleted without central")?;
+        self.require_empty(id)?;
+        let message = format!("Account \"{}\" was deleted without central.", self.account(id)?.name);
+        self.drop_account(id);
+        self.event(Severity::Minor, None, "account-abandoned", message);
+        Ok(Outcome::Done)
+    }
+
+    fn drop_account(&mut self, id: AccountId) {
+        let Some(account) = self.state.account(id).cloned() else { return };
+        for kind in [
+            AlertKind::AccountPending,
+            AlertKind::SynchronizationFailed,
+            AlertKind::SynchronizationOverdue,
+            AlertKind::BorrowedUnknown,
+        ] {
+            self.drop_account_alert(kind, id);
+        }
+        for key in self.duplicate_alerts(id) {
+            self.drop_alert(&key);
+        }
+        let vas: Vec<_> = self.state.virtual_accounts(id).map(|va| va.id).collect();
+        self.drop_access(id);
+        self.drop_reporters(id);
+        for old in self.state.conversions(id).map(|conversion| conversion.old).collect::<Vec<_>>() {
+            self.drop_conversion(id, old);
+        }
+        for va in vas {
+            self.drop_virtual_account(va);
+        }
+        let licenses: Vec<_> = self.state.licenses(id).map(|l| l.id).collect();
+        for license in licenses {
+            if let Some(old) = self.state.licenses.remove(&license) {
+                self.keep_deleted(license.0, &old.name, DeletedKind::License { tag: old.tag.clone() });
+            }
+            self.state.index.groups.remove(&license);
+            self.changes.extend(self.state.sent_advice.remove(&license).map(|_| RecordKey::SentAdvice(license)));
+            self.changes.insert(RecordKey::License(license));
+        }
+        if self.state.rule_revisions.remove(&id).is_some() {
+            self.changes.insert(RecordKey::RuleRevision(id));
+        }
+        self.state.index.remove_account(&account);
+        self.state.accounts.remove(&id);
+        self.keep_deleted(id.0, &account.name, DeletedKind::Account);
+        self.changes.insert(RecordKey::Account(id));
+    }
+
+    pub fn require_empty(&self, id: AccountId) -> Result<(), Refusal> {
+        let account = self.account(id)?;
+        if account.instances == 0 {
+            return self.state.virtual_accounts(id).try_for_each(|va| self.require_returned(va));
+        }
+        let (name, instances) = (&account.name, account.instances);
+        let message = format!("Account \"{name}\" still has {instances} product instances; remove them.");
+        Err(refuse(Reason::NotEmpty, message))
+    }
+
+    pub fn require_status(&self, id: AccountId, allowed: &[AccountStatus], verb: &str) -> Result<(), Refusal> {
+        let account = self.account(id)?;
+        if allowed.contains(&account.status) {
+            return Ok(());
+        }
+        let message = format!("Account \"{}\" is {} and cannot be {verb}.", account.name, account.status);
+        Err(refuse(Reason::State, message))
+    }
+
+    /// Changes the status of an account, and returns its name.
+    fn set_status(
+        &mut self,
+        id: AccountId,
+        status: AccountStatus,
+        reason: &str,
+        change: impl FnOnce(&mut Account),
+    ) -> String {
+        let now = self.now;
+        let mut name = String::new();
+        self.change_account(id, |account| {
+            account.status = status;
+            account.status_reason = reason.to_owned();
+            account.changed_at = now;
+            change(account);
+            name.clone_from(&account.name);
+        });
+        name
+    }
+}

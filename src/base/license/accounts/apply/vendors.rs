@@ -1,0 +1,98 @@
+//! Vendors: added, changed and removed.
+
+use crate::accounts::{StoredVendor, Vendor};
+use crate::alerts::Severity;
+use crate::basics::{AccountId, MAX_PEM, MAX_TEXT, MAX_VENDORS, Outcome, Reason, Refusal, VendorId, inputs};
+use crate::dispatch::{Apply, Done, at, refuse};
+use crate::state::RecordKey;
+use std::sync::Arc;
+
+impl Apply<'_> {
+    pub fn set_vendor(
+        &mut self,
+        id: Option<VendorId>,
+        name: &str,
+        root: &str,
+        url: &str,
+        adopted: &[AccountId],
+    ) -> Done {
+        inputs::name("vendor name", name).map_err(at("name"))?;
+        inputs::text("central URL", url, MAX_TEXT).map_err(at("url"))?;
+        if root.is_empty() || root.len() > MAX_PEM {
+            return Err(refuse(Reason::Invalid, format!("A vendor root has 1 to {MAX_PEM} bytes.")).at("root"));
+        }
+        id.map(|id| self.vendor(id)).transpose()?;
+        self.check_own_central(id, root, url)?;
+        if self.state.vendors().any(|other| Some(other.id) != id && other.name == name) {
+            let message = format!("There already is a vendor \"{name}\"; give this one another name.");
+            return Err(refuse(Reason::Exists, message).at("name"));
+        }
+        let (id, kind, verb) = match (id, self.state.vendors().count()) {
+            (Some(id), _) => (id, "vendor-changed", "changed"),
+            (None, 0) => (VendorId::FIRST, "vendor-added", "added"),
+            (None, ..MAX_VENDORS) => (VendorId(self.next_id()), "vendor-added", "added"),
+            (None, _) => return Err(refuse(Reason::Limit, format!("There are already {MAX_VENDORS} vendors."))),
+        };
+        let mut stored = StoredVendor { id, name: name.to_owned(), root: root.to_owned(), url: url.to_owned() };
+        if id == VendorId::FIRST {
+            self.set_first_central(std::mem::take(&mut stored.root), std::mem::take(&mut stored.url));
+        }
+        self.state.vendors.insert(id, Arc::new(stored));
+        self.changes.insert(RecordKey::Vendor(id));
+        self.adopt_accounts(id, adopted);
+        self.event(Severity::Informational, None, kind, format!("Vendor \"{name}\" was {verb}."));
+        Ok(Outcome::Created(id.0))
+    }
+
+    /// With another vendor's root or URL, a vendor would get that vendor's licenses or send it its own usage.
+    pub fn check_own_central(&self, id: Option<VendorId>, root: &str, url: &str) -> Result<(), Refusal> {
+        let url = url.trim_end_matches('/');
+        for other in self.state.vendors().filter(|other| Some(other.id) != id) {
+            let has_url = !url.is_empty() && other.url.trim_end_matches('/').eq_ignore_ascii_case(url);
+            if has_url || other.root == root {
+                let what = if has_url { "central URL" } else { "root certificate" };
+                return Err(refuse(Reason::Exists, format!("This is the {what} of vendor \"{}\".", other.name)));
+            }
+        }
+        Ok(())
+    }
+
+    fn adopt_accounts(&mut self, vendor: VendorId, adopted: &[AccountId]) {
+        // The first account that was registered has brought the issuer of the certificate for products.
+        let oldest = self.state.accounts().find(|account| account.sync.last_success.is_some());
+        if oldest.is_some_and(|oldest| adopted.contains(&oldest.id)) {
+            self.change_server_certificate(|certificate| certificate.vendor = vendor);
+        }
+        for id in adopted {
+            self.change_account(*id, |account| account.vendor = vendor);
+        }
+    }
+
+    pub fn remove_vendor(&mut self, id: VendorId) -> Done {
+        let name = self.vendor(id)?.name.to_owned();
+        if let Some(account) = self.state.accounts_of(id).next() {
+            let message =
+                format!("Vendor \"{name}\" still has account \"{}\"; delete its accounts first.", account.name);
+            return Err(refuse(Reason::NotEmpty, message));
+        }
+        self.state.vendors.remove(&id);
+        self.changes.insert(RecordKey::Vendor(id));
+        if id == VendorId::FIRST {
+            self.set_first_central(String::new(), String::new());
+        }
+        self.release_server_certificate(id);
+        self.event(Severity::Informational, None, "vendor-removed", format!("Vendor \"{name}\" was removed."));
+        Ok(Outcome::Done)
+    }
+
+    fn set_first_central(&mut self, root: String, url: String) {
+        let settings = Arc::make_mut(&mut self.state.settings);
+        settings.vendor_root = root;
+        settings.central_url = url;
+        self.changes.insert(RecordKey::Settings);
+    }
+
+    pub fn vendor(&self, id: VendorId) -> Result<Vendor<'_>, Refusal> {
+        self.state.vendor(id).ok_or_else(|| refuse(Reason::NotFound, format!("There is no vendor {id}.")))
+    }
+}

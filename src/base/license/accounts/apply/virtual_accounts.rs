@@ -1,0 +1,167 @@
+//! Local virtual accounts, and the transfer of licenses between them.
+
+use crate::accounts::VirtualAccount;
+use crate::alerts::{AlertKey, AlertKind, Subject};
+use crate::basics::{
+    AccountId, LicenseId, MAX_VIRTUAL_ACCOUNTS, Millis, Outcome, Reason, Refusal, VirtualAccountId, inputs,
+};
+use crate::dispatch::{Apply, Done, at, refuse};
+use crate::history::DeletedKind;
+use crate::pools::Pool;
+use crate::state::RecordKey;
+use crate::terms::normal;
+use smallvec::smallvec;
+use std::sync::Arc;
+
+impl Apply<'_> {
+    pub fn create_virtual_account(&mut self, account: AccountId, name: &str) -> Done {
+        self.active_account(account)?;
+        self.check_free_name(account, name)?;
+        if self.state.virtual_accounts(account).count() >= MAX_VIRTUAL_ACCOUNTS {
+            let message = format!("The account already has {MAX_VIRTUAL_ACCOUNTS} virtual accounts, the maximum.");
+            return Err(refuse(Reason::Limit, message));
+        }
+        let va = VirtualAccountId(self.next_id());
+        self.add_virtual_account(va, account, name);
+        let message = format!("Virtual account \"{name}\" was created.");
+        self.inform_about(account, "virtual-account-created", message, smallvec![Subject::VirtualAccount(va)]);
+        Ok(Outcome::Created(va.0))
+    }
+
+    pub fn rename_virtual_account(&mut self, id: VirtualAccountId, name: &str) -> Done {
+        let va = self.va(id)?.clone();
+        if va.name == name {
+            return Ok(Outcome::Done);
+        }
+        self.check_free_name(va.account, name)?;
+        // The keys of alerts contain the name of the virtual account.
+        let before = self.alert_keys(id);
+        self.state.index.remove_virtual_account(&va);
+        self.change_va(id, |va| va.name = name.to_owned());
+        self.state.index.add_virtual_account(&VirtualAccount { name: name.to_owned(), ..va.clone() });
+        for (from, to) in before.iter().zip(self.alert_keys(id)) {
+            self.move_alert(from, to);
+        }
+        for pool in self.state.pools(id).cloned().collect::<Vec<_>>() {
+            self.alert_shortage(&pool);
+            self.alert_terms(&pool);
+        }
+        self.alert_instances(id);
+        let message = format!("Virtual account \"{}\" is now named \"{name}\".", va.name);
+        self.inform_about(va.account, "virtual-account-renamed", message, smallvec![Subject::VirtualAccount(id)]);
+        Ok(Outcome::Done)
+    }
+
+    /// The keys of all possible alerts about a virtual account, always in the same order.
+    fn alert_keys(&self, id: VirtualAccountId) -> Vec<AlertKey> {
+        let of_pools = [AlertKind::InsufficientLicenses, AlertKind::LicensesExpiring, AlertKind::LicensesExpired];
+        let pools = self.state.pools(id).flat_map(|p| of_pools.map(|kind| self.state.pool_alert_key(kind, p)));
+        let instances = [AlertKind::FailedToConnect, AlertKind::FailedToRenew];
+        let instances = instances.map(|kind| self.state.instances_alert_key(kind, id));
+        pools.chain(instances).flatten().collect()
+    }
+
+    pub fn delete_virtual_account(&mut self, id: VirtualAccountId) -> Done {
+        let va = self.va(id)?.clone();
+        if self.account(va.account)?.default_va == id {
+            return Err(refuse(Reason::State, "The default virtual account of an account cannot be deleted."));
+        }
+        if va.instances > 0 {
+            let message =
+                format!("\"{}\" still has {} product instances; transfer or remove them.", va.name, va.instances);
+            return Err(refuse(Reason::NotEmpty, message));
+        }
+        self.require_returned(&va)?;
+        if self.state.reporters(va.account).any(|reporter| reporter.va == id) {
+            return Err(refuse(
+                Reason::NotEmpty,
+                format!("\"{}\" still has products that report usage; remove them.", va.name),
+            ));
+        }
+        let now = self.state.meta.expiry;
+        let live = |p: &Pool| p.terms.iter().any(|t| t.end.is_none_or(|end| end > now));
+        if self.state.pools(id).any(live) {
+            let message = format!("\"{}\" still has purchased licenses; transfer them first.", va.name);
+            return Err(refuse(Reason::NotEmpty, message));
+        }
+        self.drop_virtual_account(id);
+        let message = format!("Virtual account \"{}\" was deleted.", va.name);
+        self.inform_about(va.account, "virtual-account-deleted", message, smallvec![Subject::VirtualAccount(id)]);
+        Ok(Outcome::Done)
+    }
+
+    /// Transfers a purchased quantity with its dates. See [`State::split_terms`].
+    pub fn transfer_license(
+        &mut self,
+        license: LicenseId,
+        from: VirtualAccountId,
+        to: VirtualAccountId,
+        quantity: u64,
+        start: Option<Millis>,
+    ) -> Done {
+        let missing = || refuse(Reason::NotFound, format!("There is no license {license}."));
+        let known = self.state.license(license).ok_or_else(missing)?;
+        let (account, license_name) = (known.account, known.name.clone());
+        let (source, target) = (self.va(from)?, self.va(to)?);
+        if source.account != account || target.account != account || from == to || quantity == 0 {
+            let message = "You can transfer one or more licenses between two virtual accounts of the same account.";
+            return Err(refuse(Reason::Invalid, message));
+        }
+        let (source, target) = (source.name.clone(), target.name.clone());
+        let starting = start.map(|start| format!(" starting on {}", start.day())).unwrap_or_default();
+        let [mut moved, left] = self.state.split_terms((from, license), quantity, start).map_err(|has| {
+            let message =
+                format!("\"{source}\" has {has} of \"{license_name}\"{starting}; {quantity} cannot be transferred.");
+            refuse(Reason::Limit, message)
+        })?;
+        moved.extend(self.state.pool(to, license).into_iter().flat_map(|pool| pool.terms.clone()));
+        self.set_terms(from, license, left);
+        self.set_terms(to, license, normal(moved));
+        let message =
+            format!("{quantity} of \"{license_name}\"{starting} transferred from \"{source}\" to \"{target}\".");
+        let concerns = smallvec![Subject::License(license), Subject::VirtualAccount(from), Subject::VirtualAccount(to)];
+        self.inform_about(account, "license-transferred", message, concerns);
+        Ok(Outcome::Done)
+    }
+
+    fn check_free_name(&self, account: AccountId, name: &str) -> Result<(), Refusal> {
+        inputs::name("virtual account name", name).map_err(at("name"))?;
+        match self.state.virtual_account_by_name(account, name) {
+            None => Ok(()),
+            Some(_) => {
+                Err(refuse(Reason::Exists, format!("There already is a virtual account \"{name}\".")).at("name"))
+            }
+        }
+    }
+
+    pub fn add_virtual_account(&mut self, id: VirtualAccountId, account: AccountId, name: &str) {
+        let va = VirtualAccount { id, account, name: name.to_owned(), created: self.now, instances: 0 };
+        self.state.index.add_virtual_account(&va);
+        self.state.virtual_accounts.insert(id, Arc::new(va));
+        self.changes.insert(RecordKey::VirtualAccount(id));
+    }
+
+    /// Removes a virtual account without instances, with its tokens and pools.
+    pub fn drop_virtual_account(&mut self, id: VirtualAccountId) {
+        self.drop_demand(id);
+        let pools: Vec<_> = self.state.pools(id).map(|p| p.license).collect();
+        for license in pools {
+            self.set_terms(id, license, Vec::new());
+        }
+        self.settle_pools();
+        let tokens: Vec<_> = self.state.tokens(id).map(|t| t.id).collect();
+        for token in tokens {
+            self.drop_token(token);
+        }
+        self.drop_rules(id);
+        for group in Vec::from_iter(self.state.allocation_groups(id).cloned()) {
+            self.drop_group(&group);
+        }
+        self.drop_scope(&[], &[id]);
+        if let Some(va) = self.state.virtual_accounts.remove(&id) {
+            self.state.index.remove_virtual_account(&va);
+            self.changes.insert(RecordKey::VirtualAccount(id));
+            self.keep_deleted(id.0, &va.name, DeletedKind::VirtualAccount { account: va.account });
+        }
+    }
+}

@@ -1,0 +1,94 @@
+//! The vendors of a server. The root and the URL of the first one are settings.
+
+use super::Account;
+use crate::basics::{AccountId, VendorId};
+use crate::server::Settings;
+use crate::state::State;
+use serde::{Deserialize, Serialize};
+
+/// A vendor whose central this server trusts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Vendor<'a> {
+    pub id: VendorId,
+    pub name: &'a str,
+    /// The root certificate, as PEM.
+    pub root: &'a str,
+    /// The base URL of its central. Empty if only files are exchanged.
+    pub url: &'a str,
+}
+
+/// The record of a [`Vendor`]. For the first vendor it is optional, and has only the name.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct StoredVendor {
+    pub id: VendorId,
+    pub name: String,
+    pub root: String,
+    pub url: String,
+}
+
+impl VendorId {
+    /// The vendor of the settings `vendor-root` and `central-url`, and of all data before version 7.
+    pub const FIRST: Self = Self(0);
+    /// Stands for a vendor that was removed.
+    pub const REMOVED: Self = Self(u64::MAX);
+}
+
+impl Vendor<'_> {
+    /// The name of the first vendor while it has no record.
+    pub const UNNAMED: &'static str = "First vendor";
+}
+
+impl State {
+    #[must_use]
+    pub fn vendor(&self, id: VendorId) -> Option<Vendor<'_>> {
+        let stored = self.vendors.get(&id);
+        if id != VendorId::FIRST {
+            return stored.map(|stored| Vendor { id, name: &stored.name, root: &stored.root, url: &stored.url });
+        }
+        let Settings { vendor_root: root, central_url: url, .. } = self.settings();
+        let name = stored.map_or(Vendor::UNNAMED, |stored| &stored.name);
+        (!root.is_empty()).then_some(Vendor { id, name, root, url })
+    }
+
+    /// All vendors, oldest first.
+    pub fn vendors(&self) -> impl Iterator<Item = Vendor<'_>> {
+        let later = self.vendors.keys().copied().filter(|id| *id != VendorId::FIRST);
+        std::iter::once(VendorId::FIRST).chain(later).filter_map(|id| self.vendor(id))
+    }
+
+    #[must_use]
+    pub fn has_several_vendors(&self) -> bool {
+        !self.vendors.is_empty() && self.vendors().nth(1).is_some()
+    }
+
+    pub fn accounts_of(&self, vendor: VendorId) -> impl Iterator<Item = &Account> {
+        self.accounts().filter(move |account| account.vendor == vendor)
+    }
+
+    /// The vendor's name for lists and messages about an account. `None` unless there are several vendors.
+    #[must_use]
+    pub fn shown_vendor(&self, account: AccountId) -> Option<&str> {
+        if !self.has_several_vendors() {
+            return None;
+        }
+        Some(self.vendor(self.account(account)?.vendor)?.name)
+    }
+
+    /// The URL of the account's central. Empty if only files are exchanged.
+    #[must_use]
+    pub fn central_url(&self, account: AccountId) -> &str {
+        match self.account(account).map(|account| account.vendor) {
+            // This setting can be there before the root is.
+            Some(VendorId::FIRST) => &self.settings().central_url,
+            id => id.and_then(|id| self.vendor(id)).map_or("", |vendor| vendor.url),
+        }
+    }
+
+    /// Whether products of another vendor than this one may use the server.
+    #[must_use]
+    pub fn serves_others_than(&self, vendor: VendorId) -> bool {
+        self.accounts().any(|account| account.vendor != vendor && account.sync.last_success.is_some())
+    }
+}

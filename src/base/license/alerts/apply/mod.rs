@@ -1,0 +1,178 @@
+//! Alerts: some are raised by nodes, others follow from the state.
+
+mod notices;
+
+use super::{Acknowledgement, Alert, AlertKey, AlertKind, PastAlert, Severity};
+use crate::basics::{
+    AccountId, MAX_MESSAGE, MAX_NAME, MAX_PAST_ALERTS, MAX_RAISED_ALERTS, MAX_TAG, MAX_TEXT, Outcome, Reason, Refusal,
+    inputs,
+};
+use crate::dispatch::{Apply, Done, refuse};
+use crate::server::is_about_clock;
+use crate::state::{RecordKey, Ring, State};
+use std::sync::Arc;
+
+/// Kinds that follow from the records. Commands cannot raise or clear them.
+fn kept(key: &AlertKey) -> bool {
+    match key.kind {
+        AlertKind::InsufficientLicenses
+        | AlertKind::SynchronizationOverdue
+        | AlertKind::SynchronizationFailed
+        | AlertKind::AccountPending
+        | AlertKind::CommonNamePending
+        | AlertKind::CertificateExpiring
+        | AlertKind::LicensesExpiring
+        | AlertKind::LicensesExpired
+        | AlertKind::FailedToConnect
+        | AlertKind::FailedToRenew
+        | AlertKind::DeviceClaimed
+        | AlertKind::BorrowedUnknown
+        | AlertKind::DuplicateInstance => true,
+        AlertKind::ClusterDegraded
+        | AlertKind::WitnessLost
+        | AlertKind::DiskSpace
+        | AlertKind::Conflict
+        | AlertKind::LicensesRunningOut
+        | AlertKind::LicensesDenied
+        | AlertKind::ProofExpiring
+        | AlertKind::ProofExpired
+        | AlertKind::SynchronizationNeeded
+        | AlertKind::TokenExpiring
+        | AlertKind::TokenRejected
+        | AlertKind::CredentialExpiring
+        | AlertKind::RuleBypassed
+        | AlertKind::BackupFailed
+        | AlertKind::NoticesDelayed
+        | AlertKind::NodeMoved => false,
+        // Other alerts of this kind are about the clock of a node that is not the leader.
+        AlertKind::ClockSkew => is_about_clock(key),
+    }
+}
+
+fn refuse_kept(key: &AlertKey) -> Result<(), Refusal> {
+    if kept(key) {
+        let message = format!("\"{}\" alerts are raised and cleared by the licensing state itself.", key.kind.title());
+        return Err(refuse(Reason::Invalid, message));
+    }
+    Ok(())
+}
+
+impl State {
+    /// Whether this alert follows from the records, so that commands cannot raise or clear it.
+    #[must_use]
+    pub fn keeps_alert(key: &AlertKey) -> bool {
+        kept(key)
+    }
+}
+
+impl Apply<'_> {
+    /// Raises an alert for a command. An alert that is already open keeps its date and acknowledgement.
+    pub fn raise_alert(&mut self, alert: &Alert) -> Done {
+        refuse_kept(&alert.key)?;
+        let of_pool = matches!(
+            alert.key.kind,
+            AlertKind::LicensesRunningOut | AlertKind::LicensesDenied | AlertKind::RuleBypassed
+        );
+        let of_token = matches!(alert.key.kind, AlertKind::TokenExpiring | AlertKind::TokenRejected);
+        let longest = if of_pool || of_token { 2 * (MAX_NAME + 1) + MAX_TAG } else { MAX_TEXT };
+        inputs::text("source of the alert", &alert.key.source, longest)?;
+        inputs::text("message of the alert", &alert.message, MAX_MESSAGE)?;
+        inputs::text("action of the alert", &alert.action, MAX_MESSAGE)?;
+        let raised = self.state.alerts().filter(|a| !kept(&a.key)).count();
+        if self.state.alert(&alert.key).is_none() && raised >= MAX_RAISED_ALERTS {
+            return Err(refuse(
+                Reason::Limit,
+                format!("There are already {MAX_RAISED_ALERTS} open alerts; clear some first."),
+            ));
+        }
+        self.put_alert(alert.clone());
+        Ok(Outcome::Done)
+    }
+
+    /// Clears an alert for a command. If it is not open, nothing changes.
+    pub fn clear_alert(&mut self, key: &AlertKey) -> Done {
+        refuse_kept(key)?;
+        self.drop_alert(key);
+        Ok(Outcome::Done)
+    }
+
+    pub fn acknowledge_alert(&mut self, key: &AlertKey) -> Done {
+        let Some(alert) = self.state.alerts.get_mut(key) else {
+            let message = format!("There is no alert \"{}\" about {}.", key.kind.title(), key.source);
+            return Err(refuse(Reason::NotFound, message));
+        };
+        if alert.acknowledged.is_none() {
+            let by = inputs::cut(self.actor, MAX_NAME).to_owned();
+            Arc::make_mut(alert).acknowledged = Some(Acknowledgement { at: self.now, by });
+            self.changes.insert(RecordKey::Alert(key.clone()));
+        }
+        self.close_duplicate_alert(key);
+        if key.kind == AlertKind::BorrowedUnknown {
+            self.drop_alert(key);
+        }
+        Ok(Outcome::Done)
+    }
+
+    /// Raises or updates an alert. An open one keeps its date, and its acknowledgement unless it is now more severe.
+    pub fn put_alert(&mut self, mut alert: Alert) {
+        let standing = self.state.alert(&alert.key);
+        alert.raised = standing.map_or(self.now, |a| a.raised);
+        alert.acknowledged = standing.filter(|a| a.severity >= alert.severity).and_then(|a| a.acknowledged.clone());
+        if standing != Some(&alert) {
+            if standing.is_none_or(|open| open.severity < alert.severity) {
+                self.notify(&alert, false);
+            }
+            self.changes.insert(RecordKey::Alert(alert.key.clone()));
+            self.state.alerts.insert(alert.key.clone(), Arc::new(alert));
+        }
+    }
+
+    /// An open alert has become much worse: it is sent again, and counts as new.
+    pub fn repeat_alert(&mut self, key: &AlertKey) {
+        let Some(alert) = self.state.alerts.get_mut(key) else { return };
+        Arc::make_mut(alert).acknowledged = None;
+        let alert = alert.clone();
+        self.changes.insert(RecordKey::Alert(key.clone()));
+        self.notify(&alert, false);
+    }
+
+    pub fn drop_alert(&mut self, key: &AlertKey) {
+        let Some(alert) = self.state.alerts.remove(key) else { return };
+        self.changes.insert(RecordKey::Alert(key.clone()));
+        self.notify(&alert, true);
+        // A new alert replaces the oldest one.
+        self.state.meta.last_past_alert += 1;
+        let seq = self.state.meta.last_past_alert;
+        let cleared_by = inputs::cut(self.actor, MAX_NAME).to_owned();
+        let past = PastAlert { seq, alert: Alert::clone(&alert), cleared: self.now, cleared_by };
+        if let Some(oldest) = seq.checked_sub(MAX_PAST_ALERTS) {
+            self.state.past_alerts.remove(&oldest);
+        }
+        self.state.past_alerts.insert(seq, Arc::new(past));
+        self.changes.insert(RecordKey::PastAlert(PastAlert::block(seq)));
+    }
+
+    /// Changes the key of an alert whose source was renamed. The alert keeps its date and acknowledgement.
+    pub fn move_alert(&mut self, from: &AlertKey, to: AlertKey) {
+        let Some(alert) = self.state.alerts.remove(from) else { return };
+        self.changes.extend([RecordKey::Alert(from.clone()), RecordKey::Alert(to.clone())]);
+        self.state.alerts.insert(to.clone(), Arc::new(Alert { key: to, ..Alert::clone(&alert) }));
+    }
+
+    /// Raises an alert about an account.
+    pub fn alert_account(&mut self, kind: AlertKind, id: AccountId, severity: Severity, message: String, action: &str) {
+        let Some(account) = self.state.account(id) else { return };
+        let key = AlertKey { kind, source: account.name.clone() };
+        let due = account.sync.due;
+        let action = action.to_owned();
+        let (raised, acknowledged) = (self.now, None);
+        self.put_alert(Alert { key, severity, account: Some(id), raised, due, message, action, acknowledged });
+    }
+
+    pub fn drop_account_alert(&mut self, kind: AlertKind, id: AccountId) {
+        if let Some(account) = self.state.account(id) {
+            let key = AlertKey { kind, source: account.name.clone() };
+            self.drop_alert(&key);
+        }
+    }
+}

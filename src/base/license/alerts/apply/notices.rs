@@ -1,0 +1,122 @@
+//! Receivers, the notices that wait for them, and the delivery log.
+
+use crate::alerts::{Alert, DeliveryAttempt, Notice, Receiver, Sent};
+use crate::basics::{MAX_DELIVERIES, MAX_MESSAGE, MAX_NOTICES, MAX_RECEIVERS, Millis, Outcome, Reason, inputs};
+use crate::dispatch::{Apply, Done, at, refuse};
+use crate::state::{RecordKey, Ring, State};
+use std::sync::Arc;
+
+impl State {
+    pub fn receivers(&self) -> impl Iterator<Item = &Receiver> + Send + '_ {
+        self.receivers.values().map(|receiver| &**receiver)
+    }
+
+    pub fn receiver(&self, name: &str) -> Option<&Receiver> {
+        self.receivers.get(name).map(|receiver| &**receiver)
+    }
+
+    /// The notices that wait for a receiver, oldest first.
+    pub fn waiting<'a>(&'a self, receiver: &'a Receiver) -> impl Iterator<Item = &'a Notice> + Send {
+        let newer = self.notices.range(receiver.delivered.saturating_add(1)..).map(|(_, notice)| &**notice);
+        newer.filter(|notice| receiver.wants(&notice.alert))
+    }
+
+    /// Newest first.
+    pub fn deliveries(&self) -> impl Iterator<Item = &DeliveryAttempt> + Send + '_ {
+        self.deliveries.values().rev().map(|delivery| &**delivery)
+    }
+
+    fn last_notice(&self) -> u64 {
+        self.notices.get_max().map_or(0, |(seq, _)| *seq)
+    }
+}
+
+impl Apply<'_> {
+    /// A new receiver gets the notices from now on. A changed one also gets those that wait.
+    pub fn set_receiver(&mut self, receiver: &Receiver) -> Done {
+        inputs::name("name of the receiver", &receiver.name).map_err(at("name"))?;
+        let Receiver { url, from, to, user, report, report_every, .. } = receiver;
+        for (field, what, text) in [
+            ("url", "address", url),
+            ("sender", "sender", from),
+            ("recipients", "list of recipients", to),
+            ("user", "user name", user),
+            ("report", "report", report),
+            ("report_every", "schedule", report_every),
+        ] {
+            inputs::text(what, text, MAX_MESSAGE).map_err(at(field))?;
+        }
+        receiver.secret.iter().try_for_each(|secret| self.check_long_sealed("secret", secret))?;
+        let known = self.state.receiver(&receiver.name);
+        if known.is_none() && self.state.receivers.len() >= MAX_RECEIVERS {
+            return Err(refuse(Reason::Limit, format!("There are already {MAX_RECEIVERS} receivers, the maximum.")));
+        }
+        let first = known.and_then(|known| self.state.waiting(known).next());
+        let delivered = first.map_or(self.state.last_notice(), |notice| notice.seq - 1);
+        let reported = known.filter(|known| known.report == *report).map_or(Millis(0), |known| known.reported);
+        self.store_receiver(Receiver { delivered, reported, ..receiver.clone() });
+        Ok(Outcome::Done)
+    }
+
+    pub fn delete_receiver(&mut self, name: &str) -> Done {
+        self.state
+            .receivers
+            .remove(name)
+            .ok_or_else(|| refuse(Reason::NotFound, format!("There is no receiver \"{name}\".")))?;
+        self.changes.insert(RecordKey::Receiver(name.to_owned()));
+        Ok(Outcome::Done)
+    }
+
+    pub fn store_receiver(&mut self, receiver: Receiver) {
+        self.changes.insert(RecordKey::Receiver(receiver.name.clone()));
+        self.state.receivers.insert(receiver.name.clone(), Arc::new(receiver));
+    }
+
+    /// Keeps a notice if a receiver wants it. If the oldest one has to go before it was sent, the log says so.
+    pub fn notify(&mut self, alert: &Alert, cleared: bool) {
+        if !self.state.receivers().any(|receiver| receiver.wants(alert)) {
+            return;
+        }
+        let seq = self.state.last_notice() + 1;
+        self.state.notices.insert(seq, Arc::new(Notice { seq, at: self.now, alert: alert.clone(), cleared }));
+        self.changes.insert(RecordKey::Notices(Notice::block(seq)));
+        let Some(old) = self.state.notices.remove(&seq.saturating_sub(MAX_NOTICES)) else { return };
+        let behind =
+            self.state.receivers().filter(|receiver| receiver.delivered < old.seq && receiver.wants(&old.alert));
+        for receiver in behind.map(|receiver| receiver.name.clone()).collect::<Vec<_>>() {
+            let error = format!("dropped, because there are {MAX_NOTICES} newer notices");
+            self.log_delivery(&DeliveryAttempt {
+                receiver,
+                subject: old.alert.message.clone(),
+                error,
+                ..DeliveryAttempt::default()
+            });
+        }
+    }
+
+    pub fn note_delivery(&mut self, delivery: &DeliveryAttempt, sent: Sent) -> Done {
+        self.log_delivery(delivery);
+        if let Some(mut receiver) =
+            self.state.receiver(&delivery.receiver).filter(|_| delivery.error.is_empty()).cloned()
+        {
+            match sent {
+                Sent::Test => {}
+                Sent::Report => receiver.reported = self.now,
+                Sent::Notice(seq) => receiver.delivered = receiver.delivered.max(seq),
+            }
+            self.store_receiver(receiver);
+        }
+        Ok(Outcome::Done)
+    }
+
+    fn log_delivery(&mut self, DeliveryAttempt { receiver, id, subject, error, .. }: &DeliveryAttempt) {
+        let seq = self.state.deliveries.get_max().map_or(0, |(seq, _)| *seq) + 1;
+        let [receiver, id, subject, error] =
+            [receiver, id, subject, error].map(|text| inputs::cut(text, MAX_MESSAGE).replace(char::is_control, " "));
+        self.state.deliveries.remove(&seq.saturating_sub(MAX_DELIVERIES));
+        self.state
+            .deliveries
+            .insert(seq, Arc::new(DeliveryAttempt { seq, at: self.now, receiver, id, subject, error }));
+        self.changes.insert(RecordKey::Deliveries(DeliveryAttempt::block(seq)));
+    }
+}

@@ -1,0 +1,75 @@
+//! Notices: alerts and reports that are sent to people and programs.
+
+use super::{Alert, AlertKind, Severity};
+use crate::basics::Millis;
+use crate::secrets::Sealed;
+use serde::{Deserialize, Serialize};
+
+/// Where notices go, and which ones.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Receiver {
+    pub name: String,
+    /// Its scheme says whether this is mail, a webhook or syslog.
+    pub url: String,
+    /// Only for mail: the sender, the recipients, and the name at the mail server.
+    pub from: String,
+    pub to: String,
+    pub user: String,
+    /// The password at the mail server, or the key that signs webhooks.
+    pub secret: Option<Sealed>,
+    /// The lowest severity that is sent.
+    pub severity: Severity,
+    /// Empty: all kinds.
+    pub kinds: Vec<AlertKind>,
+    /// The name of a report that is sent regularly, and how often. Can be empty.
+    pub report: String,
+    pub report_every: String,
+    /// The number of the last delivered notice.
+    pub delivered: u64,
+    /// When the last report was delivered.
+    pub reported: Millis,
+}
+
+impl Receiver {
+    /// The purpose for which [`Self::secret`] is encrypted.
+    pub const CONTEXT: &str = "receiver secret";
+
+    #[must_use]
+    pub fn wants(&self, alert: &Alert) -> bool {
+        // A shortage turns into denials when its grace is over. Those who watch it must not see only its end.
+        let watches_shortages =
+            alert.key.kind == AlertKind::LicensesDenied && self.kinds.contains(&AlertKind::InsufficientLicenses);
+        alert.severity >= self.severity
+            && (self.kinds.is_empty() || self.kinds.contains(&alert.key.kind) || watches_shortages)
+    }
+}
+
+/// A raised or cleared alert. It is stored by the same command as the alert, so that a failover cannot lose it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Notice {
+    pub seq: u64,
+    pub at: Millis,
+    pub alert: Alert,
+    pub cleared: bool,
+}
+
+/// An attempt to send something.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DeliveryAttempt {
+    pub seq: u64,
+    pub at: Millis,
+    pub receiver: String,
+    /// The id that the receiver sees.
+    pub id: String,
+    pub subject: String,
+    /// Empty after a success.
+    pub error: String,
+}
+
+/// What a [`DeliveryAttempt`] contained.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Sent {
+    Test,
+    Report,
+    Notice(u64),
+}

@@ -1,0 +1,42 @@
+//! When to warn of something that expires.
+
+use super::Severity;
+use crate::basics::Millis;
+use std::ops::Range;
+
+/// The lead of the first warning. It leaves time to have the vendor re-adopt an overdue server.
+pub const EARLY: u64 = 60 * Millis::DAY;
+/// The lead of a major warning. It leaves time to carry files to the vendor and back.
+pub const URGENT: u64 = 14 * Millis::DAY;
+
+/// The severity of the warning at `now` for something that is `valid` for a time. `None` while its end is far away.
+/// A short life has shorter leads, so that it does not start with a major warning.
+#[must_use]
+pub fn severity(valid: Range<Millis>, now: Millis) -> Option<Severity> {
+    let quarter = valid.end.0.saturating_sub(valid.start.0) / 4;
+    let left = valid.end.0.saturating_sub(now.0);
+    if left <= quarter.min(URGENT) {
+        return Some(Severity::Major);
+    }
+    (left <= quarter.clamp(URGENT, EARLY)).then_some(Severity::Minor)
+}
+
+/// As in `expires on 2030-01-31`, or `expired on 2030-01-31`.
+#[must_use]
+pub fn in_words(due: Millis, now: Millis) -> String {
+    format!("{} on {}", if due <= now { "expired" } else { "expires" }, due.day())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_life_has_a_warning_for_its_last_two_weeks() {
+        let leads = |life: u64| {
+            let on = |day: u64| severity(Millis(0)..Millis(life * Millis::DAY), Millis(day * Millis::DAY));
+            [Severity::Minor, Severity::Major].map(|level| (0..life).filter(|day| on(*day) >= Some(level)).count())
+        };
+        assert_eq!([1, 30, 90, 365, 7_300].map(leads), [[1, 0], [14, 7], [22, 14], [60, 14], [60, 14]]);
+    }
+}

@@ -1,0 +1,83 @@
+//! Changes of users and labels (see `../holders.rs`).
+
+use crate::allocation::RuleTarget;
+use crate::allocation::lookup::Rules;
+use crate::basics::{InstanceId, LicenseId};
+use crate::dispatch::Apply;
+use crate::products::{Holder, Instance, OverUsed};
+use crate::terms::CountedBy;
+use std::sync::Arc;
+
+impl Apply<'_> {
+    /// An instance gives back a license that it has over-used. If another one shares it, the over-use is now its own.
+    pub fn pass_on_over_use(&mut self, instance: &Instance, license: LicenseId) {
+        let Some(mut heir) = self.state.sharer(instance, license).and_then(|(_, id)| self.state.instance(id)).cloned()
+        else {
+            return;
+        };
+        let Some(pool) = self.state.pools.get_mut(&(instance.va, license)) else { return };
+        let (held, more) = (heir.over_used(pool), instance.over_used(pool).min(pool.shortage()));
+        if more > 0 {
+            Arc::make_mut(pool).over_used += more;
+            let others = heir.over_used.iter().filter(|over| over.license != license).cloned();
+            heir.over_used =
+                others.chain([OverUsed { license, count: held + more, shortage: pool.shortages }]).collect();
+            self.put_instance(heir);
+        }
+    }
+
+    /// Groups of hosts must also match a job that has a name of its own.
+    pub fn set_job_host(&mut self, id: InstanceId, job_host: Option<Arc<str>>) {
+        let Some(job) = self.state.instance(id).filter(|_| job_host.is_some() && self.state.has_allocation()) else {
+            return;
+        };
+        let holder = Holder { job_host, ..job.holder.as_deref().cloned().unwrap_or_default() };
+        self.put_instance(Instance { holder: Some(Arc::new(holder)), ..job.clone() });
+    }
+
+    /// Sets the user and the label of an instance that asks for `wanted`, and counts it by the present policies. It
+    /// gives back the licenses that it has received for another user or label.
+    pub fn set_holder(&mut self, instance: &mut Instance, (user, label): (&str, &str), wanted: &[(LicenseId, u64)]) {
+        let by = |license: LicenseId| self.state.license(license).map_or(CountedBy::Instance, |l| l.policy.counted_by);
+        let shared =
+            wanted.iter().map(|(license, _)| (*license, by(*license))).filter(|(_, by)| *by != CountedBy::Instance);
+        let nobody = Holder::default();
+        let old = instance.holder.as_deref().unwrap_or(&nobody);
+        let mut holder = Holder {
+            user: if old.has_fixed_user { &old.user } else { user }.to_owned(),
+            label: label.to_owned(),
+            shared: shared.collect(),
+            address: self.source.as_ref().unwrap_or(&old.address).clone(),
+            job_host: self.host.clone().or_else(|| old.job_host.clone()),
+            has_fixed_user: old.has_fixed_user,
+            fixed_group: old.fixed_group,
+            ..Holder::default()
+        };
+        // What it gives back stays shared until then.
+        let leaves = |(id, _): &&(LicenseId, CountedBy)| {
+            instance.count(*id) > 0 && wanted.iter().all(|(license, _)| license != id)
+        };
+        holder.shared.extend(old.shared.iter().filter(leaves));
+        let holder = self.state.identified(instance, holder);
+        if instance.holder.as_deref() == holder.as_ref() {
+            return;
+        }
+        let user_target = |holder: &Holder| self.state.folded(&RuleTarget::User(holder.user.as_str().into()));
+        let is_new_user = user_target(old) != user_target(holder.as_ref().unwrap_or(&nobody));
+        let is_new_label = old.label != label;
+        let stays = |(license, _): &(LicenseId, u64)| {
+            let pools = || self.state.supplying(instance, *license, 0);
+            let rules = || pools().filter_map(|id| self.state.rules(instance.va, id)).flat_map(Rules::layers);
+            let is_for_user = by(*license) == CountedBy::User || rules().any(|rules| rules.names_users);
+            let is_for_label = rules().any(|rules| rules.names_labels);
+            !(is_new_user && is_for_user || is_new_label && is_for_label)
+        };
+        let before = self.state.counted(instance);
+        instance.usage = instance.usage.iter().copied().filter(stays).collect();
+        self.recount(instance, &before);
+        let before = self.state.counted(instance);
+        instance.seats = instance.seats.iter().copied().filter(|seat| instance.count(seat.license) > 0).collect();
+        instance.holder = holder.map(Arc::new);
+        self.recount(instance, &before);
+    }
+}

@@ -1,0 +1,203 @@
+//! What several product instances have in common: a device or user that is counted once, and the targets of
+//! allocation rules. Each applies within one virtual account.
+
+use super::{PoolKey, Reservations, Reserved, RuleTarget, Targets};
+use crate::basics::{InstanceId, LicenseId, VirtualAccountId};
+use crate::pools::SeatRule;
+use crate::products::{Holder, Instance};
+use crate::state::State;
+use crate::terms::CountedBy;
+use imbl::{OrdMap, OrdSet};
+use std::sync::Arc;
+
+/// A license in a virtual account, and a kind of name with the name.
+type Group = (VirtualAccountId, LicenseId, CountedBy, String);
+
+/// The index of instances with a [`Holder`].
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Holders {
+    /// The instances that share a license, by their counts.
+    shares: OrdSet<(Group, u64, InstanceId)>,
+    /// The sums of the counts for each user, label and group.
+    sums: OrdMap<(PoolKey, RuleTarget), u64>,
+    /// The same for each combination of several, from which a new reservation learns its overlaps.
+    combinations: OrdMap<(PoolKey, Arc<[RuleTarget]>), u64>,
+    reservations: OrdMap<PoolKey, Reservations>,
+}
+
+/// Replaces a part of a sum, and returns the sum. Sums of 0 have no entry.
+pub(crate) fn adjust<K: Ord + Clone>(sums: &mut OrdMap<K, u64>, key: K, before: u64, after: u64) -> u64 {
+    let Some(entry) = sums.get_mut(&key) else {
+        sums.extend((after > 0).then_some((key, after)));
+        return after;
+    };
+    let sum = *entry + after - before;
+    *entry = sum;
+    if sum == 0 {
+        sums.remove(&key);
+    }
+    sum
+}
+
+impl Holders {
+    pub fn add(&mut self, instance: &Instance) {
+        instance.usage.iter().for_each(|&(license, count)| self.change(instance, license, 0, count));
+    }
+
+    pub fn remove(&mut self, instance: &Instance) {
+        instance.usage.iter().for_each(|&(license, count)| self.change(instance, license, count, 0));
+    }
+
+    pub fn replace(&mut self, old: &Instance, new: &Instance) {
+        if old.holder != new.holder || old.duplicate != new.duplicate {
+            self.remove(old);
+            self.add(new);
+        } else if new.holder.is_some() {
+            differences(&old.usage, &new.usage)
+                .for_each(|(license, before, after)| self.change(new, license, before, after));
+        }
+    }
+
+    pub fn change(&mut self, instance: &Instance, license: LicenseId, before: u64, after: u64) {
+        if let Some(share) = instance.share(license, before) {
+            self.shares.remove(&share);
+        }
+        self.shares.extend(instance.share(license, after));
+        let pool = (instance.va, license);
+        let targets: Targets = instance.targets().collect();
+        for target in &targets {
+            adjust(&mut self.sums, (pool, target.clone()), before, after);
+        }
+        if targets.len() > 1 {
+            adjust(&mut self.combinations, (pool, targets[..].into()), before, after);
+        }
+        if let Some(reservations) = self.reservations.get_mut(&pool) {
+            reservations.adjust(targets, before, after);
+        }
+    }
+
+    pub fn sum(&self, pool: PoolKey, target: &RuleTarget) -> u64 {
+        self.sums.get(&(pool, target.clone())).copied().unwrap_or(0)
+    }
+
+    pub fn reservations(&self, pool: PoolKey) -> Option<&Reservations> {
+        self.reservations.get(&pool)
+    }
+
+    pub fn reserve(&mut self, pool: PoolKey, reserved: &Reserved) {
+        if reserved.is_empty() {
+            self.reservations.remove(&pool);
+            return;
+        }
+        if self.reservations(pool).is_some_and(|known| known.reserved == *reserved) {
+            return;
+        }
+        let mut reservations = Reservations::new(reserved.clone());
+        for target in reserved.keys() {
+            reservations.adjust([target.clone()], 0, self.sum(pool, target));
+        }
+        // That has counted a product once for each of its reservations.
+        let combinations = self.combinations.range((pool, Arc::default())..);
+        for ((_, targets), count) in combinations.take_while(|((own, _), _)| *own == pool) {
+            targets.iter().for_each(|target| reservations.adjust([target.clone()], *count, 0));
+            reservations.adjust(targets.iter().cloned(), 0, *count);
+        }
+        self.reservations.insert(pool, reservations);
+    }
+
+    /// See [`State::sharer`].
+    pub fn sharer(&self, instance: &Instance, license: LicenseId) -> Option<(u64, InstanceId)> {
+        let group = instance.group(license)?;
+        let shares = self.shares.range((group.clone(), 0, InstanceId(0))..(group, u64::MAX, InstanceId(0)));
+        shares.rev().find(|(.., other)| *other != instance.id).map(|(_, count, other)| (*count, *other))
+    }
+}
+
+impl Holder {
+    pub(crate) fn user_key(&self) -> &str {
+        self.folded_user.as_ref().unwrap_or(&self.user)
+    }
+}
+
+impl Instance {
+    /// Its user or its label. Can be empty.
+    #[must_use]
+    pub fn name_for(&self, rule: SeatRule) -> &str {
+        self.holder.as_ref().map_or("", |holder| if rule == SeatRule::Cap { &holder.user } else { &holder.label })
+    }
+
+    pub(crate) fn group(&self, license: LicenseId) -> Option<Group> {
+        let holder = self.holder.as_ref()?;
+        let (_, by) = holder.shared.iter().find(|(shared, _)| *shared == license)?;
+        let name = if *by == CountedBy::User { holder.user_key() } else { &self.udi.sn };
+        (!name.is_empty()).then(|| (self.va, license, *by, name.to_owned()))
+    }
+
+    fn share(&self, license: LicenseId, count: u64) -> Option<(Group, u64, InstanceId)> {
+        Some((self.group(license).filter(|_| count > 0)?, count * self.copies(license), self.id))
+    }
+
+    /// Its user as rules and sums know it.
+    pub(crate) fn user_key(&self) -> &str {
+        self.holder.as_deref().map_or("", Holder::user_key)
+    }
+
+    /// Its user, label and groups, sorted.
+    pub(crate) fn targets(&self) -> impl Iterator<Item = RuleTarget> {
+        let mut targets = Targets::new();
+        if let Some(holder) = &self.holder {
+            targets.extend((!holder.user_key().is_empty()).then(|| RuleTarget::User(holder.user_key().into())));
+            targets.extend((!holder.label.is_empty()).then(|| RuleTarget::Label(holder.label.as_str().into())));
+            targets.extend(holder.groups.iter().copied().map(RuleTarget::Group));
+        }
+        targets.into_iter()
+    }
+}
+
+impl State {
+    /// How many of a license are already in use for the device or user of an instance, without the instance.
+    pub(crate) fn shared_with(&self, instance: &Instance, license: LicenseId) -> u64 {
+        self.sharer(instance, license).map_or(0, |(count, _)| count)
+    }
+
+    /// That count, and the other instance that has it.
+    pub(crate) fn sharer(&self, instance: &Instance, license: LicenseId) -> Option<(u64, InstanceId)> {
+        self.index.holders.sharer(instance, license)
+    }
+
+    /// What this count of an instance adds to the pool.
+    pub(crate) fn adds(&self, instance: &Instance, license: LicenseId, count: u64) -> u64 {
+        (count * instance.copies(license)).saturating_sub(self.shared_with(instance, license))
+    }
+
+    /// The same for all its licenses.
+    pub(crate) fn counted(&self, instance: &Instance) -> Arc<[(LicenseId, u64)]> {
+        if instance.duplicate.is_none() && instance.holder.is_none() {
+            return instance.usage.clone();
+        }
+        instance.usage.iter().map(|(license, count)| (*license, self.adds(instance, *license, *count))).collect()
+    }
+}
+
+/// The licenses with different counts, and both counts. Both lists are sorted by license.
+pub(crate) fn differences<'a>(
+    old: &'a [(LicenseId, u64)],
+    new: &'a [(LicenseId, u64)],
+) -> impl Iterator<Item = (LicenseId, u64, u64)> + 'a {
+    let (mut old, mut new) = (old.iter().peekable(), new.iter().peekable());
+    std::iter::from_fn(move || {
+        loop {
+            let license = match (old.peek(), new.peek()) {
+                (None, None) => return None,
+                (Some(o), None) => o.0,
+                (None, Some(n)) => n.0,
+                (Some(o), Some(n)) => o.0.min(n.0),
+            };
+            let before = old.next_if(|o| o.0 == license).map_or(0, |o| o.1);
+            let after = new.next_if(|n| n.0 == license).map_or(0, |n| n.1);
+            if before != after {
+                return Some((license, before, after));
+            }
+        }
+    })
+}

@@ -1,0 +1,146 @@
+//! The certificate for products: requested, signed by central, and about to expire.
+
+mod browser;
+
+use super::{CurrentCertificate, ServerCertificate, ServerKey, ServerNames, SignedCertificate, WantedCertificate};
+use crate::alerts::{Alert, AlertKey, AlertKind, Severity, warning};
+use crate::basics::{AccountId, Millis, Outcome, VendorId, inputs};
+use crate::dispatch::{Apply, Done};
+use crate::secrets::Sealed;
+use crate::state::RecordKey;
+use crate::synchronization::ServerRequest;
+use std::sync::Arc;
+
+/// The source of the alerts about it.
+const SOURCE: &str = "server certificate";
+
+impl Apply<'_> {
+    /// The leader has made a key and a request. Central signs the request in its response to the next synchronization
+    /// of any account of [`ServerCertificate::vendor`].
+    pub fn want_server_certificate(&mut self, names: &ServerNames, csr: &[u8], key: &Sealed) -> Done {
+        inputs::server_names(names)?;
+        inputs::blob("certificate request", csr)?;
+        self.check_sealed("key", key)?;
+        let wanted = WantedCertificate { names: names.clone(), csr: csr.to_vec(), key: key.clone(), since: self.now };
+        self.change_server_certificate(|certificate| (certificate.wanted, certificate.renew) = (Some(wanted), false));
+        Ok(Outcome::Done)
+    }
+
+    /// The request that the central of an account must sign now.
+    pub fn server_request(&self, account: AccountId) -> Option<ServerRequest> {
+        if !self.state.server_certificate.is_issued_by(self.state.account(account)?.vendor) {
+            return None;
+        }
+        let wanted = self.state.server_certificate.wanted.as_ref()?;
+        Some(ServerRequest { names: wanted.names.clone(), csr: wanted.csr.clone() })
+    }
+
+    pub fn keep_server_key(&mut self, key: &Sealed) -> Done {
+        self.check_sealed("server key", key)?;
+        if self.state.server_certificate.own_key.is_none() {
+            let key = ServerKey { key: key.clone(), before: Vec::new() };
+            self.change_server_certificate(|certificate| certificate.own_key = Some(key));
+        }
+        Ok(Outcome::Done)
+    }
+
+    /// Uses the certificate that central has signed for `request`, unless another one is wanted now.
+    pub fn take_server_certificate(&mut self, account: AccountId, request: &ServerRequest, signed: &SignedCertificate) {
+        let certificate = &self.state.server_certificate;
+        let Some(wanted) = certificate.wanted.clone().filter(|wanted| wanted.csr == request.csr) else { return };
+        let Some(vendor) = self.state.account(account).map(|account| account.vendor) else { return };
+        let is_new_issuer = certificate.issuer().is_some_and(|old| signed.chain.last().is_none_or(|new| new != old));
+        if is_new_issuer && self.state.serves_others_than(vendor) {
+            let message = "Central's new certificate for products is not used: the products of other vendors do not \
+                           trust its issuer.";
+            self.event(Severity::Minor, Some(account), "server-certificate", message.to_owned());
+            return;
+        }
+        let before = certificate.current.as_ref().map(|current| current.names.common_name.clone());
+        let name = wanted.names.common_name.clone();
+        let (chain, not_after) = (signed.chain.clone(), signed.not_after);
+        let current = CurrentCertificate { names: wanted.names, chain, key: wanted.key, not_after };
+        self.change_server_certificate(|certificate| {
+            (certificate.wanted, certificate.current) = (None, Some(current));
+            certificate.vendor = vendor;
+        });
+        let message = match before {
+            Some(before) if before != name => {
+                format!("The certificate for products now contains {name} instead of {before}.")
+            }
+            Some(_) => format!("The certificate for products was renewed for {name}."),
+            None => format!("Central signed the certificate for products, for {name}."),
+        };
+        self.event(Severity::Informational, None, "server-certificate", message);
+    }
+
+    /// A vendor is removed. While products may rely on its issuer, no other vendor takes its place: they would not
+    /// trust that vendor's issuer, but they do trust the cluster CA.
+    pub fn release_server_certificate(&mut self, vendor: VendorId) {
+        let is_in_use = self.state.serves_others_than(vendor);
+        self.change_server_certificate(|certificate| {
+            if !is_in_use {
+                certificate.current = None;
+            } else if certificate.vendor == vendor {
+                certificate.vendor = VendorId::REMOVED;
+                certificate.wanted = None;
+            }
+        });
+    }
+
+    pub fn change_server_certificate(&mut self, change: impl FnOnce(&mut ServerCertificate)) {
+        change(Arc::make_mut(&mut self.state.server_certificate));
+        self.changes.insert(RecordKey::ServerCertificate);
+        let certificate = self.state.server_certificate.clone();
+        match (certificate.pending(), &certificate.wanted) {
+            (Some(old), Some(wanted)) => {
+                let new = &wanted.names.common_name;
+                let message = format!("The certificate for products still contains {old} instead of {new}.");
+                let action = "Synchronize an account with central. Then use the new name in the URL of the products.";
+                self.alert_server(AlertKind::CommonNamePending, None, message, action);
+            }
+            _ => self.drop_alert(&about_server(AlertKind::CommonNamePending)),
+        }
+        if !certificate.expiring(self.state.meta.expiry) {
+            self.drop_alert(&about_server(AlertKind::CertificateExpiring));
+        }
+        self.mark_expiring();
+    }
+
+    /// Raises an alert when the current certificate expires soon. It should have been replaced much earlier.
+    pub fn mark_expiring(&mut self) {
+        if !self.state.server_certificate.expiring(self.state.meta.expiry) {
+            return;
+        }
+        let Some(current) = self.state.server_certificate.current.clone() else { return };
+        let expires = self.expiry_in_words(current.not_after);
+        let message = format!("The certificate for products, for {}, {expires}.", current.names.common_name);
+        let action = "Synchronize an account with central, over the network or by files. This renews the certificate.";
+        self.alert_server(AlertKind::CertificateExpiring, Some(current.not_after), message, action);
+    }
+
+    pub fn expiry_in_words(&self, due: Millis) -> String {
+        if self.state.data_version() >= 7 { warning::in_words(due, self.now) } else { "expires soon".to_owned() }
+    }
+
+    fn alert_server(&mut self, kind: AlertKind, due: Option<Millis>, message: String, action: &str) {
+        let action = match self.state.vendor(self.state.server_certificate.vendor) {
+            Some(vendor) if self.state.has_several_vendors() => format!("{action} Use an account of {}.", vendor.name),
+            _ => action.to_owned(),
+        };
+        self.put_alert(Alert {
+            key: about_server(kind),
+            severity: Severity::Major,
+            account: None,
+            raised: self.now,
+            due,
+            message,
+            action,
+            acknowledged: None,
+        });
+    }
+}
+
+fn about_server(kind: AlertKind) -> AlertKey {
+    AlertKey { kind, source: SOURCE.to_owned() }
+}

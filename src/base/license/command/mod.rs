@@ -1,0 +1,661 @@
+//! All commands.
+
+mod parts;
+
+pub use parts::{Access, Entitlement, InstanceAction, NewEvent, Proofs, Report, Sender, Silent, UserChange};
+
+use crate::access::{Preferences, Role, User};
+use crate::accounts::{AccountCertificates, AccountKeys, AccountRequest};
+use crate::alerts::{Alert, AlertKey, DeliveryAttempt, Receiver, Sent};
+use crate::allocation::{MemberKind, RuleChanges, RuleKind, RuleTarget};
+use crate::basics::{AccountId, Digest32, GroupId, InstanceId, LicenseId, Millis, TokenId, VendorId, VirtualAccountId};
+use crate::certificates::{BrowserCertificate, ClusterCa, ServerKey, ServerNames, SignedCertificate};
+use crate::demand::VendorAdvice;
+use crate::pools::SeatRule;
+use crate::products::{Device, IdCertificate, Udi};
+use crate::rotation::{Resealed, SealingKeyId};
+use crate::secrets::Sealed;
+use crate::server::{Member, Settings};
+use crate::state::{Record, RecordKey};
+use crate::synchronization::{Receipts, Schedule};
+use crate::terms::OverUse;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+/// The time that the leader adds to a batch of commands, from its checked clock.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Stamp {
+    pub at: Millis,
+    /// The wall clock of the leader. If no other node has confirmed that it is right, it can be far ahead of `at`.
+    pub wall: Millis,
+}
+
+impl Stamp {
+    /// A stamp from a clock that is not in doubt.
+    #[must_use]
+    pub const fn at(at: Millis) -> Self {
+        Self { at, wall: at }
+    }
+}
+
+/// A command, its actor, and an id that identifies repeated requests.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Request {
+    /// `None` for commands that can be repeated without an id, such as requests of products.
+    pub id: Option<RequestId>,
+    /// The actor for events and the audit log: `admin`, `uid 0`, `instance 12`, `node primary-node`.
+    pub actor: String,
+    pub command: Command,
+}
+
+/// Identifies a repeated request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RequestId {
+    /// Derived from the caller and the caller's own id of the request, so that no two callers have the same key.
+    pub key: u128,
+    /// The hash of the request, not of the command, whose random values differ in a repeated request.
+    pub digest: Digest32,
+}
+
+impl RequestId {
+    /// The id for a node's own command, which the node repeats with the same `key`. `None` for 0.
+    #[must_use]
+    pub fn own(key: u128) -> Option<Self> {
+        (key != 0).then_some(Self { key, digest: [0; 32] })
+    }
+}
+
+/// A change. `apply` checks the ids, names, counts and lengths, so that every replica refuses a wrong command in the
+/// same way.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Command {
+    /// The first command on a new server: its identity and the first administrator.
+    Initialize {
+        server_uid: String,
+        administrator: User,
+    },
+    SetSettings {
+        settings: Settings,
+    },
+    /// A node became active and serves again. After a complete outage, nothing expires for 24 hours.
+    Resume {
+        node_id: u64,
+        term: u64,
+        cause: String,
+        /// Whether the change was planned.
+        planned: bool,
+        /// See [`RoleChange::gap_ms`].
+        gap_ms: u64,
+    },
+    /// Every replica calculates its digest when it applies this, so all do so at the same index.
+    DigestMark {
+        nonce: u64,
+    },
+    /// Starts a new incarnation (teardown, promote, restore).
+    RaiseIncarnation,
+
+    PutMember {
+        member: Member,
+    },
+    RetireMember {
+        node_id: u64,
+    },
+    RaiseAlert {
+        alert: Alert,
+    },
+    ClearAlert {
+        key: AlertKey,
+    },
+    AcknowledgeAlert {
+        key: AlertKey,
+    },
+    /// An event that does not follow from another command, such as a lost address or a failed action.
+    NoteEvent {
+        event: NewEvent,
+    },
+
+    CreateUser {
+        user: User,
+    },
+
+    RequestAccount(AccountRequest),
+    /// Approves an account, with the keys that the leader made. It becomes active when central has certified it.
+    ApproveAccount {
+        account: AccountId,
+        keys: AccountKeys,
+    },
+    RejectAccount {
+        account: AccountId,
+        reason: String,
+    },
+    /// Central has certified the account, with the chain, the signer certificate, the catalog and the licenses.
+    ActivateAccount {
+        account: AccountId,
+        ca_chain: Vec<Vec<u8>>,
+        signer_cert: Vec<u8>,
+        entitlements: Vec<Entitlement>,
+        /// SHA-256 of the payload of central's response.
+        response: Digest32,
+        /// See [`Command::CompleteSync`].
+        signed: Option<SignedCertificate>,
+    },
+    DeactivateAccount {
+        account: AccountId,
+        reason: String,
+    },
+    ReactivateAccount {
+        account: AccountId,
+    },
+    /// The account must be empty. If it was registered, it must be closed at central.
+    DeleteAccount {
+        account: AccountId,
+    },
+
+    CreateVirtualAccount {
+        account: AccountId,
+        name: String,
+    },
+    RenameVirtualAccount {
+        va: VirtualAccountId,
+        name: String,
+    },
+    /// The virtual account must be empty, and not the default one.
+    DeleteVirtualAccount {
+        va: VirtualAccountId,
+    },
+    /// Transfers a purchased quantity between two virtual accounts of the same account.
+    TransferLicense {
+        license: LicenseId,
+        from: VirtualAccountId,
+        to: VirtualAccountId,
+        quantity: u64,
+    },
+
+    CreateToken {
+        va: VirtualAccountId,
+        hash: Digest32,
+        sealed: Sealed,
+        description: String,
+        expires_days: u64,
+        max_uses: u64,
+        export_controlled: bool,
+        /// See [`Token::replaces`]. Such a token can be used only once.
+        replaces: Option<String>,
+    },
+    RevokeToken {
+        token: TokenId,
+    },
+
+    /// Stores what the next synchronization will send.
+    BeginSync {
+        account: AccountId,
+    },
+    /// The checked answer of central to `seq`.
+    CompleteSync {
+        account: AccountId,
+        seq: u64,
+        entitlements: Vec<Entitlement>,
+        /// SHA-256 of the payload of central's response.
+        response: Digest32,
+        /// The certificate for products, if the request asked for one and central has signed it.
+        signed: Option<SignedCertificate>,
+        /// The certificates for the new keys of the account, if the request contained some.
+        certified: Option<AccountCertificates>,
+        receipts: Receipts,
+    },
+    /// An attempt failed. The request stays outstanding and is sent again.
+    FailSync {
+        account: AccountId,
+        seq: u64,
+        reason: String,
+    },
+
+    /// Registers a product with a token. If it is repeated with the same token and key, it is the same instance.
+    Register {
+        token_hash: Digest32,
+        udi: Udi,
+        host_name: Option<String>,
+        product_type: String,
+        software_version: String,
+        certificate: IdCertificate,
+        /// The additional devices, if the product is a cluster.
+        devices: Vec<Device>,
+        /// Another key that the product has proved to have. Its device is registered with this key.
+        former_key: Option<Digest32>,
+    },
+    /// A numbered request of a registered product. See [`LastRequest`].
+    Numbered {
+        instance: InstanceId,
+        number: u64,
+        // This is faster than byte by byte, and every authorization has one.
+        #[serde(with = "serde_bytes")]
+        digest: Digest32,
+        action: InstanceAction,
+        sender: Sender,
+    },
+    /// An administrator removes an instance. See [`Unreturned`] for the licenses that are not free at once.
+    RemoveInstance {
+        instance: InstanceId,
+    },
+    TransferInstance {
+        instance: InstanceId,
+        to: VirtualAccountId,
+    },
+
+    SetSyncSchedule {
+        account: AccountId,
+        schedule: Schedule,
+    },
+
+    ChangeUser {
+        name: String,
+        change: UserChange,
+    },
+    DeleteUser {
+        name: String,
+    },
+    /// A user has signed in.
+    BeginSession {
+        id: Digest32,
+        user: String,
+        source: String,
+    },
+    /// The session was used.
+    TouchSession {
+        id: Digest32,
+    },
+    EndSession {
+        id: Digest32,
+    },
+    CreateApiClient {
+        id: String,
+        account: Option<AccountId>,
+        role: Role,
+        description: String,
+        secret_hash: Digest32,
+    },
+    RevokeApiClient {
+        id: String,
+    },
+    /// Registers a product again that had registered after the backup from which this server was restored. Its ID
+    /// certificate proves this. It becomes a new instance in the default virtual account.
+    Readmit {
+        /// The old id of the instance.
+        former: InstanceId,
+        account: AccountId,
+        udi: Udi,
+        host_name: Option<String>,
+        product_type: String,
+        software_version: String,
+        certificate: IdCertificate,
+        devices: Vec<Device>,
+    },
+    /// Central must sign a certificate for the product ports.
+    WantServerCertificate {
+        names: ServerNames,
+        csr: Vec<u8>,
+        key: Sealed,
+    },
+    /// The key with which this server signs for central. The first one stays.
+    KeepServerKey {
+        key: Sealed,
+    },
+    /// Stores the last synchronization of an inactive, empty account. It informs central that the account is closed.
+    CloseAccount {
+        account: AccountId,
+    },
+    /// Deletes an inactive, empty account without informing central.
+    AbandonAccount {
+        account: AccountId,
+    },
+    /// Applies everything that is due by now, when there is no other command.
+    PassTime,
+    /// The leader's wall clock is right, although it is in doubt. `time` is about the time at which this was confirmed.
+    AcceptClock {
+        time: Millis,
+    },
+    /// Issues the revocation list with this number. Its dates come from the state time.
+    IssueRevocationList {
+        number: u64,
+    },
+    /// Sets the certificate for browsers. `None`: browsers receive a certificate of the cluster CA.
+    SetBrowserCertificate {
+        certificate: Option<BrowserCertificate>,
+    },
+    /// The new or current keys of the account. Central certifies them in its answer to the next synchronization.
+    RenewAccountKeys {
+        account: AccountId,
+        keys: AccountKeys,
+    },
+    /// Replaces all keys that data nodes have, as after the removal of a data node.
+    WantNewKeys,
+    /// Every data node has this sealing key. It replaces the previous one now.
+    BeginResealing {
+        key: SealingKeyId,
+        previous: SealingKeyId,
+        /// Encrypted with the new key.
+        cluster_ca: ClusterCa,
+        /// `None` if central does not know the server.
+        server_key: Option<ServerKey>,
+        /// The new key of each data node, by node id. See [`Member::key_hash`].
+        node_keys: BTreeMap<u64, Digest32>,
+    },
+    /// Stores secrets that were encrypted again with the current key.
+    Reseal {
+        secrets: Vec<Resealed>,
+    },
+    /// No secret is encrypted with the previous key any more.
+    EndResealing {
+        key: SealingKeyId,
+    },
+    /// Stores a new second factor for a user. It is not required before the first right code.
+    EnrolTotp {
+        name: String,
+        seed: Sealed,
+    },
+    /// The user has entered the right code of a time step, which counts once. The first one activates the second
+    /// factor.
+    UseTotp {
+        name: String,
+        /// The enrolment with the seed for the code.
+        id: u64,
+        step: u64,
+    },
+    ResetTotp {
+        name: String,
+    },
+    /// Ends all sessions and access tokens of a user.
+    EndSessions {
+        name: String,
+    },
+    /// Changes the labels of a license. A label in both lists is removed.
+    LabelLicense {
+        license: LicenseId,
+        add: Vec<String>,
+        remove: Vec<String>,
+    },
+    CreateAdminIdentity {
+        name: String,
+        role: Role,
+        key_hash: Digest32,
+        expires: Millis,
+    },
+    RevokeAdminIdentity {
+        name: String,
+    },
+    /// A user changes the own page preferences.
+    SetPreferences {
+        name: String,
+        preferences: Preferences,
+    },
+    /// The member `node_id` continues alone. All others are retired, and the virtual address is removed. It has a new
+    /// incarnation, so that central does not accept a copy of the old server.
+    EndCluster {
+        node_id: u64,
+    },
+    /// Another part of this server has worked separately and may have used this many ids. They are skipped, and a
+    /// product with one of them can register again.
+    SkipIds {
+        ids: u64,
+    },
+    /// Changes nothing, but is recorded in the audit log.
+    NoteAccess {
+        access: Access,
+    },
+    /// Carries out another command, but only if this record has not changed since the caller read it.
+    IfUnchanged {
+        record: Box<Record>,
+        command: Box<Command>,
+    },
+    /// All nodes support this version of the data.
+    UseDataVersion {
+        version: u64,
+    },
+    /// See [`Account::contact`].
+    SetContact {
+        account: AccountId,
+        contact: String,
+    },
+    /// See [`Instance::location`].
+    SetLocation {
+        instance: InstanceId,
+        location: String,
+    },
+    /// Frees the seats of holders that the active node has not heard from. It counts only in the Raft term in which the
+    /// node has listened.
+    EndLeases {
+        term: u64,
+        silent: Vec<Silent>,
+    },
+    /// An administrator frees the seats that an instance has of a license, or those that are held back for it.
+    FreeSeat {
+        instance: InstanceId,
+        license: LicenseId,
+    },
+    /// Sets a reservation or a cap. `None` removes it.
+    SetSeatRule {
+        va: VirtualAccountId,
+        license: LicenseId,
+        rule: SeatRule,
+        name: String,
+        count: Option<u64>,
+    },
+    Report(Box<Report>),
+    RemoveReporter {
+        account: AccountId,
+        udi: Udi,
+    },
+    /// Asks central what these old licenses become. Each has its SHA-256 and a name.
+    CheckOldLicenses {
+        account: AccountId,
+        old: Vec<(Digest32, String)>,
+    },
+    ConvertOldLicenses {
+        account: AccountId,
+        old: Vec<Digest32>,
+    },
+    SetReceiver {
+        receiver: Receiver,
+    },
+    DeleteReceiver {
+        name: String,
+    },
+    NoteDelivery {
+        delivery: DeliveryAttempt,
+        sent: Sent,
+    },
+    /// Creates or updates a user whom the directory has confirmed.
+    AdmitUser {
+        user: User,
+    },
+    /// Replaces [`RoleChange::gap_ms`] of the take-over in `term` with what another host has measured.
+    NoteGap {
+        term: u64,
+        gap_ms: u64,
+    },
+    /// Carries out [`Self::ActivateAccount`] or [`Self::CompleteSync`], and keeps the proofs of its licenses.
+    WithProofs {
+        proofs: Proofs,
+        command: Box<Command>,
+    },
+    /// As [`Self::TransferLicense`], from the terms that start on the day of `start`.
+    TransferTerms {
+        license: LicenseId,
+        from: VirtualAccountId,
+        to: VirtualAccountId,
+        quantity: u64,
+        start: Millis,
+    },
+    /// Carries out [`Self::CreateToken`] for a token that is [`Token::ephemeral`].
+    ForJobs {
+        command: Box<Command>,
+    },
+    /// Changes what an account asks of central, before it is registered there.
+    CorrectAccount {
+        account: AccountId,
+        smart_account: String,
+        virtual_account: String,
+        code: Option<Sealed>,
+    },
+    /// Records why an approved account is not registered yet.
+    FailRegistration {
+        account: AccountId,
+        reason: String,
+    },
+    /// Takes a product out of the queue, and denies the repeats of its request.
+    CancelWait {
+        instance: InstanceId,
+    },
+    /// Sets a rule. `None` removes it. See [`RuleKind::value`] for the count.
+    SetAllocationRule {
+        va: VirtualAccountId,
+        license: LicenseId,
+        kind: RuleKind,
+        target: RuleTarget,
+        count: Option<u64>,
+    },
+    /// Creates a group or changes its members. With `replace`, only those in `add` remain.
+    ChangeGroup {
+        va: VirtualAccountId,
+        name: String,
+        add: Vec<(MemberKind, String)>,
+        remove: Vec<(MemberKind, String)>,
+        replace: bool,
+    },
+    /// No rule and no valid token may name the group.
+    DeleteGroup {
+        group: GroupId,
+    },
+    /// See [`License::overage_limit`]. [`OverUse::Allow`] leaves only the vendor's limit.
+    LimitOverage {
+        license: LicenseId,
+        limit: OverUse,
+    },
+    /// Carries out [`Self::CreateToken`] or [`Self::ForJobs`] for a token with a fixed user or group.
+    WithHolder {
+        user: String,
+        group: Option<GroupId>,
+        command: Box<Command>,
+    },
+    /// Carries out [`Self::Numbered`] for a request from this IP address.
+    WithSource {
+        address: String,
+        command: Box<Command>,
+    },
+    /// Stores a new registration code for a registered account. Synchronizations send it until one succeeds.
+    ReconnectAccount {
+        account: AccountId,
+        smart_account: String,
+        virtual_account: String,
+        code: Sealed,
+    },
+    /// The vendor has renamed the customer or the virtual account of a registered account.
+    SetCentralNames {
+        account: AccountId,
+        smart_account: String,
+        virtual_account: String,
+    },
+    /// Central accepts the account for this many days after its last synchronization. The next one resets the period.
+    SetOfflinePeriod {
+        account: AccountId,
+        days: u64,
+    },
+    /// Carries out [`Self::Numbered`] for a product that stops after the term and its grace period under every policy.
+    Enforcing {
+        command: Box<Command>,
+    },
+    /// Changes a vendor, or adds one if `vendor` is `None`.
+    SetVendor {
+        vendor: Option<VendorId>,
+        name: String,
+        /// PEM.
+        root: String,
+        url: String,
+        /// Accounts of the first vendor that this root has certified, before the setting `vendor-root` was replaced.
+        adopted: Vec<AccountId>,
+    },
+    /// The vendor must have no account.
+    RemoveVendor {
+        vendor: VendorId,
+    },
+    /// As [`Self::RequestAccount`], which is for the first vendor.
+    RequestVendorAccount {
+        vendor: VendorId,
+        request: AccountRequest,
+    },
+    /// Carries out a command that creates a token, for a token that never expires.
+    WithoutExpiry {
+        command: Box<Command>,
+    },
+    /// Raises the limits of a token, even if it has reached them. `None` keeps a limit, and 0 removes it.
+    ExtendToken {
+        token: TokenId,
+        /// Counted from now.
+        days: Option<u64>,
+        max_uses: Option<u64>,
+    },
+    /// Records a [`TokenRejection`].
+    NoteRejection {
+        token: TokenId,
+        requester: String,
+    },
+    /// Changes groups, rules and overage limits of an account: all of them, or none.
+    ApplyRules {
+        changes: Box<RuleChanges>,
+    },
+    /// Carries out [`Self::Numbered`] for a product that now runs on this host.
+    WithHost {
+        host: String,
+        command: Box<Command>,
+    },
+    /// Records that a product was told to give its idle seats to a waiter.
+    NoteReclaim {
+        instance: InstanceId,
+        license: LicenseId,
+    },
+    /// Stores what the next synchronization advises. The leader calculates it, because a replay would stall the log.
+    NoteAdvice {
+        advice: Vec<(LicenseId, VendorAdvice)>,
+    },
+    #[cfg(feature = "next")]
+    NoteUser {
+        name: String,
+        note: String,
+    },
+}
+
+impl Command {
+    /// The transfer of the terms in force, or of those with a start. See [`crate::State::split_terms`].
+    #[must_use]
+    pub const fn transfer(
+        license: LicenseId,
+        [from, to]: [VirtualAccountId; 2],
+        quantity: u64,
+        start: Option<Millis>,
+    ) -> Self {
+        match start {
+            Some(start) => Self::TransferTerms { license, from, to, quantity, start },
+            None => Self::TransferLicense { license, from, to, quantity },
+        }
+    }
+
+    /// The record that it changes, if callers can read this record alone. Then the change can have a condition.
+    #[must_use]
+    pub fn thing(&self) -> Option<RecordKey> {
+        match self {
+            Self::SetContact { account, .. } | Self::DeleteAccount { account } | Self::AbandonAccount { account } => {
+                Some(RecordKey::Account(*account))
+            }
+            Self::RenameVirtualAccount { va, .. } | Self::DeleteVirtualAccount { va } => {
+                Some(RecordKey::VirtualAccount(*va))
+            }
+            Self::SetLocation { instance, .. } | Self::RemoveInstance { instance } => {
+                Some(RecordKey::Instance(*instance))
+            }
+            Self::DeleteUser { name } => Some(RecordKey::User(name.clone())),
+            Self::RevokeApiClient { id } => Some(RecordKey::ApiClient(id.clone())),
+            Self::RevokeAdminIdentity { name } => Some(RecordKey::AdminIdentity(name.clone())),
+            _ => None,
+        }
+    }
+}

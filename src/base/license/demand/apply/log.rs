@@ -1,0 +1,148 @@
+//! Writes the demand log, from which `../workload.rs` replays the requests of a pool.
+
+use crate::allocation::{PoolKey, RuleTarget, differences};
+use crate::basics::{DEMAND_BLOCK, Denial, LicenseId, MAX_DEMAND_BLOCKS, MAX_DEMAND_BLOCKS_PER_POOL};
+use crate::demand::denials::fingerprint;
+use crate::demand::{DemandBlock, DemandEntry, DemandKind};
+use crate::dispatch::Apply;
+use crate::products::Instance;
+use crate::queue::WaitPart;
+use crate::state::{RecordKey, State};
+use sha2::{Digest, Sha256};
+use std::sync::Arc;
+
+impl State {
+    /// An entry for the present moment, without a count. See [`DemandEntry::holder`] for `series`.
+    pub(crate) fn demand_entry(
+        &self,
+        instance: &Instance,
+        license: LicenseId,
+        kind: DemandKind,
+        series: Option<u64>,
+        address: &str,
+    ) -> DemandEntry {
+        let hash =
+            |name: String| Sha256::digest(name).iter().take(8).fold(0, |hash: u64, byte| hash << 8 | u64::from(*byte));
+        let holder = instance.group(license).map_or(series.unwrap_or(instance.id.0), |(.., name)| hash(name));
+        let mut entry = DemandEntry {
+            at: self.now(),
+            kind,
+            holder,
+            count: 0,
+            waited: 0,
+            origin: 0,
+            user_cap: (0, 0),
+            shared_cap: (0, 0),
+        };
+        if !self.has_denial_records() || matches!(kind, DemandKind::Released | DemandKind::Waited) {
+            return entry;
+        }
+        let short = |hash: u64| (hash as u32).max(1);
+        entry.origin = short(instance.step_key("", address));
+        for (target, rule) in self.caps(instance, license) {
+            let count = u32::try_from(rule.count).unwrap_or(u32::MAX);
+            let cap = if matches!(target, RuleTarget::User(_)) { &mut entry.user_cap } else { &mut entry.shared_cap };
+            if cap.0 == 0 || count < cap.1 {
+                *cap = (short(fingerprint(&[self.target_name(&target)])), count);
+            }
+        }
+        entry
+    }
+}
+
+impl Apply<'_> {
+    /// Logs a change of what an instance adds to a pool of floating seats.
+    pub fn log_use(&mut self, instance: &Instance, license: LicenseId, before: u64, after: u64, would_wait: bool) {
+        if self.state.has_allocation()
+            && self.state.license(license).is_some_and(|known| known.policy.lease_seconds > 0)
+        {
+            let taken = if would_wait { DemandKind::TakenOrWaiting } else { DemandKind::Taken };
+            let kind = if after > before { taken } else { DemandKind::Released };
+            let entry = self.state.demand_entry(instance, license, kind, None, self.address());
+            self.log_demand((instance.va, license), DemandEntry { count: after.abs_diff(before), ..entry });
+        }
+    }
+
+    pub fn log_wait(&mut self, instance: &Instance, part: &WaitPart, waited: u64) {
+        if self.state.has_allocation() {
+            let totals = self.totals((instance.va, part.license));
+            totals.waits += 1;
+            totals.waited = totals.waited.saturating_add(waited);
+            let lacking = part.count.saturating_sub(instance.count(part.license));
+            let kind = if lacking > 0 { DemandKind::GaveUp } else { DemandKind::Waited };
+            let series = if lacking > 0 { self.record_giving_up(instance, part.license) } else { None };
+            let entry = self.state.demand_entry(instance, part.license, kind, series, self.address());
+            self.log_demand((instance.va, part.license), DemandEntry { count: lacking, waited, ..entry });
+        }
+    }
+
+    pub fn log_denial(
+        &mut self,
+        instance: &Instance,
+        license: LicenseId,
+        reason: Denial,
+        count: u64,
+        series: Option<u64>,
+    ) {
+        let kind = match reason {
+            Denial::UserCapped { .. } if self.state.has_denial_records() => DemandKind::Capped,
+            _ if reason.is_shortage() => DemandKind::Denied,
+            _ => return,
+        };
+        let entry = self.state.demand_entry(instance, license, kind, series, self.address());
+        self.log_demand((instance.va, license), DemandEntry { count, ..entry });
+    }
+
+    /// Links each license of which an instance has more than `before` to a series of denials.
+    pub fn log_about_taken(
+        &mut self,
+        instance: &Instance,
+        before: &[(LicenseId, u64)],
+        kind: DemandKind,
+        series: u64,
+        is_demand: bool,
+    ) {
+        for (license, had, has) in differences(before, &instance.usage).filter(|(_, had, has)| has > had) {
+            let entry = self.state.demand_entry(instance, license, kind, Some(series), self.address());
+            let count = if is_demand { has - had } else { 0 };
+            self.log_demand((instance.va, license), DemandEntry { count, ..entry });
+        }
+    }
+
+    fn log_demand(&mut self, pool: PoolKey, entry: DemandEntry) {
+        let number = self.open_block(pool);
+        if let Some(block) = self.state.demand_blocks.get_mut(&number) {
+            let entries = &mut Arc::make_mut(block).entries;
+            entries.reserve_exact(1);
+            entries.push(DemandEntry { at: self.now, ..entry });
+            self.changes.insert(RecordKey::DemandBlock(number));
+        }
+    }
+
+    /// The block of a pool's log that has room for an entry.
+    fn open_block(&mut self, pool @ (va, license): PoolKey) -> u64 {
+        let State { demand_blocks: blocks, index, .. } = &mut *self.state;
+        let newest = index.demands.blocks.get(&pool).and_then(|numbers| blocks.get(numbers.get_max()?));
+        if let Some(block) = newest.filter(|block| block.entries.len() < DEMAND_BLOCK) {
+            return block.number;
+        }
+        let number = blocks.get_max().map_or(0, |(last, _)| last + 1);
+        blocks.insert(number, Arc::new(DemandBlock { number, va, license, entries: Vec::new() }));
+        let numbers = index.demands.blocks.entry(pool).or_default();
+        numbers.insert(number);
+        let own_oldest = numbers.get_min().filter(|_| numbers.len() > MAX_DEMAND_BLOCKS_PER_POOL);
+        if let Some(&oldest) = own_oldest.or(blocks.keys().next().filter(|_| blocks.len() > MAX_DEMAND_BLOCKS)) {
+            self.remove_block(oldest);
+        }
+        number
+    }
+
+    pub fn remove_block(&mut self, number: u64) {
+        let Some(block) = self.state.demand_blocks.remove(&number) else { return };
+        let pool = (block.va, block.license);
+        let index = &mut self.state.index.demands.blocks;
+        let rest = index.remove(&pool).map(|numbers| numbers.without(&number));
+        index.extend(rest.filter(|rest| !rest.is_empty()).map(|rest| (pool, rest)));
+        self.changes.insert(RecordKey::DemandBlock(number));
+    }
+}

@@ -1,0 +1,274 @@
+//! Records unmet demand, and what the vendor learns of it (see `../demand.rs`).
+
+mod denials;
+mod log;
+
+use super::{DemandKey, DemandKind, DemandTotals, SentAdvice, UnmetDemand, VendorAdvice};
+use crate::allocation::PoolKey;
+use crate::basics::{
+    AccountId, DENIAL_MEMORY, Denial, LOCKOUT_MEMORY, LONGEST_START, LicenseId, MAX_COUNT, MAX_MESSAGE,
+    MAX_UNMET_DEMANDS, Millis, Outcome, RefusedLicense, VirtualAccountId, inputs,
+};
+use crate::dispatch::{Apply, Done};
+use crate::pools::{License, SeatRule};
+use crate::products::Instance;
+use crate::state::RecordKey;
+use std::sync::Arc;
+
+impl Instance {
+    /// See [`UnmetDemand::key`]. No part can contain a line break.
+    pub(crate) fn requester(&self) -> String {
+        match self.ephemeral {
+            true => [&self.udi.pid, self.user_key(), self.host_name.as_deref().unwrap_or_default()].join("\n"),
+            false => [self.udi.pid.as_str(), &self.udi.sn].join("\n"),
+        }
+    }
+}
+
+/// An unknown tag can be any text.
+pub(crate) fn printable(tag: &str) -> String {
+    tag.replace(char::is_control, "?")
+}
+
+impl Apply<'_> {
+    /// Updates the unmet demand of an instance after a request that names all that it wants. It had `before`.
+    pub fn note_demand(
+        &mut self,
+        instance: &Instance,
+        before: &[(LicenseId, u64)],
+        refused: &[RefusedLicense],
+        has_waited: bool,
+    ) {
+        for demand in self.demands_by(instance) {
+            let denied = refused.iter().find(|denied| printable(&denied.tag) == demand.tag());
+            let has_got_more = demand.license.is_some_and(|license| {
+                let had = before.iter().find(|(id, _)| *id == license).map_or(0, |(_, count)| *count);
+                instance.count(license) > had
+            });
+            match denied {
+                Some(denied) if self.missing(instance, denied).is_some() => {}
+                None if !has_got_more => self.withdraw_demand(&demand, !instance.usage.is_empty()),
+                _ => self.remove_demand(&demand.full_key()),
+            }
+        }
+        if !self.state.denials.is_empty() {
+            self.record_grants(instance, before, refused);
+            self.end_denials(instance, refused);
+        }
+        refused.iter().for_each(|denied| self.note_denial(instance, denied, has_waited));
+        let denied = self.state.open_denials(instance.id).find(|record| !record.reason.is_queued());
+        if let Some(record) = denied
+            && instance.ephemeral
+        {
+            let is_demand = record.reason.is_shortage() && record.denials == 1;
+            self.log_about_taken(instance, before, DemandKind::Incomplete, record.series, is_demand);
+        }
+    }
+
+    /// The license of a denial, and how many are missing. `None` if the denial is no unmet demand.
+    pub fn missing(&self, instance: &Instance, denied: &RefusedLicense) -> Option<(Option<&License>, u64)> {
+        use Denial::{Queued, SeatFreed, SeatsRecovering, WaitCancelled};
+        if !self.state.has_allocation()
+            || matches!(denied.reason, Queued { .. } | SeatFreed | SeatsRecovering | WaitCancelled)
+        {
+            return None;
+        }
+        let license = self.state.license_by_tag(self.state.virtual_account(instance.va)?.account, &denied.tag);
+        let count = denied.count.min(MAX_COUNT);
+        match license {
+            Some(known) => {
+                (count > instance.count(known.id)).then(|| (license, self.state.lacking(instance, known.id, count)))
+            }
+            None => (count > 0).then_some((None, count)),
+        }
+    }
+
+    /// Records that licenses were taken away. The product may have been lacking some before.
+    pub fn note_loss(&mut self, instance: &Instance, lost: RefusedLicense) {
+        let earlier =
+            self.state.unmet_demands_of(instance).find(|demand| demand.is_standing && demand.tag() == lost.tag);
+        let count = earlier.map_or(0, |demand| demand.requested).max(lost.count);
+        self.note_denial(instance, &RefusedLicense { count, ..lost }, false);
+    }
+
+    /// Records a denial. The demand log already has one that ends a wait.
+    fn note_denial(&mut self, instance: &Instance, denied: &RefusedLicense, has_waited: bool) {
+        let attempt = self.record_attempt(instance, denied);
+        let Some((license, missing)) = self.missing(instance, denied) else { return };
+        let lease = license.map_or(0, |license| license.policy.lease_seconds * 1_000);
+        let license = license.map(|license| license.id);
+        let key = match &attempt {
+            // A lockout is remembered for days, in which each new series would add to it.
+            Some(attempt) if instance.ephemeral && !denied.reason.is_lockout() => attempt.record.demand_key(),
+            _ => (instance.va, (instance.requester(), printable(&denied.tag))),
+        };
+        let earlier = self.state.unmet_demands.get(&key);
+        let since = earlier.map(|earlier| earlier.since);
+        let is_retry = |earlier: &&Arc<UnmetDemand>| {
+            earlier.instance == instance.id && (earlier.is_standing || instance.ephemeral)
+        };
+        let attempted = earlier.filter(is_retry).map_or(self.now, |earlier| earlier.attempted);
+        if since.is_none() && !self.make_room_for_demand() {
+            return;
+        }
+        let memory = if instance.ephemeral { self.denial_memory(denied.reason) } else { DENIAL_MEMORY };
+        self.put_demand(UnmetDemand {
+            va: instance.va,
+            key: key.1,
+            license,
+            instance: instance.id,
+            name: instance.name(),
+            user: instance.name_for(SeatRule::Cap).to_owned(),
+            requested: denied.count.min(MAX_COUNT),
+            missing,
+            shared_by: license.and_then(|id| instance.group(id)).map(|(.., name)| name),
+            reason: denied.reason,
+            rule: self.state.deciding_rule(instance, denied),
+            since: since.unwrap_or(self.now),
+            is_standing: !instance.ephemeral,
+            expires: (instance.ephemeral || lease > 0).then(|| self.now.plus(memory.max(2 * lease))),
+            attempted: if self.state.has_pool_grace() { attempted } else { Millis(0) },
+        });
+        let Some(license) = license else { return };
+        if attempt.as_ref().map_or(since.is_none(), |attempt| attempt.record.denials == 1) {
+            self.totals((instance.va, license)).denials += 1;
+        }
+        let is_logged = attempt.as_ref().map_or(since.is_some(), |attempt| attempt.is_logged);
+        if !has_waited && !is_logged {
+            self.log_denial(instance, license, denied.reason, missing, attempt.map(|attempt| attempt.record.series));
+        }
+    }
+
+    fn make_room_for_demand(&mut self) -> bool {
+        if self.state.unmet_demands.len() >= MAX_UNMET_DEMANDS
+            && let Some((_, key)) = self.state.index.demands.expiries.get_min().cloned()
+        {
+            self.remove_demand(&key);
+        }
+        self.state.unmet_demands.len() < MAX_UNMET_DEMANDS
+    }
+
+    fn demands_by(&self, instance: &Instance) -> Vec<UnmetDemand> {
+        self.state.unmet_demands_of(instance).cloned().collect()
+    }
+
+    fn denial_memory(&self, reason: Denial) -> u64 {
+        if reason.is_lockout() && self.state.has_pool_grace() { LOCKOUT_MEMORY } else { DENIAL_MEMORY }
+    }
+
+    /// The requester no longer asks. A program that is denied usually cleans up and ends, but its user still needs the
+    /// license. One that `works` with other licenses is not locked out.
+    fn withdraw_demand(&mut self, demand: &UnmetDemand, works: bool) {
+        let forgotten = self.now.plus(if works { DENIAL_MEMORY } else { self.denial_memory(demand.reason) });
+        let is_failed_start = demand.is_standing && self.now < demand.attempted.plus(LONGEST_START);
+        let expires = match demand.expires {
+            _ if is_failed_start => forgotten,
+            Some(at) => at.min(forgotten),
+            None => return self.remove_demand(&demand.full_key()),
+        };
+        self.put_demand(UnmetDemand { is_standing: false, expires: Some(expires), ..demand.clone() });
+    }
+
+    /// Forgets the denials of products that have given up, if the vendor has changed one of these licenses since.
+    pub fn forget_denials(&mut self, account: AccountId, changed: &[String]) {
+        let demands = self.state.virtual_accounts(account).flat_map(|va| self.state.unmet_demands(va.id));
+        let outdated = demands.filter(|demand| !demand.is_standing && changed.iter().any(|tag| tag == demand.tag()));
+        for key in Vec::from_iter(outdated.map(UnmetDemand::full_key)) {
+            self.remove_demand(&key);
+        }
+    }
+
+    pub fn withdraw_demands(&mut self, removed: &Instance) {
+        self.demands_by(removed).iter().for_each(|demand| self.withdraw_demand(demand, false));
+        self.end_denials(removed, &[]);
+    }
+
+    pub fn transfer_demands(&mut self, instance: &Instance, to: VirtualAccountId) {
+        for demand in self.demands_by(instance).into_iter().filter(|demand| demand.instance == instance.id) {
+            self.remove_demand(&demand.full_key());
+            self.put_demand(UnmetDemand { va: to, rule: None, ..demand });
+        }
+        self.end_denials(instance, &[]);
+    }
+
+    /// Removes the demands that have expired, a few at a time.
+    pub fn expire_demands(&mut self, at_most: usize) {
+        for _ in 0..at_most {
+            let first = self.state.index.demands.expiries.get_min();
+            let Some((_, key)) = first.filter(|(at, _)| *at <= self.now).cloned() else { break };
+            self.remove_demand(&key);
+        }
+    }
+
+    fn put_demand(&mut self, demand: UnmetDemand) {
+        let key = demand.full_key();
+        if self.state.unmet_demands.get(&key).is_some_and(|stored| **stored == demand) {
+            return;
+        }
+        self.remove_demand(&key);
+        let added = self.state.index.demands.add(&demand);
+        self.change_unmet(&demand, 0, added);
+        self.changes.insert(RecordKey::UnmetDemand(demand.va, demand.key.clone()));
+        self.state.unmet_demands.insert(key, Arc::new(demand));
+    }
+
+    pub fn remove_demand(&mut self, key: &DemandKey) {
+        let Some(demand) = self.state.unmet_demands.remove(key) else { return };
+        let removed = self.state.index.demands.remove(&demand);
+        self.change_unmet(&demand, removed, 0);
+        self.changes.insert(RecordKey::UnmetDemand(demand.va, demand.key.clone()));
+    }
+
+    fn change_unmet(&mut self, demand: &UnmetDemand, before: u64, after: u64) {
+        let Some(license) = demand.license else { return };
+        self.change_pool(demand.va, license, |pool| {
+            pool.unmet = pool.unmet + after - before;
+            if demand.reason.is_shortage() {
+                pool.unmet_by_shortage = pool.unmet_by_shortage + after - before;
+            }
+        });
+    }
+
+    pub fn totals(&mut self, (va, license): PoolKey) -> &mut DemandTotals {
+        self.changes.insert(RecordKey::DemandTotals(va, license));
+        let new = || Arc::new(DemandTotals { va, license, ..DemandTotals::default() });
+        Arc::make_mut(self.state.demand_totals.entry((va, license)).or_insert_with(new))
+    }
+
+    /// Removes all records about the demand of a virtual account.
+    pub fn drop_demand(&mut self, va: VirtualAccountId) {
+        for key in Vec::from_iter(self.state.unmet_demands(va).map(UnmetDemand::full_key)) {
+            self.remove_demand(&key);
+        }
+        for license in Vec::from_iter(self.state.demand_totals(va).map(|totals| totals.license)) {
+            self.state.demand_totals.remove(&(va, license));
+            self.changes.insert(RecordKey::DemandTotals(va, license));
+        }
+        let logs = self.state.index.demands.blocks.range((va, LicenseId(0))..=(va, LicenseId(u64::MAX)));
+        for number in Vec::from_iter(logs.flat_map(|(_, numbers)| numbers).copied()) {
+            self.remove_block(number);
+        }
+    }
+
+    /// An outstanding request must keep its bytes.
+    pub fn note_advice(&mut self, all: &[(LicenseId, VendorAdvice)]) -> Done {
+        all.iter().try_for_each(|(_, advice)| inputs::text("reason", &advice.reason, MAX_MESSAGE))?;
+        for (license, advice) in all.iter().cloned() {
+            let account = self.state.license(license).and_then(|license| self.state.account(license.account));
+            if account.is_some_and(|account| account.sync.outstanding.is_none()) {
+                self.state.sent_advice.insert(license, Arc::new(SentAdvice { license, advice }));
+                self.changes.insert(RecordKey::SentAdvice(license));
+            }
+        }
+        Ok(Outcome::Done)
+    }
+
+    /// Stores what the next synchronization tells the vendor, so that every leader sends the same bytes.
+    pub fn freeze_shortfalls(&mut self, account: AccountId) {
+        let all = self.state.licenses(account).map(|license| (license, self.state.shortfall(license)));
+        let changed = all.filter(|(license, shortfall)| license.shortfall_sent != *shortfall);
+        for (id, shortfall) in Vec::from_iter(changed.map(|(license, shortfall)| (license.id, shortfall))) {
+            self.change_license(id, |license| license.shortfall_sent = shortfall);
+        }
+    }
+}

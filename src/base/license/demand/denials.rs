@@ -1,0 +1,215 @@
+//! The records of denials and waits, and how retries are told from parallel jobs.
+//!
+//! Each attempt of a job is a new instance, so only time can tell: a retry, or the next step of a script, starts after
+//! the denied job has ended. Jobs that overlap are parallel.
+
+use super::denial_records::Sequel;
+use super::{DemandKey, DenialOutcome, DenialReason, DenialRecord};
+use crate::basics::{DENIAL_MEMORY, Denial, InstanceId, LicenseId, Millis, Reason, RefusedLicense, VirtualAccountId};
+use crate::products::Instance;
+use crate::state::State;
+use imbl::{OrdMap, OrdSet};
+
+/// The indexes of the records.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Denials {
+    pub by_pool: OrdMap<(VirtualAccountId, Option<LicenseId>), OrdSet<u64>>,
+    /// Those with [`Sequel::OwnRequest`].
+    asking: OrdSet<(InstanceId, u64)>,
+    /// Those with [`Sequel::NextStart`], under both keys.
+    ended: OrdSet<(VirtualAccountId, u64, Millis, u64)>,
+}
+
+impl Denials {
+    pub fn add(&mut self, record: &DenialRecord) {
+        self.by_pool.entry((record.va, record.license)).or_default().insert(record.number);
+        match record.sequel {
+            Sequel::None => {}
+            Sequel::OwnRequest => _ = self.asking.insert((record.requester.instance, record.number)),
+            Sequel::NextStart { after, retry_key, step_key } => {
+                self.ended.extend([retry_key, step_key].map(|key| (record.va, key, after, record.number)));
+            }
+        }
+    }
+
+    pub fn remove(&mut self, record: &DenialRecord) {
+        let pool = (record.va, record.license);
+        let numbers = self.by_pool.entry(pool).or_default();
+        numbers.remove(&record.number);
+        if numbers.is_empty() {
+            self.by_pool.remove(&pool);
+        }
+        match record.sequel {
+            Sequel::None => {}
+            Sequel::OwnRequest => _ = self.asking.remove(&(record.requester.instance, record.number)),
+            Sequel::NextStart { after, retry_key, step_key } => {
+                for key in [retry_key, step_key] {
+                    self.ended.remove(&(record.va, key, after, record.number));
+                }
+            }
+        }
+    }
+}
+
+/// The record that a request continues.
+pub(crate) struct Predecessor {
+    pub record: DenialRecord,
+    /// Otherwise, the request is another step of the same script.
+    pub is_retried: bool,
+}
+
+/// FNV-1a. It is stored, so it must never change. A collision only merges two requests in an estimate.
+pub(crate) fn fingerprint(parts: &[&str]) -> u64 {
+    let bytes = parts.iter().flat_map(|part| part.bytes().chain([b'\n']));
+    bytes.fold(0xcbf2_9ce4_8422_2325, |hash, byte| (hash ^ u64::from(byte)).wrapping_mul(0x100_0000_01b3))
+}
+
+impl Instance {
+    /// The same for all attempts of one job, even on another host. A job without a name has that of its host.
+    pub(crate) fn retry_key(&self, tag: &str, address: &str) -> u64 {
+        let name = if self.ephemeral { self.host_name.as_deref().unwrap_or(address) } else { &self.udi.sn };
+        fingerprint(&["retry", &self.udi.pid, self.user_key(), name, tag])
+    }
+
+    /// The same for all jobs that one script could have started.
+    pub(crate) fn step_key(&self, tag: &str, address: &str) -> u64 {
+        let host = if self.ephemeral { self.host().unwrap_or(address) } else { &self.udi.sn };
+        fingerprint(&["step", &self.udi.pid, self.user_key(), host, tag])
+    }
+}
+
+impl DenialReason {
+    /// The stable name.
+    #[must_use]
+    pub const fn as_str(&self) -> &'static str {
+        match self {
+            Self::License(denial) => denial.as_str(),
+            Self::Token(reason) => reason.as_str(),
+        }
+    }
+
+    pub(crate) const fn is_queued(self) -> bool {
+        matches!(self, Self::License(Denial::Queued { .. }))
+    }
+
+    pub(crate) const fn is_shortage(self) -> bool {
+        matches!(self, Self::License(denial) if denial.is_shortage())
+    }
+}
+
+impl DenialRecord {
+    /// The key of the unmet demand of its series of jobs. No product ID is empty.
+    pub(crate) fn demand_key(&self) -> DemandKey {
+        (self.va, (format!("\n{}", self.series), self.tag.to_string()))
+    }
+
+    /// When the request was last known to lack its licenses.
+    #[must_use]
+    pub fn lasted_until(&self, now: Millis) -> Millis {
+        if self.outcome == DenialOutcome::Waiting { now } else { self.last_attempt.max(self.at.plus(self.waited)) }
+    }
+}
+
+impl State {
+    /// The denials and waits of the whole server, oldest first.
+    pub fn denials(&self) -> impl DoubleEndedIterator<Item = &DenialRecord> {
+        self.denials.values().map(|record| &**record)
+    }
+
+    /// Those of one pool, oldest first.
+    pub fn pool_denials(
+        &self,
+        va: VirtualAccountId,
+        license: LicenseId,
+    ) -> impl DoubleEndedIterator<Item = &DenialRecord> {
+        let numbers = self.index.denials.by_pool.get(&(va, Some(license))).into_iter().flatten();
+        numbers.filter_map(|number| self.denial(*number))
+    }
+
+    fn denial(&self, number: u64) -> Option<&DenialRecord> {
+        self.denials.get(&number).map(|record| &**record)
+    }
+
+    /// The records of what an instance is still asking for.
+    pub(crate) fn open_denials(&self, instance: InstanceId) -> impl Iterator<Item = &DenialRecord> {
+        let numbers = self.index.denials.asking.range((instance, 0)..=(instance, u64::MAX));
+        numbers.filter_map(|(_, number)| self.denial(*number))
+    }
+
+    /// The records with this key whose requests have ended shortly before `start`, oldest first.
+    fn ended_denials(
+        &self,
+        va: VirtualAccountId,
+        key: u64,
+        start: Millis,
+    ) -> impl DoubleEndedIterator<Item = &DenialRecord> {
+        let earliest = Millis(start.0.saturating_sub(DENIAL_MEMORY));
+        let numbers = self.index.denials.ended.range((va, key, earliest, 0)..=(va, key, start, u64::MAX));
+        numbers.filter_map(|(.., number)| self.denial(*number))
+    }
+
+    /// The record that the present request of an instance for `tag` continues.
+    pub(crate) fn predecessor(
+        &self,
+        instance: &Instance,
+        tag: &str,
+        address: &str,
+        now: Millis,
+    ) -> Option<Predecessor> {
+        if let Some(own) = self.open_denials(instance.id).find(|record| record.tag == tag) {
+            let is_recent = now < own.lasted_until(now).plus(DENIAL_MEMORY);
+            let is_current = is_recent || self.unmet_demands_of(instance).any(|demand| demand.tag() == tag);
+            let is_retried = is_current && self.user_key(&own.requester.user) == instance.user_key();
+            return Some(Predecessor { record: own.clone(), is_retried });
+        }
+        let start = if instance.ephemeral && instance.last_request.is_none() { instance.registered } else { now };
+        // Parallel retry loops take turns, so each one finds the oldest record. A script has just left the newest.
+        if let Some(retried) = self.ended_denials(instance.va, instance.retry_key(tag, address), start).next() {
+            return Some(Predecessor { record: retried.clone(), is_retried: true });
+        }
+        let step = self.ended_denials(instance.va, instance.step_key(tag, address), start).next_back()?;
+        Some(Predecessor { record: step.clone(), is_retried: false })
+    }
+
+    pub(crate) fn repeats_denial(
+        &self,
+        instance: &Instance,
+        denied: &RefusedLicense,
+        address: &str,
+        now: Millis,
+    ) -> bool {
+        let earlier = self.predecessor(instance, &denied.tag, address, now);
+        earlier.is_some_and(|earlier| earlier.is_retried && earlier.record.reason.as_str() == denied.reason.as_str())
+    }
+
+    /// Whether the response to a job should take [`PARALLEL_STARTS`]. Otherwise a denied job can be gone before the
+    /// others of its batch arrive, which then look like its retries. A single loop is delayed only once.
+    #[must_use]
+    pub fn awaits_parallel_jobs(&self, id: InstanceId) -> bool {
+        let Some(job) = self.instance(id) else { return false };
+        if !job.ephemeral || !job.usage.is_empty() {
+            return false;
+        }
+        self.open_denials(id).filter(|record| record.outcome == DenialOutcome::Denied).any(|record| {
+            let is_first = record.series == record.number && record.denials == 1;
+            let key = job.step_key(&record.tag, &record.requester.address);
+            is_first || self.ended_denials(job.va, key, self.now()).next().is_some()
+        })
+    }
+
+    /// The reason of a record as a sentence, without its rule.
+    #[must_use]
+    pub fn record_text(&self, record: &DenialRecord) -> String {
+        let token = record.requester.token;
+        match record.reason {
+            DenialReason::License(Denial::Queued { place }) => format!("Entered the queue at position {place}."),
+            DenialReason::License(reason) => {
+                let denied = RefusedLicense { tag: record.tag.to_string(), count: record.count, reason };
+                denied.cause_text(record.rule.is_some()) + &self.suggestion(record.va, &denied)
+            }
+            DenialReason::Token(Reason::TokenRevoked) => format!("Token {token} was revoked."),
+            DenialReason::Token(Reason::TokenExpired) => format!("Token {token} had expired."),
+            DenialReason::Token(_) => format!("Token {token} had reached its maximum uses."),
+        }
+    }
+}

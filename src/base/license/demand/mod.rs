@@ -1,0 +1,282 @@
+//! Unmet demand, the demand log, and the words of a denial.
+
+mod apply;
+mod denial_records;
+mod denials;
+mod records;
+mod requirement;
+pub mod workload;
+
+pub use denial_records::{DenialOutcome, DenialReason, DenialRecord, Requester};
+pub(crate) use denials::Denials;
+pub use records::{
+    DemandBlock, DemandEntry, DemandKind, DemandTotals, SentAdvice, Shortfall, UnmetDemand, VendorAdvice,
+};
+pub use requirement::Requirement;
+
+use crate::allocation::{PoolKey, fold};
+use crate::basics::{Cause, Denial, LicenseId, Millis, RefusedLicense, SHORTFALL_PERIOD, VirtualAccountId};
+use crate::pools::{License, Pool};
+use crate::products::Instance;
+use crate::state::State;
+use imbl::{OrdMap, OrdSet};
+
+/// The key of an [`UnmetDemand`].
+pub(crate) type DemandKey = (VirtualAccountId, (String, String));
+
+/// The demands of one user or device for one license, with or without a shortage as their reason.
+type Sharers = (VirtualAccountId, Option<LicenseId>, bool, String);
+
+/// The most edits by which a suggested tag differs from the requested one.
+const MAX_TYPOS: usize = 3;
+
+/// The indexes of unmet demand and of the demand log.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Demands {
+    pub expiries: OrdSet<(Millis, DemandKey)>,
+    /// With each missing count and its requester.
+    shared: OrdSet<(Sharers, u64, String)>,
+    pub blocks: OrdMap<PoolKey, OrdSet<u64>>,
+}
+
+impl Demands {
+    pub fn of(state: &State) -> Self {
+        let mut index = Self::default();
+        state.unmet_demands.values().for_each(|demand| _ = index.add(demand));
+        for block in state.demand_blocks.values() {
+            index.blocks.entry((block.va, block.license)).or_default().insert(block.number);
+        }
+        index
+    }
+
+    /// Returns by how much the demand raises [`Pool::unmet`].
+    pub fn add(&mut self, demand: &UnmetDemand) -> u64 {
+        let beyond_others = self.beyond_others(demand);
+        self.expiries.extend(demand.expires.map(|at| (at, demand.full_key())));
+        self.shared.extend(demand.share());
+        beyond_others
+    }
+
+    /// Returns by how much that falls.
+    pub fn remove(&mut self, demand: &UnmetDemand) -> u64 {
+        demand.expires.map(|at| self.expiries.remove(&(at, demand.full_key())));
+        demand.share().map(|share| self.shared.remove(&share));
+        self.beyond_others(demand)
+    }
+
+    fn beyond_others(&self, demand: &UnmetDemand) -> u64 {
+        let Some((sharers, ..)) = demand.share() else { return demand.missing };
+        let highest = self.shared.get_prev(&(sharers.clone(), u64::MAX, String::new()));
+        demand.missing.saturating_sub(highest.filter(|other| other.0 == sharers).map_or(0, |other| other.1))
+    }
+}
+
+impl UnmetDemand {
+    #[must_use]
+    pub fn tag(&self) -> &str {
+        &self.key.1
+    }
+
+    /// Whether an allocation rule has caused the denial. An overage limit has not: it only reveals a shortage.
+    const fn is_intended(&self) -> bool {
+        match self.reason {
+            // A transfer of the product clears `rule`.
+            Denial::ByRule | Denial::BorrowingByRule | Denial::UserCapped { .. } => true,
+            Denial::UserMissing | Denial::Unavailable { cause: Cause::Reserved | Cause::NeverEnough, .. } => {
+                self.rule.is_some()
+            }
+            _ => false,
+        }
+    }
+
+    pub(crate) fn full_key(&self) -> DemandKey {
+        (self.va, self.key.clone())
+    }
+
+    fn share(&self) -> Option<(Sharers, u64, String)> {
+        let sharers = (self.va, self.license, self.reason.is_shortage(), self.shared_by.clone()?);
+        Some((sharers, self.missing, self.key.0.clone()))
+    }
+}
+
+impl Denial {
+    /// Whether too few licenses were free, so that a purchase or a transfer would help.
+    #[must_use]
+    pub const fn is_shortage(self) -> bool {
+        matches!(self, Self::NotEnough { .. } | Self::Unavailable { .. })
+    }
+
+    /// Whether every start of the product is denied until the vendor changes the license, or somebody the product.
+    pub(crate) const fn is_lockout(self) -> bool {
+        use Denial::{MaintenanceEnded, NotASeat, SeatsUnsupported, Unknown, UserMissing, VersionNotAllowed};
+        matches!(self, Unknown | NotASeat | SeatsUnsupported | UserMissing | VersionNotAllowed | MaintenanceEnded)
+    }
+}
+
+impl RefusedLicense {
+    pub(crate) fn with_rule(&self, rule: Option<&str>) -> String {
+        let mut text = self.cause_text(rule.is_some());
+        text.extend(rule.map(|rule| format!(" Rule: {rule}.")));
+        text
+    }
+
+    pub(crate) fn cause_text(&self, has_rule: bool) -> String {
+        let Self { tag, count, reason } = self;
+        match reason {
+            Denial::Unavailable { free, cause: Cause::Reserved } if has_rule => format!(
+                "Too few of \"{tag}\" are free (requested: {count}, free: {free}): others are reserved; ask an \
+                 administrator (`licraft seat rules`)."
+            ),
+            Denial::UserCapped { cap } if has_rule => {
+                let advice = if count > cap { "ask" } else { "wait until some are given back, or ask" };
+                format!("A cap allows at most {cap} of \"{tag}\" (requested: {count}); {advice} an administrator.")
+            }
+            Denial::UserMissing if has_rule => format!("\"{tag}\" has a rule for users; name the user in the request."),
+            _ => self.to_string(),
+        }
+    }
+}
+
+impl State {
+    /// The unmet demand of a virtual account, without the queue.
+    pub fn unmet_demands(&self, va: VirtualAccountId) -> impl Iterator<Item = &UnmetDemand> {
+        let demands = self.unmet_demands.range((va, Default::default())..);
+        demands.map(|(_, demand)| &**demand).take_while(move |demand| demand.va == va)
+    }
+
+    /// The same for the whole server.
+    pub fn all_unmet_demands(&self) -> impl Iterator<Item = &UnmetDemand> {
+        self.unmet_demands.values().map(|demand| &**demand)
+    }
+
+    /// Whether a pool has unmet demand that no allocation rule has caused.
+    #[must_use]
+    pub fn has_unintended_denials(&self, pool: &Pool) -> bool {
+        pool.unmet > 0
+            && self.unmet_demands(pool.va).any(|demand| demand.license == Some(pool.license) && !demand.is_intended())
+    }
+
+    /// The demands of one product instance, with the lockouts of all jobs that have its user and name.
+    pub fn unmet_demands_of(&self, instance: &Instance) -> impl Iterator<Item = &UnmetDemand> {
+        let first = (!self.unmet_demands.is_empty()).then(|| (instance.va, (instance.requester(), String::new())));
+        let open = self.open_denials(instance.id);
+        let of_series = open.filter_map(|record| self.unmet_demands.get(&record.demand_key())).map(|demand| &**demand);
+        let own = first.into_iter().flat_map(|first| {
+            let demands = self.unmet_demands.range(first.clone()..).map(|(_, demand)| &**demand);
+            demands.take_while(move |demand| demand.va == first.0 && demand.key.0 == first.1.0)
+        });
+        own.chain(of_series)
+    }
+
+    /// Whether [`Command::PassTime`] would remove expired demand, or go on with a change of groups.
+    #[must_use]
+    pub fn has_allocation_upkeep(&self, now: Millis) -> bool {
+        !self.regroupings.is_empty() || self.index.demands.expiries.get_min().is_some_and(|(at, _)| *at <= now)
+    }
+
+    /// The counters of the pools that have had a denial or a wait.
+    pub(crate) fn demand_totals(&self, va: VirtualAccountId) -> impl Iterator<Item = &DemandTotals> {
+        self.demand_totals.range((va, LicenseId(0))..=(va, LicenseId(u64::MAX))).map(|(_, totals)| &**totals)
+    }
+
+    /// The same for one pool.
+    #[must_use]
+    pub fn pool_totals(&self, pool: &Pool) -> Option<&DemandTotals> {
+        self.demand_totals.get(&(pool.va, pool.license)).map(|totals| &**totals)
+    }
+
+    /// Oldest first. A license without a lease has only denials.
+    pub fn demand_log(
+        &self,
+        va: VirtualAccountId,
+        license: LicenseId,
+    ) -> impl DoubleEndedIterator<Item = &DemandEntry> {
+        let numbers = self.index.demands.blocks.get(&(va, license)).into_iter().flatten();
+        numbers.filter_map(|number| self.demand_blocks.get(number)).flat_map(|block| &block.entries)
+    }
+
+    /// `None` if the account lacks nothing of this license.
+    #[must_use]
+    pub fn shortfall(&self, license: &License) -> Option<Shortfall> {
+        let mut shortfall = Shortfall::default();
+        for va in self.virtual_accounts(license.account) {
+            shortfall.unmet += self.pool(va.id, license.id).map_or(0, |pool| pool.unmet_by_shortage);
+            if self.has_denial_records() {
+                shortfall.waits += self.queue(va.id, license.id).count() as u64;
+            }
+            let log = self.demand_log(va.id, license.id).rev();
+            for entry in log.take_while(|entry| entry.at.plus(SHORTFALL_PERIOD) > self.now()) {
+                shortfall.denials += u64::from(entry.kind == DemandKind::Denied);
+                shortfall.waits += u64::from(matches!(entry.kind, DemandKind::Waited | DemandKind::GaveUp));
+            }
+        }
+        Some(shortfall).filter(|shortfall| *shortfall != Shortfall::default())
+    }
+
+    /// What a synchronization says with [`License::shortfall_sent`].
+    #[must_use]
+    pub fn sent_advice(&self, license: LicenseId) -> Option<&VendorAdvice> {
+        self.sent_advice.get(&license).map(|sent| &sent.advice)
+    }
+
+    /// Why an instance was denied a license: with the rule that has decided, or the tag that it may have meant.
+    #[must_use]
+    pub fn denial_text(&self, instance: &Instance, denied: &RefusedLicense) -> String {
+        let mut text = self.worded(instance.va, denied, self.deciding_rule(instance, denied).as_deref());
+        text.extend(self.cap_use(instance, denied));
+        text
+    }
+
+    /// The same for unmet demand.
+    #[must_use]
+    pub fn demand_text(&self, demand: &UnmetDemand) -> String {
+        let denied = RefusedLicense { tag: demand.tag().to_owned(), count: demand.requested, reason: demand.reason };
+        self.worded(demand.va, &denied, demand.rule.as_deref())
+    }
+
+    fn worded(&self, va: VirtualAccountId, denied: &RefusedLicense, rule: Option<&str>) -> String {
+        denied.with_rule(rule) + &self.suggestion(va, denied)
+    }
+
+    /// The sentence that follows the denial of a mistyped tag, or nothing.
+    pub(crate) fn suggestion(&self, va: VirtualAccountId, denied: &RefusedLicense) -> String {
+        if denied.reason != Denial::Unknown {
+            return String::new();
+        }
+        let usable = self.pools(va).flat_map(|pool| self.group(&pool.license)).filter_map(|id| self.license(*id));
+        License::closest(usable, &denied.tag)
+            .map(|meant| format!(" Did you mean \"{}\"?", meant.tag))
+            .unwrap_or_default()
+    }
+
+    /// How much is used of the cap that stands in the way of a request.
+    fn cap_use(&self, instance: &Instance, denied: &RefusedLicense) -> Option<String> {
+        if !matches!(denied.reason, Denial::UserCapped { .. } | Denial::Queued { .. }) {
+            return None;
+        }
+        let license = self.license_by_tag(self.virtual_account(instance.va)?.account, &denied.tag)?.id;
+        let exceeded = self.exceeded_cap(instance, license, denied.count)?;
+        let (target, _) = self.caps(instance, license).find(|(_, rule)| *rule == exceeded)?;
+        let in_use = self.index.holders.sum((instance.va, license), &target);
+        Some(format!(" In use under this cap: {in_use} of {}.", exceeded.count))
+    }
+}
+
+impl License {
+    /// The license that somebody may have meant by a mistyped tag, a part of a tag, or a name.
+    pub fn closest<'a>(licenses: impl Iterator<Item = &'a Self>, typed: &str) -> Option<&'a Self> {
+        let plain = |text: &str| fold(text).replace(|c: char| !c.is_alphanumeric(), "");
+        let typed = plain(typed);
+        let allowed = (typed.len() / 3).min(MAX_TYPOS);
+        let distance = |text: &str| {
+            let text = plain(text);
+            let edits = (text.len().abs_diff(typed.len()) <= allowed).then(|| strsim::osa_distance(&text, &typed));
+            let is_part = allowed > 0 && text.contains(&typed);
+            edits.filter(|edits| *edits <= allowed).or(is_part.then_some(MAX_TYPOS + text.len()))
+        };
+        let rated = licenses.filter_map(|license| {
+            Some((distance(&license.tag).into_iter().chain(distance(&license.name)).min()?, license))
+        });
+        rated.min_by_key(|(distance, _)| *distance).map(|(_, license)| license)
+    }
+}

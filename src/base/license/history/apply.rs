@@ -1,0 +1,248 @@
+//! Writes the history, and removes what is too old or too much.
+//!
+//! Events and audit entries first go into a ring, which is cheap to store. Those that are evidence move on from there
+//! to a table of old ones.
+
+use super::{Deleted, DeletedKind, HistoryGap, Topic};
+use crate::alerts::{Event, Severity, Subject, Subjects};
+use crate::basics::{
+    AccountId, EventSeq, HISTORY_DAYS, HISTORY_PER_APPLY, MAX_AUDIT, MAX_DELETED, MAX_EVENTS, MAX_MESSAGE, MAX_NAME,
+    MAX_OLD_AUDIT, MAX_OLD_EVENTS, MAX_SUBJECTS, Millis, VirtualAccountId, inputs,
+};
+use crate::dispatch::{Apply, AuditEntry};
+use crate::state::{RecordKey, Ring, State};
+use std::sync::Arc;
+
+impl Apply<'_> {
+    /// Adds an event.
+    pub fn event(&mut self, severity: Severity, account: Option<AccountId>, kind: &str, message: String) {
+        self.event_about(severity, account, kind, message, Subjects::new());
+    }
+
+    /// Adds an event with its subjects in the account.
+    pub fn event_about(
+        &mut self,
+        severity: Severity,
+        account: Option<AccountId>,
+        kind: &str,
+        message: String,
+        concerns: Subjects,
+    ) {
+        debug_assert!(concerns.len() <= MAX_SUBJECTS);
+        let meta = &mut self.state.meta;
+        meta.last_event += 1;
+        let seq = meta.last_event;
+        let event = Event {
+            seq: EventSeq(seq),
+            at: self.now,
+            severity,
+            account,
+            kind: kind.into(),
+            actor: inputs::cut(self.actor, MAX_NAME).into(),
+            message,
+            concerns,
+        };
+        if meta.first_event == 0 {
+            meta.first_event = seq;
+        }
+        let first = meta.first_event;
+        if seq - first >= MAX_EVENTS {
+            meta.first_event += 1;
+            // The new event has the same place in the ring, and so in its record.
+            if let Some(old) = self.state.events.remove(&first).filter(|_| self.state.has_orders()) {
+                self.keep_event(old);
+            }
+        }
+        self.state.events.insert(seq, Arc::new(event));
+        self.changes.insert(RecordKey::Events(Event::block(seq)));
+    }
+
+    /// Adds an entry to the audit log.
+    pub fn audit(&mut self, action: &str, detail: &str) {
+        let meta = &mut self.state.meta;
+        meta.last_audit += 1;
+        let mut entry = AuditEntry {
+            seq: meta.last_audit,
+            at: self.now,
+            actor: inputs::cut(self.actor, MAX_NAME).to_owned(),
+            action: action.to_owned(),
+            detail: inputs::cut(detail, MAX_MESSAGE).to_owned(),
+            hash: [0; 32],
+        };
+        entry.hash = entry.expected_hash(&meta.audit_head);
+        meta.audit_head = entry.hash;
+        if meta.first_audit == 0 {
+            meta.first_audit = entry.seq;
+        }
+        if entry.seq - meta.first_audit >= MAX_AUDIT {
+            let old = self.state.audit.remove(&meta.first_audit);
+            meta.first_audit += 1;
+            if let Some(old) = old.filter(|_| self.state.has_orders()) {
+                self.keep_audit(old);
+            }
+        }
+        self.changes.insert(RecordKey::Audit(AuditEntry::block(entry.seq)));
+        self.state.audit.insert(entry.seq, Arc::new(entry));
+    }
+
+    /// Adds an informational event.
+    pub fn inform(&mut self, account: AccountId, kind: &str, message: String) {
+        self.event(Severity::Informational, Some(account), kind, message);
+    }
+
+    /// Adds an informational event with its subjects in the account.
+    pub fn inform_about(&mut self, account: AccountId, kind: &str, message: String, concerns: Subjects) {
+        self.event_about(Severity::Informational, Some(account), kind, message, concerns);
+    }
+
+    /// The same for the daily work of a product. Jobs are too many for that, and leave only sums.
+    pub fn inform_unless_job(
+        &mut self,
+        job: bool,
+        account: AccountId,
+        kind: &str,
+        message: String,
+        concerns: Subjects,
+    ) {
+        if !job {
+            self.inform_about(account, kind, message, concerns);
+        }
+    }
+
+    /// Takes an event that has left the ring.
+    fn keep_event(&mut self, event: Arc<Event>) {
+        let (seq, topic) = (event.seq, event.topic());
+        if topic == Topic::Traffic {
+            return self.note_lost(&event, topic);
+        }
+        self.state.old_events.insert(seq, event);
+        self.changes.insert(RecordKey::OldEvent(seq));
+        let same = &mut self.state.index.old_events[topic as usize];
+        same.insert(seq);
+        if same.len() > MAX_OLD_EVENTS {
+            self.forget_oldest_event(topic);
+        }
+    }
+
+    fn forget_oldest_event(&mut self, topic: Topic) {
+        let oldest = self.state.index.old_events[topic as usize].remove_min();
+        let Some(event) = oldest.and_then(|seq| self.state.old_events.remove(&seq)) else { return };
+        self.changes.insert(RecordKey::OldEvent(event.seq));
+        self.note_lost(&event, topic);
+    }
+
+    fn note_lost(&mut self, event: &Event, topic: Topic) {
+        let vas = event.concerns.iter().filter_map(|subject| match subject {
+            Subject::VirtualAccount(id) => Some(id.0),
+            _ => None,
+        });
+        self.widen_gaps(vas.chain(event.account.map(|id| id.0)), topic, event.at);
+    }
+
+    /// Records that these places, and so the server, have lost something. A record changes at most once a day.
+    pub fn widen_gaps(&mut self, places: impl IntoIterator<Item = u64>, topic: Topic, at: Millis) {
+        let day = at.0 / Millis::DAY;
+        for place in places.into_iter().chain([0]) {
+            let State { gaps, accounts, virtual_accounts, .. } = &mut *self.state;
+            let exists =
+                || accounts.contains_key(&AccountId(place)) || virtual_accounts.contains_key(&VirtualAccountId(place));
+            if gaps.get(&(place, topic)).map_or_else(|| place == 0 || exists(), |gap| gap.day < day) {
+                gaps.insert((place, topic), Arc::new(HistoryGap { place, topic, day }));
+                self.changes.insert(RecordKey::Gap(place, topic));
+            }
+        }
+    }
+
+    /// Takes an audit entry that has left the ring.
+    fn keep_audit(&mut self, entry: Arc<AuditEntry>) {
+        self.changes.insert(RecordKey::OldAudit(entry.seq));
+        self.state.old_audit.insert(entry.seq, entry);
+        if self.state.old_audit.len() > MAX_OLD_AUDIT {
+            self.forget_oldest_audit();
+        }
+    }
+
+    fn forget_oldest_audit(&mut self) {
+        let Some(&(seq, _)) = self.state.old_audit.get_min() else { return };
+        self.state.old_audit.remove(&seq);
+        self.changes.insert(RecordKey::OldAudit(seq));
+    }
+
+    /// Keeps the name of something that was just deleted, and the usage history of a virtual account.
+    pub fn keep_deleted(&mut self, id: u64, name: &str, was: DeletedKind) {
+        if !self.state.has_orders() {
+            self.forget_usage(VirtualAccountId(id));
+            return;
+        }
+        for topic in Topic::EVENTS.into_iter().chain([Topic::Usage]) {
+            self.changes.extend(self.state.gaps.remove(&(id, topic)).map(|_| RecordKey::Gap(id, topic)));
+        }
+        self.state.deleted.insert(id, Arc::new(Deleted { id, at: self.now, name: name.to_owned(), was }));
+        self.state.index.deleted.insert((self.now, id));
+        self.changes.insert(RecordKey::Deleted(id));
+        if self.state.deleted.len() > MAX_DELETED {
+            self.forget_oldest_deleted();
+        }
+    }
+
+    fn forget_oldest_deleted(&mut self) {
+        let oldest = self.state.index.deleted.remove_min();
+        let Some(deleted) = oldest.and_then(|(_, id)| self.state.deleted.remove(&id)) else { return };
+        self.changes.insert(RecordKey::Deleted(deleted.id));
+        if let DeletedKind::VirtualAccount { account } = deleted.was
+            && self.forget_usage(VirtualAccountId(deleted.id))
+        {
+            self.widen_gaps([account.0], Topic::Usage, deleted.at);
+        }
+    }
+
+    /// Returns whether there was any.
+    fn forget_usage(&mut self, va: VirtualAccountId) -> bool {
+        let licenses = self.state.licenses_with_usage(va);
+        for license in &licenses {
+            self.state.usage.remove(&(va, *license));
+            self.changes.insert(RecordKey::Usage(va, *license));
+        }
+        !licenses.is_empty()
+    }
+
+    /// Removes what is older than [`HISTORY_DAYS`]. It looks only once a second, so that requests do not pay for it.
+    pub fn forget_history(&mut self) {
+        if self.before.0 / 1_000 == self.now.0 / 1_000 || !self.state.has_orders() || self.state.meta.spares() {
+            return;
+        }
+        let first_day = (self.state.meta.expiry.0 / Millis::DAY).saturating_sub(HISTORY_DAYS);
+        let is_old = |at: Millis| at.0 / Millis::DAY < first_day;
+        for _ in 0..HISTORY_PER_APPLY {
+            let mut found = self.forget_seat_use();
+            let mut due = |is_due: bool| {
+                found |= is_due;
+                is_due
+            };
+            if let Some((_, event)) = self.state.old_events.get_min().filter(|(_, event)| due(is_old(event.at))) {
+                self.forget_oldest_event(event.topic());
+            }
+            if self.state.old_audit.get_min().is_some_and(|(_, entry)| due(is_old(entry.at))) {
+                self.forget_oldest_audit();
+            }
+            if self.state.index.deleted.get_min().is_some_and(|(at, _)| due(is_old(*at))) {
+                self.forget_oldest_deleted();
+            }
+            let denial = self.state.denials.get_min().filter(|(_, record)| due(is_old(record.at)));
+            self.forget_denial(denial.map(|(number, _)| *number));
+            let silent = self.state.index.idle_reporters.get_min().filter(|(day, ..)| due(*day < first_day));
+            if let Some((_, account, udi)) = silent.cloned() {
+                self.drop_reporter(account, udi);
+            }
+            // Ids from before the oldest kept restore are not readmitted anyway.
+            let first_lost = self.state.meta.lost_ids.first().map_or(0, |(after, _)| *after);
+            if let Some(&(former, _)) = self.state.readmitted.get_min().filter(|(id, _)| due(id.0 <= first_lost)) {
+                self.state.readmitted.remove(&former);
+                self.changes.insert(RecordKey::Readmitted(former));
+            }
+            if !found {
+                break;
+            }
+        }
+    }
+}

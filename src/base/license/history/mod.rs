@@ -1,0 +1,75 @@
+//! Reads the history: events, the audit log, the names of what was deleted, and what is missing.
+
+mod apply;
+mod records;
+
+pub use records::{Deleted, DeletedKind, HistoryGap, Topic, is_person};
+
+use crate::access::Place;
+use crate::alerts::Event;
+use crate::basics::{AccountId, EventSeq, Millis, VirtualAccountId};
+use crate::dispatch::AuditEntry;
+use crate::state::State;
+
+impl State {
+    /// Events newer than `after`, oldest first. Before the newest [`MAX_EVENTS`], their numbers have gaps.
+    pub fn events(&self, after: u64) -> impl Iterator<Item = &Event> + Send + '_ {
+        let first = after.saturating_add(1);
+        let old = self.old_events.range(EventSeq(first)..).map(|(_, event)| &**event);
+        old.chain(self.events.range(first..).map(|(_, event)| &**event))
+    }
+
+    /// Audit entries newer than `after`, oldest first.
+    pub fn audit(&self, after: u64) -> impl Iterator<Item = &AuditEntry> + Send + '_ {
+        let first = after.saturating_add(1);
+        self.old_audit.range(first..).chain(self.audit.range(first..)).map(|(_, entry)| &**entry)
+    }
+
+    /// The first audit entry that does not follow its predecessor, and the reason.
+    #[must_use]
+    pub fn audit_fault(&self) -> Option<(u64, &'static str)> {
+        // The previous hash is known only for the first entry of all.
+        let whole = self.meta.first_audit <= 1 || self.old_audit.contains_key(&1);
+        AuditEntry::first_fault(self.audit(0), whole.then_some((0, [0; 32])))
+    }
+
+    /// The deleted account, virtual account or license with this id.
+    #[must_use]
+    pub fn deleted(&self, id: u64) -> Option<&Deleted> {
+        self.deleted.get(&id).map(|deleted| &**deleted)
+    }
+
+    /// Each with its account and its last name. Who may look at the whole account may see its history.
+    pub fn deleted_virtual_accounts(&self) -> impl Iterator<Item = (AccountId, VirtualAccountId, &str)> {
+        self.deleted.values().filter_map(|deleted| match deleted.was {
+            DeletedKind::VirtualAccount { account } => Some((account, VirtualAccountId(deleted.id), &*deleted.name)),
+            _ => None,
+        })
+    }
+
+    /// The name of an account, also of a deleted one.
+    #[must_use]
+    pub fn account_name(&self, id: AccountId) -> Option<&str> {
+        self.account(id).map(|account| &*account.name).or_else(|| Some(&self.deleted(id.0)?.name))
+    }
+
+    /// The last day of which a place may have lost something, since the Unix epoch. `None`: its history is complete.
+    #[must_use]
+    pub fn missing_until(&self, place: Place, topic: Topic) -> Option<u64> {
+        let (id, created) = match place {
+            Place::Server => (0, Millis(0)),
+            Place::Account(id) => (id.0, self.account(id)?.requested_at),
+            Place::VirtualAccount(id) => (id.0, self.virtual_account(id)?.created),
+        };
+        let earlier = self.events_lost().filter(|until| topic != Topic::Usage && created <= *until);
+        self.gaps.get(&(id, topic)).map(|gap| gap.day).max(earlier.map(|until| until.0 / Millis::DAY))
+    }
+
+    /// See [`Meta::events_lost`].
+    pub(crate) fn events_lost(&self) -> Option<Millis> {
+        if self.has_orders() {
+            return self.meta.events_lost;
+        }
+        self.events.get_min().filter(|(seq, _)| *seq > 1).map(|(_, oldest)| oldest.at)
+    }
+}

@@ -1,0 +1,297 @@
+//! Usage records on their way from products to central, and the acknowledgements on their way back.
+
+use super::{Reporter, Stage};
+use crate::alerts::Subject;
+use crate::basics::{
+    AccountId, MAX_INSTANCES, MAX_LICENSES_PER_INSTANCE, MAX_MESSAGE, MAX_NAME, MAX_TEXT, MAX_USAGE_RECORDS, Millis,
+    Outcome, REPORT_DAYS, Reason, Refusal, SYNC_RECORD_BYTES, VirtualAccountId, inputs,
+};
+use crate::command::Report;
+use crate::dispatch::{Apply, Done, refuse};
+use crate::pools::License;
+use crate::products::{Token, Udi, instance_name};
+use crate::state::{RecordKey, State};
+use crate::terms::Meter;
+use smallvec::smallvec;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+impl Reporter {
+    /// The name for people.
+    #[must_use]
+    pub fn name(&self) -> String {
+        instance_name(self.host_name.as_deref(), &self.udi)
+    }
+
+    /// Sorts it by the day of its last report. `None` while records wait for central, because then it must stay.
+    pub(crate) fn idle_key(&self) -> Option<(u64, AccountId, Udi)> {
+        self.waiting().next().is_none().then(|| (self.last_report.0 / Millis::DAY, self.account, self.udi.clone()))
+    }
+}
+
+impl State {
+    /// The products of an account that report, sorted by device.
+    pub fn reporters(&self, account: AccountId) -> impl Iterator<Item = &Reporter> {
+        let first = |account| (AccountId(account), Udi::default());
+        self.reporters.range(first(account.0)..first(account.0.saturating_add(1))).map(|(_, reporter)| &**reporter)
+    }
+
+    /// Those with records that wait for central.
+    pub(crate) fn waiting_reporters(&self, account: AccountId) -> impl Iterator<Item = &Reporter> {
+        self.reporters(account).filter(|reporter| reporter.waiting().next().is_some())
+    }
+
+    #[must_use]
+    pub fn reporter(&self, account: AccountId, udi: &Udi) -> Option<&Reporter> {
+        self.reporters.get(&(account, udi.clone())).map(|reporter| &**reporter)
+    }
+
+    /// The virtual account in which this device has last registered or reported with this key. A device can move, so if
+    /// it names an account, `only` that one counts.
+    fn home(&self, Report { udi, key_hash, .. }: &Report, only: Option<AccountId>) -> Option<VirtualAccountId> {
+        let homes =
+            self.accounts.keys().filter(|account| only.is_none_or(|only| only == **account)).filter_map(|account| {
+                let registered =
+                    self.instance_by_udi(*account, udi).filter(|known| known.certificate.key_hash == *key_hash);
+                let reported = self.reporter(*account, udi).filter(|known| known.key_hash == *key_hash);
+                let at = registered.map(|known| known.registered).max(reported.map(|known| known.last_report));
+                at.zip(registered.map(|known| known.va).or(reported.map(|known| known.va)))
+            });
+        homes.max().map(|(_, va)| va)
+    }
+
+    /// The virtual account for a report, and the token that it uses.
+    ///
+    /// # Errors
+    /// When nothing says whose product it is.
+    pub fn place_of(&self, report: &Report) -> Result<(VirtualAccountId, Option<&Token>), Refusal> {
+        let token = report.token_hash.and_then(|hash| self.token_by_hash(&hash));
+        let named = report.va.or(token.map(|token| token.va)).and_then(|va| Some(self.virtual_account(va)?.account));
+        let place =
+            self.home(report, named).or(report.va).map(|va| (va, None)).or(token.map(|token| (token.va, Some(token))));
+        let message = "This product is not known here, and nothing was counted. Send its report with a valid \
+                       registration token, or upload it as a file and name the account.";
+        place.ok_or_else(|| refuse(Reason::TokenUnknown, message))
+    }
+
+    /// The meters that a product has reported. Before its first record, those of its account.
+    #[must_use]
+    pub fn meters_of(&self, reporter: &Reporter) -> Vec<(&License, &Meter)> {
+        let tags = reporter.tags();
+        let all = self.licenses(reporter.account).take_while(|_| tags.is_empty());
+        let licenses = tags.iter().filter_map(|tag| self.license_by_tag(reporter.account, tag)).chain(all);
+        licenses.filter_map(|license| Some((license, license.policy.meter.as_ref()?))).collect()
+    }
+
+    /// When the next report of a product is due.
+    #[must_use]
+    pub fn report_due(&self, reporter: &Reporter) -> Millis {
+        let first = reporter.records.is_empty() && reporter.totals.is_empty();
+        let days = self
+            .meters_of(reporter)
+            .into_iter()
+            .map(|(_, meter)| if first { meter.first_report_days } else { meter.report_days });
+        let since = if first { reporter.first_report } else { reporter.last_report };
+        since.plus(days.min().unwrap_or(REPORT_DAYS) * Millis::DAY)
+    }
+}
+
+impl Apply<'_> {
+    /// Keeps the new records, as many as there is room for. Forgets the acknowledged ones that the product has dropped.
+    pub fn report(&mut self, report: &Report) -> Done {
+        inputs::udi(&report.udi)?;
+        inputs::text("host name", report.host_name.as_deref().unwrap_or_default(), MAX_TEXT)?;
+        inputs::text("product type", &report.product_type, MAX_NAME)?;
+        report.records.iter().try_for_each(|record| record.check(&report.udi))?;
+        if report.records.len() > MAX_USAGE_RECORDS || !report.records.is_sorted_by(|a, b| a.sequence < b.sequence) {
+            return Err(refuse(
+                Reason::Invalid,
+                format!("A report has at most {MAX_USAGE_RECORDS} records, with rising sequence numbers."),
+            ));
+        }
+        let mut reporter = self.admit_reporter(report)?;
+        reporter.records.retain(|record, delivery| {
+            delivery.repeated = report.records.binary_search(record).is_ok();
+            delivery.repeated || delivery.stage != Stage::Acknowledged
+        });
+        for record in &report.records {
+            if reporter.records.len() < MAX_USAGE_RECORDS {
+                reporter.records.entry(record.clone()).or_default().repeated = true;
+            }
+        }
+        if reporter.waiting().count() >= MAX_USAGE_RECORDS / 5 {
+            self.change_account(reporter.account, |account| account.sync.backlog = true);
+        }
+        self.put_reporter(reporter);
+        Ok(Outcome::Done)
+    }
+
+    /// The record of the product that sends a report.
+    fn admit_reporter(&mut self, report: &Report) -> Result<Reporter, Refusal> {
+        let (va, token) = self.state.place_of(report)?;
+        if token.is_some_and(|token| token.ephemeral) {
+            return Err(refuse(Reason::Invalid, "This token is for jobs, which report no usage; create another one."));
+        }
+        let account = self.active_account(self.va(va)?.account)?.id;
+        let known = self.state.reporter(account, &report.udi).cloned();
+        let comes_back =
+            |token: &Token| token.max_uses == 1 && known.as_ref().is_some_and(|known| known.token == token.id);
+        if let Some(token) =
+            token.filter(|token| !comes_back(token) || token.refusal(self.now) != Some(Reason::TokenExhausted))
+        {
+            self.check_token(token)?;
+        }
+        // As in a registration, a token gives no right to a device that has another key.
+        let replaces = |known: &Reporter| {
+            known.va == va
+                && token.is_none_or(|token| comes_back(token) || token.replaces.as_deref() == Some(&report.udi.sn))
+        };
+        if self.state.home(report, Some(account)).is_none()
+            && (self.state.instance_by_udi(account, &report.udi).is_some() || !known.iter().all(replaces))
+        {
+            let message = "This device is known with another key. Ask an administrator to remove it (`licraft report \
+                           remove`, or `licraft instance remove`), then report again.";
+            return Err(refuse(Reason::DeviceRegistered, message));
+        }
+        let token = token.map(|token| token.id);
+        if known.is_none() && self.state.reporters.len() as u64 >= MAX_INSTANCES {
+            return Err(refuse(Reason::Limit, format!("{MAX_INSTANCES} products already report, the maximum.")));
+        }
+        if let Some(token) = token.filter(|_| known.is_none()) {
+            self.use_token(token, true);
+        }
+        if known.as_ref().is_none_or(|known| known.key_hash != report.key_hash) {
+            let message = format!(
+                "{} has sent its first usage report with this key.",
+                instance_name(report.host_name.as_deref(), &report.udi)
+            );
+            self.inform_about(account, "first-report", message, smallvec![Subject::VirtualAccount(va)]);
+        }
+        let new = || Reporter {
+            account,
+            udi: report.udi.clone(),
+            id: self.next_id(),
+            token: token.unwrap_or_default(),
+            first_report: self.now,
+            ..Reporter::default()
+        };
+        let known = known.unwrap_or_else(new);
+        let Report { key_hash, request, by_file, .. } = *report;
+        let (host_name, product_type) = (report.host_name.clone(), report.product_type.clone());
+        Ok(Reporter { va, key_hash, host_name, product_type, last_report: self.now, request, by_file, ..known })
+    }
+
+    pub fn remove_reporter(&mut self, account: AccountId, udi: &Udi) -> Done {
+        let reporter = self
+            .state
+            .reporter(account, udi)
+            .ok_or_else(|| refuse(Reason::NotFound, "This product does not report here."))?;
+        if reporter.waiting().next().is_some() {
+            return Err(refuse(
+                Reason::NotEmpty,
+                format!("Records of {} wait for central; synchronize first.", reporter.name()),
+            ));
+        }
+        let (name, va) = (reporter.name(), reporter.va);
+        let sums = self.drop_reporter(account, udi.clone());
+        self.note_sums(account, Some(va), &format!("{name} was removed from the products that report."), &sums);
+        Ok(Outcome::Done)
+    }
+
+    /// Chooses the records for a new synchronization. Returns whether others must wait for the next one.
+    pub fn send_records(&mut self, account: AccountId) -> bool {
+        let (mut bytes, mut changed) = (0, Vec::new());
+        let mut waiting: Vec<_> = self.state.waiting_reporters(account).collect();
+        waiting.sort_by_key(|reporter| reporter.last_acknowledgement);
+        for reporter in waiting {
+            // A request of an earlier life of this server may have left records at `Sent`.
+            if bytes > SYNC_RECORD_BYTES && reporter.sent().next().is_none() {
+                continue;
+            }
+            let mut reporter = reporter.clone();
+            for (record, delivery) in
+                reporter.records.iter_mut().filter(|(_, delivery)| delivery.stage != Stage::Acknowledged)
+            {
+                // The document is JSON in JSON, where a character can take four bytes.
+                bytes += 200 + 4 * (record.tag.len() + reporter.udi.pid.len() + reporter.udi.sn.len());
+                delivery.stage = if bytes > SYNC_RECORD_BYTES { Stage::Waiting } else { Stage::Sent };
+            }
+            changed.push(reporter);
+        }
+        changed.into_iter().for_each(|reporter| self.put_reporter(reporter));
+        bytes > SYNC_RECORD_BYTES
+    }
+
+    /// Takes the answer of central to the sent records. Returns whether it has acknowledged all.
+    pub fn acknowledge_records(&mut self, account: AccountId, totals: &[u64]) -> bool {
+        let senders = self.state.reporters(account).filter(|reporter| reporter.sent().next().is_some());
+        let senders: Vec<Reporter> = senders.cloned().collect();
+        if senders.iter().flat_map(Reporter::sent).count() != totals.len() {
+            return false;
+        }
+        let mut totals = totals.iter();
+        for mut reporter in senders {
+            let sent = reporter.records.iter_mut().filter(|(_, delivery)| delivery.stage == Stage::Sent);
+            for ((record, delivery), total) in sent.zip(totals.by_ref()) {
+                delivery.stage = Stage::Acknowledged;
+                if reporter.totals.len() < MAX_LICENSES_PER_INSTANCE || reporter.totals.contains_key(&record.tag) {
+                    reporter.totals.insert(record.tag.clone(), *total);
+                }
+            }
+            self.put_reporter(Reporter { last_acknowledgement: Some(self.now), ..reporter });
+        }
+        true
+    }
+
+    fn put_reporter(&mut self, reporter: Reporter) {
+        self.changes.insert(RecordKey::Reporter(reporter.account, reporter.udi.clone()));
+        let idle = reporter.idle_key();
+        let old = self.state.reporters.insert((reporter.account, reporter.udi.clone()), Arc::new(reporter));
+        let was_idle = old.and_then(|old| old.idle_key());
+        if was_idle != idle {
+            was_idle.map(|key| self.state.index.idle_reporters.remove(&key));
+            self.state.index.idle_reporters.extend(idle);
+        }
+    }
+
+    /// Returns its [`Reporter::totals`].
+    pub fn drop_reporter(&mut self, account: AccountId, udi: Udi) -> BTreeMap<String, u64> {
+        let Some(old) = self.state.reporters.remove(&(account, udi.clone())) else { return BTreeMap::new() };
+        old.idle_key().map(|key| self.state.index.idle_reporters.remove(&key));
+        self.changes.insert(RecordKey::Reporter(account, udi));
+        old.totals.clone()
+    }
+
+    /// Removes all of an account. An event for each of them could push out all other changes, so their sums are added.
+    pub fn drop_reporters(&mut self, account: AccountId) {
+        let udis: Vec<_> = self.state.reporters(account).map(|reporter| reporter.udi.clone()).collect();
+        let mut sums = BTreeMap::<String, u64>::new();
+        for (tag, total) in udis.into_iter().flat_map(|udi| self.drop_reporter(account, udi)) {
+            let sum = sums.entry(tag).or_default();
+            *sum = sum.saturating_add(total);
+        }
+        // Products can report any tag.
+        sums.retain(|tag, _| self.state.license_by_tag(account, tag).is_some());
+        if !sums.is_empty() {
+            self.note_sums(account, None, "The products that report were removed with their account.", &sums);
+        }
+    }
+
+    /// Keeps what removed products have reported, with an event for each tag.
+    fn note_sums(
+        &mut self,
+        account: AccountId,
+        va: Option<VirtualAccountId>,
+        what: &str,
+        sums: &BTreeMap<String, u64>,
+    ) {
+        if !self.state.has_orders() {
+            return;
+        }
+        let messages = sums.iter().map(|(tag, sum)| format!("{what} Central has counted {sum} of {tag}."));
+        for message in messages.chain(sums.is_empty().then(|| what.to_owned())) {
+            let concerns = va.map(Subject::VirtualAccount).into_iter().collect();
+            self.inform_about(account, "report-removed", inputs::cut(&message, MAX_MESSAGE).to_owned(), concerns);
+        }
+    }
+}

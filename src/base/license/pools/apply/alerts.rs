@@ -1,0 +1,119 @@
+//! Alerts that follow from a pool: too few licenses, and terms that end soon or have ended.
+
+use crate::alerts::{Alert, AlertKey, AlertKind, Severity};
+use crate::basics::{LicenseId, Millis, VirtualAccountId};
+use crate::dispatch::Apply;
+use crate::pools::Pool;
+use crate::pools::expiry::NOTICE;
+use crate::state::State;
+
+impl Apply<'_> {
+    /// Raises, updates or clears the alert about too few licenses.
+    pub fn alert_shortage(&mut self, pool: &Pool) {
+        let about = self.state.enforced_from(pool).map(|due| {
+            let shortage = pool.missing();
+            let action = "Purchase licenses, transfer some from another virtual account, or release some on products.";
+            let words = move |va: &str, license: &str| {
+                format!("Virtual account \"{va}\" uses {shortage} more of \"{license}\" than it has.")
+            };
+            (Severity::Major, due, words, action)
+        });
+        self.alert_pool(AlertKind::InsufficientLicenses, pool, about);
+    }
+
+    /// Raises, updates or clears the alerts about terms.
+    pub fn alert_terms(&mut self, pool: &Pool) {
+        let expiring = self.state.expiring_term(pool).map(|(end, fewer)| {
+            let words = move |va: &str, license: &str| {
+                format!("Virtual account \"{va}\" will have {fewer} fewer of \"{license}\": their term ends.")
+            };
+            (Severity::Minor, end, words, "Renew them with the vendor, then synchronize the account.")
+        });
+        self.alert_pool(AlertKind::LicensesExpiring, pool, expiring);
+        self.alert_ended_term(pool);
+    }
+
+    /// An administrator may have acknowledged the alert months ago, so it is repeated before products stop.
+    fn alert_ended_term(&mut self, pool: &Pool) {
+        let ended = self.state.ended_term(pool);
+        let grace = if self.state.has_pool_grace() { self.state.grace_of(pool) } else { 0 };
+        let stop = ended.filter(|_| grace > 0).map(|(end, _)| end.plus(grace));
+        let is_last_week = stop.is_some_and(|stop| pool.evaluated < stop && stop <= pool.evaluated.plus(NOTICE));
+        let about_grace = match stop.map(|stop| (stop <= pool.evaluated, stop.last_day())) {
+            None => String::new(),
+            Some((true, day)) => format!(" The grace period ended on {day}."),
+            Some((false, day)) if is_last_week => format!(" The grace period is almost over: its last day is {day}."),
+            Some((false, day)) => format!(" The last day of the grace period is {day}."),
+        };
+        let key = self.state.pool_alert_key(AlertKind::LicensesExpired, pool);
+        let open = key.as_ref().and_then(|key| self.state.alert(key));
+        let must_repeat = is_last_week && open.is_some_and(|open| !open.message.ends_with(&about_grace));
+        let about = ended.map(|(end, fewer)| {
+            let words = move |va: &str, license: &str| {
+                format!(
+                    "Virtual account \"{va}\" has {fewer} fewer of \"{license}\" since their term ended.{about_grace}"
+                )
+            };
+            (Severity::Major, end, words, "Renew them with the vendor, then synchronize the account.")
+        });
+        self.alert_pool(AlertKind::LicensesExpired, pool, about);
+        if let Some(key) = key.filter(|_| must_repeat) {
+            self.repeat_alert(&key);
+        }
+    }
+
+    /// Raises or updates an alert with the names of the virtual account and the license. Without `about`, clears it.
+    fn alert_pool(
+        &mut self,
+        kind: AlertKind,
+        pool: &Pool,
+        about: Option<(Severity, Millis, impl Fn(&str, &str) -> String, &str)>,
+    ) {
+        let Some(key) = self.state.pool_alert_key(kind, pool) else { return };
+        let Some((severity, due, words, action)) = about else { return self.drop_alert(&key) };
+        let (va, license) = (self.state.virtual_account(pool.va), self.state.license(pool.license));
+        let (Some(va), Some(license)) = (va, license) else { return };
+        self.put_alert(Alert {
+            key,
+            severity,
+            account: Some(license.account),
+            raised: self.now,
+            due: Some(due),
+            message: words(&va.name, &license.name),
+            action: action.to_owned(),
+            acknowledged: None,
+        });
+    }
+}
+
+impl State {
+    /// The open alerts about a license in a virtual account, the most severe first.
+    #[must_use]
+    pub fn pool_alerts(&self, va: VirtualAccountId, license: LicenseId) -> Vec<&Alert> {
+        use AlertKind::{InsufficientLicenses, LicensesDenied, LicensesExpired, LicensesExpiring, LicensesRunningOut};
+        let Some(source) = self.pool_alert_source(va, license) else { return Vec::new() };
+        let mut key = AlertKey { kind: InsufficientLicenses, source };
+        let open = |kind| {
+            key.kind = kind;
+            self.alert(&key)
+        };
+        [InsufficientLicenses, LicensesDenied, LicensesExpired, LicensesExpiring, LicensesRunningOut]
+            .into_iter()
+            .filter_map(open)
+            .collect()
+    }
+
+    /// The identity of an alert about a pool.
+    pub(crate) fn pool_alert_key(&self, kind: AlertKind, pool: &Pool) -> Option<AlertKey> {
+        Some(AlertKey { kind, source: self.pool_alert_source(pool.va, pool.license)? })
+    }
+
+    /// The source of alerts about a license in a virtual account. It is unique, because names never contain `/`.
+    #[must_use]
+    pub fn pool_alert_source(&self, va: VirtualAccountId, license: LicenseId) -> Option<String> {
+        let va = self.virtual_account(va)?;
+        let account = self.account(va.account)?;
+        let license = self.license(license)?;
+        Some([account.name.as_str(), &va.name, &license.tag].join("/"))
+    }
+}

@@ -1,0 +1,244 @@
+//! Changes of pools: usage, terms and time. After all changes, substitution, compliance and alerts are updated.
+
+mod alerts;
+
+use super::{Pool, Term, UsageDay, UsageHistory, net_loans};
+use crate::alerts::{AlertKind, Subject};
+use crate::basics::{BOUNDARIES_PER_APPLY, LicenseId, Millis, SHORTAGE_GROWTH, VirtualAccountId};
+use crate::dispatch::Apply;
+use crate::state::{RecordKey, State};
+use crate::terms::quantity_at;
+use smallvec::smallvec;
+use std::sync::Arc;
+
+impl Apply<'_> {
+    /// One instance changes its usage of a license in a virtual account from `old` to `new`.
+    pub fn change_use(&mut self, va: VirtualAccountId, license: LicenseId, old: u64, new: u64) {
+        self.change_pool(va, license, |pool| pool.in_use = pool.in_use - old + new);
+    }
+
+    /// Sets the purchased terms of a license in a virtual account.
+    pub fn set_terms(&mut self, va: VirtualAccountId, license: LicenseId, terms: Vec<Term>) {
+        if terms.is_empty() && self.state.pool(va, license).is_none() {
+            return;
+        }
+        let boundary = |state: &State| state.pool(va, license).and_then(|pool| state.next_boundary(pool));
+        let old = boundary(self.state);
+        let now = self.state.meta.expiry;
+        if let Some(old) = self.state.pool(va, license).filter(|_| self.state.has_orders()) {
+            let cut = |end| {
+                old.terms.iter().all(|term| term.end != Some(end)) && quantity_at(&terms, end) < old.purchased_at(end)
+            };
+            let news = |end: &Millis| *end > old.evaluated || cut(*end);
+            let ends = terms.iter().filter_map(|term| term.end).filter(|end| *end <= now).filter(news);
+            self.ended.extend(ends.map(|end| (va, license, end)));
+        }
+        self.change_pool(va, license, |pool| {
+            pool.terms = terms;
+            pool.evaluate(now);
+        });
+        let new = boundary(self.state);
+        self.state.index.move_boundary(va, license, old, new);
+        if let Some(pool) = self.state.pool(va, license).cloned() {
+            self.alert_terms(&pool);
+        }
+    }
+
+    /// The setting or the rules for the alerts about terms have changed. Updates all pools, because that is rare.
+    pub fn watch_terms_anew(&mut self) {
+        let boundaries = |pool: &Pool| self.state.next_boundary(pool).map(|at| (at, pool.va, pool.license));
+        self.state.index.boundaries = self.state.pools.values().filter_map(|pool| boundaries(pool)).collect();
+        let dated = |pool: &&Arc<Pool>| pool.terms.iter().any(|term| term.end.is_some());
+        for pool in self.state.pools.values().filter(dated).cloned().collect::<Vec<_>>() {
+            self.alert_terms(&pool);
+        }
+        self.cross_term_boundaries();
+    }
+
+    /// Evaluates pools again if one of their terms has started or ended, a few at a time.
+    pub fn cross_term_boundaries(&mut self) {
+        for _ in 0..BOUNDARIES_PER_APPLY {
+            let Some(&(at, va, license)) = self.state.index.boundaries.get_min() else { break };
+            if at > self.state.meta.expiry {
+                break;
+            }
+            let Some(pool) = self.state.pool(va, license) else { break };
+            let (before, terms) = (pool.purchased, pool.terms.clone());
+            self.set_terms(va, license, terms);
+            let after = self.state.pool(va, license).map_or(0, |p| p.purchased);
+            if before != after
+                && let (Some(license), Some(va)) = (self.state.license(license), self.state.virtual_account(va))
+            {
+                let message = format!(
+                    "Virtual account \"{}\" now has {after} of \"{}\", not {before}: a term started or ended.",
+                    va.name, license.name
+                );
+                let concerns = smallvec![Subject::License(license.id), Subject::VirtualAccount(va.id)];
+                self.inform_about(license.account, "terms-changed", message, concerns);
+            }
+        }
+        self.settle_pools();
+    }
+
+    /// Changes a pool, or creates it. [`Apply::settle_pools`] then updates everything that depends on it.
+    pub fn change_pool(&mut self, va: VirtualAccountId, license: LicenseId, change: impl FnOnce(&mut Pool)) {
+        let (key, now) = ((va, license), self.state.meta.expiry);
+        let pool = self.state.pools.entry(key).or_insert_with(|| Arc::new(Pool::empty(va, license, now)));
+        change(Arc::make_mut(pool));
+        self.unsettled.push(key);
+    }
+
+    /// Distributes the spare licenses in a group of licenses.
+    pub fn substitute(&mut self, va: VirtualAccountId, group: &[LicenseId]) {
+        let net = net_loans(&self.state.loans_among(va, group));
+        for license in group {
+            let Some(pool) = self.state.pools.get_mut(&(va, *license)) else { continue };
+            let substitution = net.get(license).copied().unwrap_or_default();
+            if pool.substitution != substitution {
+                Arc::make_mut(pool).substitution = substitution;
+                self.unsettled.push((va, *license));
+            }
+        }
+    }
+
+    /// Updates everything that depends on changed pools: loans, compliance, alerts. All changes are made before, so
+    /// that a shortage between two changes does not count.
+    pub fn settle_pools(&mut self) {
+        if self.unsettled.is_empty() {
+            return;
+        }
+        let mut groups: Vec<(VirtualAccountId, Arc<[LicenseId]>)> = Vec::new();
+        for (va, license) in &self.unsettled {
+            if let Some(group) = self.state.index.groups.get(license)
+                && !groups.iter().any(|(known, members)| (known, &members[0]) == (va, &group[0]))
+            {
+                groups.push((*va, group.clone()));
+            }
+        }
+        for (va, group) in groups {
+            self.substitute(va, &group);
+        }
+        let mut unsettled = std::mem::take(&mut self.unsettled);
+        unsettled.sort_unstable();
+        unsettled.dedup();
+        for (va, license) in unsettled {
+            self.settle(va, license);
+        }
+        self.ended.clear();
+        self.taken.clear();
+    }
+
+    /// The date of a shortage that the unsettled changes have caused.
+    fn shortage_began(&self, va: VirtualAccountId, license: LicenseId) -> Millis {
+        let is_related = |own: VirtualAccountId, id: LicenseId| own == va && self.state.group(&license).contains(&id);
+        let ends = || self.ended.iter().filter(|(own, id, _)| is_related(*own, *id)).map(|(.., end)| *end);
+        let last = ends().max();
+        if !self.state.has_exact_grace() || self.state.pool(va, license).is_none_or(|pool| pool.shortage() == 0) {
+            return last.unwrap_or(self.now);
+        }
+        // Of several ends, a later one may only have added to the shortage.
+        let cause = |last| {
+            let lost = self.state.present_coverage(va, license).lost;
+            lost.filter(|lost| ends().any(|end| end == *lost)).unwrap_or(last)
+        };
+        let since = last.map_or(self.now, cause);
+        let takers = self.taken.iter().filter(|(own, id)| *id != license && is_related(*own, *id));
+        let began = |id| self.state.grace_began_by(va, self.state.license(license)?, self.state.license(id)?);
+        takers.filter_map(|(_, id)| began(*id)).fold(since, Millis::min)
+    }
+
+    /// Updates what depends on the counts of a pool: compliance, its alert, and the usage of the day. Removes an empty
+    /// pool.
+    fn settle(&mut self, va: VirtualAccountId, license: LicenseId) {
+        let key = (va, license);
+        let (counts_shortages, follows_growth) = (self.state.has_policies(), self.state.has_orders());
+        let since = self.shortage_began(va, license);
+        let Some(held) = self.state.pools.get_mut(&key) else { return };
+        let pool = Arc::make_mut(held);
+        let was_out = pool.out_of_compliance_since.is_some();
+        if pool.shortage() == 0 {
+            (pool.out_of_compliance_since, pool.over_used, pool.others_complied) = (None, 0, Millis(0));
+        } else if !was_out {
+            pool.out_of_compliance_since = Some(since);
+            pool.shortages += u64::from(counts_shortages);
+        } else {
+            // A refund can be older than the shortage.
+            pool.out_of_compliance_since = pool.out_of_compliance_since.min(Some(since));
+        }
+        let grown = follows_growth && pool.note_growth() && was_out;
+        let over = pool.note_usage(self.now.0 / Millis::DAY);
+        let pool = held.clone();
+        let mut last = None;
+        if pool.is_empty() {
+            self.state.pools.remove(&key);
+            last = pool.last_day;
+        }
+        over.into_iter().chain(last).for_each(|day| self.keep_usage(key, day));
+        self.changes.insert(RecordKey::Pool(va, license));
+        if was_out || pool.out_of_compliance_since.is_some() {
+            self.alert_shortage(&pool);
+            self.short.push(key);
+        }
+        if grown && let Some(key) = self.state.pool_alert_key(AlertKind::InsufficientLicenses, &pool) {
+            self.repeat_alert(&key);
+        }
+    }
+
+    /// Updates [`Pool::others_complied`] after a command. During a command, the over-use is not counted yet.
+    pub fn date_shortages(&mut self) {
+        for key in std::mem::take(&mut self.short) {
+            let Some(pool) = self.state.pools.get_mut(&key).filter(|pool| pool.shortage() > 0) else { continue };
+            let until = if pool.is_short_for(None) { pool.others_complied.min(self.now) } else { Millis(u64::MAX) };
+            Arc::make_mut(pool).others_complied = until;
+        }
+    }
+
+    /// Stores the usage of a day in the history, when the day is over or the pool is removed.
+    fn keep_usage(&mut self, (va, license): (VirtualAccountId, LicenseId), day: UsageDay) {
+        let history = self.state.usage.entry((va, license));
+        let history = history.or_insert_with(|| Arc::new(UsageHistory::new(va, license)));
+        Arc::make_mut(history).add(day);
+        self.changes.insert(RecordKey::Usage(va, license));
+    }
+}
+
+impl Pool {
+    #[must_use]
+    pub const fn empty(va: VirtualAccountId, license: LicenseId, now: Millis) -> Self {
+        Self {
+            va,
+            license,
+            terms: Vec::new(),
+            purchased: 0,
+            evaluated: now,
+            in_use: 0,
+            substitution: 0,
+            out_of_compliance_since: None,
+            last_day: None,
+            shortages: 0,
+            over_used: 0,
+            others_complied: Millis(0),
+            reported: 0,
+            unmet: 0,
+            unmet_by_shortage: 0,
+        }
+    }
+
+    /// Whether the pool needs no record.
+    pub(crate) fn is_empty(&self) -> bool {
+        self.terms.is_empty() && self.in_use == 0 && self.substitution == 0 && self.unmet == 0
+    }
+
+    /// Whether the shortage is news. One that shrinks lowers the mark only late, so that small swings are none.
+    fn note_growth(&mut self) -> bool {
+        let (missing, mark) = (self.missing(), self.reported);
+        let grown = missing >= mark.saturating_add(mark.max(SHORTAGE_GROWTH));
+        self.reported = if grown || mark == 0 { missing } else { mark.min(missing.saturating_mul(2)) };
+        grown
+    }
+
+    fn evaluate(&mut self, now: Millis) {
+        self.evaluated = now;
+        self.purchased = self.purchased_at(now);
+    }
+}

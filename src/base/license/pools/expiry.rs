@@ -1,0 +1,95 @@
+//! Which ends of terms deserve an alert, and when a pool must be evaluated again for them.
+
+use super::{Pool, Term};
+use crate::basics::{LICENSES_EXPIRED_SHOWN, MAX_GRACE_DAYS, Millis};
+use crate::state::State;
+
+/// The least warning before products stop: a week, and a day for the alert to be read.
+pub(crate) const NOTICE: u64 = 8 * Millis::DAY;
+/// The lengths of a monthly term, whose first day may have begun already.
+const MONTH: std::ops::RangeInclusive<u64> = 27 * Millis::DAY..=32 * Millis::DAY;
+/// The alert about a license without any term stays this long after its products have stopped.
+const SHOWN_AFTER_GRACE: u64 = 30 * Millis::DAY;
+/// No alert about an ended term lasts longer: the longest grace period, and the time after it.
+const LONGEST_SHOWN: u64 = MAX_GRACE_DAYS * Millis::DAY + SHOWN_AFTER_GRACE;
+/// The use of this many days tells whether a lower quantity is enough.
+const RECENT_DAYS: u64 = 30;
+
+impl State {
+    /// The next time at which the terms of a pool have an effect. It does not depend on the policy, which can change
+    /// while the pool is in the index.
+    pub(crate) fn next_boundary(&self, pool: &Pool) -> Option<Millis> {
+        let regular = pool.next_boundary(self.settings.licenses_expiring());
+        if !self.has_pool_grace() {
+            return regular;
+        }
+        let extra = pool.terms.iter().filter_map(|term| term.end).filter_map(|end| {
+            let Some(passed) = pool.evaluated.0.checked_sub(end.0) else {
+                return Some(Millis(end.0.saturating_sub(NOTICE))).filter(|at| *at > pool.evaluated);
+            };
+            // A grace period has whole days.
+            let has_lapsed = passed < LONGEST_SHOWN && pool.purchased_before(end) > pool.purchased;
+            has_lapsed.then(|| end.plus((passed / Millis::DAY + 1) * Millis::DAY))
+        });
+        extra.chain(regular).min()
+    }
+
+    /// The next end of a term that deserves an alert, and how many licenses it takes away.
+    pub(crate) fn expiring_term(&self, pool: &Pool) -> Option<(Millis, u64)> {
+        let lead = self.settings.licenses_expiring();
+        if !self.has_pool_grace() {
+            return pool.expiring(lead);
+        }
+        let ends = pool.terms.iter().filter_map(|term| term.end);
+        let soon = ends.filter(|end| *end > pool.evaluated && *end <= pool.evaluated.plus(lead));
+        let losses = soon.map(|end| (end, pool.purchased_before(end).saturating_sub(pool.purchased_at(end))));
+        let is_due = |end: Millis| self.short_lead(pool, end).is_none_or(|lead| end <= pool.evaluated.plus(lead));
+        losses.filter(|&(end, fewer)| fewer > 0 && is_due(end) && !self.is_harmless(pool, end)).min()
+    }
+
+    /// The lead for a monthly subscription, whose next end is always near. Once it has been renewed, the alert at the
+    /// start of its grace period is warning enough.
+    fn short_lead(&self, pool: &Pool, end: Millis) -> Option<u64> {
+        let first = pool.terms.iter().filter(|term| term.end == Some(end)).min_by_key(|term| term.start)?;
+        let length = end.0.saturating_sub(first.start.0);
+        let is_earlier = |term: &Term| term.series == first.series && term.end.is_some_and(|end| end <= first.start);
+        if length <= *MONTH.end() && pool.terms.iter().any(is_earlier) {
+            return Some(if self.grace_of(pool) >= NOTICE { 0 } else { NOTICE });
+        }
+        MONTH.contains(&length).then_some(NOTICE)
+    }
+
+    /// The last end of a term that deserves an alert, and how many fewer licenses there are since.
+    pub(crate) fn ended_term(&self, pool: &Pool) -> Option<(Millis, u64)> {
+        if !self.has_pool_grace() {
+            return pool.expired();
+        }
+        let after_grace = if pool.purchased == 0 { SHOWN_AFTER_GRACE } else { 0 };
+        let shown = LICENSES_EXPIRED_SHOWN.max(self.grace_of(pool) + after_grace).min(LONGEST_SHOWN);
+        let ends = pool.terms.iter().filter_map(|term| term.end);
+        let news = ends.filter(|end| *end <= pool.evaluated && pool.evaluated < end.plus(shown));
+        let losses = news.map(|end| (end, pool.purchased_before(end).saturating_sub(pool.purchased)));
+        losses.filter(|&(end, fewer)| fewer > 0 && !self.is_harmless(pool, end)).max()
+    }
+
+    pub(crate) fn grace_of(&self, pool: &Pool) -> u64 {
+        self.license(pool.license).map_or(0, |license| license.policy.grace())
+    }
+
+    /// Whether an end only reduces subscriptions that go on, to a quantity that the recent use has not exceeded.
+    fn is_harmless(&self, pool: &Pool, end: Millis) -> bool {
+        let after = end.max(pool.evaluated);
+        let goes_on = |old: &Term| {
+            old.series != 0 && pool.terms.iter().any(|new| new.series == old.series && new.in_force(after))
+        };
+        // The use of a pool does not show what it lends.
+        if !self.connected(pool.license).is_empty() || !pool.terms.iter().filter(|t| t.end == Some(end)).all(goes_on) {
+            return false;
+        }
+        // Today's use can still change, and the alert changes only at an evaluation.
+        let yesterday = (pool.evaluated.0 / Millis::DAY).saturating_sub(1);
+        let recent = self.usage([(pool.va, pool.license)], yesterday.saturating_sub(RECENT_DAYS)..=yesterday);
+        let left = pool.purchased_at(after);
+        !recent.is_empty() && recent.iter().all(|day| day.peak <= left)
+    }
+}

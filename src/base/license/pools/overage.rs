@@ -1,0 +1,194 @@
+//! What happens when products ask for more licenses than there are: the rules of the vendor, and who is out of
+//! compliance.
+//!
+//! A product that takes more than there is over-uses the license. Only such products are out of compliance, until there
+//! are enough licenses again. If there are too few even without them, because licenses ended or were transferred, all
+//! products are.
+
+use super::{License, Pool, Term};
+use crate::basics::{AccountId, Cause, InstanceId, LicenseId, Millis, VirtualAccountId};
+use crate::products::{Instance, OverUsed};
+use crate::state::State;
+use crate::terms::{OverUse, next_change, quantity_at};
+use std::collections::BTreeMap;
+
+impl OverUse {
+    /// How many more licenses than `purchased` products can use. `None`: no limit.
+    pub(crate) const fn beyond(self, purchased: u64) -> Option<u64> {
+        match self {
+            Self::Allow => None,
+            Self::Tolerate(percent) => Some(purchased.saturating_mul(percent) / 100),
+            Self::Refuse => Some(0),
+        }
+    }
+
+    pub(crate) fn is_stricter_than(self, other: Self) -> bool {
+        self.beyond(100).unwrap_or(u64::MAX) < other.beyond(100).unwrap_or(u64::MAX)
+    }
+}
+
+impl License {
+    /// The limit for new requests: the stricter one of the vendor's and the customer's. Only the vendor's takes
+    /// licenses away from their holders.
+    #[must_use]
+    pub fn over_use(&self) -> OverUse {
+        if self.overage_limit.is_stricter_than(self.policy.over_use) {
+            self.overage_limit
+        } else {
+            self.policy.over_use
+        }
+    }
+}
+
+impl Pool {
+    /// How many licenses are missing.
+    #[must_use]
+    pub fn shortage(&self) -> u64 {
+        self.balance().min(0).unsigned_abs()
+    }
+
+    /// Whether a product is out of compliance with this license. See [`Instance::over_used_in`].
+    #[must_use]
+    pub fn is_short_for(&self, over_used_in: Option<u64>) -> bool {
+        self.shortage() > self.over_used || (self.shortage() > 0 && over_used_in == Some(self.shortages))
+    }
+}
+
+impl Instance {
+    /// How much of a license the product over-uses.
+    pub(crate) fn over_used(&self, pool: &Pool) -> u64 {
+        let present = |over: &&OverUsed| (over.license, over.shortage) == (pool.license, pool.shortages);
+        let short = pool.out_of_compliance_since.is_some();
+        self.over_used.iter().find(present).filter(|_| short).map_or(0, |over| over.count)
+    }
+
+    /// The shortage in which the product has over-used a license.
+    #[must_use]
+    pub fn over_used_in(&self, license: LicenseId) -> Option<u64> {
+        self.over_used.iter().find(|over| over.license == license).map(|over| over.shortage)
+    }
+}
+
+impl State {
+    /// How many more of a license the products of a virtual account can take. `None`: no limit.
+    #[must_use]
+    pub fn free(&self, va: VirtualAccountId, license: LicenseId) -> Option<u64> {
+        let here = self.free_in(va, license)?;
+        let missing_elsewhere = |id: &LicenseId| self.missing_elsewhere(va, *id);
+        let group = self.group(&license);
+        let free = group.iter().filter_map(missing_elsewhere).fold(here, u64::saturating_sub);
+        if free == here || !self.has_orders() {
+            return Some(free);
+        }
+        // Its own licenses are needed only for what they can cover.
+        let covered = group.iter().filter(|id| **id == license || self.lenders(**id).contains(&license));
+        let pool = self.pool(va, license).zip(self.license(license));
+        let own = pool.map_or(0, |(pool, license)| self.usable_spare(pool, license)).min(here);
+        Some(covered.filter_map(missing_elsewhere).fold(own, u64::saturating_sub).max(free))
+    }
+
+    /// After a transfer, holders keep licenses that their virtual account no longer has. These are not free in `va`.
+    pub(crate) fn missing_elsewhere(&self, va: VirtualAccountId, id: LicenseId) -> Option<u64> {
+        let license @ License { account, .. } = self.license(id)?;
+        let others = self.virtual_accounts(*account).filter(|other| other.id != va);
+        let room = others.filter_map(|other| self.pool(other.id, id)).try_fold(0, |room: i64, pool| {
+            let in_grace = self.in_grace_period(pool.va, license).min(pool.shortage());
+            Some(
+                room.saturating_add(pool.balance())
+                    .saturating_add_unsigned(self.in_grace(*account, pool).max(in_grace))
+                    .saturating_add_unsigned(license.over_use().beyond(self.usable(pool, license))?),
+            )
+        });
+        Some(room?.min(0).unsigned_abs())
+    }
+
+    /// The part of a shortage that the end of a term has caused, and no transfer of it or of its renewal.
+    fn in_grace(&self, account: AccountId, pool: &Pool) -> u64 {
+        let Some(since) = pool.out_of_compliance_since.filter(|_| self.has_orders()) else { return 0 };
+        let (now, group) = (self.meta.expiry, &[vec![pool.license], self.lenders(pool.license)].concat());
+        let terms = |va| group.iter().filter_map(move |id| self.pool(va, *id)).flat_map(|pool| &pool.terms);
+        let renewed_elsewhere = |term: &Term| {
+            let others = self.virtual_accounts(account).filter(|other| other.id != pool.va);
+            let next = |other: &Term| (other.series, Some(other.start)) == (term.series, term.end);
+            let gained =
+                |other: &Term| i64::from(next(other)) - i64::from((other.series, other.end) == (term.series, term.end));
+            let sum: i64 = others.flat_map(|other| terms(other.id)).map(|t| gained(t) * t.quantity.cast_signed()).sum();
+            sum.max(0).unsigned_abs()
+        };
+        let ended = terms(pool.va).filter(|term| term.end.is_some_and(|end| since <= end && end <= now));
+        let lost: u64 = ended.map(|term| term.quantity.saturating_sub(renewed_elsewhere(term))).sum();
+        let new: u64 =
+            terms(pool.va).filter(|term| (since..=now).contains(&term.start)).map(|term| term.quantity).sum();
+        lost.saturating_sub(new).min(pool.shortage())
+    }
+
+    /// Why an instance cannot take `needed` more, if there is more to say than that all are in use.
+    pub(crate) fn cause(&self, instance: &Instance, license: &License, needed: u64) -> Option<Cause> {
+        let (va, id, now) = (instance.va, license.id, self.has_orders().then_some(self.meta.expiry)?);
+        let missing = needed.saturating_sub(self.free_in(va, id).unwrap_or(0));
+        if missing == 0 {
+            return Some(if self.free(va, id) >= Some(needed) { Cause::Reserved } else { Cause::HeldAfterTransfer });
+        }
+        let usable = [vec![id], self.lenders(id)].concat();
+        let pools = |va| usable.iter().filter_map(move |id| self.pool(va, *id));
+        let terms: Vec<Term> = pools(va).flat_map(|pool| pool.terms.clone()).collect();
+        let purchased = quantity_at(&terms, now);
+        let held_back = |id: &LicenseId| {
+            let first = self.index.held_back_in.get_next(&(va, *id, Millis(0), InstanceId(0)));
+            first.is_some_and(|first| (first.0, first.1) == (va, *id))
+        };
+        let others = self.virtual_accounts(license.account).filter(|other| other.id != va);
+        if purchased >= needed && usable.iter().any(held_back) {
+            Some(Cause::HeldBack)
+        } else if self.pool(va, id).is_some_and(|pool| pool.substitution <= -missing.cast_signed()) {
+            Some(Cause::Lent)
+        } else if others.flat_map(|other| pools(other.id)).map(Pool::spare).sum::<u64>() >= missing {
+            Some(Cause::Elsewhere)
+        } else if self.in_grace_period(va, license) > 0 {
+            None
+        } else if purchased > 0 {
+            let ended = pools(va).filter_map(Pool::expired).filter(|(_, fewer)| *fewer >= missing);
+            ended.max().map(|(end, _)| Cause::Ended(end))
+        } else {
+            let next = next_change(&terms, now).map(|(start, _)| Cause::NotStarted(start));
+            next.or_else(|| terms.iter().filter_map(|term| term.end).max().map(Cause::Ended))
+        }
+    }
+
+    fn free_in(&self, va: VirtualAccountId, license: LicenseId) -> Option<u64> {
+        let requested = self.license(license).filter(|license| license.over_use() != OverUse::Allow)?;
+        let usable = |id: LicenseId| self.pool(va, id).map_or(0, |pool| self.usable(pool, requested));
+        let Some(group) = self.index.groups.get(&license) else {
+            let usable = usable(license);
+            return Some((usable + requested.over_use().beyond(usable)?).saturating_sub(self.in_use(va, license)));
+        };
+        let usable: BTreeMap<_, _> = group.iter().map(|id| (*id, usable(*id))).collect();
+        let beyond = |id: LicenseId| self.license(id)?.over_use().beyond(usable[&id]);
+        let limit = beyond(license)?;
+        // Other licenses may cover this one. Nothing that is taken may be missing elsewhere.
+        let missing = |more: u64| {
+            let taken = |id| self.in_use(va, id) + if id == license { more } else { 0 };
+            let (_, left) = self.substituted(group, |id| usable[&id].cast_signed() - taken(id).cast_signed());
+            group.iter().map(|id| left[id].min(0).unsigned_abs()).collect::<Vec<_>>()
+        };
+        let before = missing(0);
+        let fits = |more: u64| {
+            let limited = group.iter().zip(&before).zip(missing(more));
+            limited.into_iter().all(|((id, before), after)| {
+                beyond(*id).is_none_or(|beyond| after <= beyond.max(*before)) && (*id != license || after <= limit)
+            })
+        };
+        let covered: u64 = usable.values().sum();
+        Some(highest(covered + limit + 1, fits))
+    }
+}
+
+/// The highest count below `too_many` that `fits`, or 0.
+pub(crate) fn highest(mut too_many: u64, fits: impl Fn(u64) -> bool) -> u64 {
+    let mut fit = 0;
+    while fit + 1 < too_many {
+        let middle = fit.midpoint(too_many);
+        if fits(middle) { fit = middle } else { too_many = middle }
+    }
+    fit
+}

@@ -1,0 +1,96 @@
+//! Which holders and waiters a change of rules affects.
+
+use crate::allocation::MemberKind;
+use crate::basics::{InstanceId, LicenseId, VirtualAccountId};
+use crate::pools::License;
+use crate::products::Instance;
+use crate::queue::Turn;
+use crate::state::State;
+use std::collections::BTreeSet;
+
+/// A holder or waiter that a change of rules affects.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct AffectedProduct {
+    pub instance: InstanceId,
+    pub license: LicenseId,
+    pub is_waiting: bool,
+    /// What happens to it, and the rule.
+    pub effect: String,
+}
+
+/// What the rules mean for a product, with the deciding rule.
+type Standing = (&'static str, Option<String>);
+
+impl State {
+    /// The products for which the rules of `after` mean something else than the present ones. Waiters come first.
+    pub(crate) fn affected_products(&self, after: &Self, vas: &BTreeSet<VirtualAccountId>) -> Vec<AffectedProduct> {
+        let waiters = self.waiters().filter(|waiter| vas.contains(&waiter.va));
+        let waiters = waiters.map(|waiter| (waiter.instance, &waiter.counts[..], true));
+        let holders = vas.iter().flat_map(|va| self.instances_of(*va, None));
+        let holders = holders.map(|holder| (holder.id, &holder.usage[..], false));
+        let mut affected = Vec::new();
+        for (instance, counts, is_waiting) in waiters.chain(holders) {
+            for &(license, count) in counts {
+                let standing = |state: &Self| match is_waiting {
+                    true => state.waiter_standing(state.instance(instance)?, state.license(license)?, count),
+                    false => state.holder_standing(state.instance(instance)?, state.license(license)?),
+                };
+                if let Some((words, rule)) = standing(after)
+                    && standing(self).is_none_or(|(before, _)| before != words)
+                {
+                    let mut effect = rule.map_or_else(|| words.to_owned(), |rule| format!("{words} ({rule})"));
+                    // Addresses are only stored once a group has a subnet.
+                    if after
+                        .instance(instance)
+                        .is_some_and(|known| after.has_subnets(known.va) && known.lacks(MemberKind::Subnet))
+                    {
+                        effect += ", unless a subnet matches its next request";
+                    }
+                    affected.push(AffectedProduct { instance, license, is_waiting, effect });
+                }
+            }
+        }
+        affected
+    }
+
+    fn holder_standing(&self, holder: &Instance, license: &License) -> Option<Standing> {
+        let count = holder.count(license.id);
+        let mut pools = self.supplying(holder, license.id, count);
+        let (words, rule) = if let Some(rule) = pools.find_map(|id| self.barring_rule(holder, id)) {
+            ("keeps the license, but cannot get it again", rule)
+        } else if let Some(cap) = self.exceeded_cap(holder, license.id, count) {
+            ("keeps the license, but is over a cap", cap.to_string())
+        } else if holder.seat(license.id).is_some_and(|seat| seat.until.is_some()) {
+            ("keeps the license, but cannot borrow it again", self.rule_against_borrowing(holder, license, count)?)
+        } else if self.most_reserved(holder, license.id) > self.free(holder.va, license.id)? {
+            ("keeps the license, which then goes to a reservation", self.occupied_reservations(holder, license)?)
+        } else {
+            return None;
+        };
+        Some((words, Some(rule)))
+    }
+
+    fn waiter_standing(&self, waiter: &Instance, license: &License, count: u64) -> Option<Standing> {
+        const DENIED: &str = "is denied, and leaves the queue";
+        if let Some(rule) = self.barring_rule(waiter, license.id) {
+            let is_pending = self.may_soon_be_allowed(waiter, license.id, self.now());
+            return (!is_pending).then_some((DENIED, Some(rule)));
+        }
+        let demands = self.demands_of(waiter.id);
+        let demand = demands.iter().find(|demand| demand.counts.contains(&(license.id, count)))?;
+        let cap = self.exceeded_cap(waiter, license.id, count).map(ToString::to_string);
+        let reservations = || self.reservations_of_others(waiter, license.id);
+        match self.turn(demand, self.now()) {
+            // Another license of the demand has the denial.
+            _ if self.excluded(demand).next().is_some() => None,
+            Turn::Never(..) => Some((DENIED, cap.or_else(reservations))),
+            Turn::Now => Some(("gets its seats", None)),
+            Turn::Later if cap.is_some() => Some(("waits until it is below a cap", cap)),
+            Turn::Later if self.most_reserved(waiter, license.id) > 0 => {
+                Some(("waits behind a reservation", Some(reservations()?)))
+            }
+            Turn::Later => None,
+        }
+    }
+}

@@ -1,0 +1,157 @@
+//! Instances that have failed to connect or to renew: marked by day, with one alert for each virtual account.
+
+use crate::alerts::{Alert, AlertKey, AlertKind, Severity};
+use crate::basics::{
+    CONTACT_GRACE, ID_CERTIFICATE_EXPIRING, InstanceId, LAPSED_BEFORE, MARKS_PER_APPLY, MAX_MESSAGE, Millis,
+    RENEW_IN_COMPLIANCE, SILENT_BEFORE, VirtualAccountId, inputs,
+};
+use crate::dispatch::Apply;
+use crate::products::Instance;
+use crate::server::Marks;
+use crate::state::State;
+use imbl::OrdSet;
+use std::collections::BTreeSet;
+
+type Mark = (u64, InstanceId);
+
+impl Apply<'_> {
+    /// Marks the instances that have failed by now, a few at a time, but not within a day after a server outage.
+    pub fn mark_instances(&mut self) {
+        if self.state.meta.spares() {
+            return;
+        }
+        let today = self.state.meta.expiry.0 / Millis::DAY;
+        let (marks, index) = (self.state.meta.marks, &self.state.index);
+        let certificates = today + ID_CERTIFICATE_EXPIRING / Millis::DAY;
+        let (silent, mut found) = advance(&index.lapses, marks.silent, today + SILENT_BEFORE);
+        let (lapsed, more) = advance(&index.lapses, marks.lapsed, today + LAPSED_BEFORE);
+        found.extend(more);
+        let (certificates, more) = advance(&index.certificate_ends, marks.certificates, certificates);
+        found.extend(more);
+        self.state.meta.marks = Marks { silent, lapsed, certificates };
+        let mut vas = BTreeSet::new();
+        for instance in found.iter().filter_map(|id| self.state.instances.get(id)) {
+            self.state.index.note_faults(instance, self.state.meta.marks.faults(instance));
+            vas.insert(instance.va);
+        }
+        vas.into_iter().for_each(|va| self.alert_instances(va));
+    }
+
+    /// Updates the marks after an instance has changed. `None`: it did not exist before, or was removed.
+    pub fn follow_faults(&mut self, old: Option<&Instance>, new: Option<&Instance>) {
+        let marks = self.state.meta.marks;
+        let faulty = |instance: &&Instance| marks.faults(instance).any();
+        let (old, new) = (old.filter(faulty), new.filter(faulty));
+        if old.is_none() && new.is_none() {
+            return;
+        }
+        old.inspect(|old| self.state.index.forget_faults(old));
+        new.inspect(|new| self.state.index.note_faults(new, marks.faults(new)));
+        let vas: BTreeSet<_> = old.into_iter().chain(new).map(|instance| instance.va).collect();
+        vas.into_iter().for_each(|va| self.alert_instances(va));
+    }
+
+    /// Raises, updates or clears the alerts about instances of a virtual account.
+    pub fn alert_instances(&mut self, va: VirtualAccountId) {
+        for kind in [AlertKind::FailedToConnect, AlertKind::FailedToRenew] {
+            let Some(key) = self.state.instances_alert_key(kind, va) else { continue };
+            match self.failed_instances(kind, va) {
+                Some(alert) => {
+                    // The message begins with the count. It is news at 10, 100, and so on.
+                    let digits = |alert: &Alert| alert.message.find(' ');
+                    let grown = self.state.alert(&key).is_some_and(|open| digits(open) < digits(&alert));
+                    self.put_alert(Alert { key: key.clone(), ..alert });
+                    if grown && self.state.has_orders() {
+                        self.repeat_alert(&key);
+                    }
+                }
+                None => self.drop_alert(&key),
+            }
+        }
+    }
+
+    fn failed_instances(&self, kind: AlertKind, va: VirtualAccountId) -> Option<Alert> {
+        let set = self.state.index.failed(kind).get(&va)?;
+        let (day, id) = set.get_min()?;
+        let (first, va) = (self.state.instance(*id)?.name(), self.state.virtual_account(va)?);
+        let count = match set.len() {
+            1 => "1 product instance".to_owned(),
+            n => format!("{n} product instances"),
+        };
+        let (severity, what, action) = if kind == AlertKind::FailedToConnect {
+            let days = (RENEW_IN_COMPLIANCE + CONTACT_GRACE) / Millis::DAY;
+            let action = "Check that these products are running and can reach the server. Remove products that no \
+                          longer exist, to free their licenses.";
+            (Severity::Minor, format!("did not connect for {days} days"), action)
+        } else {
+            let action = "Check that these products are running and can reach the server. Otherwise they lose their \
+                          registration, and you must register them again with a token.";
+            (
+                Severity::Major,
+                "did not renew: the authorization has expired, or the ID certificate expires soon".to_owned(),
+                action,
+            )
+        };
+        Some(Alert {
+            key: AlertKey { kind, source: String::new() },
+            severity,
+            account: Some(va.account),
+            raised: self.now,
+            due: Some(Millis(day * Millis::DAY)),
+            message: inputs::cut(&format!("{count} of \"{}\" {what}. The first one is {first}.", va.name), MAX_MESSAGE)
+                .to_owned(),
+            action: action.to_owned(),
+            acknowledged: None,
+        })
+    }
+}
+
+/// Moves the mark towards the end of `day`, by a limited number of instances. Returns the new mark and these instances.
+fn advance(days: &OrdSet<Mark>, mark: Mark, day: u64) -> (Mark, Vec<InstanceId>) {
+    let target = (day, InstanceId(u64::MAX));
+    if mark >= target {
+        return (mark, Vec::new());
+    }
+    let passed = days.range((core::ops::Bound::Excluded(mark), core::ops::Bound::Included(target)));
+    let passed: Vec<Mark> = passed.take(MARKS_PER_APPLY).copied().collect();
+    let reached = passed.get(MARKS_PER_APPLY - 1).copied().unwrap_or(target);
+    (reached, passed.into_iter().map(|(_, id)| id).collect())
+}
+
+/// The failures of an instance.
+#[derive(Clone, Copy)]
+pub(crate) struct Faults {
+    pub connect: bool,
+    pub renew: bool,
+}
+
+impl Faults {
+    const fn any(self) -> bool {
+        self.connect || self.renew
+    }
+}
+
+impl Marks {
+    pub(crate) fn faults(&self, instance: &Instance) -> Faults {
+        let by_release = (instance.lapse_day(), instance.id);
+        let by_certificate = (instance.certificate_day(), instance.id);
+        let renew = by_release <= self.lapsed || by_certificate <= self.certificates;
+        Faults { connect: by_release <= self.silent, renew }
+    }
+}
+
+impl State {
+    /// The identity of an alert about the instances of a virtual account.
+    pub(crate) fn instances_alert_key(&self, kind: AlertKind, va: VirtualAccountId) -> Option<AlertKey> {
+        let va = self.virtual_account(va)?;
+        let account = self.account(va.account)?;
+        Some(AlertKey { kind, source: [account.name.as_str(), &va.name].join("/") })
+    }
+
+    /// The failures of the instance, as kinds of alerts.
+    pub fn failures(&self, instance: &Instance) -> impl Iterator<Item = AlertKind> + use<> {
+        let Faults { connect, renew } = self.meta.marks.faults(instance);
+        let connect = connect.then_some(AlertKind::FailedToConnect);
+        connect.into_iter().chain(renew.then_some(AlertKind::FailedToRenew))
+    }
+}

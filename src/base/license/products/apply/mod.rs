@@ -1,0 +1,182 @@
+//! Changes of product instances by administrators and by time: removed, transferred, expired.
+
+pub(super) mod copies;
+pub(super) mod marks;
+mod register;
+mod revocation;
+
+use super::{Claim, Instance, RevocationReason, Udi};
+use crate::alerts::{AlertKey, AlertKind, Severity, Subject, Subjects};
+use crate::basics::{
+    AccountId, InstanceId, LAPSES_PER_APPLY, MAX_MESSAGE, MAX_TEXT, Millis, Outcome, Rare, Reason, Refusal,
+    VirtualAccountId, inputs,
+};
+use crate::dispatch::{Apply, Done, at, refuse};
+use crate::state::RecordKey;
+use copies::copies_alert_key;
+use smallvec::smallvec;
+use std::sync::Arc;
+
+impl Apply<'_> {
+    pub fn remove_instance(&mut self, id: InstanceId) -> Done {
+        let account = self.known_instance(id)?;
+        if let Some(old) = self.withdraw_instance(id, RevocationReason::PrivilegeWithdrawn, true) {
+            let message = format!("{} (instance {id}) was removed.", old.name());
+            self.inform_about(account, "instance-removed", message, old.subjects());
+        }
+        Ok(Outcome::Done)
+    }
+
+    /// Transfers an instance and its licenses to another virtual account of the same account.
+    pub fn transfer_instance(&mut self, id: InstanceId, to: VirtualAccountId) -> Done {
+        let account = self.known_instance(id)?;
+        let target = self.va(to)?;
+        if target.account != account {
+            let message = format!("Virtual account \"{}\" belongs to another account.", target.name);
+            return Err(refuse(Reason::Invalid, message));
+        }
+        let target = target.name.clone();
+        let Some(old) = self.state.instances.get(&id).filter(|i| i.va != to).cloned() else {
+            return Ok(Outcome::Done);
+        };
+        self.leave_queue(&old);
+        self.give_back(&old);
+        let mut moved = Instance { va: to, over_used: Rare::default(), ..(*old).clone() };
+        self.recount(&mut moved, &[]);
+        self.sum_seats(&old, &mut moved);
+        // It is the newest holder there.
+        moved.claims = old.claims.iter().map(|c| Claim { rank: self.state.in_use(to, c.license), ..*c }).collect();
+        self.state.index.remove_instance(account, &old);
+        self.state.index.add_instance(account, &moved);
+        let moved = Arc::new(moved);
+        self.state.instances.insert(id, moved.clone());
+        self.follow_faults(Some(&old), Some(&moved));
+        self.changes.insert(RecordKey::Instance(id));
+        self.regroup_instance(id);
+        self.transfer_demands(&old, to);
+        self.change_va(old.va, |va| va.instances -= 1);
+        self.change_va(to, |va| va.instances += 1);
+        let mut concerns = old.subjects();
+        concerns.push(Subject::VirtualAccount(to));
+        let message = format!("{} (instance {id}) was transferred to \"{target}\".", old.name());
+        self.inform_about(account, "instance-transferred", message, concerns);
+        Ok(Outcome::Done)
+    }
+
+    pub fn set_location(&mut self, id: InstanceId, location: &str) -> Done {
+        inputs::text("location", location, MAX_TEXT).map_err(at("location"))?;
+        let account = self.known_instance(id)?;
+        let location: Option<Arc<str>> = Some(location).filter(|text| !text.is_empty()).map(Arc::from);
+        let Some(old) = self.state.instances.get(&id).filter(|i| i.location != location).cloned() else {
+            return Ok(Outcome::Done);
+        };
+        let message = match &location {
+            Some(location) => format!("The location of {} (instance {id}) is {location}.", old.name()),
+            None => format!("{} (instance {id}) has no location any more.", old.name()),
+        };
+        self.put_instance(Instance { location, ..(*old).clone() });
+        let message = inputs::cut(&message, MAX_MESSAGE).to_owned();
+        self.inform_about(account, "instance-location-changed", message, old.subjects());
+        Ok(Outcome::Done)
+    }
+
+    /// Releases instances that did not connect during their authorization and the grace period, a few at a time.
+    /// Releases none within a day after service resumed, or while the clock is in doubt.
+    pub fn lapse_instances(&mut self) {
+        if self.state.meta.spares() {
+            return;
+        }
+        for _ in 0..LAPSES_PER_APPLY {
+            let Some(&(day, id)) = self.state.index.lapses.get_min() else { break };
+            if day > self.state.meta.expiry.0 / Millis::DAY {
+                break;
+            }
+            let Ok(account) = self.known_instance(id) else { break };
+            if let Some(old) = self.release_instance(id, RevocationReason::CessationOfOperation) {
+                let message = format!(
+                    "{} (instance {id}) was removed after 180 days without contact. Its licenses are free.",
+                    old.name()
+                );
+                self.event_about(Severity::Minor, Some(account), "instance-lapsed", message, old.subjects());
+            }
+        }
+    }
+
+    /// The account of an existing instance.
+    pub fn known_instance(&self, id: InstanceId) -> Result<AccountId, Refusal> {
+        let unknown = || refuse(Reason::InstanceUnknown, format!("There is no instance {id}; register again."));
+        let instance = self.state.instance(id).ok_or_else(unknown)?;
+        Ok(self.va(instance.va)?.account)
+    }
+
+    /// Stores a changed instance. Its virtual account must not change.
+    pub fn put_instance(&mut self, mut instance: Instance) {
+        if self.state.index.seat_holders.contains_key(&instance.id)
+            && let Some(old) = self.state.instances.get(&instance.id).cloned()
+        {
+            self.sum_seats(&old, &mut instance);
+        }
+        let (id, new) = (instance.id, Arc::new(instance));
+        self.changes.insert(RecordKey::Instance(id));
+        if let Some(old) = self.state.instances.insert(id, new.clone()) {
+            self.state.index.move_instance(&old, &new);
+            self.follow_faults(Some(&old), Some(&new));
+        }
+    }
+
+    /// Removes an instance. Its licenses are free, except borrowed ones, and its certificate is revoked. Returns the
+    /// old record.
+    pub fn release_instance(&mut self, id: InstanceId, reason: RevocationReason) -> Option<Arc<Instance>> {
+        self.withdraw_instance(id, reason, false)
+    }
+
+    /// The same for a product that may be `unaware` of it; see [`Self::keep_unreturned`].
+    pub fn withdraw_instance(
+        &mut self,
+        id: InstanceId,
+        reason: RevocationReason,
+        unaware: bool,
+    ) -> Option<Arc<Instance>> {
+        let instance = self.state.instances.remove(&id)?;
+        self.changes.insert(RecordKey::Instance(id));
+        self.drop_alert(&AlertKey { kind: AlertKind::DeviceClaimed, source: format!("instance {id}") });
+        self.drop_alert(&copies_alert_key(id));
+
+        let account = self.state.virtual_account(instance.va)?.account;
+        self.state.index.remove_instance(account, &instance);
+        self.leave_queue(&instance);
+        self.retire_past_wait(&instance, account);
+        self.withdraw_demands(&instance);
+        self.sum_seats(&instance, &mut Instance::default());
+        self.keep_unreturned(&instance, unaware);
+        self.follow_faults(Some(&instance), None);
+        self.change_va(instance.va, |va| va.instances -= 1);
+        self.change_account(account, |a| a.instances -= 1);
+        match instance.ephemeral {
+            // Jobs would push the certificates of devices out of the revocation list.
+            true => self.change_token(instance.token, |token| token.uses -= 1),
+            false => self.revoke(account, &instance.certificate, reason),
+        }
+        Some(instance)
+    }
+}
+
+impl Instance {
+    /// The name for people: the host name or the device identity.
+    #[must_use]
+    pub fn name(&self) -> String {
+        instance_name(self.host_name.as_deref(), &self.udi)
+    }
+
+    /// The subjects for an event about this instance.
+    pub(crate) fn subjects(&self) -> Subjects {
+        smallvec![Subject::Instance(self.id), Subject::VirtualAccount(self.va)]
+    }
+}
+
+pub(crate) fn instance_name(host_name: Option<&str>, udi: &Udi) -> String {
+    match host_name {
+        Some(host) if !host.is_empty() => host.to_owned(),
+        _ => format!("UDI_PID:{};UDI_SN:{};", udi.pid, udi.sn),
+    }
+}

@@ -1,0 +1,385 @@
+//! Registration of a product: with a token, or with an ID certificate that a restored server no longer knows.
+
+use crate::alerts::{Alert, AlertKey, AlertKind, Severity, Subject, Subjects};
+use crate::basics::{
+    AccountId, Digest32, InstanceId, MAX_CLAIMS, MAX_INSTANCES, MAX_NAME, MAX_TEXT, Outcome, Reason, Refusal,
+    Registered, TokenId, VirtualAccountId, inputs,
+};
+use crate::command::Command;
+use crate::dispatch::{Apply, Done, refuse};
+use crate::metering::Reporter;
+use crate::products::{Device, IdCertificate, Instance, Readmitted, RevocationReason, Token, Udi, instance_name};
+use crate::state::RecordKey;
+use smallvec::smallvec;
+use std::sync::Arc;
+
+impl Apply<'_> {
+    /// A repeated registration with the same token and key is the same instance, even if the token has changed since.
+    /// With a valid token, it may name other additional devices. A device with another key or token replaces its old
+    /// instance, so it is never counted twice. [`Self::check_holders`] checks who may do this.
+    pub fn register(&mut self, command: &Command) -> Done {
+        let Command::Register {
+            token_hash,
+            udi,
+            host_name,
+            product_type,
+            software_version,
+            certificate,
+            devices,
+            former_key,
+        } = command
+        else {
+            unreachable!("dispatched by carry_out")
+        };
+        let (host_name, former_key) = (host_name.as_deref(), former_key.as_ref());
+        let newcomer = Newcomer { udi, host_name, product_type, software_version, certificate, devices, former_key };
+        newcomer.check()?;
+        let unknown = || refuse(Reason::TokenUnknown, "This registration token is not known here; create a new one.");
+        let token = self.state.token_by_hash(token_hash).ok_or_else(unknown)?;
+        let (token_id, va, export_controlled) = (token.id, token.va, token.export_controlled);
+        // A job is known by its key alone, so it never meets another one, or a device.
+        let job = token.ephemeral.then(|| Udi::new(udi.pid.clone(), job_serial(&certificate.key_hash)));
+        let newcomer = job.as_ref().map_or(newcomer, |udi| Newcomer { udi, devices: &[], ..newcomer });
+        let job_host = job.as_ref().and(devices.first()).and_then(|device| device.host_name.clone());
+        let Newcomer { udi, devices, .. } = newcomer;
+        let account = self.active_account(self.va(va)?.account)?.id;
+        let own = self.state.instance_by_udi(account, udi).filter(|i| *i.udi == *udi);
+        let same = |i: &&Instance| {
+            let current = &i.certificate;
+            i.token == token_id && current.key_hash == certificate.key_hash && self.now < current.not_after
+        };
+        if let Some(instance) = own.filter(same) {
+            let instance = instance.clone();
+            // With other devices, this is a new registration: the token must be valid, but it may have no uses left.
+            let barred = token.refusal(self.now).is_some_and(|why| why != Reason::TokenExhausted);
+            if barred && instance.devices() != devices {
+                self.check_token(token)?;
+            }
+            let token = token.clone();
+            self.check_holders(account, &newcomer, &token, Some(instance.id))?;
+            self.take_devices(account, &newcomer, Some(instance.id));
+            let outcome = self.repeat(instance.clone());
+            self.set_devices(account, instance.id, devices);
+            return Ok(outcome);
+        }
+        // A product may register again with its token, even if it is used up. This does not count as another use.
+        let comes_back = own.is_some_and(|i| i.token == token_id)
+            || self
+                .state
+                .reporter(account, udi)
+                .is_some_and(|known| (known.token, known.key_hash) == (token_id, certificate.key_hash));
+        let used_up = token.refusal(self.now) == Some(Reason::TokenExhausted);
+        if !(used_up && comes_back) {
+            self.check_token(token)?;
+        }
+        inputs::certificate(certificate, self.now)?;
+        if own.is_none() {
+            self.check_room()?;
+        }
+        // With a token of another virtual account, another product could read the location there.
+        let kept = own.filter(|own| own.va == va || newcomer.has_key_of(own));
+        let (token, location) = (token.clone(), kept.and_then(|own| own.location.clone()));
+        self.check_holders(account, &newcomer, &token, None)?;
+        self.take_devices(account, &newcomer, None);
+        let registered = self.admit(va, account, token_id, export_controlled, &newcomer, location);
+        self.set_job_host(registered.instance, job_host);
+        let message = format!("{} was registered as instance {}.", newcomer.name(), registered.instance);
+        let spends_use = token.ephemeral || !(used_up || comes_back && self.state.has_policies());
+        self.use_token(token_id, spends_use);
+        self.inform_unless_job(token.ephemeral, account, "instance-registered", message, registered.subjects());
+        Ok(Outcome::Registered(registered))
+    }
+
+    /// Accepts an ID certificate once instead of a token, because this state does not know the token.
+    pub fn readmit(&mut self, command: &Command) -> Done {
+        let Command::Readmit { former, account, udi, host_name, product_type, software_version, certificate, devices } =
+            command
+        else {
+            unreachable!("dispatched by carry_out")
+        };
+        let account = self.active_account(*account)?;
+        // The certificate gives no right to devices that other products have registered since.
+        let free = |d: &&Device| self.state.instance_by_udi(account.id, &d.udi).is_none();
+        let devices: Vec<Device> = devices.iter().filter(free).cloned().collect();
+        let host_name = host_name.as_deref();
+        let (devices, former_key) = (&*devices, None);
+        let newcomer = Newcomer { udi, host_name, product_type, software_version, certificate, devices, former_key };
+        newcomer.check()?;
+        let (account, va) = (account.id, account.default_va);
+        let known = self.state.instance_by_udi(account, udi);
+        let same = |i: &&Instance| i.certificate.key_hash == certificate.key_hash && self.now < i.certificate.not_after;
+        if let Some(instance) = known.filter(same) {
+            return Ok(self.repeat(instance.clone()));
+        }
+        if known.is_some() || !self.state.readmits(*former) {
+            let message = format!("Instance {former} was removed or replaced; register again with a token.");
+            return Err(refuse(Reason::InstanceUnknown, message));
+        }
+        inputs::certificate(certificate, self.now)?;
+        self.check_room()?;
+        // No token has the id 0.
+        let registered = self.admit(va, account, TokenId(0), false, &newcomer, None);
+        self.state.readmitted.insert(*former, Arc::new(Readmitted { former: *former }));
+        self.changes.insert(RecordKey::Readmitted(*former));
+        let message = format!(
+            "{}, which had registered after the backup as instance {former}, is instance {} now.",
+            newcomer.name(),
+            registered.instance
+        );
+        self.inform_about(account, "instance-readmitted", message, registered.subjects());
+        Ok(Outcome::Registered(registered))
+    }
+
+    fn repeat(&mut self, instance: Instance) -> Outcome {
+        let registered = Registered {
+            instance: instance.id,
+            va: instance.va,
+            repeated: true,
+            export_controlled: instance.export_controlled,
+            certificate: instance.certificate.clone(),
+        };
+        self.put_instance(Instance { last_contact: self.now, ..instance });
+        Outcome::Registered(registered)
+    }
+
+    /// A token gives no right to registered devices. A product can replace the instance of a device only if it has the
+    /// key of that instance, the one-use token of that instance, or a token for this device, or if the instance has
+    /// failed to connect. Otherwise, an administrator must decide.
+    fn check_holders(
+        &mut self,
+        account: AccountId,
+        newcomer: &Newcomer<'_>,
+        token: &Token,
+        except: Option<InstanceId>,
+    ) -> Result<(), Refusal> {
+        let used_up = token.refusal(self.now) == Some(Reason::TokenExhausted);
+        let gives_way = |holder: &Instance| {
+            let came_with = holder.token == token.id;
+            let proven = newcomer.has_key_of(holder) || (came_with && token.max_uses == 1);
+            let is_padded = |sn: &str| self.state.has_allocation() && sn.trim() == holder.udi.sn.trim();
+            let made_for = token.replaces.as_ref().is_some_and(|sn| *sn == holder.udi.sn || is_padded(sn));
+            (came_with || !used_up) && (proven || made_for || self.state.meta.marks.faults(holder).connect)
+        };
+        let devices = std::iter::once(newcomer.udi).chain(newcomer.devices.iter().map(|d| &*d.udi));
+        devices.clone().try_for_each(|udi| self.check_reporter(account, udi, newcomer, token))?;
+        let holders = devices.filter_map(|udi| self.state.instance_by_udi(account, udi).filter(|i| *i.udi == *udi));
+        let mut live = holders.filter(|i| Some(i.id) != except && !gives_way(i));
+        let Some(Instance { id, udi, .. }) = live.next() else { return Ok(()) };
+        let (id, name) = (*id, instance_name(None, udi));
+        let message = format!("{name} is registered as instance {id}, with another key.");
+        self.alert_claim(account, &name, id, token.id);
+        let sn = &newcomer.udi.sn;
+        let way = format!(
+            "Use that key, or register with a token for this device (`licraft token create --replace {}`), or ask an \
+             administrator to remove instance {id}.",
+            if self.state.data_version() < 4 { sn.to_string() } else { input::shell::word(sn) }
+        );
+        Err(refuse(Reason::DeviceRegistered, format!("{message} {way}")))
+    }
+
+    /// A device that reports in another virtual account moves only with its key.
+    fn check_reporter(
+        &self,
+        account: AccountId,
+        udi: &Udi,
+        newcomer: &Newcomer<'_>,
+        token: &Token,
+    ) -> Result<(), Refusal> {
+        let foreign = |known: &Reporter| known.va != token.va && !newcomer.has_key(&known.key_hash);
+        let registered = || self.state.instance_by_udi(account, udi).is_some_and(|known| newcomer.has_key_of(known));
+        if !self.state.has_orders() || !self.state.reporter(account, udi).is_some_and(foreign) || registered() {
+            return Ok(());
+        }
+        let message = format!(
+            "{} reports usage with another key. Use that key, or ask an administrator to remove the device (`licraft \
+             report remove`).",
+            instance_name(None, udi)
+        );
+        Err(refuse(Reason::DeviceRegistered, message))
+    }
+
+    /// Raises an alert, because an administrator must decide. It stays open until the instance is removed.
+    fn alert_claim(&mut self, account: AccountId, device: &str, id: InstanceId, token: TokenId) {
+        let claims = self
+            .state
+            .alerts()
+            .filter(|a| a.key.kind == AlertKind::DeviceClaimed && a.account == Some(account))
+            .count();
+        if claims >= MAX_CLAIMS {
+            return;
+        }
+        let message = format!(
+            "A product with another key and token {token} wants to register as {device}, which is instance {id}."
+        );
+        let action = format!(
+            "Was the device reset or exchanged? Then remove instance {id}, and the product can register. If not, the \
+             token may be stolen: revoke token {token}, then acknowledge this alert."
+        );
+        let key = AlertKey { kind: AlertKind::DeviceClaimed, source: format!("instance {id}") };
+        let (severity, account, raised) = (Severity::Major, Some(account), self.now);
+        self.put_alert(Alert { key, severity, account, raised, due: None, message, action, acknowledged: None });
+    }
+
+    /// Removes the newcomer's devices from all instances except `except`. If it is an instance's own device, the
+    /// instance is replaced. If it is an additional device, the instance continues without it.
+    fn take_devices(&mut self, account: AccountId, newcomer: &Newcomer<'_>, except: Option<InstanceId>) {
+        let own = std::iter::once(newcomer.udi);
+        for udi in own.chain(newcomer.devices.iter().map(|d| &*d.udi)) {
+            let holder = self.state.instance_by_udi(account, udi).filter(|i| Some(i.id) != except);
+            let Some((id, owns, unaware)) = holder.map(|i| (i.id, *i.udi == *udi, !newcomer.has_key_of(i))) else {
+                continue;
+            };
+
+            if !owns {
+                let kept = self.state.instance(id).into_iter().flat_map(Instance::devices).filter(|d| *d.udi != *udi);
+                let kept: Vec<Device> = kept.cloned().collect();
+                self.set_devices(account, id, &kept);
+            } else if let Some(old) = self.withdraw_instance(id, RevocationReason::Superseded, unaware) {
+                let message = match *udi == *newcomer.udi {
+                    true => format!("{} was registered again; its old instance {id} was replaced.", old.name()),
+                    false => {
+                        format!("{} belongs to {} now; its instance {id} was replaced.", old.name(), newcomer.name())
+                    }
+                };
+                self.inform_about(account, "instance-replaced", message, old.subjects());
+            }
+        }
+    }
+
+    fn set_devices(&mut self, account: AccountId, id: InstanceId, devices: &[Device]) {
+        let Some(old) = self.state.instances.get(&id).filter(|i| i.devices() != devices).cloned() else { return };
+        let new = Instance { devices: some_devices(devices), ..(*old).clone() };
+        self.state.index.remove_instance(account, &old);
+        self.state.index.add_instance(account, &new);
+        self.state.instances.insert(id, Arc::new(new));
+        self.changes.insert(RecordKey::Instance(id));
+    }
+
+    fn check_room(&self) -> Result<(), Refusal> {
+        if self.state.instance_count() >= MAX_INSTANCES {
+            let message = format!("There are already {MAX_INSTANCES} product instances, the maximum.");
+            return Err(refuse(Reason::Limit, message));
+        }
+        Ok(())
+    }
+
+    /// Creates an instance.
+    fn admit(
+        &mut self,
+        va: VirtualAccountId,
+        account: AccountId,
+        token: TokenId,
+        export_controlled: bool,
+        newcomer: &Newcomer<'_>,
+        location: Option<Arc<str>>,
+    ) -> Registered {
+        // The product has dropped what its removed instance had.
+        let keys = newcomer.former_key.into_iter().chain([&newcomer.certificate.key_hash]);
+        let held = keys.flat_map(|key| self.state.held_back_for(*key));
+        for key in held.map(|kept| (kept.until, kept.instance, kept.license)).collect::<Vec<_>>() {
+            self.free_unreturned(key);
+        }
+        let id = InstanceId(self.next_id());
+        let mut instance = Instance {
+            id,
+            va,
+            udi: Arc::new(newcomer.udi.clone()),
+            host_name: newcomer.host_name.map(Arc::from),
+            product_type: newcomer.product_type.into(),
+            software_version: newcomer.software_version.into(),
+            registered: self.now,
+            last_contact: self.now,
+            certificate: newcomer.certificate.clone(),
+            token,
+            export_controlled,
+            devices: some_devices(newcomer.devices),
+            location,
+            holder: self.state.token(token).and_then(Token::holder),
+            ephemeral: self.state.token(token).is_some_and(|token| token.ephemeral),
+            ..Instance::default()
+        };
+        if let Some((_, newest)) = self.state.instances.get_max() {
+            instance.share_with(newest);
+        }
+        self.state.index.add_instance(account, &instance);
+        let instance = Arc::new(instance);
+        self.state.instances.insert(id, instance.clone());
+        self.follow_faults(None, Some(&instance));
+        self.changes.insert(RecordKey::Instance(id));
+        self.change_va(va, |va| va.instances += 1);
+        self.change_account(account, |a| a.instances += 1);
+        let certificate = newcomer.certificate.clone();
+        Registered { instance: id, va, repeated: false, export_controlled, certificate }
+    }
+
+    pub fn check_token(&self, token: &Token) -> Result<(), Refusal> {
+        let Some(reason) = token.refusal(self.now) else { return Ok(()) };
+        let what = match reason {
+            Reason::TokenRevoked => "was revoked",
+            Reason::TokenExpired => "has expired",
+            _ if token.ephemeral => {
+                let message =
+                    format!("Token {} allows {} jobs at once; try again when one has ended.", token.id, token.max_uses);
+                return Err(refuse(reason, message));
+            }
+            _ => "was used the maximum number of times",
+        };
+        let is_extensible = self.state.has_token_history() && !token.revoked;
+        let next = if is_extensible {
+            "ask an administrator to extend it, or to create a new one"
+        } else {
+            "create a new one"
+        };
+        Err(refuse(reason, format!("Registration token {} {what}; {next}.", token.id)))
+    }
+}
+
+impl Registered {
+    fn subjects(&self) -> Subjects {
+        smallvec![Subject::Instance(self.instance), Subject::VirtualAccount(self.va)]
+    }
+}
+
+/// The data of a new product, and its certificate.
+#[derive(Clone, Copy)]
+struct Newcomer<'a> {
+    udi: &'a Udi,
+    host_name: Option<&'a str>,
+    product_type: &'a str,
+    software_version: &'a str,
+    certificate: &'a IdCertificate,
+    devices: &'a [Device],
+    former_key: Option<&'a Digest32>,
+}
+
+fn job_serial(key_hash: &Digest32) -> String {
+    format!("job-{:016x}", key_hash.iter().take(8).fold(0, |number: u64, byte| number << 8 | u64::from(*byte)))
+}
+
+/// Only few products have additional devices.
+fn some_devices(devices: &[Device]) -> Option<Arc<Vec<Device>>> {
+    (!devices.is_empty()).then(|| devices.to_vec().into())
+}
+
+impl Newcomer<'_> {
+    fn check(&self) -> Result<(), Refusal> {
+        inputs::udi(self.udi)?;
+        self.host_name.iter().try_for_each(|h| inputs::text("host name", h, MAX_TEXT))?;
+        inputs::text("product type", self.product_type, MAX_NAME)?;
+        inputs::text("software version", self.software_version, MAX_NAME)?;
+        inputs::devices(self.udi, self.devices)
+    }
+
+    fn name(&self) -> String {
+        instance_name(self.host_name, self.udi)
+    }
+
+    /// Whether the product has proven that it has the key of `holder`.
+    fn has_key_of(&self, holder: &Instance) -> bool {
+        self.has_key(&holder.certificate.key_hash)
+    }
+
+    fn has_key(&self, key: &Digest32) -> bool {
+        self.certificate.key_hash == *key || self.former_key == Some(key)
+    }
+}

@@ -1,0 +1,130 @@
+//! Chooses the idle seats that go to waiters. The product releases them itself, so no work runs without its seat.
+
+use crate::alerts::Subject;
+use crate::allocation::{AllocationRule, RuleKind};
+use crate::basics::{Denial, InstanceId, LicenseId, Millis, Outcome, VirtualAccountId};
+use crate::dispatch::{Apply, Done, UPKEEP};
+use crate::products::Instance;
+use crate::queue::{Demand, Turn};
+use crate::state::{Changes, State};
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// For how many waiters of a virtual account seats are chosen at once. The others follow when these are served.
+const WAITERS_AT_ONCE: usize = 128;
+
+/// Seats that a product has reported as idle, and would release together.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct IdleSeat {
+    pub instance: InstanceId,
+    pub license: LicenseId,
+    pub count: u64,
+    pub seconds: u64,
+}
+
+impl IdleSeat {
+    #[must_use]
+    pub const fn new(instance: InstanceId, license: LicenseId, count: u64, seconds: u64) -> Self {
+        Self { instance, license, count, seconds }
+    }
+}
+
+impl State {
+    fn idle_timeout(&self, instance: &Instance, license: LicenseId) -> Option<&AllocationRule> {
+        let mut pools = self.supplying(instance, license, 0);
+        pools.find_map(|id| self.rules(instance.va, id)?.period(RuleKind::IdleTimeout, instance))
+    }
+
+    /// Whether the idle timeout of these seats has passed, and their license has a queue.
+    #[must_use]
+    pub fn may_reclaim(&self, seat: &IdleSeat) -> bool {
+        self.instance(seat.instance).is_some_and(|instance| {
+            self.is_awaited(instance.va, seat.license)
+                && instance.leases(seat.license)
+                && self.idle_timeout(instance, seat.license).is_some_and(|rule| rule.count <= seat.seconds)
+        })
+    }
+
+    /// The seats that waiters need in order to start now, those with the longest idle time first.
+    #[must_use]
+    pub fn seats_to_reclaim(&self, mut idle: Vec<IdleSeat>, now: Millis) -> Vec<IdleSeat> {
+        idle.sort_by_key(|seat| Reverse(seat.seconds));
+        let mut by_place = BTreeMap::<_, Vec<_>>::new();
+        for seat in idle.into_iter().filter(|seat| self.may_reclaim(seat)) {
+            if let Some(holder) = self.instance(seat.instance) {
+                by_place.entry(holder.va).or_default().push(seat);
+            }
+        }
+        by_place.into_iter().flat_map(|(va, seats)| self.reclaim_in(va, seats, now)).collect()
+    }
+
+    /// Tries releases on copies of the state, so that caps, reservations and shared seats count as in the queue.
+    fn reclaim_in(&self, va: VirtualAccountId, mut candidates: Vec<IdleSeat>, now: Millis) -> Vec<IdleSeat> {
+        let mut all_released = self.clone();
+        candidates.iter().for_each(|seat| all_released.release(seat));
+        let licenses: BTreeSet<_> = candidates.iter().flat_map(|seat| self.group(&seat.license)).copied().collect();
+        let demands = all_released.demands(va, licenses, u64::MAX).filter(|demand| all_released.is_free(demand));
+        let mut released = self.clone();
+        let mut chosen = Vec::new();
+        for demand in demands.take(WAITERS_AT_ONCE).filter(|demand| all_released.serves(demand, now)) {
+            let is_related =
+                |seat: &IdleSeat| demand.counts.iter().any(|(id, _)| self.group(id).contains(&seat.license));
+            while !released.serves(&demand, now) {
+                // The seat that completes a sufficient run is necessary. The next round tests those before it.
+                let mut trial = released.clone();
+                let mut completes = |seat: &IdleSeat| {
+                    trial.release(seat);
+                    trial.serves(&demand, now)
+                };
+                let Some(last) = candidates.iter().position(|seat| is_related(seat) && completes(seat)) else { break };
+                let seat = candidates.remove(last);
+                released.release(&seat);
+                chosen.push(seat);
+            }
+        }
+        chosen
+    }
+
+    /// Whether it is the turn of a demand from another copy of the state.
+    fn serves(&self, demand: &Demand<'_>, now: Millis) -> bool {
+        let demands = self.demands_of(demand.instance.id);
+        demands.iter().any(|own| own.order() == demand.order() && self.turn(own, now) == Turn::Now)
+    }
+
+    /// Only for a copy.
+    fn release(&mut self, seat: &IdleSeat) {
+        let Some(mut holder) = self.instance(seat.instance).cloned() else { return };
+        let left = holder.count(seat.license).saturating_sub(seat.count);
+        let now = self.now();
+        let mut changes = Changes::new();
+        let mut apply = Apply::new(self, &mut changes, UPKEEP, now);
+        // Another process of the product may wait. Its count includes the released seats.
+        let mut parts = apply.state.wait_parts(holder.id);
+        for part in parts.iter_mut().filter(|part| part.license == seat.license) {
+            part.count = part.count.saturating_sub(holder.count(seat.license) - left);
+        }
+        apply.put_waiter(&holder, &parts, apply.state.waits_separately(holder.id));
+        apply.lower(&mut holder, &[(seat.license, left)], Denial::SeatFreed);
+        apply.put_instance(holder);
+    }
+}
+
+impl Apply<'_> {
+    pub fn note_reclaim(&mut self, id: InstanceId, license: LicenseId) -> Done {
+        let Some((instance, license)) = self.state.instance(id).zip(self.state.license(license)) else {
+            return Ok(Outcome::Done);
+        };
+        if let Some(rule) = self.state.idle_timeout(instance, license.id).cloned() {
+            let message = format!(
+                "{} was told to release idle seats of \"{}\" for a waiting product.",
+                instance.name(),
+                license.name
+            );
+            let concerns = instance.subjects().into_iter().chain([Subject::License(license.id)]).collect();
+            self.inform_about(license.account, "seat-reclaimed", message, concerns);
+            self.note_match(&rule);
+        }
+        Ok(Outcome::Done)
+    }
+}

@@ -1,0 +1,195 @@
+//! The numbered requests of registered products. A repeated request has the same answer.
+
+pub(super) mod usage;
+
+use crate::basics::{
+    AUTHORIZATION_LIFE, AccountId, Digest32, InstanceId, MAX_NAME, Outcome, Reason, Refusal, RefusedLicense, inputs,
+};
+use crate::command::{InstanceAction, Sender};
+use crate::dispatch::{Apply, Done, refuse};
+use crate::pools::SeatRule;
+use crate::products::{IdCertificate, Instance, LastAnswer, LastRequest, RevocationReason, speaker};
+
+pub(crate) fn check_borrower(instance: &Instance, sender: &Sender) -> Result<(), Refusal> {
+    if instance.ephemeral && sender.borrow_days.is_some() {
+        return Err(refuse(Reason::Invalid, "A job cannot borrow; register with a token that is not ephemeral."));
+    }
+    Ok(())
+}
+
+impl Apply<'_> {
+    /// A repeated number with the same payload has the first outcome again, but with the new name of a renamed license.
+    /// A deregistered instance no longer has numbers, so a repeated deregistration also succeeds.
+    pub fn numbered(
+        &mut self,
+        id: InstanceId,
+        number: u64,
+        digest: &Digest32,
+        action: &InstanceAction,
+        sender: &Sender,
+    ) -> Done {
+        self.end_newest_seats(id);
+        let Some(instance) = self.state.instances.get(&id) else {
+            let returns = matches!(action, InstanceAction::Deregister);
+            self.take_late_return(id, number, returns);
+            if returns {
+                return Ok(Outcome::Deregistered);
+            }
+            return Err(refuse(Reason::InstanceUnknown, format!("There is no instance {id}; register again.")));
+        };
+        if number == 0 {
+            // Numbers start at 1. Servers use 0 to check that an instance is unknown. It changes nothing.
+            let current = instance.number();
+            return Err(refuse(Reason::StaleRequest { current }, "Request numbers start at 1."));
+        }
+        let device = speaker(instance, sender)?;
+        if let Some(last) = &instance.last_request
+            && number <= last.number
+        {
+            let outcome = self.answer_again(instance, last, number, digest);
+            return match sender.link {
+                Some(named) if outcome.is_ok() => self.chained(Instance::clone(instance), device, named, outcome),
+                _ => outcome,
+            };
+        }
+        let mut instance = Instance::clone(instance);
+        inputs::text("software version", &sender.software_version, MAX_NAME)?;
+        if !sender.release_date.is_empty() {
+            inputs::day("release date", &sender.release_date)?;
+        }
+        if !sender.software_version.is_empty() {
+            instance.software_version = sender.software_version.as_str().into();
+        }
+        let result = match action {
+            InstanceAction::Authorize { usage } => self.authorize(&mut instance, usage, sender, false),
+            InstanceAction::AuthorizeSeparately { usage } => self.authorize(&mut instance, usage, sender, true),
+            InstanceAction::RenewAuthorization => self.renew_authorization(&mut instance, sender),
+            InstanceAction::RenewCertificate { certificate } => self.renew_certificate(&mut instance, certificate),
+            InstanceAction::Deregister => return self.deregister(id),
+        };
+        let answer = result.unwrap_or_else(|refusal| LastAnswer::Refused(Box::new(refusal)));
+        let last = LastRequest { number, digest: *digest, at: self.now, answer };
+        let outcome = self.answer(&instance, &last);
+        instance.last_request = Some(last);
+        if let Some(named) = sender.link {
+            return self.chained(instance, device, named, outcome);
+        }
+        self.put_instance(instance);
+        outcome
+    }
+
+    fn answer_again(&self, instance: &Instance, last: &LastRequest, number: u64, digest: &Digest32) -> Done {
+        let current = last.number;
+        if number < current {
+            let message = format!("Request {number} is older than the last one, {current}; continue after that.");
+            return Err(refuse(Reason::StaleRequest { current }, message));
+        }
+        if *digest != last.digest {
+            let message = format!("Request {number} was already made with other content; continue after it.");
+            return Err(refuse(Reason::RequestMismatch { current }, message));
+        }
+        self.answer(instance, last)
+    }
+
+    /// Makes the outcome from the stored facts. First and repeated answers are both made here.
+    fn answer(&self, instance: &Instance, last: &LastRequest) -> Done {
+        match &last.answer {
+            LastAnswer::Authorized { uncovered, enforce_from, refused } => {
+                let authorization = self.state.authorization_of(instance, last.at, *uncovered, *enforce_from, refused);
+                Ok(Outcome::Authorized(authorization))
+            }
+            LastAnswer::CertificateRenewed => Ok(Outcome::CertificateRenewed { instance: instance.id }),
+            LastAnswer::Refused(refusal) => Err((**refusal).clone()),
+        }
+    }
+
+    fn authorize(
+        &mut self,
+        instance: &mut Instance,
+        asked: &[(String, u64)],
+        sender: &Sender,
+        separately: bool,
+    ) -> Result<LastAnswer, Refusal> {
+        let account = self.may_ask(instance)?;
+        check_borrower(instance, sender)?;
+        let before = instance.usage.clone();
+        let has_waited = self.state.waiter(instance.id).is_some();
+        let refused = self.use_licenses(instance, account, asked, sender, separately)?;
+        let response = self.grant(instance, account, refused, sender);
+        if let LastAnswer::Authorized { refused, .. } = &response {
+            self.note_demand(instance, &before, refused, has_waited);
+        }
+        Ok(response)
+    }
+
+    fn renew_authorization(&mut self, instance: &mut Instance, sender: &Sender) -> Result<LastAnswer, Refusal> {
+        let account = self.may_ask(instance)?;
+        self.leave_queue(instance);
+        if self.state.has_policies() {
+            let [user, label] = [SeatRule::Cap, SeatRule::Reservation].map(|rule| instance.name_for(rule).to_owned());
+            self.set_holder(instance, (&user, &label), &instance.usage.clone());
+        }
+        Ok(self.grant(instance, account, Vec::new(), sender))
+    }
+
+    /// Updates the dates, and returns the compliance of the licenses.
+    fn grant(
+        &mut self,
+        instance: &mut Instance,
+        account: AccountId,
+        mut refused: Vec<RefusedLicense>,
+        sender: &Sender,
+    ) -> LastAnswer {
+        // What is taken back now must not look like a refusal of the last request.
+        let last = instance.last_request.take();
+        let taken = self.take_back(instance, &sender.release_date);
+        instance.last_request = last;
+        refused.retain(|known| taken.iter().all(|taken| taken.tag != known.tag));
+        refused.extend(taken);
+        self.note_refused(instance, account, &refused);
+        self.lease_seats(instance, sender);
+        self.date_claims(instance);
+        instance.away_until = instance.borrowed().max().unwrap_or_default();
+        instance.last_contact = self.now;
+        instance.authorized_until = Some(self.now.plus(AUTHORIZATION_LIFE));
+        let (uncovered, enforce_from) = self.state.compliance(instance);
+        LastAnswer::Authorized { uncovered, enforce_from, refused: refused.into() }
+    }
+
+    fn renew_certificate(
+        &mut self,
+        instance: &mut Instance,
+        certificate: &IdCertificate,
+    ) -> Result<LastAnswer, Refusal> {
+        let account = self.may_ask(instance)?;
+        inputs::certificate(certificate, self.now)?;
+        self.revoke(account, &instance.certificate, RevocationReason::Superseded);
+        instance.last_contact = self.now;
+        instance.certificate = certificate.clone();
+        Ok(LastAnswer::CertificateRenewed)
+    }
+
+    fn deregister(&mut self, id: InstanceId) -> Done {
+        let account = self.known_instance(id)?;
+        // Only the product itself can give borrowed licenses back.
+        self.drop_seats(id, |seat| seat.until.is_some());
+        if let Some(old) = self.release_instance(id, RevocationReason::CessationOfOperation) {
+            self.forget_past_wait(account, &old.udi);
+            let message = format!("{} (instance {id}) deregistered.", old.name());
+            self.inform_unless_job(old.ephemeral, account, "instance-deregistered", message, old.subjects());
+        }
+        Ok(Outcome::Deregistered)
+    }
+
+    /// The account, if it is active and the certificate of the instance is valid. A certificate that expired during a
+    /// server outage is valid for one more day. While the clock is in doubt, all certificates are valid.
+    fn may_ask(&self, instance: &Instance) -> Result<AccountId, Refusal> {
+        let account = self.active_account(self.va(instance.va)?.account)?.id;
+        let end = instance.certificate.not_after;
+        if self.state.meta.expiry >= end && !self.state.meta.spares() {
+            let message = format!("The ID certificate of instance {} has expired; register again.", instance.id);
+            return Err(refuse(Reason::CertificateExpired, message));
+        }
+        Ok(account)
+    }
+}

@@ -1,0 +1,385 @@
+//! The licenses that a product takes and gives back. Each license has its own answer.
+
+use crate::alerts::{Severity, Subject};
+use crate::allocation::differences;
+use crate::basics::{
+    AccountId, Cause, Denial, LicenseId, MAX_COUNT, MAX_LICENSES_PER_INSTANCE, MAX_NAME, MAX_TAG, Reason, Refusal,
+    RefusedLicense, inputs,
+};
+use crate::command::Sender;
+use crate::dispatch::{Apply, FEW, refuse};
+use crate::pools::{License, SeatRule};
+use crate::products::{Instance, LastAnswer, LastRequest, OverUsed};
+use crate::queue::Kept;
+use crate::seats::{AWAITED, borrowed_days, still_held};
+use crate::state::RecordKey;
+use crate::terms::CountedBy;
+use smallvec::SmallVec;
+use std::fmt::Write;
+use std::sync::Arc;
+
+/// How many changed counts an event names. It only mentions that there are more.
+const NAMED_CHANGES: usize = 8;
+/// Most messages about usage are shorter than this, in bytes.
+const USAGE_MESSAGE: usize = 128;
+
+/// How many earlier instances are checked for the same usage.
+const NEIGHBORS: usize = 8;
+
+/// Counts, sorted by license.
+pub(crate) type Counts = SmallVec<[(LicenseId, u64); FEW]>;
+
+/// What the queue has decided about the licenses of a request, before any of them was taken.
+#[derive(Default)]
+pub(crate) struct Admission {
+    /// These must not cause overage.
+    pub awaited: Vec<LicenseId>,
+    pub kept: Vec<(LicenseId, Kept)>,
+}
+
+impl Apply<'_> {
+    /// Sets the usage of an instance. Licenses that are not named are released. Of a refused license, the instance
+    /// keeps what it has.
+    pub fn use_licenses(
+        &mut self,
+        instance: &mut Instance,
+        account: AccountId,
+        asked: &[(String, u64)],
+        sender: &Sender,
+        separately: bool,
+    ) -> Result<Vec<RefusedLicense>, Refusal> {
+        let (mut wanted, mut refused) = self.wanted_usage(instance, account, asked)?;
+        inputs::text("user", &sender.user, MAX_NAME)?;
+        inputs::text("label", &sender.label, MAX_NAME)?;
+        if self.state.has_policies() {
+            self.set_holder(instance, (&sender.user, &sender.label), &wanted);
+        }
+        let bypasses = self.note_matches(instance, &wanted, sender);
+        if self.state.has_backfill() {
+            self.use_with_backfill(instance, account, wanted, &mut refused, sender, separately);
+        } else {
+            let waits = self.queue(instance, &mut wanted, &mut refused, sender);
+            self.set_usage(instance, account, wanted, &mut refused, sender, &Admission::default());
+            if !waits {
+                self.leave_queue(instance);
+            }
+        }
+        self.refuse_borrowing(instance, sender, &mut refused);
+        self.note_bypasses(instance, bypasses, &refused);
+        Ok(refused)
+    }
+
+    /// Changes the pools and the instance to the `wanted` counts, as far as the limits allow.
+    pub fn set_usage(
+        &mut self,
+        instance: &mut Instance,
+        account: AccountId,
+        mut wanted: Counts,
+        refused: &mut Vec<RefusedLicense>,
+        sender: &Sender,
+        admission: &Admission,
+    ) {
+        if *instance.usage != *wanted {
+            self.take(instance, &mut wanted, refused, sender, admission);
+        }
+        if *instance.usage != *wanted {
+            let mut concerns = instance.subjects();
+            concerns.extend(differences(&instance.usage, &wanted).map(|(license, ..)| Subject::License(license)));
+            self.settle_pools();
+            let message = self.usage_message(instance, &wanted);
+            self.inform_unless_job(instance.ephemeral, account, "usage-changed", message, concerns);
+            let before = self.state.counted(instance);
+            instance.usage = self.known_usage(instance, &wanted).unwrap_or_else(|| wanted[..].into());
+            self.note_over_use(instance, &before);
+        }
+    }
+
+    /// Products that register together often use the same licenses, and then share one list to save memory. Only the
+    /// first request looks for it, so that later ones stay fast.
+    fn known_usage(&self, instance: &Instance, wanted: &[(LicenseId, u64)]) -> Option<Arc<[(LicenseId, u64)]>> {
+        if instance.last_request.is_some() {
+            return None;
+        }
+        let earlier = self.state.instances.range(..instance.id).rev().take(NEIGHBORS);
+        earlier.map(|(_, other)| &other.usage).find(|usage| ***usage == *wanted).cloned()
+    }
+
+    /// The requested counts, without zeros, and the licenses that the instance can never have.
+    fn wanted_usage(
+        &self,
+        instance: &Instance,
+        account: AccountId,
+        asked: &[(String, u64)],
+    ) -> Result<(Counts, Vec<RefusedLicense>), Refusal> {
+        if asked.len() > MAX_LICENSES_PER_INSTANCE {
+            let message = format!("{} licenses; an instance uses at most {MAX_LICENSES_PER_INSTANCE}.", asked.len());
+            return Err(refuse(Reason::Limit, message));
+        }
+        let (mut wanted, mut refused) = (Counts::new(), Vec::new());
+        for (tag, count) in asked {
+            let (reason, for_all) = match self.state.license_by_tag(account, tag) {
+                None => (Denial::Unknown, Reason::LicenseUnknown),
+                Some(_) if *count > MAX_COUNT => {
+                    return Err(refuse(Reason::Invalid, format!("\"{tag}\": {count} is more than {MAX_COUNT}.")));
+                }
+                Some(license) if license.export_controlled && *count > 0 && !instance.export_controlled => {
+                    wanted.push((license.id, instance.count(license.id).min(*count)));
+                    (Denial::ExportControlled, Reason::ExportControlled)
+                }
+                Some(license) => {
+                    wanted.push((license.id, *count));
+                    continue;
+                }
+            };
+            let one = RefusedLicense { tag: inputs::cut(tag, MAX_TAG).to_owned(), count: *count, reason };
+            if !self.state.has_policies() {
+                return Err(refuse(for_all, one.to_string()));
+            }
+            refused.push(one);
+        }
+        wanted.sort_unstable();
+        if wanted.windows(2).any(|w| w[0].0 == w[1].0) {
+            return Err(refuse(Reason::Invalid, "A license is named twice; give each one count."));
+        }
+        wanted.retain(|(_, count)| *count > 0);
+        Ok((wanted, refused))
+    }
+
+    /// Changes the pools. A count that the policy does not allow stays as it is, and is added to `refused`.
+    fn take(
+        &mut self,
+        instance: &Instance,
+        wanted: &mut Counts,
+        refused: &mut Vec<RefusedLicense>,
+        sender: &Sender,
+        admission: &Admission,
+    ) {
+        let mut changes: SmallVec<[_; FEW]> = differences(&instance.usage, wanted).collect();
+        // What is released can cover the others.
+        changes.sort_by_key(|(_, before, after)| after > before);
+        let mut decided = Counts::new();
+        for (id, before, asked) in changes {
+            let mut after = asked;
+            if let Some(license) = self.state.license(id).filter(|_| asked > before)
+                && let Some((granted, reason)) = self
+                    .limit(instance, license, asked, sender, admission)
+                    .or_else(|| Some((before, self.state.denial_by_substitute(instance, id, asked, &decided)?)))
+            {
+                after = granted;
+                refused.push(RefusedLicense { tag: license.tag.clone(), count: asked, reason });
+                wanted.iter_mut().filter(|(license, _)| *license == id).for_each(|(_, count)| *count = after);
+            }
+            decided.push((id, after));
+            let [before, after] = [before, after].map(|count| self.state.adds(instance, id, count));
+            if after != before {
+                self.change_use(instance.va, id, before, after);
+                self.log_use(instance, id, before, after, sender.waits);
+            }
+            // Each start begins a new shortage, which must not begin a new grace period.
+            if let Some(license) = self.state.license(id).filter(|_| after > before) {
+                self.ended.extend(self.state.grace_began(instance.va, license).map(|at| (instance.va, id, at)));
+                if self.state.has_exact_grace() && !self.state.connected(id).is_empty() {
+                    self.taken.push((instance.va, id));
+                }
+            }
+        }
+        wanted.retain(|(_, count)| *count > 0);
+    }
+
+    /// If an instance cannot have the higher count `asked`: what it has instead, and why.
+    pub fn limit(
+        &self,
+        instance: &Instance,
+        license: &License,
+        asked: u64,
+        sender: &Sender,
+        admission: &Admission,
+    ) -> Option<(u64, Denial)> {
+        let (id, before) = (license.id, instance.count(license.id));
+        if let Some(reason) = self.barred(instance, license, &sender.release_date) {
+            return Some((0, reason));
+        }
+        if borrowed_days(license, sender) == Some(0) {
+            return Some((before, Denial::NotBorrowable));
+        }
+        if sender.borrow_days.is_none() && instance.seat(id).is_some_and(|seat| seat.until > Some(self.now)) {
+            return Some((before, Denial::AlreadyBorrowed));
+        }
+        if self.state.is_excluded(instance, id) {
+            return Some((before, Denial::ByRule));
+        }
+        if instance.user_key().is_empty()
+            && (license.policy.counted_by == CountedBy::User || self.state.rule_needing_user(instance, id).is_some())
+        {
+            return Some((before, Denial::UserMissing));
+        }
+        if let Some(rule) = self.state.exceeded_cap(instance, id, asked) {
+            return Some((before, Denial::UserCapped { cap: rule.count }));
+        }
+        if sender.borrow_days.is_some() && self.state.rule_against_borrowing(instance, license, asked).is_some() {
+            return Some((before, Denial::BorrowingByRule));
+        }
+        let seats = self.seat_limit(license, sender).filter(|(limit, _)| *limit < asked);
+        let seats = seats.map(|(limit, reason)| (limit.max(before), reason));
+        let needed = self.state.adds(instance, id, asked) - self.state.adds(instance, id, before);
+        let lasts = self.borrowable_until(instance.va, license, self.state.in_use(instance.va, id) + needed);
+        let ended = lasts.is_some_and(|end| end <= self.state.meta.expiry)
+            && self.state.in_grace_period(instance.va, license) == 0;
+        let free = self.state.free(instance.va, id).or(ended.then_some(0));
+        let is_ample = |free| {
+            self.state.has_allocation()
+                && admission.kept.is_empty()
+                && needed + self.state.most_reserved(instance, id) <= free
+        };
+        let allowed =
+            free.map(|free| if is_ample(free) { free } else { self.state.unreserved(instance, license, free) });
+        // After a loss of data, those who still hold a seat come before the queue.
+        let reclaims = self.state.has_unknown_holders(license, self.now) && asked <= still_held(license, sender);
+        let returns = license.policy.lease_seconds > 0 && self.state.recovers(license, self.now);
+        let purchased = (admission.awaited.contains(&id) && !reclaims).then(|| self.state.purchased_room(instance, id));
+        let Some(unreserved) = allowed.into_iter().chain(purchased).min() else { return seats };
+        let shared = self.state.shared_with(instance, id).saturating_sub(before * instance.copies(id));
+        let left = if returns {
+            unreserved
+        } else if self.state.has_backfill() {
+            let kept = admission.kept.iter().find(|(license, _)| *license == id);
+            kept.map_or(unreserved, |(_, kept)| kept.leaves(unreserved))
+        } else {
+            self.state.after_queue(instance, id, unreserved)
+        };
+        let free = (left + shared) / instance.copies(id);
+        if before + free < seats.map_or(asked, |(limit, _)| limit) {
+            let awaited = (left < needed && needed <= unreserved).then_some(Cause::Queue);
+            let is_overage = purchased.is_some() && allowed.is_none_or(|allowed| needed <= allowed);
+            let cause = awaited.or(is_overage.then_some(Cause::Overage));
+            let cause = cause.or_else(|| self.state.cause(instance, license, needed));
+            Some((before, cause.map_or(Denial::NotEnough { free }, |cause| Denial::Unavailable { free, cause })))
+        } else if lasts.is_some() && lasts < instance.seat(id).and_then(|seat| seat.until) {
+            // The date cannot get shorter, and the higher count is not paid for so long.
+            Some((before, Denial::AlreadyBorrowed))
+        } else if sender.borrow_days.is_some() && self.state.borrowing_delays_queue(instance, license, asked) {
+            Some((before, AWAITED))
+        } else {
+            seats
+        }
+    }
+
+    /// Why an instance may have none of a license.
+    pub fn barred(&self, instance: &Instance, license: &License, release_date: &str) -> Option<Denial> {
+        let by_term = || self.enforces.then(|| self.state.denial_by_term(instance.va, license)).flatten();
+        instance.barred(license, release_date).or_else(by_term)
+    }
+
+    /// Records refused licenses as an event. If the product asks for the same ones again, there is no new event.
+    pub fn note_refused(&mut self, instance: &Instance, account: AccountId, refused: &[RefusedLicense]) {
+        let Some(first) = refused.iter().find(|one| !matches!(one.reason, Denial::Queued { .. })) else { return };
+        if let Some(LastRequest { answer: LastAnswer::Authorized { refused: before, .. }, .. }) = &instance.last_request
+            && before
+                .iter()
+                .map(|r| (&r.tag, r.reason.as_str()))
+                .eq(refused.iter().map(|r| (&r.tag, r.reason.as_str())))
+        {
+            return;
+        }
+        if instance.ephemeral && self.state.repeats_denial(instance, first, self.address(), self.now) {
+            return;
+        }
+        let others = if refused.len() > 1 { " Other licenses were refused, too." } else { "" };
+        let rule = self.state.deciding_rule(instance, first).filter(|_| self.state.has_allocation());
+        let first = first.with_rule(rule.as_deref());
+        let user =
+            Some(instance.name_for(SeatRule::Cap)).filter(|user| !user.is_empty() && self.state.has_allocation());
+        let user = user.map(|user| format!(" (user {user})")).unwrap_or_default();
+        let message = format!("{}{user} did not receive a license. {first}{others}", instance.name());
+        // An unknown tag can be any text.
+        let message = message.replace(char::is_control, "?");
+        let mut concerns = instance.subjects();
+        concerns.extend(
+            refused.iter().filter_map(|r| Some(Subject::License(self.state.license_by_tag(account, &r.tag)?.id))),
+        );
+        self.event_about(Severity::Minor, Some(account), "license-refused", message, concerns);
+    }
+
+    /// Changes the pools after a change that the product did not ask for. They have counted `before`.
+    pub fn recount(&mut self, instance: &mut Instance, before: &[(LicenseId, u64)]) {
+        for (license, before, after) in differences(before, &self.state.counted(instance)) {
+            self.change_use(instance.va, license, before, after);
+            self.log_use(instance, license, before, after, false);
+        }
+        self.note_over_use(instance, before);
+    }
+
+    /// Gives back all licenses of an instance, which leaves its virtual account.
+    pub fn give_back(&mut self, instance: &Instance) {
+        self.recount(&mut Instance { usage: Arc::default(), ..instance.clone() }, &self.state.counted(instance));
+    }
+
+    /// Records which licenses an instance took although there were too few.
+    fn note_over_use(&mut self, instance: &mut Instance, before: &[(LicenseId, u64)]) {
+        if !self.state.has_policies() {
+            return;
+        }
+        self.settle_pools();
+        let counted = self.state.counted(instance);
+        // If a license is shared, the instance can give it back without a difference.
+        let left = instance.over_used.iter().filter(|over| instance.count(over.license) == 0);
+        let left: Vec<_> = left.map(|over| (over.license, over.count, 0)).collect();
+        left.iter().for_each(|(license, ..)| self.pass_on_over_use(instance, *license));
+        for (license, before, after) in differences(before, &counted).chain(left) {
+            let mut now = None;
+            let in_grace =
+                self.state.license(license).map_or(0, |known| self.state.in_grace_period(instance.va, known));
+            if let Some(pool) = self.state.pools.get_mut(&(instance.va, license)).filter(|pool| pool.shortage() > 0) {
+                let held = instance.over_used(pool);
+                let taken = after.saturating_sub(before).min(pool.shortage().saturating_sub(in_grace));
+                let count = (held + taken).saturating_sub(before.saturating_sub(after));
+                Arc::make_mut(pool).over_used = pool.over_used - held + count;
+                self.changes.insert(RecordKey::Pool(instance.va, license));
+                now = (count > 0).then_some(OverUsed { license, count, shortage: pool.shortages });
+            }
+            let others = instance.over_used.iter().filter(|over| over.license != license);
+            instance.over_used = others.cloned().chain(now).collect();
+        }
+    }
+
+    /// "NAME uses 2 of A, 0 of B, and 3 more changed."
+    fn usage_message(&self, instance: &Instance, wanted: &[(LicenseId, u64)]) -> String {
+        let mut message = String::with_capacity(USAGE_MESSAGE);
+        // Writing to a `String` cannot fail.
+        let _ = write!(message, "{} now uses", instance.name());
+        let mut separator = " ";
+        for (n, (license, _, after)) in differences(&instance.usage, wanted).enumerate() {
+            if n == NAMED_CHANGES {
+                message.push_str(", and other counts changed");
+                break;
+            }
+            let name = self.state.license(license).map_or("", |l| &l.name);
+            let _ = write!(message, "{separator}{after} of \"{name}\"");
+            separator = ", ";
+        }
+        message.push('.');
+        message
+    }
+}
+
+impl Instance {
+    /// Why it may have none of a license.
+    pub(crate) fn barred(&self, license: &License, release_date: &str) -> Option<Denial> {
+        let lasting = (self.ephemeral && license.policy.lease_seconds == 0).then_some(Denial::NotASeat);
+        lasting.or_else(|| license.policy.bars(&self.software_version, release_date))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn differences_name_each_changed_license_once() {
+        let list = |counts: &[(u64, u64)]| counts.iter().map(|(l, c)| (LicenseId(*l), *c)).collect::<Vec<_>>();
+        let (old, new) = (list(&[(1, 5), (2, 1), (4, 9)]), list(&[(2, 1), (3, 7), (4, 8)]));
+        let found: Vec<_> = differences(&old, &new).map(|(l, before, after)| (l.0, before, after)).collect();
+        assert_eq!(found, [(1, 5, 0), (3, 0, 7), (4, 9, 8)]);
+        assert_eq!(differences(&old, &old).count(), 0);
+    }
+}

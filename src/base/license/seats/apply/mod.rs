@@ -1,0 +1,178 @@
+//! Floating seats. The state knows who holds them. Only the active node knows when they were renewed
+//! (`product/leases.rs`).
+
+pub(super) mod borrow;
+mod claims;
+
+use crate::alerts::{Severity, Subject};
+use crate::basics::{Denial, IDLE_JOB_SECONDS, InstanceId, LEASES_PER_COMMAND, LicenseId, Millis, Outcome, Reason};
+use crate::command::{Sender, Silent};
+use crate::dispatch::{Apply, Done, refuse};
+use crate::pools::License;
+use crate::products::{Instance, RevocationReason, Seat, Unreturned};
+use crate::terms::{OverUse, Policy};
+
+/// How many seats of a license a product says that it holds.
+pub(crate) fn still_held(license: &License, sender: &Sender) -> u64 {
+    sender.seats.iter().flatten().find(|(tag, _)| *tag == license.tag).map_or(0, |(_, count)| *count)
+}
+
+impl Apply<'_> {
+    /// How many seats a product can have, even if more are free, and why.
+    pub fn seat_limit(&self, license: &License, sender: &Sender) -> Option<(u64, Denial)> {
+        let Policy { lease_seconds: 1.., .. } = license.policy else { return None };
+        if sender.seats.is_none() {
+            return Some((0, Denial::SeatsUnsupported));
+        }
+        self.state.recovers(license, self.now).then(|| (still_held(license, sender), Denial::SeatsRecovering))
+    }
+
+    /// Gives a date to each license that the instance borrows, and a lease to the others whose policy has one.
+    pub fn lease_seats(&self, instance: &mut Instance, sender: &Sender) {
+        if instance.seats.is_empty() && sender.seats.is_none() && sender.borrow_days.is_none() {
+            return;
+        }
+        let seats = instance.usage.iter().filter_map(|(license, _)| {
+            let license = self.state.license(*license)?;
+            if let Some(borrowed) = self.borrowed(instance, license, sender) {
+                return Some(borrowed);
+            }
+            let lease_seconds = Some(license.policy.lease_seconds).filter(|lease| *lease > 0)?;
+            let known = instance.seat(license.id).copied();
+            let Some(named) = &sender.seats else { return known };
+            let unconfirmed = known.is_none() && self.state.instance(instance.id)?.count(license.id) > 0;
+            let new = Seat {
+                license: license.id,
+                since: self.now,
+                lease_seconds,
+                unconfirmed,
+                until: None,
+                summed: Millis(0),
+            };
+            let mut seat = known.filter(|seat| seat.until.is_none()).unwrap_or(new);
+            if self.state.has_orders() {
+                seat.lease_seconds = seat.lease_seconds.max(lease_seconds);
+            }
+            Some(Seat { unconfirmed: seat.unconfirmed && named.iter().all(|(tag, _)| *tag != license.tag), ..seat })
+        });
+        instance.seats = seats.collect();
+    }
+
+    pub fn end_leases(&mut self, term: u64, silent: &[Silent]) -> Done {
+        if silent.len() > LEASES_PER_COMMAND {
+            return Err(refuse(Reason::Limit, format!("At most {LEASES_PER_COMMAND} leases end at once.")));
+        }
+        if term != self.state.meta.last_batch.0 {
+            return Err(refuse(Reason::State, "Another node may have renewed these seats."));
+        }
+        for Silent { instance, number, for_ms } in silent {
+            if let Some(instance) =
+                self.state.instances.get(instance).filter(|known| known.number() == *number).cloned()
+            {
+                self.end_silent(&instance, |lease| Seat::patience(lease) <= *for_ms);
+            }
+        }
+        Ok(Outcome::Done)
+    }
+
+    /// Ends the seats and the place whose lease is `over`, and a job that has nothing else.
+    fn end_silent(&mut self, instance: &Instance, over: impl Fn(u64) -> bool) {
+        let place = self.state.waiter(instance.id).map(|waiter| waiter.lease_seconds);
+        let longest = instance.leased().map(Seat::believed).chain(place).max();
+        if instance.ephemeral && over(longest.unwrap_or(IDLE_JOB_SECONDS)) {
+            self.release_instance(instance.id, RevocationReason::CessationOfOperation);
+            return;
+        }
+        if place.is_some_and(&over) {
+            self.leave_queue(instance);
+        }
+        let freed = self.drop_seats(instance.id, |seat| seat.until.is_none() && over(seat.believed()));
+        if !instance.ephemeral {
+            self.note_freed(instance.id, &freed, "its lease has ended");
+        }
+    }
+
+    pub fn free_seat(&mut self, id: InstanceId, license: LicenseId) -> Done {
+        let held_back = self.state.held_back().find(|kept| (kept.instance, kept.license) == (id, license)).cloned();
+        if let Some(Unreturned { until, product, .. }) = held_back {
+            self.free_unreturned((until, id, license));
+            self.note_freed_early(&product, license);
+            return Ok(Outcome::Done);
+        }
+        if self.state.instance(id).and_then(|instance| instance.seat(license)?.until).is_some() {
+            let message = "This license is borrowed, so the product can use it without the server. It is free on its \
+                           date, or when the product gives it back.";
+            return Err(refuse(Reason::State, message));
+        }
+        let holder = self.state.instances.get(&id).cloned();
+        let freed = self.drop_seats(id, |seat| seat.license == license);
+        if freed.is_empty() {
+            return Err(refuse(Reason::NotFound, format!("Instance {id} holds no seat of this license.")));
+        }
+        self.note_freed(id, &freed, "an administrator has freed it");
+        holder.iter().for_each(|holder| self.note_freed_early(holder, license));
+        Ok(Outcome::Done)
+    }
+
+    /// Records for the vendor that an administrator has overridden a limit.
+    fn note_freed_early(&mut self, holder: &Instance, id: LicenseId) {
+        let limited = |license: &&License| self.state.has_orders() && license.policy.over_use != OverUse::Allow;
+        let Some(License { account, name, .. }) = self.state.license(id).filter(limited) else { return };
+        let (account, count) = (*account, holder.count(id));
+        let message = format!(
+            "{count} of \"{name}\" freed while {} can still use them. The next synchronization tells the vendor.",
+            holder.name()
+        );
+        let concerns = holder.subjects().into_iter().chain([Subject::License(id)]).collect();
+        self.event_about(Severity::Minor, Some(account), "license-freed-early", message, concerns);
+        self.change_license(id, |license| license.freed_early = license.freed_early.saturating_add(count));
+    }
+
+    /// Data was lost, so the known holders may not be the real ones. These take their seats again within one lease.
+    pub fn forget_seats(&mut self) {
+        self.alert_borrowed();
+        if !self.state.has_policies() {
+            return;
+        }
+        // Also without seats: the lost data may have had the first license with a lease.
+        self.state.meta.seats_forgotten = self.now;
+        if self.state.licenses.values().all(|license| license.policy.lease_seconds == 0) {
+            return;
+        }
+        let seats = self.state.instances(None).flat_map(|instance| instance.seats.iter());
+        let longer = |seat: &&Seat| {
+            self.state.license(seat.license).is_some_and(|l| l.policy.lease_seconds < seat.lease_seconds)
+        };
+        self.state.meta.forgotten_lease = seats.filter(longer).map(|seat| seat.lease_seconds).max().unwrap_or(0);
+        for (id, _) in self.state.seat_holders().collect::<Vec<_>>() {
+            self.drop_seats(id, |seat| seat.until.is_none());
+        }
+        let message = "Data was lost, so the holders of seats are not known. For one lease, only products that still \
+                       hold a limited seat can take it.";
+        self.event(Severity::Major, None, "seats-forgotten", message.into());
+    }
+
+    /// Frees some seats of an instance, and returns their licenses.
+    pub fn drop_seats(&mut self, id: InstanceId, ends: impl Fn(&Seat) -> bool) -> Vec<LicenseId> {
+        let Some(old) = self.state.instances.get(&id).filter(|old| old.seats.iter().any(&ends)).cloned() else {
+            return Vec::new();
+        };
+        let freed: Vec<LicenseId> = old.seats.iter().filter(|seat| ends(seat)).map(|seat| seat.license).collect();
+        let mut instance = (*old).clone();
+        self.lower(&mut instance, &freed.iter().map(|license| (*license, 0)).collect::<Vec<_>>(), Denial::SeatFreed);
+        self.put_instance(instance);
+        freed
+    }
+
+    pub fn note_freed(&mut self, id: InstanceId, freed: &[LicenseId], why: &str) {
+        for license in freed {
+            let (Some(instance), Some(license)) = (self.state.instance(id), self.state.license(*license)) else {
+                continue;
+            };
+            let message = format!("{} no longer has a seat of \"{}\": {why}.", instance.name(), license.name);
+            let mut concerns = instance.subjects();
+            concerns.push(Subject::License(license.id));
+            self.inform_about(license.account, "seat-freed", message, concerns);
+        }
+    }
+}

@@ -1,0 +1,6 @@
+//! Seats.
+
+mod apply;
+
+pub(crate) use apply::borrow::{AWAITED, borrowed_days};
+pub(crate) use apply::still_held;

@@ -1,0 +1,126 @@
+//! The effects of time. They are applied together with commands, but not while the clock is in doubt, or within a day
+//! after a server outage.
+
+use crate::alerts::{Alert, AlertKey, AlertKind, Severity};
+use crate::basics::{CLOCK_JUMP, Millis, Outcome, RESUME_GRACE, Reason};
+use crate::command::Stamp;
+use crate::dispatch::{Apply, Done, refuse};
+use crate::server::Meta;
+
+/// The source of the alert about the leader's clock.
+const CLOCK: &str = "server clock";
+
+impl Apply<'_> {
+    /// Applies the time of a stamp. If the wall clock is far ahead of it, the clock is in doubt, and nothing expires.
+    pub fn take_time(&mut self, stamp: Stamp) {
+        let ahead = stamp.wall.0.saturating_sub(self.now.0);
+        let doubted = self.state.meta.clock_ahead > 0;
+        let meta = &mut self.state.meta;
+        meta.now = self.now;
+        meta.clock_ahead = if ahead > CLOCK_JUMP { ahead } else { 0 };
+        if meta.clock_ahead > 0 {
+            self.doubt_clock(!doubted);
+        } else {
+            meta.expiry = self.now;
+            // Only a jump that other nodes have confirmed can make such a difference.
+            let confirmed = doubted && self.now > self.before.plus(CLOCK_JUMP);
+            if doubted {
+                self.settle_clock(confirmed, "The clock of the active node is correct again.");
+            }
+        }
+        self.pass_time();
+    }
+
+    /// Applies everything that is due, a few records at a time.
+    fn pass_time(&mut self) {
+        self.cross_term_boundaries();
+        self.mark_overdue();
+        self.mark_expiring();
+        self.mark_browser_expiring();
+    }
+
+    /// Sets the state time to the time of the wall clock.
+    pub fn accept_clock(&mut self, time: Millis) -> Done {
+        let ahead = self.state.meta.clock_ahead;
+        if ahead == 0 {
+            return Err(refuse(Reason::State, "The clock of the active node is correct. There is nothing to accept."));
+        }
+        let wall = self.now.plus(ahead);
+        if wall.0.abs_diff(time.0) > CLOCK_JUMP {
+            let hours = wall.0.abs_diff(time.0) / Millis::HOUR;
+            let message = format!(
+                "The clock of the active node is {hours} h away from the confirmed time; check it again (`licraft \
+                 clock show`)."
+            );
+            return Err(refuse(Reason::Invalid, message));
+        }
+        self.now = wall;
+        let meta = &mut self.state.meta;
+        (meta.now, meta.expiry, meta.clock_ahead) = (wall, wall, 0);
+        self.settle_clock(true, "The clock of the active node was confirmed.");
+        self.pass_time();
+        Ok(Outcome::Done)
+    }
+
+    fn doubt_clock(&mut self, new: bool) {
+        let hours = self.state.meta.clock_ahead / Millis::HOUR;
+        let message = format!(
+            "The clock of the active node jumped {} d {} h ahead. The new time is not confirmed.",
+            hours / 24,
+            hours % 24
+        );
+        self.put_alert(Alert {
+            key: about_clock(),
+            severity: Severity::Major,
+            account: None,
+            raised: self.now,
+            due: None,
+            message: message.clone(),
+            action: "Correct the clock with NTP. If the new time is correct, run `licraft clock accept`, or \
+                     synchronize with central. Until then, no license or certificate expires."
+                .to_owned(),
+            acknowledged: None,
+        });
+        if new {
+            self.event(Severity::Major, None, "clock-doubted", message);
+        }
+    }
+
+    /// Ends the doubt. If the jump was real, the skipped time counts as a server outage.
+    fn settle_clock(&mut self, skipped: bool, message: &str) {
+        if skipped {
+            self.note_absence(self.before);
+            self.state.meta.resumed_at = self.now;
+        }
+        self.drop_alert(&about_clock());
+        self.event(Severity::Informational, None, "clock-settled", message.to_owned());
+    }
+
+    /// Records a server outage that started at `since`. If the last one ended only recently, both count as one.
+    pub fn note_absence(&mut self, since: Millis) {
+        self.state.meta.note_absence(since);
+    }
+}
+
+impl Meta {
+    /// See [`Apply::note_absence`].
+    pub(crate) fn note_absence(&mut self, since: Millis) {
+        if since >= self.resumed_at.plus(RESUME_GRACE) {
+            self.left_at = since;
+        }
+    }
+
+    /// Whether nothing expires now: the clock is in doubt, or service has resumed within a day or will resume now.
+    pub(crate) fn spares(&self) -> bool {
+        self.clock_ahead > 0 || self.resuming || self.now < self.resumed_at.plus(RESUME_GRACE)
+    }
+}
+
+/// Whether this is the alert about the leader's clock.
+pub fn is_about_clock(key: &AlertKey) -> bool {
+    *key == about_clock()
+}
+
+fn about_clock() -> AlertKey {
+    AlertKey { kind: AlertKind::ClockSkew, source: CLOCK.to_owned() }
+}

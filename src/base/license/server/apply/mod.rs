@@ -1,0 +1,214 @@
+//! Commands about the server itself: identity, settings, members, roles.
+
+pub(super) mod clock;
+mod restore;
+
+use super::{Member, Retirement, RoleChange, Settings};
+use crate::access::{Role, User};
+use crate::alerts::Severity;
+use crate::basics::{
+    LIVES, MAX_MEMBERS, MAX_MESSAGE, MAX_NAME, MAX_NAMED_SETTINGS, MAX_ROLE_CHANGES, MAX_TEXT, Outcome, Reason,
+    VendorId, inputs,
+};
+use crate::command::NewEvent;
+use crate::dispatch::{Apply, Done, refuse};
+use crate::state::RecordKey;
+use std::sync::Arc;
+
+impl Apply<'_> {
+    pub fn initialize(&mut self, server_uid: &str, administrator: &User) -> Done {
+        if self.state.is_initialized() {
+            return Err(refuse(Reason::State, "This server is already initialised."));
+        }
+        inputs::name("server identity", server_uid)?;
+        self.check_user(administrator)?;
+        if administrator.role != Role::SystemAdministrator {
+            return Err(refuse(Reason::Invalid, "The first user must be a system administrator."));
+        }
+        self.state.meta.server_uid = server_uid.to_owned();
+        self.state.meta.incarnation = 1;
+        self.state.meta.incarnation_since = self.now;
+        self.store_user(User { created: self.now, password_changed: self.now, totp: None, ..administrator.clone() });
+        // So that images and snapshots have every record from the beginning.
+        self.changes.insert(RecordKey::Settings);
+        let message = format!("Server {server_uid} was initialised by \"{}\".", administrator.name);
+        self.event(Severity::Informational, None, "initialized", message);
+        Ok(Outcome::Done)
+    }
+
+    pub fn set_settings(&mut self, settings: &Settings) -> Done {
+        inputs::settings(settings)?;
+        self.check_own_central(Some(VendorId::FIRST), &settings.vendor_root, &settings.central_url)?;
+        settings.secrets.values().try_for_each(|secret| self.check_sealed("secret", secret))?;
+        let named = || settings.named.values();
+        if named().map(String::len).sum::<usize>() > MAX_NAMED_SETTINGS
+            || named().any(|text| text.contains(|c: char| c.is_control() && c != '\n'))
+        {
+            let message =
+                format!("The settings can have {MAX_NAMED_SETTINGS} bytes together, and no control characters.");
+            return Err(refuse(Reason::Invalid, message));
+        }
+        if let Some(login) = &settings.proxy_login {
+            self.check_sealed("login of the proxy", login)?;
+        }
+        if *self.state.settings != *settings {
+            let lead = self.state.settings.licenses_expiring_days;
+            self.state.settings = Arc::new(settings.clone());
+            self.follow_domains();
+            if lead != settings.licenses_expiring_days {
+                self.watch_terms_anew();
+            }
+            self.changes.insert(RecordKey::Settings);
+            self.event(Severity::Informational, None, "settings-changed", "The settings were changed.".into());
+        }
+        Ok(Outcome::Done)
+    }
+
+    pub fn resume(&mut self, node_id: u64, term: u64, cause: &str, planned: bool, gap_ms: u64) -> Done {
+        inputs::text("cause", cause, MAX_TEXT)?;
+        if !std::mem::take(&mut self.state.meta.resuming) {
+            self.note_absence(self.before);
+        }
+        self.state.meta.resumed_at = self.now;
+        let change = RoleChange { at: self.now, term, node_id, cause: cause.to_owned(), planned, gap_ms };
+        self.state.role_changes.insert((self.now, term), Arc::new(change));
+        self.changes.insert(RecordKey::RoleChange(self.now, term));
+        if self.state.role_changes.len() > MAX_ROLE_CHANGES
+            && let Some(&((at, term), _)) = self.state.role_changes.get_min()
+        {
+            self.state.role_changes.remove(&(at, term));
+            self.changes.insert(RecordKey::RoleChange(at, term));
+        }
+        let name = self.state.member(node_id).map_or_else(|| format!("Node {node_id}"), |m| m.name.clone());
+        self.event(Severity::Informational, None, "active-changed", format!("{name} is active: {cause}."));
+        Ok(Outcome::Done)
+    }
+
+    pub fn note_gap(&mut self, term: u64, gap_ms: u64) -> Done {
+        let Some(change) = self.state.role_changes().find(|change| change.term == term).cloned() else {
+            return Err(refuse(Reason::NotFound, format!("No node became active in term {term}.")));
+        };
+        self.changes.insert(RecordKey::RoleChange(change.at, term));
+        self.state.role_changes.insert((change.at, term), Arc::new(RoleChange { gap_ms, ..change }));
+        Ok(Outcome::Done)
+    }
+
+    pub fn use_data_version(&mut self, version: u64) -> Done {
+        if version > self.state.data_version() {
+            let had_orders = self.state.has_orders();
+            let had_allocation = self.state.has_allocation();
+            let had_pool_grace = self.state.has_pool_grace();
+            let had_rule_files = self.state.has_rule_files();
+            self.state.meta.data_version = version;
+            if self.state.has_orders() && !had_orders {
+                self.state.meta.orders_since = self.now;
+                self.begin_orders();
+            }
+            if self.state.has_allocation() && !had_allocation {
+                self.begin_allocation();
+            }
+            if self.state.has_pool_grace() && !had_pool_grace {
+                self.watch_terms_anew();
+            }
+            if self.state.has_rule_files() && !had_rule_files {
+                // Hosts now match more members.
+                for va in Vec::from_iter(self.state.index.memberships.keys().copied()) {
+                    self.begin_regrouping(va);
+                }
+            }
+            let message =
+                format!("All nodes know version {version} of the data. An older licraft can no longer read it.");
+            // A new server starts with the newest version.
+            if !self.state.members.is_empty() {
+                self.event(Severity::Informational, None, "data-version", message);
+            }
+        }
+        Ok(Outcome::Done)
+    }
+
+    pub fn raise_incarnation(&mut self) -> Done {
+        self.begin_life();
+        Ok(Outcome::Done)
+    }
+
+    /// Drops requests of the previous incarnation, because central refuses it after it has seen the new one.
+    pub fn begin_life(&mut self) {
+        self.state.meta.incarnation += 1;
+        self.state.meta.incarnation_since = self.now;
+        let begun = self.state.accounts().filter(|a| a.sync.outstanding.is_some());
+        for id in begun.map(|a| a.id).collect::<Vec<_>>() {
+            self.change_account(id, |account| account.sync.outstanding = None);
+        }
+        let message = format!("This server's incarnation is now {}.", self.state.meta.incarnation & LIVES);
+        self.event(Severity::Minor, None, "incarnation-raised", message);
+    }
+
+    pub fn put_member(&mut self, member: &Member) -> Done {
+        inputs::name("node name", &member.name)?;
+        inputs::text("public address", &member.public_address, MAX_TEXT)?;
+        inputs::text("cluster address", &member.cluster_address, MAX_TEXT)?;
+        let id = member.node_id;
+        let known = self.state.member(id);
+        if known.is_some_and(Member::is_retired) {
+            let message = format!("Node {id} was retired; node IDs are never used again.");
+            return Err(refuse(Reason::State, message));
+        }
+        if member.is_retired() {
+            return Err(refuse(Reason::Invalid, "A member joins unretired; retire it by its own command."));
+        }
+        if known.is_none() && self.state.members.len() >= MAX_MEMBERS {
+            let message = format!("This cluster has had {MAX_MEMBERS} members, the maximum.");
+            return Err(refuse(Reason::Limit, message));
+        }
+        // A known member keeps a key that was replaced in the meantime.
+        let (joined, key_hash) = known.map_or((self.now, member.key_hash), |m| (m.joined, m.key_hash));
+        if known.is_none() {
+            let message = format!("{} joined as node {id}.", member.name);
+            self.event(Severity::Informational, None, "member-joined", message);
+        }
+        self.state.members.insert(id, Arc::new(Member { joined, key_hash, ..member.clone() }));
+        self.changes.insert(RecordKey::Member(id));
+        Ok(Outcome::Done)
+    }
+
+    pub fn retire_member(&mut self, node_id: u64) -> Done {
+        let Some(member) = self.state.members.get_mut(&node_id) else {
+            return Err(refuse(Reason::NotFound, format!("There is no node {node_id}.")));
+        };
+        if !member.is_retired() {
+            let member = Arc::make_mut(member);
+            member.retired = Some(Retirement { at: self.now, by: inputs::cut(self.actor, MAX_NAME).to_owned() });
+            let message = format!("{} (node {node_id}) was retired.", member.name);
+            let had_keys = !member.witness;
+            self.changes.insert(RecordKey::Member(node_id));
+            self.event(Severity::Minor, None, "member-retired", message);
+            if had_keys {
+                self.want_new_keys()?;
+            }
+        }
+        Ok(Outcome::Done)
+    }
+
+    pub fn end_cluster(&mut self, node_id: u64) -> Done {
+        if self.state.member(node_id).is_none_or(Member::is_retired) {
+            return Err(refuse(Reason::NotFound, format!("There is no member {node_id} that could continue alone.")));
+        }
+        let others = self.state.members().filter(|m| m.node_id != node_id && !m.is_retired()).map(|m| m.node_id);
+        for other in others.collect::<Vec<_>>() {
+            self.retire_member(other)?;
+        }
+        if !self.state.settings.vip.is_empty() {
+            Arc::make_mut(&mut self.state.settings).vip.clear();
+            self.changes.insert(RecordKey::Settings);
+        }
+        self.begin_life();
+        Ok(Outcome::Done)
+    }
+
+    pub fn note_event(&mut self, event: &NewEvent) -> Done {
+        inputs::name("kind of event", &event.kind)?;
+        let message = inputs::cut(&event.message, MAX_MESSAGE).to_owned();
+        self.event(event.severity, event.account, &event.kind, message);
+        Ok(Outcome::Done)
+    }
+}

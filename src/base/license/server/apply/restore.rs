@@ -1,0 +1,151 @@
+//! The first state of a restored server.
+
+use crate::alerts::{AlertKind, Severity};
+use crate::basics::{
+    LIVES, MAX_RESTORES_KEPT, Millis, Outcome, RESTORE_MARK_SHIFT, RESTORED_IDS, RESTORED_LISTS, RESTORED_TERMS, Reason,
+};
+use crate::dispatch::{Apply, Done, refuse};
+use crate::server::{Member, Meta};
+use crate::state::{Changes, RecordKey, State};
+use std::sync::Arc;
+
+impl State {
+    /// Turns this state into the state of another server: a new incarnation, only the restoring node as a member, no
+    /// virtual address, no sessions. Its ids, batch numbers and terms are higher than any of the original since the
+    /// backup.
+    ///
+    /// `mark` is a random number from 1 to [`MAX_RESTORE_MARK`]. It distinguishes two servers that were restored from
+    /// the same backup. `member` is the restoring node.
+    #[must_use]
+    pub fn restored(mut self, at: Millis, mark: u64, member: Member) -> Self {
+        let Meta { now, incarnation, last_batch: (term, ..), .. } = self.meta;
+        let now = now.max(at);
+        (self.meta.now, self.meta.expiry, self.meta.clock_ahead) = (now, now, 0);
+        self.skip(RESTORED_IDS);
+        self.meta.last_batch = (term + RESTORED_TERMS, 0, 0);
+        self.meta.incarnation = mark << RESTORE_MARK_SHIFT | incarnation & LIVES;
+        let about_nodes = |kind| {
+            use AlertKind::{ClockSkew, ClusterDegraded, Conflict, DiskSpace, WitnessLost};
+            matches!(kind, ClusterDegraded | WitnessLost | DiskSpace | ClockSkew | Conflict)
+        };
+        self.alerts = self.alerts.into_iter().filter(|(key, _)| !about_nodes(key.kind)).collect();
+        self.role_changes.clear();
+        let settings = Arc::make_mut(&mut self.settings);
+        let mut addresses = settings.vip.iter().chain(self.members.values().map(|member| &member.public_address));
+        if addresses.any(|address| *address == settings.host_common_name) {
+            settings.host_common_name.clone_from(&member.public_address);
+        }
+        settings.vip.clear();
+        let message = format!("This server was restored from a backup, on {}; later changes are missing.", member.name);
+        self.members.clear();
+        self.members.insert(member.node_id, Arc::new(Member { joined: now, ..member }));
+        let mut changes = Changes::new();
+        let mut apply = Apply::new(&mut self, &mut changes, "restore", now);
+        apply.end_sessions();
+        apply.forget_seats();
+        apply.audit("restore", &message);
+        apply.event(Severity::Major, None, "restored", message);
+        apply.begin_life();
+        apply.date_shortages();
+        self
+    }
+}
+
+impl State {
+    /// Skips ids that another server, or another part of this one, may have used.
+    fn skip(&mut self, ids: u64) {
+        let lost = (self.meta.last_id, self.meta.last_id + ids);
+        self.meta.last_id = lost.1;
+        self.meta.lost_ids.push(lost);
+        if self.meta.lost_ids.len() > MAX_RESTORES_KEPT {
+            self.meta.lost_ids.remove(0);
+        }
+        self.revocation_list.number += RESTORED_LISTS;
+    }
+}
+
+impl Apply<'_> {
+    pub fn skip_ids(&mut self, ids: u64) -> Done {
+        if ids == 0 || ids > 2 * RESTORED_IDS {
+            return Err(refuse(Reason::Invalid, format!("1 to {} ids can be skipped.", 2 * RESTORED_IDS)));
+        }
+        self.state.skip(ids);
+        self.forget_seats();
+        self.changes.insert(RecordKey::RevocationList);
+        Ok(Outcome::Done)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::access::{Role, User};
+    use crate::alerts::{Alert, AlertKey};
+    use crate::basics::{InstanceId, MAX_RESTORE_MARK};
+    use crate::command::{Command, Request, Stamp};
+    use crate::secrets::Sealed;
+    use crate::server::Settings;
+
+    #[test]
+    fn a_restored_server_shares_no_number_with_the_original() {
+        let administrator = User::new("admin".into(), Role::SystemAdministrator, Sealed(vec![1]), false);
+        let member = |node_id: u64, name: &str| Member {
+            node_id,
+            name: name.into(),
+            public_address: "10.0.0.5".into(),
+            cluster_address: "10.0.0.5:7441".into(),
+            witness: false,
+            key_hash: [1; 32],
+            joined: Millis(0),
+            retired: None,
+        };
+        let settings =
+            Settings { vip: vec!["10.0.0.12".into()], host_common_name: "lm.test".into(), ..Settings::default() };
+        let alert = Alert {
+            key: AlertKey { kind: AlertKind::WitnessLost, source: "witness".into() },
+            severity: Severity::Minor,
+            account: None,
+            raised: Millis(0),
+            due: None,
+            message: "gone".into(),
+            action: "look".into(),
+            acknowledged: None,
+        };
+        let mut state = State::default();
+        assert!(state.admit_batch((3, 2, 9), &mut Changes::new()));
+        for command in [
+            Command::Initialize { server_uid: "00ff".into(), administrator },
+            Command::SetSettings { settings },
+            Command::PutMember { member: member(1, "a") },
+            Command::PutMember { member: member(2, "b") },
+            Command::RaiseAlert { alert },
+            Command::BeginSession { id: [1; 32], user: "admin".into(), source: "10.0.0.1".into() },
+            Command::Resume { node_id: 2, term: 3, cause: "start".into(), planned: true, gap_ms: 0 },
+        ] {
+            let request = Request { id: None, actor: "test".into(), command };
+            let outcome = state.apply(Stamp::at(Millis(100)), &request, &mut Changes::new());
+            assert_eq!(outcome, Outcome::Done);
+        }
+        let restored = state.clone().restored(Millis(50), MAX_RESTORE_MARK, member(1, "c"));
+        assert_eq!(restored.check(), [""; 0]);
+        let (meta, before) = (restored.meta(), state.meta());
+        assert_eq!((meta.now, &meta.server_uid), (Millis(100), &before.server_uid));
+        assert_eq!(meta.last_id, before.last_id + RESTORED_IDS);
+        assert_eq!(restored.revocation_list().number, RESTORED_LISTS);
+        assert_eq!(meta.incarnation, (MAX_RESTORE_MARK << 32) + 2);
+        assert!(meta.incarnation < 1 << 53, "JSON keeps it exactly");
+        assert!(!restored.clone().admit_batch((1_000_000, 1, 1), &mut Changes::new()), "the original's");
+        let names: Vec<&str> = restored.members().map(|member| member.name.as_str()).collect();
+        assert_eq!((names, restored.role_changes().count(), restored.alerts().count()), (vec!["c"], 0, 0));
+        assert_eq!(restored.sessions_of("admin", Millis(0)).count(), 0);
+        assert_eq!(restored.user("admin").map(|user| user.sessions_ended), Some(Millis(100)));
+        assert_eq!(restored.audit(0).last().map(|entry| entry.action.as_str()), Some("restore"));
+        let settings = restored.settings();
+        assert_eq!((settings.vip.len(), settings.host_common_name.as_str()), (0, "lm.test"));
+        let lost = |id| restored.readmits(InstanceId(id));
+        assert!(!lost(before.last_id) && lost(before.last_id + 1) && lost(meta.last_id) && !lost(meta.last_id + 1));
+        // A second restore has a new incarnation, even with the same mark.
+        let again = restored.restored(Millis(50), 1, member(1, "c"));
+        assert_eq!(again.meta().incarnation, (1 << 32) + 3);
+    }
+}

@@ -1,0 +1,167 @@
+//! The licenses that central has sold to an account: their policies, terms and proofs.
+
+use crate::basics::{
+    AccountId, LicenseId, MAX_LICENSES_PER_ACCOUNT, MAX_OPEN_TERMS, MAX_TERMS, Millis, Reason, Refusal,
+    VirtualAccountId, inputs,
+};
+use crate::command::{Command, Entitlement, Proofs};
+use crate::dispatch::{Apply, Done, refuse};
+use crate::pools::{License, Term, substitution_groups};
+use crate::state::RecordKey;
+use crate::terms::{normal, place_renewals, quantity_at, share, share_by_dates};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+impl Apply<'_> {
+    pub fn check_entitlements(&self, id: AccountId, entitlements: &[Entitlement]) -> Result<(), Refusal> {
+        inputs::entitlements(entitlements, if self.state.has_orders() { MAX_OPEN_TERMS } else { MAX_TERMS })?;
+        let known = self.state.licenses(id).count();
+        let new = entitlements.iter().filter(|e| self.state.license_by_tag(id, &e.tag).is_none()).count();
+        if known + new > MAX_LICENSES_PER_ACCOUNT {
+            let message =
+                format!("The account would know {} licenses; at most {MAX_LICENSES_PER_ACCOUNT}.", known + new);
+            return Err(refuse(Reason::Limit, message));
+        }
+        Ok(())
+    }
+
+    /// Sets the purchased terms of the account. Licenses that are not named no longer have any.
+    pub fn set_entitlements(&mut self, id: AccountId, entitlements: &[Entitlement], last_sync: Millis) {
+        let revisions: BTreeMap<_, _> = self.state.licenses(id).map(|license| (license.id, license.revision)).collect();
+        for entitlement in entitlements {
+            self.intern_license(id, entitlement);
+        }
+        let released = self.regroup(id);
+        let terms: BTreeMap<&str, &Vec<Term>> = entitlements.iter().map(|e| (e.tag.as_str(), &e.terms)).collect();
+        let licenses = self.state.licenses(id);
+        let shares: Vec<(LicenseId, Vec<Term>)> = licenses
+            .map(|l| (l.id, terms.get(l.tag.as_str()).map(|t| normal(t.to_vec())).unwrap_or_default()))
+            .collect();
+        let has_orders = self.state.has_orders();
+        let replays_at = (self.state.data_version() >= 6).then_some(self.now);
+        let share = |held, terms| if has_orders { share(held, terms, replays_at) } else { share_by_dates(held, terms) };
+        for (license, terms) in shares {
+            self.share_terms(id, license, last_sync, |held| share(held, terms));
+        }
+        self.substitute_anew(id, &released);
+        if self.state.has_pool_grace() {
+            let changed =
+                self.state.licenses(id).filter(|license| revisions.get(&license.id) != Some(&license.revision));
+            let tags: Vec<_> = changed.map(|license| license.tag.clone()).collect();
+            self.forget_denials(id, &tags);
+        }
+    }
+
+    /// Connects the account's licenses by their current rules. Returns the licenses that were connected before.
+    fn regroup(&mut self, id: AccountId) -> Vec<LicenseId> {
+        let licenses: Vec<&License> = self.state.licenses(id).collect();
+        let groups = substitution_groups(licenses.iter().copied());
+        let known = &self.state.index.groups;
+        let before: Vec<LicenseId> = licenses.iter().map(|l| l.id).filter(|id| known.contains_key(id)).collect();
+        for license in &before {
+            self.state.index.groups.remove(license);
+        }
+        self.state.index.groups.extend(groups);
+        before
+    }
+
+    /// Calculates loans by the current rules. Licenses in `released` may have no rule any more.
+    fn substitute_anew(&mut self, id: AccountId, released: &[LicenseId]) {
+        let groups = &self.state.index.groups;
+        let mut sets: Vec<Arc<[LicenseId]>> =
+            self.state.licenses(id).filter_map(|l| groups.get(&l.id).cloned()).collect();
+        sets.extend(released.iter().filter(|id| !groups.contains_key(*id)).map(|id| Arc::from([*id])));
+        sets.sort_unstable();
+        sets.dedup();
+        if sets.is_empty() {
+            return;
+        }
+        let vas: Vec<VirtualAccountId> = self.state.virtual_accounts(id).map(|va| va.id).collect();
+        for va in vas {
+            sets.iter().for_each(|group| self.substitute(va, group));
+        }
+    }
+
+    fn intern_license(&mut self, account: AccountId, entitlement: &Entitlement) {
+        let Entitlement { tag, name, export_controlled, covered_by, policy, .. } = entitlement.clone();
+        let known = self.state.license_by_tag(account, &tag).cloned();
+        let old =
+            known.clone().unwrap_or_else(|| License { id: LicenseId(self.next_id()), account, ..License::default() });
+        let mut license = License { tag, name, export_controlled, covered_by, policy, ..old };
+        if known.as_ref() != Some(&license) {
+            license.revision += u64::from(self.state.has_orders());
+            self.state.index.licenses.entry(account).or_default().insert(license.tag.clone(), license.id);
+            self.changes.insert(RecordKey::License(license.id));
+            self.state.licenses.insert(license.id, Arc::new(license));
+        }
+    }
+
+    pub fn change_license(&mut self, id: LicenseId, change: impl FnOnce(&mut License)) {
+        if let Some(license) = self.state.licenses.get_mut(&id) {
+            change(Arc::make_mut(license));
+            self.changes.insert(RecordKey::License(id));
+        }
+    }
+
+    /// Carries out a response of central. Older proofs would contradict it, so they do not stay.
+    pub fn take_response(&mut self, command: &Command, proofs: &Proofs) -> Done {
+        inputs::proofs(proofs)?;
+        let (outcome, account) = match command {
+            Command::ActivateAccount { account, .. } => (self.activate_account(command)?, account),
+            Command::CompleteSync { account, .. } => (self.complete_sync(command)?, account),
+            _ => return Err(refuse(Reason::Invalid, "Only a response of central has proofs.")),
+        };
+        let changed = self.state.licenses(*account).filter(|license| !license.proof.is_empty() || !proofs.is_empty());
+        for id in changed.map(|license| license.id).collect::<Vec<_>>() {
+            self.change_license(id, |license| {
+                let new = proofs.licenses.get(&license.tag).map(|proof| (proof.clone(), proofs.chain.clone()));
+                license.revision += u64::from(license.proof.is_empty() && new.is_some());
+                (license.proof, license.proof_chain) = new.unwrap_or_default();
+            });
+        }
+        Ok(outcome)
+    }
+
+    /// Replaces the terms of a license in the virtual accounts that have some, and last in the default one.
+    fn share_terms(
+        &mut self,
+        account: AccountId,
+        license: LicenseId,
+        last_sync: Millis,
+        share: impl FnOnce(Vec<Vec<Term>>) -> Vec<Vec<Term>>,
+    ) {
+        let Some(default) = self.state.account(account).map(|a| a.default_va) else { return };
+        let vas = self.state.virtual_accounts(account).map(|va| va.id);
+        let mut vas: Vec<_> = vas.filter(|va| *va == default || self.state.pool(*va, license).is_some()).collect();
+        vas.sort_by_key(|va| (*va == default, *va));
+        let terms = |va: &VirtualAccountId| self.state.pool(*va, license).map(|pool| pool.terms.clone());
+        let held: Vec<_> = vas.iter().map(|va| terms(va).unwrap_or_default()).collect();
+        let shared = share(held.clone());
+        if shared != held && self.state.has_orders() {
+            // A term that was cancelled before its start is simply missing, although it has started here.
+            for ((va, old), new) in vas.iter().zip(&held).zip(&shared) {
+                let starts = old.iter().map(|term| term.start).filter(|at| last_sync < *at && *at <= self.now);
+                let missing = starts.filter(|at| quantity_at(new, *at) < quantity_at(old, *at)).min();
+                self.ended.extend(missing.map(|start| (*va, license, start)));
+            }
+            for id in self.state.group(&license).to_vec() {
+                self.change_license(id, |license| license.revision += 1);
+            }
+        }
+        vas.into_iter().zip(shared).for_each(|(va, terms)| self.set_terms(va, license, terms));
+    }
+
+    /// Applies the rules of data version 4 to the renewals and loans that are already here.
+    pub fn begin_orders(&mut self) {
+        let now = self.state.meta.expiry;
+        for (account, license) in self.state.licenses.values().map(|l| (l.account, l.id)).collect::<Vec<_>>() {
+            self.share_terms(account, license, now, |mut held| {
+                let later = held.last_mut().map(|default| default.extract_if(.., |term| term.start > now).collect());
+                place_renewals(held, later.unwrap_or_default())
+            });
+        }
+        for account in self.state.accounts.keys().copied().collect::<Vec<_>>() {
+            self.substitute_anew(account, &[]);
+        }
+    }
+}

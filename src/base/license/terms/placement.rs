@@ -1,0 +1,206 @@
+//! What terms add up to, and in which virtual account each one stays when central changes or renews it.
+
+use crate::basics::{LicenseId, Millis, RENEWAL_GAP, VirtualAccountId};
+use crate::pools::{Billing, Term};
+use crate::state::State;
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// What is purchased at a time. Central and servers both count with this.
+#[must_use]
+pub fn quantity_at(terms: &[Term], at: Millis) -> u64 {
+    terms.iter().filter(|term| term.in_force(at)).map(|term| term.quantity).sum()
+}
+
+/// The first time after `at` with another quantity, and that quantity.
+#[must_use]
+pub fn next_change(terms: &[Term], at: Millis) -> Option<(Millis, u64)> {
+    let present = quantity_at(terms, at);
+    let later = terms.iter().flat_map(|term| term.end.into_iter().chain([term.start])).filter(|time| *time > at);
+    later.map(|time| (time, quantity_at(terms, time))).filter(|(_, quantity)| *quantity != present).min()
+}
+
+/// Sorts terms, adds up equal ones and removes empty ones.
+pub(crate) fn normal(mut terms: Vec<Term>) -> Vec<Term> {
+    terms.retain(|term| term.quantity > 0);
+    terms.sort_by_key(Term::key);
+    terms.dedup_by(|term, kept| {
+        let same = term.key() == kept.key();
+        kept.quantity += if same { term.quantity } else { 0 };
+        same
+    });
+    terms
+}
+
+impl Term {
+    const fn key(&self) -> (Millis, Option<Millis>, Billing, u64) {
+        (self.start, self.end, self.billing, self.series)
+    }
+
+    const fn same_series(&self, other: &Self) -> bool {
+        self.series != 0 && self.series == other.series
+    }
+
+    /// Splits off up to `wanted`, and lowers that by as many.
+    fn take(&mut self, wanted: &mut u64) -> Self {
+        let quantity = self.quantity.min(*wanted);
+        self.quantity -= quantity;
+        *wanted -= quantity;
+        Self { quantity, ..self.clone() }
+    }
+}
+
+/// Whether a term from central is one that the server has, the surest sign first.
+type Sign = fn(&Term, &Term) -> bool;
+const BY_SERIES: [Sign; 3] = [
+    |old, new| old.key() == new.key(),
+    |old, new| old.same_series(new) && old.start == new.start,
+    |old, new| old.same_series(new) && (old.in_force(new.start) || new.in_force(old.start)),
+];
+const BY_DATES: [Sign; 2] = [
+    |old, new| (old.start, old.end, old.billing) == (new.start, new.end, new.billing),
+    |old, new| (old.start, old.billing) == (new.start, new.billing),
+];
+
+/// By how much the same number of months can differ in length, with a first day that has already begun.
+const LENGTH_TOLERANCE: u64 = 4 * Millis::DAY;
+/// A replayed order may start at another moment. It has the same last day, or the same length.
+const BY_REPLAY: [Sign; 2] = [
+    |old, new| old.end == new.end,
+    |old, new| {
+        let length = |term: &Term| term.end.map(|end| end.0.saturating_sub(term.start.0));
+        let same_length = length(old).zip(length(new)).is_some_and(|(old, new)| old.abs_diff(new) <= LENGTH_TOLERANCE);
+        same_length && (old.in_force(new.start) || new.in_force(old.start))
+    },
+];
+
+/// Takes from `terms` what each place has `held` before. What is not recognized stays in `held`.
+fn recognize(held: &mut [Vec<Term>], terms: &mut [Term], signs: &[impl Fn(&Term, &Term) -> bool]) -> Vec<Vec<Term>> {
+    let mut kept = vec![Vec::new(); held.len()];
+    for same in signs {
+        for (held, kept) in held.iter_mut().zip(&mut kept) {
+            for old in held.iter_mut().filter(|old| old.quantity > 0) {
+                let mut wanted = old.quantity;
+                kept.extend(terms.iter_mut().filter(|new| same(old, new)).map(|new| new.take(&mut wanted)));
+                old.quantity = wanted;
+            }
+        }
+    }
+    kept.into_iter().map(normal).collect()
+}
+
+/// The same for orders that were replayed after a restore of central: their series is gone, and a new one has appeared.
+fn recognize_replayed(held: &mut [Vec<Term>], terms: &mut [Term], now: Millis) -> Vec<Vec<Term>> {
+    let before: BTreeSet<u64> = held.iter().flatten().map(|term| term.series).collect();
+    let after: BTreeSet<u64> = terms.iter().map(|term| term.series).collect();
+    let replaces = |old: &Term, new: &Term| {
+        let is_lost = old.series != 0 && !after.contains(&old.series);
+        is_lost && !before.contains(&new.series) && old.billing == new.billing
+    };
+    // A place with a running term must not get a future one instead. Central's clock may be a little ahead.
+    let is_future = |term: &Term| term.start > now.plus(Millis::HOUR);
+    let same_phase = |old: &Term, new: &Term| is_future(old) == is_future(new);
+    let signs = BY_REPLAY
+        .map(|same| move |old: &Term, new: &Term| same(old, new) && same_phase(old, new) && replaces(old, new));
+    recognize(held, terms, &signs)
+}
+
+/// Distributes the terms of central among places that have `held` others. The last place is the default one. With the
+/// time `replays_at`, from data version 6, replayed orders stay in their places, too.
+pub(crate) fn share(mut held: Vec<Vec<Term>>, mut terms: Vec<Term>, replays_at: Option<Millis>) -> Vec<Vec<Term>> {
+    // Of a term that was split, the earlier places keep the part that lasts longer.
+    terms.sort_by_key(|term| Reverse(term.end.unwrap_or(Millis(u64::MAX))));
+    let mut kept = recognize(&mut held, &mut terms, &[&BY_SERIES[..], &BY_DATES].concat());
+    if let Some(now) = replays_at {
+        let replayed = recognize_replayed(&mut held, &mut terms, now);
+        kept = kept.into_iter().zip(replayed).map(|(kept, replayed)| normal([kept, replayed].concat())).collect();
+    }
+    place_renewals(kept, terms)
+}
+
+/// The same before data version 4, where renewals go to the default place.
+pub(crate) fn share_by_dates(mut held: Vec<Vec<Term>>, mut terms: Vec<Term>) -> Vec<Vec<Term>> {
+    held.pop();
+    let mut kept = recognize(&mut held, &mut terms, &BY_DATES);
+    kept.push(normal(terms));
+    kept
+}
+
+/// Adds each `new` term to the places with a term that it continues, and the rest to the last place. A term continues
+/// its own series. The first of a series continues any term, because a shop may sell a renewal as a new order.
+pub(crate) fn place_renewals(mut places: Vec<Vec<Term>>, new: Vec<Term>) -> Vec<Vec<Term>> {
+    let (last, new) = (places.len().saturating_sub(1), normal(new));
+    if new.is_empty() {
+        return places;
+    }
+    let placed = places.iter_mut().enumerate().flat_map(|(n, terms)| terms.drain(..).map(move |term| (Some(n), term)));
+    let mut all: Vec<_> = placed.chain(new.into_iter().map(|term| (None, term))).collect();
+    all.sort_by_key(|(_, term)| Reverse(term.start));
+    let starts: BTreeMap<_, _> = all.iter().map(|(_, term)| (term.series, term.start)).collect();
+    let is_first = |term: &Term| term.series == 0 || starts[&term.series] == term.start;
+    let longest = |term: &Term| Reverse(term.end.unwrap_or(Millis(u64::MAX)));
+    all.sort_by_key(|(place, term)| (term.start, is_first(term), place.is_none(), longest(term)));
+    // The terms that nothing has continued yet.
+    let mut open: Vec<(usize, Term)> = Vec::new();
+    for (own, mut term) in all {
+        open.retain(|(_, old)| old.quantity > 0 && old.end.is_some_and(|end| term.start <= end.plus(RENEWAL_GAP)));
+        let continued = |(place, old): &&mut (usize, Term)| {
+            own.is_none_or(|own| own == *place)
+                && old.end <= Some(term.start)
+                && (old.same_series(&term) || is_first(&term))
+        };
+        let mut earlier: Vec<_> = open.iter_mut().filter(continued).collect();
+        earlier.sort_by_key(|(place, old)| (!old.same_series(&term), Reverse(old.end), *place));
+        let mut parts: Vec<_> =
+            earlier.into_iter().map(|(place, old)| (*place, term.take(&mut old.quantity))).collect();
+        parts.push((own.unwrap_or(last), term));
+        parts.iter().for_each(|(place, part)| places[*place].push(part.clone()));
+        open.extend(parts);
+    }
+    places.into_iter().map(normal).collect()
+}
+
+impl State {
+    /// The terms that a transfer moves, and those that it leaves. It takes the terms that start on the day of `start`;
+    /// without it, those in force, or else the next ones. Their renewals go with them.
+    ///
+    /// # Errors
+    /// With the quantity of these terms, if it is too low.
+    pub fn split_terms(
+        &self,
+        (va, license): (VirtualAccountId, LicenseId),
+        quantity: u64,
+        start: Option<Millis>,
+    ) -> Result<[Vec<Term>; 2], u64> {
+        let now = self.meta.expiry;
+        let mut left = self.pool(va, license).map(|pool| pool.terms.clone()).unwrap_or_default();
+        let next = || left.iter().map(|term| term.start).find(|start| *start > now);
+        let start = start.or_else(|| next().filter(|_| self.has_orders() && quantity_at(&left, now) == 0));
+        let chosen = |term: &&mut Term| match start {
+            Some(start) => term.start.0 / Millis::DAY == start.0 / Millis::DAY && term.in_force(now.max(term.start)),
+            None => term.in_force(now),
+        };
+        let mut wanted = quantity;
+        let moved = normal(left.iter_mut().filter(chosen).map(|term| term.take(&mut wanted)).collect());
+        if wanted > 0 {
+            return Err(quantity - wanted);
+        }
+        let (later, left) = left.into_iter().partition(|term| self.has_orders() && term.start > now);
+        let mut places = place_renewals(vec![moved, normal(left)], later).into_iter();
+        Ok([(); 2].map(|()| places.next().unwrap_or_default()))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn equal_terms_are_added_up_and_empty_ones_dropped() {
+        let term =
+            |quantity, start| Term { quantity, start: Millis(start), end: None, billing: Billing::Prepaid, series: 0 };
+        let usage = Term { billing: Billing::Usage, ..term(1, 1) };
+        let terms = vec![term(2, 5), usage.clone(), term(0, 1), term(3, 1), term(4, 5)];
+        assert_eq!(normal(terms), [term(3, 1), usage, term(6, 5)]);
+    }
+}

@@ -1,0 +1,248 @@
+//! Registration tokens.
+
+use crate::alerts::{Severity, Subject};
+use crate::allocation::MemberKind;
+use crate::basics::{
+    GroupId, MAX_NAME, MAX_TEXT, MAX_TOKEN_DAYS, MAX_TOKEN_REJECTIONS, MAX_TOKEN_USES, MAX_TOKENS_PER_VIRTUAL_ACCOUNT,
+    MIN_TOKEN_DAYS, Millis, Outcome, Reason, Refusal, TokenId, inputs,
+};
+use crate::command::Command;
+use crate::dispatch::{Apply, Done, at, refuse};
+use crate::products::{Holder, Token, TokenRejection};
+use crate::state::RecordKey;
+use smallvec::smallvec;
+use std::sync::Arc;
+
+impl Apply<'_> {
+    pub fn create_token(&mut self, command: &Command, ephemeral: bool) -> Done {
+        let Command::CreateToken { va, hash, sealed, description, expires_days, max_uses, export_controlled, replaces } =
+            command
+        else {
+            return Err(refuse(Reason::Invalid, "Only a token can be for jobs."));
+        };
+        if ephemeral && replaces.is_some() {
+            return Err(
+                refuse(Reason::Invalid, "A job replaces no device; leave out the serial number.").at("replaces")
+            );
+        }
+        let max_uses = if replaces.is_some() { &1 } else { max_uses };
+        replaces.iter().try_for_each(|sn| inputs::text("serial number", sn, MAX_NAME).map_err(at("replaces")))?;
+        let account = self.va(*va)?.account;
+        self.active_account(account)?;
+        inputs::text("description", description, MAX_TEXT).map_err(at("description"))?;
+        self.check_sealed("token", sealed)?;
+        if !(MIN_TOKEN_DAYS..=MAX_TOKEN_DAYS).contains(expires_days) || *max_uses > MAX_TOKEN_USES {
+            let message =
+                format!("A token is valid for {MIN_TOKEN_DAYS} to {MAX_TOKEN_DAYS} days; max. uses 0 is no limit.");
+            let field = if *max_uses > MAX_TOKEN_USES { "max_uses" } else { "expires_days" };
+            return Err(refuse(Reason::Invalid, message).at(field));
+        }
+        if self.state.token_by_hash(hash).is_some() {
+            return Err(refuse(Reason::Exists, "This token already exists; create another one."));
+        }
+        if self.state.tokens(*va).count() >= MAX_TOKENS_PER_VIRTUAL_ACCOUNT {
+            let spent = self.state.tokens(*va).find(|t| t.end(self.now).is_some()).map(|t| t.id);
+            let full = || {
+                let message =
+                    format!("There are already {MAX_TOKENS_PER_VIRTUAL_ACCOUNT} valid tokens; revoke one first.");
+                refuse(Reason::Limit, message)
+            };
+            self.drop_token(spent.ok_or_else(full)?);
+        }
+        let id = TokenId(self.next_id());
+        let token = Token {
+            id,
+            va: *va,
+            hash: *hash,
+            sealed: sealed.clone(),
+            description: description.clone(),
+            created: self.now,
+            expires: if self.without_expiry { Token::NEVER } else { self.now.plus(expires_days * Millis::DAY) },
+            max_uses: *max_uses,
+            uses: 0,
+            export_controlled: *export_controlled,
+            revoked: false,
+            created_by: inputs::cut(self.actor, MAX_NAME).to_owned(),
+            replaces: replaces.clone(),
+            ephemeral,
+            user: String::new(),
+            group: None,
+            last_used: None,
+            rejections: Vec::new(),
+        };
+        self.state.index.add_token(&token);
+        self.state.tokens.insert(id, Arc::new(token));
+        self.changes.insert(RecordKey::Token(id));
+        let message = match self.without_expiry {
+            true => format!("Token {id} was created without an expiry."),
+            false => format!("Token {id} was created, valid for {expires_days} days."),
+        };
+        let concerns = smallvec![Subject::VirtualAccount(*va), Subject::Token(id)];
+        self.inform_about(account, "token-created", message, concerns);
+        Ok(Outcome::Created(id.0))
+    }
+
+    /// Creates a token that fixes the user or the group of its products.
+    pub fn create_token_for(&mut self, user: &str, group: Option<GroupId>, command: &Command) -> Done {
+        let plain = if let Command::ForJobs { command } = command { command } else { command };
+        let Command::CreateToken { va, .. } = plain else {
+            return Err(refuse(Reason::Invalid, "Only a token can fix a user or a group."));
+        };
+        if !user.is_empty() {
+            MemberKind::User.canonical(user).map_err(|message| refuse(Reason::Invalid, message).at("user"))?;
+        }
+        group.map(|id| self.group_in(*va, id)).transpose()?;
+        let outcome = self.carry_out(command)?;
+        if let Outcome::Created(id) = outcome {
+            self.change_token(TokenId(id), |token| {
+                token.user = user.to_owned();
+                token.group = group;
+            });
+        }
+        Ok(outcome)
+    }
+
+    /// Revoking a token again succeeds. Products that registered with the token stay registered.
+    pub fn revoke_token(&mut self, id: TokenId) -> Done {
+        let token = self.token(id)?;
+        if token.revoked {
+            return Ok(Outcome::Done);
+        }
+        let va = self.va(token.va)?;
+        let (account, concerns) = (va.account, smallvec![Subject::VirtualAccount(va.id), Subject::Token(id)]);
+        self.change_token(id, |token| {
+            token.revoked = true;
+            token.rejections.clear();
+        });
+        self.inform_about(account, "token-revoked", format!("Token {id} was revoked."), concerns);
+        Ok(Outcome::Done)
+    }
+
+    /// A limit that is already higher is refused, because lowering it by mistake would stop products.
+    pub fn extend_token(&mut self, id: TokenId, days: Option<u64>, max_uses: Option<u64>) -> Done {
+        let token = self.token(id)?;
+        if token.revoked {
+            return Err(refuse(Reason::State, format!("Token {id} was revoked; create a new one.")));
+        }
+        let invalid = |field: &'static str, message: String| Err(refuse(Reason::Invalid, message).at(field));
+        let expires = match days {
+            None => token.expires,
+            Some(0) => Token::NEVER,
+            Some(days @ ..=MAX_TOKEN_DAYS) => self.now.plus(days * Millis::DAY),
+            Some(_) => {
+                return invalid("expires_days", format!("Choose at most {MAX_TOKEN_DAYS} days, or no expiry."));
+            }
+        };
+        if expires < token.expires {
+            return invalid("expires_days", format!("This would shorten token {id}, which {}.", token.limits()));
+        }
+        let max_uses = max_uses.unwrap_or(token.max_uses);
+        if max_uses != 0 && (token.max_uses == 0 || max_uses < token.max_uses) {
+            return invalid("max_uses", format!("This would lower the limit of token {id}, which {}.", token.limits()));
+        }
+        if max_uses > MAX_TOKEN_USES {
+            return invalid("max_uses", format!("Choose at most {MAX_TOKEN_USES} uses, or 0 for no limit."));
+        }
+        if token.replaces.is_some() && max_uses != token.max_uses {
+            return invalid("max_uses", format!("Token {id} replaces one device, so it has only one use."));
+        }
+        let extended = Token { expires, max_uses, rejections: Vec::new(), ..token.clone() };
+        match extended.end(self.now) {
+            Some(Reason::TokenExpired) => {
+                return invalid("expires_days", format!("Token {id} has expired; extend its validity, too."));
+            }
+            Some(_) => return invalid("max_uses", format!("Token {id} is used up; raise its maximum uses, too.")),
+            None => {}
+        }
+        let account = self.va(token.va)?.account;
+        let concerns = smallvec![Subject::VirtualAccount(token.va), Subject::Token(id)];
+        let message = format!("Token {id} was extended. It {}.", extended.limits());
+        self.change_token(id, |token| *token = extended);
+        self.inform_about(account, "token-extended", message, concerns);
+        Ok(Outcome::Done)
+    }
+
+    /// Does nothing if the token was extended in the meantime.
+    pub fn note_rejection(&mut self, id: TokenId, requester: &str) -> Done {
+        inputs::text("requester", requester, MAX_TEXT)?;
+        let token = self.token(id)?;
+        let Some(reason) = token.refusal(self.now) else { return Ok(Outcome::Done) };
+        if !token.is_new_rejection(requester, self.now) {
+            return Ok(Outcome::Done);
+        }
+        let account = self.va(token.va)?.account;
+        let concerns = smallvec![Subject::VirtualAccount(token.va), Subject::Token(id)];
+        let message = format!("{requester} could not register. {}", token.rejection_text(reason));
+        self.record_rejection(token.va, id, requester, reason);
+        let rejection = TokenRejection { at: self.now, requester: requester.to_owned(), reason };
+        self.change_token(id, |token| {
+            token.rejections.retain(|earlier| earlier.requester != requester);
+            if token.rejections.len() >= MAX_TOKEN_REJECTIONS {
+                token.rejections.remove(0);
+            }
+            token.rejections.push(rejection);
+        });
+        self.event_about(Severity::Minor, Some(account), "token-rejected", message, concerns);
+        Ok(Outcome::Done)
+    }
+
+    /// A product has registered with the token.
+    pub fn use_token(&mut self, id: TokenId, spends_use: bool) {
+        let last_used = self.state.has_token_history().then_some(self.now);
+        self.change_token(id, |token| {
+            token.uses += u64::from(spends_use);
+            token.last_used = last_used;
+        });
+    }
+
+    fn token(&self, id: TokenId) -> Result<&Token, Refusal> {
+        self.state.token(id).ok_or_else(|| refuse(Reason::NotFound, format!("There is no token {id}.")))
+    }
+
+    pub fn change_token(&mut self, id: TokenId, change: impl FnOnce(&mut Token)) {
+        if let Some(token) = self.state.tokens.get_mut(&id) {
+            change(Arc::make_mut(token));
+            self.changes.insert(RecordKey::Token(id));
+        }
+    }
+
+    pub fn drop_token(&mut self, id: TokenId) {
+        if let Some(token) = self.state.tokens.remove(&id) {
+            self.state.index.remove_token(&token);
+            self.changes.insert(RecordKey::Token(id));
+        }
+    }
+}
+
+impl Token {
+    /// What a new instance keeps of the token, which it may outlive.
+    pub(crate) fn holder(&self) -> Option<Arc<Holder>> {
+        let holder = Holder {
+            user: self.user.clone(),
+            has_fixed_user: !self.user.is_empty(),
+            fixed_group: self.group,
+            ..Holder::default()
+        };
+        (holder != Holder::default()).then(|| Arc::new(holder))
+    }
+
+    /// The reason why the token never registers a product again. One for jobs has room when a job ends.
+    #[must_use]
+    pub fn end(&self, now: Millis) -> Option<Reason> {
+        self.refusal(now).filter(|why| !self.ephemeral || *why != Reason::TokenExhausted)
+    }
+
+    /// The reason why the token cannot register a product at `now`. `None` if it can.
+    #[must_use]
+    pub fn refusal(&self, now: Millis) -> Option<Reason> {
+        if self.revoked {
+            Some(Reason::TokenRevoked)
+        } else if now >= self.expires {
+            Some(Reason::TokenExpired)
+        } else if self.max_uses > 0 && self.uses >= self.max_uses {
+            Some(Reason::TokenExhausted)
+        } else {
+            None
+        }
+    }
+}
