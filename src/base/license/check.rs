@@ -1,15 +1,15 @@
 //! Checks all totals and indexes against the records from which they follow.
 
 use crate::accounts::AccountStatus;
-use crate::alerts::{AlertKey, AlertKind, Severity};
-use crate::basics::{
-    AccountId, LicenseId, MAX_AUDIT, MAX_EVENTS, MAX_LICENSES_PER_INSTANCE, MAX_PAST_ALERTS, MAX_REQUESTS, MAX_REVOKED,
-    MAX_ROLE_CHANGES, MAX_USAGE_DAYS, REVOKED_BLOCK, TokenId, VirtualAccountId,
-};
+use crate::alerts::{AlertKey, AlertKind, MAX_PAST_ALERTS, is_about_clock};
+use crate::basics::{AccountId, LicenseId, MAX_LICENSES_PER_INSTANCE, TokenId, VirtualAccountId};
 use crate::demand::Demands;
-use crate::pools::{UsageDay, net_loans};
+use crate::dispatch::MAX_REQUESTS;
+use crate::history::{MAX_AUDIT, MAX_EVENTS, Severity};
+use crate::pools::{MAX_USAGE_DAYS, UsageDay, net_loans};
+use crate::products::{MAX_REVOKED, REVOKED_BLOCK};
 use crate::secrets::Sealed;
-use crate::server::is_about_clock;
+use crate::server::MAX_ROLE_CHANGES;
 use crate::state::{Index, State};
 use std::collections::{BTreeMap, BTreeSet};
 

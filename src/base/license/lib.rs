@@ -56,77 +56,90 @@ mod previews;
 mod check;
 
 pub use access::{
-    Action, AdminIdentity, ApiClient, Directory, DirectoryEntry, Place, Preferences, Rights, Role, Session, StartPage,
-    Totp, User,
+    ADMIN_IDENTITY_DAYS, Action, AdminIdentity, ApiClient, DEFAULT_LIST_ROWS, Directory, DirectoryEntry, LIST_ROWS,
+    MAX_ADMIN_IDENTITIES, MAX_ADMIN_IDENTITY_DAYS, MAX_API_CLIENTS, MAX_SESSIONS, MAX_SESSIONS_PER_USER, MAX_TIME_ZONE,
+    MAX_USER_SCOPE, MAX_USERS, Preferences, Rights, Role, SESSION_IDLE, SESSION_LIFE, SESSION_TOUCH,
+    SESSIONS_PER_APPLY, Session, StartPage, Totp, User, UserChange,
 };
 pub use accounts::{
-    Account, AccountCertificates, AccountKeys, AccountRequest, AccountStatus, DEFAULT_VIRTUAL_ACCOUNT, StoredVendor,
-    Vendor, VirtualAccount,
+    Account, AccountCertificates, AccountKeys, AccountRequest, AccountStatus, DEFAULT_VIRTUAL_ACCOUNT, MAX_ACCOUNTS,
+    MAX_KEY, MAX_VENDORS, MAX_VIRTUAL_ACCOUNTS, StoredVendor, Vendor, VirtualAccount,
 };
 pub use alerts::{
-    Acknowledgement, Alert, AlertKey, AlertKind, DeliveryAttempt, Event, Notice, PastAlert, Receiver, Sent, Severity,
-    Subject, Subjects, warning,
+    Acknowledgement, Alert, AlertKey, AlertKind, DeliveryAttempt, MAX_DELIVERIES, MAX_NOTICES, MAX_PAST_ALERTS,
+    MAX_RAISED_ALERTS, MAX_RECEIVERS, Notice, PastAlert, Receiver, Sent, warning,
 };
 pub use allocation::{
-    AllocationGroup, AllocationRule, Bypass, GroupMember, MemberKind, Members, NamedRule, NamedTarget, Regrouping,
-    RuleChanges, RuleDifference, RuleKind, RulePreview, RuleRevision, RuleTarget, RuleUse, RuleValue,
+    AllocationGroup, AllocationRule, Bypass, GroupMember, MAX_SEAT_RULES, MEMBERS_PER_COMMAND, MemberKind, Members,
+    NamedRule, NamedTarget, Regrouping, RuleChanges, RuleDifference, RuleKind, RuleRevision, RuleTarget, RuleUse,
+    RuleValue, SeatRule, SeatRules,
 };
 pub use basics::{
-    ACCESS_REPEATS, ADMIN_IDENTITY_DAYS, AUDIT_BLOCK, AUTHORIZATION_LIFE, AccountId, Authorization, BORROW_MARGIN,
-    BOUNDARIES_PER_APPLY, CERTIFICATE_BACKDATE, CERTIFICATE_LIFE, CERTIFICATE_SKEW, CLOCK_JUMP, CONTACT_GRACE,
-    CONVERSIONS_AT_ONCE, Cause, DEFAULT_LIST_ROWS, Denial, Digest32, ENFORCE_AFTER, EVENT_BLOCK, EventSeq,
-    FORGET_PER_APPLY, GroupId, HISTORY_DAYS, HISTORY_PER_APPLY, ID_CERTIFICATE_EXPIRING, IDLE_JOB_SECONDS, InstanceId,
-    LAPSE_GRACE, LAPSES_PER_APPLY, LEASE_SECONDS, LEASES_PER_COMMAND, LICENSES_EXPIRED_SHOWN, LICENSES_EXPIRING_DAYS,
-    LIST_ROWS, LIVES, LONGEST_OUTAGE, LicenseId, LicenseStatus, MARKS_PER_APPLY, MAX_ACCOUNTS, MAX_ADDRESSES,
-    MAX_ADMIN_IDENTITIES, MAX_ADMIN_IDENTITY_DAYS, MAX_API_CLIENTS, MAX_ATTRIBUTE_BYTES, MAX_ATTRIBUTES, MAX_AUDIT,
-    MAX_BLOB, MAX_BORROW_DAYS, MAX_BROWSER_HOSTS, MAX_CHAIN, MAX_CLAIMS, MAX_CONVERSIONS, MAX_COUNT, MAX_COVERS,
-    MAX_DELETED, MAX_DELIVERIES, MAX_DENIALS_PER_POOL, MAX_DEVICES, MAX_EVENTS, MAX_FAILED_SIGN_INS, MAX_FORKS,
-    MAX_GRACE_DAYS, MAX_INSTANCES, MAX_KEY, MAX_LABEL, MAX_LABELS, MAX_LICENSES_EXPIRING_DAYS,
-    MAX_LICENSES_PER_ACCOUNT, MAX_LICENSES_PER_INSTANCE, MAX_LONG_SECRET, MAX_MEMBERS, MAX_MESSAGE,
-    MAX_MESSAGE_OF_THE_DAY, MAX_NAME, MAX_NAMED_SETTINGS, MAX_NOTICES, MAX_OLD_AUDIT, MAX_OLD_EVENTS, MAX_OPEN_TERMS,
-    MAX_PASSWORD_BYTES, MAX_PAST_ALERTS, MAX_PEM, MAX_PROOF, MAX_RAISED_ALERTS, MAX_RECEIVERS, MAX_REPORT_DAYS,
-    MAX_REQUESTS, MAX_RESTORE_MARK, MAX_RESTORES_KEPT, MAX_REVOKED, MAX_ROLE_CHANGES, MAX_SEAT_RULES, MAX_SEAT_SUMS,
-    MAX_SERVER_HOSTS, MAX_SERVER_KEYS_BEFORE, MAX_SESSIONS, MAX_SESSIONS_PER_USER, MAX_SUBJECTS, MAX_TAG, MAX_TERMS,
-    MAX_TEXT, MAX_TIME_ZONE, MAX_TOKEN_DAYS, MAX_TOKEN_USES, MAX_TOKENS_PER_VIRTUAL_ACCOUNT, MAX_TOLERATED,
-    MAX_USAGE_DAYS, MAX_USAGE_RECORDS, MAX_USER_SCOPE, MAX_USERS, MAX_VENDORS, MAX_VERSION_NUMBERS,
-    MAX_VIRTUAL_ACCOUNTS, MAX_WAITERS, MEMBERS_PER_COMMAND, MIN_PASSWORD_BYTES, MIN_TOKEN_DAYS, Millis, OUTLOOK,
-    OVERDUE_PER_APPLY, Outcome, PARALLEL_STARTS, PLACE_SECONDS, RENEW_IN_COMPLIANCE, RENEW_OUT_OF_COMPLIANCE,
-    RENEWAL_GAP, REPORT_DAYS, REQUEST_MEMORY, RESEALED_PER_COMMAND, RESERVED_ACTORS, RESTORE_MARK_SHIFT, RESTORED_IDS,
-    RESTORED_LISTS, RESTORED_TERMS, RESUME_GRACE, REVOCATION_LIST_LIFE, REVOCATION_LIST_PERIOD, REVOKED_BLOCK,
-    REVOKED_BLOCKS_PER_APPLY, Rare, Reason, Refusal, RefusedLicense, Registered, SEAT_USERS_PER_DAY,
-    SERVER_CERTIFICATE_EXPIRING, SERVER_CERTIFICATE_RENEWAL, SESSION_IDLE, SESSION_LIFE, SESSION_TOUCH,
-    SESSIONS_PER_APPLY, SHORTAGE_GROWTH, SYNC_DROPPED, SYNC_DUE, SYNC_RECORD_BYTES, TOKEN_DAYS, TOKEN_USES, TokenId,
-    VendorId, VirtualAccountId,
+    AUTHORIZATION_LIFE, AccountId, CERTIFICATE_BACKDATE, CERTIFICATE_LIFE, CERTIFICATE_SKEW, Cause, Denial, Digest32,
+    EventSeq, FORGET_PER_APPLY, GroupId, InstanceId, LicenseId, MARKS_PER_APPLY, MAX_BLOB, MAX_CHAIN, MAX_COUNT,
+    MAX_LICENSES_PER_INSTANCE, MAX_MESSAGE, MAX_NAME, MAX_PEM, MAX_TAG, MAX_TEXT, Millis, Place, RESERVED_ACTORS, Rare,
+    Reason, Refusal, RefusedLicense, TokenId, VendorId, VirtualAccountId,
 };
 pub use certificates::{
-    BrowserCertificate, ClusterCa, CurrentCertificate, ServerCertificate, ServerKey, ServerNames, SignedCertificate,
-    WantedCertificate,
+    BrowserCertificate, ClusterCa, CurrentCertificate, MAX_BROWSER_HOSTS, MAX_SERVER_HOSTS, MAX_SERVER_KEYS_BEFORE,
+    SERVER_CERTIFICATE_EXPIRING, SERVER_CERTIFICATE_RENEWAL, ServerCertificate, ServerKey, ServerNames, ServerRequest,
+    SignedCertificate, WantedCertificate,
 };
-pub use command::{
-    Access, Command, Entitlement, InstanceAction, NewEvent, Proofs, Report, Request, RequestId, Sender, Silent, Stamp,
-    UserChange,
-};
+pub use command::{Command, Request, RequestId, RequestRecord, Stamp};
 pub use demand::{
-    DemandBlock, DemandEntry, DemandKind, DemandTotals, DenialOutcome, DenialReason, DenialRecord, Requester,
-    Requirement, SentAdvice, Shortfall, UnmetDemand, VendorAdvice, workload,
+    DemandBlock, DemandEntry, DemandKind, DemandTotals, DenialOutcome, DenialReason, DenialRecord,
+    MAX_DENIALS_PER_POOL, PARALLEL_STARTS, Requester, Requirement, SentAdvice, Shortfall, UnmetDemand, VendorAdvice,
+    workload,
 };
-pub use dispatch::{AuditEntry, BACKUP_SAVED, CLUSTER_OPERATION, DRILL_PASSED, UPKEEP};
-pub use history::{Deleted, DeletedKind, HistoryGap, Topic, is_person};
-pub use metering::{Delivery, Reporter, Stage, UsageRecord};
-pub use pools::{Billing, License, Loan, Pool, SeatRule, SeatRules, Term, UsageDay, UsageHistory, UsageTotal};
-pub use previews::{AffectedProduct, Allowance, EntitlementChange, Explanation, Finding, Hindrance, Inquiry};
+pub use dispatch::{MAX_REQUESTS, REQUEST_MEMORY};
+pub use history::{
+    ACCESS_REPEATS, AUDIT_BLOCK, Access, AuditEntry, BACKUP_SAVED, CLUSTER_OPERATION, DRILL_PASSED, Deleted,
+    DeletedKind, EVENT_BLOCK, Event, HISTORY_DAYS, HISTORY_PER_APPLY, HistoryGap, MAX_AUDIT, MAX_DELETED, MAX_EVENTS,
+    MAX_FAILED_SIGN_INS, MAX_OLD_AUDIT, MAX_OLD_EVENTS, MAX_SUBJECTS, NewEvent, Severity, Subject, Subjects, Topic,
+    is_person,
+};
+pub use metering::{Delivery, MAX_USAGE_RECORDS, REPORT_DAYS, Report, Reporter, SYNC_RECORD_BYTES, Stage, UsageRecord};
+pub use pools::{
+    BOUNDARIES_PER_APPLY, LICENSES_EXPIRED_SHOWN, Loan, MAX_USAGE_DAYS, OUTLOOK, Pool, SHORTAGE_GROWTH, UsageDay,
+    UsageHistory, UsageTotal,
+};
+pub use previews::{
+    AffectedProduct, Allowance, EntitlementChange, Explanation, Finding, Hindrance, Inquiry, RulePreview,
+};
 pub use products::{
-    Chain, Claim, Device, Duplicate, Holder, IdCertificate, Instance, LastAnswer, LastRequest, Link, OverUsed,
-    Readmitted, Revocation, RevocationList, RevocationReason, RevokedBlock, Seat, Token, TokenRejection, Udi,
-    Unreturned,
+    CONTACT_GRACE, Chain, Device, Duplicate, Holder, ID_CERTIFICATE_EXPIRING, IdCertificate, Instance, InstanceChange,
+    LAPSE_GRACE, LAPSES_PER_APPLY, LastAnswer, LastRequest, Link, MAX_CLAIMS, MAX_DEVICES, MAX_FORKS, MAX_INSTANCES,
+    MAX_REVOKED, OverUsed, RENEW_IN_COMPLIANCE, RENEW_OUT_OF_COMPLIANCE, REVOCATION_LIST_LIFE, REVOCATION_LIST_PERIOD,
+    REVOKED_BLOCK, REVOKED_BLOCKS_PER_APPLY, Readmitted, Registered, Revocation, RevocationList, RevocationReason,
+    RevokedBlock, Sender, Udi,
 };
-pub use queue::{IdleSeat, PastWait, SeatUse, SeparateWait, WaitPart, Waiter};
-pub use rotation::{Resealed, SealedPlace, Sealing, SealingKeyId};
-pub use secrets::{BatchAuth, Seal, Sealed, is_genuine};
-pub use server::{Marks, Member, Meta, RequestRecord, Retirement, RoleChange, Settings};
-pub use state::{Changes, InstanceChange, Record, RecordKey, State};
+pub use queue::{IdleSeat, MAX_WAITERS, PLACE_SECONDS, PastWait, SeparateWait, WaitPart, Waiter};
+pub use requests::{Authorization, InstanceAction, LicenseStatus};
+pub use rotation::{RESEALED_PER_COMMAND, Resealed, SealedPlace};
+pub use seats::{
+    BORROW_MARGIN, Claim, IDLE_JOB_SECONDS, LEASES_PER_COMMAND, MAX_SEAT_SUMS, SEAT_USERS_PER_DAY, Seat, SeatUse,
+    Silent, Unreturned,
+};
+pub use secrets::{BatchAuth, MAX_LONG_SECRET, Seal, Sealed, Sealing, SealingKeyId, is_genuine};
+pub use server::{
+    CLOCK_JUMP, LICENSES_EXPIRING_DAYS, LIVES, LONGEST_OUTAGE, MAX_ADDRESSES, MAX_LICENSES_EXPIRING_DAYS, MAX_MEMBERS,
+    MAX_MESSAGE_OF_THE_DAY, MAX_NAMED_SETTINGS, MAX_PASSWORD_BYTES, MAX_RESTORE_MARK, MAX_RESTORES_KEPT,
+    MAX_ROLE_CHANGES, MIN_PASSWORD_BYTES, Marks, Member, Meta, RESTORE_MARK_SHIFT, RESTORED_IDS, RESTORED_LISTS,
+    RESTORED_TERMS, RESUME_GRACE, Retirement, RoleChange, Settings,
+};
+pub use state::{Changes, Outcome, Record, RecordKey, State, UPKEEP};
 pub use synchronization::{
-    Conversion, ConversionStatus, Receipts, Schedule, ServerRequest, SyncOutstanding, SyncState, Verdict, short_name,
+    CONVERSIONS_AT_ONCE, Conversion, ConversionStatus, MAX_CONVERSIONS, OVERDUE_PER_APPLY, Receipts, SYNC_DROPPED,
+    SYNC_DUE, Schedule, SyncOutstanding, SyncState, Verdict, short_name,
 };
-pub use terms::{Copies, CountedBy, Meter, OverUse, Period, Policy, Versions, next_change, quantity_at};
+pub use terms::{
+    Billing, Copies, CountedBy, ENFORCE_AFTER, Entitlement, LEASE_SECONDS, License, MAX_ATTRIBUTE_BYTES,
+    MAX_ATTRIBUTES, MAX_BORROW_DAYS, MAX_COVERS, MAX_GRACE_DAYS, MAX_LABEL, MAX_LABELS, MAX_LICENSES_PER_ACCOUNT,
+    MAX_OPEN_TERMS, MAX_PROOF, MAX_REPORT_DAYS, MAX_TERMS, MAX_TOLERATED, MAX_VERSION_NUMBERS, Meter, OverUse, Period,
+    Policy, Proofs, RENEWAL_GAP, Term, Versions, next_change, quantity_at,
+};
+pub use tokens::{
+    MAX_TOKEN_DAYS, MAX_TOKEN_USES, MAX_TOKENS_PER_VIRTUAL_ACCOUNT, MIN_TOKEN_DAYS, TOKEN_DAYS, TOKEN_USES, Token,
+    TokenRejection,
+};
 pub use version::DATA_VERSION;

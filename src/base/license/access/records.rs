@@ -1,7 +1,7 @@
 //! Users, admin identities, sessions and API clients.
 
-use super::Role;
-use crate::basics::{AccountId, DEFAULT_LIST_ROWS, Digest32, Millis, VirtualAccountId};
+use super::{DEFAULT_LIST_ROWS, Role};
+use crate::basics::{AccountId, Digest32, Millis, VirtualAccountId, names};
 use crate::secrets::Sealed;
 use serde::{Deserialize, Serialize};
 
@@ -152,3 +152,30 @@ pub struct ApiClient {
     pub created: Millis,
     pub created_by: String,
 }
+
+/// A change of a user. Each one ends the sessions and access tokens of the user.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum UserChange {
+    Password {
+        /// See [`User::password_hash`].
+        hash: Sealed,
+        /// An administrator chose it, so the user must change it at the next sign-in.
+        must_change: bool,
+    },
+    Role {
+        role: Role,
+        accounts: Vec<AccountId>,
+        virtual_accounts: Vec<VirtualAccountId>,
+    },
+    Disabled(bool),
+}
+
+names!(StartPage {
+    Self::Licensing => "licensing",
+    Self::Administration => "administration",
+});
+
+names!(Directory {
+    Self::Ldap => "LDAP",
+    Self::OpenId => "OpenID Connect",
+});

@@ -1,11 +1,12 @@
 //! Permissions: one table with the roles and their actions.
 
-use super::{AdminIdentity, ApiClient, Preferences, Session, Totp, User};
-use crate::alerts::{Alert, AlertKey, Event};
-use crate::basics::{AccountId, Millis, SESSION_IDLE, SESSION_LIFE, VirtualAccountId};
-use crate::pools::License;
+use super::{AdminIdentity, ApiClient, Preferences, SESSION_IDLE, SESSION_LIFE, Session, Totp, User};
+use crate::alerts::{Alert, AlertKey};
+use crate::basics::{AccountId, Millis, Place, VirtualAccountId, names};
+use crate::history::Event;
 use crate::secrets::Sealed;
 use crate::state::State;
+use crate::terms::License;
 use serde::{Deserialize, Serialize};
 use std::borrow::Cow;
 
@@ -47,15 +48,6 @@ pub enum Action {
     ReadAudit,
     /// Everything for nodes: pairing, switchover, stop, teardown.
     ManageCluster,
-}
-
-/// The place of an operation.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Place {
-    /// The whole server.
-    Server,
-    Account(AccountId),
-    VirtualAccount(VirtualAccountId),
 }
 
 /// The permissions of a user, an API client or an admin identity, and their places.
@@ -364,6 +356,15 @@ impl Session {
         now < self.ends()
     }
 }
+
+names!(Role {
+    Self::SystemAdministrator => "system-administrator",
+    Self::SystemOperator => "system-operator",
+    Self::LocalAccountAdministrator => "local-account-administrator",
+    Self::VirtualAccountAdministrator => "virtual-account-administrator",
+    Self::ReadOnly => "read-only",
+    Self::AccountReadOnly => "account-read-only",
+});
 
 #[cfg(test)]
 mod tests {

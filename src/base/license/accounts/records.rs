@@ -1,8 +1,9 @@
 //! Accounts and their virtual accounts.
 
-use crate::basics::{AccountId, Millis, VendorId, VirtualAccountId};
+use crate::basics::{AccountId, Millis, VendorId, VirtualAccountId, names};
+use crate::certificates::ServerRequest;
 use crate::secrets::Sealed;
-use crate::synchronization::{ServerRequest, SyncState};
+use crate::synchronization::SyncState;
 use serde::{Deserialize, Serialize};
 
 /// The life of a local account.
@@ -108,3 +109,14 @@ pub struct VirtualAccount {
     /// A stored total.
     pub instances: u64,
 }
+
+/// The virtual account that each new account has.
+pub const DEFAULT_VIRTUAL_ACCOUNT: &str = "Default";
+
+names!(AccountStatus {
+    Self::Requested => "requested",
+    Self::Approved => "approved",
+    Self::Active => "active",
+    Self::Inactive => "inactive",
+    Self::Rejected => "rejected",
+});

@@ -1,8 +1,10 @@
 //! Notices: alerts and reports that are sent to people and programs.
 
-use super::{Alert, AlertKind, Severity};
+use super::{Alert, AlertKind};
 use crate::basics::Millis;
+use crate::history::Severity;
 use crate::secrets::Sealed;
+use crate::state::State;
 use serde::{Deserialize, Serialize};
 
 /// Where notices go, and which ones.
@@ -72,4 +74,29 @@ pub enum Sent {
     Test,
     Report,
     Notice(u64),
+}
+
+impl State {
+    pub fn receivers(&self) -> impl Iterator<Item = &Receiver> + Send + '_ {
+        self.receivers.values().map(|receiver| &**receiver)
+    }
+
+    pub fn receiver(&self, name: &str) -> Option<&Receiver> {
+        self.receivers.get(name).map(|receiver| &**receiver)
+    }
+
+    /// The notices that wait for a receiver, oldest first.
+    pub fn waiting<'a>(&'a self, receiver: &'a Receiver) -> impl Iterator<Item = &'a Notice> + Send {
+        let newer = self.notices.range(receiver.delivered.saturating_add(1)..).map(|(_, notice)| &**notice);
+        newer.filter(|notice| receiver.wants(&notice.alert))
+    }
+
+    /// Newest first.
+    pub fn deliveries(&self) -> impl Iterator<Item = &DeliveryAttempt> + Send + '_ {
+        self.deliveries.values().rev().map(|delivery| &**delivery)
+    }
+
+    pub(crate) fn last_notice(&self) -> u64 {
+        self.notices.get_max().map_or(0, |(seq, _)| *seq)
+    }
 }

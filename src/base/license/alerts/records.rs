@@ -1,72 +1,8 @@
-//! Events and alerts.
+//! Alerts, open and cleared.
 
-use crate::basics::{AccountId, EventSeq, InstanceId, LicenseId, Millis, TokenId, VirtualAccountId};
+use crate::basics::{AccountId, Millis, names};
+use crate::history::Severity;
 use serde::{Deserialize, Serialize};
-use smallvec::SmallVec;
-use smol_str::SmolStr;
-
-/// An entry of the event log. Most commands make one, so its short parts need no allocation.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Event {
-    pub seq: EventSeq,
-    pub at: Millis,
-    pub severity: Severity,
-    /// The account, if the event concerns one.
-    pub account: Option<AccountId>,
-    /// The stable name of the kind of event, for example `instance-registered`.
-    pub kind: SmolStr,
-    /// The actor: a user, `uid N` on the socket, an instance, or a node.
-    pub actor: SmolStr,
-    /// One sentence for people.
-    pub message: String,
-    /// The subjects of the event in the account, at most [`crate::MAX_SUBJECTS`].
-    pub concerns: Subjects,
-}
-
-/// Most events are about an instance, its virtual account and one license.
-pub type Subjects = SmallVec<[Subject; 3]>;
-
-impl Event {
-    /// Whether this is one of its subjects.
-    #[must_use]
-    pub fn is_about(&self, subject: Subject) -> bool {
-        self.concerns.contains(&subject)
-    }
-
-    /// For a transfer, the source comes first.
-    pub(crate) fn virtual_accounts(&self) -> impl Iterator<Item = VirtualAccountId> {
-        self.concerns.iter().filter_map(|subject| match subject {
-            Subject::VirtualAccount(id) => Some(*id),
-            _ => None,
-        })
-    }
-
-    /// For a transfer, the part of the message before the virtual accounts.
-    pub(crate) fn transferred(&self) -> Option<&str> {
-        let words = match self.kind.as_str() {
-            "license-transferred" => " transferred from \"",
-            "instance-transferred" => " transferred to \"",
-            _ => return None,
-        };
-        self.message.split_once(words).map(|(what, _)| what)
-    }
-}
-
-/// A possible subject of an event. It may have been removed since.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub enum Subject {
-    VirtualAccount(VirtualAccountId),
-    License(LicenseId),
-    Instance(InstanceId),
-    Token(TokenId),
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub enum Severity {
-    Informational,
-    Minor,
-    Major,
-}
 
 /// The kinds of alerts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -158,3 +94,127 @@ pub struct PastAlert {
     /// The actor whose request removed the cause; see [`Event::actor`].
     pub cleared_by: String,
 }
+
+impl AlertKind {
+    /// The first version of the data in which commands can name this kind.
+    #[must_use]
+    pub fn data_version(self) -> u64 {
+        if Self::OF_VERSION_8.contains(&self) {
+            8
+        } else if Self::OF_VERSION_7.contains(&self) {
+            7
+        } else if Self::OF_VERSION_6.contains(&self) {
+            6
+        } else {
+            1
+        }
+    }
+
+    /// The kinds of release 0.1. The length is part of its type, so later ones are only in [`Self::all`].
+    pub const ALL: [Self; 22] = [
+        Self::InsufficientLicenses,
+        Self::SynchronizationOverdue,
+        Self::SynchronizationFailed,
+        Self::AccountPending,
+        Self::ClusterDegraded,
+        Self::WitnessLost,
+        Self::CommonNamePending,
+        Self::CertificateExpiring,
+        Self::LicensesExpiring,
+        Self::LicensesExpired,
+        Self::FailedToConnect,
+        Self::FailedToRenew,
+        Self::DiskSpace,
+        Self::ClockSkew,
+        Self::Conflict,
+        Self::DeviceClaimed,
+        Self::NodeMoved,
+        Self::DuplicateInstance,
+        Self::BorrowedUnknown,
+        Self::LicensesRunningOut,
+        Self::BackupFailed,
+        Self::NoticesDelayed,
+    ];
+
+    /// The kinds that data version 6 has added.
+    pub(crate) const OF_VERSION_6: [Self; 4] =
+        [Self::LicensesDenied, Self::ProofExpiring, Self::ProofExpired, Self::SynchronizationNeeded];
+
+    pub(crate) const OF_VERSION_7: [Self; 3] = [Self::TokenExpiring, Self::TokenRejected, Self::CredentialExpiring];
+
+    pub(crate) const OF_VERSION_8: [Self; 1] = [Self::RuleBypassed];
+
+    pub fn all() -> impl Iterator<Item = Self> {
+        Self::ALL.into_iter().chain(Self::OF_VERSION_6).chain(Self::OF_VERSION_7).chain(Self::OF_VERSION_8)
+    }
+
+    /// The title on pages. Operators and their scripts know it.
+    #[must_use]
+    pub const fn title(&self) -> &'static str {
+        match self {
+            Self::InsufficientLicenses => "Insufficient Licenses",
+            Self::SynchronizationOverdue => "Synchronization Overdue",
+            Self::SynchronizationFailed => "Synchronization Failed",
+            Self::AccountPending => "Account Pending",
+            Self::ClusterDegraded => "Cluster Degraded",
+            Self::WitnessLost => "Witness Lost",
+            Self::CommonNamePending => "Common Name Pending",
+            Self::CertificateExpiring => "Certificate Expiring",
+            Self::LicensesExpiring => "Licenses Expiring",
+            Self::LicensesExpired => "Licenses Expired",
+            Self::FailedToConnect => "Product Instance Failed to Connect",
+            Self::FailedToRenew => "Product Instance Failed to Renew",
+            Self::DiskSpace => "Disk Space",
+            Self::ClockSkew => "Clock Skew",
+            Self::Conflict => "Conflict",
+            Self::DeviceClaimed => "Device Claimed",
+            Self::NodeMoved => "Node Moved",
+            Self::DuplicateInstance => "Duplicate Product Instance",
+            Self::BorrowedUnknown => "Borrowed Licenses Unknown",
+            Self::LicensesRunningOut => "Licenses Running Out",
+            Self::BackupFailed => "Backup Failed",
+            Self::NoticesDelayed => "Notices Delayed",
+            Self::LicensesDenied => "Licenses Denied",
+            Self::ProofExpiring => "Proof Expiring",
+            Self::ProofExpired => "Proof Expired",
+            Self::SynchronizationNeeded => "Synchronization Needed",
+            Self::TokenExpiring => "Token Expiring",
+            Self::TokenRejected => "Token Rejected",
+            Self::CredentialExpiring => "Credential Expiring",
+            Self::RuleBypassed => "Rule Bypassed",
+        }
+    }
+}
+
+names!(AlertKind {
+    Self::InsufficientLicenses => "insufficient-licenses",
+    Self::SynchronizationOverdue => "synchronization-overdue",
+    Self::SynchronizationFailed => "synchronization-failed",
+    Self::AccountPending => "account-pending",
+    Self::ClusterDegraded => "cluster-degraded",
+    Self::WitnessLost => "witness-lost",
+    Self::CommonNamePending => "common-name-pending",
+    Self::CertificateExpiring => "certificate-expiring",
+    Self::LicensesExpiring => "licenses-expiring",
+    Self::LicensesExpired => "licenses-expired",
+    Self::FailedToConnect => "product-instance-failed-to-connect",
+    Self::FailedToRenew => "product-instance-failed-to-renew",
+    Self::DiskSpace => "disk-space",
+    Self::ClockSkew => "clock-skew",
+    Self::Conflict => "conflict",
+    Self::DeviceClaimed => "device-claimed",
+    Self::NodeMoved => "node-moved",
+    Self::DuplicateInstance => "duplicate-product-instance",
+    Self::BorrowedUnknown => "borrowed-licenses-unknown",
+    Self::LicensesRunningOut => "licenses-running-out",
+    Self::BackupFailed => "backup-failed",
+    Self::NoticesDelayed => "notices-delayed",
+    Self::LicensesDenied => "licenses-denied",
+    Self::ProofExpiring => "proof-expiring",
+    Self::ProofExpired => "proof-expired",
+    Self::SynchronizationNeeded => "synchronization-needed",
+    Self::TokenExpiring => "token-expiring",
+    Self::TokenRejected => "token-rejected",
+    Self::CredentialExpiring => "credential-expiring",
+    Self::RuleBypassed => "rule-bypassed",
+});

@@ -1,7 +1,7 @@
 //! When to warn of something that expires.
 
-use super::Severity;
 use crate::basics::Millis;
+use crate::history::Severity;
 use std::ops::Range;
 
 /// The lead of the first warning. It leaves time to have the vendor re-adopt an overdue server.

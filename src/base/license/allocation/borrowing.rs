@@ -2,9 +2,9 @@
 
 use super::{AllocationRule, Occasion, RuleKind, RuleTarget};
 use crate::basics::LicenseId;
-use crate::pools::License;
 use crate::products::Instance;
 use crate::state::State;
+use crate::terms::License;
 
 impl State {
     /// The rule that keeps an instance from borrowing `count`, as text.

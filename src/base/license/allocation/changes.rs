@@ -2,9 +2,8 @@
 
 use super::{AllocationRule, MemberKind, NamedTarget, RuleKind, fold};
 use crate::basics::{AccountId, GroupId, LicenseId, VirtualAccountId};
-use crate::pools::License;
 use crate::state::State;
-use crate::terms::OverUse;
+use crate::terms::{License, OverUse};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,8 +1,9 @@
 //! Groups of users, hosts and subnets, and the groups to which a product belongs.
 
+use super::changes::GroupChange;
 use super::identity::split_host;
-use super::{AllocationGroup, Domains, GroupMember, MemberKind, adjust, fold};
-use crate::basics::{GroupId, MAX_NAME, MAX_TEXT, VirtualAccountId};
+use super::{AllocationGroup, Domains, GroupMember, MemberKind, Members, adjust, fold};
+use crate::basics::{GroupId, MAX_NAME, MAX_TEXT, Reason, Refusal, VirtualAccountId, refuse};
 use crate::products::{Holder, Instance};
 use crate::state::State;
 use imbl::OrdMap;
@@ -260,4 +261,45 @@ impl State {
         found.dedup();
         found
     }
+
+    /// The members that a command really adds and removes.
+    pub(crate) fn member_changes(
+        &self,
+        va: VirtualAccountId,
+        name: &str,
+        add: &[(MemberKind, String)],
+        remove: &[(MemberKind, String)],
+        replace: bool,
+    ) -> Result<GroupChange, Refusal> {
+        let known = self.allocation_group_by_name(va, name).map(|group| group.id);
+        let is_member = |(kind, value): &(MemberKind, String)| {
+            known.is_some_and(|id| self.group_members.contains_key(&(id, *kind, value.clone())))
+        };
+        let mut add = canonical(add)?;
+        let mut remove = canonical(remove)?;
+        if let Some((kind, value)) = remove.iter().find(|member| !is_member(member)) {
+            return Err(refuse(
+                Reason::NotFound,
+                format!("The {kind} \"{value}\" is not in group \"{name}\"; nothing was changed."),
+            ));
+        }
+        if let Some(id) = known.filter(|_| replace) {
+            remove.extend(self.group_members(id).map(|member| (member.kind, member.value.clone())));
+        }
+        remove.retain(|member| !add.contains(member));
+        add.retain(|member| !is_member(member));
+        Ok(GroupChange { va, name: name.to_owned(), add: Vec::from_iter(add), remove: Vec::from_iter(remove) })
+    }
+}
+
+fn canonical(members: &[(MemberKind, String)]) -> Result<Members, Refusal> {
+    let read = |(kind, text): &(MemberKind, String)| {
+        let field = match kind {
+            MemberKind::User => "users",
+            MemberKind::Host => "hosts",
+            MemberKind::Subnet => "subnets",
+        };
+        Ok((*kind, kind.canonical(text).map_err(|message| refuse(Reason::Invalid, message).at(field))?))
+    };
+    members.iter().map(read).collect()
 }

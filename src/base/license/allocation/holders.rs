@@ -1,9 +1,8 @@
 //! What several product instances have in common: a device or user that is counted once, and the targets of
 //! allocation rules. Each applies within one virtual account.
 
-use super::{PoolKey, Reservations, Reserved, RuleTarget, Targets};
-use crate::basics::{InstanceId, LicenseId, VirtualAccountId};
-use crate::pools::SeatRule;
+use super::{Reservations, Reserved, RuleTarget, SeatRule, Targets};
+use crate::basics::{InstanceId, LicenseId, PoolKey, VirtualAccountId};
 use crate::products::{Holder, Instance};
 use crate::state::State;
 use crate::terms::CountedBy;
@@ -177,6 +176,10 @@ impl State {
         }
         instance.usage.iter().map(|(license, count)| (*license, self.adds(instance, *license, *count))).collect()
     }
+
+    pub(crate) fn lacking(&self, instance: &Instance, license: LicenseId, count: u64) -> u64 {
+        self.adds(instance, license, count).saturating_sub(self.adds(instance, license, instance.count(license)))
+    }
 }
 
 /// The licenses with different counts, and both counts. Both lists are sorted by license.
@@ -200,4 +203,18 @@ pub(crate) fn differences<'a>(
             }
         }
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn differences_name_each_changed_license_once() {
+        let list = |counts: &[(u64, u64)]| counts.iter().map(|(l, c)| (LicenseId(*l), *c)).collect::<Vec<_>>();
+        let (old, new) = (list(&[(1, 5), (2, 1), (4, 9)]), list(&[(2, 1), (3, 7), (4, 8)]));
+        let found: Vec<_> = differences(&old, &new).map(|(l, before, after)| (l.0, before, after)).collect();
+        assert_eq!(found, [(1, 5, 0), (3, 0, 7), (4, 9, 8)]);
+        assert_eq!(differences(&old, &old).count(), 0);
+    }
 }

@@ -1,10 +1,9 @@
 //! Finds the rules of a pool: its own, and those for all licenses.
 
-use super::{AllocationRule, MemberKind, Occasion, PoolKey, Reserved, RuleKind, RuleTarget, listed};
-use crate::basics::{LicenseId, VirtualAccountId};
-use crate::pools::SeatRules;
+use super::{AllocationRule, MemberKind, Occasion, Reserved, RuleKind, RuleTarget, SeatRules, listed};
+use crate::basics::{LicenseId, PoolKey, VirtualAccountId};
 use crate::products::Instance;
-use crate::state::State;
+use crate::state::{Index, State};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -212,5 +211,17 @@ impl State {
     pub(crate) fn rules(&self, va: VirtualAccountId, license: LicenseId) -> Option<Rules<'_>> {
         let rules = Rules { own: self.stored_rules((va, license)), general: self.stored_rules((va, LicenseId::ALL)) };
         (rules.own.is_some() || rules.general.is_some()).then_some(rules)
+    }
+}
+
+impl Index {
+    pub fn set_rules(&mut self, pool: PoolKey, rules: Option<PoolRules>) {
+        let reserved = rules.as_ref().map(PoolRules::reserved).unwrap_or_default();
+        self.holders.reserve(pool, &reserved);
+        self.holdings.reserve(pool, &reserved);
+        match rules {
+            Some(rules) => self.rules.insert(pool, Arc::new(rules)),
+            None => self.rules.remove(&pool),
+        };
     }
 }

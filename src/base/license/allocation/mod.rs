@@ -8,6 +8,7 @@ mod changes;
 mod groups;
 mod holders;
 mod identity;
+mod limits;
 mod lookup;
 mod records;
 mod reservations;
@@ -15,29 +16,25 @@ mod substitutes;
 mod transfers;
 mod warnings;
 
-pub use apply::rule_file::RulePreview;
 pub use changes::{Members, NamedRule, RuleChanges, RuleDifference};
 pub(crate) use groups::Memberships;
 pub(crate) use holders::{Holders, adjust, differences};
 pub(crate) use identity::{Domains, fold};
+pub use limits::{MAX_SEAT_RULES, MEMBERS_PER_COMMAND};
 pub(crate) use lookup::PoolRules;
 pub(crate) use records::Occasion;
 pub use records::{
     AllocationGroup, AllocationRule, Bypass, GroupMember, MemberKind, NamedTarget, Regrouping, RuleKind, RuleRevision,
-    RuleTarget, RuleUse, RuleValue,
+    RuleTarget, RuleUse, RuleValue, SeatRule, SeatRules,
 };
 pub(crate) use reservations::{Reservations, Reserved, Unused};
 pub(crate) use substitutes::Substitution;
 
-use crate::basics::{AccountId, Cause, Denial, LicenseId, Millis, RefusedLicense, VirtualAccountId};
-use crate::pools::{SeatRule, SeatRules};
+use crate::basics::{AccountId, Cause, Denial, LicenseId, Millis, PoolKey, RefusedLicense, VirtualAccountId};
 use crate::products::Instance;
 use crate::state::State;
 use lookup::Exclusion;
 use smallvec::SmallVec;
-
-/// A license in a virtual account.
-pub(crate) type PoolKey = (VirtualAccountId, LicenseId);
 
 /// The user, the label and the groups of a product, sorted.
 pub(crate) type Targets = SmallVec<[RuleTarget; 6]>;

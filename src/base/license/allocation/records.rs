@@ -1,10 +1,10 @@
 //! Allocation rules, and the groups that they name.
 
 use super::fold;
-use crate::basics::{AccountId, GroupId, InstanceId, LicenseId, Millis, VirtualAccountId};
-use crate::pools::SeatRule;
+use crate::basics::{AccountId, GroupId, InstanceId, LicenseId, Millis, VirtualAccountId, names};
 use serde::{Deserialize, Serialize};
 use smol_str::SmolStr;
+use std::collections::BTreeMap;
 use std::fmt;
 
 /// An administrator's rule for one license in one virtual account. See `../allocation.rs`.
@@ -291,3 +291,47 @@ pub struct Regrouping {
     /// The last instance that is up to date.
     pub done: Option<InstanceId>,
 }
+
+/// The reservations for labels and the caps for users of one pool. Before data version 6 this is how rules are stored,
+/// at most [`crate::MAX_SEAT_RULES`].
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SeatRules {
+    pub va: VirtualAccountId,
+    pub license: LicenseId,
+    pub counts: BTreeMap<(SeatRule, String), u64>,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum SeatRule {
+    /// Only products with this label can take these licenses.
+    #[default]
+    Reservation,
+    /// The products of this user can have no more. `*` is for each user without another cap.
+    Cap,
+}
+
+names!(RuleKind {
+    Self::Reserve => "reserve",
+    Self::Cap => "cap",
+    Self::Allow => "allow",
+    Self::Deny => "deny",
+    Self::DenyUnidentified => "deny-unidentified",
+    Self::AllowBorrow => "allow-borrow",
+    Self::DenyBorrow => "deny-borrow",
+    Self::MaxBorrow => "max-borrow",
+    Self::Keep => "keep",
+    Self::IdleTimeout => "idle",
+});
+
+names!(RuleTarget {
+    Self::User(_) => "user",
+    Self::Label(_) => "label",
+    Self::Group(_) => "group",
+    Self::Everyone => "everyone",
+});
+
+names!(MemberKind {
+    Self::User => "user",
+    Self::Host => "host",
+    Self::Subnet => "subnet",
+});

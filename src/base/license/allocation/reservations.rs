@@ -5,9 +5,9 @@
 
 use super::{RuleTarget, Targets, adjust};
 use crate::basics::{LicenseId, VirtualAccountId};
-use crate::pools::License;
 use crate::products::Instance;
 use crate::state::State;
+use crate::terms::License;
 use imbl::OrdMap;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -1,7 +1,8 @@
 //! Why a rule does not have the effect that its author probably expects. These texts are not part of the state.
 
+use super::limits::BYPASS_MEMORY;
 use super::{AllocationRule, Bypass, MemberKind, Occasion, RuleKind, RuleTarget};
-use crate::basics::{BYPASS_MEMORY, GroupId, LicenseId, Millis, VirtualAccountId};
+use crate::basics::{GroupId, LicenseId, Millis, VirtualAccountId};
 use crate::pools::Pool;
 use crate::server::Settings;
 use crate::state::State;

@@ -1,87 +1,8 @@
-//! The outcomes of commands.
+//! Why a product did not get a license.
 
-use super::{InstanceId, LicenseId, Millis, VirtualAccountId};
-use crate::products::{IdCertificate, Link};
+use super::{LicenseId, Millis, names};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
 use std::fmt;
-
-/// The result of [`crate::State::apply`]. It is the same on every replica.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Outcome {
-    /// Done, with no other result.
-    Done,
-    /// Done. This is the id of the new account, virtual account, token, …
-    Created(u64),
-    SyncBegun {
-        seq: u64,
-    },
-    Registered(Registered),
-    Authorized(Authorization),
-    CertificateRenewed {
-        instance: InstanceId,
-    },
-    Deregistered,
-    Refused(Refusal),
-}
-
-/// The facts of a new or repeated registration.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Registered {
-    pub instance: InstanceId,
-    pub va: VirtualAccountId,
-    /// The registration already existed, with the same token and key. Only the time of the last contact was changed.
-    pub repeated: bool,
-    pub export_controlled: bool,
-    /// The stored certificate. A repeated registration keeps the serial number and dates of the first one.
-    pub certificate: IdCertificate,
-}
-
-/// The state of an instance's licenses after an authorization.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Authorization {
-    pub instance: InstanceId,
-    /// The state time of the authorization.
-    pub at: Millis,
-    pub licenses: Vec<LicenseStatus>,
-    /// When the product should contact the server again: after 30 days, or 12 hours if it is out of compliance.
-    pub next_contact: Millis,
-    /// When the authorization expires without contact (after 90 days).
-    pub expires: Millis,
-    /// 90 days after the licenses first were out of compliance. From then on, the product may restrict its functions.
-    pub enforce_from: Option<Millis>,
-    pub export_controlled: bool,
-    /// Requested licenses that the product did not receive. If it already had some, it keeps them.
-    pub refused: Vec<RefusedLicense>,
-    /// What the next request must name.
-    pub link: Option<Link>,
-}
-
-impl Authorization {
-    /// Whether there are enough licenses of each kind.
-    #[must_use]
-    pub fn in_compliance(&self) -> bool {
-        self.licenses.iter().all(|l| l.in_compliance)
-    }
-}
-
-/// One license of an authorization.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct LicenseStatus {
-    pub tag: String,
-    pub name: String,
-    pub count: u64,
-    pub in_compliance: bool,
-    /// See [`crate::Seat`]. 0: it is not a seat.
-    pub lease_seconds: u64,
-    /// See [`crate::Policy::attributes`].
-    pub attributes: BTreeMap<String, String>,
-    pub borrowed_until: Option<Millis>,
-    /// `None`: it is perpetual.
-    pub paid_until: Option<Millis>,
-    /// The end of its grace, if the product must stop using it then.
-    pub valid_until: Option<Millis>,
-}
 
 /// A license that a product requested, but did not receive.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -260,76 +181,34 @@ impl fmt::Display for RefusedLicense {
     }
 }
 
-/// A refusal: a stable reason, and a sentence with the problem and the solution.
-#[derive(Clone, Debug, Eq, Serialize, Deserialize)]
-pub struct Refusal {
-    pub reason: Reason,
-    pub message: String,
-    /// The field of the request, or the setting, whose value is wrong. It is no part of the state.
-    #[serde(skip)]
-    pub field: &'static str,
-}
-
-impl PartialEq for Refusal {
-    fn eq(&self, other: &Self) -> bool {
-        self.reason == other.reason && self.message == other.message
-    }
-}
-
-impl Refusal {
-    pub(crate) fn new(reason: Reason, message: impl Into<String>) -> Self {
-        Self { reason, message: message.into(), field: "" }
-    }
-
-    pub(crate) fn at(self, field: &'static str) -> Self {
-        Self { field, ..self }
-    }
-
-    /// The record has changed since the caller read it.
+impl Denial {
+    /// Whether too few licenses were free, so that a purchase or a transfer would help.
     #[must_use]
-    pub fn changed() -> Self {
-        let message = "It was changed after you read it, and your change was not made; read it again, then repeat the \
-                       change if it is still right.";
-        Self::new(Reason::Changed, message)
+    pub const fn is_shortage(self) -> bool {
+        matches!(self, Self::NotEnough { .. } | Self::Unavailable { .. })
+    }
+
+    /// Whether every start of the product is denied until the vendor changes the license, or somebody the product.
+    pub(crate) const fn is_lockout(self) -> bool {
+        use Denial::{MaintenanceEnded, NotASeat, SeatsUnsupported, Unknown, UserMissing, VersionNotAllowed};
+        matches!(self, Unknown | NotASeat | SeatsUnsupported | UserMissing | VersionNotAllowed | MaintenanceEnded)
     }
 }
 
-/// Stable reasons. The product protocol and the APIs use their `as_str` form.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub enum Reason {
-    /// A value is empty, too long, out of range or malformed.
-    Invalid,
-    NotFound,
-    /// The name or the binding is already in use.
-    Exists,
-    /// The state of the record does not allow this.
-    State,
-    /// It is still in use.
-    NotEmpty,
-    /// A limit is reached.
-    Limit,
-    TokenUnknown,
-    TokenExpired,
-    TokenExhausted,
-    /// The device is registered with another key, and the token does not allow the product to replace it.
-    DeviceRegistered,
-    TokenRevoked,
-    AccountInactive,
-    LicenseUnknown,
-    ExportControlled,
-    InstanceUnknown,
-    /// The request number is lower than the last one. Has the current number.
-    StaleRequest {
-        current: u64,
-    },
-    /// The same request number, but another payload.
-    RequestMismatch {
-        current: u64,
-    },
-    CertificateExpired,
-    NotInitialized,
-    /// An administrative request has the id of another one.
-    RequestIdReused,
-    /// The record has changed since the caller read it.
-    Changed,
-}
+names!(Denial {
+    Self::Unknown => "license-unknown",
+    Self::ExportControlled => "export-controlled",
+    Self::NotEnough { .. } | Self::Unavailable { .. } => "not-enough-licenses",
+    Self::SeatsUnsupported => "seats-unsupported",
+    Self::SeatsRecovering => "seats-recovering",
+    Self::SeatFreed => "seat-freed",
+    Self::VersionNotAllowed | Self::MaintenanceEnded => "version-not-allowed",
+    Self::NotBorrowable | Self::BorrowingUnpaid => "not-borrowable",
+    Self::AlreadyBorrowed => "already-borrowed",
+    Self::UserMissing => "user-missing",
+    Self::UserCapped { .. } => "user-capped",
+    Self::NotASeat => "not-a-seat",
+    Self::Queued { .. } => "queued",
+    Self::WaitCancelled => "wait-cancelled",
+    Self::ByRule | Self::BorrowingByRule => "denied-by-rule",
+});

@@ -90,3 +90,15 @@ impl Millis {
 
 /// A SHA-256 hash: of a key, a token or a document.
 pub type Digest32 = [u8; 32];
+
+/// The place of an operation.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Place {
+    /// The whole server.
+    Server,
+    Account(AccountId),
+    VirtualAccount(VirtualAccountId),
+}
+
+/// A license in a virtual account.
+pub(crate) type PoolKey = (VirtualAccountId, LicenseId);

@@ -1,6 +1,7 @@
 //! The certificate for browsers, if an administrator has imported one.
 
-use crate::basics::{Millis, SERVER_CERTIFICATE_EXPIRING};
+use super::SERVER_CERTIFICATE_EXPIRING;
+use crate::basics::Millis;
 use crate::secrets::Sealed;
 use crate::state::State;
 use serde::{Deserialize, Serialize};

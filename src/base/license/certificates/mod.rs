@@ -2,10 +2,15 @@
 
 mod apply;
 mod browser;
+mod limits;
 
 pub use browser::BrowserCertificate;
+pub use limits::{
+    MAX_BROWSER_HOSTS, MAX_SERVER_HOSTS, MAX_SERVER_KEYS_BEFORE, SERVER_CERTIFICATE_EXPIRING,
+    SERVER_CERTIFICATE_RENEWAL,
+};
 
-use crate::basics::{Millis, SERVER_CERTIFICATE_EXPIRING, SERVER_CERTIFICATE_RENEWAL, VendorId};
+use crate::basics::{Millis, VendorId};
 use crate::secrets::Sealed;
 use crate::server::Settings;
 use crate::state::State;
@@ -168,6 +173,14 @@ impl State {
         hosts.dedup();
         Some(ServerNames { common_name, hosts })
     }
+}
+
+/// The certificate request for the product ports, which central must sign.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ServerRequest {
+    pub names: ServerNames,
+    /// PKCS#10 (RFC 2986), DER.
+    pub csr: Vec<u8>,
 }
 
 #[cfg(test)]

@@ -1,24 +1,25 @@
 //! All commands.
 
-mod parts;
+mod version;
 
-pub use parts::{Access, Entitlement, InstanceAction, NewEvent, Proofs, Report, Sender, Silent, UserChange};
-
-use crate::access::{Preferences, Role, User};
+use crate::access::{Preferences, Role, User, UserChange};
 use crate::accounts::{AccountCertificates, AccountKeys, AccountRequest};
 use crate::alerts::{Alert, AlertKey, DeliveryAttempt, Receiver, Sent};
-use crate::allocation::{MemberKind, RuleChanges, RuleKind, RuleTarget};
+use crate::allocation::{MemberKind, RuleChanges, RuleKind, RuleTarget, SeatRule};
 use crate::basics::{AccountId, Digest32, GroupId, InstanceId, LicenseId, Millis, TokenId, VendorId, VirtualAccountId};
 use crate::certificates::{BrowserCertificate, ClusterCa, ServerKey, ServerNames, SignedCertificate};
 use crate::demand::VendorAdvice;
-use crate::pools::SeatRule;
-use crate::products::{Device, IdCertificate, Udi};
-use crate::rotation::{Resealed, SealingKeyId};
-use crate::secrets::Sealed;
+use crate::history::{Access, NewEvent};
+use crate::metering::Report;
+use crate::products::{Device, IdCertificate, Sender, Udi};
+use crate::requests::InstanceAction;
+use crate::rotation::Resealed;
+use crate::seats::Silent;
+use crate::secrets::{Sealed, SealingKeyId};
 use crate::server::{Member, Settings};
-use crate::state::{Record, RecordKey};
+use crate::state::{Outcome, Record, RecordKey};
 use crate::synchronization::{Receipts, Schedule};
-use crate::terms::OverUse;
+use crate::terms::{Entitlement, OverUse, Proofs};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -658,4 +659,14 @@ impl Command {
             _ => None,
         }
     }
+}
+
+/// An administrative request that was carried out, so that a repeated one has the same outcome.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RequestRecord {
+    /// See [`RequestId`].
+    pub key: u128,
+    pub digest: Digest32,
+    pub at: Millis,
+    pub outcome: Outcome,
 }

@@ -1,6 +1,6 @@
 //! The history of denials and waits.
 
-use crate::basics::{Denial, InstanceId, LicenseId, Millis, Reason, TokenId, VirtualAccountId};
+use crate::basics::{Denial, InstanceId, LicenseId, Millis, Reason, TokenId, VirtualAccountId, names};
 use serde::{Deserialize, Serialize};
 use smol_str::SmolStr;
 
@@ -84,3 +84,10 @@ pub(crate) enum Sequel {
         step_key: u64,
     },
 }
+
+names!(DenialOutcome {
+    Self::Denied => "denied",
+    Self::Waiting => "waiting",
+    Self::Granted => "granted",
+    Self::GaveUp => "gave-up",
+});

@@ -4,11 +4,13 @@
 //! the denied job has ended. Jobs that overlap are parallel.
 
 use super::denial_records::Sequel;
-use super::{DemandKey, DenialOutcome, DenialReason, DenialRecord};
+use super::{DemandEntry, DemandKey, DemandKind, DenialOutcome, DenialReason, DenialRecord};
+use crate::allocation::RuleTarget;
 use crate::basics::{DENIAL_MEMORY, Denial, InstanceId, LicenseId, Millis, Reason, RefusedLicense, VirtualAccountId};
 use crate::products::Instance;
 use crate::state::State;
 use imbl::{OrdMap, OrdSet};
+use sha2::{Digest, Sha256};
 
 /// The indexes of the records.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -75,6 +77,14 @@ impl Instance {
     pub(crate) fn step_key(&self, tag: &str, address: &str) -> u64 {
         let host = if self.ephemeral { self.host().unwrap_or(address) } else { &self.udi.sn };
         fingerprint(&["step", &self.udi.pid, self.user_key(), host, tag])
+    }
+
+    /// See [`UnmetDemand::key`]. No part can contain a line break.
+    pub(crate) fn requester(&self) -> String {
+        match self.ephemeral {
+            true => [&self.udi.pid, self.user_key(), self.host_name.as_deref().unwrap_or_default()].join("\n"),
+            false => [self.udi.pid.as_str(), &self.udi.sn].join("\n"),
+        }
     }
 }
 
@@ -211,5 +221,42 @@ impl State {
             DenialReason::Token(Reason::TokenExpired) => format!("Token {token} had expired."),
             DenialReason::Token(_) => format!("Token {token} had reached its maximum uses."),
         }
+    }
+
+    /// An entry for the present moment, without a count. See [`DemandEntry::holder`] for `series`.
+    pub(crate) fn demand_entry(
+        &self,
+        instance: &Instance,
+        license: LicenseId,
+        kind: DemandKind,
+        series: Option<u64>,
+        address: &str,
+    ) -> DemandEntry {
+        let hash =
+            |name: String| Sha256::digest(name).iter().take(8).fold(0, |hash: u64, byte| hash << 8 | u64::from(*byte));
+        let holder = instance.group(license).map_or(series.unwrap_or(instance.id.0), |(.., name)| hash(name));
+        let mut entry = DemandEntry {
+            at: self.now(),
+            kind,
+            holder,
+            count: 0,
+            waited: 0,
+            origin: 0,
+            user_cap: (0, 0),
+            shared_cap: (0, 0),
+        };
+        if !self.has_denial_records() || matches!(kind, DemandKind::Released | DemandKind::Waited) {
+            return entry;
+        }
+        let short = |hash: u64| (hash as u32).max(1);
+        entry.origin = short(instance.step_key("", address));
+        for (target, rule) in self.caps(instance, license) {
+            let count = u32::try_from(rule.count).unwrap_or(u32::MAX);
+            let cap = if matches!(target, RuleTarget::User(_)) { &mut entry.user_cap } else { &mut entry.shared_cap };
+            if cap.0 == 0 || count < cap.1 {
+                *cap = (short(fingerprint(&[self.target_name(&target)])), count);
+            }
+        }
+        entry
     }
 }

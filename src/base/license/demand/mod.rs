@@ -3,23 +3,28 @@
 mod apply;
 mod denial_records;
 mod denials;
+mod limits;
 mod records;
 mod requirement;
 pub mod workload;
 
 pub use denial_records::{DenialOutcome, DenialReason, DenialRecord, Requester};
 pub(crate) use denials::Denials;
+pub use limits::{MAX_DENIALS_PER_POOL, PARALLEL_STARTS};
 pub use records::{
     DemandBlock, DemandEntry, DemandKind, DemandTotals, SentAdvice, Shortfall, UnmetDemand, VendorAdvice,
 };
 pub use requirement::Requirement;
 
-use crate::allocation::{PoolKey, fold};
-use crate::basics::{Cause, Denial, LicenseId, Millis, RefusedLicense, SHORTFALL_PERIOD, VirtualAccountId};
-use crate::pools::{License, Pool};
+use crate::allocation::fold;
+use crate::basics::{Cause, Denial, LOCKOUT_MEMORY, LicenseId, Millis, PoolKey, RefusedLicense, VirtualAccountId};
+use crate::pools::Pool;
 use crate::products::Instance;
 use crate::state::State;
+use crate::terms::License;
 use imbl::{OrdMap, OrdSet};
+use limits::SHORTFALL_PERIOD;
+use std::collections::BTreeSet;
 
 /// The key of an [`UnmetDemand`].
 pub(crate) type DemandKey = (VirtualAccountId, (String, String));
@@ -96,20 +101,6 @@ impl UnmetDemand {
     fn share(&self) -> Option<(Sharers, u64, String)> {
         let sharers = (self.va, self.license, self.reason.is_shortage(), self.shared_by.clone()?);
         Some((sharers, self.missing, self.key.0.clone()))
-    }
-}
-
-impl Denial {
-    /// Whether too few licenses were free, so that a purchase or a transfer would help.
-    #[must_use]
-    pub const fn is_shortage(self) -> bool {
-        matches!(self, Self::NotEnough { .. } | Self::Unavailable { .. })
-    }
-
-    /// Whether every start of the product is denied until the vendor changes the license, or somebody the product.
-    pub(crate) const fn is_lockout(self) -> bool {
-        use Denial::{MaintenanceEnded, NotASeat, SeatsUnsupported, Unknown, UserMissing, VersionNotAllowed};
-        matches!(self, Unknown | NotASeat | SeatsUnsupported | UserMissing | VersionNotAllowed | MaintenanceEnded)
     }
 }
 
@@ -259,6 +250,30 @@ impl State {
         let (target, _) = self.caps(instance, license).find(|(_, rule)| *rule == exceeded)?;
         let in_use = self.index.holders.sum((instance.va, license), &target);
         Some(format!(" In use under this cap: {in_use} of {}.", exceeded.count))
+    }
+
+    /// Whether no product can start with a license that somebody has used or requested lately. Such a license has no
+    /// shortage, but must not look healthy.
+    #[must_use]
+    pub fn denies_every_start(&self, va: VirtualAccountId, license: &License) -> bool {
+        let (pool, now) = (self.pool(va, license.id), self.meta.expiry);
+        if pool.is_some_and(|pool| pool.in_use > 0) {
+            return false;
+        }
+        if pool.is_some_and(|pool| self.has_unintended_denials(pool)) {
+            return true;
+        }
+        let last_entry = self.demand_log(va, license.id).next_back();
+        let was_denied =
+            last_entry.is_some_and(|entry| entry.kind == DemandKind::Denied && now < entry.at.plus(LOCKOUT_MEMORY));
+        (was_denied || pool.is_some_and(|pool| self.ended_term(pool).is_some())) && self.offers_nothing(va, license)
+    }
+
+    /// The licenses of a virtual account for which [`Self::denies_every_start`] holds.
+    pub fn blocked_licenses(&self, va: VirtualAccountId) -> impl Iterator<Item = &License> {
+        let denied = self.demand_totals(va).map(|totals| totals.license);
+        let ids: BTreeSet<_> = self.pools(va).map(|pool| pool.license).chain(denied).collect();
+        ids.into_iter().filter_map(|id| self.license(id)).filter(move |license| self.denies_every_start(va, license))
     }
 }
 

@@ -1,10 +1,12 @@
 //! How many licenses a pool needs. All purchase advice starts here; `docs/demand.md` has the method.
 
 use super::denial_records::Sequel;
+use super::limits::LONGEST_START;
 use super::workload::Workload;
-use crate::basics::{LONGEST_START, LicenseId, Millis, VirtualAccountId};
-use crate::pools::{License, Pool, UsageDay};
+use crate::basics::{LicenseId, Millis, VirtualAccountId};
+use crate::pools::{Pool, UsageDay};
 use crate::state::State;
+use crate::terms::License;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 

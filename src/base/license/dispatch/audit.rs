@@ -1,85 +1,17 @@
-//! The audit log has every administrative change as text. The entries are chained by hashes, so that a changed, missing
-//! or added entry is noticed.
+//! The entry that each command leaves in the audit log.
 
-use crate::access::{Role, User};
+use crate::access::{Role, User, UserChange};
 use crate::accounts::AccountRequest;
 use crate::alerts::Receiver;
-use crate::allocation::{MemberKind, RuleKind, RuleTarget, RuleValue};
-use crate::basics::{
-    ACCESS_REPEATS, AccountId, Digest32, InstanceId, MAX_FAILED_SIGN_INS, MAX_MESSAGE, Millis, VirtualAccountId,
-};
-use crate::command::{Access, Command, UserChange};
-use crate::pools::SeatRule;
-use crate::secrets::Sealed;
-use crate::server::Settings;
+use crate::allocation::{MemberKind, RuleKind, RuleTarget, RuleValue, SeatRule};
+use crate::basics::{AccountId, InstanceId, VirtualAccountId};
+use crate::command::Command;
+use crate::history::{AuditLine, BACKUP_SAVED, CLUSTER_OPERATION, DRILL_PASSED, changed_value};
 use crate::state::State;
-use serde::{Deserialize, Serialize};
-use sha2::{Digest, Sha256};
-
-/// An administrative change that was made.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct AuditEntry {
-    /// Counts from 1.
-    pub seq: u64,
-    pub at: Millis,
-    /// The actor, as in [`Request::actor`].
-    pub actor: String,
-    /// A stable kebab-case name.
-    pub action: String,
-    /// What was changed. Never contains a secret.
-    pub detail: String,
-    /// SHA-256 over the previous hash (zeros for the first entry) and the fields above, each after its length.
-    pub hash: Digest32,
-}
-
-impl AuditEntry {
-    /// The right hash for this entry after an entry with the hash `previous`.
-    #[must_use]
-    pub fn expected_hash(&self, previous: &Digest32) -> Digest32 {
-        let mut hash = Sha256::new();
-        hash.update(previous);
-        hash.update(self.seq.to_be_bytes());
-        hash.update(self.at.0.to_be_bytes());
-        for text in [&self.actor, &self.action, &self.detail] {
-            hash.update((text.len() as u64).to_be_bytes());
-            hash.update(text);
-        }
-        hash.finalize().into()
-    }
-
-    /// The first entry that does not follow its predecessor, and the reason. `previous` is the number and the hash
-    /// before the first entry, if they are known.
-    #[must_use]
-    pub fn first_fault<'a>(
-        entries: impl IntoIterator<Item = &'a Self>,
-        mut previous: Option<(u64, Digest32)>,
-    ) -> Option<(u64, &'static str)> {
-        for entry in entries {
-            if let Some((seq, hash)) = previous {
-                if entry.seq != seq + 1 {
-                    return Some((entry.seq, "an earlier entry is missing"));
-                }
-                if entry.hash != entry.expected_hash(&hash) {
-                    return Some((entry.seq, "this entry or the one before it was changed"));
-                }
-            }
-            previous = Some((entry.seq, entry.hash));
-        }
-        None
-    }
-}
-
-/// Events that the audit log also has, because it keeps them longer.
-pub const BACKUP_SAVED: &str = "backup-saved";
-pub const DRILL_PASSED: &str = "drill-passed";
-pub const CLUSTER_OPERATION: &str = "cluster-operation";
-
-/// The audit text of a command: a stable name, and what it changes.
-pub type Line = (&'static str, String);
 
 impl State {
     /// The audit line of a command that will be carried out now. `None` if it is not an administrative change.
-    pub(crate) fn audit_line(&self, actor: &str, command: &Command) -> Option<Line> {
+    pub(crate) fn audit_line(&self, actor: &str, command: &Command) -> Option<AuditLine> {
         let account = |id: AccountId| self.account(id).map_or_else(|| format!("#{id}"), |a| a.name.clone());
         let va = |id: VirtualAccountId| match self.virtual_account(id) {
             Some(va) => format!("{}/{}", account(va.account), va.name),
@@ -99,18 +31,18 @@ impl State {
         Some(match command {
             Command::SetSettings { settings } if old => ("settings-set", settings.changes(&self.settings)?),
             Command::ChangeUser { name, change: UserChange::Role { role: new, accounts, virtual_accounts } } if old => {
-                ("user-role", change(name, &role_of(self.user(name)?), &role(*new, accounts, virtual_accounts)))
+                ("user-role", changed_value(name, &role_of(self.user(name)?), &role(*new, accounts, virtual_accounts)))
             }
             Command::SetContact { account: id, contact } if old => {
-                ("account-contact", change(&account(*id), &self.account(*id)?.contact, contact))
+                ("account-contact", changed_value(&account(*id), &self.account(*id)?.contact, contact))
             }
             Command::SetLocation { instance: id, location } if old => (
                 "instance-location",
-                change(&instance(*id), self.instance(*id)?.location.as_deref().unwrap_or_default(), location),
+                changed_value(&instance(*id), self.instance(*id)?.location.as_deref().unwrap_or_default(), location),
             ),
             Command::SetSyncSchedule { account: id, schedule } if old => (
                 "sync-schedule",
-                change(&account(*id), &self.account(*id)?.sync.schedule.to_string(), &schedule.to_string()),
+                changed_value(&account(*id), &self.account(*id)?.sync.schedule.to_string(), &schedule.to_string()),
             ),
             Command::CreateUser { user } if old => ("user-create", format!("{}, {}", user.name, role_of(user))),
             Command::NoteEvent { event } if event.kind == CLUSTER_OPERATION && self.data_version() >= 3 => {
@@ -121,11 +53,13 @@ impl State {
             }
             Command::AdmitUser { user } => match self.user(&user.name) {
                 Some(known) if known.has_role_of(user) => return None,
-                known => ("user-role", change(&user.name, &known.map(role_of).unwrap_or_default(), &role_of(user))),
+                known => {
+                    ("user-role", changed_value(&user.name, &known.map(role_of).unwrap_or_default(), &role_of(user)))
+                }
             },
             Command::SetReceiver { receiver } => (
                 "receiver-set",
-                change(
+                changed_value(
                     &receiver.name,
                     &self.receiver(&receiver.name).map(Receiver::summary).unwrap_or_default(),
                     &receiver.summary(),
@@ -369,50 +303,10 @@ impl State {
             | Command::EndSession { .. } => return None,
         })
     }
-
-    fn access_line(&self, actor: &str, access: &Access) -> Option<Line> {
-        access.audit_line(actor, self.now(), self.audit.values().rev().map(|entry| &**entry))
-    }
-
-    /// Whether `access` must be recorded in the audit log.
-    #[must_use]
-    pub fn is_news(&self, actor: &str, access: &Access) -> bool {
-        self.access_line(actor, access).is_some()
-    }
-}
-
-impl Access {
-    /// Its line for a log with these `entries`, newest first. `None` if the log already has it.
-    pub fn audit_line<'a>(
-        &self,
-        actor: &str,
-        now: Millis,
-        entries: impl Iterator<Item = &'a AuditEntry>,
-    ) -> Option<Line> {
-        const FAILED: &str = "sign-in-failed";
-        let recent: Vec<_> = entries.take_while(|entry| entry.at.plus(ACCESS_REPEATS) > now).collect();
-        let (action, detail) = match self {
-            Self::TokensShown { of } => ("token-show", of.clone()),
-            Self::PairingOpened { nodes } => ("pairing-open", format!("for {nodes}")),
-            Self::SignInFailed { .. }
-                if recent.iter().filter(|entry| entry.action == FAILED).count() >= MAX_FAILED_SIGN_INS =>
-            {
-                (FAILED, "more of them; the server's log names each".to_owned())
-            }
-            Self::SignInFailed { user, source } => {
-                (FAILED, format!("{} from {source}", user.as_deref().unwrap_or("unknown user")))
-            }
-            Self::TokenIssued { user, client, source } => {
-                ("access-token-issue", format!("{user} with API client {client} from {source}"))
-            }
-        };
-        let known = recent.iter().any(|e| (&*e.actor, &*e.action, &*e.detail) == (actor, action, &*detail));
-        (!known).then_some((action, detail))
-    }
 }
 
 impl UserChange {
-    fn audit_line(&self, name: &str) -> Line {
+    fn audit_line(&self, name: &str) -> AuditLine {
         match self {
             Self::Password { .. } => ("user-password", name.to_owned()),
             Self::Role { role, .. } => ("user-role", format!("{name}, {role}")),
@@ -430,33 +324,6 @@ fn members_text(verb: &str, members: &[(MemberKind, String)]) -> String {
     if shown.is_empty() { String::new() } else { format!("; {verb} {}", shown.join(", ")) }
 }
 
-/// `what: old → new`. Of long values, all that differs is shown, in as many lines as it needs.
-fn change(what: &str, old: &str, new: &str) -> String {
-    const SHOWN: usize = MAX_MESSAGE / 3;
-    const CONTEXT: usize = SHOWN / 8;
-    let [old, new] = [old, new].map(|text| text.replace('\n', "; "));
-    let (mut head, mut tail) = (0, 0);
-    if old.len().max(new.len()) > SHOWN {
-        head = old.bytes().zip(new.bytes()).take_while(|(a, b)| a == b).count();
-        tail = old.bytes().skip(head).rev().zip(new.bytes().skip(head).rev()).take_while(|(a, b)| a == b).count();
-    }
-    let [old, new] = [old, new].map(|text| {
-        let mut from = text.floor_char_boundary(head.saturating_sub(CONTEXT));
-        let (end, mut parts) = (text.ceil_char_boundary(text.len() - tail.saturating_sub(CONTEXT)), Vec::new());
-        while from < end {
-            let (to, dots) = (text.floor_char_boundary(end.min(from + SHOWN)), |cut| if cut { "…" } else { "" });
-            parts.push([dots(from > 0), &text[from..to], dots(to < text.len())].concat());
-            from = to;
-        }
-        parts
-    });
-    let line = |n: usize| {
-        let [old, new] = [&old, &new].map(|parts| parts.get(n).map_or("(none)", String::as_str));
-        format!("{what}: {old} → {new}")
-    };
-    (0..old.len().max(new.len()).max(1)).map(line).collect::<Vec<_>>().join("\n")
-}
-
 impl Receiver {
     /// Without the path of the address, which can be a secret.
     fn summary(&self) -> String {
@@ -466,97 +333,5 @@ impl Receiver {
             .into_iter()
             .chain(self.kinds.iter().map(|kind| -> &str { kind.as_str() }));
         words.filter(|word| !word.is_empty()).collect::<Vec<_>>().join(" ")
-    }
-}
-
-impl Settings {
-    /// The values by name. Secrets stay encrypted.
-    #[must_use]
-    pub fn texts(&self) -> Vec<(&str, String)> {
-        let sealed = |sealed: &Sealed| format!("{:?}", sealed.0);
-        let mut texts = vec![
-            ("host-common-name", self.host_common_name.clone()),
-            ("vip", self.vip.join(",")),
-            ("central-url", self.central_url.clone()),
-            ("vendor-root", self.vendor_root.clone()),
-            ("min-password-bytes", self.min_password_bytes.to_string()),
-            ("licenses-expiring-days", self.licenses_expiring_days.to_string()),
-            ("proxy", self.proxy.clone()),
-            ("proxy-login", self.proxy_login.as_ref().map(sealed).unwrap_or_default()),
-            ("message-of-the-day", self.message_of_the_day.clone()),
-        ];
-        texts.extend(self.named.iter().map(|(name, text)| (name.as_str(), text.clone())));
-        texts.extend(self.secrets.iter().map(|(name, secret)| (name.as_str(), sealed(secret))));
-        texts
-    }
-
-    /// One line for each setting that differs from `old`. `None` if there is none.
-    fn changes(&self, old: &Self) -> Option<String> {
-        let mut both = std::collections::BTreeMap::<&str, [String; 2]>::new();
-        for (side, settings) in [old, self].into_iter().enumerate() {
-            settings.texts().into_iter().for_each(|(name, text)| both.entry(name).or_default()[side] = text);
-        }
-        let lines = both.into_iter().filter(|(_, [before, after])| before != after).map(|(name, [before, after])| {
-            let hidden = matches!(name, "vendor-root" | "trusted-ca" | "proxy-login")
-                || [old, self].iter().any(|s| s.secrets.contains_key(name));
-            let shown = |text: String, word: &str| if hidden && !text.is_empty() { word.to_owned() } else { text };
-            change(name, &shown(before, "(old value)"), &shown(after, "(new value)"))
-        });
-        lines.reduce(|all, line| format!("{all}\n{line}"))
-    }
-
-    /// The same for version 1 of the data: only names and new values.
-    fn differences(&self, old: &Self) -> String {
-        let [new, old] = [self, old].map(|s| s.texts().into_iter().map(|(name, text)| (name, text.replace('\n', " "))));
-        let changed = new.zip(old).filter(|(new, old)| new != old);
-        let named = changed.map(|((name, value), _)| match name {
-            "vendor-root" | "proxy-login" => name.to_owned(),
-            _ => format!("{name}={value}"),
-        });
-        named.collect::<Vec<_>>().join(" ")
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_long_change_hides_no_difference() {
-        let same = "ä".repeat(MAX_MESSAGE);
-        let lines = change("roles", &format!("a{same}{same}"), &format!("b{same}mine{same}"));
-        assert!(lines.starts_with("roles: aä") && lines.contains("→ bä") && lines.contains("mine"), "{lines}");
-        assert!(lines.lines().all(|line| line.len() <= MAX_MESSAGE));
-        assert_eq!(change("roles", &format!("{same}a{same}"), &format!("{same}b{same}")).lines().count(), 1);
-    }
-
-    fn chain(length: u64) -> Vec<AuditEntry> {
-        let mut previous = [0; 32];
-        let entry = |seq: u64| {
-            let (actor, action, detail) = ("uid 0".to_owned(), "token-revoke".to_owned(), format!("token {seq}"));
-            let mut entry = AuditEntry { seq, at: Millis(seq), actor, action, detail, hash: [0; 32] };
-            entry.hash = entry.expected_hash(&previous);
-            previous = entry.hash;
-            entry
-        };
-        (1..=length).map(entry).collect()
-    }
-
-    #[test]
-    fn a_chain_shows_changed_missing_and_moved_entries() {
-        let sound = chain(5);
-        let fault = |entries: &[AuditEntry]| AuditEntry::first_fault(entries, Some((0, [0; 32]))).map(|(seq, _)| seq);
-        assert_eq!(fault(&sound), None);
-        let mut altered = sound.clone();
-        altered[2].detail = "token 9".into();
-        assert_eq!(fault(&altered), Some(3));
-        let mut shifted = sound.clone();
-        (shifted[2].actor, shifted[2].action) = ("uid 0t".into(), "oken-revoke".into());
-        assert_eq!(fault(&shifted), Some(3), "a letter that moved from one field to the next");
-        let mut missing = sound.clone();
-        missing.remove(1);
-        assert_eq!(fault(&missing), Some(3));
-        assert_eq!(AuditEntry::first_fault(&sound[2..], None), None, "from the middle on");
-        assert_eq!(fault(&sound[1..]), Some(2), "the first one is missing");
     }
 }

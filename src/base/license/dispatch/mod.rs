@@ -2,57 +2,14 @@
 
 mod audit;
 
-pub use audit::{AuditEntry, BACKUP_SAVED, CLUSTER_OPERATION, DRILL_PASSED};
-
-use crate::accounts::{Account, AccountStatus, VirtualAccount};
 use crate::basics::{
-    AccountId, BULK_PER_APPLY, FORGET_PER_APPLY, LicenseId, MARKS_PER_APPLY, MAX_NAME, MAX_REQUESTS, MAX_TEXT, Millis,
-    Outcome, REQUEST_MEMORY, Reason, Refusal, VendorId, VirtualAccountId, inputs,
+    FORGET_PER_APPLY, MARKS_PER_APPLY, MAX_NAME, MAX_TEXT, Millis, Reason, Refusal, VendorId, inputs, refuse,
 };
-use crate::command::{Command, Proofs, Request, RequestId, Stamp};
-use crate::server::RequestRecord;
-use crate::state::{Changes, RecordKey, State};
-use smallvec::SmallVec;
+use crate::command::{Command, Request, RequestId, RequestRecord, Stamp};
+use crate::history::check_access;
+use crate::state::{Apply, Changes, Done, Outcome, RecordKey, State, TIME, UPKEEP};
+use crate::terms::Proofs;
 use std::sync::Arc;
-
-/// The result of a command inside this crate. All checks come before the first change, so a refusal changes nothing.
-/// The only exceptions are the alert about a claimed device, and the removal of a copied product instance.
-pub(crate) type Done = Result<Outcome, Refusal>;
-
-/// The actor of changes that are caused by time.
-pub(crate) const TIME: &str = "time";
-/// The actor of changes that the cluster makes for itself. They are not important for users.
-pub const UPKEEP: &str = "cluster";
-
-/// Most products use at most this many licenses. Lists of this length need no allocation.
-pub(crate) const FEW: usize = 4;
-
-/// The command that is being carried out.
-pub(crate) struct Apply<'a> {
-    pub state: &'a mut State,
-    pub changes: &'a mut Changes,
-    /// The actor for events. [`TIME`] for changes that are caused by time.
-    pub actor: &'a str,
-    /// The state time of this command, and the one before it.
-    pub now: Millis,
-    pub before: Millis,
-    /// Pools that have changed and are not settled yet ([`Apply::settle_pools`]).
-    pub unsettled: SmallVec<[(VirtualAccountId, LicenseId); FEW]>,
-    /// The changed pools with a shortage; see [`Apply::date_shortages`].
-    pub short: Vec<(VirtualAccountId, LicenseId)>,
-    /// The ends of terms that the changed pools have just learned of. A new shortage dates from them.
-    pub ended: Vec<(VirtualAccountId, LicenseId, Millis)>,
-    /// The licenses that were just granted, if they can take substitutes from others.
-    pub taken: Vec<(VirtualAccountId, LicenseId)>,
-    /// See [`Command::WithSource`].
-    pub source: Option<String>,
-    /// See [`Command::WithHost`].
-    pub host: Option<Arc<str>>,
-    /// See [`Command::Enforcing`].
-    pub enforces: bool,
-    /// See [`Command::WithoutExpiry`].
-    pub without_expiry: bool,
-}
 
 impl State {
     /// Carries out `request` at `stamp`, and adds the changed records to `changes`. It is deterministic: equal states
@@ -103,27 +60,35 @@ impl State {
         apply.date_shortages();
         outcome
     }
+
+    /// Records the batch (term, node, number) of the next commands. Returns false and changes nothing if it does not
+    /// come after the last one. Then it is a replay and must not be applied.
+    pub fn admit_batch(&mut self, batch: (u64, u64, u64), changes: &mut Changes) -> bool {
+        if batch <= self.meta.last_batch {
+            return false;
+        }
+        if batch.0 > self.meta.last_batch.0 && !std::mem::replace(&mut self.meta.resuming, true) {
+            self.meta.note_absence(self.meta.now);
+        }
+        self.meta.last_batch = batch;
+        changes.insert(RecordKey::Meta);
+        true
+    }
+
+    /// The outcome of the request `id` if it was made before. Another request with the same key is refused.
+    #[must_use]
+    pub fn answered(&self, id: &RequestId) -> Option<Outcome> {
+        let known = self.requests.get(&id.key)?;
+        if known.digest == id.digest {
+            return Some(known.outcome.clone());
+        }
+        let message =
+            "This request id was used for another request, and this one was not carried out; give each its own.";
+        Some(Outcome::Refused(Refusal::new(Reason::RequestIdReused, message)))
+    }
 }
 
 impl<'a> Apply<'a> {
-    pub fn new(state: &'a mut State, changes: &'a mut Changes, actor: &'a str, now: Millis) -> Self {
-        Self {
-            state,
-            changes,
-            actor,
-            now,
-            before: now,
-            unsettled: SmallVec::new(),
-            short: Vec::new(),
-            ended: Vec::new(),
-            taken: Vec::new(),
-            source: None,
-            host: None,
-            enforces: false,
-            without_expiry: false,
-        }
-    }
-
     /// Carries out the request if it was not carried out before.
     fn once(&mut self, request: &Request) -> Outcome {
         let Some(id) = request.id else { return self.audited(&request.command) };
@@ -186,7 +151,7 @@ impl<'a> Apply<'a> {
             Command::AcknowledgeAlert { key } => self.acknowledge_alert(key),
             Command::NoteGap { term, gap_ms } => self.note_gap(*term, *gap_ms),
             Command::NoteEvent { event } => self.note_event(event),
-            Command::NoteAccess { access } => inputs::access(access).map(|()| Outcome::Done),
+            Command::NoteAccess { access } => check_access(access).map(|()| Outcome::Done),
             Command::CreateUser { user } => self.create_user(user),
             Command::RequestAccount(request) => self.request_account(VendorId::FIRST, request),
             Command::RequestVendorAccount { vendor, request } => self.request_account(*vendor, request),
@@ -338,55 +303,11 @@ impl<'a> Apply<'a> {
             self.changes.insert(RecordKey::Request(oldest));
         }
     }
-
-    /// Returns a new id that was never used before.
-    pub fn next_id(&mut self) -> u64 {
-        self.state.meta.last_id += 1;
-        self.state.meta.last_id
-    }
-
-    pub fn account(&self, id: AccountId) -> Result<&Account, Refusal> {
-        self.state.account(id).ok_or_else(|| refuse(Reason::NotFound, format!("There is no account {id}.")))
-    }
-
-    pub fn active_account(&self, id: AccountId) -> Result<&Account, Refusal> {
-        let account = self.account(id)?;
-        if account.status != AccountStatus::Active {
-            let message = format!("Account \"{}\" is {}, not active.", account.name, account.status);
-            return Err(refuse(Reason::AccountInactive, message));
-        }
-        Ok(account)
-    }
-
-    pub fn va(&self, id: VirtualAccountId) -> Result<&VirtualAccount, Refusal> {
-        let missing = || refuse(Reason::NotFound, format!("There is no virtual account {id}."));
-        self.state.virtual_account(id).ok_or_else(missing)
-    }
-
-    /// Changes an account. The caller has checked that it exists.
-    pub fn change_account(&mut self, id: AccountId, change: impl FnOnce(&mut Account)) {
-        if let Some(account) = self.state.accounts.get_mut(&id) {
-            let account = Arc::make_mut(account);
-            let watched = account.sync.watched();
-            change(account);
-            self.state.index.move_sync(id, watched, account.sync.watched());
-            self.changes.insert(RecordKey::Account(id));
-        }
-    }
-
-    pub fn change_va(&mut self, id: VirtualAccountId, change: impl FnOnce(&mut VirtualAccount)) {
-        if let Some(va) = self.state.virtual_accounts.get_mut(&id) {
-            change(Arc::make_mut(va));
-            self.changes.insert(RecordKey::VirtualAccount(id));
-        }
-    }
 }
 
-/// A refusal with its message.
-pub(crate) fn refuse(reason: Reason, message: impl Into<String>) -> Refusal {
-    Refusal::new(reason, message)
-}
-
-pub(crate) fn at(field: &'static str) -> impl Fn(Refusal) -> Refusal {
-    move |refusal| refusal.at(field)
-}
+/// The number of stored administrative requests, whose repeats have the first outcome…
+pub const MAX_REQUESTS: usize = 10_000;
+/// … and how long they are stored. No client repeats a request for so long.
+pub const REQUEST_MEMORY: u64 = Millis::DAY;
+/// Instances that get their new groups, and demands that expire, with a change of a group or on an idle server.
+pub(crate) const BULK_PER_APPLY: usize = 10_000;

@@ -1,4 +1,3 @@
 //! The rules of older data versions.
 
 pub(crate) mod version_4;
-pub(crate) mod waiting;

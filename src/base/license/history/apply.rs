@@ -3,14 +3,12 @@
 //! Events and audit entries first go into a ring, which is cheap to store. Those that are evidence move on from there
 //! to a table of old ones.
 
-use super::{Deleted, DeletedKind, HistoryGap, Topic};
-use crate::alerts::{Event, Severity, Subject, Subjects};
-use crate::basics::{
-    AccountId, EventSeq, HISTORY_DAYS, HISTORY_PER_APPLY, MAX_AUDIT, MAX_DELETED, MAX_EVENTS, MAX_MESSAGE, MAX_NAME,
-    MAX_OLD_AUDIT, MAX_OLD_EVENTS, MAX_SUBJECTS, Millis, VirtualAccountId, inputs,
+use super::{
+    AuditEntry, Deleted, DeletedKind, Event, HISTORY_DAYS, HISTORY_PER_APPLY, HistoryGap, MAX_AUDIT, MAX_DELETED,
+    MAX_EVENTS, MAX_OLD_AUDIT, MAX_OLD_EVENTS, MAX_SUBJECTS, NewEvent, Severity, Subject, Subjects, Topic,
 };
-use crate::dispatch::{Apply, AuditEntry};
-use crate::state::{RecordKey, Ring, State};
+use crate::basics::{AccountId, EventSeq, MAX_MESSAGE, MAX_NAME, Millis, VirtualAccountId, inputs};
+use crate::state::{Apply, Done, Outcome, RecordKey, Ring, State};
 use std::sync::Arc;
 
 impl Apply<'_> {
@@ -244,5 +242,12 @@ impl Apply<'_> {
                 break;
             }
         }
+    }
+
+    pub fn note_event(&mut self, event: &NewEvent) -> Done {
+        inputs::name("kind of event", &event.kind)?;
+        let message = inputs::cut(&event.message, MAX_MESSAGE).to_owned();
+        self.event(event.severity, event.account, &event.kind, message);
+        Ok(Outcome::Done)
     }
 }

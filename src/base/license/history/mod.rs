@@ -1,14 +1,19 @@
 //! Reads the history: events, the audit log, the names of what was deleted, and what is missing.
 
 mod apply;
+mod audit;
+mod limits;
 mod records;
 
-pub use records::{Deleted, DeletedKind, HistoryGap, Topic, is_person};
+pub use audit::{Access, AuditEntry, BACKUP_SAVED, CLUSTER_OPERATION, DRILL_PASSED};
+pub(crate) use audit::{AuditLine, changed_value, check_access};
+pub use limits::{
+    ACCESS_REPEATS, AUDIT_BLOCK, EVENT_BLOCK, HISTORY_DAYS, HISTORY_PER_APPLY, MAX_AUDIT, MAX_DELETED, MAX_EVENTS,
+    MAX_FAILED_SIGN_INS, MAX_OLD_AUDIT, MAX_OLD_EVENTS, MAX_SUBJECTS,
+};
+pub use records::{Deleted, DeletedKind, Event, HistoryGap, NewEvent, Severity, Subject, Subjects, Topic, is_person};
 
-use crate::access::Place;
-use crate::alerts::Event;
-use crate::basics::{AccountId, EventSeq, Millis, VirtualAccountId};
-use crate::dispatch::AuditEntry;
+use crate::basics::{AccountId, EventSeq, Millis, Place, VirtualAccountId};
 use crate::state::State;
 
 impl State {
@@ -45,12 +50,6 @@ impl State {
             DeletedKind::VirtualAccount { account } => Some((account, VirtualAccountId(deleted.id), &*deleted.name)),
             _ => None,
         })
-    }
-
-    /// The name of an account, also of a deleted one.
-    #[must_use]
-    pub fn account_name(&self, id: AccountId) -> Option<&str> {
-        self.account(id).map(|account| &*account.name).or_else(|| Some(&self.deleted(id.0)?.name))
     }
 
     /// The last day of which a place may have lost something, since the Unix epoch. `None`: its history is complete.

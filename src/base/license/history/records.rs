@@ -1,8 +1,29 @@
-//! The names of what was deleted, and where the history is no longer complete.
+//! Events, the names of what was deleted, and where the history is no longer complete.
 
-use crate::alerts::Event;
-use crate::basics::{AccountId, Millis, RESERVED_ACTORS};
+use crate::basics::{
+    AccountId, EventSeq, InstanceId, LicenseId, Millis, RESERVED_ACTORS, TokenId, VirtualAccountId, names,
+};
 use serde::{Deserialize, Serialize};
+use smallvec::SmallVec;
+use smol_str::SmolStr;
+
+/// An entry of the event log. Most commands make one, so its short parts need no allocation.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Event {
+    pub seq: EventSeq,
+    pub at: Millis,
+    pub severity: Severity,
+    /// The account, if the event concerns one.
+    pub account: Option<AccountId>,
+    /// The stable name of the kind of event, for example `instance-registered`.
+    pub kind: SmolStr,
+    /// The actor: a user, `uid N` on the socket, an instance, or a node.
+    pub actor: SmolStr,
+    /// One sentence for people.
+    pub message: String,
+    /// The subjects of the event in the account, at most [`crate::MAX_SUBJECTS`].
+    pub concerns: Subjects,
+}
 
 /// The parts of the history. Each has its own room, so that one cannot push out another.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -42,6 +63,30 @@ impl Event {
             _ => Topic::Operation,
         }
     }
+
+    /// Whether this is one of its subjects.
+    #[must_use]
+    pub fn is_about(&self, subject: Subject) -> bool {
+        self.concerns.contains(&subject)
+    }
+
+    /// For a transfer, the source comes first.
+    pub(crate) fn virtual_accounts(&self) -> impl Iterator<Item = VirtualAccountId> {
+        self.concerns.iter().filter_map(|subject| match subject {
+            Subject::VirtualAccount(id) => Some(*id),
+            _ => None,
+        })
+    }
+
+    /// For a transfer, the part of the message before the virtual accounts.
+    pub(crate) fn transferred(&self) -> Option<&str> {
+        let words = match self.kind.as_str() {
+            "license-transferred" => " transferred from \"",
+            "instance-transferred" => " transferred to \"",
+            _ => return None,
+        };
+        self.message.split_once(words).map(|(what, _)| what)
+    }
 }
 
 /// Whether an actor is an administrator, or the program of one.
@@ -77,3 +122,37 @@ pub enum DeletedKind {
     VirtualAccount { account: AccountId },
     License { tag: String },
 }
+
+/// Most events are about an instance, its virtual account and one license.
+pub type Subjects = SmallVec<[Subject; 3]>;
+
+/// A possible subject of an event. It may have been removed since.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum Subject {
+    VirtualAccount(VirtualAccountId),
+    License(LicenseId),
+    Instance(InstanceId),
+    Token(TokenId),
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum Severity {
+    Informational,
+    Minor,
+    Major,
+}
+
+/// An event before it has a number in the log.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct NewEvent {
+    pub severity: Severity,
+    pub account: Option<AccountId>,
+    pub kind: String,
+    pub message: String,
+}
+
+names!(Severity {
+    Self::Informational => "informational",
+    Self::Minor => "minor",
+    Self::Major => "major",
+});

@@ -1,105 +1,22 @@
 //! Usage records on their way from products to central, and the acknowledgements on their way back.
 
-use super::{Reporter, Stage};
-use crate::alerts::Subject;
+use super::{MAX_USAGE_RECORDS, Report, Reporter, SYNC_RECORD_BYTES, Stage};
 use crate::basics::{
-    AccountId, MAX_INSTANCES, MAX_LICENSES_PER_INSTANCE, MAX_MESSAGE, MAX_NAME, MAX_TEXT, MAX_USAGE_RECORDS, Millis,
-    Outcome, REPORT_DAYS, Reason, Refusal, SYNC_RECORD_BYTES, VirtualAccountId, inputs,
+    AccountId, MAX_LICENSES_PER_INSTANCE, MAX_MESSAGE, MAX_NAME, MAX_TEXT, Reason, Refusal, VirtualAccountId, inputs,
+    refuse,
 };
-use crate::command::Report;
-use crate::dispatch::{Apply, Done, refuse};
-use crate::pools::License;
-use crate::products::{Token, Udi, instance_name};
-use crate::state::{RecordKey, State};
-use crate::terms::Meter;
+use crate::history::Subject;
+use crate::products::{MAX_INSTANCES, Udi, check_udi, instance_name};
+use crate::state::{Apply, Done, Outcome, RecordKey};
+use crate::tokens::Token;
 use smallvec::smallvec;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-impl Reporter {
-    /// The name for people.
-    #[must_use]
-    pub fn name(&self) -> String {
-        instance_name(self.host_name.as_deref(), &self.udi)
-    }
-
-    /// Sorts it by the day of its last report. `None` while records wait for central, because then it must stay.
-    pub(crate) fn idle_key(&self) -> Option<(u64, AccountId, Udi)> {
-        self.waiting().next().is_none().then(|| (self.last_report.0 / Millis::DAY, self.account, self.udi.clone()))
-    }
-}
-
-impl State {
-    /// The products of an account that report, sorted by device.
-    pub fn reporters(&self, account: AccountId) -> impl Iterator<Item = &Reporter> {
-        let first = |account| (AccountId(account), Udi::default());
-        self.reporters.range(first(account.0)..first(account.0.saturating_add(1))).map(|(_, reporter)| &**reporter)
-    }
-
-    /// Those with records that wait for central.
-    pub(crate) fn waiting_reporters(&self, account: AccountId) -> impl Iterator<Item = &Reporter> {
-        self.reporters(account).filter(|reporter| reporter.waiting().next().is_some())
-    }
-
-    #[must_use]
-    pub fn reporter(&self, account: AccountId, udi: &Udi) -> Option<&Reporter> {
-        self.reporters.get(&(account, udi.clone())).map(|reporter| &**reporter)
-    }
-
-    /// The virtual account in which this device has last registered or reported with this key. A device can move, so if
-    /// it names an account, `only` that one counts.
-    fn home(&self, Report { udi, key_hash, .. }: &Report, only: Option<AccountId>) -> Option<VirtualAccountId> {
-        let homes =
-            self.accounts.keys().filter(|account| only.is_none_or(|only| only == **account)).filter_map(|account| {
-                let registered =
-                    self.instance_by_udi(*account, udi).filter(|known| known.certificate.key_hash == *key_hash);
-                let reported = self.reporter(*account, udi).filter(|known| known.key_hash == *key_hash);
-                let at = registered.map(|known| known.registered).max(reported.map(|known| known.last_report));
-                at.zip(registered.map(|known| known.va).or(reported.map(|known| known.va)))
-            });
-        homes.max().map(|(_, va)| va)
-    }
-
-    /// The virtual account for a report, and the token that it uses.
-    ///
-    /// # Errors
-    /// When nothing says whose product it is.
-    pub fn place_of(&self, report: &Report) -> Result<(VirtualAccountId, Option<&Token>), Refusal> {
-        let token = report.token_hash.and_then(|hash| self.token_by_hash(&hash));
-        let named = report.va.or(token.map(|token| token.va)).and_then(|va| Some(self.virtual_account(va)?.account));
-        let place =
-            self.home(report, named).or(report.va).map(|va| (va, None)).or(token.map(|token| (token.va, Some(token))));
-        let message = "This product is not known here, and nothing was counted. Send its report with a valid \
-                       registration token, or upload it as a file and name the account.";
-        place.ok_or_else(|| refuse(Reason::TokenUnknown, message))
-    }
-
-    /// The meters that a product has reported. Before its first record, those of its account.
-    #[must_use]
-    pub fn meters_of(&self, reporter: &Reporter) -> Vec<(&License, &Meter)> {
-        let tags = reporter.tags();
-        let all = self.licenses(reporter.account).take_while(|_| tags.is_empty());
-        let licenses = tags.iter().filter_map(|tag| self.license_by_tag(reporter.account, tag)).chain(all);
-        licenses.filter_map(|license| Some((license, license.policy.meter.as_ref()?))).collect()
-    }
-
-    /// When the next report of a product is due.
-    #[must_use]
-    pub fn report_due(&self, reporter: &Reporter) -> Millis {
-        let first = reporter.records.is_empty() && reporter.totals.is_empty();
-        let days = self
-            .meters_of(reporter)
-            .into_iter()
-            .map(|(_, meter)| if first { meter.first_report_days } else { meter.report_days });
-        let since = if first { reporter.first_report } else { reporter.last_report };
-        since.plus(days.min().unwrap_or(REPORT_DAYS) * Millis::DAY)
-    }
-}
-
 impl Apply<'_> {
     /// Keeps the new records, as many as there is room for. Forgets the acknowledged ones that the product has dropped.
     pub fn report(&mut self, report: &Report) -> Done {
-        inputs::udi(&report.udi)?;
+        check_udi(&report.udi)?;
         inputs::text("host name", report.host_name.as_deref().unwrap_or_default(), MAX_TEXT)?;
         inputs::text("product type", &report.product_type, MAX_NAME)?;
         report.records.iter().try_for_each(|record| record.check(&report.udi))?;

@@ -1,8 +1,9 @@
 //! Which ends of terms deserve an alert, and when a pool must be evaluated again for them.
 
-use super::{Pool, Term};
-use crate::basics::{LICENSES_EXPIRED_SHOWN, MAX_GRACE_DAYS, Millis};
-use crate::state::State;
+use super::{LICENSES_EXPIRED_SHOWN, Pool};
+use crate::basics::{LicenseId, Millis, VirtualAccountId};
+use crate::state::{Index, State};
+use crate::terms::{MAX_GRACE_DAYS, Term};
 
 /// The least warning before products stop: a week, and a day for the alert to be read.
 pub(crate) const NOTICE: u64 = 8 * Millis::DAY;
@@ -91,5 +92,21 @@ impl State {
         let recent = self.usage([(pool.va, pool.license)], yesterday.saturating_sub(RECENT_DAYS)..=yesterday);
         let left = pool.purchased_at(after);
         !recent.is_empty() && recent.iter().all(|day| day.peak <= left)
+    }
+}
+
+impl Index {
+    /// The next time at which a pool's terms have an effect has changed.
+    pub fn move_boundary(
+        &mut self,
+        va: VirtualAccountId,
+        license: LicenseId,
+        old: Option<Millis>,
+        new: Option<Millis>,
+    ) {
+        if old != new {
+            old.map(|at| self.boundaries.remove(&(at, va, license)));
+            self.boundaries.extend(new.map(|at| (at, va, license)));
+        }
     }
 }

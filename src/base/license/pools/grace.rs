@@ -3,11 +3,10 @@
 //! The grace period belongs to the pool, not to its holders: a product that releases its license at every exit must get
 //! it again at the next start.
 
-use super::{License, Pool};
-use crate::basics::{AccountId, Authorization, Cause, Denial, LOCKOUT_MEMORY, LicenseId, Millis, VirtualAccountId};
-use crate::demand::DemandKind;
-use crate::products::Instance;
+use super::Pool;
+use crate::basics::{AccountId, Cause, Denial, LicenseId, Millis, VirtualAccountId};
 use crate::state::State;
+use crate::terms::License;
 use smallvec::SmallVec;
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -171,20 +170,11 @@ impl State {
 
     /// When a product that enforces its term stops, under a policy that takes no license away. Overage is granted in any
     /// virtual account, so the terms of the whole account count. `None`: never, or the policy sets the date itself.
-    fn enforced_until(&self, license: &License) -> Option<Millis> {
+    pub(crate) fn enforced_until(&self, license: &License) -> Option<Millis> {
         if license.policy.ends() || !self.has_orders() {
             return None;
         }
         Some(self.account_paid_until(license)?.plus(license.policy.grace()))
-    }
-
-    /// Tells such a product its dates.
-    pub fn add_enforced_dates(&self, instance: &Instance, authorization: &mut Authorization) {
-        let Some(va) = self.virtual_account(instance.va) else { return };
-        for status in &mut authorization.licenses {
-            let stop = self.license_by_tag(va.account, &status.tag).and_then(|license| self.enforced_until(license));
-            status.valid_until = status.valid_until.into_iter().chain(stop).min();
-        }
     }
 
     /// The denial for such a product after that date.
@@ -198,36 +188,12 @@ impl State {
     }
 
     /// Whether a checkout of this license is denied even while nothing is in use.
-    fn offers_nothing(&self, va: VirtualAccountId, license: &License) -> bool {
+    pub(crate) fn offers_nothing(&self, va: VirtualAccountId, license: &License) -> bool {
         if self.serving_pools(va, license.id).any(|pool| self.usable(pool, license) > 0) {
             return false;
         }
         // Only the default policy grants overage from the terms of another virtual account, and not to a waiter.
         license.policy.ends() || license.policy.lease_seconds > 0 || self.denial_by_term(va, license).is_some()
-    }
-
-    /// Whether no product can start with a license that somebody has used or requested lately. Such a license has no
-    /// shortage, but must not look healthy.
-    #[must_use]
-    pub fn denies_every_start(&self, va: VirtualAccountId, license: &License) -> bool {
-        let (pool, now) = (self.pool(va, license.id), self.meta.expiry);
-        if pool.is_some_and(|pool| pool.in_use > 0) {
-            return false;
-        }
-        if pool.is_some_and(|pool| self.has_unintended_denials(pool)) {
-            return true;
-        }
-        let last_entry = self.demand_log(va, license.id).next_back();
-        let was_denied =
-            last_entry.is_some_and(|entry| entry.kind == DemandKind::Denied && now < entry.at.plus(LOCKOUT_MEMORY));
-        (was_denied || pool.is_some_and(|pool| self.ended_term(pool).is_some())) && self.offers_nothing(va, license)
-    }
-
-    /// The licenses of a virtual account for which [`Self::denies_every_start`] holds.
-    pub fn blocked_licenses(&self, va: VirtualAccountId) -> impl Iterator<Item = &License> {
-        let denied = self.demand_totals(va).map(|totals| totals.license);
-        let ids: BTreeSet<_> = self.pools(va).map(|pool| pool.license).chain(denied).collect();
-        ids.into_iter().filter_map(|id| self.license(id)).filter(move |license| self.denies_every_start(va, license))
     }
 }
 

@@ -3,6 +3,7 @@
 mod apply;
 mod expiry;
 mod grace;
+mod limits;
 mod overage;
 mod records;
 mod substitution;
@@ -10,9 +11,89 @@ mod supply;
 mod usage;
 mod usage_days;
 
+pub use limits::{BOUNDARIES_PER_APPLY, LICENSES_EXPIRED_SHOWN, MAX_USAGE_DAYS, OUTLOOK, SHORTAGE_GROWTH};
 pub(crate) use overage::highest;
-pub use records::{Billing, License, Pool, SeatRule, SeatRules, Term};
+pub use records::Pool;
 pub use substitution::Loan;
 pub(crate) use substitution::{net_loans, substitution_groups};
 pub use usage::UsageTotal;
 pub use usage_days::{UsageDay, UsageHistory};
+
+use crate::alerts::{Alert, AlertKey, AlertKind};
+use crate::basics::{LicenseId, Millis, VirtualAccountId};
+use crate::state::State;
+use crate::terms::{Term, normal, place_renewals, quantity_at};
+
+impl State {
+    pub fn pool(&self, va: VirtualAccountId, license: LicenseId) -> Option<&Pool> {
+        self.pools.get(&(va, license)).map(|p| &**p)
+    }
+
+    /// The pools of a virtual account with a quantity or usage, sorted by license id.
+    pub fn pools(&self, va: VirtualAccountId) -> impl Iterator<Item = &Pool> + Send + '_ {
+        self.pools.range((va, LicenseId(0))..=(va, LicenseId(u64::MAX))).map(|(_, p)| &**p)
+    }
+
+    pub(crate) fn in_use(&self, va: VirtualAccountId, license: LicenseId) -> u64 {
+        self.pool(va, license).map_or(0, |pool| pool.in_use)
+    }
+
+    /// The terms that a transfer moves, and those that it leaves. It takes the terms that start on the day of `start`;
+    /// without it, those in force, or else the next ones. Their renewals go with them.
+    ///
+    /// # Errors
+    /// With the quantity of these terms, if it is too low.
+    pub fn split_terms(
+        &self,
+        (va, license): (VirtualAccountId, LicenseId),
+        quantity: u64,
+        start: Option<Millis>,
+    ) -> Result<[Vec<Term>; 2], u64> {
+        let now = self.meta.expiry;
+        let mut left = self.pool(va, license).map(|pool| pool.terms.clone()).unwrap_or_default();
+        let next = || left.iter().map(|term| term.start).find(|start| *start > now);
+        let start = start.or_else(|| next().filter(|_| self.has_orders() && quantity_at(&left, now) == 0));
+        let chosen = |term: &&mut Term| match start {
+            Some(start) => term.start.0 / Millis::DAY == start.0 / Millis::DAY && term.in_force(now.max(term.start)),
+            None => term.in_force(now),
+        };
+        let mut wanted = quantity;
+        let moved = normal(left.iter_mut().filter(chosen).map(|term| term.take(&mut wanted)).collect());
+        if wanted > 0 {
+            return Err(quantity - wanted);
+        }
+        let (later, left) = left.into_iter().partition(|term| self.has_orders() && term.start > now);
+        let mut places = place_renewals(vec![moved, normal(left)], later).into_iter();
+        Ok([(); 2].map(|()| places.next().unwrap_or_default()))
+    }
+
+    /// The open alerts about a license in a virtual account, the most severe first.
+    #[must_use]
+    pub fn pool_alerts(&self, va: VirtualAccountId, license: LicenseId) -> Vec<&Alert> {
+        use AlertKind::{InsufficientLicenses, LicensesDenied, LicensesExpired, LicensesExpiring, LicensesRunningOut};
+        let Some(source) = self.pool_alert_source(va, license) else { return Vec::new() };
+        let mut key = AlertKey { kind: InsufficientLicenses, source };
+        let open = |kind| {
+            key.kind = kind;
+            self.alert(&key)
+        };
+        [InsufficientLicenses, LicensesDenied, LicensesExpired, LicensesExpiring, LicensesRunningOut]
+            .into_iter()
+            .filter_map(open)
+            .collect()
+    }
+
+    /// The identity of an alert about a pool.
+    pub(crate) fn pool_alert_key(&self, kind: AlertKind, pool: &Pool) -> Option<AlertKey> {
+        Some(AlertKey { kind, source: self.pool_alert_source(pool.va, pool.license)? })
+    }
+
+    /// The source of alerts about a license in a virtual account. It is unique, because names never contain `/`.
+    #[must_use]
+    pub fn pool_alert_source(&self, va: VirtualAccountId, license: LicenseId) -> Option<String> {
+        let va = self.virtual_account(va)?;
+        let account = self.account(va.account)?;
+        let license = self.license(license)?;
+        Some([account.name.as_str(), &va.name, &license.tag].join("/"))
+    }
+}

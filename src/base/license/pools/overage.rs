@@ -5,69 +5,11 @@
 //! are enough licenses again. If there are too few even without them, because licenses ended or were transferred, all
 //! products are.
 
-use super::{License, Pool, Term};
-use crate::basics::{AccountId, Cause, InstanceId, LicenseId, Millis, VirtualAccountId};
-use crate::products::{Instance, OverUsed};
+use super::Pool;
+use crate::basics::{AccountId, LicenseId, VirtualAccountId};
 use crate::state::State;
-use crate::terms::{OverUse, next_change, quantity_at};
+use crate::terms::{License, OverUse, Term};
 use std::collections::BTreeMap;
-
-impl OverUse {
-    /// How many more licenses than `purchased` products can use. `None`: no limit.
-    pub(crate) const fn beyond(self, purchased: u64) -> Option<u64> {
-        match self {
-            Self::Allow => None,
-            Self::Tolerate(percent) => Some(purchased.saturating_mul(percent) / 100),
-            Self::Refuse => Some(0),
-        }
-    }
-
-    pub(crate) fn is_stricter_than(self, other: Self) -> bool {
-        self.beyond(100).unwrap_or(u64::MAX) < other.beyond(100).unwrap_or(u64::MAX)
-    }
-}
-
-impl License {
-    /// The limit for new requests: the stricter one of the vendor's and the customer's. Only the vendor's takes
-    /// licenses away from their holders.
-    #[must_use]
-    pub fn over_use(&self) -> OverUse {
-        if self.overage_limit.is_stricter_than(self.policy.over_use) {
-            self.overage_limit
-        } else {
-            self.policy.over_use
-        }
-    }
-}
-
-impl Pool {
-    /// How many licenses are missing.
-    #[must_use]
-    pub fn shortage(&self) -> u64 {
-        self.balance().min(0).unsigned_abs()
-    }
-
-    /// Whether a product is out of compliance with this license. See [`Instance::over_used_in`].
-    #[must_use]
-    pub fn is_short_for(&self, over_used_in: Option<u64>) -> bool {
-        self.shortage() > self.over_used || (self.shortage() > 0 && over_used_in == Some(self.shortages))
-    }
-}
-
-impl Instance {
-    /// How much of a license the product over-uses.
-    pub(crate) fn over_used(&self, pool: &Pool) -> u64 {
-        let present = |over: &&OverUsed| (over.license, over.shortage) == (pool.license, pool.shortages);
-        let short = pool.out_of_compliance_since.is_some();
-        self.over_used.iter().find(present).filter(|_| short).map_or(0, |over| over.count)
-    }
-
-    /// The shortage in which the product has over-used a license.
-    #[must_use]
-    pub fn over_used_in(&self, license: LicenseId) -> Option<u64> {
-        self.over_used.iter().find(|over| over.license == license).map(|over| over.shortage)
-    }
-}
 
 impl State {
     /// How many more of a license the products of a virtual account can take. `None`: no limit.
@@ -122,40 +64,7 @@ impl State {
         lost.saturating_sub(new).min(pool.shortage())
     }
 
-    /// Why an instance cannot take `needed` more, if there is more to say than that all are in use.
-    pub(crate) fn cause(&self, instance: &Instance, license: &License, needed: u64) -> Option<Cause> {
-        let (va, id, now) = (instance.va, license.id, self.has_orders().then_some(self.meta.expiry)?);
-        let missing = needed.saturating_sub(self.free_in(va, id).unwrap_or(0));
-        if missing == 0 {
-            return Some(if self.free(va, id) >= Some(needed) { Cause::Reserved } else { Cause::HeldAfterTransfer });
-        }
-        let usable = [vec![id], self.lenders(id)].concat();
-        let pools = |va| usable.iter().filter_map(move |id| self.pool(va, *id));
-        let terms: Vec<Term> = pools(va).flat_map(|pool| pool.terms.clone()).collect();
-        let purchased = quantity_at(&terms, now);
-        let held_back = |id: &LicenseId| {
-            let first = self.index.held_back_in.get_next(&(va, *id, Millis(0), InstanceId(0)));
-            first.is_some_and(|first| (first.0, first.1) == (va, *id))
-        };
-        let others = self.virtual_accounts(license.account).filter(|other| other.id != va);
-        if purchased >= needed && usable.iter().any(held_back) {
-            Some(Cause::HeldBack)
-        } else if self.pool(va, id).is_some_and(|pool| pool.substitution <= -missing.cast_signed()) {
-            Some(Cause::Lent)
-        } else if others.flat_map(|other| pools(other.id)).map(Pool::spare).sum::<u64>() >= missing {
-            Some(Cause::Elsewhere)
-        } else if self.in_grace_period(va, license) > 0 {
-            None
-        } else if purchased > 0 {
-            let ended = pools(va).filter_map(Pool::expired).filter(|(_, fewer)| *fewer >= missing);
-            ended.max().map(|(end, _)| Cause::Ended(end))
-        } else {
-            let next = next_change(&terms, now).map(|(start, _)| Cause::NotStarted(start));
-            next.or_else(|| terms.iter().filter_map(|term| term.end).max().map(Cause::Ended))
-        }
-    }
-
-    fn free_in(&self, va: VirtualAccountId, license: LicenseId) -> Option<u64> {
+    pub(crate) fn free_in(&self, va: VirtualAccountId, license: LicenseId) -> Option<u64> {
         let requested = self.license(license).filter(|license| license.over_use() != OverUse::Allow)?;
         let usable = |id: LicenseId| self.pool(va, id).map_or(0, |pool| self.usable(pool, requested));
         let Some(group) = self.index.groups.get(&license) else {

@@ -1,67 +1,9 @@
-//! Licenses, and the quantity that each virtual account has.
+//! The quantity and use of one license in one virtual account.
 
-use super::UsageDay;
-use crate::basics::{AccountId, LICENSES_EXPIRED_SHOWN, LicenseId, Millis, VirtualAccountId};
-use crate::demand::Shortfall;
-use crate::terms::{OverUse, Policy, quantity_at};
+use super::{LICENSES_EXPIRED_SHOWN, UsageDay};
+use crate::basics::{LicenseId, Millis, VirtualAccountId};
+use crate::terms::{Term, quantity_at};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
-
-/// How a quantity is paid.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub enum Billing {
-    Prepaid,
-    Usage,
-}
-
-/// One purchased quantity. Without `end`, it is perpetual.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Term {
-    pub quantity: u64,
-    pub start: Millis,
-    pub end: Option<Millis>,
-    pub billing: Billing,
-    /// The same for a line of an order, its changes and its renewals. 0: unknown.
-    pub series: u64,
-}
-
-impl Term {
-    /// Whether the term is valid at `at`.
-    #[must_use]
-    pub fn in_force(&self, at: Millis) -> bool {
-        self.start <= at && self.end.is_none_or(|end| at < end)
-    }
-}
-
-/// A license that this server knows from the catalog of central.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct License {
-    pub id: LicenseId,
-    pub account: AccountId,
-    /// The entitlement tag that products use. Unique within the account.
-    pub tag: String,
-    /// The name for people.
-    pub name: String,
-    pub export_controlled: bool,
-    /// Entitlement tags of the licenses that can cover this one, in order of preference.
-    pub covered_by: Vec<String>,
-    /// Labels of operators to find the license, sorted, at most [`crate::MAX_LABELS`]. Central does not know them.
-    pub labels: Vec<String>,
-    pub policy: Policy,
-    /// Counts the changes by the vendor, so that holders of seats ask again.
-    pub revision: u64,
-    /// See [`crate::Proofs`]. Both are empty if central has sent none.
-    pub proof: String,
-    pub proof_chain: Vec<String>,
-    /// How many administrators have freed while a product could still use them, in spite of a limit.
-    pub freed_early: u64,
-    /// The same when the newest synchronization began.
-    pub freed_early_sent: u64,
-    /// The customer's own limit; see [`Self::over_use`].
-    pub overage_limit: OverUse,
-    /// What was lacking when the newest synchronization began.
-    pub shortfall_sent: Option<Shortfall>,
-}
 
 /// The quantity and usage of one license in one virtual account.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -170,22 +112,42 @@ impl Pool {
     pub(crate) fn purchased_before(&self, at: Millis) -> u64 {
         self.purchased_at(Millis(at.0.saturating_sub(1)))
     }
-}
 
-/// The reservations for labels and the caps for users of one pool. Before data version 6 this is how rules are stored,
-/// at most [`crate::MAX_SEAT_RULES`].
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct SeatRules {
-    pub va: VirtualAccountId,
-    pub license: LicenseId,
-    pub counts: BTreeMap<(SeatRule, String), u64>,
-}
+    #[must_use]
+    pub const fn empty(va: VirtualAccountId, license: LicenseId, now: Millis) -> Self {
+        Self {
+            va,
+            license,
+            terms: Vec::new(),
+            purchased: 0,
+            evaluated: now,
+            in_use: 0,
+            substitution: 0,
+            out_of_compliance_since: None,
+            last_day: None,
+            shortages: 0,
+            over_used: 0,
+            others_complied: Millis(0),
+            reported: 0,
+            unmet: 0,
+            unmet_by_shortage: 0,
+        }
+    }
 
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub enum SeatRule {
-    /// Only products with this label can take these licenses.
-    #[default]
-    Reservation,
-    /// The products of this user can have no more. `*` is for each user without another cap.
-    Cap,
+    /// Whether the pool needs no record.
+    pub(crate) fn is_empty(&self) -> bool {
+        self.terms.is_empty() && self.in_use == 0 && self.substitution == 0 && self.unmet == 0
+    }
+
+    /// How many licenses are missing.
+    #[must_use]
+    pub fn shortage(&self) -> u64 {
+        self.balance().min(0).unsigned_abs()
+    }
+
+    /// Whether a product is out of compliance with this license. See [`Instance::over_used_in`].
+    #[must_use]
+    pub fn is_short_for(&self, over_used_in: Option<u64>) -> bool {
+        self.shortage() > self.over_used || (self.shortage() > 0 && over_used_in == Some(self.shortages))
+    }
 }

@@ -6,9 +6,9 @@
 //! is no shortage that other loans could avoid. It does not matter whether a lender is
 //! export-controlled, because the product uses the license that it requested.
 
-use super::License;
 use crate::basics::{LicenseId, VirtualAccountId};
 use crate::state::State;
+use crate::terms::License;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 

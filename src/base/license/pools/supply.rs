@@ -3,13 +3,10 @@
 //! The terms of a pool can end on different days. So each holder has a rank ([`Claim`]), and is paid for as long as the
 //! pool has that many licenses.
 
-use super::{License, Pool, highest};
-use crate::basics::{
-    ENFORCE_AFTER, LicenseId, LicenseStatus, Millis, OUTLOOK, RENEW_OUT_OF_COMPLIANCE, VirtualAccountId,
-};
-use crate::products::Instance;
+use super::{OUTLOOK, Pool};
+use crate::basics::{LicenseId, Millis, VirtualAccountId};
 use crate::state::State;
-use crate::terms::{OverUse, Policy};
+use crate::terms::{ENFORCE_AFTER, License, OverUse, Policy};
 use smallvec::SmallVec;
 
 /// Whether the terms of a pool are enough for a rank, and the last and the next time at which they stop being enough.
@@ -51,10 +48,6 @@ impl State {
             let balance = if group.len() == 1 { own(license) } else { self.substituted(group, own).1[&license] };
             each(time, purchased(license).unsigned_abs(), balance);
         });
-    }
-
-    pub(crate) fn in_use(&self, va: VirtualAccountId, license: LicenseId) -> u64 {
-        self.pool(va, license).map_or(0, |pool| pool.in_use)
     }
 
     /// The lowest balance in the next [`OUTLOOK`] with today's use, and when it is reached.
@@ -117,71 +110,10 @@ impl State {
         Some(self.lasts_until(va, license.id, rank, policy.over_use)?.plus(policy.grace()))
     }
 
-    /// How many of its `count` a holder with this rank may keep now.
-    pub(crate) fn keeps(&self, va: VirtualAccountId, license: &License, count: u64, rank: u64) -> u64 {
-        let fits = |kept: u64| {
-            let rank = rank.saturating_sub(count - kept);
-            self.grace_ends(va, license, rank).is_none_or(|end| self.meta.expiry < end)
-        };
-        if fits(count) { count } else { highest(count, fits) }
-    }
-
-    pub(crate) fn rank(&self, instance: &Instance, license: LicenseId) -> u64 {
-        let Some(pool) = self.pool(instance.va, license) else { return 0 };
-        match instance.claim(license) {
-            Some(claim) => claim.rank.min(pool.in_use),
-            None if pool.is_short_for(instance.over_used_in(license)) => pool.in_use,
-            None => pool.in_use - pool.shortage(),
-        }
-    }
-
-    pub(crate) fn paid_until(&self, instance: &Instance, license: LicenseId) -> Option<Millis> {
-        let rank = self.has_orders().then(|| self.rank(instance, license))?;
-        self.lasts_until(instance.va, license, rank, OverUse::Refuse)
-    }
-
-    /// When a product must stop using a license by itself. Which of several seats ends, the server says at a renewal.
-    pub(crate) fn valid_until(&self, instance: &Instance, license: &License) -> Option<Millis> {
-        let id = license.policy.ends().then_some(license.id)?;
-        self.grace_ends(
-            instance.va,
-            license,
-            if instance.leases(id) { instance.count(id) } else { self.rank(instance, id) },
-        )
-    }
-
-    /// Whether more seats are held of a license of this instance than the grace allows at `now`.
-    #[must_use]
-    pub fn seats_must_end(&self, instance: &Instance, now: Millis) -> bool {
-        let licenses = instance.leased().filter_map(|seat| self.license(seat.license));
-        let mut ends = licenses.filter_map(|l| self.grace_ends(instance.va, l, self.in_use(instance.va, l.id)));
-        ends.any(|end| end <= now)
-    }
-
-    /// Changes whenever the vendor changes a license of this instance.
-    #[must_use]
-    pub fn revision(&self, instance: &Instance) -> u64 {
-        instance.usage.iter().filter_map(|(id, _)| self.license(*id)).map(|license| license.revision).sum()
-    }
-
     /// When the first products of a pool with too few licenses may restrict their functions.
     #[must_use]
     pub fn enforced_from(&self, pool: &Pool) -> Option<Millis> {
         let policy = self.license(pool.license).map(|license| &license.policy).filter(|_| pool.over_used == 0);
         Some(pool.out_of_compliance_since?.plus(policy.map_or(ENFORCE_AFTER, Policy::grace)))
-    }
-}
-
-impl LicenseStatus {
-    /// The longest time until the next contact. It shrinks towards an end, so that a late renewal arrives in time.
-    pub(crate) fn contact_within(&self, policy: &Policy, at: Millis) -> u64 {
-        let left = |end: Option<Millis>| end?.0.checked_sub(at.0).filter(|left| *left > 0);
-        let waits = [
-            left(self.paid_until).map(|left| (left / 2).max(RENEW_OUT_OF_COMPLIANCE)),
-            left(self.valid_until).map(|left| (left / 2).max(left.min(Millis::HOUR))),
-            // An order can be cancelled on any day.
-            Some(policy.grace().max(Millis::DAY)),
-        ];
-        waits.into_iter().flatten().fold(u64::MAX, u64::min)
     }
 }

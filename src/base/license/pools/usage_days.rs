@@ -1,7 +1,7 @@
 //! The quantity and usage of pools for each day.
 
-use super::Pool;
-use crate::basics::{LicenseId, MAX_USAGE_DAYS, VirtualAccountId};
+use super::{MAX_USAGE_DAYS, Pool};
+use crate::basics::{LicenseId, VirtualAccountId};
 use serde::{Deserialize, Serialize};
 
 /// A day of a pool, in UTC by the state time. If the day is not over, it has the values up to now.

@@ -3,8 +3,9 @@
 use super::Inquiry;
 use crate::allocation::{AllocationRule, MemberKind, RuleKind, RuleTarget};
 use crate::basics::{LicenseId, Millis, VirtualAccountId};
-use crate::products::{Instance, Token};
+use crate::products::Instance;
 use crate::state::State;
+use crate::tokens::Token;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 

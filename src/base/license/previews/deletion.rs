@@ -33,15 +33,6 @@ pub enum Hindrance {
 }
 
 impl State {
-    /// How many licenses the products of an account have borrowed. Nobody can take them back.
-    #[must_use]
-    pub fn borrowed_in(&self, id: AccountId) -> usize {
-        let own = |va| self.virtual_account(va).is_some_and(|va| va.account == id);
-        let removed = self.unreturned.values().filter(|kept| !kept.held_back && own(kept.product.va));
-        let instances = self.virtual_accounts(id).flat_map(|va| self.instances_of(va.id, None));
-        removed.count() + instances.flat_map(|one| one.seats.iter()).filter(|seat| seat.until.is_some()).count()
-    }
-
     /// Everything to solve before the account can be deleted, in the right order.
     #[must_use]
     pub fn before_deletion(&self, id: AccountId) -> Vec<Finding> {

@@ -1,13 +1,12 @@
 //! What a request would get now. It is carried out on a copy of the state, so the result cannot differ from a real one.
 
-use crate::allocation::{AllocationRule, MemberKind, Occasion, RuleKind};
+use crate::allocation::{AllocationRule, MemberKind, Occasion, RuleKind, SeatRule};
 use crate::basics::{Denial, GroupId, InstanceId, Millis, Refusal, RefusedLicense, TokenId, VirtualAccountId};
-use crate::command::{Sender, Stamp};
-use crate::dispatch::{Apply, UPKEEP};
-use crate::pools::{License, SeatRule};
-use crate::products::Instance;
+use crate::command::Stamp;
+use crate::products::{Instance, Sender};
 use crate::requests::check_borrower;
-use crate::state::{Changes, State};
+use crate::state::{Apply, Changes, State, UPKEEP};
+use crate::terms::License;
 
 /// Who asks for how many licenses. Texts can be empty.
 #[derive(Clone, Debug, Default)]

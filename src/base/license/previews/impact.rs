@@ -1,11 +1,12 @@
 //! Which holders and waiters a change of rules affects.
 
-use crate::allocation::MemberKind;
-use crate::basics::{InstanceId, LicenseId, VirtualAccountId};
-use crate::pools::License;
+use crate::allocation::{MemberKind, RuleChanges};
+use crate::basics::{InstanceId, LicenseId, Refusal, VirtualAccountId};
+use crate::command::Command;
 use crate::products::Instance;
 use crate::queue::Turn;
-use crate::state::State;
+use crate::state::{Apply, Changes, State, UPKEEP};
+use crate::terms::License;
 use std::collections::BTreeSet;
 
 /// A holder or waiter that a change of rules affects.
@@ -93,4 +94,27 @@ impl State {
             Turn::Later => None,
         }
     }
+
+    /// Tries changes on a copy. This reads all product instances of the changed virtual accounts.
+    ///
+    /// # Errors
+    /// If they would be refused.
+    pub fn preview_rules(&self, changes: &RuleChanges) -> Result<RulePreview, Refusal> {
+        self.knows(&Command::ApplyRules { changes: Box::default() })?;
+        let mut after = self.clone();
+        let mut keys = Changes::new();
+        let mut apply = Apply::new(&mut after, &mut keys, UPKEEP, self.now());
+        apply.change_rules(changes)?;
+        apply.regroup_instances(usize::MAX);
+        let affected = self.affected_products(&after, &changes.virtual_accounts());
+        Ok(RulePreview { after, affected })
+    }
+}
+
+/// What [`Command::ApplyRules`] would do.
+#[non_exhaustive]
+pub struct RulePreview {
+    pub after: State,
+    /// Waiters first.
+    pub affected: Vec<AffectedProduct>,
 }

@@ -8,12 +8,12 @@ mod impact;
 pub use allowance::Allowance;
 pub use deletion::{Finding, Hindrance};
 pub use explain::{Explanation, Inquiry};
-pub use impact::AffectedProduct;
+pub use impact::{AffectedProduct, RulePreview};
 
-use crate::basics::{AccountId, Millis, Outcome, Refusal};
-use crate::command::{Command, Entitlement, Request, Stamp};
-use crate::state::{Changes, State};
-use crate::terms::quantity_at;
+use crate::basics::{AccountId, Millis, Refusal};
+use crate::command::{Command, Request, Stamp};
+use crate::state::{Changes, Outcome, State};
+use crate::terms::{Entitlement, quantity_at};
 use std::collections::BTreeMap;
 
 /// The purchased quantity of one license, before and after.

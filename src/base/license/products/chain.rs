@@ -4,8 +4,7 @@
 //! it: a lost answer leaves a link that is never named, and a restored backup goes back on the line. Two named links that
 //! are not on one line prove two products.
 
-use super::Udi;
-use crate::basics::MAX_FORKS;
+use super::{MAX_FORKS, Udi};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::sync::Arc;

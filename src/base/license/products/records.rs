@@ -1,61 +1,19 @@
-//! Registration tokens, and the product instances that registered with them.
+//! Product instances, and what they say about themselves.
 
-use super::Chain;
+use super::{Chain, LAPSE_GRACE, Link, RENEW_IN_COMPLIANCE};
 use crate::basics::{
-    AUTHORIZATION_LIFE, Digest32, GroupId, InstanceId, LAPSE_GRACE, LicenseId, Millis, RENEW_IN_COMPLIANCE, Rare,
-    Reason, Refusal, RefusedLicense, TokenId, VirtualAccountId,
+    AUTHORIZATION_LIFE, Digest32, FEW, GroupId, InstanceId, LicenseId, Millis, Rare, Refusal, RefusedLicense, TokenId,
+    VirtualAccountId,
 };
-use crate::secrets::Sealed;
+use crate::history::{Subject, Subjects};
+use crate::pools::Pool;
+use crate::seats::{Claim, Seat};
 use crate::terms::CountedBy;
+use crate::tokens::Token;
 use serde::{Deserialize, Serialize};
+use smallvec::{SmallVec, smallvec};
 use smol_str::SmolStr;
 use std::sync::Arc;
-
-/// A registration token. It is stored encrypted, so that it can be shown, and as a hash, so that it can be found.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Token {
-    pub id: TokenId,
-    pub va: VirtualAccountId,
-    pub hash: Digest32,
-    pub sealed: Sealed,
-    pub description: String,
-    pub created: Millis,
-    pub expires: Millis,
-    /// 0: no limit.
-    pub max_uses: u64,
-    pub uses: u64,
-    pub export_controlled: bool,
-    pub revoked: bool,
-    pub created_by: String,
-    /// The serial number of a device whose instance may be replaced with this token.
-    pub replaces: Option<String>,
-    /// It registers jobs, and `uses` counts those that exist.
-    pub ephemeral: bool,
-    /// The user and the group of its products, whatever they claim. The user can be empty.
-    pub user: String,
-    pub group: Option<GroupId>,
-    /// The last registration with it. `None` before data version 7.
-    pub last_used: Option<Millis>,
-    /// The products that it has rejected last, oldest first.
-    pub rejections: Vec<TokenRejection>,
-}
-
-/// A product that could not register, because its token had expired, was used up or was revoked.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
-pub struct TokenRejection {
-    pub at: Millis,
-    /// The product and its address.
-    pub requester: String,
-    pub reason: Reason,
-}
-
-impl Token {
-    /// The value of [`Self::expires`] for a token without an expiry.
-    pub const NEVER: Millis = Millis(u64::MAX);
-    /// The purpose for which a token is encrypted (the context of `pki::seal`).
-    pub const CONTEXT: &str = "registration token";
-}
 
 /// The unique identity of a device: product id and serial number. Both are usually short, and then need no allocation.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -189,57 +147,6 @@ pub struct Holder {
     pub fixed_group: Option<GroupId>,
 }
 
-/// The place of a product among the holders of a license. See `paid.rs`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Claim {
-    pub license: LicenseId,
-    pub count: u64,
-    /// The lowest use of the pool at a contact since it took `count`. So all up to a rank hold at most that many.
-    pub rank: u64,
-    /// Its last answer has told it to stop then. `None` for a seat.
-    pub until: Option<Millis>,
-}
-
-/// A borrowed or limited license of an instance that was removed. The product may still use it, so it stays in use.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Unreturned {
-    pub until: Millis,
-    pub instance: InstanceId,
-    pub license: LicenseId,
-    /// The removed instance, with only this license.
-    pub product: Instance,
-    /// It is not borrowed, so an administrator can free it.
-    pub held_back: bool,
-}
-
-/// A license that a product holds with a lease, or has borrowed.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Seat {
-    pub license: LicenseId,
-    pub since: Millis,
-    /// The longest since the seat was taken, because the product may not have learned of a shorter one.
-    pub lease_seconds: u64,
-    /// The product had this license without a lease, and has not shown yet that it knows of one.
-    pub unconfirmed: bool,
-    /// It is borrowed until then, and has no lease.
-    pub until: Option<Millis>,
-    /// Its time before this is in a [`SeatUse`].
-    pub summed: Millis,
-}
-
-impl Seat {
-    /// The longest time, in seconds, for which a silent product may think that it has the seat.
-    pub(crate) const fn believed(&self) -> u64 {
-        if self.unconfirmed { AUTHORIZATION_LIFE / 1_000 } else { self.lease_seconds }
-    }
-
-    /// After how many milliseconds of silence a seat is freed. The margin is for a product whose clock is slow.
-    #[must_use]
-    pub const fn patience(lease_seconds: u64) -> u64 {
-        lease_seconds * 1_100 + 1_000
-    }
-}
-
 /// A second copy of a product instance runs.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Duplicate {
@@ -271,42 +178,9 @@ impl Instance {
         self.usage.iter().find(|(used, _)| *used == license).map_or(0, |(_, count)| *count)
     }
 
-    #[must_use]
-    pub fn seat(&self, license: LicenseId) -> Option<&Seat> {
-        self.seats.iter().find(|seat| seat.license == license)
-    }
-
-    pub(crate) fn claim(&self, license: LicenseId) -> Option<&Claim> {
-        self.claims.iter().find(|claim| claim.license == license)
-    }
-
-    pub(crate) fn first_claim_end(&self) -> Option<Millis> {
-        self.claims.iter().filter_map(|claim| claim.until).min()
-    }
-
-    /// Whether it has this license as a seat that it must renew.
-    pub(crate) fn leases(&self, license: LicenseId) -> bool {
-        self.leased().any(|seat| seat.license == license)
-    }
-
     /// How often its use of a license is counted.
     pub(crate) fn copies(&self, license: LicenseId) -> u64 {
         1 + u64::from(self.duplicate.as_ref().is_some_and(|duplicate| duplicate.doubled.contains(&license)))
-    }
-
-    /// The seats that it must renew.
-    pub fn leased(&self) -> impl Iterator<Item = &Seat> {
-        self.seats.iter().filter(|seat| seat.until.is_none())
-    }
-
-    /// The dates on which its borrowed licenses end.
-    pub fn borrowed(&self) -> impl Iterator<Item = Millis> {
-        self.seats.iter().filter_map(|seat| seat.until)
-    }
-
-    /// The last of these dates, if all its licenses are borrowed.
-    pub(crate) fn offline_until(&self) -> Option<Millis> {
-        self.borrowed().max().filter(|_| self.borrowed().count() == self.usage.len())
     }
 
     /// The additional devices that it registered.
@@ -342,6 +216,30 @@ impl Instance {
     pub(crate) fn lost_day(&self) -> u64 {
         self.lapse_day().min(self.certificate_day())
     }
+
+    /// How much of a license the product over-uses.
+    pub(crate) fn over_used(&self, pool: &Pool) -> u64 {
+        let present = |over: &&OverUsed| (over.license, over.shortage) == (pool.license, pool.shortages);
+        let short = pool.out_of_compliance_since.is_some();
+        self.over_used.iter().find(present).filter(|_| short).map_or(0, |over| over.count)
+    }
+
+    /// The shortage in which the product has over-used a license.
+    #[must_use]
+    pub fn over_used_in(&self, license: LicenseId) -> Option<u64> {
+        self.over_used.iter().find(|over| over.license == license).map(|over| over.shortage)
+    }
+
+    /// The name for people: the host name or the device identity.
+    #[must_use]
+    pub fn name(&self) -> String {
+        instance_name(self.host_name.as_deref(), &self.udi)
+    }
+
+    /// The subjects for an event about this instance.
+    pub(crate) fn subjects(&self) -> Subjects {
+        smallvec![Subject::Instance(self.id), Subject::VirtualAccount(self.va)]
+    }
 }
 
 impl Instance {
@@ -358,3 +256,60 @@ impl Instance {
         }
     }
 }
+
+/// The facts of a new or repeated registration.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Registered {
+    pub instance: InstanceId,
+    pub va: VirtualAccountId,
+    /// The registration already existed, with the same token and key. Only the time of the last contact was changed.
+    pub repeated: bool,
+    pub export_controlled: bool,
+    /// The stored certificate. A repeated registration keeps the serial number and dates of the first one.
+    pub certificate: IdCertificate,
+}
+
+impl Token {
+    /// What a new instance keeps of the token, which it may outlive.
+    pub(crate) fn holder(&self) -> Option<Arc<Holder>> {
+        let holder = Holder {
+            user: self.user.clone(),
+            has_fixed_user: !self.user.is_empty(),
+            fixed_group: self.group,
+            ..Holder::default()
+        };
+        (holder != Holder::default()).then(|| Arc::new(holder))
+    }
+}
+
+/// What a product says about itself.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Sender {
+    /// The link in the last answer that it received. `None`: it keeps no links.
+    pub link: Option<Link>,
+    /// The seats whose lease has not ended, by entitlement tag. `None`: it cannot renew seats.
+    pub seats: Option<Vec<(String, u64)>>,
+    /// The device that sends, if the product is a cluster.
+    pub device: Option<Box<Udi>>,
+    /// It will have no network for this many days, and borrows its licenses.
+    pub borrow_days: Option<u64>,
+    /// See [`Holder`].
+    pub user: String,
+    pub label: String,
+    /// Empty: as before.
+    pub software_version: String,
+    /// The day on which this version was released. Can be empty.
+    pub release_date: String,
+    /// It joins the queue, or stays there, if too few seats are free.
+    pub waits: bool,
+}
+
+pub(crate) fn instance_name(host_name: Option<&str>, udi: &Udi) -> String {
+    match host_name {
+        Some(host) if !host.is_empty() => host.to_owned(),
+        _ => format!("UDI_PID:{};UDI_SN:{};", udi.pid, udi.sn),
+    }
+}
+
+/// Counts, sorted by license.
+pub(crate) type Counts = SmallVec<[(LicenseId, u64); FEW]>;

@@ -1,6 +1,7 @@
 //! ID certificates that were revoked before their end, and the list of them (RFC 5280, section 5).
 
-use crate::basics::{AccountId, Millis, REVOCATION_LIST_LIFE, REVOCATION_LIST_PERIOD};
+use super::{REVOCATION_LIST_LIFE, REVOCATION_LIST_PERIOD};
+use crate::basics::{AccountId, Millis};
 use crate::state::State;
 use serde::{Deserialize, Serialize};
 

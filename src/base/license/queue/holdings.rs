@@ -1,9 +1,10 @@
 //! The index of the seats that do not come back when running work ends.
 
-use crate::allocation::{Holders, PoolKey, Reserved, adjust};
-use crate::basics::{InstanceId, LicenseId, VirtualAccountId};
+use crate::allocation::{Holders, Reserved, adjust};
+use crate::basics::{InstanceId, LicenseId, PoolKey, VirtualAccountId};
 use crate::pools::Pool;
-use crate::products::{Instance, Seat};
+use crate::products::Instance;
+use crate::seats::Seat;
 use imbl::OrdMap;
 
 type Totals = OrdMap<(VirtualAccountId, LicenseId), u64>;

@@ -6,21 +6,22 @@ mod add_ons;
 mod apply;
 mod forecast;
 mod holdings;
+mod idle;
+mod limits;
 mod plan;
 mod records;
 mod turn;
 
-pub use apply::idle::IdleSeat;
 pub(crate) use holdings::Holdings;
-pub use records::{PastWait, SeatUse, SeparateWait, WaitPart, Waiter};
-pub(crate) use turn::{Kept, Turn};
+pub use idle::IdleSeat;
+pub use limits::{MAX_WAITERS, PLACE_SECONDS};
+pub use records::{PastWait, SeparateWait, WaitPart, Waiter};
+pub(crate) use turn::{Admission, Turn};
 
-use crate::allocation::RuleKind;
-use crate::basics::{IDLE_JOB_SECONDS, InstanceId, LicenseId, Millis, VirtualAccountId};
-use crate::pools::License;
-use crate::products::{Instance, Seat};
+use crate::basics::{InstanceId, LicenseId, Millis, VirtualAccountId};
+use crate::products::Instance;
+use crate::seats::IDLE_JOB_SECONDS;
 use crate::state::State;
-use crate::terms::OverUse;
 use imbl::OrdMap;
 use smallvec::{SmallVec, smallvec};
 use std::collections::BTreeSet;
@@ -155,13 +156,6 @@ impl State {
         })
     }
 
-    /// The products with seats of one pool: those with a lease, oldest first, then those that have borrowed.
-    pub fn pool_holders(&self, va: VirtualAccountId, license: LicenseId) -> impl Iterator<Item = &Instance> {
-        let pool = (va, license, Millis(0), InstanceId(0))..(va, license, Millis(u64::MAX), InstanceId(0));
-        let leasing = self.index.seats.range(pool).map(|(.., id)| *id);
-        leasing.chain(self.index.holdings.borrowed.instances(va, license)).filter_map(|id| self.instance(id))
-    }
-
     /// The pools that have waiters.
     pub fn awaited_pools(&self) -> impl Iterator<Item = (VirtualAccountId, LicenseId)> {
         self.index.queues.0.keys().copied()
@@ -171,11 +165,6 @@ impl State {
     #[must_use]
     pub fn renews(&self, instance: &Instance) -> bool {
         instance.leased().next().is_some() || self.waiters.contains_key(&instance.id)
-    }
-
-    /// The stored sums from this day on, oldest first. See also [`Instance::unsummed`].
-    pub fn seat_use(&self, day: u64) -> impl Iterator<Item = &SeatUse> {
-        self.seat_use.range((day, VirtualAccountId(0), LicenseId(0), Default::default())..).map(|(_, sum)| &**sum)
     }
 
     /// The place in the queue of one license, from 1.
@@ -199,47 +188,12 @@ impl State {
         })
     }
 
-    /// When a waiter renews its authorization of `at`. Unlike a refused product, it need not ask after each lease.
-    #[must_use]
-    pub fn next_contact_in_queue(&self, instance: &Instance, at: Millis) -> Millis {
-        // It lacks licenses, as a product does that is out of compliance.
-        self.authorization_of(instance, at, 1, None, &[]).next_contact
-    }
-
     /// The instances that lose a seat, a place or their existence by silence, sorted by id, each with its shortest
     /// lease in seconds.
     pub fn leases(&self) -> impl Iterator<Item = (InstanceId, u64)> + Send + '_ {
         let places = self.waiters().map(|waiter| (waiter.instance, waiter.lease_seconds));
         let jobs = self.index.jobs.iter().map(|id| (*id, IDLE_JOB_SECONDS));
         merged(merged(self.seat_holders(), places, u64::min), jobs, |busy, _| busy)
-    }
-
-    /// Whether data was lost, and unknown holders may still have seats of a license with a limit.
-    pub(crate) fn recovers(&self, license: &License, now: Millis) -> bool {
-        license.over_use() != OverUse::Allow && self.has_unknown_holders(license, now)
-    }
-
-    /// The same for any license.
-    pub(crate) fn has_unknown_holders(&self, license: &License, now: Millis) -> bool {
-        let lease = license.policy.lease_seconds.max(self.meta.forgotten_lease);
-        now < self.meta.seats_forgotten.plus(Seat::patience(lease))
-    }
-
-    /// Until when seats are held back for unknown holders. `None` if no data was ever lost.
-    #[must_use]
-    pub fn seat_recovery_end(&self) -> Option<Millis> {
-        let lost = Some(self.meta.seats_forgotten).filter(|at| *at > Millis(0))?;
-        let lease = self.licenses.values().map(|license| license.policy.lease_seconds).max()?;
-        Some(lost.plus(Seat::patience(lease.max(self.meta.forgotten_lease))))
-    }
-
-    pub(crate) fn lacking(&self, instance: &Instance, license: LicenseId, count: u64) -> u64 {
-        self.adds(instance, license, count).saturating_sub(self.adds(instance, license, instance.count(license)))
-    }
-
-    pub(crate) fn reservations(&self, va: VirtualAccountId, license: LicenseId) -> impl Iterator<Item = (&str, u64)> {
-        let rules = self.rules(va, license).into_iter().flat_map(|rules| rules.of(RuleKind::Reserve));
-        rules.map(|rule| (rule.name.as_str(), rule.count))
     }
 }
 

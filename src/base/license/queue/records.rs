@@ -1,8 +1,7 @@
-//! Who waits for seats, and the sums of waiting and holding.
+//! Who waits for seats.
 
 use crate::basics::{AccountId, InstanceId, LicenseId, Millis, VirtualAccountId};
-use crate::pools::SeatRule;
-use crate::products::{Instance, Seat, Udi};
+use crate::products::Udi;
 use serde::{Deserialize, Serialize};
 
 /// A product in the queue. See `../queue.rs`.
@@ -55,48 +54,5 @@ pub struct PastWait {
 impl PastWait {
     pub(crate) fn expiry_key(&self) -> Option<(Millis, AccountId, Udi)> {
         Some((self.expires?, self.account, self.udi.clone()))
-    }
-}
-
-/// What one user and label had of a floating license on one day. Times are milliseconds.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct SeatUse {
-    /// Since the Unix epoch (UTC).
-    pub day: u64,
-    pub va: VirtualAccountId,
-    pub license: LicenseId,
-    /// The user and the label. Both are `*` for all beyond [`crate::SEAT_USERS_PER_DAY`].
-    pub names: (String, String),
-    /// Seats times their time.
-    pub held: u64,
-    /// The waits that ended on this day, and those of them that ended without the seats.
-    pub waits: u64,
-    pub given_up: u64,
-    pub waited: u64,
-    pub longest_wait: u64,
-}
-
-impl SeatUse {
-    pub fn add(&mut self, other: &Self) {
-        self.held = self.held.saturating_add(other.held);
-        self.waits += other.waits;
-        self.given_up += other.given_up;
-        self.waited = self.waited.saturating_add(other.waited);
-        self.longest_wait = self.longest_wait.max(other.longest_wait);
-    }
-}
-
-impl Instance {
-    pub(crate) fn no_use(&self, license: LicenseId, day: u64) -> SeatUse {
-        let names = (self.user_key().to_owned(), self.name_for(SeatRule::Reservation).to_owned());
-        SeatUse { day, va: self.va, license, names, ..SeatUse::default() }
-    }
-
-    /// The use of a seat in `period` that is in no stored sum yet.
-    #[must_use]
-    pub fn unsummed(&self, seat: &Seat, period: std::ops::Range<Millis>) -> SeatUse {
-        let from = seat.since.max(seat.summed).max(period.start).0;
-        let held = period.end.0.saturating_sub(from).saturating_mul(self.count(seat.license));
-        SeatUse { held, ..self.no_use(seat.license, from / Millis::DAY) }
     }
 }

@@ -1,15 +1,14 @@
 //! What the queue allows a request: one that waits, one that does not, and one that borrows.
 
-use super::Demand;
 use super::add_ons::{Jam, Unwinding};
 use super::forecast::Forecast;
 use super::plan::Plan;
+use super::{Demand, MAX_WAITERS};
 use crate::allocation::{RuleTarget, Substitution};
-use crate::basics::{Cause, Denial, LicenseId, MAX_WAITERS, Millis, VirtualAccountId};
-use crate::pools::License;
+use crate::basics::{Cause, Denial, LicenseId, Millis, VirtualAccountId};
 use crate::products::Instance;
 use crate::state::State;
-use crate::terms::OverUse;
+use crate::terms::{License, OverUse};
 
 /// When a demand is served.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -202,4 +201,12 @@ impl State {
             !missing.is_empty() && missing != before.missing(instance, &counts)
         })
     }
+}
+
+/// What the queue has decided about the licenses of a request, before any of them was taken.
+#[derive(Default)]
+pub(crate) struct Admission {
+    /// These must not cause overage.
+    pub awaited: Vec<LicenseId>,
+    pub kept: Vec<(LicenseId, Kept)>,
 }

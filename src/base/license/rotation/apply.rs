@@ -1,12 +1,12 @@
 //! The change of the sealing key: from the time when every data node has the new key until no secret uses the old one.
 
-use super::{Resealed, SealedPlace, Sealing, SealingKeyId};
-use crate::alerts::Severity;
-use crate::basics::{MAX_LONG_SECRET, MAX_SERVER_KEYS_BEFORE, Outcome, RESEALED_PER_COMMAND, Reason, Refusal, inputs};
+use super::{RESEALED_PER_COMMAND, Resealed, SealedPlace};
+use crate::basics::{Reason, inputs, refuse};
+use crate::certificates::MAX_SERVER_KEYS_BEFORE;
 use crate::command::Command;
-use crate::dispatch::{Apply, Done, refuse};
-use crate::secrets::Sealed;
-use crate::state::RecordKey;
+use crate::history::Severity;
+use crate::secrets::{Sealed, Sealing, SealingKeyId};
+use crate::state::{Apply, Done, Outcome, RecordKey};
 use std::sync::Arc;
 
 impl Apply<'_> {
@@ -69,30 +69,6 @@ impl Apply<'_> {
         }
         self.event(Severity::Informational, None, "sealing-key", "The server keys are being replaced.".into());
         Ok(Outcome::Done)
-    }
-
-    /// Checks a secret in a command. A secret with a key that the nodes have deleted, or will soon delete, could not be
-    /// decrypted later.
-    pub fn check_sealed(&self, what: &str, secret: &Sealed) -> Result<(), Refusal> {
-        inputs::blob(what, &secret.0)?;
-        self.check_sealing_key(what, secret)
-    }
-
-    /// The same for a secret that another service has made.
-    pub fn check_long_sealed(&self, what: &str, secret: &Sealed) -> Result<(), Refusal> {
-        match self.state.has_long_secrets() && (1..=MAX_LONG_SECRET).contains(&secret.0.len()) {
-            true => self.check_sealing_key(what, secret),
-            false => self.check_sealed(what, secret),
-        }
-    }
-
-    fn check_sealing_key(&self, what: &str, secret: &Sealed) -> Result<(), Refusal> {
-        let Some(sealing) = self.state.sealing() else { return Ok(()) };
-        if secret.key_id() == Some(sealing.key) || sealing.previous.is_some() && secret.key_id() == sealing.previous {
-            return Ok(());
-        }
-        let message = format!("The {what} is encrypted with an old key; repeat the request.");
-        Err(refuse(Reason::State, message))
     }
 
     /// Stores resealed secrets, except those that have changed in the meantime.

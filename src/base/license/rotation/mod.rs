@@ -5,27 +5,13 @@ mod apply;
 use crate::access::{DirectoryEntry, Totp, User};
 use crate::accounts::{Account, AccountKeys};
 use crate::alerts::Receiver;
-use crate::basics::{AccountId, Millis, TokenId};
+use crate::basics::{AccountId, TokenId};
 use crate::certificates::{BrowserCertificate, ServerCertificate};
-use crate::products::Token;
 use crate::secrets::Sealed;
 use crate::server::Settings;
 use crate::state::State;
+use crate::tokens::Token;
 use serde::{Deserialize, Serialize};
-
-/// The name of a sealing key. It reveals nothing about the key.
-pub type SealingKeyId = [u8; 8];
-
-/// There is at most one record, after the first change.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Sealing {
-    /// All secrets are now encrypted with this key.
-    pub key: SealingKeyId,
-    /// The previous key, until no secret uses it any more.
-    pub previous: Option<SealingKeyId>,
-    /// When the change started.
-    pub since: Millis,
-}
 
 /// A place in the state with an encrypted secret.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -64,14 +50,6 @@ pub struct Resealed {
     pub new: Sealed,
 }
 
-impl Sealed {
-    /// The key that encrypted it. `None` if this is not an encrypted secret.
-    #[must_use]
-    pub fn key_id(&self) -> Option<SealingKeyId> {
-        self.0.last_chunk().copied()
-    }
-}
-
 impl SealedPlace {
     /// The purpose for which a secret in this place is encrypted (the context of `pki::seal`).
     #[must_use]
@@ -96,12 +74,6 @@ impl SealedPlace {
 }
 
 impl State {
-    /// `None` before the first change of the key.
-    #[must_use]
-    pub fn sealing(&self) -> Option<Sealing> {
-        self.sealing.as_deref().copied()
-    }
-
     /// All encrypted secrets.
     pub fn sealed(&self) -> impl Iterator<Item = (SealedPlace, &Sealed)> + Send + '_ {
         let keys = self.accounts().filter_map(|account| Some((account.id, account.keys.as_ref()?)));
@@ -141,3 +113,6 @@ impl State {
         self.sealed().filter(move |(_, sealed)| key.is_some() && sealed.key_id() != key)
     }
 }
+
+/// Secrets that one command encrypts again. Each has a few hundred bytes, and an encrypted key has a little more.
+pub const RESEALED_PER_COMMAND: usize = 256;

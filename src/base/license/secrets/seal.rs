@@ -1,6 +1,6 @@
 //! Proofs of data nodes for other data nodes.
 
-use crate::rotation::SealingKeyId;
+use super::SealingKeyId;
 use serde::{Deserialize, Serialize};
 
 /// A MAC, and the name of its sealing key.

@@ -1,7 +1,53 @@
 //! The server as a whole.
 
 mod apply;
+mod limits;
 mod records;
+mod settings;
 
-pub(crate) use apply::clock::is_about_clock;
-pub use records::{Marks, Member, Meta, RequestRecord, Retirement, RoleChange, Settings};
+pub use limits::{
+    CLOCK_JUMP, LICENSES_EXPIRING_DAYS, LIVES, LONGEST_OUTAGE, MAX_ADDRESSES, MAX_LICENSES_EXPIRING_DAYS, MAX_MEMBERS,
+    MAX_MESSAGE_OF_THE_DAY, MAX_NAMED_SETTINGS, MAX_PASSWORD_BYTES, MAX_RESTORE_MARK, MAX_RESTORES_KEPT,
+    MAX_ROLE_CHANGES, MIN_PASSWORD_BYTES, RESTORE_MARK_SHIFT, RESTORED_IDS, RESTORED_LISTS, RESTORED_TERMS,
+    RESUME_GRACE,
+};
+pub use records::{Marks, Member, Meta, Retirement, RoleChange};
+pub use settings::Settings;
+
+use crate::alerts::{Alert, AlertKind};
+use crate::state::State;
+
+impl State {
+    pub fn settings(&self) -> &Settings {
+        &self.settings
+    }
+
+    pub fn is_initialized(&self) -> bool {
+        !self.meta.server_uid.is_empty()
+    }
+
+    pub fn members(&self) -> impl Iterator<Item = &Member> + Send + '_ {
+        self.members.values().map(|m| &**m)
+    }
+
+    pub fn member(&self, node_id: u64) -> Option<&Member> {
+        self.members.get(&node_id).map(|m| &**m)
+    }
+
+    /// Changes of the active node, oldest first.
+    pub fn role_changes(&self) -> impl Iterator<Item = &RoleChange> + Send + '_ {
+        self.role_changes.values().map(|r| &**r)
+    }
+
+    /// Alerts about members that have moved or were copied, and that are not acknowledged yet.
+    pub fn unconfirmed_moves(&self) -> impl Iterator<Item = &Alert> {
+        let moves =
+            self.alerts().filter(|alert| alert.key.kind == AlertKind::NodeMoved && alert.acknowledged.is_none());
+        moves.filter(|alert| self.members().any(|member| !member.is_retired() && member.name == alert.key.source))
+    }
+
+    /// The alert of this kind for one member.
+    pub fn unconfirmed_move(&self, name: &str) -> Option<&Alert> {
+        self.unconfirmed_moves().find(|alert| alert.key.source == name)
+    }
+}

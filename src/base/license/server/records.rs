@@ -1,9 +1,8 @@
-//! The server as a whole: its counters, settings and members.
+//! The counters of the server, and the members of its cluster.
 
-use crate::basics::{Digest32, InstanceId, LICENSES_EXPIRING_DAYS, MIN_PASSWORD_BYTES, Millis, Outcome};
-use crate::secrets::Sealed;
+use super::RESUME_GRACE;
+use crate::basics::{Digest32, InstanceId, Millis};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
 
 /// Counters and facts about the whole cluster, in one record.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -72,84 +71,6 @@ pub struct Marks {
     pub certificates: (u64, InstanceId),
 }
 
-/// Replicated settings (`licraft settings`). Times are in milliseconds unless the name has another unit.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Settings {
-    /// The host common name of the certificate for products: the virtual address or an FQDN. Empty before deploy.
-    pub host_common_name: String,
-    /// The virtual addresses, with the preferred one first. Empty in stand-alone mode.
-    pub vip: Vec<String>,
-    /// The base URL of central. Empty if only files are used.
-    pub central_url: String,
-    /// The vendor root certificate (PEM), which is imported from a file. Empty before.
-    pub vendor_root: String,
-    /// The minimum length of passwords.
-    pub min_password_bytes: u64,
-    /// How many days before the end of a term an alert is raised.
-    pub licenses_expiring_days: u64,
-    /// The URL of the HTTP proxy for central, without name and password. Empty without a proxy.
-    pub proxy: String,
-    /// `NAME:PASSWORD` for this proxy (RFC 7617), encrypted. `None` if it needs none.
-    pub proxy_login: Option<Sealed>,
-    /// Shown before and after the sign-in. Can be empty.
-    pub message_of_the_day: String,
-    /// Settings that no licensing rule reads, by name. Those with their default are left out.
-    pub named: BTreeMap<String, String>,
-    /// The same for passwords.
-    pub secrets: BTreeMap<String, Sealed>,
-}
-
-impl Default for Settings {
-    fn default() -> Self {
-        Self {
-            host_common_name: String::new(),
-            vip: Vec::new(),
-            central_url: String::new(),
-            vendor_root: String::new(),
-            min_password_bytes: MIN_PASSWORD_BYTES,
-            licenses_expiring_days: LICENSES_EXPIRING_DAYS,
-            proxy: String::new(),
-            proxy_login: None,
-            message_of_the_day: String::new(),
-            named: BTreeMap::new(),
-            secrets: BTreeMap::new(),
-        }
-    }
-}
-
-impl Settings {
-    /// The purpose for which [`Settings::proxy_login`] is encrypted.
-    pub const PROXY_LOGIN_CONTEXT: &str = "proxy login";
-    /// The same for [`Settings::secrets`].
-    pub const SECRET_CONTEXT: &str = "secret setting";
-    /// The key of [`Self::names`] in [`Settings::named`].
-    pub const NAMES: &str = "names";
-
-    /// The names from `ha deploy --name`, each as in a URL: `HOST` or `HOST:PORT`.
-    #[must_use]
-    pub fn names(&self) -> Vec<String> {
-        self.named.get(Self::NAMES).into_iter().flat_map(|names| names.split(',')).map(str::to_owned).collect()
-    }
-
-    /// One of [`Self::names`] as in a certificate: without port and brackets.
-    #[must_use]
-    pub fn host_of(name: &str) -> &str {
-        let (name, end) = name.strip_prefix('[').map_or((name, ':'), |name| (name, ']'));
-        name.split_once(end).map_or(name, |(host, _)| host)
-    }
-
-    /// What leads to whichever node is active: the virtual addresses, then the hosts of [`Self::names`].
-    #[must_use]
-    pub fn shared_hosts(&self) -> Vec<String> {
-        self.vip.iter().cloned().chain(self.names().iter().map(|name| Self::host_of(name).to_owned())).collect()
-    }
-
-    /// How long before the end of a term an alert is raised.
-    pub(crate) const fn licenses_expiring(&self) -> u64 {
-        self.licenses_expiring_days * Millis::DAY
-    }
-}
-
 /// A member of the cluster: a node that may connect, and the node id in its certificate.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Member {
@@ -202,12 +123,16 @@ pub struct RoleChange {
     pub gap_ms: u64,
 }
 
-/// An administrative request that was carried out, so that a repeated one has the same outcome.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct RequestRecord {
-    /// See [`RequestId`].
-    pub key: u128,
-    pub digest: Digest32,
-    pub at: Millis,
-    pub outcome: Outcome,
+impl Meta {
+    /// See [`Apply::note_absence`].
+    pub(crate) fn note_absence(&mut self, since: Millis) {
+        if since >= self.resumed_at.plus(RESUME_GRACE) {
+            self.left_at = since;
+        }
+    }
+
+    /// Whether nothing expires now: the clock is in doubt, or service has resumed within a day or will resume now.
+    pub(crate) fn spares(&self) -> bool {
+        self.clock_ahead > 0 || self.resuming || self.now < self.resumed_at.plus(RESUME_GRACE)
+    }
 }

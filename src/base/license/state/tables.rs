@@ -5,25 +5,30 @@
 use super::Index;
 use crate::access::{AdminIdentity, ApiClient, Session, User};
 use crate::accounts::{Account, StoredVendor, VirtualAccount};
-use crate::alerts::{Alert, AlertKey, DeliveryAttempt, Event, Notice, PastAlert, Receiver};
+use crate::alerts::{
+    Alert, AlertKey, DeliveryAttempt, MAX_DELIVERIES, MAX_NOTICES, MAX_PAST_ALERTS, Notice, PastAlert, Receiver,
+};
 use crate::allocation::{
     AllocationGroup, AllocationRule, GroupMember, MemberKind, Regrouping, RuleKind, RuleRevision, RuleTarget, RuleUse,
+    SeatRules,
 };
 use crate::basics::{
-    AUDIT_BLOCK, AccountId, Digest32, EVENT_BLOCK, EventSeq, GroupId, InstanceId, LicenseId, MAX_AUDIT, MAX_DELIVERIES,
-    MAX_EVENTS, MAX_NOTICES, MAX_PAST_ALERTS, Millis, TokenId, VendorId, VirtualAccountId,
+    AccountId, Digest32, EventSeq, GroupId, InstanceId, LicenseId, Millis, TokenId, VendorId, VirtualAccountId,
 };
 use crate::certificates::{BrowserCertificate, ServerCertificate};
+use crate::command::RequestRecord;
 use crate::demand::{DemandBlock, DemandTotals, DenialRecord, SentAdvice, UnmetDemand};
-use crate::dispatch::AuditEntry;
-use crate::history::{Deleted, HistoryGap, Topic};
+use crate::history::{AUDIT_BLOCK, AuditEntry, Deleted, EVENT_BLOCK, Event, HistoryGap, MAX_AUDIT, MAX_EVENTS, Topic};
 use crate::metering::Reporter;
-use crate::pools::{License, Pool, SeatRules, UsageHistory};
-use crate::products::{Instance, Readmitted, RevocationList, RevokedBlock, Token, Udi, Unreturned};
-use crate::queue::{PastWait, SeatUse, SeparateWait, Waiter};
-use crate::rotation::Sealing;
-use crate::server::{Member, Meta, RequestRecord, RoleChange, Settings};
+use crate::pools::{Pool, UsageHistory};
+use crate::products::{Instance, Readmitted, RevocationList, RevokedBlock, Udi};
+use crate::queue::{PastWait, SeparateWait, Waiter};
+use crate::seats::{SeatUse, Unreturned};
+use crate::secrets::Sealing;
+use crate::server::{Member, Meta, RoleChange, Settings};
 use crate::synchronization::Conversion;
+use crate::terms::License;
+use crate::tokens::Token;
 use imbl::OrdMap;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;

@@ -1,6 +1,7 @@
 //! Old licenses that central converts to entitlements. Synchronizations carry the questions and the answers.
 
 use crate::basics::{AccountId, Digest32, MAX_NAME, Millis};
+use crate::state::State;
 use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -53,4 +54,15 @@ impl ConversionStatus {
 pub fn short_name(text: &str) -> String {
     let line = text.trim().replace(char::is_control, " ");
     line[..line.floor_char_boundary(MAX_NAME)].trim().to_owned()
+}
+
+impl State {
+    pub fn conversions(&self, account: AccountId) -> impl Iterator<Item = &Conversion> {
+        self.conversions.range((account, [0; 32])..=(account, [u8::MAX; 32])).map(|(_, conversion)| &**conversion)
+    }
+
+    #[must_use]
+    pub fn conversion(&self, account: AccountId, old: &Digest32) -> Option<&Conversion> {
+        self.conversions.get(&(account, *old)).map(|conversion| &**conversion)
+    }
 }

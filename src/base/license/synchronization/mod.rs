@@ -2,11 +2,14 @@
 
 mod apply;
 mod conversions;
+mod limits;
 
 pub use conversions::{Conversion, ConversionStatus, Verdict, short_name};
+pub use limits::{CONVERSIONS_AT_ONCE, MAX_CONVERSIONS, OVERDUE_PER_APPLY, SYNC_DROPPED, SYNC_DUE};
 
-use crate::basics::{Digest32, Millis, SYNC_DROPPED, SYNC_DUE};
-use crate::certificates::ServerNames;
+use crate::basics::{AccountId, Digest32, Millis};
+use crate::certificates::ServerRequest;
+use crate::state::Index;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
@@ -164,10 +167,12 @@ impl Receipts {
     }
 }
 
-/// The certificate request for the product ports, which central must sign.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ServerRequest {
-    pub names: ServerNames,
-    /// PKCS#10 (RFC 2986), DER.
-    pub csr: Vec<u8>,
+impl Index {
+    /// The time at which an account's synchronization becomes overdue has changed.
+    pub fn move_sync(&mut self, account: AccountId, old: Option<Millis>, new: Option<Millis>) {
+        if old != new {
+            old.map(|due| self.syncs_due.remove(&(due, account)));
+            self.syncs_due.extend(new.map(|due| (due, account)));
+        }
+    }
 }

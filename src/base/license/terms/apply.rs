@@ -1,10 +1,9 @@
 //! Labels, with which operators find licenses.
 
-use crate::alerts::Subject;
-use crate::basics::{LicenseId, MAX_LABELS, MAX_MESSAGE, Outcome, Reason, inputs};
-use crate::dispatch::{Apply, Done, at, refuse};
-use crate::pools::License;
-use crate::state::RecordKey;
+use super::{License, MAX_LABEL, MAX_LABELS};
+use crate::basics::{LicenseId, MAX_MESSAGE, Reason, Refusal, at, inputs, invalid, refuse};
+use crate::history::Subject;
+use crate::state::{Apply, Done, Outcome, RecordKey};
 use smallvec::smallvec;
 use std::sync::Arc;
 
@@ -12,7 +11,7 @@ impl Apply<'_> {
     pub fn label_license(&mut self, id: LicenseId, add: &[String], remove: &[String]) -> Done {
         let missing = || refuse(Reason::NotFound, format!("There is no license {id}."));
         let license = self.state.license(id).ok_or_else(missing)?;
-        add.iter().try_for_each(|label| inputs::label(label).map_err(at("add")))?;
+        add.iter().try_for_each(|label| check_label(label).map_err(at("add")))?;
         let mut labels: Vec<String> =
             license.labels.iter().chain(add).filter(|l| !remove.contains(l)).cloned().collect();
         labels.sort_unstable();
@@ -34,4 +33,20 @@ impl Apply<'_> {
         }
         Ok(Outcome::Done)
     }
+
+    pub fn change_license(&mut self, id: LicenseId, change: impl FnOnce(&mut License)) {
+        if let Some(license) = self.state.licenses.get_mut(&id) {
+            change(Arc::make_mut(license));
+            self.changes.insert(RecordKey::License(id));
+        }
+    }
+}
+
+/// Checks a label. It has no commas, because they separate labels on the command line.
+fn check_label(label: &str) -> Result<(), Refusal> {
+    inputs::name("label", label)?;
+    if label.len() > MAX_LABEL || label.contains(',') {
+        return Err(invalid(format!("A label has at most {MAX_LABEL} bytes and no comma.")));
+    }
+    Ok(())
 }

@@ -1,11 +1,39 @@
 //! Licenses and their terms.
 
 mod apply;
+mod limits;
 mod placement;
 mod policy;
+mod records;
 mod versions;
 
+pub use limits::{
+    ENFORCE_AFTER, LEASE_SECONDS, MAX_ATTRIBUTE_BYTES, MAX_ATTRIBUTES, MAX_BORROW_DAYS, MAX_COVERS, MAX_GRACE_DAYS,
+    MAX_LABEL, MAX_LABELS, MAX_LICENSES_PER_ACCOUNT, MAX_OPEN_TERMS, MAX_PROOF, MAX_REPORT_DAYS, MAX_TERMS,
+    MAX_TOLERATED, MAX_VERSION_NUMBERS, RENEWAL_GAP,
+};
 pub use placement::{next_change, quantity_at};
 pub(crate) use placement::{normal, place_renewals, share, share_by_dates};
 pub use policy::{Copies, CountedBy, Meter, OverUse, Period, Policy};
+pub use records::{Billing, Entitlement, License, Proofs, Term};
+pub(crate) use records::{check_entitlements, check_proofs};
 pub use versions::Versions;
+
+use crate::basics::{AccountId, LicenseId};
+use crate::state::State;
+
+impl State {
+    /// The licenses of an account, sorted by tag.
+    pub fn licenses(&self, account: AccountId) -> impl Iterator<Item = &License> + Send + '_ {
+        let tags = self.index.licenses.get(&account);
+        tags.into_iter().flat_map(|t| t.values()).filter_map(|id| self.license(*id))
+    }
+
+    pub fn license(&self, id: LicenseId) -> Option<&License> {
+        self.licenses.get(&id).map(|l| &**l)
+    }
+
+    pub fn license_by_tag(&self, account: AccountId, tag: &str) -> Option<&License> {
+        self.license(*self.index.licenses.get(&account)?.get(tag)?)
+    }
+}

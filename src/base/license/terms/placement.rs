@@ -1,8 +1,7 @@
 //! What terms add up to, and in which virtual account each one stays when central changes or renews it.
 
-use crate::basics::{LicenseId, Millis, RENEWAL_GAP, VirtualAccountId};
-use crate::pools::{Billing, Term};
-use crate::state::State;
+use super::{Billing, RENEWAL_GAP, Term};
+use crate::basics::Millis;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -42,7 +41,7 @@ impl Term {
     }
 
     /// Splits off up to `wanted`, and lowers that by as many.
-    fn take(&mut self, wanted: &mut u64) -> Self {
+    pub(crate) fn take(&mut self, wanted: &mut u64) -> Self {
         let quantity = self.quantity.min(*wanted);
         self.quantity -= quantity;
         *wanted -= quantity;
@@ -158,37 +157,6 @@ pub(crate) fn place_renewals(mut places: Vec<Vec<Term>>, new: Vec<Term>) -> Vec<
         open.extend(parts);
     }
     places.into_iter().map(normal).collect()
-}
-
-impl State {
-    /// The terms that a transfer moves, and those that it leaves. It takes the terms that start on the day of `start`;
-    /// without it, those in force, or else the next ones. Their renewals go with them.
-    ///
-    /// # Errors
-    /// With the quantity of these terms, if it is too low.
-    pub fn split_terms(
-        &self,
-        (va, license): (VirtualAccountId, LicenseId),
-        quantity: u64,
-        start: Option<Millis>,
-    ) -> Result<[Vec<Term>; 2], u64> {
-        let now = self.meta.expiry;
-        let mut left = self.pool(va, license).map(|pool| pool.terms.clone()).unwrap_or_default();
-        let next = || left.iter().map(|term| term.start).find(|start| *start > now);
-        let start = start.or_else(|| next().filter(|_| self.has_orders() && quantity_at(&left, now) == 0));
-        let chosen = |term: &&mut Term| match start {
-            Some(start) => term.start.0 / Millis::DAY == start.0 / Millis::DAY && term.in_force(now.max(term.start)),
-            None => term.in_force(now),
-        };
-        let mut wanted = quantity;
-        let moved = normal(left.iter_mut().filter(chosen).map(|term| term.take(&mut wanted)).collect());
-        if wanted > 0 {
-            return Err(quantity - wanted);
-        }
-        let (later, left) = left.into_iter().partition(|term| self.has_orders() && term.start > now);
-        let mut places = place_renewals(vec![moved, normal(left)], later).into_iter();
-        Ok([(); 2].map(|()| places.next().unwrap_or_default()))
-    }
 }
 
 #[cfg(test)]

@@ -1,7 +1,10 @@
 //! The vendor's rules for the use of a license. Central stores and sends them as JSON, with the names that they have here.
 
-use super::Versions;
-use crate::basics::{AUTHORIZATION_LIFE, Denial, ENFORCE_AFTER, Millis};
+use super::{
+    ENFORCE_AFTER, LEASE_SECONDS, MAX_ATTRIBUTE_BYTES, MAX_ATTRIBUTES, MAX_BORROW_DAYS, MAX_GRACE_DAYS, MAX_LABEL,
+    MAX_REPORT_DAYS, MAX_TOLERATED, Versions,
+};
+use crate::basics::{AUTHORIZATION_LIFE, Denial, Millis, Refusal, inputs, invalid, names};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -156,6 +159,49 @@ impl Policy {
         ];
         rules.into_iter().flatten().chain(attributes.iter().map(|(name, value)| format!("{name}={value}"))).collect()
     }
+
+    /// # Errors
+    /// When a value is out of range.
+    pub fn check(&self) -> Result<(), Refusal> {
+        if matches!(self.over_use, OverUse::Tolerate(percent) if !(1..=MAX_TOLERATED).contains(&percent)) {
+            return Err(invalid(format!("Tolerated over-use is 1 to {MAX_TOLERATED} percent.")));
+        }
+        if self.lease_seconds > 0 && !LEASE_SECONDS.contains(&self.lease_seconds) {
+            let (shortest, longest) = LEASE_SECONDS.into_inner();
+            return Err(invalid(format!("A lease is {shortest} to {longest} seconds, or 0 for none.")));
+        }
+        if self.longest_borrow() > MAX_BORROW_DAYS {
+            return Err(invalid(format!("A license can be borrowed for at most {MAX_BORROW_DAYS} days.")));
+        }
+        if self.grace_days > Some(MAX_GRACE_DAYS) {
+            return Err(invalid(format!("A grace period has at most {MAX_GRACE_DAYS} days.")));
+        }
+        if let Some(range) = self.versions.as_ref().filter(|range| !range.is_sound()) {
+            return Err(invalid(format!("{range} is no range of versions; write it like 2..4.")));
+        }
+        self.maintenance_until.iter().try_for_each(|until| inputs::day("end of the maintenance", until))?;
+        if let Some(Meter { unit, first_report_days, report_days, .. }) = &self.meter {
+            inputs::name("unit of the meter", unit)?;
+            inputs::text("unit of the meter", unit, MAX_LABEL)?;
+            if [first_report_days, report_days].iter().any(|days| !(1..=MAX_REPORT_DAYS).contains(days)) {
+                return Err(invalid(format!("A report is due after 1 to {MAX_REPORT_DAYS} days.")));
+            }
+        }
+        let bytes: usize = self.attributes.iter().map(|(name, value)| name.len() + value.len()).sum();
+        if bytes > MAX_ATTRIBUTE_BYTES || self.attributes.len() > MAX_ATTRIBUTES {
+            return Err(invalid(format!(
+                "A license has at most {MAX_ATTRIBUTES} attributes, with {MAX_ATTRIBUTE_BYTES} bytes together."
+            )));
+        }
+        self.attributes.iter().try_for_each(|(key, value)| {
+            if key.is_empty() || !key.bytes().all(|c| c.is_ascii_alphanumeric() || b"_-.".contains(&c)) {
+                return Err(invalid(format!(
+                    "{key:?} is no name for an attribute; use letters, digits, _, - and dots."
+                )));
+            }
+            inputs::text("value of an attribute", value, MAX_ATTRIBUTE_BYTES)
+        })
+    }
 }
 
 impl fmt::Display for OverUse {
@@ -207,3 +253,36 @@ macro_rules! choices {
 choices!(Copies: Warn, CountBoth, RegisterAgain; "the rule for copies is warn, count-both or register-again");
 choices!(CountedBy: Instance, Device, User; "a license is counted by instance, device or user");
 choices!(Period: Hour, Day, Month; "a meter is UNIT/hour, UNIT/day or UNIT/month, for example GB/month");
+
+impl OverUse {
+    /// How many more licenses than `purchased` products can use. `None`: no limit.
+    pub(crate) const fn beyond(self, purchased: u64) -> Option<u64> {
+        match self {
+            Self::Allow => None,
+            Self::Tolerate(percent) => Some(purchased.saturating_mul(percent) / 100),
+            Self::Refuse => Some(0),
+        }
+    }
+
+    pub(crate) fn is_stricter_than(self, other: Self) -> bool {
+        self.beyond(100).unwrap_or(u64::MAX) < other.beyond(100).unwrap_or(u64::MAX)
+    }
+}
+
+names!(Copies {
+    Self::Warn => "warn",
+    Self::CountBoth => "count-both",
+    Self::RegisterAgain => "register-again",
+});
+
+names!(CountedBy {
+    Self::Instance => "instance",
+    Self::Device => "device",
+    Self::User => "user",
+});
+
+names!(Period {
+    Self::Hour => "hour",
+    Self::Day => "day",
+    Self::Month => "month",
+});

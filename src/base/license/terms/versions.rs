@@ -1,6 +1,6 @@
 //! A range of software versions. Only the numbers of a version count: `v4.2.1-rc1` is 4.2.1.
 
-use crate::basics::MAX_VERSION_NUMBERS;
+use super::MAX_VERSION_NUMBERS;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::fmt;

@@ -1,15 +1,14 @@
 //! Registration tokens.
 
-use crate::alerts::{Severity, Subject};
-use crate::allocation::MemberKind;
-use crate::basics::{
-    GroupId, MAX_NAME, MAX_TEXT, MAX_TOKEN_DAYS, MAX_TOKEN_REJECTIONS, MAX_TOKEN_USES, MAX_TOKENS_PER_VIRTUAL_ACCOUNT,
-    MIN_TOKEN_DAYS, Millis, Outcome, Reason, Refusal, TokenId, inputs,
+use super::{
+    MAX_TOKEN_DAYS, MAX_TOKEN_REJECTIONS, MAX_TOKEN_USES, MAX_TOKENS_PER_VIRTUAL_ACCOUNT, MIN_TOKEN_DAYS, Token,
+    TokenRejection,
 };
+use crate::allocation::MemberKind;
+use crate::basics::{GroupId, MAX_NAME, MAX_TEXT, Millis, Reason, Refusal, TokenId, at, inputs, refuse};
 use crate::command::Command;
-use crate::dispatch::{Apply, Done, at, refuse};
-use crate::products::{Holder, Token, TokenRejection};
-use crate::state::RecordKey;
+use crate::history::{Severity, Subject};
+use crate::state::{Apply, Done, Outcome, RecordKey};
 use smallvec::smallvec;
 use std::sync::Arc;
 
@@ -212,37 +211,25 @@ impl Apply<'_> {
             self.changes.insert(RecordKey::Token(id));
         }
     }
-}
 
-impl Token {
-    /// What a new instance keeps of the token, which it may outlive.
-    pub(crate) fn holder(&self) -> Option<Arc<Holder>> {
-        let holder = Holder {
-            user: self.user.clone(),
-            has_fixed_user: !self.user.is_empty(),
-            fixed_group: self.group,
-            ..Holder::default()
+    pub fn check_token(&self, token: &Token) -> Result<(), Refusal> {
+        let Some(reason) = token.refusal(self.now) else { return Ok(()) };
+        let what = match reason {
+            Reason::TokenRevoked => "was revoked",
+            Reason::TokenExpired => "has expired",
+            _ if token.ephemeral => {
+                let message =
+                    format!("Token {} allows {} jobs at once; try again when one has ended.", token.id, token.max_uses);
+                return Err(refuse(reason, message));
+            }
+            _ => "was used the maximum number of times",
         };
-        (holder != Holder::default()).then(|| Arc::new(holder))
-    }
-
-    /// The reason why the token never registers a product again. One for jobs has room when a job ends.
-    #[must_use]
-    pub fn end(&self, now: Millis) -> Option<Reason> {
-        self.refusal(now).filter(|why| !self.ephemeral || *why != Reason::TokenExhausted)
-    }
-
-    /// The reason why the token cannot register a product at `now`. `None` if it can.
-    #[must_use]
-    pub fn refusal(&self, now: Millis) -> Option<Reason> {
-        if self.revoked {
-            Some(Reason::TokenRevoked)
-        } else if now >= self.expires {
-            Some(Reason::TokenExpired)
-        } else if self.max_uses > 0 && self.uses >= self.max_uses {
-            Some(Reason::TokenExhausted)
+        let is_extensible = self.state.has_token_history() && !token.revoked;
+        let next = if is_extensible {
+            "ask an administrator to extend it, or to create a new one"
         } else {
-            None
-        }
+            "create a new one"
+        };
+        Err(refuse(reason, format!("Registration token {} {what}; {next}.", token.id)))
     }
 }

@@ -1,77 +1,47 @@
 //! What administrators are told about a registration token: its name, its limits and its rejections.
 
 mod apply;
+mod limits;
+mod records;
 
-use crate::basics::{DENIAL_MEMORY, LOCKOUT_MEMORY, MAX_NAME, MAX_TOKEN_REJECTIONS, Millis, Reason};
-use crate::products::{Token, TokenRejection};
-use crate::state::State;
+pub(crate) use limits::MAX_TOKEN_REJECTIONS;
+pub use limits::{
+    MAX_TOKEN_DAYS, MAX_TOKEN_USES, MAX_TOKENS_PER_VIRTUAL_ACCOUNT, MIN_TOKEN_DAYS, TOKEN_DAYS, TOKEN_USES,
+};
+pub use records::{Token, TokenRejection};
+
+use crate::basics::{Digest32, TokenId, VirtualAccountId};
+use crate::state::{Index, State};
 
 impl State {
     /// The tokens of all virtual accounts, oldest first.
     pub fn all_tokens(&self) -> impl Iterator<Item = &Token> {
         self.tokens.values().map(|token| &**token)
     }
+
+    /// The tokens of a virtual account, oldest first.
+    pub fn tokens(&self, va: VirtualAccountId) -> impl Iterator<Item = &Token> + Send + '_ {
+        let ids = self.index.tokens_of.range((va, TokenId(0))..=(va, TokenId(u64::MAX)));
+        ids.filter_map(|(_, id)| self.token(*id))
+    }
+
+    pub fn token(&self, id: TokenId) -> Option<&Token> {
+        self.tokens.get(&id).map(|t| &**t)
+    }
+
+    pub fn token_by_hash(&self, hash: &Digest32) -> Option<&Token> {
+        self.token(*self.index.tokens.get(hash)?)
+    }
 }
 
-impl Token {
-    /// As in `Token 12 "build farm"`.
-    #[must_use]
-    pub fn name(&self) -> String {
-        match &self.description[..self.description.floor_char_boundary(MAX_NAME)] {
-            "" => format!("Token {}", self.id),
-            description => format!("Token {} \"{description}\"", self.id),
-        }
+impl Index {
+    pub fn add_token(&mut self, token: &Token) {
+        self.tokens.insert(token.hash, token.id);
+        self.tokens_of.insert((token.va, token.id));
     }
 
-    /// `None` if it never expires.
-    #[must_use]
-    pub fn expiry(&self) -> Option<Millis> {
-        (self.expires != Self::NEVER).then_some(self.expires)
-    }
-
-    /// Whether a product has ever registered with it, so that it may be deployed somewhere.
-    #[must_use]
-    pub const fn is_in_use(&self) -> bool {
-        !self.revoked && (self.uses > 0 || self.last_used.is_some())
-    }
-
-    /// As in "expires on 2030-01-31 and allows 1000 registrations".
-    #[must_use]
-    pub fn limits(&self) -> String {
-        let time = self.expiry().map_or_else(|| "never expires".to_owned(), |at| format!("expires on {}", at.day()));
-        let count = if self.max_uses == 0 { "any number of".to_owned() } else { self.max_uses.to_string() };
-        let plural = if self.max_uses == 1 { "" } else { "s" };
-        match self.ephemeral {
-            true => format!("{time} and allows {count} job{plural} at once"),
-            false => format!("{time} and allows {count} registration{plural}"),
-        }
-    }
-
-    /// The sentence for a [`TokenRejection`].
-    #[must_use]
-    pub fn rejection_text(&self, reason: Reason) -> String {
-        let name = self.name();
-        match reason {
-            Reason::TokenRevoked => format!("{name} was revoked."),
-            Reason::TokenExpired => format!("{name} expired on {}.", self.expires.day()),
-            _ if self.ephemeral => format!("{name} has reached its limit of jobs at once ({}).", self.max_uses),
-            _ => format!("{name} has reached its maximum uses ({}).", self.max_uses),
-        }
-    }
-
-    /// Whether a rejection is worth a record: it is no retry, and no part of a flood.
-    #[must_use]
-    pub fn is_new_rejection(&self, requester: &str, now: Millis) -> bool {
-        let recent = || self.rejections.iter().filter(|earlier| now < earlier.at.plus(DENIAL_MEMORY));
-        recent().count() < MAX_TOKEN_REJECTIONS && recent().all(|earlier| earlier.requester != requester)
-    }
-
-    /// The rejections that still count as denials, oldest first.
-    pub fn standing_rejections(&self, now: Millis) -> impl Iterator<Item = &TokenRejection> {
-        self.rejections.iter().filter(move |rejection| {
-            // A job gets its turn when another one ends. Its retries are recorded once in each `DENIAL_MEMORY`.
-            let is_passing = self.ephemeral && rejection.reason == Reason::TokenExhausted;
-            now < rejection.at.plus(if is_passing { 2 * DENIAL_MEMORY } else { LOCKOUT_MEMORY })
-        })
+    pub fn remove_token(&mut self, token: &Token) {
+        self.tokens.remove(&token.hash);
+        self.tokens_of.remove(&(token.va, token.id));
     }
 }

@@ -1,13 +1,9 @@
 //! Identities of administrators on other machines.
 
-use crate::access::{AdminIdentity, Role};
-use crate::alerts::Severity;
-use crate::basics::{
-    CERTIFICATE_SKEW, Digest32, MAX_ADMIN_IDENTITIES, MAX_ADMIN_IDENTITY_DAYS, MAX_NAME, Millis, Outcome, Reason,
-    inputs,
-};
-use crate::dispatch::{Apply, Done, at, refuse};
-use crate::state::RecordKey;
+use crate::access::{AdminIdentity, MAX_ADMIN_IDENTITIES, MAX_ADMIN_IDENTITY_DAYS, Role};
+use crate::basics::{CERTIFICATE_SKEW, Digest32, MAX_NAME, Millis, Reason, at, inputs, refuse};
+use crate::history::Severity;
+use crate::state::{Apply, Done, Outcome, RecordKey};
 use std::sync::Arc;
 
 impl Apply<'_> {

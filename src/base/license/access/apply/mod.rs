@@ -3,15 +3,17 @@
 mod admin_identities;
 mod totp;
 
-use super::{ApiClient, Preferences, Role, Session, User};
-use crate::alerts::Severity;
-use crate::basics::{
-    AccountId, Digest32, MAX_API_CLIENTS, MAX_MESSAGE, MAX_NAME, MAX_SESSIONS, MAX_SESSIONS_PER_USER, MAX_TEXT,
-    MAX_USER_SCOPE, MAX_USERS, Millis, Outcome, Reason, Refusal, SESSIONS_PER_APPLY, VirtualAccountId, inputs,
+use super::{
+    ApiClient, LIST_ROWS, MAX_API_CLIENTS, MAX_SESSIONS, MAX_SESSIONS_PER_USER, MAX_TIME_ZONE, MAX_USER_SCOPE,
+    MAX_USERS, Preferences, Role, SESSIONS_PER_APPLY, Session, User, UserChange,
 };
-use crate::command::{Command, UserChange};
-use crate::dispatch::{Apply, Done, at, refuse};
-use crate::state::RecordKey;
+use crate::basics::{
+    AccountId, Digest32, MAX_MESSAGE, MAX_NAME, MAX_TEXT, Millis, Reason, Refusal, VirtualAccountId, at, inputs,
+    invalid, refuse,
+};
+use crate::command::Command;
+use crate::history::Severity;
+use crate::state::{Apply, Done, Outcome, RecordKey};
 use std::sync::Arc;
 
 impl Apply<'_> {
@@ -103,7 +105,7 @@ impl Apply<'_> {
     /// Unlike other changes of a user, this ends no session and creates no event.
     pub fn set_preferences(&mut self, name: &str, preferences: &Preferences) -> Done {
         let user = self.known_user(name)?.clone();
-        inputs::preferences(preferences)?;
+        check_preferences(preferences)?;
         if user.preferences != *preferences {
             self.store_user(User { preferences: preferences.clone(), ..user });
         }
@@ -323,4 +325,12 @@ impl Apply<'_> {
 /// Only a local user counts, who can sign in while the directory is down.
 fn is_administrator(user: &User) -> bool {
     user.role == Role::SystemAdministrator && !user.disabled && user.directory.is_none()
+}
+
+fn check_preferences(preferences: &Preferences) -> Result<(), Refusal> {
+    if !LIST_ROWS.contains(&preferences.rows) {
+        let choices = LIST_ROWS.map(|rows| rows.to_string()).join(", ");
+        return Err(invalid(format!("A page of a list can have {choices} rows, not {}.", preferences.rows)).at("rows"));
+    }
+    inputs::text("time zone", &preferences.time_zone, MAX_TIME_ZONE)
 }

@@ -1,10 +1,10 @@
 //! The second factor of users. Only the nodes can decrypt the seed and check a code; here, each code is used only once.
 
 use crate::access::{Totp, User};
-use crate::alerts::Severity;
-use crate::basics::{Outcome, Reason};
-use crate::dispatch::{Apply, Done, refuse};
+use crate::basics::{Reason, refuse};
+use crate::history::Severity;
 use crate::secrets::Sealed;
+use crate::state::{Apply, Done, Outcome};
 
 impl Apply<'_> {
     /// An active second factor cannot be replaced. Otherwise this would be a way to remove it.

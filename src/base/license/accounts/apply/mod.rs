@@ -3,25 +3,17 @@
 mod vendors;
 mod virtual_accounts;
 
-use super::{Account, AccountKeys, AccountRequest, AccountStatus};
-use crate::alerts::{AlertKind, Severity};
+use super::limits::MAX_CENTRAL_NAME;
+use super::{Account, AccountKeys, AccountRequest, AccountStatus, DEFAULT_VIRTUAL_ACCOUNT, MAX_ACCOUNTS, MAX_KEY};
+use crate::alerts::{Alert, AlertKey, AlertKind};
 use crate::basics::{
-    AccountId, MAX_ACCOUNTS, MAX_KEY, MAX_MESSAGE, MAX_NAME, MAX_TEXT, Outcome, Reason, Refusal, SYNC_DUE, VendorId,
-    VirtualAccountId, inputs,
+    AccountId, MAX_MESSAGE, MAX_NAME, MAX_TEXT, Reason, Refusal, VendorId, VirtualAccountId, at, inputs, refuse,
 };
-use crate::command::Command;
-use crate::dispatch::{Apply, Done, at, refuse};
-use crate::history::DeletedKind;
+use crate::history::{DeletedKind, Severity};
 use crate::secrets::Sealed;
-use crate::state::RecordKey;
+use crate::state::{Apply, Done, Outcome, RecordKey};
 use crate::synchronization::SyncState;
 use std::sync::Arc;
-
-/// The virtual account that each new account has.
-pub const DEFAULT_VIRTUAL_ACCOUNT: &str = "Default";
-
-/// The characters in the name of a customer or of a virtual account at central. Legal names of companies fit.
-const MAX_CENTRAL_NAME: usize = 200;
 
 /// Checks a name at central. It is never a part of a path here, so it may contain `/`.
 fn central_name(what: &str, name: &str) -> Result<(), Refusal> {
@@ -217,37 +209,6 @@ impl Apply<'_> {
         Ok(Outcome::Done)
     }
 
-    pub fn activate_account(&mut self, command: &Command) -> Done {
-        let Command::ActivateAccount { account, ca_chain, signer_cert, entitlements, response, signed } = command
-        else {
-            unreachable!("dispatched by carry_out")
-        };
-        let id = *account;
-        self.require_status(id, &[AccountStatus::Approved], "activated")?;
-        inputs::chain(ca_chain)?;
-        inputs::blob("signer certificate", signer_cert)?;
-        self.check_entitlements(id, entitlements)?;
-        signed.iter().try_for_each(|signed| inputs::chain(&signed.chain))?;
-        let (now, request) = (self.now, self.account(id)?.server.clone());
-        let name = self.set_status(id, AccountStatus::Active, "", |account| {
-            if let Some(keys) = &mut account.keys {
-                keys.ca_chain.clone_from(ca_chain);
-                keys.signer_cert.clone_from(signer_cert);
-            }
-            (account.code, account.server) = (None, None);
-            account.sync.last_response = *response;
-            account.sync.last_success = Some(now);
-            account.sync.due = Some(now.plus(SYNC_DUE));
-        });
-        self.set_entitlements(id, entitlements, now);
-        if let (Some(request), Some(signed)) = (&request, signed) {
-            self.take_server_certificate(id, request, signed);
-        }
-        self.drop_account_alert(AlertKind::AccountPending, id);
-        self.inform(id, "account-activated", format!("Account \"{name}\" is active."));
-        Ok(Outcome::Done)
-    }
-
     pub fn set_contact(&mut self, id: AccountId, contact: &str) -> Done {
         inputs::text("contact", contact, MAX_TEXT).map_err(at("contact"))?;
         let account = self.account(id)?;
@@ -368,7 +329,7 @@ impl Apply<'_> {
     }
 
     /// Changes the status of an account, and returns its name.
-    fn set_status(
+    pub fn set_status(
         &mut self,
         id: AccountId,
         status: AccountStatus,
@@ -385,5 +346,46 @@ impl Apply<'_> {
             name.clone_from(&account.name);
         });
         name
+    }
+
+    /// Raises an alert about an account.
+    pub fn alert_account(&mut self, kind: AlertKind, id: AccountId, severity: Severity, message: String, action: &str) {
+        let Some(account) = self.state.account(id) else { return };
+        let key = AlertKey { kind, source: account.name.clone() };
+        let due = account.sync.due;
+        let action = action.to_owned();
+        let (raised, acknowledged) = (self.now, None);
+        self.put_alert(Alert { key, severity, account: Some(id), raised, due, message, action, acknowledged });
+    }
+
+    pub fn drop_account_alert(&mut self, kind: AlertKind, id: AccountId) {
+        if let Some(account) = self.state.account(id) {
+            let key = AlertKey { kind, source: account.name.clone() };
+            self.drop_alert(&key);
+        }
+    }
+
+    pub fn account(&self, id: AccountId) -> Result<&Account, Refusal> {
+        self.state.account(id).ok_or_else(|| refuse(Reason::NotFound, format!("There is no account {id}.")))
+    }
+
+    pub fn active_account(&self, id: AccountId) -> Result<&Account, Refusal> {
+        let account = self.account(id)?;
+        if account.status != AccountStatus::Active {
+            let message = format!("Account \"{}\" is {}, not active.", account.name, account.status);
+            return Err(refuse(Reason::AccountInactive, message));
+        }
+        Ok(account)
+    }
+
+    /// Changes an account. The caller has checked that it exists.
+    pub fn change_account(&mut self, id: AccountId, change: impl FnOnce(&mut Account)) {
+        if let Some(account) = self.state.accounts.get_mut(&id) {
+            let account = Arc::make_mut(account);
+            let watched = account.sync.watched();
+            change(account);
+            self.state.index.move_sync(id, watched, account.sync.watched());
+            self.changes.insert(RecordKey::Account(id));
+        }
     }
 }

@@ -1,10 +1,9 @@
 //! Vendors: added, changed and removed.
 
-use crate::accounts::{StoredVendor, Vendor};
-use crate::alerts::Severity;
-use crate::basics::{AccountId, MAX_PEM, MAX_TEXT, MAX_VENDORS, Outcome, Reason, Refusal, VendorId, inputs};
-use crate::dispatch::{Apply, Done, at, refuse};
-use crate::state::RecordKey;
+use crate::accounts::{MAX_VENDORS, StoredVendor, Vendor};
+use crate::basics::{AccountId, MAX_PEM, MAX_TEXT, Reason, Refusal, VendorId, at, inputs, refuse};
+use crate::history::Severity;
+use crate::state::{Apply, Done, Outcome, RecordKey};
 use std::sync::Arc;
 
 impl Apply<'_> {

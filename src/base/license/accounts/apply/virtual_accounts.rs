@@ -1,15 +1,11 @@
-//! Local virtual accounts, and the transfer of licenses between them.
+//! Local virtual accounts: created, renamed and deleted.
 
-use crate::accounts::VirtualAccount;
-use crate::alerts::{AlertKey, AlertKind, Subject};
-use crate::basics::{
-    AccountId, LicenseId, MAX_VIRTUAL_ACCOUNTS, Millis, Outcome, Reason, Refusal, VirtualAccountId, inputs,
-};
-use crate::dispatch::{Apply, Done, at, refuse};
-use crate::history::DeletedKind;
+use crate::accounts::{MAX_VIRTUAL_ACCOUNTS, VirtualAccount};
+use crate::alerts::{AlertKey, AlertKind};
+use crate::basics::{AccountId, Reason, Refusal, VirtualAccountId, at, inputs, refuse};
+use crate::history::{DeletedKind, Subject};
 use crate::pools::Pool;
-use crate::state::RecordKey;
-use crate::terms::normal;
+use crate::state::{Apply, Done, Outcome, RecordKey};
 use smallvec::smallvec;
 use std::sync::Arc;
 
@@ -90,40 +86,6 @@ impl Apply<'_> {
         Ok(Outcome::Done)
     }
 
-    /// Transfers a purchased quantity with its dates. See [`State::split_terms`].
-    pub fn transfer_license(
-        &mut self,
-        license: LicenseId,
-        from: VirtualAccountId,
-        to: VirtualAccountId,
-        quantity: u64,
-        start: Option<Millis>,
-    ) -> Done {
-        let missing = || refuse(Reason::NotFound, format!("There is no license {license}."));
-        let known = self.state.license(license).ok_or_else(missing)?;
-        let (account, license_name) = (known.account, known.name.clone());
-        let (source, target) = (self.va(from)?, self.va(to)?);
-        if source.account != account || target.account != account || from == to || quantity == 0 {
-            let message = "You can transfer one or more licenses between two virtual accounts of the same account.";
-            return Err(refuse(Reason::Invalid, message));
-        }
-        let (source, target) = (source.name.clone(), target.name.clone());
-        let starting = start.map(|start| format!(" starting on {}", start.day())).unwrap_or_default();
-        let [mut moved, left] = self.state.split_terms((from, license), quantity, start).map_err(|has| {
-            let message =
-                format!("\"{source}\" has {has} of \"{license_name}\"{starting}; {quantity} cannot be transferred.");
-            refuse(Reason::Limit, message)
-        })?;
-        moved.extend(self.state.pool(to, license).into_iter().flat_map(|pool| pool.terms.clone()));
-        self.set_terms(from, license, left);
-        self.set_terms(to, license, normal(moved));
-        let message =
-            format!("{quantity} of \"{license_name}\"{starting} transferred from \"{source}\" to \"{target}\".");
-        let concerns = smallvec![Subject::License(license), Subject::VirtualAccount(from), Subject::VirtualAccount(to)];
-        self.inform_about(account, "license-transferred", message, concerns);
-        Ok(Outcome::Done)
-    }
-
     fn check_free_name(&self, account: AccountId, name: &str) -> Result<(), Refusal> {
         inputs::name("virtual account name", name).map_err(at("name"))?;
         match self.state.virtual_account_by_name(account, name) {
@@ -162,6 +124,18 @@ impl Apply<'_> {
             self.state.index.remove_virtual_account(&va);
             self.changes.insert(RecordKey::VirtualAccount(id));
             self.keep_deleted(id.0, &va.name, DeletedKind::VirtualAccount { account: va.account });
+        }
+    }
+
+    pub fn va(&self, id: VirtualAccountId) -> Result<&VirtualAccount, Refusal> {
+        let missing = || refuse(Reason::NotFound, format!("There is no virtual account {id}."));
+        self.state.virtual_account(id).ok_or_else(missing)
+    }
+
+    pub fn change_va(&mut self, id: VirtualAccountId, change: impl FnOnce(&mut VirtualAccount)) {
+        if let Some(va) = self.state.virtual_accounts.get_mut(&id) {
+            change(Arc::make_mut(va));
+            self.changes.insert(RecordKey::VirtualAccount(id));
         }
     }
 }

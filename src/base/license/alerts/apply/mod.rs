@@ -2,67 +2,19 @@
 
 mod notices;
 
-use super::{Acknowledgement, Alert, AlertKey, AlertKind, PastAlert, Severity};
-use crate::basics::{
-    AccountId, MAX_MESSAGE, MAX_NAME, MAX_PAST_ALERTS, MAX_RAISED_ALERTS, MAX_TAG, MAX_TEXT, Outcome, Reason, Refusal,
-    inputs,
+use super::{
+    Acknowledgement, Alert, AlertKey, AlertKind, MAX_PAST_ALERTS, MAX_RAISED_ALERTS, PastAlert, follows_from_records,
 };
-use crate::dispatch::{Apply, Done, refuse};
-use crate::server::is_about_clock;
-use crate::state::{RecordKey, Ring, State};
+use crate::basics::{MAX_MESSAGE, MAX_NAME, MAX_TAG, MAX_TEXT, Reason, Refusal, inputs, refuse};
+use crate::state::{Apply, Done, Outcome, RecordKey, Ring};
 use std::sync::Arc;
 
-/// Kinds that follow from the records. Commands cannot raise or clear them.
-fn kept(key: &AlertKey) -> bool {
-    match key.kind {
-        AlertKind::InsufficientLicenses
-        | AlertKind::SynchronizationOverdue
-        | AlertKind::SynchronizationFailed
-        | AlertKind::AccountPending
-        | AlertKind::CommonNamePending
-        | AlertKind::CertificateExpiring
-        | AlertKind::LicensesExpiring
-        | AlertKind::LicensesExpired
-        | AlertKind::FailedToConnect
-        | AlertKind::FailedToRenew
-        | AlertKind::DeviceClaimed
-        | AlertKind::BorrowedUnknown
-        | AlertKind::DuplicateInstance => true,
-        AlertKind::ClusterDegraded
-        | AlertKind::WitnessLost
-        | AlertKind::DiskSpace
-        | AlertKind::Conflict
-        | AlertKind::LicensesRunningOut
-        | AlertKind::LicensesDenied
-        | AlertKind::ProofExpiring
-        | AlertKind::ProofExpired
-        | AlertKind::SynchronizationNeeded
-        | AlertKind::TokenExpiring
-        | AlertKind::TokenRejected
-        | AlertKind::CredentialExpiring
-        | AlertKind::RuleBypassed
-        | AlertKind::BackupFailed
-        | AlertKind::NoticesDelayed
-        | AlertKind::NodeMoved => false,
-        // Other alerts of this kind are about the clock of a node that is not the leader.
-        AlertKind::ClockSkew => is_about_clock(key),
-    }
-}
-
 fn refuse_kept(key: &AlertKey) -> Result<(), Refusal> {
-    if kept(key) {
+    if follows_from_records(key) {
         let message = format!("\"{}\" alerts are raised and cleared by the licensing state itself.", key.kind.title());
         return Err(refuse(Reason::Invalid, message));
     }
     Ok(())
-}
-
-impl State {
-    /// Whether this alert follows from the records, so that commands cannot raise or clear it.
-    #[must_use]
-    pub fn keeps_alert(key: &AlertKey) -> bool {
-        kept(key)
-    }
 }
 
 impl Apply<'_> {
@@ -78,7 +30,7 @@ impl Apply<'_> {
         inputs::text("source of the alert", &alert.key.source, longest)?;
         inputs::text("message of the alert", &alert.message, MAX_MESSAGE)?;
         inputs::text("action of the alert", &alert.action, MAX_MESSAGE)?;
-        let raised = self.state.alerts().filter(|a| !kept(&a.key)).count();
+        let raised = self.state.alerts().filter(|a| !follows_from_records(&a.key)).count();
         if self.state.alert(&alert.key).is_none() && raised >= MAX_RAISED_ALERTS {
             return Err(refuse(
                 Reason::Limit,
@@ -157,22 +109,5 @@ impl Apply<'_> {
         let Some(alert) = self.state.alerts.remove(from) else { return };
         self.changes.extend([RecordKey::Alert(from.clone()), RecordKey::Alert(to.clone())]);
         self.state.alerts.insert(to.clone(), Arc::new(Alert { key: to, ..Alert::clone(&alert) }));
-    }
-
-    /// Raises an alert about an account.
-    pub fn alert_account(&mut self, kind: AlertKind, id: AccountId, severity: Severity, message: String, action: &str) {
-        let Some(account) = self.state.account(id) else { return };
-        let key = AlertKey { kind, source: account.name.clone() };
-        let due = account.sync.due;
-        let action = action.to_owned();
-        let (raised, acknowledged) = (self.now, None);
-        self.put_alert(Alert { key, severity, account: Some(id), raised, due, message, action, acknowledged });
-    }
-
-    pub fn drop_account_alert(&mut self, kind: AlertKind, id: AccountId) {
-        if let Some(account) = self.state.account(id) {
-            let key = AlertKey { kind, source: account.name.clone() };
-            self.drop_alert(&key);
-        }
     }
 }

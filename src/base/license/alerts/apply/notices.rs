@@ -1,35 +1,9 @@
 //! Receivers, the notices that wait for them, and the delivery log.
 
-use crate::alerts::{Alert, DeliveryAttempt, Notice, Receiver, Sent};
-use crate::basics::{MAX_DELIVERIES, MAX_MESSAGE, MAX_NOTICES, MAX_RECEIVERS, Millis, Outcome, Reason, inputs};
-use crate::dispatch::{Apply, Done, at, refuse};
-use crate::state::{RecordKey, Ring, State};
+use crate::alerts::{Alert, DeliveryAttempt, MAX_DELIVERIES, MAX_NOTICES, MAX_RECEIVERS, Notice, Receiver, Sent};
+use crate::basics::{MAX_MESSAGE, Millis, Reason, at, inputs, refuse};
+use crate::state::{Apply, Done, Outcome, RecordKey, Ring};
 use std::sync::Arc;
-
-impl State {
-    pub fn receivers(&self) -> impl Iterator<Item = &Receiver> + Send + '_ {
-        self.receivers.values().map(|receiver| &**receiver)
-    }
-
-    pub fn receiver(&self, name: &str) -> Option<&Receiver> {
-        self.receivers.get(name).map(|receiver| &**receiver)
-    }
-
-    /// The notices that wait for a receiver, oldest first.
-    pub fn waiting<'a>(&'a self, receiver: &'a Receiver) -> impl Iterator<Item = &'a Notice> + Send {
-        let newer = self.notices.range(receiver.delivered.saturating_add(1)..).map(|(_, notice)| &**notice);
-        newer.filter(|notice| receiver.wants(&notice.alert))
-    }
-
-    /// Newest first.
-    pub fn deliveries(&self) -> impl Iterator<Item = &DeliveryAttempt> + Send + '_ {
-        self.deliveries.values().rev().map(|delivery| &**delivery)
-    }
-
-    fn last_notice(&self) -> u64 {
-        self.notices.get_max().map_or(0, |(seq, _)| *seq)
-    }
-}
 
 impl Apply<'_> {
     /// A new receiver gets the notices from now on. A changed one also gets those that wait.

@@ -1,61 +1,15 @@
 //! Changes of groups (see `../allocation/groups.rs`).
 
 use crate::allocation::changes::GroupChange;
-use crate::allocation::{AllocationGroup, GroupMember, MemberKind, Members, Regrouping, RuleTarget, fold};
-use crate::basics::{
-    GroupId, InstanceId, MAX_GROUP_MEMBERS, MAX_GROUPS, MEMBERS_PER_COMMAND, Outcome, Reason, Refusal,
-    VirtualAccountId, inputs,
-};
-use crate::dispatch::{Apply, Done, at, refuse};
+use crate::allocation::limits::{MAX_GROUP_MEMBERS, MAX_GROUPS};
+use crate::allocation::{AllocationGroup, GroupMember, MEMBERS_PER_COMMAND, MemberKind, Regrouping, RuleTarget, fold};
+use crate::basics::{GroupId, InstanceId, Reason, Refusal, VirtualAccountId, at, inputs, refuse};
 use crate::products::Instance;
-use crate::state::{RecordKey, State};
+use crate::state::{Apply, Done, Outcome, RecordKey};
 use std::sync::Arc;
-
-fn canonical(members: &[(MemberKind, String)]) -> Result<Members, Refusal> {
-    let read = |(kind, text): &(MemberKind, String)| {
-        let field = match kind {
-            MemberKind::User => "users",
-            MemberKind::Host => "hosts",
-            MemberKind::Subnet => "subnets",
-        };
-        Ok((*kind, kind.canonical(text).map_err(|message| refuse(Reason::Invalid, message).at(field))?))
-    };
-    members.iter().map(read).collect()
-}
 
 pub(crate) fn check_group_name(name: &str) -> Result<(), Refusal> {
     inputs::name("group name", name).and_then(|()| inputs::name("group name", &fold(name))).map_err(at("name"))
-}
-
-impl State {
-    /// The members that a command really adds and removes.
-    pub(crate) fn member_changes(
-        &self,
-        va: VirtualAccountId,
-        name: &str,
-        add: &[(MemberKind, String)],
-        remove: &[(MemberKind, String)],
-        replace: bool,
-    ) -> Result<GroupChange, Refusal> {
-        let known = self.allocation_group_by_name(va, name).map(|group| group.id);
-        let is_member = |(kind, value): &(MemberKind, String)| {
-            known.is_some_and(|id| self.group_members.contains_key(&(id, *kind, value.clone())))
-        };
-        let mut add = canonical(add)?;
-        let mut remove = canonical(remove)?;
-        if let Some((kind, value)) = remove.iter().find(|member| !is_member(member)) {
-            return Err(refuse(
-                Reason::NotFound,
-                format!("The {kind} \"{value}\" is not in group \"{name}\"; nothing was changed."),
-            ));
-        }
-        if let Some(id) = known.filter(|_| replace) {
-            remove.extend(self.group_members(id).map(|member| (member.kind, member.value.clone())));
-        }
-        remove.retain(|member| !add.contains(member));
-        add.retain(|member| !is_member(member));
-        Ok(GroupChange { va, name: name.to_owned(), add: Vec::from_iter(add), remove: Vec::from_iter(remove) })
-    }
 }
 
 impl Apply<'_> {

@@ -1,10 +1,10 @@
 //! Changes of users and labels (see `../holders.rs`).
 
-use crate::allocation::RuleTarget;
 use crate::allocation::lookup::Rules;
+use crate::allocation::{RuleTarget, differences};
 use crate::basics::{InstanceId, LicenseId};
-use crate::dispatch::Apply;
 use crate::products::{Holder, Instance, OverUsed};
+use crate::state::{Apply, RecordKey};
 use crate::terms::CountedBy;
 use std::sync::Arc;
 
@@ -79,5 +79,47 @@ impl Apply<'_> {
         instance.seats = instance.seats.iter().copied().filter(|seat| instance.count(seat.license) > 0).collect();
         instance.holder = holder.map(Arc::new);
         self.recount(instance, &before);
+    }
+
+    /// Changes the pools after a change that the product did not ask for. They have counted `before`.
+    pub fn recount(&mut self, instance: &mut Instance, before: &[(LicenseId, u64)]) {
+        for (license, before, after) in differences(before, &self.state.counted(instance)) {
+            self.change_use(instance.va, license, before, after);
+            self.log_use(instance, license, before, after, false);
+        }
+        self.note_over_use(instance, before);
+    }
+
+    /// Gives back all licenses of an instance, which leaves its virtual account.
+    pub fn give_back(&mut self, instance: &Instance) {
+        self.recount(&mut Instance { usage: Arc::default(), ..instance.clone() }, &self.state.counted(instance));
+    }
+
+    /// Records which licenses an instance took although there were too few.
+    pub fn note_over_use(&mut self, instance: &mut Instance, before: &[(LicenseId, u64)]) {
+        if !self.state.has_policies() {
+            return;
+        }
+        self.settle_pools();
+        let counted = self.state.counted(instance);
+        // If a license is shared, the instance can give it back without a difference.
+        let left = instance.over_used.iter().filter(|over| instance.count(over.license) == 0);
+        let left: Vec<_> = left.map(|over| (over.license, over.count, 0)).collect();
+        left.iter().for_each(|(license, ..)| self.pass_on_over_use(instance, *license));
+        for (license, before, after) in differences(before, &counted).chain(left) {
+            let mut now = None;
+            let in_grace =
+                self.state.license(license).map_or(0, |known| self.state.in_grace_period(instance.va, known));
+            if let Some(pool) = self.state.pools.get_mut(&(instance.va, license)).filter(|pool| pool.shortage() > 0) {
+                let held = instance.over_used(pool);
+                let taken = after.saturating_sub(before).min(pool.shortage().saturating_sub(in_grace));
+                let count = (held + taken).saturating_sub(before.saturating_sub(after));
+                Arc::make_mut(pool).over_used = pool.over_used - held + count;
+                self.changes.insert(RecordKey::Pool(instance.va, license));
+                now = (count > 0).then_some(OverUsed { license, count, shortage: pool.shortages });
+            }
+            let others = instance.over_used.iter().filter(|over| over.license != license);
+            instance.over_used = others.cloned().chain(now).collect();
+        }
     }
 }

@@ -3,19 +3,20 @@
 mod groups;
 mod holders;
 mod rule_events;
-pub(super) mod rule_file;
+mod rule_file;
 mod rule_uses;
 
-use super::{AllocationRule, Domains, Memberships, PoolKey, PoolRules, RuleKind, RuleRevision, RuleTarget, RuleValue};
-use crate::alerts::{Severity, Subject};
-use crate::basics::{
-    AccountId, LicenseId, MAX_ALLOCATION_RULES, MAX_COUNT, MAX_NAME, MAX_SEAT_RULES, MAX_TOLERATED, Outcome,
-    RULES_SETTLE, Reason, Refusal, VirtualAccountId, inputs,
+use super::limits::{MAX_ALLOCATION_RULES, RULES_SETTLE};
+use super::{
+    AllocationRule, Domains, MAX_SEAT_RULES, Memberships, PoolRules, RuleKind, RuleRevision, RuleTarget, RuleValue,
+    SeatRules,
 };
-use crate::dispatch::{Apply, Done, at, refuse};
-use crate::pools::SeatRules;
-use crate::state::{RecordKey, State};
-use crate::terms::OverUse;
+use crate::basics::{
+    AccountId, LicenseId, MAX_COUNT, MAX_NAME, PoolKey, Reason, Refusal, VirtualAccountId, at, inputs, refuse,
+};
+use crate::history::{Severity, Subject};
+use crate::state::{Apply, Done, Outcome, RecordKey, State};
+use crate::terms::{MAX_TOLERATED, OverUse};
 use std::sync::Arc;
 
 const LIMIT_OVERAGE_FIRST: &str = " To reserve it, set an overage limit first.";

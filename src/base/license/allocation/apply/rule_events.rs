@@ -1,12 +1,11 @@
 //! The events for changes of rules and groups. Unlike the audit log, everybody who sees the license can read them.
 
-use crate::alerts::{Subject, Subjects};
 use crate::allocation::changes::{GroupChange, RuleChange};
 use crate::allocation::{AllocationRule, MemberKind, RuleChanges, RuleKind, RuleTarget};
 use crate::basics::{AccountId, GroupId, LicenseId, MAX_MESSAGE, VirtualAccountId, inputs};
 use crate::command::Command;
-use crate::dispatch::Apply;
-use crate::state::State;
+use crate::history::{Subject, Subjects};
+use crate::state::{Apply, State};
 use crate::terms::OverUse;
 use smallvec::smallvec;
 

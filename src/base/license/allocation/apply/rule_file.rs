@@ -2,38 +2,11 @@
 
 use super::groups::check_group_name;
 use crate::allocation::changes::{GroupChange, RuleChange};
+use crate::allocation::limits::{CHANGES_PER_RULE_FILE, MAX_ALLOCATION_RULES};
 use crate::allocation::{AllocationRule, NamedTarget, RuleChanges, RuleRevision, RuleTarget};
-use crate::basics::{CHANGES_PER_RULE_FILE, MAX_ALLOCATION_RULES, MAX_TEXT, Millis, Outcome, Reason, Refusal, inputs};
-use crate::command::Command;
-use crate::dispatch::{Apply, Done, UPKEEP, refuse};
-use crate::previews::AffectedProduct;
-use crate::state::{Changes, State};
+use crate::basics::{MAX_TEXT, Millis, Reason, Refusal, inputs, refuse};
+use crate::state::{Apply, Changes, Done, Outcome};
 use std::collections::BTreeSet;
-
-/// What [`Command::ApplyRules`] would do.
-#[non_exhaustive]
-pub struct RulePreview {
-    pub after: State,
-    /// Waiters first.
-    pub affected: Vec<AffectedProduct>,
-}
-
-impl State {
-    /// Tries changes on a copy. This reads all product instances of the changed virtual accounts.
-    ///
-    /// # Errors
-    /// If they would be refused.
-    pub fn preview_rules(&self, changes: &RuleChanges) -> Result<RulePreview, Refusal> {
-        self.knows(&Command::ApplyRules { changes: Box::default() })?;
-        let mut after = self.clone();
-        let mut keys = Changes::new();
-        let mut apply = Apply::new(&mut after, &mut keys, UPKEEP, self.now());
-        apply.change_rules(changes)?;
-        apply.regroup_instances(usize::MAX);
-        let affected = self.affected_products(&after, &changes.virtual_accounts());
-        Ok(RulePreview { after, affected })
-    }
-}
 
 impl Apply<'_> {
     /// Only the final set of rules can be checked, so the changes are made on a copy.
@@ -51,7 +24,7 @@ impl Apply<'_> {
     }
 
     /// After a refusal, the state must be discarded.
-    fn change_rules(&mut self, changes: &RuleChanges) -> Result<(), Refusal> {
+    pub fn change_rules(&mut self, changes: &RuleChanges) -> Result<(), Refusal> {
         self.check_changes(changes)?;
         for &(license, limit) in &changes.overage {
             self.limit_overage(license, limit)?;

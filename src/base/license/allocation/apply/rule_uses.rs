@@ -1,11 +1,10 @@
 //! Records which rules apply to products, and which ones products bypass.
 
+use crate::allocation::limits::RULE_USE_INTERVAL;
 use crate::allocation::{AllocationRule, Bypass, MemberKind, Occasion, RuleUse};
-use crate::basics::{LicenseId, Millis, RULE_USE_INTERVAL, RefusedLicense};
-use crate::command::Sender;
-use crate::dispatch::Apply;
-use crate::products::Instance;
-use crate::state::RecordKey;
+use crate::basics::{LicenseId, Millis, RefusedLicense};
+use crate::products::{Instance, Sender};
+use crate::state::{Apply, RecordKey};
 use std::sync::Arc;
 
 /// A rule that a request for a license bypasses if it is granted.

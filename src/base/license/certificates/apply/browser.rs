@@ -1,17 +1,17 @@
 //! The certificate for browsers: imported, removed, and about to expire.
 
-use crate::alerts::{Alert, AlertKey, AlertKind, Severity};
-use crate::basics::{Outcome, inputs};
-use crate::certificates::BrowserCertificate;
-use crate::dispatch::{Apply, Done};
-use crate::state::RecordKey;
+use crate::alerts::{Alert, AlertKey, AlertKind};
+use crate::basics::{MAX_TEXT, Refusal, inputs, invalid};
+use crate::certificates::{BrowserCertificate, MAX_BROWSER_HOSTS};
+use crate::history::Severity;
+use crate::state::{Apply, Done, Outcome, RecordKey};
 use std::sync::Arc;
 
 impl Apply<'_> {
     /// Uses a certificate that the leader has checked. `None`: browsers receive that of the cluster CA again.
     pub fn set_browser_certificate(&mut self, certificate: Option<&BrowserCertificate>) -> Done {
         if let Some(certificate) = certificate {
-            inputs::browser_certificate(certificate)?;
+            check_browser_certificate(certificate)?;
             self.check_sealed("key", &certificate.key)?;
         }
         let certificate = certificate.map(|c| BrowserCertificate { imported: self.now, ..c.clone() });
@@ -47,4 +47,13 @@ impl Apply<'_> {
 
 fn about_browser() -> AlertKey {
     AlertKey { kind: AlertKind::CertificateExpiring, source: "browser certificate".to_owned() }
+}
+
+fn check_browser_certificate(certificate: &BrowserCertificate) -> Result<(), Refusal> {
+    inputs::text("common name", &certificate.common_name, MAX_TEXT)?;
+    if certificate.hosts.len() > MAX_BROWSER_HOSTS {
+        return Err(invalid(format!("A certificate for browsers has at most {MAX_BROWSER_HOSTS} names.")));
+    }
+    certificate.hosts.iter().try_for_each(|host| inputs::text("host name", host, MAX_TEXT))?;
+    inputs::chain(&certificate.chain)
 }

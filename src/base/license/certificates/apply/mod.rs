@@ -2,13 +2,15 @@
 
 mod browser;
 
-use super::{CurrentCertificate, ServerCertificate, ServerKey, ServerNames, SignedCertificate, WantedCertificate};
-use crate::alerts::{Alert, AlertKey, AlertKind, Severity, warning};
-use crate::basics::{AccountId, Millis, Outcome, VendorId, inputs};
-use crate::dispatch::{Apply, Done};
+use super::{
+    CurrentCertificate, MAX_SERVER_HOSTS, ServerCertificate, ServerKey, ServerNames, ServerRequest, SignedCertificate,
+    WantedCertificate,
+};
+use crate::alerts::{Alert, AlertKey, AlertKind, warning};
+use crate::basics::{AccountId, MAX_TEXT, Millis, Refusal, VendorId, inputs, invalid};
+use crate::history::Severity;
 use crate::secrets::Sealed;
-use crate::state::RecordKey;
-use crate::synchronization::ServerRequest;
+use crate::state::{Apply, Done, Outcome, RecordKey};
 use std::sync::Arc;
 
 /// The source of the alerts about it.
@@ -18,7 +20,7 @@ impl Apply<'_> {
     /// The leader has made a key and a request. Central signs the request in its response to the next synchronization
     /// of any account of [`ServerCertificate::vendor`].
     pub fn want_server_certificate(&mut self, names: &ServerNames, csr: &[u8], key: &Sealed) -> Done {
-        inputs::server_names(names)?;
+        check_server_names(names)?;
         inputs::blob("certificate request", csr)?;
         self.check_sealed("key", key)?;
         let wanted = WantedCertificate { names: names.clone(), csr: csr.to_vec(), key: key.clone(), since: self.now };
@@ -143,4 +145,12 @@ impl Apply<'_> {
 
 fn about_server(kind: AlertKind) -> AlertKey {
     AlertKey { kind, source: SOURCE.to_owned() }
+}
+
+fn check_server_names(names: &ServerNames) -> Result<(), Refusal> {
+    let ServerNames { common_name, hosts } = names;
+    if hosts.len() > MAX_SERVER_HOSTS || !hosts.contains(common_name) || common_name.is_empty() {
+        return Err(invalid(format!("A certificate has 1 to {MAX_SERVER_HOSTS} names, the common name among them.")));
+    }
+    hosts.iter().try_for_each(|host| inputs::text("host name", host, MAX_TEXT))
 }

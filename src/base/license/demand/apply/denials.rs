@@ -1,19 +1,16 @@
 //! Writes the records of denials and waits (see `../denials.rs`).
 
 use super::printable;
-use crate::allocation::{RuleTarget, differences};
-use crate::basics::{
-    DENIAL_MEMORY, LicenseId, MAX_COUNT, MAX_DENIALS, MAX_DENIALS_PER_POOL, MAX_TOKEN_REJECTIONS, Millis, Reason,
-    RefusedLicense, TokenId, VirtualAccountId,
-};
+use crate::allocation::{RuleTarget, SeatRule, differences};
+use crate::basics::{DENIAL_MEMORY, LicenseId, MAX_COUNT, Millis, Reason, RefusedLicense, TokenId, VirtualAccountId};
 use crate::demand::denial_records::Sequel;
 use crate::demand::denials::Predecessor;
-use crate::demand::{DemandKind, DenialOutcome, DenialReason, DenialRecord, Requester};
-use crate::dispatch::Apply;
+use crate::demand::limits::MAX_DENIALS;
+use crate::demand::{DemandKind, DenialOutcome, DenialReason, DenialRecord, MAX_DENIALS_PER_POOL, Requester};
 use crate::history::Topic;
-use crate::pools::SeatRule;
 use crate::products::Instance;
-use crate::state::RecordKey;
+use crate::state::{Apply, RecordKey};
+use crate::tokens::MAX_TOKEN_REJECTIONS;
 use std::net::IpAddr;
 use std::sync::Arc;
 

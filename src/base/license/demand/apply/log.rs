@@ -1,54 +1,13 @@
 //! Writes the demand log, from which `../workload.rs` replays the requests of a pool.
 
-use crate::allocation::{PoolKey, RuleTarget, differences};
-use crate::basics::{DEMAND_BLOCK, Denial, LicenseId, MAX_DEMAND_BLOCKS, MAX_DEMAND_BLOCKS_PER_POOL};
-use crate::demand::denials::fingerprint;
+use crate::allocation::differences;
+use crate::basics::{Denial, LicenseId, PoolKey};
+use crate::demand::limits::{DEMAND_BLOCK, MAX_DEMAND_BLOCKS, MAX_DEMAND_BLOCKS_PER_POOL};
 use crate::demand::{DemandBlock, DemandEntry, DemandKind};
-use crate::dispatch::Apply;
 use crate::products::Instance;
 use crate::queue::WaitPart;
-use crate::state::{RecordKey, State};
-use sha2::{Digest, Sha256};
+use crate::state::{Apply, RecordKey, State};
 use std::sync::Arc;
-
-impl State {
-    /// An entry for the present moment, without a count. See [`DemandEntry::holder`] for `series`.
-    pub(crate) fn demand_entry(
-        &self,
-        instance: &Instance,
-        license: LicenseId,
-        kind: DemandKind,
-        series: Option<u64>,
-        address: &str,
-    ) -> DemandEntry {
-        let hash =
-            |name: String| Sha256::digest(name).iter().take(8).fold(0, |hash: u64, byte| hash << 8 | u64::from(*byte));
-        let holder = instance.group(license).map_or(series.unwrap_or(instance.id.0), |(.., name)| hash(name));
-        let mut entry = DemandEntry {
-            at: self.now(),
-            kind,
-            holder,
-            count: 0,
-            waited: 0,
-            origin: 0,
-            user_cap: (0, 0),
-            shared_cap: (0, 0),
-        };
-        if !self.has_denial_records() || matches!(kind, DemandKind::Released | DemandKind::Waited) {
-            return entry;
-        }
-        let short = |hash: u64| (hash as u32).max(1);
-        entry.origin = short(instance.step_key("", address));
-        for (target, rule) in self.caps(instance, license) {
-            let count = u32::try_from(rule.count).unwrap_or(u32::MAX);
-            let cap = if matches!(target, RuleTarget::User(_)) { &mut entry.user_cap } else { &mut entry.shared_cap };
-            if cap.0 == 0 || count < cap.1 {
-                *cap = (short(fingerprint(&[self.target_name(&target)])), count);
-            }
-        }
-        entry
-    }
-}
 
 impl Apply<'_> {
     /// Logs a change of what an instance adds to a pool of floating seats.

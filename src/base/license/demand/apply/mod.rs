@@ -3,27 +3,17 @@
 mod denials;
 mod log;
 
+use super::limits::{LONGEST_START, MAX_UNMET_DEMANDS};
 use super::{DemandKey, DemandKind, DemandTotals, SentAdvice, UnmetDemand, VendorAdvice};
-use crate::allocation::PoolKey;
+use crate::allocation::SeatRule;
 use crate::basics::{
-    AccountId, DENIAL_MEMORY, Denial, LOCKOUT_MEMORY, LONGEST_START, LicenseId, MAX_COUNT, MAX_MESSAGE,
-    MAX_UNMET_DEMANDS, Millis, Outcome, RefusedLicense, VirtualAccountId, inputs,
+    AccountId, DENIAL_MEMORY, Denial, LOCKOUT_MEMORY, LicenseId, MAX_COUNT, MAX_MESSAGE, Millis, PoolKey,
+    RefusedLicense, VirtualAccountId, inputs,
 };
-use crate::dispatch::{Apply, Done};
-use crate::pools::{License, SeatRule};
 use crate::products::Instance;
-use crate::state::RecordKey;
+use crate::state::{Apply, Done, Outcome, RecordKey};
+use crate::terms::License;
 use std::sync::Arc;
-
-impl Instance {
-    /// See [`UnmetDemand::key`]. No part can contain a line break.
-    pub(crate) fn requester(&self) -> String {
-        match self.ephemeral {
-            true => [&self.udi.pid, self.user_key(), self.host_name.as_deref().unwrap_or_default()].join("\n"),
-            false => [self.udi.pid.as_str(), &self.udi.sn].join("\n"),
-        }
-    }
-}
 
 /// An unknown tag can be any text.
 pub(crate) fn printable(tag: &str) -> String {

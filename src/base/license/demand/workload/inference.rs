@@ -1,7 +1,8 @@
 //! Infers what the recorded requests would have done in a pool without a limit.
 
 use super::Request;
-use crate::basics::{DENIAL_MEMORY, PARALLEL_STARTS};
+use crate::basics::DENIAL_MEMORY;
+use crate::demand::PARALLEL_STARTS;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, BinaryHeap};
 

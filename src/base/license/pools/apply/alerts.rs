@@ -1,11 +1,11 @@
 //! Alerts that follow from a pool: too few licenses, and terms that end soon or have ended.
 
-use crate::alerts::{Alert, AlertKey, AlertKind, Severity};
-use crate::basics::{LicenseId, Millis, VirtualAccountId};
-use crate::dispatch::Apply;
+use crate::alerts::{Alert, AlertKind};
+use crate::basics::Millis;
+use crate::history::Severity;
 use crate::pools::Pool;
 use crate::pools::expiry::NOTICE;
-use crate::state::State;
+use crate::state::Apply;
 
 impl Apply<'_> {
     /// Raises, updates or clears the alert about too few licenses.
@@ -83,37 +83,5 @@ impl Apply<'_> {
             action: action.to_owned(),
             acknowledged: None,
         });
-    }
-}
-
-impl State {
-    /// The open alerts about a license in a virtual account, the most severe first.
-    #[must_use]
-    pub fn pool_alerts(&self, va: VirtualAccountId, license: LicenseId) -> Vec<&Alert> {
-        use AlertKind::{InsufficientLicenses, LicensesDenied, LicensesExpired, LicensesExpiring, LicensesRunningOut};
-        let Some(source) = self.pool_alert_source(va, license) else { return Vec::new() };
-        let mut key = AlertKey { kind: InsufficientLicenses, source };
-        let open = |kind| {
-            key.kind = kind;
-            self.alert(&key)
-        };
-        [InsufficientLicenses, LicensesDenied, LicensesExpired, LicensesExpiring, LicensesRunningOut]
-            .into_iter()
-            .filter_map(open)
-            .collect()
-    }
-
-    /// The identity of an alert about a pool.
-    pub(crate) fn pool_alert_key(&self, kind: AlertKind, pool: &Pool) -> Option<AlertKey> {
-        Some(AlertKey { kind, source: self.pool_alert_source(pool.va, pool.license)? })
-    }
-
-    /// The source of alerts about a license in a virtual account. It is unique, because names never contain `/`.
-    #[must_use]
-    pub fn pool_alert_source(&self, va: VirtualAccountId, license: LicenseId) -> Option<String> {
-        let va = self.virtual_account(va)?;
-        let account = self.account(va.account)?;
-        let license = self.license(license)?;
-        Some([account.name.as_str(), &va.name, &license.tag].join("/"))
     }
 }

@@ -2,12 +2,12 @@
 
 mod alerts;
 
-use super::{Pool, Term, UsageDay, UsageHistory, net_loans};
-use crate::alerts::{AlertKind, Subject};
-use crate::basics::{BOUNDARIES_PER_APPLY, LicenseId, Millis, SHORTAGE_GROWTH, VirtualAccountId};
-use crate::dispatch::Apply;
-use crate::state::{RecordKey, State};
-use crate::terms::quantity_at;
+use super::{BOUNDARIES_PER_APPLY, Pool, SHORTAGE_GROWTH, UsageDay, UsageHistory, net_loans};
+use crate::alerts::AlertKind;
+use crate::basics::{LicenseId, Millis, Reason, VirtualAccountId, refuse};
+use crate::history::Subject;
+use crate::state::{Apply, Done, Outcome, RecordKey, State};
+use crate::terms::{Term, normal, quantity_at};
 use smallvec::smallvec;
 use std::sync::Arc;
 
@@ -200,35 +200,43 @@ impl Apply<'_> {
         Arc::make_mut(history).add(day);
         self.changes.insert(RecordKey::Usage(va, license));
     }
+
+    /// Transfers a purchased quantity with its dates. See [`State::split_terms`].
+    pub fn transfer_license(
+        &mut self,
+        license: LicenseId,
+        from: VirtualAccountId,
+        to: VirtualAccountId,
+        quantity: u64,
+        start: Option<Millis>,
+    ) -> Done {
+        let missing = || refuse(Reason::NotFound, format!("There is no license {license}."));
+        let known = self.state.license(license).ok_or_else(missing)?;
+        let (account, license_name) = (known.account, known.name.clone());
+        let (source, target) = (self.va(from)?, self.va(to)?);
+        if source.account != account || target.account != account || from == to || quantity == 0 {
+            let message = "You can transfer one or more licenses between two virtual accounts of the same account.";
+            return Err(refuse(Reason::Invalid, message));
+        }
+        let (source, target) = (source.name.clone(), target.name.clone());
+        let starting = start.map(|start| format!(" starting on {}", start.day())).unwrap_or_default();
+        let [mut moved, left] = self.state.split_terms((from, license), quantity, start).map_err(|has| {
+            let message =
+                format!("\"{source}\" has {has} of \"{license_name}\"{starting}; {quantity} cannot be transferred.");
+            refuse(Reason::Limit, message)
+        })?;
+        moved.extend(self.state.pool(to, license).into_iter().flat_map(|pool| pool.terms.clone()));
+        self.set_terms(from, license, left);
+        self.set_terms(to, license, normal(moved));
+        let message =
+            format!("{quantity} of \"{license_name}\"{starting} transferred from \"{source}\" to \"{target}\".");
+        let concerns = smallvec![Subject::License(license), Subject::VirtualAccount(from), Subject::VirtualAccount(to)];
+        self.inform_about(account, "license-transferred", message, concerns);
+        Ok(Outcome::Done)
+    }
 }
 
 impl Pool {
-    #[must_use]
-    pub const fn empty(va: VirtualAccountId, license: LicenseId, now: Millis) -> Self {
-        Self {
-            va,
-            license,
-            terms: Vec::new(),
-            purchased: 0,
-            evaluated: now,
-            in_use: 0,
-            substitution: 0,
-            out_of_compliance_since: None,
-            last_day: None,
-            shortages: 0,
-            over_used: 0,
-            others_complied: Millis(0),
-            reported: 0,
-            unmet: 0,
-            unmet_by_shortage: 0,
-        }
-    }
-
-    /// Whether the pool needs no record.
-    pub(crate) fn is_empty(&self) -> bool {
-        self.terms.is_empty() && self.in_use == 0 && self.substitution == 0 && self.unmet == 0
-    }
-
     /// Whether the shortage is news. One that shrinks lowers the mark only late, so that small swings are none.
     fn note_growth(&mut self) -> bool {
         let (missing, mark) = (self.missing(), self.reported);

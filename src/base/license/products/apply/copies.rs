@@ -1,13 +1,12 @@
 //! What happens when the chain of a product instance forks (see `chain.rs`).
 
-use crate::alerts::{Alert, AlertKey, AlertKind, Severity};
-use crate::basics::{
-    AUTHORIZATION_LIFE, AccountId, Authorization, InstanceId, LicenseId, MAX_CLAIMS, Outcome, Reason, Refusal,
-};
-use crate::command::Sender;
-use crate::dispatch::{Apply, Done, refuse};
+use crate::alerts::{Alert, AlertKey, AlertKind};
+use crate::basics::{AUTHORIZATION_LIFE, AccountId, InstanceId, LicenseId, Reason, Refusal, refuse};
+use crate::history::Severity;
 use crate::products::chain::Step;
-use crate::products::{Chain, Duplicate, Instance, Link, RevocationReason, Udi};
+use crate::products::{Chain, Duplicate, Instance, Link, MAX_CLAIMS, RevocationReason, Sender, Udi};
+use crate::requests::Authorization;
+use crate::state::{Apply, Done, Outcome};
 use crate::terms::Copies;
 use std::sync::Arc;
 

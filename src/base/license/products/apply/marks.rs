@@ -1,14 +1,12 @@
 //! Instances that have failed to connect or to renew: marked by day, with one alert for each virtual account.
 
-use crate::alerts::{Alert, AlertKey, AlertKind, Severity};
-use crate::basics::{
-    CONTACT_GRACE, ID_CERTIFICATE_EXPIRING, InstanceId, LAPSED_BEFORE, MARKS_PER_APPLY, MAX_MESSAGE, Millis,
-    RENEW_IN_COMPLIANCE, SILENT_BEFORE, VirtualAccountId, inputs,
-};
-use crate::dispatch::Apply;
-use crate::products::Instance;
+use crate::alerts::{Alert, AlertKey, AlertKind};
+use crate::basics::{InstanceId, MARKS_PER_APPLY, MAX_MESSAGE, Millis, VirtualAccountId, inputs};
+use crate::history::Severity;
+use crate::products::limits::{LAPSED_BEFORE, SILENT_BEFORE};
+use crate::products::{CONTACT_GRACE, ID_CERTIFICATE_EXPIRING, Instance, RENEW_IN_COMPLIANCE};
 use crate::server::Marks;
-use crate::state::State;
+use crate::state::Apply;
 use imbl::OrdSet;
 use std::collections::BTreeSet;
 
@@ -116,42 +114,4 @@ fn advance(days: &OrdSet<Mark>, mark: Mark, day: u64) -> (Mark, Vec<InstanceId>)
     let passed: Vec<Mark> = passed.take(MARKS_PER_APPLY).copied().collect();
     let reached = passed.get(MARKS_PER_APPLY - 1).copied().unwrap_or(target);
     (reached, passed.into_iter().map(|(_, id)| id).collect())
-}
-
-/// The failures of an instance.
-#[derive(Clone, Copy)]
-pub(crate) struct Faults {
-    pub connect: bool,
-    pub renew: bool,
-}
-
-impl Faults {
-    const fn any(self) -> bool {
-        self.connect || self.renew
-    }
-}
-
-impl Marks {
-    pub(crate) fn faults(&self, instance: &Instance) -> Faults {
-        let by_release = (instance.lapse_day(), instance.id);
-        let by_certificate = (instance.certificate_day(), instance.id);
-        let renew = by_release <= self.lapsed || by_certificate <= self.certificates;
-        Faults { connect: by_release <= self.silent, renew }
-    }
-}
-
-impl State {
-    /// The identity of an alert about the instances of a virtual account.
-    pub(crate) fn instances_alert_key(&self, kind: AlertKind, va: VirtualAccountId) -> Option<AlertKey> {
-        let va = self.virtual_account(va)?;
-        let account = self.account(va.account)?;
-        Some(AlertKey { kind, source: [account.name.as_str(), &va.name].join("/") })
-    }
-
-    /// The failures of the instance, as kinds of alerts.
-    pub fn failures(&self, instance: &Instance) -> impl Iterator<Item = AlertKind> + use<> {
-        let Faults { connect, renew } = self.meta.marks.faults(instance);
-        let connect = connect.then_some(AlertKind::FailedToConnect);
-        connect.into_iter().chain(renew.then_some(AlertKind::FailedToRenew))
-    }
 }

@@ -1,20 +1,19 @@
 //! Changes of product instances by administrators and by time: removed, transferred, expired.
 
 pub(super) mod copies;
-pub(super) mod marks;
+mod marks;
 mod register;
 mod revocation;
 
-use super::{Claim, Instance, RevocationReason, Udi};
-use crate::alerts::{AlertKey, AlertKind, Severity, Subject, Subjects};
+use super::{Instance, LAPSES_PER_APPLY, RevocationReason};
+use crate::alerts::{AlertKey, AlertKind};
 use crate::basics::{
-    AccountId, InstanceId, LAPSES_PER_APPLY, MAX_MESSAGE, MAX_TEXT, Millis, Outcome, Rare, Reason, Refusal,
-    VirtualAccountId, inputs,
+    AccountId, InstanceId, MAX_MESSAGE, MAX_TEXT, Millis, Rare, Reason, Refusal, VirtualAccountId, at, inputs, refuse,
 };
-use crate::dispatch::{Apply, Done, at, refuse};
-use crate::state::RecordKey;
+use crate::history::{Severity, Subject};
+use crate::seats::Claim;
+use crate::state::{Apply, Done, Outcome, RecordKey};
 use copies::copies_alert_key;
-use smallvec::smallvec;
 use std::sync::Arc;
 
 impl Apply<'_> {
@@ -158,25 +157,5 @@ impl Apply<'_> {
             false => self.revoke(account, &instance.certificate, reason),
         }
         Some(instance)
-    }
-}
-
-impl Instance {
-    /// The name for people: the host name or the device identity.
-    #[must_use]
-    pub fn name(&self) -> String {
-        instance_name(self.host_name.as_deref(), &self.udi)
-    }
-
-    /// The subjects for an event about this instance.
-    pub(crate) fn subjects(&self) -> Subjects {
-        smallvec![Subject::Instance(self.id), Subject::VirtualAccount(self.va)]
-    }
-}
-
-pub(crate) fn instance_name(host_name: Option<&str>, udi: &Udi) -> String {
-    match host_name {
-        Some(host) if !host.is_empty() => host.to_owned(),
-        _ => format!("UDI_PID:{};UDI_SN:{};", udi.pid, udi.sn),
     }
 }

@@ -1,15 +1,19 @@
 //! Registration of a product: with a token, or with an ID certificate that a restored server no longer knows.
 
-use crate::alerts::{Alert, AlertKey, AlertKind, Severity, Subject, Subjects};
+use crate::alerts::{Alert, AlertKey, AlertKind};
 use crate::basics::{
-    AccountId, Digest32, InstanceId, MAX_CLAIMS, MAX_INSTANCES, MAX_NAME, MAX_TEXT, Outcome, Reason, Refusal,
-    Registered, TokenId, VirtualAccountId, inputs,
+    AccountId, Digest32, InstanceId, MAX_NAME, MAX_TEXT, Reason, Refusal, TokenId, VirtualAccountId, inputs, refuse,
 };
 use crate::command::Command;
-use crate::dispatch::{Apply, Done, refuse};
+use crate::history::{Severity, Subject, Subjects};
 use crate::metering::Reporter;
-use crate::products::{Device, IdCertificate, Instance, Readmitted, RevocationReason, Token, Udi, instance_name};
-use crate::state::RecordKey;
+use crate::products::checks::check_devices;
+use crate::products::{
+    Device, IdCertificate, Instance, MAX_CLAIMS, MAX_INSTANCES, Readmitted, Registered, RevocationReason, Udi,
+    check_certificate, check_udi, instance_name,
+};
+use crate::state::{Apply, Done, Outcome, RecordKey};
+use crate::tokens::Token;
 use smallvec::smallvec;
 use std::sync::Arc;
 
@@ -72,7 +76,7 @@ impl Apply<'_> {
         if !(used_up && comes_back) {
             self.check_token(token)?;
         }
-        inputs::certificate(certificate, self.now)?;
+        check_certificate(certificate, self.now)?;
         if own.is_none() {
             self.check_room()?;
         }
@@ -115,7 +119,7 @@ impl Apply<'_> {
             let message = format!("Instance {former} was removed or replaced; register again with a token.");
             return Err(refuse(Reason::InstanceUnknown, message));
         }
-        inputs::certificate(certificate, self.now)?;
+        check_certificate(certificate, self.now)?;
         self.check_room()?;
         // No token has the id 0.
         let registered = self.admit(va, account, TokenId(0), false, &newcomer, None);
@@ -311,27 +315,6 @@ impl Apply<'_> {
         let certificate = newcomer.certificate.clone();
         Registered { instance: id, va, repeated: false, export_controlled, certificate }
     }
-
-    pub fn check_token(&self, token: &Token) -> Result<(), Refusal> {
-        let Some(reason) = token.refusal(self.now) else { return Ok(()) };
-        let what = match reason {
-            Reason::TokenRevoked => "was revoked",
-            Reason::TokenExpired => "has expired",
-            _ if token.ephemeral => {
-                let message =
-                    format!("Token {} allows {} jobs at once; try again when one has ended.", token.id, token.max_uses);
-                return Err(refuse(reason, message));
-            }
-            _ => "was used the maximum number of times",
-        };
-        let is_extensible = self.state.has_token_history() && !token.revoked;
-        let next = if is_extensible {
-            "ask an administrator to extend it, or to create a new one"
-        } else {
-            "create a new one"
-        };
-        Err(refuse(reason, format!("Registration token {} {what}; {next}.", token.id)))
-    }
 }
 
 impl Registered {
@@ -363,11 +346,11 @@ fn some_devices(devices: &[Device]) -> Option<Arc<Vec<Device>>> {
 
 impl Newcomer<'_> {
     fn check(&self) -> Result<(), Refusal> {
-        inputs::udi(self.udi)?;
+        check_udi(self.udi)?;
         self.host_name.iter().try_for_each(|h| inputs::text("host name", h, MAX_TEXT))?;
         inputs::text("product type", self.product_type, MAX_NAME)?;
         inputs::text("software version", self.software_version, MAX_NAME)?;
-        inputs::devices(self.udi, self.devices)
+        check_devices(self.udi, self.devices)
     }
 
     fn name(&self) -> String {

@@ -1,9 +1,11 @@
 //! Revoked ID certificates, and the revocation list.
 
-use crate::basics::{AccountId, MAX_REVOKED, Millis, Outcome, REVOKED_BLOCK, REVOKED_BLOCKS_PER_APPLY, Reason};
-use crate::dispatch::{Apply, Done, refuse};
-use crate::products::{IdCertificate, Revocation, RevocationList, RevocationReason, RevokedBlock};
-use crate::state::RecordKey;
+use crate::basics::{AccountId, Millis, Reason, refuse};
+use crate::products::{
+    IdCertificate, MAX_REVOKED, REVOKED_BLOCK, REVOKED_BLOCKS_PER_APPLY, Revocation, RevocationList, RevocationReason,
+    RevokedBlock,
+};
+use crate::state::{Apply, Done, Outcome, RecordKey};
 use std::sync::Arc;
 
 impl Apply<'_> {
@@ -66,7 +68,6 @@ impl Apply<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::allocation::listed;
     use crate::state::{Changes, State};
 
     const NOW: u64 = 1_000 * Millis::DAY;

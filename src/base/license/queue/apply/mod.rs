@@ -1,15 +1,14 @@
-//! Products join and leave the queue (see `../queue.rs`), and the sums of their waiting and holding.
+//! Products join and leave the queue.
 
-pub(super) mod idle;
 mod past_waits;
 mod waiting;
 
-use super::{SeatUse, SeparateWait, WaitPart, Waiter};
-use crate::basics::{LicenseId, MAX_SEAT_SUMS, MAX_USAGE_DAYS, Millis, PLACE_SECONDS, SEAT_USERS_PER_DAY};
-use crate::dispatch::Apply;
-use crate::pools::SeatRule;
-use crate::products::{Instance, Seat};
-use crate::state::RecordKey;
+use super::{PLACE_SECONDS, SeparateWait, WaitPart, Waiter};
+use crate::basics::{InstanceId, LicenseId, Millis};
+use crate::history::Subject;
+use crate::products::Instance;
+use crate::seats::SeatUse;
+use crate::state::{Apply, Done, Outcome, RecordKey};
 use std::sync::Arc;
 
 impl Apply<'_> {
@@ -61,47 +60,20 @@ impl Apply<'_> {
         self.add_use(SeatUse { waits: 1, given_up, waited, longest_wait: waited, ..none });
     }
 
-    /// Adds the time of the seats of `old` to the sums, if `new` does not have them in the same way.
-    pub fn sum_seats(&mut self, old: &Instance, new: &mut Instance) {
-        let same = |rule| old.name_for(rule) == new.name_for(rule);
-        let unchanged = (old.va, &old.usage, &old.seats) == (new.va, &new.usage, &new.seats);
-        if !self.state.has_orders() || unchanged && same(SeatRule::Cap) && same(SeatRule::Reservation) {
-            return;
+    pub fn note_reclaim(&mut self, id: InstanceId, license: LicenseId) -> Done {
+        let Some((instance, license)) = self.state.instance(id).zip(self.state.license(license)) else {
+            return Ok(Outcome::Done);
+        };
+        if let Some(rule) = self.state.idle_timeout(instance, license.id).cloned() {
+            let message = format!(
+                "{} was told to release idle seats of \"{}\" for a waiting product.",
+                instance.name(),
+                license.name
+            );
+            let concerns = instance.subjects().into_iter().chain([Subject::License(license.id)]).collect();
+            self.inform_about(license.account, "seat-reclaimed", message, concerns);
+            self.note_match(&rule);
         }
-        let today = self.now.0 / Millis::DAY;
-        for seat in old.leased() {
-            let first = (seat.since.max(seat.summed).0 / Millis::DAY).max(today.saturating_sub(MAX_USAGE_DAYS as u64));
-            for start in (first..=today).map(|day| Millis(day * Millis::DAY)) {
-                self.add_use(old.unsummed(seat, start..start.plus(Millis::DAY).min(self.now)));
-            }
-        }
-        new.seats = new.seats.iter().map(|seat| Seat { summed: self.now, ..*seat }).collect();
-    }
-
-    fn add_use(&mut self, mut more: SeatUse) {
-        let SeatUse { day, va, license, .. } = more;
-        let sums = &mut self.state.seat_use;
-        let of_pool = (day, va, license, Default::default())..(day, va, LicenseId(license.0 + 1), Default::default());
-        if !sums.contains_key(&(day, va, license, more.names.clone()))
-            && sums.range(of_pool).count() >= SEAT_USERS_PER_DAY
-        {
-            more.names = ("*".into(), "*".into());
-        }
-        self.changes.insert(RecordKey::SeatUse(day, va, license, more.names.clone()));
-        sums.entry((day, va, license, more.names.clone()))
-            .and_modify(|sum| Arc::make_mut(sum).add(&more))
-            .or_insert_with(|| Arc::new(more));
-        self.forget_seat_use();
-    }
-
-    /// Removes the oldest sum if it is too old, or there are too many. Returns whether it did.
-    pub fn forget_seat_use(&mut self) -> bool {
-        let first_day = (self.state.meta.expiry.0 / Millis::DAY).saturating_sub(MAX_USAGE_DAYS as u64);
-        let sums = &mut self.state.seat_use;
-        let oldest = sums.get_min().filter(|(_, sum)| sum.day < first_day || sums.len() > MAX_SEAT_SUMS);
-        let Some((key, _)) = oldest.cloned() else { return false };
-        sums.remove(&key);
-        self.changes.insert(RecordKey::SeatUse(key.0, key.1, key.2, key.3));
-        true
+        Ok(Outcome::Done)
     }
 }

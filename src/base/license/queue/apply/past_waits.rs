@@ -1,17 +1,12 @@
 //! What outlasts a wait. Agents repeat a denied request by themselves, without `wait` and even after registering again.
 //! Such a repeat must neither cause overage nor undo a cancellation.
 
-use crate::alerts::Subject;
-use crate::basics::{
-    AccountId, Denial, FORGET_PER_APPLY, InstanceId, LicenseId, MAX_RETIRED_WAITS, Outcome, PAST_WAIT_LIFE, Reason,
-    RefusedLicense,
-};
-use crate::command::Sender;
-use crate::dispatch::{Apply, Done, refuse};
-use crate::products::{Instance, LastAnswer, LastRequest, Udi};
+use crate::basics::{AccountId, Denial, FORGET_PER_APPLY, InstanceId, LicenseId, Reason, RefusedLicense, refuse};
+use crate::history::Subject;
+use crate::products::{Counts, Instance, LastAnswer, LastRequest, Sender, Udi};
 use crate::queue::PastWait;
-use crate::requests::Counts;
-use crate::state::RecordKey;
+use crate::queue::limits::{MAX_RETIRED_WAITS, PAST_WAIT_LIFE};
+use crate::state::{Apply, Done, Outcome, RecordKey};
 use crate::terms::OverUse;
 use std::sync::Arc;
 

@@ -1,13 +1,12 @@
 //! A request meets the queue: it is served, waits, or is denied because waiting cannot help.
 
-use crate::basics::{AccountId, Cause, Denial, LicenseId, MAX_WAIT_STEPS, RefusedLicense};
-use crate::command::Sender;
-use crate::dispatch::Apply;
-use crate::pools::License;
-use crate::products::Instance;
-use crate::queue::{Turn, WaitPart};
-use crate::requests::{Admission, Counts};
+use crate::basics::{AccountId, Cause, Denial, LicenseId, RefusedLicense};
+use crate::products::{Counts, Instance, Sender};
+use crate::queue::limits::MAX_WAIT_STEPS;
+use crate::queue::{Admission, Turn, WaitPart};
 use crate::seats::still_held;
+use crate::state::Apply;
+use crate::terms::License;
 
 /// The parts of a wait that end now.
 struct Turns {

@@ -1,14 +1,16 @@
 //! The numbered requests of registered products. A repeated request has the same answer.
 
-pub(super) mod usage;
+mod usage;
 
+use super::InstanceAction;
+use crate::allocation::SeatRule;
 use crate::basics::{
-    AUTHORIZATION_LIFE, AccountId, Digest32, InstanceId, MAX_NAME, Outcome, Reason, Refusal, RefusedLicense, inputs,
+    AUTHORIZATION_LIFE, AccountId, Digest32, InstanceId, MAX_NAME, Reason, Refusal, RefusedLicense, inputs, refuse,
 };
-use crate::command::{InstanceAction, Sender};
-use crate::dispatch::{Apply, Done, refuse};
-use crate::pools::SeatRule;
-use crate::products::{IdCertificate, Instance, LastAnswer, LastRequest, RevocationReason, speaker};
+use crate::products::{
+    IdCertificate, Instance, LastAnswer, LastRequest, RevocationReason, Sender, check_certificate, speaker,
+};
+use crate::state::{Apply, Done, Outcome};
 
 pub(crate) fn check_borrower(instance: &Instance, sender: &Sender) -> Result<(), Refusal> {
     if instance.ephemeral && sender.borrow_days.is_some() {
@@ -162,7 +164,7 @@ impl Apply<'_> {
         certificate: &IdCertificate,
     ) -> Result<LastAnswer, Refusal> {
         let account = self.may_ask(instance)?;
-        inputs::certificate(certificate, self.now)?;
+        check_certificate(certificate, self.now)?;
         self.revoke(account, &instance.certificate, RevocationReason::Superseded);
         instance.last_contact = self.now;
         instance.certificate = certificate.clone();

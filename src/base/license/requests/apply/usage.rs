@@ -1,19 +1,16 @@
 //! The licenses that a product takes and gives back. Each license has its own answer.
 
-use crate::alerts::{Severity, Subject};
-use crate::allocation::differences;
+use crate::allocation::{SeatRule, differences};
 use crate::basics::{
-    AccountId, Cause, Denial, LicenseId, MAX_COUNT, MAX_LICENSES_PER_INSTANCE, MAX_NAME, MAX_TAG, Reason, Refusal,
-    RefusedLicense, inputs,
+    AccountId, Cause, Denial, FEW, LicenseId, MAX_COUNT, MAX_LICENSES_PER_INSTANCE, MAX_NAME, MAX_TAG, Reason, Refusal,
+    RefusedLicense, inputs, refuse,
 };
-use crate::command::Sender;
-use crate::dispatch::{Apply, FEW, refuse};
-use crate::pools::{License, SeatRule};
-use crate::products::{Instance, LastAnswer, LastRequest, OverUsed};
-use crate::queue::Kept;
+use crate::history::{Severity, Subject};
+use crate::products::{Counts, Instance, LastAnswer, LastRequest, Sender};
+use crate::queue::Admission;
 use crate::seats::{AWAITED, borrowed_days, still_held};
-use crate::state::RecordKey;
-use crate::terms::CountedBy;
+use crate::state::Apply;
+use crate::terms::{CountedBy, License};
 use smallvec::SmallVec;
 use std::fmt::Write;
 use std::sync::Arc;
@@ -25,17 +22,6 @@ const USAGE_MESSAGE: usize = 128;
 
 /// How many earlier instances are checked for the same usage.
 const NEIGHBORS: usize = 8;
-
-/// Counts, sorted by license.
-pub(crate) type Counts = SmallVec<[(LicenseId, u64); FEW]>;
-
-/// What the queue has decided about the licenses of a request, before any of them was taken.
-#[derive(Default)]
-pub(crate) struct Admission {
-    /// These must not cause overage.
-    pub awaited: Vec<LicenseId>,
-    pub kept: Vec<(LicenseId, Kept)>,
-}
 
 impl Apply<'_> {
     /// Sets the usage of an instance. Licenses that are not named are released. Of a refused license, the instance
@@ -300,48 +286,6 @@ impl Apply<'_> {
         self.event_about(Severity::Minor, Some(account), "license-refused", message, concerns);
     }
 
-    /// Changes the pools after a change that the product did not ask for. They have counted `before`.
-    pub fn recount(&mut self, instance: &mut Instance, before: &[(LicenseId, u64)]) {
-        for (license, before, after) in differences(before, &self.state.counted(instance)) {
-            self.change_use(instance.va, license, before, after);
-            self.log_use(instance, license, before, after, false);
-        }
-        self.note_over_use(instance, before);
-    }
-
-    /// Gives back all licenses of an instance, which leaves its virtual account.
-    pub fn give_back(&mut self, instance: &Instance) {
-        self.recount(&mut Instance { usage: Arc::default(), ..instance.clone() }, &self.state.counted(instance));
-    }
-
-    /// Records which licenses an instance took although there were too few.
-    fn note_over_use(&mut self, instance: &mut Instance, before: &[(LicenseId, u64)]) {
-        if !self.state.has_policies() {
-            return;
-        }
-        self.settle_pools();
-        let counted = self.state.counted(instance);
-        // If a license is shared, the instance can give it back without a difference.
-        let left = instance.over_used.iter().filter(|over| instance.count(over.license) == 0);
-        let left: Vec<_> = left.map(|over| (over.license, over.count, 0)).collect();
-        left.iter().for_each(|(license, ..)| self.pass_on_over_use(instance, *license));
-        for (license, before, after) in differences(before, &counted).chain(left) {
-            let mut now = None;
-            let in_grace =
-                self.state.license(license).map_or(0, |known| self.state.in_grace_period(instance.va, known));
-            if let Some(pool) = self.state.pools.get_mut(&(instance.va, license)).filter(|pool| pool.shortage() > 0) {
-                let held = instance.over_used(pool);
-                let taken = after.saturating_sub(before).min(pool.shortage().saturating_sub(in_grace));
-                let count = (held + taken).saturating_sub(before.saturating_sub(after));
-                Arc::make_mut(pool).over_used = pool.over_used - held + count;
-                self.changes.insert(RecordKey::Pool(instance.va, license));
-                now = (count > 0).then_some(OverUsed { license, count, shortage: pool.shortages });
-            }
-            let others = instance.over_used.iter().filter(|over| over.license != license);
-            instance.over_used = others.cloned().chain(now).collect();
-        }
-    }
-
     /// "NAME uses 2 of A, 0 of B, and 3 more changed."
     fn usage_message(&self, instance: &Instance, wanted: &[(LicenseId, u64)]) -> String {
         let mut message = String::with_capacity(USAGE_MESSAGE);
@@ -367,19 +311,5 @@ impl Instance {
     pub(crate) fn barred(&self, license: &License, release_date: &str) -> Option<Denial> {
         let lasting = (self.ephemeral && license.policy.lease_seconds == 0).then_some(Denial::NotASeat);
         lasting.or_else(|| license.policy.bars(&self.software_version, release_date))
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn differences_name_each_changed_license_once() {
-        let list = |counts: &[(u64, u64)]| counts.iter().map(|(l, c)| (LicenseId(*l), *c)).collect::<Vec<_>>();
-        let (old, new) = (list(&[(1, 5), (2, 1), (4, 9)]), list(&[(2, 1), (3, 7), (4, 8)]));
-        let found: Vec<_> = differences(&old, &new).map(|(l, before, after)| (l.0, before, after)).collect();
-        assert_eq!(found, [(1, 5, 0), (3, 0, 7), (4, 9, 8)]);
-        assert_eq!(differences(&old, &old).count(), 0);
     }
 }

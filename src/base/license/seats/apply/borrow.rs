@@ -3,17 +3,16 @@
 
 use super::claims::STOPPED;
 use crate::accounts::VirtualAccount;
-use crate::alerts::{AlertKind, Severity};
+use crate::alerts::AlertKind;
 use crate::basics::{
-    AccountId, BORROW_MARGIN, Cause, Denial, InstanceId, LicenseId, MARKS_PER_APPLY, Millis, Rare, Reason, Refusal,
-    RefusedLicense, VirtualAccountId,
+    AccountId, Cause, Denial, InstanceId, LicenseId, MARKS_PER_APPLY, Millis, Rare, Reason, Refusal, RefusedLicense,
+    VirtualAccountId, refuse,
 };
-use crate::command::Sender;
-use crate::dispatch::{Apply, refuse};
-use crate::pools::License;
-use crate::products::{Instance, Seat, Unreturned};
-use crate::state::RecordKey;
-use crate::terms::OverUse;
+use crate::history::Severity;
+use crate::products::{Instance, Sender};
+use crate::seats::{BORROW_MARGIN, Seat, Unreturned};
+use crate::state::{Apply, RecordKey};
+use crate::terms::{License, OverUse};
 use std::sync::Arc;
 
 /// The denial of a borrower whose seats a waiter needs.

@@ -1,8 +1,9 @@
 //! Takes licenses away whose grace is over, or which the version of a product may not use (see `../paid.rs`).
 
 use crate::basics::{Cause, Denial, InstanceId, LicenseId, MARKS_PER_APPLY, Millis, RefusedLicense};
-use crate::dispatch::Apply;
-use crate::products::{Claim, Instance, LastAnswer, LastRequest, Seat};
+use crate::products::{Instance, LastAnswer, LastRequest};
+use crate::seats::{Claim, Seat};
+use crate::state::Apply;
 use std::sync::Arc;
 
 /// [`Claim::until`] when it has passed, but the license is still paid. It is never due again.

@@ -4,13 +4,17 @@
 pub(super) mod borrow;
 mod claims;
 
-use crate::alerts::{Severity, Subject};
-use crate::basics::{Denial, IDLE_JOB_SECONDS, InstanceId, LEASES_PER_COMMAND, LicenseId, Millis, Outcome, Reason};
-use crate::command::{Sender, Silent};
-use crate::dispatch::{Apply, Done, refuse};
-use crate::pools::License;
-use crate::products::{Instance, RevocationReason, Seat, Unreturned};
-use crate::terms::{OverUse, Policy};
+use super::{
+    IDLE_JOB_SECONDS, LEASES_PER_COMMAND, MAX_SEAT_SUMS, SEAT_USERS_PER_DAY, Seat, SeatUse, Silent, Unreturned,
+};
+use crate::allocation::SeatRule;
+use crate::basics::{Denial, InstanceId, LicenseId, Millis, Reason, refuse};
+use crate::history::{Severity, Subject};
+use crate::pools::MAX_USAGE_DAYS;
+use crate::products::{Instance, RevocationReason, Sender};
+use crate::state::{Apply, Done, Outcome, RecordKey};
+use crate::terms::{License, OverUse, Policy};
+use std::sync::Arc;
 
 /// How many seats of a license a product says that it holds.
 pub(crate) fn still_held(license: &License, sender: &Sender) -> u64 {
@@ -174,5 +178,49 @@ impl Apply<'_> {
             concerns.push(Subject::License(license.id));
             self.inform_about(license.account, "seat-freed", message, concerns);
         }
+    }
+
+    /// Adds the time of the seats of `old` to the sums, if `new` does not have them in the same way.
+    pub fn sum_seats(&mut self, old: &Instance, new: &mut Instance) {
+        let same = |rule| old.name_for(rule) == new.name_for(rule);
+        let unchanged = (old.va, &old.usage, &old.seats) == (new.va, &new.usage, &new.seats);
+        if !self.state.has_orders() || unchanged && same(SeatRule::Cap) && same(SeatRule::Reservation) {
+            return;
+        }
+        let today = self.now.0 / Millis::DAY;
+        for seat in old.leased() {
+            let first = (seat.since.max(seat.summed).0 / Millis::DAY).max(today.saturating_sub(MAX_USAGE_DAYS as u64));
+            for start in (first..=today).map(|day| Millis(day * Millis::DAY)) {
+                self.add_use(old.unsummed(seat, start..start.plus(Millis::DAY).min(self.now)));
+            }
+        }
+        new.seats = new.seats.iter().map(|seat| Seat { summed: self.now, ..*seat }).collect();
+    }
+
+    pub fn add_use(&mut self, mut more: SeatUse) {
+        let SeatUse { day, va, license, .. } = more;
+        let sums = &mut self.state.seat_use;
+        let of_pool = (day, va, license, Default::default())..(day, va, LicenseId(license.0 + 1), Default::default());
+        if !sums.contains_key(&(day, va, license, more.names.clone()))
+            && sums.range(of_pool).count() >= SEAT_USERS_PER_DAY
+        {
+            more.names = ("*".into(), "*".into());
+        }
+        self.changes.insert(RecordKey::SeatUse(day, va, license, more.names.clone()));
+        sums.entry((day, va, license, more.names.clone()))
+            .and_modify(|sum| Arc::make_mut(sum).add(&more))
+            .or_insert_with(|| Arc::new(more));
+        self.forget_seat_use();
+    }
+
+    /// Removes the oldest sum if it is too old, or there are too many. Returns whether it did.
+    pub fn forget_seat_use(&mut self) -> bool {
+        let first_day = (self.state.meta.expiry.0 / Millis::DAY).saturating_sub(MAX_USAGE_DAYS as u64);
+        let sums = &mut self.state.seat_use;
+        let oldest = sums.get_min().filter(|(_, sum)| sum.day < first_day || sums.len() > MAX_SEAT_SUMS);
+        let Some((key, _)) = oldest.cloned() else { return false };
+        sums.remove(&key);
+        self.changes.insert(RecordKey::SeatUse(key.0, key.1, key.2, key.3));
+        true
     }
 }

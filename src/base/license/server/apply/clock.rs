@@ -1,14 +1,12 @@
 //! The effects of time. They are applied together with commands, but not while the clock is in doubt, or within a day
 //! after a server outage.
 
-use crate::alerts::{Alert, AlertKey, AlertKind, Severity};
-use crate::basics::{CLOCK_JUMP, Millis, Outcome, RESUME_GRACE, Reason};
+use crate::alerts::{Alert, about_clock};
+use crate::basics::{Millis, Reason, refuse};
 use crate::command::Stamp;
-use crate::dispatch::{Apply, Done, refuse};
-use crate::server::Meta;
-
-/// The source of the alert about the leader's clock.
-const CLOCK: &str = "server clock";
+use crate::history::Severity;
+use crate::server::CLOCK_JUMP;
+use crate::state::{Apply, Done, Outcome};
 
 impl Apply<'_> {
     /// Applies the time of a stamp. If the wall clock is far ahead of it, the clock is in doubt, and nothing expires.
@@ -100,27 +98,4 @@ impl Apply<'_> {
     pub fn note_absence(&mut self, since: Millis) {
         self.state.meta.note_absence(since);
     }
-}
-
-impl Meta {
-    /// See [`Apply::note_absence`].
-    pub(crate) fn note_absence(&mut self, since: Millis) {
-        if since >= self.resumed_at.plus(RESUME_GRACE) {
-            self.left_at = since;
-        }
-    }
-
-    /// Whether nothing expires now: the clock is in doubt, or service has resumed within a day or will resume now.
-    pub(crate) fn spares(&self) -> bool {
-        self.clock_ahead > 0 || self.resuming || self.now < self.resumed_at.plus(RESUME_GRACE)
-    }
-}
-
-/// Whether this is the alert about the leader's clock.
-pub fn is_about_clock(key: &AlertKey) -> bool {
-    *key == about_clock()
-}
-
-fn about_clock() -> AlertKey {
-    AlertKey { kind: AlertKind::ClockSkew, source: CLOCK.to_owned() }
 }

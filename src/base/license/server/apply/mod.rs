@@ -1,18 +1,14 @@
 //! Commands about the server itself: identity, settings, members, roles.
 
-pub(super) mod clock;
+mod clock;
 mod restore;
 
-use super::{Member, Retirement, RoleChange, Settings};
+use super::settings::check_settings;
+use super::{LIVES, MAX_MEMBERS, MAX_NAMED_SETTINGS, MAX_ROLE_CHANGES, Member, Retirement, RoleChange, Settings};
 use crate::access::{Role, User};
-use crate::alerts::Severity;
-use crate::basics::{
-    LIVES, MAX_MEMBERS, MAX_MESSAGE, MAX_NAME, MAX_NAMED_SETTINGS, MAX_ROLE_CHANGES, MAX_TEXT, Outcome, Reason,
-    VendorId, inputs,
-};
-use crate::command::NewEvent;
-use crate::dispatch::{Apply, Done, refuse};
-use crate::state::RecordKey;
+use crate::basics::{MAX_NAME, MAX_TEXT, Reason, VendorId, inputs, refuse};
+use crate::history::Severity;
+use crate::state::{Apply, Done, Outcome, RecordKey};
 use std::sync::Arc;
 
 impl Apply<'_> {
@@ -37,7 +33,7 @@ impl Apply<'_> {
     }
 
     pub fn set_settings(&mut self, settings: &Settings) -> Done {
-        inputs::settings(settings)?;
+        check_settings(settings)?;
         self.check_own_central(Some(VendorId::FIRST), &settings.vendor_root, &settings.central_url)?;
         settings.secrets.values().try_for_each(|secret| self.check_sealed("secret", secret))?;
         let named = || settings.named.values();
@@ -202,13 +198,6 @@ impl Apply<'_> {
             self.changes.insert(RecordKey::Settings);
         }
         self.begin_life();
-        Ok(Outcome::Done)
-    }
-
-    pub fn note_event(&mut self, event: &NewEvent) -> Done {
-        inputs::name("kind of event", &event.kind)?;
-        let message = inputs::cut(&event.message, MAX_MESSAGE).to_owned();
-        self.event(event.severity, event.account, &event.kind, message);
         Ok(Outcome::Done)
     }
 }

@@ -1,12 +1,12 @@
 //! The first state of a restored server.
 
-use crate::alerts::{AlertKind, Severity};
-use crate::basics::{
-    LIVES, MAX_RESTORES_KEPT, Millis, Outcome, RESTORE_MARK_SHIFT, RESTORED_IDS, RESTORED_LISTS, RESTORED_TERMS, Reason,
+use crate::alerts::AlertKind;
+use crate::basics::{Millis, Reason, refuse};
+use crate::history::Severity;
+use crate::server::{
+    LIVES, MAX_RESTORES_KEPT, Member, Meta, RESTORE_MARK_SHIFT, RESTORED_IDS, RESTORED_LISTS, RESTORED_TERMS,
 };
-use crate::dispatch::{Apply, Done, refuse};
-use crate::server::{Member, Meta};
-use crate::state::{Changes, RecordKey, State};
+use crate::state::{Apply, Changes, Done, Outcome, RecordKey, State};
 use std::sync::Arc;
 
 impl State {
@@ -81,10 +81,10 @@ mod tests {
     use super::*;
     use crate::access::{Role, User};
     use crate::alerts::{Alert, AlertKey};
-    use crate::basics::{InstanceId, MAX_RESTORE_MARK};
+    use crate::basics::InstanceId;
     use crate::command::{Command, Request, Stamp};
     use crate::secrets::Sealed;
-    use crate::server::Settings;
+    use crate::server::{MAX_RESTORE_MARK, Settings};
 
     #[test]
     fn a_restored_server_shares_no_number_with_the_original() {

@@ -1,23 +1,9 @@
 //! Old licenses: central first says what each one becomes, and converts it after an administrator has confirmed that.
 
-use crate::basics::{
-    AccountId, CONVERSIONS_AT_ONCE, Digest32, MAX_CONVERSIONS, MAX_MESSAGE, MAX_TEXT, Outcome, Reason, Refusal, inputs,
-};
-use crate::dispatch::{Apply, Done, refuse};
-use crate::state::{RecordKey, State};
-use crate::synchronization::{Conversion, ConversionStatus, Verdict};
+use crate::basics::{AccountId, Digest32, MAX_MESSAGE, MAX_TEXT, Reason, Refusal, inputs, refuse};
+use crate::state::{Apply, Done, Outcome, RecordKey};
+use crate::synchronization::{CONVERSIONS_AT_ONCE, Conversion, ConversionStatus, MAX_CONVERSIONS, Verdict};
 use std::sync::Arc;
-
-impl State {
-    pub fn conversions(&self, account: AccountId) -> impl Iterator<Item = &Conversion> {
-        self.conversions.range((account, [0; 32])..=(account, [u8::MAX; 32])).map(|(_, conversion)| &**conversion)
-    }
-
-    #[must_use]
-    pub fn conversion(&self, account: AccountId, old: &Digest32) -> Option<&Conversion> {
-        self.conversions.get(&(account, *old)).map(|conversion| &**conversion)
-    }
-}
 
 impl Apply<'_> {
     pub fn check_old_licenses(&mut self, account: AccountId, old: &[(Digest32, String)]) -> Done {

@@ -1,20 +1,22 @@
 //! The licenses that central has sold to an account: their policies, terms and proofs.
 
-use crate::basics::{
-    AccountId, LicenseId, MAX_LICENSES_PER_ACCOUNT, MAX_OPEN_TERMS, MAX_TERMS, Millis, Reason, Refusal,
-    VirtualAccountId, inputs,
+use crate::accounts::AccountStatus;
+use crate::alerts::AlertKind;
+use crate::basics::{AccountId, LicenseId, Millis, Reason, Refusal, VirtualAccountId, inputs, refuse};
+use crate::command::Command;
+use crate::pools::substitution_groups;
+use crate::state::{Apply, Done, Outcome, RecordKey};
+use crate::synchronization::SYNC_DUE;
+use crate::terms::{
+    Entitlement, License, MAX_LICENSES_PER_ACCOUNT, MAX_OPEN_TERMS, MAX_TERMS, Proofs, Term, check_entitlements,
+    check_proofs, normal, place_renewals, quantity_at, share, share_by_dates,
 };
-use crate::command::{Command, Entitlement, Proofs};
-use crate::dispatch::{Apply, Done, refuse};
-use crate::pools::{License, Term, substitution_groups};
-use crate::state::RecordKey;
-use crate::terms::{normal, place_renewals, quantity_at, share, share_by_dates};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 impl Apply<'_> {
     pub fn check_entitlements(&self, id: AccountId, entitlements: &[Entitlement]) -> Result<(), Refusal> {
-        inputs::entitlements(entitlements, if self.state.has_orders() { MAX_OPEN_TERMS } else { MAX_TERMS })?;
+        check_entitlements(entitlements, if self.state.has_orders() { MAX_OPEN_TERMS } else { MAX_TERMS })?;
         let known = self.state.licenses(id).count();
         let new = entitlements.iter().filter(|e| self.state.license_by_tag(id, &e.tag).is_none()).count();
         if known + new > MAX_LICENSES_PER_ACCOUNT {
@@ -96,16 +98,9 @@ impl Apply<'_> {
         }
     }
 
-    pub fn change_license(&mut self, id: LicenseId, change: impl FnOnce(&mut License)) {
-        if let Some(license) = self.state.licenses.get_mut(&id) {
-            change(Arc::make_mut(license));
-            self.changes.insert(RecordKey::License(id));
-        }
-    }
-
     /// Carries out a response of central. Older proofs would contradict it, so they do not stay.
     pub fn take_response(&mut self, command: &Command, proofs: &Proofs) -> Done {
-        inputs::proofs(proofs)?;
+        check_proofs(proofs)?;
         let (outcome, account) = match command {
             Command::ActivateAccount { account, .. } => (self.activate_account(command)?, account),
             Command::CompleteSync { account, .. } => (self.complete_sync(command)?, account),
@@ -163,5 +158,36 @@ impl Apply<'_> {
         for account in self.state.accounts.keys().copied().collect::<Vec<_>>() {
             self.substitute_anew(account, &[]);
         }
+    }
+
+    pub fn activate_account(&mut self, command: &Command) -> Done {
+        let Command::ActivateAccount { account, ca_chain, signer_cert, entitlements, response, signed } = command
+        else {
+            unreachable!("dispatched by carry_out")
+        };
+        let id = *account;
+        self.require_status(id, &[AccountStatus::Approved], "activated")?;
+        inputs::chain(ca_chain)?;
+        inputs::blob("signer certificate", signer_cert)?;
+        self.check_entitlements(id, entitlements)?;
+        signed.iter().try_for_each(|signed| inputs::chain(&signed.chain))?;
+        let (now, request) = (self.now, self.account(id)?.server.clone());
+        let name = self.set_status(id, AccountStatus::Active, "", |account| {
+            if let Some(keys) = &mut account.keys {
+                keys.ca_chain.clone_from(ca_chain);
+                keys.signer_cert.clone_from(signer_cert);
+            }
+            (account.code, account.server) = (None, None);
+            account.sync.last_response = *response;
+            account.sync.last_success = Some(now);
+            account.sync.due = Some(now.plus(SYNC_DUE));
+        });
+        self.set_entitlements(id, entitlements, now);
+        if let (Some(request), Some(signed)) = (&request, signed) {
+            self.take_server_certificate(id, request, signed);
+        }
+        self.drop_account_alert(AlertKind::AccountPending, id);
+        self.inform(id, "account-activated", format!("Account \"{name}\" is active."));
+        Ok(Outcome::Done)
     }
 }

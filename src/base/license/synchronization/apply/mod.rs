@@ -3,16 +3,14 @@
 mod conversions;
 mod entitlements;
 
-use super::{Schedule, SyncOutstanding};
+use super::{CONVERSIONS_AT_ONCE, OVERDUE_PER_APPLY, SYNC_DROPPED, SYNC_DUE, Schedule, SyncOutstanding};
 use crate::accounts::{AccountCertificates, AccountKeys, AccountStatus};
-use crate::alerts::{AlertKind, Severity};
-use crate::basics::{
-    AccountId, CONVERSIONS_AT_ONCE, MAX_TEXT, Millis, OVERDUE_PER_APPLY, Outcome, Reason, Refusal, SYNC_DROPPED,
-    SYNC_DUE, inputs,
-};
+use crate::alerts::AlertKind;
+use crate::basics::{AccountId, MAX_TEXT, Millis, Reason, Refusal, inputs, refuse};
 use crate::command::Command;
-use crate::dispatch::{Apply, Done, refuse};
+use crate::history::Severity;
 use crate::server::Meta;
+use crate::state::{Apply, Done, Outcome};
 use std::collections::BTreeMap;
 
 impl Apply<'_> {

@@ -1,12 +1,10 @@
 //! Chooses the idle seats that go to waiters. The product releases them itself, so no work runs without its seat.
 
-use crate::alerts::Subject;
+use super::{Demand, Turn};
 use crate::allocation::{AllocationRule, RuleKind};
-use crate::basics::{Denial, InstanceId, LicenseId, Millis, Outcome, VirtualAccountId};
-use crate::dispatch::{Apply, Done, UPKEEP};
+use crate::basics::{Denial, InstanceId, LicenseId, Millis, VirtualAccountId};
 use crate::products::Instance;
-use crate::queue::{Demand, Turn};
-use crate::state::{Changes, State};
+use crate::state::{Apply, Changes, State, UPKEEP};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -31,7 +29,7 @@ impl IdleSeat {
 }
 
 impl State {
-    fn idle_timeout(&self, instance: &Instance, license: LicenseId) -> Option<&AllocationRule> {
+    pub(crate) fn idle_timeout(&self, instance: &Instance, license: LicenseId) -> Option<&AllocationRule> {
         let mut pools = self.supplying(instance, license, 0);
         pools.find_map(|id| self.rules(instance.va, id)?.period(RuleKind::IdleTimeout, instance))
     }
@@ -107,24 +105,5 @@ impl State {
         apply.put_waiter(&holder, &parts, apply.state.waits_separately(holder.id));
         apply.lower(&mut holder, &[(seat.license, left)], Denial::SeatFreed);
         apply.put_instance(holder);
-    }
-}
-
-impl Apply<'_> {
-    pub fn note_reclaim(&mut self, id: InstanceId, license: LicenseId) -> Done {
-        let Some((instance, license)) = self.state.instance(id).zip(self.state.license(license)) else {
-            return Ok(Outcome::Done);
-        };
-        if let Some(rule) = self.state.idle_timeout(instance, license.id).cloned() {
-            let message = format!(
-                "{} was told to release idle seats of \"{}\" for a waiting product.",
-                instance.name(),
-                license.name
-            );
-            let concerns = instance.subjects().into_iter().chain([Subject::License(license.id)]).collect();
-            self.inform_about(license.account, "seat-reclaimed", message, concerns);
-            self.note_match(&rule);
-        }
-        Ok(Outcome::Done)
     }
 }

@@ -1,0 +1,8 @@
+//! The limits and periods of usage reports.
+
+/// Usage records of one product: in a report, and on the server.
+pub const MAX_USAGE_RECORDS: usize = 500;
+/// The room for usage records in a request to central, in bytes.
+pub const SYNC_RECORD_BYTES: usize = 2_000_000;
+/// The days between two reports, unless the vendor sets others, and the most that it can set.
+pub const REPORT_DAYS: u64 = 30;

@@ -1,0 +1,53 @@
+//! Until when a license is paid for one holder, and until when the holder may use it.
+//!
+//! The terms of a pool can end on different days. So each holder has a rank ([`Claim`]), and is paid for as long as the
+//! pool has that many licenses.
+
+use crate::basics::{LicenseId, Millis, VirtualAccountId};
+use crate::pools::highest;
+use crate::products::Instance;
+use crate::state::State;
+use crate::terms::{License, OverUse};
+
+impl State {
+    /// How many of its `count` a holder with this rank may keep now.
+    pub(crate) fn keeps(&self, va: VirtualAccountId, license: &License, count: u64, rank: u64) -> u64 {
+        let fits = |kept: u64| {
+            let rank = rank.saturating_sub(count - kept);
+            self.grace_ends(va, license, rank).is_none_or(|end| self.meta.expiry < end)
+        };
+        if fits(count) { count } else { highest(count, fits) }
+    }
+
+    pub(crate) fn rank(&self, instance: &Instance, license: LicenseId) -> u64 {
+        let Some(pool) = self.pool(instance.va, license) else { return 0 };
+        match instance.claim(license) {
+            Some(claim) => claim.rank.min(pool.in_use),
+            None if pool.is_short_for(instance.over_used_in(license)) => pool.in_use,
+            None => pool.in_use - pool.shortage(),
+        }
+    }
+
+    pub(crate) fn paid_until(&self, instance: &Instance, license: LicenseId) -> Option<Millis> {
+        let rank = self.has_orders().then(|| self.rank(instance, license))?;
+        self.lasts_until(instance.va, license, rank, OverUse::Refuse)
+    }
+
+    /// When a product must stop using a license by itself. Which of several seats ends, the server says at a renewal.
+    pub(crate) fn valid_until(&self, instance: &Instance, license: &License) -> Option<Millis> {
+        let id = license.policy.ends().then_some(license.id)?;
+        self.grace_ends(
+            instance.va,
+            license,
+            if instance.leases(id) { instance.count(id) } else { self.rank(instance, id) },
+        )
+    }
+
+    /// Whether more seats are held of a license of this instance than the grace allows at `now`.
+    #[must_use]
+    pub fn seats_must_end(&self, instance: &Instance, now: Millis) -> bool {
+        let licenses = instance.leased().filter_map(|seat| self.license(seat.license));
+        let mut ends = licenses.filter_map(|l| self.grace_ends(instance.va, l, self.in_use(instance.va, l.id)));
+        ends.any(|end| end <= now)
+    }
+}
